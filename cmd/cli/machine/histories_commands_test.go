@@ -156,11 +156,12 @@ func (h *history) replace(old *simNode) *simCommand {
 		return nil
 	}
 	h.writtenOff = []*server{old.server}
+	name := h.nameFor(old)
 	return &simCommand{
 		name:      "replace",
 		wiped:     wipedMachines(old),
 		arguments: fmt.Sprint(old.server, add.logins),
-		verb:      func() verb { return &replaceVerb{name: old.server.name, add: add} },
+		verb:      func() verb { return &replaceVerb{name: name, add: add} },
 		targets:   []*server{heir},
 		setsRoles: true,
 		possible: func() bool {
@@ -175,11 +176,12 @@ func (h *history) remove(n *simNode) *simCommand {
 	force := n.gone() && h.chance(70)
 	wasAlive := !n.gone()
 	h.writtenOff = []*server{s}
+	name := h.nameFor(n)
 	return &simCommand{
 		name:      "rm",
 		wiped:     wipedMachines(n),
 		arguments: fmt.Sprintf("%s --force=%t", s, force),
-		verb:      func() verb { return &removeVerb{name: s.name, force: force} },
+		verb:      func() verb { return &removeVerb{name: name, force: force} },
 		targets:   []*server{s},
 		setsRoles: true,
 		possible: func() bool {
@@ -194,10 +196,17 @@ func (h *history) remove(n *simNode) *simCommand {
 	}
 }
 
-// wipedMachines leaves out one that manages again: nobody would confirm that to be off.
+// nameFor returns a node's ID if its name is ambiguous, as after an abandoned restore.
+func (h *history) nameFor(n *simNode) string {
+	if slices.ContainsFunc(h.ours.nodes, func(other *simNode) bool { return other != n && other.server == n.server }) {
+		return n.id
+	}
+	return n.server.name
+}
+
 func wipedMachines(nodes ...*simNode) (wiped []*server) {
 	for _, n := range nodes {
-		if n.server.nodeID != n.id && !n.server.manages() {
+		if n.server.nodeID != n.id {
 			wiped = append(wiped, n.server)
 		}
 	}
@@ -208,7 +217,7 @@ func wipedMachines(nodes ...*simNode) (wiped []*server) {
 func hasLogin(n *simNode) bool { return n.spec.Labels[labelSSH] != "" }
 
 func (h *history) reboot(n *simNode) *simCommand {
-	nodes, names := []*simNode{n}, []string{n.server.name}
+	nodes, names := []*simNode{n}, []string{h.nameFor(n)}
 	if h.chance(20) {
 		nodes, names = slices.Clone(h.ours.nodes), nil
 	}

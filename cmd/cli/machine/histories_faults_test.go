@@ -82,8 +82,8 @@ func (h *history) redirect(name string, to *server) {
 	h.names[name] = to
 }
 
-// repair mends the network and starts the daemons. Some of the machines that are off come back.
-func (h *history) repair() {
+// repair mends the network and starts the daemons. Some of the machines that are off come back, and it reports whether a node did.
+func (h *history) repair() (returned bool) {
 	h.note("the network is repaired")
 	for _, s := range h.own {
 		h.names[s.name] = s
@@ -102,9 +102,11 @@ func (h *history) repair() {
 		} else if !slices.Contains(h.writtenOff, s) {
 			h.note("%s is switched on", s)
 			s.off = false
+			returned = true
 		}
 	}
 	h.advance()
+	return returned
 }
 
 // knownOff returns the machines of which the owner confirms that they are off or wiped.

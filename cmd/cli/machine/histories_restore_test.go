@@ -58,7 +58,8 @@ func (h *history) restoreCluster() *simCommand {
 	}
 	saved := &savedCluster{id: old.id, recovered: h.backup.recovered, encrypted: h.backup.encrypted}
 	c := &simCommand{name: "restore", arguments: heir.name + " from a backup with", targets: []*server{heir}}
-	c.wiped = append(wipedMachines(h.backup.nodes...), heir)
+	// Nobody would confirm that a machine is off which has become a manager again since the backup.
+	c.wiped = append(slices.DeleteFunc(wipedMachines(h.backup.nodes...), (*server).manages), heir)
 	for _, n := range h.backup.nodes {
 		saved.nodes = append(saved.nodes, h.backup.show(n))
 		c.arguments += " " + n.id + "/" + string(n.spec.Role)
@@ -70,9 +71,12 @@ func (h *history) restoreCluster() *simCommand {
 	works := func(s *server) bool { return h.reaches(s) && !s.dropsUDP && !(s.behindNAT && !old.encrypted) }
 	c.possible = func() bool {
 		survivorsWork := every(h.own, func(s *server) bool { return s.off || s.cluster == nil || works(s) && s.running })
-		return allLost && survivorsWork && works(heir) && !(heir.lacksTun && old.encrypted)
+		loginsKnown := every(h.backup.nodes, func(n *simNode) bool { return n.gone() || hasLogin(n) })
+		return allLost && survivorsWork && loginsKnown && works(heir) && !(heir.lacksTun && old.encrypted)
 	}
-	c.done = func() bool { return h.ours != old && heir.cluster == h.ours && heir.manages() }
+	c.done = func() bool {
+		return h.ours != old && heir.cluster == h.ours && heir.manages() && h.nameFor(h.ours.node(heir.nodeID)) == heir.name
+	}
 	return c
 }
 

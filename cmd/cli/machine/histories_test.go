@@ -164,7 +164,10 @@ func (h *history) pursue(ctx context.Context, c *simCommand) {
 			return
 		}
 		if undisturbed || h.chance(30) {
-			h.repair()
+			// A machine that returns may bring an obstacle along, such as an outdated firewall.
+			if returned := h.repair(); returned {
+				c.mustSucceed = false
+			}
 		}
 		restarting := slices.ContainsFunc(h.own, func(s *server) bool { return !s.rebootsAt.IsZero() || time.Since(s.servesAt) < detectionTime })
 		if undisturbed || restarting || h.chance(50) {
