@@ -36,6 +36,7 @@ type observed struct {
 	// doubtful has the nodes that did not work, or that the laptop did not reach.
 	doubtful map[*simNode]bool
 	ready    map[*simNode]bool
+	managers int
 }
 
 func (h *history) observe() observed {
@@ -46,6 +47,9 @@ func (h *history) observe() observed {
 	for _, n := range o.nodes {
 		o.doubtful[n] = !h.ours.hears(n) || !h.reaches(n.server)
 		o.ready[n] = n.ready
+		if n.spec.Role == swarm.NodeRoleManager {
+			o.managers++
+		}
 	}
 	return o
 }
@@ -92,7 +96,7 @@ func (h *history) checkSuccess(c *simCommand, before observed, output string) {
 	h.checkEncryption(output)
 	h.checkJob(c)
 	if c.setsRoles {
-		h.checkManagers(before)
+		h.checkManagers(c, before)
 	}
 }
 
@@ -136,7 +140,7 @@ func (h *history) canManage(n *simNode) bool {
 }
 
 // checkManagers allows a range only where the laptop cannot know whether a machine can manage.
-func (h *history) checkManagers(before observed) {
+func (h *history) checkManagers(c *simCommand, before observed) {
 	var living, dead, surely, perhaps int
 	for _, n := range h.ours.nodes {
 		if n.votes && h.ours.replicates(h.ours.leader, n) {
@@ -159,8 +163,12 @@ func (h *history) checkManagers(before observed) {
 		}
 		return []int{1, 1, 1, 3}[min(capable, 3)]
 	}
+	most := due(perhaps)
+	if c.name == "add" && h.managers == 0 {
+		most = max(most, before.managers) // it demotes only on request
+	}
 	// A surplus must stay while a dead manager still counts for the quorum.
-	if living < due(surely) || living > due(perhaps) && dead == 0 {
+	if living < due(surely) || living > most && dead == 0 {
 		h.violate(enoughManagers, "%d live, %d were requested; %s", living, h.managers, h.describeNodes())
 	}
 }
