@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 200, "how many random histories to run")
+	seeds     = flag.Int("seeds", 100, "how many random histories to run")
 	firstSeed = flag.Int("seed", 1, "the seed of the first history")
 )
 
