@@ -74,6 +74,7 @@ func TestMachines(t *testing.T) {
 	t.Run("bad", badMachines)
 	if *long {
 		t.Run("private", privateNetwork)
+		t.Run("limit", limitedLogins)
 		t.Run("twins", sameAddressInTwoClusters)
 		t.Run("histories", histories)
 		t.Run("migration", migration)
