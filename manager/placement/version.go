@@ -11,8 +11,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/envtext"
-	"skein/manager/api/remotelog"
 	"skein/manager/api/project"
+	"skein/manager/api/remotelog"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
 	"skein/manager/api/runflags"

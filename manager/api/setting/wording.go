@@ -20,5 +20,3 @@ func (s *Setting) Show(value string) string {
 	}
 	return value
 }
-
-
