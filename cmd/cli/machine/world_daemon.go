@@ -41,7 +41,7 @@ func daemonAt(login remote.Machine) httpDaemon {
 		if err != nil {
 			return err
 		}
-		resp, err := (&http.Transport{DisableKeepAlives: true, DialContext: login.Dial}).RoundTrip(req)
+		resp, err := transportFor(login, method).RoundTrip(req)
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,12 @@ func daemonAt(login remote.Machine) httpDaemon {
 		if resp.StatusCode != http.StatusOK {
 			return endpoint.ReadFailure(resp)
 		}
-		return json.NewDecoder(io.LimitReader(resp.Body, daemon.MaxAnswer)).Decode(into)
+		// The connection is kept only if the answer is read to its end.
+		answer, err := io.ReadAll(io.LimitReader(resp.Body, daemon.MaxAnswer))
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(answer, into)
 	}
 	return httpDaemon{api: api, ask: ask, shell: sshShell{login}}
 }
