@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
+	"skein/manager/store"
 	"skein/runtime/errkind"
 )
 
@@ -40,9 +41,22 @@ func (d *directory) listings(ctx context.Context, prefix string) (map[string][]*
 		}))
 	}
 	if len(byNode) == 0 {
-		return nil, errors.Join(errs...)
+		return nil, d.explainFailure(errors.Join(errs...))
 	}
 	return byNode, nil
+}
+
+// explainFailure adds the fix if a node of the directory was removed. That error must not be of the kind
+// "unavailable", which is retried as if the leader had changed, and then reported as a missing leader.
+func (d *directory) explainFailure(cause error) error {
+	var removed bool
+	err := d.b.Store.View(func(tx store.ReadTx) {
+		removed = slices.ContainsFunc(d.nodes, func(id string) bool { return tx.Node(id) == nil })
+	})
+	if err != nil || !removed {
+		return cause
+	}
+	return errkind.Precondition(`%v: copy its directory %s to a node of the cluster, and set the target again with "skein backup target set --node NODE"`, cause, d.path)
 }
 
 func (d *directory) List(ctx context.Context, prefix string) (files []destination.File, _ error) {
