@@ -20,6 +20,7 @@ func (a *addition) extend(pl *plan) {
 		pl.then(a.found)
 	}
 	pl.then(a.rememberChoices, a.removeLeftovers, a.joinAll, a.tryPaths, a.admit, a.changeRoles, a.warnOfRelays, a.warnOfWebPorts)
+	a.roles.warnOfShortfall(pl)
 	pl.expect(a.checkAdmitted, a.checkEncryption, a.hasManagers(a.roles.living))
 }
 

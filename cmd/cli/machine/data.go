@@ -7,6 +7,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/backup"
 	"skein/manager/api/volume"
 )
 
@@ -48,4 +49,33 @@ func describeLoss(v volume.Volume, machine string) string {
 		return fmt.Sprintf(`the latest writes to volume %s were only on %s. To go on with its standby copy, run "skein volume failover %[1]s"`, v.Name, machine)
 	}
 	return fmt.Sprintf(`volume %s was only on %s. Tasks that need it wait for "skein backup restore %[1]s"`, v.Name, machine)
+}
+
+// targetsOnlyOn returns the directory backup targets that have no other node in the cluster.
+func (p *planner) targetsOnlyOn(ctx context.Context, n swarm.Node) ([]backup.Target, error) {
+	var all []backup.Target
+	err := await(ctx, electionLimit, func(ctx context.Context) (err error) {
+		// Another cluster would answer with its own targets.
+		if err := p.readCluster(ctx); err != nil {
+			return err
+		}
+		all, err = p.cluster().backupTargets(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the backup targets: %w", err)
+	}
+	return slices.DeleteFunc(all, func(t backup.Target) bool { return !p.isOnlyNodeOf(t, n) }), nil
+}
+
+func (p *planner) isOnlyNodeOf(t backup.Target, n swarm.Node) bool {
+	hasOther := slices.ContainsFunc(p.nodes, func(other swarm.Node) bool {
+		return nameOf(other) != nameOf(n) && slices.Contains(t.Nodes, nameOf(other))
+	})
+	return slices.Contains(t.Nodes, nameOf(n)) && !hasOther
+}
+
+// describeTargetLoss names backups that leave the cluster with a machine.
+func describeTargetLoss(t backup.Target, machine string) string {
+	return fmt.Sprintf(`the backups of target %s were only on %s, in %s. No backup goes there until you set it again with "skein backup target set --node NODE"`, t.Name, machine, t.URL)
 }

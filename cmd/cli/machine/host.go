@@ -19,6 +19,9 @@ var errOtherMachine = errors.New("the login leads to another machine, or to a re
 // errDaemonSilent means that a machine is on and may be the node that was meant, so it must not be taken for dead.
 var errDaemonSilent = errors.New(`it has the state of a cluster's node, but its daemon does not say which: start it with "systemctl start skein", or move /var/lib/skein away`)
 
+// errNoSocket means that a daemon runs, but that neither the usual socket nor the usual state directory tells its node.
+var errNoSocket = errors.New("its daemon tells no node ID at the usual socket")
+
 // host is a machine, and what is known of it.
 type host struct {
 	remote.Machine

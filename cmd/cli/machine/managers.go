@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -27,6 +28,9 @@ type roleChanges struct {
 	living, dead int
 	promote      []*host
 	demote       []swarm.Node
+	// unreached names the workers that could manage if SSH led to them. With them, living would be wanted.
+	unreached []string
+	wanted    int
 }
 
 // wantedManagers is the requested number, as far as machines can manage.
@@ -90,6 +94,16 @@ func (p *planner) planRoles(staying []swarm.Node, named []*host, requested int) 
 	addresses := addressesOf(p.nodes, named)
 	candidates = slices.DeleteFunc(candidates, func(h *host) bool { return p.behindNAT(h, addresses) })
 
+	for _, n := range staying {
+		if p.hosts[n.ID] != nil || isManager(n) || !isReady(n) || isJoining(n) {
+			continue
+		}
+		if !p.behindNAT(&host{identity: identity{nodeID: n.ID, address: addressOf(n)}}, addresses) {
+			changes.unreached = append(changes.unreached, nameOf(n))
+		}
+	}
+	changes.wanted = wantedManagers(changes.requested, len(managers)+len(candidates)+len(changes.unreached))
+
 	changes.living = wantedManagers(changes.requested, len(managers)+len(candidates))
 	switch {
 	case changes.living >= len(managers):
@@ -118,6 +132,14 @@ func (p *planner) demotionCost(n swarm.Node) int {
 func (c roleChanges) describeDemotions(pl *plan) {
 	for _, n := range c.demote {
 		pl.describe("Machine %s becomes a worker: the number of managers is to be %d.", nameOf(n), c.living)
+	}
+}
+
+// warnOfShortfall says so if failed logins leave the cluster with too few managers.
+func (c roleChanges) warnOfShortfall(pl *plan) {
+	if c.living < c.wanted {
+		pl.warnings = append(pl.warnings, fmt.Sprintf(`the number of working managers is %d instead of %d, because SSH did not reach %s. `+
+			`Once it does, run "skein machine add USER@HOST" for each`, c.living, c.wanted, strings.Join(c.unreached, ", ")))
 	}
 }
 

@@ -30,6 +30,8 @@ type plan struct {
 	steps     []step
 	// checks compare the cluster, as it is read back after the steps, with what the plan promised.
 	checks []func() error
+	// warnings are printed right before the last line, where progress does not bury them.
+	warnings []string
 }
 
 // A step can be cut off anywhere: the next run plans anew from what it finds.
@@ -135,7 +137,7 @@ func (p *planner) carryOut(ctx context.Context, pl *plan) error {
 			return err
 		}
 	}
-	return p.readBack(ctx, pl.checks)
+	return p.readBack(ctx, pl)
 }
 
 // print writes one line. Machines are worked on side by side, and their names come from outside.

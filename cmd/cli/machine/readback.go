@@ -15,13 +15,13 @@ import (
 )
 
 // readBack waits until the cluster is as the plan promised, and prints what it has observed.
-func (p *planner) readBack(ctx context.Context, checks []func() error) error {
+func (p *planner) readBack(ctx context.Context, pl *plan) error {
 	err := await(ctx, time.Minute, func(ctx context.Context) error {
 		if err := p.saveContext(ctx); err != nil {
 			return err
 		}
 		var failures []error
-		for _, check := range checks {
+		for _, check := range pl.checks {
 			failures = append(failures, check())
 		}
 		return errors.Join(failures...)
@@ -33,6 +33,9 @@ func (p *planner) readBack(ctx context.Context, checks []func() error) error {
 		if advice := unfinished(n); advice != "" {
 			p.warn("%s", advice)
 		}
+	}
+	for _, warning := range pl.warnings {
+		p.warn("%s", warning)
 	}
 	p.print("%s", p.observation())
 	return nil

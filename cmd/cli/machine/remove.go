@@ -41,6 +41,9 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	pl := &plan{}
 	if r.host, err = r.findMachine(ctx); err == nil {
 		pl.describe("Machine %s (%s) hands over its volumes and tasks, leaves the cluster, and loses the package. Its own containers stop.", nameOf(n), r.host)
+		if err := r.checkBackupTargets(ctx, pl); err != nil {
+			return nil, err
+		}
 	} else if err := r.planForDead(ctx, pl, err); err != nil {
 		return nil, err
 	}
@@ -65,6 +68,7 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		pl.then(r.uninstall)
 	}
 	pl.then(r.closeFirewalls, r.demoteSurplus, r.removeRecord)
+	r.roles.warnOfShortfall(pl)
 	pl.expect(p.isGone(n), p.hasManagers(r.roles.living))
 	return pl, nil
 }
@@ -84,6 +88,25 @@ func (r *removal) findMachine(ctx context.Context) (*host, error) {
 	return h, nil
 }
 
+// checkBackupTargets refuses to take a target's backups out of the cluster without --force.
+func (r *removal) checkBackupTargets(ctx context.Context, pl *plan) error {
+	targets, err := r.targetsOnlyOn(ctx, r.leaving)
+	if err != nil {
+		return err
+	}
+	var refusals []error
+	for _, t := range targets {
+		problem := fmt.Sprintf(`machine %s is the only node of backup target %s, whose backups are not moved. `+
+			`Copy %s to another node, and set the target again with "skein backup target set --node NODE"`, nameOf(r.leaving), t.Name, t.URL)
+		if r.force {
+			pl.describe("WARNING: %s", problem)
+		} else {
+			refusals = append(refusals, fmt.Errorf("%s, or leave them behind with --force", problem))
+		}
+	}
+	return errors.Join(refusals...)
+}
+
 func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) error {
 	name := nameOf(r.leaving)
 	if errors.Is(loginErr, errDaemonSilent) {
@@ -101,6 +124,14 @@ func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) err
 	for _, lost := range data {
 		losses = append(losses, lost.Name)
 		pl.describe("WARNING: %s", describeLoss(lost, name))
+	}
+	targets, err := r.targetsOnlyOn(ctx, r.leaving)
+	if err != nil {
+		return err
+	}
+	for _, t := range targets {
+		losses = append(losses, "the backups of target "+t.Name)
+		pl.describe("WARNING: %s", describeTargetLoss(t, name))
 	}
 	if len(losses) > 0 && !r.force {
 		return fmt.Errorf("machine %s is down, and has data that cannot be moved: %s. Bring it back, or give the data up with --force", name, strings.Join(losses, ", "))

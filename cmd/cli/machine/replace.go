@@ -20,6 +20,9 @@ import (
 // labelReplacing and a machine's name make the cluster's label that holds a vacancy.
 const labelReplacing = "machine.replacing."
 
+// maxNotedLosses keeps that label small.
+const maxNotedLosses = 20
+
 // replaceVerb is "machine replace".
 type replaceVerb struct {
 	name string
@@ -33,6 +36,8 @@ type vacancy struct {
 	NodeID, Name, Login string
 	Address             netip.Addr
 	Labels              map[string]string `json:",omitempty"`
+	// Losses describe the data that was only on the old machine. The cluster forgets it with the node.
+	Losses []string `json:",omitempty"`
 }
 
 // names are those by which a repeated command may mean the old machine.
@@ -82,13 +87,24 @@ func (v *replaceVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
+		targets, err := p.targetsOnlyOn(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range targets {
+			old.Losses = append(old.Losses, describeTargetLoss(t, old.Name))
+		}
 		for _, lost := range data {
-			pl.describe("WARNING: %s", describeLoss(lost, old.Name))
+			old.Losses = append(old.Losses, describeLoss(lost, old.Name))
 		}
 		pl.mustBeOff = []string{old.Name}
 		pl.then(a.rememberChoices, func(ctx context.Context) error { return p.vacate(ctx, n, old) })
 		pl.expect(p.isGone(n))
 	}
+	for _, loss := range old.Losses {
+		pl.describe("WARNING: %s", loss)
+	}
+	pl.warnings = append(pl.warnings, old.Losses...)
 	a.extend(pl)
 	pl.then(func(ctx context.Context) error { return p.setClusterLabel(ctx, labelReplacing+old.Name, "") })
 	return pl, nil
@@ -129,6 +145,7 @@ func (p *planner) currentVacancy(ctx context.Context, old vacancy, heir *host) (
 		if n.ID != heir.nodeID && isJoining(n) {
 			current, err := p.vacancyOf(ctx, n)
 			current.Labels = old.Labels // it may not have got them yet
+			current.Losses = old.Losses
 			return current, err
 		}
 	}
@@ -219,6 +236,9 @@ func (v vacancy) labelsFor(h *host) map[string]string {
 }
 
 func (p *planner) vacate(ctx context.Context, n swarm.Node, old vacancy) error {
+	if more := len(old.Losses) - maxNotedLosses; more > 0 {
+		old.Losses = append(slices.Clone(old.Losses[:maxNotedLosses]), fmt.Sprintf(`%d more volumes were on %s: see "skein status"`, more, old.Name))
+	}
 	note, err := json.Marshal(old)
 	if err != nil {
 		return err

@@ -173,6 +173,10 @@ func (r *restoration) surveyFormerNodes(ctx context.Context, pl *plan) error {
 		case !r.isSaved(n.ID) || r.behindNAT(h, addressesOf(r.saved.nodes, nil)):
 			pl.describe(`WARNING: the new manager cannot call %s, which is behind NAT or newer than the backup. `+
 				`If it does not follow, run "skein swarm leave" there and add it again.`, nameOf(n))
+			if !r.isSaved(n.ID) {
+				pl.describe("WARNING: %s", describeNewerData(n))
+				pl.warnings = append(pl.warnings, describeNewerData(n))
+			}
 		default:
 			pl.describe("Machine %s has survived. It opens its firewall to the new manager and follows it, and may become a manager too.", nameOf(n))
 			r.survivors = append(r.survivors, h)
@@ -185,6 +189,11 @@ func (r *restoration) surveyFormerNodes(ctx context.Context, pl *plan) error {
 		}
 	}
 	return nil
+}
+
+// describeNewerData is for a machine that the backup does not know, so that its volumes seem to be lost or elsewhere.
+func describeNewerData(n swarm.Node) string {
+	return fmt.Sprintf("%s joined after the backup, and its volumes may hold newer data than any backup. Look at them before you restore a volume or wipe that machine", nameOf(n))
 }
 
 // refuseOldManager fails if a machine manages the old cluster, or would when its daemon is started.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/site"
 	"skein/manager/api/volume"
@@ -284,6 +285,8 @@ func (d simDaemon) volumes(ctx context.Context, id string) ([]volume.Volume, err
 		return shown
 	})
 }
+
+func (simDaemon) backupTargets(context.Context) ([]backup.Target, error) { return nil, nil }
 
 // evacuate moves no volume, because no task uses one.
 func (d simDaemon) evacuate(ctx context.Context, id string) error {

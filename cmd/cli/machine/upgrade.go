@@ -106,16 +106,23 @@ func (c upgradingCluster) Target(ctx context.Context, nodeID, sshCommand string)
 }
 
 // checkIsNode compares node IDs. A manager whose daemon does not run cannot tell its own, and installing
-// another version is how it is repaired. So its host name and its address must match instead.
+// another version is how it is repaired. Nor can a daemon whose socket or state is not at the usual place.
+// For these, the host name and the address must match instead.
 func (h *host) checkIsNode(ctx context.Context, n swarm.Node) error {
 	err := h.readIdentity(ctx)
+	tellsNoID := err == nil && h.nodeID == ""
 	if err == nil && h.nodeID != n.ID {
-		return h.failed("look at it", errOtherMachine)
+		err = h.failed("look at it", errOtherMachine)
 	}
-	if !errors.Is(err, errDaemonSilent) {
+	if !tellsNoID && !errors.Is(err, errDaemonSilent) && !errors.Is(err, errNoSocket) {
 		return err
 	}
 	if err := h.readFacts(ctx); err != nil {
+		return err
+	}
+	// A reinstalled machine keeps its name and address. It has no Skein, or a daemon that is in no cluster.
+	idleDaemon := h.facts.is("running") && !h.facts.is("port2377")
+	if tellsNoID && (!h.facts.is("installed") || idleDaemon) {
 		return err
 	}
 	hasAddress := slices.Contains(h.ownAddresses(), addressOf(n)) || h.outside(ctx) == addressOf(n)

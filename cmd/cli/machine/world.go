@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/remote"
+	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/volume"
 )
@@ -116,6 +117,8 @@ type daemonAPI interface {
 	drainObstacles(ctx context.Context, nodeID string) ([]string, error)
 	// volumes returns the volumes that have a copy on a node.
 	volumes(ctx context.Context, nodeID string) ([]volume.Volume, error)
+	// backupTargets names the nodes of each target by host name, and removed ones by ID.
+	backupTargets(ctx context.Context) ([]backup.Target, error)
 	// evacuate drains a node, and moves the volumes of its tasks along.
 	evacuate(ctx context.Context, nodeID string) error
 	moveVolume(ctx context.Context, name, fromNodeID, toNodeID string) error

@@ -11,12 +11,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
@@ -188,6 +190,14 @@ func (d httpDaemon) drainObstacles(ctx context.Context, nodeID string) ([]string
 func (d httpDaemon) volumes(ctx context.Context, nodeID string) (all []volume.Volume, _ error) {
 	err := d.get(ctx, volume.Path+"?node="+nodeID, &all)
 	return all, err
+}
+
+func (d httpDaemon) backupTargets(ctx context.Context) (targets []backup.Target, _ error) {
+	err := d.get(ctx, endpoint.ListBackupTargets.Path, &targets)
+	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
+		return nil, nil // the cluster is too old to have targets
+	}
+	return targets, err
 }
 
 func (d httpDaemon) evacuate(ctx context.Context, nodeID string) error {

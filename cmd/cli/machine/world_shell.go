@@ -6,6 +6,7 @@ import (
 	_ "embed" // machine.sh
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -54,6 +55,8 @@ func (s sshShell) identify(ctx context.Context) (found identity, _ error) {
 			return found, errors.Join(err, errDaemonSilent)
 		}
 		err = ctx.Err()
+	} else if err != nil {
+		err = fmt.Errorf("%w: %w", errNoSocket, err)
 	}
 	found.machineID = f.get("machine")
 	return found, err
