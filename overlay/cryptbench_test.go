@@ -127,6 +127,7 @@ func (l *lab) bulk(from, to *link.NS, addr netip.Addr, during time.Duration) int
 func (l *lab) exchange(from, to *link.NS, addr netip.Addr, during time.Duration) float64 {
 	c, s := l.pair(from, to, addr)
 	defer c.Close()
+	defer s.Close() // The tunnel may be gone before the client's FIN has passed it, and the echo would then wait for ever.
 	go func() {
 		defer s.Close()
 		b := make([]byte, 1)
