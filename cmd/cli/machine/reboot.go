@@ -186,10 +186,18 @@ func (r *rebooting) restart(ctx context.Context) error {
 		return err
 	}
 	return await(ctx, r.options.timeout, func(ctx context.Context) error {
-		if err := h.readFacts(ctx); err != nil || h.facts.get("boot") != boot {
+		if err := h.readFacts(ctx); err != nil {
 			return err
 		}
-		return fmt.Errorf("machine %s has not gone down", h)
+		if h.facts.get("boot") == boot {
+			return fmt.Errorf("machine %s has not gone down", h)
+		}
+		// The login is new, and any other machine has another boot ID too.
+		found, err := h.shell.identify(ctx)
+		if err == nil && found.nodeID != h.nodeID {
+			err = errOtherMachine
+		}
+		return h.failed(`wait for its node (a locked manager needs "skein swarm unlock")`, err)
 	})
 }
 
