@@ -131,7 +131,7 @@ func (p *applier) missingLocked(a *api.Assignment) error {
 			return fmt.Errorf("the managers sent no table of network %s", at.NetworkId)
 		case p.failed[at.NetworkId] != "":
 			return fmt.Errorf("network %s: %s", t.Network.GetName(), p.failed[at.NetworkId])
-		case t.Endpoints[a.TaskId] == nil:
+		case t.Endpoints.Get(a.TaskId) == nil:
 			return fmt.Errorf("network %s: the managers' table lacks this task", t.Network.GetName())
 		}
 	}

@@ -47,10 +47,9 @@ type incoming struct {
 	templates   map[templateKey]*template
 }
 
-// table is one endpoint table being merged; handed is the copy given out last, valid until the next change.
+// table is one endpoint table being merged.
 type table struct {
 	Table
-	handed *Table
 	digest uint64 // the managers' name for the content; 0: none
 	parts  uint32 // received of a full table that is still incomplete
 }
@@ -234,10 +233,10 @@ func (k *knowledge) mergeTable(u *api.TableUpdate) error {
 			delete(k.tabs, u.Table)
 			return fmt.Errorf("table %s is not the one that the managers mean", u.Table)
 		}
-		t.handed, t.Version, t.Underlay = nil, u.Version, u.Underlay
+		t.Version, t.Underlay = u.Version, u.Underlay
 		return nil
 	case u.Full && u.Part == 0:
-		t = &table{Table: Table{Nodes: map[uint32]*api.NodeEndpoint{}, Services: map[string]*api.ServiceEndpoint{}, Endpoints: map[string]*api.TaskEndpoint{}}}
+		t = &table{}
 		k.coming[u.Table] = t
 	case u.Full:
 		if t = k.coming[u.Table]; t == nil || u.Part != t.parts {
@@ -249,7 +248,6 @@ func (k *knowledge) mergeTable(u *api.TableUpdate) error {
 	if t == nil {
 		return fmt.Errorf("change of table %s to version %d came before its content", u.Table, u.Version)
 	}
-	t.handed = nil
 	t.Version, t.digest, t.Underlay = u.Version, u.Digest, u.Underlay
 	if u.Full {
 		t.parts++
@@ -258,22 +256,22 @@ func (k *knowledge) mergeTable(u *api.TableUpdate) error {
 		t.Network = u.Network
 	}
 	for _, i := range u.RemovedNodes {
-		delete(t.Nodes, i)
+		t.Nodes = t.Nodes.Without(i)
 	}
 	for _, n := range u.Nodes {
-		t.Nodes[n.Index] = n
+		t.Nodes = t.Nodes.With(n.Index, n)
 	}
 	for _, id := range u.RemovedServices {
-		delete(t.Services, id)
+		t.Services = t.Services.Without(id)
 	}
 	for _, s := range u.Services {
-		t.Services[s.ServiceId] = s
+		t.Services = t.Services.With(s.ServiceId, s)
 	}
 	for _, id := range u.RemovedEndpoints {
-		delete(t.Endpoints, id)
+		t.Endpoints = t.Endpoints.Without(id)
 	}
 	for _, e := range u.Endpoints {
-		t.Endpoints[e.TaskId] = e
+		t.Endpoints = t.Endpoints.With(e.TaskId, e)
 	}
 	if u.Full && !u.More {
 		delete(k.coming, u.Table)
@@ -293,14 +291,6 @@ func (k *knowledge) digests() []*api.TableDigest {
 	return out
 }
 
-// hand returns an immutable copy, the same one while nothing changes.
-func (t *table) hand() Table {
-	if t.handed == nil {
-		t.handed = &Table{Version: t.Version, Network: t.Network, Underlay: t.Underlay, Nodes: maps.Clone(t.Nodes), Services: maps.Clone(t.Services), Endpoints: maps.Clone(t.Endpoints)}
-	}
-	return *t.handed
-}
-
 // tables returns what the network must become; false before the managers said who this node is.
 func (k *knowledge) tables() (Tables, bool) {
 	if k.welcome == nil || k.tabs[api.MeshTable] == nil {
@@ -310,10 +300,10 @@ func (k *knowledge) tables() (Tables, bool) {
 		MeshPool6: k.welcome.MeshPool6, Networks: map[string]Table{}, NoRoutes: route.Excluded(k.welcome.Node.GetLabels(), nil)}
 	for id, tab := range k.tabs {
 		if id == api.MeshTable {
-			t.Mesh = k.withSelf(tab.hand())
+			t.Mesh = k.withSelf(tab.Table)
 			continue
 		}
-		t.Networks[id] = tab.hand()
+		t.Networks[id] = tab.Table
 	}
 	return t, true
 }
@@ -321,11 +311,10 @@ func (k *knowledge) tables() (Tables, bool) {
 // withSelf adds this node to the mesh: while nothing is published, the managers do not list the nodes.
 func (k *knowledge) withSelf(t Table) Table {
 	n := k.welcome.Node
-	if n == nil || t.Nodes[k.welcome.NodeIndex] != nil {
+	if n == nil || t.Nodes.Get(k.welcome.NodeIndex) != nil {
 		return t
 	}
-	t.Nodes = maps.Clone(t.Nodes)
-	t.Nodes[k.welcome.NodeIndex] = &api.NodeEndpoint{Index: k.welcome.NodeIndex, NodeId: n.Id, UnderlayAddr: n.UnderlayAddr, Hostname: n.Hostname}
+	t.Nodes = t.Nodes.With(k.welcome.NodeIndex, &api.NodeEndpoint{Index: k.welcome.NodeIndex, NodeId: n.Id, UnderlayAddr: n.UnderlayAddr, Hostname: n.Hostname})
 	return t
 }
 
@@ -361,8 +350,8 @@ func (k *knowledge) frames() []frame {
 	}
 	for id, t := range k.tabs {
 		say(&api.ManagerMessage{Kind: &api.ManagerMessage_Table{Table: &api.TableUpdate{
-			Table: id, Version: t.Version, Digest: t.digest, Full: true, Network: t.Network, Underlay: t.Underlay, Nodes: slices.Collect(maps.Values(t.Nodes)),
-			Services: slices.Collect(maps.Values(t.Services)), Endpoints: slices.Collect(maps.Values(t.Endpoints)),
+			Table: id, Version: t.Version, Digest: t.digest, Full: true, Network: t.Network, Underlay: t.Underlay, Nodes: slices.Collect(t.Nodes.Values()),
+			Services: slices.Collect(t.Services.Values()), Endpoints: slices.Collect(t.Endpoints.Values()),
 		}}})
 	}
 	return out

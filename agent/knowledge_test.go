@@ -49,7 +49,7 @@ func TestMergeFindsGaps(t *testing.T) {
 	if a := k.assignments["a"]; string(a.GetSpecJson()) != "{}" || a.Desired != 640 || len(k.assignments) != 1 {
 		t.Errorf("assignments: %v", k.assignments)
 	}
-	if m := k.tabs["mesh"]; m.Version != 4 || len(m.Nodes) != 1 || m.Nodes[2] == nil {
+	if m := k.tabs["mesh"]; m.Version != 4 || m.Nodes.Len() != 1 || m.Nodes.Get(2) == nil {
 		t.Errorf("mesh: %+v", m.Table)
 	}
 }
@@ -70,7 +70,7 @@ func TestTablesHandedOutDoNotChange(t *testing.T) {
 	before, _ := k.tables()
 	merge(tableUpdate(&api.TableUpdate{Table: "mesh", Version: 2, RemovedEndpoints: []string{"a"}}))
 	after, _ := k.tables()
-	if len(before.Mesh.Endpoints) != 1 || before.Mesh.Version != 1 || len(after.Mesh.Endpoints) != 0 || after.NodeIndex != 7 {
+	if before.Mesh.Endpoints.Len() != 1 || before.Mesh.Version != 1 || after.Mesh.Endpoints.Len() != 0 || after.NodeIndex != 7 {
 		t.Errorf("before %+v, after %+v", before.Mesh, after.Mesh)
 	}
 }
@@ -157,7 +157,7 @@ func TestJournal(t *testing.T) {
 		j.close()
 		gt, _ := got.tables()
 		wt, _ := want.tables()
-		if len(got.assignments) != len(want.assignments) || gt.Mesh.Version != wt.Mesh.Version || !proto.Equal(gt.Mesh.Endpoints["t"], wt.Mesh.Endpoints["t"]) || gt.NodeIndex != 7 {
+		if len(got.assignments) != len(want.assignments) || gt.Mesh.Version != wt.Mesh.Version || !proto.Equal(gt.Mesh.Endpoints.Get("t"), wt.Mesh.Endpoints.Get("t")) || gt.NodeIndex != 7 {
 			t.Errorf("%s: got %d assignments, mesh %d; want %d, %d", name, len(got.assignments), gt.Mesh.Version, len(want.assignments), wt.Mesh.Version)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"skein/manager/api"
+	"skein/runtime/immutable"
 )
 
 // Network makes this node's kernel and DNS agree with the cluster's tables; agent/engine implements it.
@@ -27,12 +28,12 @@ type Tables struct {
 	NoRoutes  bool // a label keeps this node from answering routes
 }
 
-// Table is the merged content of one endpoint table.
+// Table is the merged content of one endpoint table. A reader that keeps the Table which it got last finds the changes with Since.
 type Table struct {
 	Version   uint64
 	Network   *api.NetworkRecord // of the mesh: the ingress network; nil or without id if there is none
 	Underlay  *api.Underlay      // of the mesh; nil below api.LevelGates
-	Nodes     map[uint32]*api.NodeEndpoint
-	Services  map[string]*api.ServiceEndpoint
-	Endpoints map[string]*api.TaskEndpoint
+	Nodes     immutable.Map[uint32, *api.NodeEndpoint]
+	Services  immutable.Map[string, *api.ServiceEndpoint]
+	Endpoints immutable.Map[string, *api.TaskEndpoint]
 }

@@ -63,10 +63,10 @@ func witnesses(tables Tables, a *api.Assignment) []uint32 {
 	}
 	var nodes []uint32
 	for _, table := range own {
-		if self := table.Endpoints[a.TaskId]; self == nil || self.CutOff {
+		if self := table.Endpoints.Get(a.TaskId); self == nil || self.CutOff {
 			continue
 		}
-		for _, e := range table.Endpoints {
+		for e := range table.Endpoints.Values() {
 			serves := e.ServiceId == a.ServiceId && e.State == "ready" && !e.CutOff
 			if !serves || e.NodeIndex == tables.NodeIndex || slices.Contains(nodes, e.NodeIndex) {
 				continue

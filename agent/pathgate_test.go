@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/immutable"
 )
 
 func TestAwaitPath(t *testing.T) {
@@ -30,7 +31,7 @@ func TestAwaitPath(t *testing.T) {
 			began := time.Now()
 			current := func() (Tables, bool) {
 				own := &api.TaskEndpoint{NodeIndex: 1, CutOff: time.Since(began) >= c.judged}
-				return Tables{NodeIndex: 1, Mesh: Table{Endpoints: map[string]*api.TaskEndpoint{"new": own, "old": c.other}}}, true
+				return Tables{NodeIndex: 1, Mesh: Table{Endpoints: immutable.From(map[string]*api.TaskEndpoint{"new": own, "old": c.other})}}, true
 			}
 			gate := gatedController{a: &api.Assignment{TaskId: "new"}, tables: &applier{current: current}}
 			gate.newlySilent = func(context.Context, []uint32, time.Duration) bool { return time.Since(began) < c.answers }

@@ -12,7 +12,7 @@ import (
 // silentTask is on node 2, and answers no SYN: its queue is full.
 func (r *rig) silentTask(service, id string) {
 	r.must(unix.Listen(r.closedTask("none", id), 0))
-	e := r.mesh.Endpoints[id]
+	e := r.mesh.Endpoints.Get(id)
 	c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", e.RoutePorts[0]))
 	r.must(err)
 	r.t.Cleanup(func() { c.Close() })

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -107,7 +106,7 @@ func TestExcludedNode(t *testing.T) {
 	r.catchAll()
 	r.certificate(route.CertificateCollection, "kept", "shop.test", time.Hour)
 	_, toggled := r.certs.inUse()
-	r.SetTables(t.Context(), agent.Tables{NoRoutes: true, Mesh: agent.Table{Services: maps.Clone(r.mesh.Services), Endpoints: r.mesh.Endpoints}})
+	r.SetTables(t.Context(), agent.Tables{NoRoutes: true, Mesh: agent.Table{Services: r.mesh.Services, Endpoints: r.mesh.Endpoints}})
 	<-toggled
 	r.certificate(route.CertificateCollection, "late", "shop.test", time.Hour)
 	if r.certs.find("shop.test") != nil || len(r.fds) > 0 || r.ports.all[0].listener != nil || r.ports.all[1].listener != nil {

@@ -289,8 +289,8 @@ func TestClientStaysWithOneVersion(t *testing.T) {
 func TestTaskReturnsToRotation(t *testing.T) {
 	r := newRig(t)
 	r.service("web", "shop.test", nil)
-	record := r.mesh.Services["web"]
-	r.mesh.Services["web"] = &api.ServiceEndpoint{ServiceId: "web", RoutesJson: append([]byte(`{"StreamGrace":1,`), record.RoutesJson[1:]...)}
+	record := r.mesh.Services.Get("web")
+	r.mesh.Services = r.mesh.Services.With("web", &api.ServiceEndpoint{ServiceId: "web", RoutesJson: append([]byte(`{"StreamGrace":1,`), record.RoutesJson[1:]...)})
 	began, end := make(chan struct{}), make(chan struct{})
 	r.task("web", "old", 1, func(w http.ResponseWriter, req *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -319,8 +319,8 @@ func TestTaskReturnsToRotation(t *testing.T) {
 func TestRequestOutlastsStreamAndHold(t *testing.T) {
 	r := newRig(t)
 	r.service("web", "shop.test hold=1ms", nil)
-	record := r.mesh.Services["web"]
-	r.mesh.Services["web"] = &api.ServiceEndpoint{ServiceId: "web", RoutesJson: append([]byte(`{"StreamGrace":50000000,`), record.RoutesJson[1:]...)}
+	record := r.mesh.Services.Get("web")
+	r.mesh.Services = r.mesh.Services.With("web", &api.ServiceEndpoint{ServiceId: "web", RoutesJson: append([]byte(`{"StreamGrace":50000000,`), record.RoutesJson[1:]...)})
 	began, end := make(chan struct{}), make(chan struct{})
 	r.task("web", "old", 1, func(w http.ResponseWriter, req *http.Request) {
 		w.Header().Set("Content-Type", req.URL.RawQuery)

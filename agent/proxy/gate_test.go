@@ -18,11 +18,11 @@ import (
 func (r *rig) echoing(id, text, proxies string) {
 	r.service(id, text, nil)
 	var record route.Service
-	r.must(json.Unmarshal(r.mesh.Services[id].RoutesJson, &record))
+	r.must(json.Unmarshal(r.mesh.Services.Get(id).RoutesJson, &record))
 	record.ClusterProxies, _ = route.ParseProxies(proxies)
 	route.CloseOnOlderNodes(record.Routes, route.GatedHosts(record.Routes))
 	b, _ := json.Marshal(record)
-	r.mesh.Services[id] = &api.ServiceEndpoint{ServiceId: id, Name: id, RoutesJson: b}
+	r.mesh.Services = r.mesh.Services.With(id, &api.ServiceEndpoint{ServiceId: id, Name: id, RoutesJson: b})
 	r.task(id, id, 1, func(w http.ResponseWriter, req *http.Request) {
 		fmt.Fprintf(w, "task %s\n", id)
 		_ = req.Header.Write(w)

@@ -13,6 +13,7 @@ import (
 
 	"skein/agent"
 	"skein/manager/api"
+	"skein/runtime/immutable"
 )
 
 func checkHealth(p *Proxy, https bool) int {
@@ -65,7 +66,7 @@ func TestHealthPath(t *testing.T) {
 			p := New(Config{Silent: func(_ context.Context, asked []uint32) ([]uint32, error) {
 				return slices.DeleteFunc(slices.Clone(asked), func(n uint32) bool { return !slices.Contains(tc.silent, n) }), nil
 			}})
-			mesh := agent.Table{Endpoints: tc.tasks, Nodes: map[uint32]*api.NodeEndpoint{1: {}, 2: {}, 3: {}}}
+			mesh := agent.Table{Endpoints: immutable.From(tc.tasks), Nodes: immutable.From(map[uint32]*api.NodeEndpoint{1: {}, 2: {}, 3: {}})}
 			p.table.Store(&table{whereabouts: whereaboutsOf(agent.Tables{NodeIndex: 1, Mesh: mesh}, map[string]*service{"web": {}, "api": {}})})
 			go p.watchTunnel(t.Context())
 			synctest.Wait()

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,12 +29,12 @@ type whereabouts struct {
 }
 
 func whereaboutsOf(tables agent.Tables, routed map[string]*service) whereabouts {
-	w := whereabouts{self: tables.NodeIndex, nodes: tables.Mesh.Nodes}
+	w := whereabouts{self: tables.NodeIndex, nodes: maps.Collect(tables.Mesh.Nodes.All())}
 	if len(routed) == 0 {
 		return w
 	}
 	here, elsewhere := map[string]bool{}, map[string]bool{}
-	for _, e := range tables.Mesh.Endpoints {
+	for e := range tables.Mesh.Endpoints.Values() {
 		ready := e.State == stateReady
 		switch {
 		case routed[e.ServiceId] == nil:

@@ -15,6 +15,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/runtime/immutable"
 )
 
 // certificate gives the proxy a document with a certificate whose common name is name.
@@ -80,7 +81,7 @@ func TestNextDaemonTakesOver(t *testing.T) {
 	r.want(r.shown("shop.test"), "kept")
 
 	r.Close()
-	clear(r.mesh.Services)
+	r.mesh.Services = immutable.Map[string, *api.ServiceEndpoint]{}
 	if r.start(); len(r.fds) > 0 {
 		t.Errorf("kept without a route: %v", r.fds)
 	}
@@ -89,13 +90,13 @@ func TestNextDaemonTakesOver(t *testing.T) {
 func TestPortsOfOthersAreLeftAlone(t *testing.T) {
 	r := newRig(t)
 	r.held = []*api.FactPort{{Protocol: "tcp", Port: 443, Holder: "nginx"}, {Protocol: "udp", Port: 80}}
-	r.mesh.Services["t"] = &api.ServiceEndpoint{Name: "traefik", Ports: []*api.PortConfig{{Protocol: "tcp", Published: 80, Mode: "host"}}}
+	r.mesh.Services = r.mesh.Services.With("t", &api.ServiceEndpoint{Name: "traefik", Ports: []*api.PortConfig{{Protocol: "tcp", Published: 80, Mode: "host"}}})
 	r.service("web", "shop.test", nil)
 	r.task("web", "a", 1, nil)
 	if r.want(fmt.Sprint(r.ports.problems()), "port 80 is published by service traefik", "port 443 is in use by nginx"); len(r.addrs) > 0 {
 		t.Errorf("listens on %v", r.addrs)
 	}
-	delete(r.mesh.Services, "t")
+	r.mesh.Services = r.mesh.Services.Without("t")
 	r.apply()
 	r.certificate(route.CertificateCollection, "own", "shop.test", time.Hour)
 	r.want(r.ask("http://shop.test/", nil), "200 a") // and no redirect to nginx

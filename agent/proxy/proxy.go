@@ -7,6 +7,7 @@ package proxy
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -98,7 +99,7 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.table.Load()
-	t := old.next(mesh, mesh.Nodes[tables.NodeIndex].GetSite(), p.cfg.Logger)
+	t := old.next(mesh, mesh.Nodes.Get(tables.NodeIndex).GetSite(), p.cfg.Logger)
 	if listen {
 		t.whereabouts = whereaboutsOf(tables, t.services)
 	}
@@ -111,9 +112,9 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	p.table.Store(t)
 	close(old.replaced)
 	for key, b := range old.backends {
-		b.follow(mesh.Endpoints[key.task].GetState(), t.backends[key] == b)
+		b.follow(mesh.Endpoints.Get(key.task).GetState(), t.backends[key] == b)
 	}
-	p.ports.set(ctx, listen && t.active(), mesh.Services)
+	p.ports.set(ctx, listen && t.active(), maps.Collect(mesh.Services.All()))
 }
 
 func (p *Proxy) reportSoon() {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -45,7 +44,6 @@ func (noNetwork) SetTables(context.Context, agent.Tables) map[string]error { ret
 func newRig(t *testing.T) *rig {
 	t.Parallel()
 	r := &rig{t: t, fds: map[string]int{}, addrs: map[int]string{}}
-	r.mesh = agent.Table{Services: map[string]*api.ServiceEndpoint{}, Endpoints: map[string]*api.TaskEndpoint{}}
 	r.client = &http.Client{
 		Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{DialContext: r.dial, DisableKeepAlives: true, ForceAttemptHTTP2: true},
@@ -114,7 +112,7 @@ func (r *rig) dial(_ context.Context, _, addr string) (net.Conn, error) {
 }
 
 func (r *rig) apply() {
-	r.SetTables(context.Background(), agent.Tables{Mesh: agent.Table{Services: maps.Clone(r.mesh.Services), Endpoints: r.mesh.Endpoints}})
+	r.SetTables(context.Background(), agent.Tables{Mesh: agent.Table{Services: r.mesh.Services, Endpoints: r.mesh.Endpoints}})
 }
 
 // service sets a service with one route: an address, then OPTION=VALUE after spaces.
@@ -127,8 +125,8 @@ func (r *rig) service(id, text string, split *route.Split) {
 	}
 	routes, err := route.Parse(labels)
 	r.must(err)
-	b, _ := json.Marshal(route.Service{Routes: routes, Split: split, Created: int64(len(r.mesh.Services))})
-	r.mesh.Services[id] = &api.ServiceEndpoint{ServiceId: id, Name: id, RoutesJson: b}
+	b, _ := json.Marshal(route.Service{Routes: routes, Split: split, Created: int64(r.mesh.Services.Len())})
+	r.mesh.Services = r.mesh.Services.With(id, &api.ServiceEndpoint{ServiceId: id, Name: id, RoutesJson: b})
 	r.apply()
 }
 
@@ -159,12 +157,12 @@ func (r *rig) closedTask(service, id string) int {
 }
 
 func (r *rig) endpoint(service, id string, revision uint64, port int) {
-	r.mesh.Endpoints[id] = &api.TaskEndpoint{TaskId: id, ServiceId: service, Addr4: "127.0.0.1", State: stateReady, Revision: revision, RoutePorts: []uint32{uint32(port)}}
+	r.mesh.Endpoints = r.mesh.Endpoints.With(id, &api.TaskEndpoint{TaskId: id, ServiceId: service, Addr4: "127.0.0.1", State: stateReady, Revision: revision, RoutePorts: []uint32{uint32(port)}})
 	r.apply()
 }
 
 func (r *rig) state(task, state string) {
-	r.mesh.Endpoints[task].State = state
+	r.mesh.Endpoints.Get(task).State = state
 	r.apply()
 }
 

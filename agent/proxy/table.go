@@ -65,7 +65,7 @@ func (t *table) trusts(a netip.Addr) bool {
 // next builds the table that follows t. Counters and connections to tasks are carried over.
 func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
 	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: make(map[backendKey]*backend, len(t.backends)), nodes: map[uint32]*peer{}, replaced: make(chan struct{})}
-	for id, rec := range mesh.Services {
+	for id, rec := range mesh.Services.All() {
 		if len(rec.RoutesJson) == 0 {
 			continue
 		}
@@ -76,8 +76,8 @@ func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
 	if !n.active() {
 		return n
 	}
-	for _, e := range mesh.Endpoints {
-		n.addEndpoint(e, site != "" && mesh.Nodes[e.NodeIndex].GetSite() == site, t)
+	for e := range mesh.Endpoints.Values() {
+		n.addEndpoint(e, site != "" && mesh.Nodes.Get(e.NodeIndex).GetSite() == site, t)
 	}
 	for _, s := range n.services {
 		for _, to := range s.targets {

@@ -47,8 +47,8 @@ func (g *Guard) TasksEnded(ctx context.Context, nodeID string, tasks []string) {
 // readyOn returns the node of a task that a table lists as ready.
 func readyOn(tables []agent.Table, task string) (nodeID string, listed bool) {
 	for _, t := range tables {
-		if e := t.Endpoints[task]; e.GetState() == ready {
-			return t.Nodes[e.NodeIndex].GetNodeId(), true
+		if e := t.Endpoints.Get(task); e.GetState() == ready {
+			return t.Nodes.Get(e.NodeIndex).GetNodeId(), true
 		}
 	}
 	return "", false
@@ -151,7 +151,7 @@ func (a *Announcer) endedTasks(tables []agent.Table) []string {
 func (a *Announcer) dueNodes(tables []agent.Table) []*api.NodeEndpoint {
 	nodes := map[uint32]*api.NodeEndpoint{}
 	for _, t := range tables {
-		maps.Copy(nodes, t.Nodes)
+		maps.Insert(nodes, t.Nodes.All())
 	}
 	var due []*api.NodeEndpoint
 	for _, node := range nodes {

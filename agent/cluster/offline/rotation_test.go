@@ -18,18 +18,18 @@ import (
 
 // tableOf has a ready task on each of the nodes, which are named "a", "b" and so on. A task has the name of its node.
 func tableOf(nodes, cutOff string) agent.Table {
-	table := agent.Table{Nodes: map[uint32]*api.NodeEndpoint{}, Endpoints: map[string]*api.TaskEndpoint{}}
+	table := agent.Table{}
 	for _, letter := range nodes {
 		name, index := string(letter), uint32(letter-'a'+1)
-		table.Nodes[index] = &api.NodeEndpoint{NodeId: name, Index: index, RpcAddr: name}
-		table.Endpoints[name] = &api.TaskEndpoint{ServiceId: "web", NodeIndex: index, State: ready, CutOff: strings.Contains(cutOff, name)}
+		table.Nodes = table.Nodes.With(index, &api.NodeEndpoint{NodeId: name, Index: index, RpcAddr: name})
+		table.Endpoints = table.Endpoints.With(name, &api.TaskEndpoint{ServiceId: "web", NodeIndex: index, State: ready, CutOff: strings.Contains(cutOff, name)})
 	}
 	return table
 }
 
 func inRotation(table agent.Table) string {
 	var tasks []string
-	for id, e := range table.Endpoints {
+	for id, e := range table.Endpoints.All() {
 		if e.State == ready {
 			tasks = append(tasks, id)
 		}

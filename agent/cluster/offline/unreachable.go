@@ -61,6 +61,7 @@ type Guard struct {
 
 	mu       sync.Mutex
 	tables   agent.Tables         // as recorded
+	cutOff   int                  // how many of their endpoints are behind a blocked tunnel
 	suspects map[string]time.Time // by node id: since when
 	dead     map[string]bool      // the exceptions, by node id
 	answered map[string]int       // looks in a row, of those
@@ -108,6 +109,7 @@ func (g *Guard) SetTables(ctx context.Context, t agent.Tables) map[string]error 
 	defer g.apply.Unlock()
 	led := g.cfg.Led()
 	g.mu.Lock()
+	g.cutOff += newlyCutOff(g.tables, t)
 	g.tables = t
 	before := len(g.dead) + len(g.ended)
 	maps.DeleteFunc(g.ended, func(task string, _ bool) bool {
@@ -131,8 +133,8 @@ func (g *Guard) SetTables(ctx context.Context, t agent.Tables) map[string]error 
 // inUse reports whether the recorded tables send anybody to a node.
 func (g *Guard) inUse(nodeID string) bool {
 	for _, t := range all(g.tables) {
-		for _, ep := range t.Endpoints {
-			if ep.State != lost && t.Nodes[ep.NodeIndex].GetNodeId() == nodeID {
+		for ep := range t.Endpoints.Values() {
+			if ep.State != lost && t.Nodes.Get(ep.NodeIndex).GetNodeId() == nodeID {
 				return true
 			}
 		}
@@ -186,7 +188,7 @@ func (g *Guard) look(ctx context.Context) error {
 	}
 	ids := map[uint32]string{}
 	for _, t := range all(g.tables) {
-		for index, n := range t.Nodes {
+		for index, n := range t.Nodes.All() {
 			if _, suspect := g.suspects[n.NodeId]; index != g.tables.NodeIndex && (suspect && !led || g.dead[n.NodeId]) {
 				ids[index] = n.NodeId
 			}
@@ -245,6 +247,9 @@ func (g *Guard) current() agent.Tables {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	out := g.tables
+	if g.cutOff+len(g.dead)+len(g.ended) == 0 {
+		return out
+	}
 	out.Mesh = avoidCutOff(g.without(out.Mesh), out.NodeIndex)
 	out.Networks = maps.Clone(out.Networks)
 	for id, t := range out.Networks {
@@ -257,14 +262,13 @@ func (g *Guard) without(t agent.Table) agent.Table {
 	if len(g.dead)+len(g.ended) == 0 {
 		return t
 	}
-	t.Endpoints = maps.Clone(t.Endpoints)
-	for id, ep := range t.Endpoints {
+	for id, ep := range t.Endpoints.All() {
 		if g.ended[id] {
-			delete(t.Endpoints, id)
-		} else if g.dead[t.Nodes[ep.NodeIndex].GetNodeId()] {
+			t.Endpoints = t.Endpoints.Without(id)
+		} else if g.dead[t.Nodes.Get(ep.NodeIndex).GetNodeId()] {
 			gone := proto.CloneOf(ep)
 			gone.State = lost
-			t.Endpoints[id] = gone
+			t.Endpoints = t.Endpoints.With(id, gone)
 		}
 	}
 	return t

@@ -27,11 +27,11 @@ func TestGuard(t *testing.T) {
 		}}
 	cfg.EndedFile = filepath.Join(t.TempDir(), "ended")
 	g := New(cfg)
-	table := agent.Table{Nodes: map[uint32]*api.NodeEndpoint{}, Endpoints: map[string]*api.TaskEndpoint{}}
+	table := agent.Table{}
 	for i, id := range []string{"a", "b", "c"} {
 		index := uint32(i + 1)
-		table.Nodes[index] = &api.NodeEndpoint{NodeId: id, Index: index}
-		table.Endpoints["task on "+id] = &api.TaskEndpoint{NodeIndex: index, State: "ready"}
+		table.Nodes = table.Nodes.With(index, &api.NodeEndpoint{NodeId: id, Index: index})
+		table.Endpoints = table.Endpoints.With("task on "+id, &api.TaskEndpoint{NodeIndex: index, State: "ready"})
 	}
 	tables := agent.Tables{NodeIndex: 1, Mesh: table, Networks: map[string]agent.Table{"web": table}}
 	ctx := t.Context()
@@ -44,7 +44,7 @@ func TestGuard(t *testing.T) {
 		last, _ := kernel.Last()
 		for name, tab := range map[string]agent.Table{"mesh": last.Mesh, "web": last.Networks["web"]} {
 			for i, id := range []string{"a", "b", "c"} {
-				if got := tab.Endpoints["task on "+id].State; got != want[i] {
+				if got := tab.Endpoints.Get("task on " + id).State; got != want[i] {
 					t.Errorf("%s: %s, endpoint on %s: %s, want %s", when, name, id, got, want[i])
 				}
 			}
@@ -73,12 +73,11 @@ func TestGuard(t *testing.T) {
 	led = true
 	g.SetTables(ctx, tables)
 	expect("a leader who has not noticed yet", "ready", "lost", "ready")
-	if table.Endpoints["task on b"].State != "ready" {
+	if table.Endpoints.Get("task on b").State != "ready" {
 		t.Error("the recorded table was changed")
 	}
-	table.Endpoints["task on b"] = &api.TaskEndpoint{NodeIndex: 2, State: lost}
-	g.SetTables(ctx, tables)
-	table.Endpoints["task on b"] = &api.TaskEndpoint{NodeIndex: 2, State: "ready"}
+	table.Endpoints = table.Endpoints.With("task on b", &api.TaskEndpoint{NodeIndex: 2, State: lost})
+	g.SetTables(ctx, agent.Tables{NodeIndex: 1, Mesh: table, Networks: map[string]agent.Table{"web": table}})
 	g.SetTables(ctx, tables)
 	expect("the leader called it lost, and then ready", "ready", "ready", "ready")
 }

@@ -41,7 +41,7 @@ func (u *Underlay) send(ctx context.Context, via, to uint32, packet []byte) {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if addr := all.byIndex[via].GetRelayAddr(); u.relays[via] == nil && u.relays != nil && addr != "" {
+	if addr := all.byIndex.Get(via).GetRelayAddr(); u.relays[via] == nil && u.relays != nil && addr != "" {
 		s := newStream()
 		u.relays[via] = s
 		u.work.Go(func() { u.call(ctx, via, addr, s) })
@@ -84,7 +84,7 @@ func (u *Underlay) serve(ctx context.Context, conn net.Conn) {
 	u.mu.Unlock()
 	_ = s.run(ctx, conn, func(to uint32, packet []byte) bool { // the node calls again if it wants to
 		switch all := u.nodes.Load(); {
-		case all.byID[id] == nil || all.byIndex[all.self].GetRelayAddr() == "":
+		case all.byID[id] == nil || all.byIndex.Get(all.self).GetRelayAddr() == "":
 			return false
 		case to == all.self:
 			u.cfg.Tunnel.Relayed(all.self, from, packet)

@@ -48,11 +48,11 @@ func (c caller) Peer() api.NodeIdentity { return api.NodeIdentity{NodeID: c.id} 
 func TestRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tables := func(self, nodes uint32) agent.Tables {
-			mesh := agent.Table{Underlay: &api.Underlay{Encryption: api.Encryption_ON}, Nodes: map[uint32]*api.NodeEndpoint{}}
+			mesh := agent.Table{Underlay: &api.Underlay{Encryption: api.Encryption_ON}}
 			for i := uint32(1); i <= nodes; i++ {
-				mesh.Nodes[i] = &api.NodeEndpoint{Index: i, NodeId: fmt.Sprint(i)}
+				mesh.Nodes = mesh.Nodes.With(i, &api.NodeEndpoint{Index: i, NodeId: fmt.Sprint(i)})
 			}
-			mesh.Nodes[1].RelayAddr = "manager"
+			mesh.Nodes.Get(1).RelayAddr = "manager"
 			return agent.Tables{NodeIndex: self, MeshPool: "10.192.0.0/10", Mesh: mesh}
 		}
 		var machines [4]*machine

@@ -15,6 +15,7 @@ import (
 
 	"skein/agent"
 	"skein/manager/api"
+	"skein/runtime/immutable"
 )
 
 // insideWait is how long a call tries the tunnel before it tries the node's own address.
@@ -54,7 +55,7 @@ type Underlay struct {
 type nodes struct {
 	self    uint32
 	pool    netip.Prefix
-	byIndex map[uint32]*api.NodeEndpoint
+	byIndex immutable.Map[uint32, *api.NodeEndpoint]
 	byID    map[string]*api.NodeEndpoint
 }
 
@@ -71,8 +72,12 @@ func (u *Underlay) SetTables(ctx context.Context, t agent.Tables) map[string]err
 	if pool, err := netip.ParsePrefix(t.MeshPool); err == nil && t.Mesh.Underlay.GetEncryption() != api.Encryption_OFF {
 		all.pool, all.byIndex = pool, t.Mesh.Nodes
 	}
-	for _, n := range all.byIndex {
-		all.byID[n.NodeId] = n
+	if before := u.nodes.Load(); before.byIndex == all.byIndex {
+		all.byID = before.byID
+	} else {
+		for n := range all.byIndex.Values() {
+			all.byID[n.NodeId] = n
+		}
 	}
 	u.nodes.Store(all)
 	return u.cfg.Network.SetTables(ctx, t)

@@ -44,7 +44,7 @@ func (a *Attachments) List(keep func(id, name string) bool) []network.Inspect {
 		in := describeNetwork(n)
 		in.Peers, in.Containers = peersOf(t.Mesh), map[string]network.EndpointResource{}
 		for _, c := range a.cfg.Containers.All() {
-			if r := c.Record(); r.Task != "" && t.Mesh.Endpoints[r.Task] != nil && !r.State.Clean {
+			if r := c.Record(); r.Task != "" && t.Mesh.Endpoints.Get(r.Task) != nil && !r.State.Clean {
 				res := network.EndpointResource{Name: r.Name, EndpointID: r.Task}
 				res.IPv4Address, res.IPv6Address = single(r.Sandbox.Gateway4), single(r.Sandbox.Gateway6)
 				in.Containers[r.ID] = res
@@ -99,8 +99,8 @@ func (a *Attachments) containersOn(id string) map[string]network.EndpointResourc
 // peersOf lists the nodes that something of a network is on.
 func peersOf(t agent.Table) []network.PeerInfo {
 	var out []network.PeerInfo
-	for _, i := range slices.Sorted(maps.Keys(t.Nodes)) {
-		n := t.Nodes[i]
+	for _, i := range slices.Sorted(t.Nodes.Keys()) {
+		n := t.Nodes.Get(i)
 		out = append(out, network.PeerInfo{Name: n.NodeId[:min(12, len(n.NodeId))], IP: overlayconfig.Addr(n.UnderlayAddr)})
 	}
 	return out
@@ -110,13 +110,13 @@ func peersOf(t agent.Table) []network.PeerInfo {
 func servicesOf(t agent.Table, all agent.Tables) map[string]network.ServiceInfo {
 	out := map[string]network.ServiceInfo{}
 	byService := map[string][]network.Task{}
-	for _, id := range slices.Sorted(maps.Keys(t.Endpoints)) {
-		ep := t.Endpoints[id]
+	for _, id := range slices.Sorted(t.Endpoints.Keys()) {
+		ep := t.Endpoints.Get(id)
 		if ep.State != "ready" {
 			continue
 		}
 		host := ""
-		if n := t.Nodes[ep.NodeIndex]; n != nil {
+		if n := t.Nodes.Get(ep.NodeIndex); n != nil {
 			host = n.UnderlayAddr
 		}
 		name := id
@@ -125,10 +125,10 @@ func servicesOf(t agent.Table, all agent.Tables) map[string]network.ServiceInfo 
 		}
 		byService[ep.ServiceId] = append(byService[ep.ServiceId], network.Task{Name: name, EndpointID: id, EndpointIP: overlayconfig.Addr(ep.Addr4), Info: map[string]string{"Host IP": host}})
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.Services)) {
-		s := t.Services[id]
+	for _, id := range slices.Sorted(t.Services.Keys()) {
+		s := t.Services.Get(id)
 		info := network.ServiceInfo{VIP: overlayconfig.Addr(s.Vip4), Ports: []string{}, Tasks: byService[id]}
-		if m := all.Mesh.Services[id]; m != nil {
+		if m := all.Mesh.Services.Get(id); m != nil {
 			for _, p := range m.Ports {
 				info.Ports = append(info.Ports, fmt.Sprintf("Target: %d, Publish: %d", p.Target, p.Published))
 			}

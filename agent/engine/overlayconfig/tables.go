@@ -34,9 +34,9 @@ func FromTables(t agent.Tables) (overlay.Config, map[string]error) {
 		}
 	}
 	nodes := map[uint32]*api.NodeEndpoint{}
-	maps.Copy(nodes, t.Mesh.Nodes)
+	maps.Insert(nodes, t.Mesh.Nodes.All())
 	for _, tab := range t.Networks { // while nothing is published, the mesh does not list them
-		maps.Copy(nodes, tab.Nodes)
+		maps.Insert(nodes, tab.Nodes.All())
 	}
 	for _, idx := range slices.Sorted(maps.Keys(nodes)) {
 		n := nodes[idx]
@@ -81,8 +81,8 @@ func FromTables(t agent.Tables) (overlay.Config, map[string]error) {
 func meshConfig(t agent.Table, self uint32) overlay.Mesh {
 	m := overlay.Mesh{MTU: linkMTU(t.Network.EffectiveMTU())}
 	backends, soon := map[string][]overlay.Backend{}, map[string][]overlay.Backend{}
-	for _, id := range slices.Sorted(maps.Keys(t.Endpoints)) {
-		ep := t.Endpoints[id]
+	for _, id := range slices.Sorted(t.Endpoints.Keys()) {
+		ep := t.Endpoints.Get(id)
 		b := overlay.Backend{EndpointID: ep.TaskId, Node: ep.NodeIndex, Addr4: Addr(ep.Addr4), Addr6: Addr(ep.Addr6)}
 		for _, port := range ep.RoutePorts {
 			m.Targets = append(m.Targets, overlay.Target{Backend: b, Port: uint16(port)})
@@ -108,14 +108,14 @@ func meshConfig(t agent.Table, self uint32) overlay.Mesh {
 		}
 	}
 	for id, list := range backends { // its ports were taken back, the task runs still
-		if s := t.Services[id]; len(s.GetPorts())+len(s.GetBoundPorts()) == 0 {
+		if s := t.Services.Get(id); len(s.GetPorts())+len(s.GetBoundPorts()) == 0 {
 			m.Leaving = append(m.Leaving, list...)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.Services)) {
-		for _, p := range publishedPorts(id, t.Services[id].Ports, t.Services[id].BoundPorts, false) {
+	for _, id := range slices.Sorted(t.Services.Keys()) {
+		for _, p := range publishedPorts(id, t.Services.Get(id).Ports, t.Services.Get(id).BoundPorts, false) {
 			if p.Backends, p.Soon = backends[id], soon[id]; p.Addrs != nil {
-				p.Backends = slices.DeleteFunc(slices.Clone(p.Backends), func(b overlay.Backend) bool { return t.Endpoints[b.EndpointID].GetNoBoundPorts() })
+				p.Backends = slices.DeleteFunc(slices.Clone(p.Backends), func(b overlay.Backend) bool { return t.Endpoints.Get(b.EndpointID).GetNoBoundPorts() })
 			}
 			m.Ports = append(m.Ports, p)
 		}
@@ -172,16 +172,16 @@ func networkConfig(t agent.Table) (overlay.Network, error) {
 	if err := networkRanges(rec, &n); err != nil {
 		return n, fmt.Errorf("network %s: %w", rec.Name, err)
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.Services)) {
-		s := t.Services[id]
+	for _, id := range slices.Sorted(t.Services.Keys()) {
+		s := t.Services.Get(id)
 		n.Services = append(n.Services, overlay.Service{
 			ID: id, Names: append([]string{s.Name}, s.Aliases...), VIP4: Addr(s.Vip4), VIP6: Addr(s.Vip6), DNSRR: s.Dnsrr,
 			Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, Stack: s.Stack,
 		})
 	}
-	n.Endpoints = slices.Grow(n.Endpoints, len(t.Endpoints))
-	for _, id := range slices.Sorted(maps.Keys(t.Endpoints)) {
-		ep := t.Endpoints[id]
+	n.Endpoints = slices.Grow(n.Endpoints, t.Endpoints.Len())
+	for _, id := range slices.Sorted(t.Endpoints.Keys()) {
+		ep := t.Endpoints.Get(id)
 		n.Endpoints = append(n.Endpoints, overlay.Endpoint{
 			ID: id, ServiceID: ep.ServiceId, Node: ep.NodeIndex, Addr4: Addr(ep.Addr4), Addr6: Addr(ep.Addr6), State: overlay.EndpointState(ep.State), Names: ep.Names,
 		})

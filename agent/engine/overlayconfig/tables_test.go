@@ -9,6 +9,7 @@ import (
 	"skein/agent"
 	"skein/manager/api"
 	"skein/overlay/crypt"
+	"skein/runtime/immutable"
 )
 
 // A task that is about to be ready is not dealt to, but may be reached here: another node may apply the table first.
@@ -17,10 +18,10 @@ func TestMeshConfigByState(t *testing.T) {
 		return &api.TaskEndpoint{TaskId: id, ServiceId: "s", NodeIndex: node, Addr4: "10.192.4." + id, State: state}
 	}
 	m := meshConfig(agent.Table{
-		Services: map[string]*api.ServiceEndpoint{"s": {ServiceId: "s", Ports: []*api.PortConfig{{Protocol: "tcp", Published: 80, Target: 8080, Mode: "ingress"}}}},
-		Endpoints: map[string]*api.TaskEndpoint{
+		Services: immutable.From(map[string]*api.ServiceEndpoint{"s": {ServiceId: "s", Ports: []*api.PortConfig{{Protocol: "tcp", Published: 80, Target: 8080, Mode: "ingress"}}}}),
+		Endpoints: immutable.From(map[string]*api.TaskEndpoint{
 			"2": ep("2", 1, "ready"), "3": ep("3", 2, "ready"), "4": ep("4", 1, "starting"), "5": ep("5", 2, "starting"), "6": ep("6", 1, "draining"),
-		},
+		}),
 	}, 1)
 	if len(m.Ports) != 1 {
 		t.Fatalf("ports %+v", m.Ports)

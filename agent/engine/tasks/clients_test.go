@@ -8,6 +8,7 @@ import (
 	"skein/agent"
 	"skein/manager/api"
 	"skein/overlay/diag"
+	"skein/runtime/immutable"
 )
 
 func TestBusy(t *testing.T) {
@@ -118,9 +119,9 @@ func TestRequestsOfProxiesGetTheirTime(t *testing.T) {
 	} {
 		var table routeTable
 		table.tables.Store(&agent.Tables{MeshPool: "10.192.0.0/10", Mesh: agent.Table{
-			Nodes:     map[uint32]*api.NodeEndpoint{1: {}},
-			Services:  map[string]*api.ServiceEndpoint{"s": {RoutesJson: []byte(`{"StreamGrace":1,"Routes":[{"Timeout":60000000000}]}`)}},
-			Endpoints: map[string]*api.TaskEndpoint{"t": {ServiceId: "s", RoutePorts: []uint32{8080}}},
+			Nodes:     immutable.From(map[uint32]*api.NodeEndpoint{1: {}}),
+			Services:  immutable.From(map[string]*api.ServiceEndpoint{"s": {RoutesJson: []byte(`{"StreamGrace":1,"Routes":[{"Timeout":60000000000}]}`)}}),
+			Endpoints: immutable.From(map[string]*api.TaskEndpoint{"t": {ServiceId: "s", RoutePorts: []uint32{8080}}}),
 		}})
 		begin := time.Now()
 		crowd := newCrowd(begin, c.limit, c.named)

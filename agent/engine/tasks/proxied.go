@@ -33,7 +33,7 @@ func (r *routeTable) proxied(task string) (p proxied) {
 		return p
 	}
 	p.ports, p.nodes = e.ports, map[netip.Addr]bool{}
-	for index := range tables.Mesh.Nodes {
+	for index := range tables.Mesh.Nodes.Keys() {
 		p.nodes[ident.NodeAddr(pool, index)] = true
 	}
 	for _, route := range service.Routes {

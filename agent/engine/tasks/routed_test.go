@@ -21,6 +21,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/overlay/diag"
+	"skein/runtime/immutable"
 )
 
 func sockets(addresses string) (list []diag.Socket) {
@@ -72,8 +73,8 @@ func (noNetwork) SetTables(context.Context, agent.Tables) map[string]error { ret
 func routedTo(updating bool, ports ...uint32) agent.Tables {
 	record, _ := json.Marshal(route.Service{Routes: make([]route.Route, len(ports)), Updating: updating})
 	return agent.Tables{Mesh: agent.Table{
-		Services:  map[string]*api.ServiceEndpoint{"s": {RoutesJson: record}},
-		Endpoints: map[string]*api.TaskEndpoint{"t": {ServiceId: "s", RoutePorts: ports}},
+		Services:  immutable.From(map[string]*api.ServiceEndpoint{"s": {RoutesJson: record}}),
+		Endpoints: immutable.From(map[string]*api.TaskEndpoint{"t": {ServiceId: "s", RoutePorts: ports}}),
 	}}
 }
 

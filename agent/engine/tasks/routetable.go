@@ -1,9 +1,9 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -25,22 +25,20 @@ func (x *Executor) Following(next agent.Network) agent.Network {
 type following struct {
 	next   agent.Network
 	routes *routeTable
-	ports  map[string][]uint32 // of this node's tasks
+	mesh   agent.Table // as passed on last
 }
 
 func (f *following) SetTables(ctx context.Context, t agent.Tables) map[string]error {
 	errs := f.next.SetTables(ctx, t)
-	ports := map[string][]uint32{}
-	for id, e := range t.Mesh.Endpoints {
-		if e.NodeIndex == t.NodeIndex && len(e.RoutePorts) > 0 {
-			ports[id] = e.RoutePorts
+	f.routes.tables.Store(&t)
+	for c := range t.Mesh.Endpoints.Since(f.mesh.Endpoints) {
+		local := cmp.Or(c.New, c.Old).NodeIndex == t.NodeIndex
+		if local && !slices.Equal(c.Old.GetRoutePorts(), c.New.GetRoutePorts()) {
+			f.routes.changed.wake()
+			break
 		}
 	}
-	f.routes.tables.Store(&t)
-	if !maps.EqualFunc(ports, f.ports, slices.Equal) {
-		f.ports = ports
-		f.routes.changed.wake()
-	}
+	f.mesh = t.Mesh
 	return errs
 }
 
@@ -56,8 +54,8 @@ func (r *routeTable) of(task string) routed {
 	if t == nil {
 		return routed{}
 	}
-	e := t.Mesh.Endpoints[task]
-	return routed{e != nil, e.GetRoutePorts(), t.Mesh.Services[e.GetServiceId()].GetRoutesJson()}
+	e := t.Mesh.Endpoints.Get(task)
+	return routed{e != nil, e.GetRoutePorts(), t.Mesh.Services.Get(e.GetServiceId()).GetRoutesJson()}
 }
 
 // service returns the routes that lead to the task, with its own ports.

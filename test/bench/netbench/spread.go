@@ -107,7 +107,7 @@ func (f *fleet) kill(ctx context.Context, n int) ([]time.Duration, error) {
 func (f *fleet) applied(node int, t agent.Tables) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.victim != "" && f.last[node] != f.victim && t.Mesh.Endpoints[f.victim] == nil && t.Networks[objectID(spreadNetwork)].Endpoints[f.victim] == nil {
+	if f.victim != "" && f.last[node] != f.victim && t.Mesh.Endpoints.Get(f.victim) == nil && t.Networks[objectID(spreadNetwork)].Endpoints.Get(f.victim) == nil {
 		f.last[node] = f.victim
 		f.seen <- node
 	}

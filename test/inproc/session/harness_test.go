@@ -315,7 +315,7 @@ func (a *testAgent) endpoint(table, task string) string {
 	if table != api.MeshTable {
 		tab = t.Networks[table]
 	}
-	return tab.Endpoints[task].GetState()
+	return tab.Endpoints.Get(task).GetState()
 }
 
 func preparing(d time.Duration) func(*api.Assignment) tasktest.Script {

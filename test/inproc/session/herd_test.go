@@ -31,7 +31,7 @@ func TestHerd(t *testing.T) {
 		took = c.eventually("all nodes know all endpoints", 20*time.Second, func() bool {
 			for _, n := range names {
 				last, _ := c.agents[n].net.Last()
-				if len(last.Mesh.Endpoints) != len(tasks) || last.Mesh.Endpoints[tasks[0]].State != "ready" {
+				if last.Mesh.Endpoints.Len() != len(tasks) || last.Mesh.Endpoints.Get(tasks[0]).State != "ready" {
 					return false
 				}
 			}

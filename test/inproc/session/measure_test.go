@@ -45,7 +45,7 @@ func TestPropagation(t *testing.T) {
 			c.agents[n].net.OnChange(func(tab agent.Tables) {
 				mu.Lock()
 				defer mu.Unlock()
-				if victim != "" && last != victim && tab.Mesh.Endpoints[victim] == nil && tab.Networks[id("net")].Endpoints[victim] == nil {
+				if victim != "" && last != victim && tab.Mesh.Endpoints.Get(victim) == nil && tab.Networks[id("net")].Endpoints.Get(victim) == nil {
 					last = victim
 					seen <- struct{}{}
 				}

@@ -35,18 +35,18 @@ func TestAssignmentToRunning(t *testing.T) {
 		if len(last.Networks) != 0 {
 			t.Errorf("a node without tasks has tables of networks: %v", last.Networks)
 		}
-		if len(last.Mesh.Nodes) != 6 || last.NodeIndex == 0 || last.DataPort != 4789 || last.MeshPool != "10.192.0.0/10" {
-			t.Errorf("mesh of w3: %d nodes, index %d, port %d, pool %s", len(last.Mesh.Nodes), last.NodeIndex, last.DataPort, last.MeshPool)
+		if last.Mesh.Nodes.Len() != 6 || last.NodeIndex == 0 || last.DataPort != 4789 || last.MeshPool != "10.192.0.0/10" {
+			t.Errorf("mesh of w3: %d nodes, index %d, port %d, pool %s", last.Mesh.Nodes.Len(), last.NodeIndex, last.DataPort, last.MeshPool)
 		}
 		last, _ = w1.net.Last()
 		n := last.Networks[c.network().Id]
-		if e := n.Endpoints[tasks[1]]; e.Addr4 == "" || len(e.Names) != 2 || e.Names[0] != "web.2."+tasks[1] {
+		if e := n.Endpoints.Get(tasks[1]); e.Addr4 == "" || len(e.Names) != 2 || e.Names[0] != "web.2."+tasks[1] {
 			t.Errorf("endpoint of the other node: %v", e)
 		}
-		if s := n.Services[c.task(tasks[0]).ServiceID]; s.GetVip4() == "" || s.Name != "web" || n.Network.GetVni() == 0 || len(n.Nodes) != 2 {
+		if s := n.Services.Get(c.task(tasks[0]).ServiceID); s.GetVip4() == "" || s.Name != "web" || n.Network.GetVni() == 0 || n.Nodes.Len() != 2 {
 			t.Errorf("network table: service %v, network %v, nodes %v", s, n.Network, n.Nodes)
 		}
-		if s := last.Mesh.Services[c.task(tasks[0]).ServiceID]; len(s.GetPorts()) != 1 || s.Ports[0].Published == 0 {
+		if s := last.Mesh.Services.Get(c.task(tasks[0]).ServiceID); len(s.GetPorts()) != 1 || s.Ports[0].Published == 0 {
 			t.Errorf("mesh service: %v", s)
 		}
 		status, err := c.disp.NetStatus(c.t.Context())
@@ -285,7 +285,7 @@ func TestRestartWithoutManagers(t *testing.T) {
 		if now == calls {
 			t.Fatal("tables were not applied after the restart")
 		}
-		if got.Mesh.Version != want.Mesh.Version || len(got.Mesh.Endpoints) != 3 || got.NodeIndex != want.NodeIndex || len(got.Networks) != 1 {
+		if got.Mesh.Version != want.Mesh.Version || got.Mesh.Endpoints.Len() != 3 || got.NodeIndex != want.NodeIndex || len(got.Networks) != 1 {
 			t.Errorf("tables after the restart: %+v, before: %+v", got, want)
 		}
 		if r := w1.exec.Running(); !slices.Contains(r, tasks[0]) || !slices.Contains(r, "stranger") {
