@@ -44,6 +44,8 @@ type Cluster struct {
 	IPv6 bool `json:",omitempty"` // the nodes have no IPv4 address
 
 	DiskMiB int `json:",omitempty"` // size of each node's own disk; 0: state lies on the machine's
+
+	EqualShares bool `json:",omitempty"` // a manager gets no more of the processor than a worker
 }
 
 // Node is one node of a Cluster.

@@ -104,10 +104,10 @@ const (
 
 // weigh keeps the node from being starved: its group would count as one process of this machine, as many as there are, and with it the
 // daemons of all nodes: with 30 busy processes beside them three managers changed their leader nine times a minute, with this not once.
-// A host that cannot weigh has nothing better.
+// A host that cannot weigh has nothing better. The shares within a node are left to its daemon, as in a real install.
 func (c *Cluster) weigh(n *Node) {
 	_ = cgroup.Weigh(cgroupRoot, clustersShares)
-	if n.Role == "manager" {
+	if n.Role == "manager" && !c.EqualShares {
 		_ = cgroup.Weigh(c.Group(n), managerShares)
 	}
 }

@@ -34,6 +34,8 @@ type Options struct {
 	Binary   string    // the skein executable; empty: this one
 	IPv6     bool      // nodes have no IPv4 address
 	Progress io.Writer // told each step; may be nil
+
+	EqualShares bool // a manager gets no more of the processor than a worker
 }
 
 func (o Options) validate() error {
@@ -151,7 +153,7 @@ func claim(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, errors.Join(err, remove(o.Name), removeRoots())
 	}
-	c := &Cluster{Name: o.Name, Subnet: subnet, Flags: o.Flags, DiskMiB: o.DiskMiB, IPv6: o.IPv6}
+	c := &Cluster{Name: o.Name, Subnet: subnet, Flags: o.Flags, DiskMiB: o.DiskMiB, IPv6: o.IPv6, EqualShares: o.EqualShares}
 	if err := c.buildFabric(); err != nil {
 		return nil, errors.Join(err, remove(o.Name), removeRoots())
 	}
