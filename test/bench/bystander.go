@@ -21,6 +21,23 @@ const trackedFlows = 100_000
 
 // bystander measures what a rolling update costs a node that runs none of its tasks.
 func (b *bench) bystander(ctx context.Context) error {
+	return repeat(max(b.opts.passes, 1), func(pass int) error {
+		return b.inTurns(pass, func(c *bench, v build) error {
+			fmt.Printf(" %s\n", v)
+			return c.bystanderTurn(ctx)
+		})
+	})
+}
+
+func (b *bench) bystanderTurn(ctx context.Context) error {
+	if err := b.up(ctx, 3, 0); err != nil {
+		return err
+	}
+	stopProfile, err := b.record("bystander")
+	if err != nil {
+		return err
+	}
+	defer stopProfile()
 	node := b.Nodes[2]
 	for _, ports := range [][]swarm.PortConfig{nil, {{TargetPort: 8080, PublishedPort: 8080}}} {
 		err := b.createSite(ctx, 20, func(s *swarm.ServiceSpec) {
@@ -41,7 +58,7 @@ func (b *bench) bystander(ctx context.Context) error {
 			costs[round%2] = append(costs[round%2], usage(group)-before)
 		}
 		none, many := middle(costs[0]), middle(costs[1])
-		fmt.Printf("  a route and %d published ports: CPU %s without connections, %s with %d: %.2f ×\n", len(ports), ms(none), ms(many), trackedFlows, ratio(many, none))
+		target(1.3).printTimes(fmt.Sprintf("CPU with a route and %d published ports, %d connections over none", len(ports), trackedFlows), many, none)
 		if err := b.remove(ctx, "page"); err != nil {
 			return err
 		}

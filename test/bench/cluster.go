@@ -45,7 +45,21 @@ func newBench(ctx context.Context, o options) (b *bench, err error) {
 		return b, err
 	}
 	b.opts.binary, err = images.BuildAll(ctx, b.dir, o.binary, map[string]string{"noop": "skein/test/bench/noop", "page": "skein/test/bench/page"})
-	return b, err
+	return b, errors.Join(err, dropRuntimeSettings())
+}
+
+// dropRuntimeSettings keeps the caller's tuning of Go from the daemons, which inherit the environment. The systemd unit sets none.
+func dropRuntimeSettings() error {
+	for _, name := range []string{"GOGC", "GOMEMLIMIT", "GOMAXPROCS", "GODEBUG"} {
+		if os.Getenv(name) == "" {
+			continue
+		}
+		fmt.Printf("%s is not passed on to the daemons\n", name)
+		if err := os.Unsetenv(name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // up starts the cluster.
@@ -55,7 +69,8 @@ func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, upTime+time.Duration(workers)*time.Second)
 	defer cancel()
-	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: managers, Workers: workers, Binary: b.opts.binary}); err != nil {
+	b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: managers, Workers: workers, Binary: b.opts.binary, EqualShares: b.opts.equalShares})
+	if err != nil {
 		return err
 	}
 	for _, n := range b.Nodes {
@@ -66,6 +81,25 @@ func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 		b.apis = append(b.apis, api)
 	}
 	return b.serve()
+}
+
+// leader returns the index of the node that leads.
+func (b *bench) leader(ctx context.Context) (int, error) {
+	managers, err := b.apis[0].NodeList(ctx, client.NodeListOptions{Filters: client.Filters{}.Add("role", "manager")})
+	if err != nil {
+		return 0, err
+	}
+	for _, manager := range managers.Items {
+		if manager.ManagerStatus == nil || !manager.ManagerStatus.Leader {
+			continue
+		}
+		for i, n := range b.Nodes {
+			if strings.HasPrefix(manager.ManagerStatus.Addr, n.Address+":") {
+				return i, nil
+			}
+		}
+	}
+	return 0, errors.New("the cluster has no leader")
 }
 
 // serve offers the same program as noop:v1 and noop:v2, and page:v1.
@@ -114,6 +148,15 @@ func groupPath(controller, name string) string {
 
 // cpu is what all processes of all nodes have used so far.
 func (b *bench) cpu() time.Duration { return usage(b.group("cpuacct")) }
+
+// daemonCPU is what a node has used so far, without its containers.
+func (b *bench) daemonCPU(n *dev.Node) time.Duration {
+	return usage(filepath.Join(b.group("cpuacct"), n.Name, "daemon"))
+}
+
+func perSecond(cpu, elapsed time.Duration) time.Duration {
+	return time.Duration(float64(cpu) / elapsed.Seconds())
+}
 
 // usage is what all processes below a cgroup have used so far, in v1's hierarchy cpuacct or in v2's.
 func usage(group string) time.Duration {

@@ -65,13 +65,15 @@ type options struct {
 	runc    string
 	dockerd string
 
-	containerd string
-	million    int
-	old        string
-	workloads  string
-	usual      bool
-	passes     int
-	nodes      string
+	containerd  string
+	million     int
+	old         string
+	workloads   string
+	usual       bool
+	passes      int
+	nodes       string
+	others      int
+	equalShares bool
 }
 
 // step is one measurement.
@@ -110,6 +112,8 @@ func steps() []step {
 		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", ownClusters, (*bench).rollouts},
 		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
+		{"one-more", "what one more task of a small service costs a node that does not run it", ownClusters, (*bench).oneMore},
+		{"bystander", "what an update of 20 tasks costs a node that runs none of them", ownClusters, (*bench).bystander},
 		{"swarm", "memory, scale, update and failover, on Docker Swarm", ownClusters, (*bench).dockerSwarm},
 		{"memory", "idle memory and CPU of daemons and supervisors", sharedCluster, (*bench).idle},
 		{"run", "run --rm IMAGE true, networks none and bridge", sharedCluster, (*bench).runs},
@@ -118,7 +122,6 @@ func steps() []step {
 		{"scale", "service scale 1→n until all run", sharedCluster, (*bench).scale},
 		{"update", "rolling update of 10 tasks, 2 at a time", sharedCluster, (*bench).update},
 		{"deploy", "from an edit to the new version, beside docker compose", sharedCluster, (*bench).deploys},
-		{"bystander", "what an update of 20 tasks costs a node that runs none of them", sharedCluster, (*bench).bystander},
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", sharedCluster, (*bench).builds},
 		pullStep(),
 		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", sharedCluster, (*bench).routes},
@@ -164,9 +167,11 @@ func byFlags() error {
 	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, route-cost and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, route-cost, nodes, one-more, bystander and pull measure too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
-	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts; 0: two")
+	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts (0: two), and of nodes, one-more and bystander (0: one)")
+	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")
+	flag.BoolVar(&o.equalShares, "equal-shares", false, "give a manager the processor share of one worker, not of 16")
 	flag.StringVar(&o.nodes, "nodes", "4,40", "sizes of the clusters of the nodes measurement")
 	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -42,25 +41,19 @@ func (b *bench) report(name string, walls []time.Duration, cpu time.Duration) {
 
 // rollouts measures scaling, updates and deploys, in turns with the build that -old names. Each turn has a new cluster.
 func (b *bench) rollouts(ctx context.Context) error {
-	binaries := []string{b.opts.binary}
-	if b.opts.old != "" {
-		binaries = append(binaries, b.opts.old)
-	}
 	passes := 2
 	if b.opts.passes > 0 {
 		passes = b.opts.passes
 	}
-	results := make([]timings, len(binaries))
+	results := make([]timings, len(b.compared()))
 	for pass := range passes {
-		for turn := range binaries {
-			build := (pass + turn) % len(binaries) // neither always goes first
-			fmt.Printf(" pass %d with %s\n", pass+1, binaries[build])
-			one := &bench{opts: b.opts, dir: b.dir, timings: &results[build]}
-			one.opts.binary = binaries[build]
-			err := one.rolloutTurn(ctx)
-			if err := errors.Join(err, one.down()); err != nil {
-				return fmt.Errorf("with %s: %w", binaries[build], err)
-			}
+		err := b.inTurns(pass, func(c *bench, v build) error {
+			fmt.Printf(" pass %d with %s\n", pass+1, v)
+			c.timings = &results[v]
+			return c.rolloutTurn(ctx)
+		})
+		if err != nil {
+			return err
 		}
 	}
 	if b.opts.old == "" {

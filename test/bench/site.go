@@ -16,17 +16,22 @@ import (
 // siteTime is the patience with a cluster that has far more nodes than the machine has processors.
 const siteTime = 4 * time.Minute
 
-// createSite runs test/bench/page behind a route, as the service "page".
-func (b *bench) createSite(ctx context.Context, replicas uint64, edit func(*swarm.ServiceSpec)) error {
-	spec := swarm.ServiceSpec{
+// siteSpec has test/bench/page behind a route, as the service "page".
+func (b *bench) siteSpec(replicas uint64) swarm.ServiceSpec {
+	return swarm.ServiceSpec{
 		Annotations:  swarm.Annotations{Name: "page", Labels: map[string]string{route.Label: siteHost + ":8080", route.Label + ".https": route.HTTPSOptional}},
 		TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: b.repo + "/page:v1"}, Networks: []swarm.NetworkAttachmentConfig{{Target: "bench"}}},
 		Mode:         swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: &replicas}},
 		UpdateConfig: &swarm.UpdateConfig{Parallelism: 2, Order: swarm.UpdateOrderStartFirst, Monitor: time.Millisecond},
 	}
+}
+
+// createSite returns when all tasks of the site run.
+func (b *bench) createSite(ctx context.Context, replicas uint64, edit func(*swarm.ServiceSpec)) error {
 	if err := b.network(ctx); err != nil {
 		return err
 	}
+	spec := b.siteSpec(replicas)
 	edit(&spec)
 	if _, err := b.apis[0].ServiceCreate(ctx, client.ServiceCreateOptions{Spec: spec}); err != nil {
 		return err
@@ -57,6 +62,13 @@ func (b *bench) awaitSite(ctx context.Context, n uint64) error {
 	return b.until(ctx, func() error {
 		return b.siteIs(ctx, func(s swarm.Service) bool { return s.ServiceStatus.RunningTasks == n })
 	})
+}
+
+func (b *bench) scaleSite(ctx context.Context, replicas uint64) error {
+	if err := b.change(ctx, "page", func(s *swarm.ServiceSpec) { s.Mode.Replicated.Replicas = &replicas }); err != nil {
+		return err
+	}
+	return b.awaitSite(ctx, replicas)
 }
 
 // rollSite replaces all tasks.

@@ -29,25 +29,38 @@ func visit(node *dev.Node) (string, error) {
 	return string(body), err
 }
 
-// underTraffic runs f while one client asks the nodes in turn, and says what became of its requests.
-func underTraffic(nodes []*dev.Node, f func() error) (report string, err error) {
+// traffic says what became of a client's requests.
+type traffic struct {
+	sent, failed int
+	slowest      time.Duration
+	lastErr      error
+}
+
+func (t traffic) String() string {
+	text := fmt.Sprintf("%d requests, the slowest %s, %d failed", t.sent, ms(t.slowest), t.failed)
+	if t.lastErr != nil {
+		text += ": " + t.lastErr.Error()
+	}
+	return text
+}
+
+// underTraffic runs f while one client asks the nodes in turn.
+func underTraffic(nodes []*dev.Node, f func() error) (requests traffic, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var client sync.WaitGroup
 	client.Go(func() {
-		var sent, failed int
-		var slowest time.Duration
-		var last string
 		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 			began := time.Now()
-			if _, err := visit(nodes[sent%len(nodes)]); err != nil {
-				failed, last = failed+1, ": "+err.Error()
+			if _, err := visit(nodes[requests.sent%len(nodes)]); err != nil {
+				requests.failed++
+				requests.lastErr = err
 			}
-			sent, slowest = sent+1, max(slowest, time.Since(began))
+			requests.sent++
+			requests.slowest = max(requests.slowest, time.Since(began))
 		}
-		report = fmt.Sprintf("%d requests, the slowest %s, %d failed%s", sent, ms(slowest), failed, last)
 	})
 	err = f()
 	cancel()
 	client.Wait()
-	return report, err
+	return requests, err
 }
