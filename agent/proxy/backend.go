@@ -50,7 +50,7 @@ type backend struct {
 	since        time.Time
 	node         *peer
 	http1        *direct
-	http2        *http.Transport
+	http2        atomic.Pointer[http.Transport]
 
 	reached  atomic.Bool               // it has taken a connection
 	failedAt atomic.Pointer[time.Time] // nil: it took the last one
@@ -69,6 +69,15 @@ func newBackend(key backendKey, node *peer) *backend {
 	sum := sha256.Sum256([]byte(key.task))
 	b := &backend{backendKey: key, node: node, host: key.addr.String(), cookie: hex.EncodeToString(sum[:8]), since: time.Now()}
 	b.streams, b.endStreams = context.WithCancel(context.Background())
+	b.http1 = &direct{dial: b.dial, timeout: key.timeout}
+	return b
+}
+
+// transportHTTP2 makes the transport at its first use. Every node has a backend for every task, and few of them speak HTTP/2.
+func (b *backend) transportHTTP2() *http.Transport {
+	if transport := b.http2.Load(); transport != nil {
+		return transport
+	}
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		c, err := b.dial(ctx)
 		if err != nil {
@@ -78,12 +87,11 @@ func newBackend(key backendKey, node *peer) *backend {
 	}
 	var h2c http.Protocols
 	h2c.SetUnencryptedHTTP2(true)
-	b.http1 = &direct{dial: b.dial, timeout: key.timeout}
-	b.http2 = &http.Transport{
+	b.http2.CompareAndSwap(nil, &http.Transport{
 		DialContext: dial, Protocols: &h2c, DisableCompression: true, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: backendIdle,
-		ResponseHeaderTimeout: key.timeout, ExpectContinueTimeout: continueWait, MaxResponseHeaderBytes: maxHeaderBytes,
-	}
-	return b
+		ResponseHeaderTimeout: b.timeout, ExpectContinueTimeout: continueWait, MaxResponseHeaderBytes: maxHeaderBytes,
+	})
+	return b.http2.Load()
 }
 
 func (b *backend) failing() bool {
@@ -96,9 +104,8 @@ func (b *backend) starting(age time.Duration) bool {
 	return !b.reached.Load() && time.Since(b.since) < age
 }
 
-// follow acts on the task's state in a new table, which may not use this backend any more.
-func (b *backend) follow(state string, used bool) {
-	b.retired.Store(state != stateReady || !used)
+// disconnect lets the connections of a retired backend end. The state of its task is empty if that has left the table.
+func (b *backend) disconnect(state string) {
 	b.release()
 	if state == stateReady || state == stateDraining {
 		return
@@ -113,9 +120,12 @@ func (b *backend) follow(state string, used bool) {
 
 // release is called after each request. A task that is to stop waits for its last connection.
 func (b *backend) release() {
-	if b.retired.Load() {
-		b.http1.closeIdle(0)
-		b.http2.CloseIdleConnections()
+	if !b.retired.Load() {
+		return
+	}
+	b.http1.closeIdle(0)
+	if transport := b.http2.Load(); transport != nil {
+		transport.CloseIdleConnections()
 	}
 }
 

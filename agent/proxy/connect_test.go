@@ -7,16 +7,18 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
 )
 
 // silentTask is on node 2, and answers no SYN: its queue is full.
 func (r *rig) silentTask(service, id string) {
 	r.must(unix.Listen(r.closedTask("none", id), 0))
-	e := r.mesh.Endpoints.Get(id)
+	e := proto.CloneOf(r.mesh.Endpoints.Get(id))
 	c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", e.RoutePorts[0]))
 	r.must(err)
 	r.t.Cleanup(func() { c.Close() })
 	e.ServiceId, e.NodeIndex = service, 2
+	r.mesh.Endpoints = r.mesh.Endpoints.With(id, e)
 	r.apply()
 }
 
@@ -27,11 +29,11 @@ func TestSlowConnectGoesElsewhere(t *testing.T) {
 	r.silentTask("web", "dead1")
 	r.silentTask("web", "dead2")
 	r.task("web", "alive", 1, nil)
-	r.table.Load().nodes[0].usual.Store(int64(dialTimeout)) // a busy machine must not make that one slow
+	r.builder.peers[0].usual.Store(int64(dialTimeout)) // a busy machine must not make that one slow
 	for range 6 {
 		r.want(r.ask("http://shop.test/", strings.NewReader("order")), "200 alive / order")
 	}
-	if r.table.Load().nodes[2].slowAt.Load() == nil {
+	if r.builder.peers[2].slowAt.Load() == nil {
 		t.Error("no request has tried the dead node")
 	}
 }

@@ -3,6 +3,7 @@ package proxy
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"skein/manager/api/route"
@@ -58,7 +59,10 @@ func (r *record) reinstate() {
 }
 
 // ejector decides which tasks of one service this node avoids. It is passed on from table to table.
-type ejector struct{ mu sync.Mutex }
+type ejector struct {
+	mu         sync.Mutex
+	hasEjected atomic.Bool // until then nobody has to search the service's tasks for ejected ones
+}
 
 // observe takes in an outcome of b, which is one of all. It returns a symptom if that has taken b out of rotation.
 func (j *ejector) observe(b *backend, all []*backend, o outcome, onTrial bool) route.Symptom {
@@ -96,6 +100,7 @@ func (j *ejector) observe(b *backend, all []*backend, o outcome, onTrial bool) r
 	default:
 		r.strikes++
 		if r.strikes >= enough && len(ejectedOf(all)) < len(all)/2 {
+			j.hasEjected.Store(true)
 			r.eject(symptom, time.Now())
 			return symptom
 		}
@@ -117,6 +122,9 @@ func symptomOf(r result) (_ route.Symptom, strikes int) {
 func (j *ejector) keepHalf(all []*backend) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if !j.hasEjected.Load() {
+		return
+	}
 	for i, b := range ejectedOf(all) {
 		if i >= len(all)/2 {
 			b.record.reinstate()
@@ -155,9 +163,12 @@ func (x *exchange) judgeTask(began time.Time, err error) {
 
 // ejections lists the tasks of a service that this node avoids.
 func (p *Proxy) ejections(s *service) (list []route.Ejection) {
+	if !s.ejector.hasEjected.Load() {
+		return nil
+	}
 	trial := p.trialOf(s)
 	for _, to := range s.targets {
-		for _, b := range to.rest.backends {
+		for _, b := range to.rotation.Load().rest.backends {
 			e := b.record.ejection.Load()
 			// On a site without visitors no request tries the task again, and what is known of it grows stale.
 			if e == nil || trial.covers(b) || time.Since(e.nextTry) > longestEjection {

@@ -253,7 +253,7 @@ func TestRequestsAvoidABusyTaskButNotItsStreams(t *testing.T) {
 		}
 		fmt.Fprint(w, "busy")
 	})
-	busy := r.table.Load().find("shop.test", "/").rest.backends[0]
+	busy := r.table.Load().find("shop.test", "/").rotation.Load().rest.backends[0]
 	stream, err := r.client.Get("http://shop.test/events")
 	r.must(err)
 	defer stream.Body.Close()

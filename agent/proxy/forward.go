@@ -198,7 +198,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error) {
 	var transport http.RoundTripper = b.http1
 	if out.Header["Upgrade"] == nil && (x.grpc || x.to.H2C) {
-		transport = b.http2
+		transport = b.transportHTTP2()
 	}
 	x.backend, out.URL.Host, out.Trailer = b, b.host, x.in.Trailer // a clone of the trailer would stay empty
 	began, traffic := time.Now(), x.to.service.traffic
@@ -361,7 +361,7 @@ func (h *hold) until(replaced <-chan struct{}, starting bool) bool {
 	if starting {
 		poll = time.After(startPoll)
 	}
-	if to := h.x.to; to.service.drains && to.Hold > 0 && !starting {
+	if to := h.x.to; to.service.drains.Load() && to.Hold > 0 && !starting {
 		h.from = time.Time{} // the drain has its own limit
 	} else {
 		h.from = cmp.Or(h.from, time.Now())

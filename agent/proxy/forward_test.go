@@ -73,7 +73,7 @@ func TestOnlySafeRequestsAreRepeated(t *testing.T) {
 	r.want(<-r.post("http://shop.test/"), "502 the service takes no connection")
 	r.task("web", "good", 1, nil)
 	for range 4 {
-		for _, b := range r.table.Load().backends {
+		for _, b := range r.table.Load().find("shop.test", "/").rotation.Load().rest.backends {
 			b.failedAt.Store(nil)
 		}
 		r.want(<-r.post("http://shop.test/"), "200 good / order")
@@ -105,7 +105,7 @@ func TestRequestIsHeldUntilATaskListens(t *testing.T) {
 	r.must(err)
 	f := os.NewFile(uintptr(fd), "task")
 	defer f.Close()
-	r.await("a refused connection", r.table.Load().find("shop.test", "/").rest.backends[0].failing)
+	r.await("a refused connection", r.table.Load().find("shop.test", "/").rotation.Load().rest.backends[0].failing)
 	r.must(unix.Listen(fd, 8))
 	l, err := net.FileListener(f)
 	r.must(err)
@@ -119,7 +119,7 @@ func TestDrainingTaskFinishesAndIsLeft(t *testing.T) {
 	r.service("web", "shop.test", nil)
 	step := make(chan struct{})
 	r.task("web", "old", 1, func(w http.ResponseWriter, _ *http.Request) { step <- struct{}{}; <-step; fmt.Fprint(w, "old") })
-	old := r.table.Load().find("shop.test", "/").rest.backends[0]
+	old := r.table.Load().find("shop.test", "/").rotation.Load().rest.backends[0]
 	answer := r.raw("GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n")
 	<-step
 	r.task("web", "new", 2, nil)

@@ -45,8 +45,9 @@ type healthState struct {
 	retiring  atomic.Bool
 	checkedAt atomic.Pointer[time.Time] // nil: never
 
-	probed     chan struct{} // closed when isolated has first been measured
-	probedOnce sync.Once
+	needsProbes chan struct{} // capacity 1: a route has come to depend on other nodes
+	probed      chan struct{} // closed when isolated has first been measured
+	probedOnce  sync.Once
 }
 
 // checked reports whether a load balancer seems to watch this node.

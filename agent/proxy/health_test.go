@@ -13,6 +13,7 @@ import (
 
 	"skein/agent"
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/runtime/immutable"
 )
 
@@ -67,7 +68,10 @@ func TestHealthPath(t *testing.T) {
 				return slices.DeleteFunc(slices.Clone(asked), func(n uint32) bool { return !slices.Contains(tc.silent, n) }), nil
 			}})
 			mesh := agent.Table{Endpoints: immutable.From(tc.tasks), Nodes: immutable.From(map[uint32]*api.NodeEndpoint{1: {}, 2: {}, 3: {}})}
-			p.table.Store(&table{whereabouts: whereaboutsOf(agent.Tables{NodeIndex: 1, Mesh: mesh}, map[string]*service{"web": {}, "api": {}})})
+			for _, id := range []string{"web", "api"} {
+				mesh.Services = mesh.Services.With(id, serviceRecord(id, route.Service{}))
+			}
+			p.table.Store(&table{whereabouts: build(agent.Tables{NodeIndex: 1, Mesh: mesh}).whereabouts()})
 			go p.watchTunnel(t.Context())
 			synctest.Wait()
 			if tc.advice != nil {

@@ -2,12 +2,11 @@ package proxy
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
-	"skein/agent"
 	"skein/manager/api"
+	"skein/runtime/immutable"
 )
 
 const (
@@ -24,42 +23,68 @@ type whereabouts struct {
 	needsOthers               bool // a service has tasks on other nodes, and no ready one here
 
 	self  uint32
-	nodes map[uint32]*api.NodeEndpoint
+	nodes immutable.Map[uint32, *api.NodeEndpoint]
 	hosts []uint32 // some other nodes that have ready tasks
 }
 
-func whereaboutsOf(tables agent.Tables, routed map[string]*service) whereabouts {
-	w := whereabouts{self: tables.NodeIndex, nodes: maps.Collect(tables.Mesh.Nodes.All())}
-	if len(routed) == 0 {
-		return w
+// census counts where the tasks of services with routes are.
+type census struct {
+	readyOn map[uint32]int // by node
+	// By service. Lost tasks count as elsewhere, because a node that is cut off takes all others for dead.
+	readyHere, elsewhere map[string]int
+	onlyElsewhere        map[string]bool
+}
+
+func newCensus() census {
+	return census{readyOn: map[uint32]int{}, readyHere: map[string]int{}, elsewhere: map[string]int{}, onlyElsewhere: map[string]bool{}}
+}
+
+// add counts a task in, or with -1 out. The endpoint may be nil.
+func (c census) add(e *api.TaskEndpoint, self uint32, by int) {
+	if e == nil {
+		return
 	}
-	here, elsewhere := map[string]bool{}, map[string]bool{}
-	for e := range tables.Mesh.Endpoints.Values() {
-		ready := e.State == stateReady
-		switch {
-		case routed[e.ServiceId] == nil:
-		case e.NodeIndex != w.self:
-			// Lost tasks count, because a node that is cut off takes all others for dead.
-			elsewhere[e.ServiceId] = true
-			if ready && len(w.hosts) < maxProbed/2 && !slices.Contains(w.hosts, e.NodeIndex) {
-				w.hosts = append(w.hosts, e.NodeIndex)
-			}
-		case ready:
-			here[e.ServiceId] = true
+	ready := e.State == stateReady
+	if ready {
+		addCount(c.readyOn, e.NodeIndex, by)
+	}
+	if e.NodeIndex != self {
+		addCount(c.elsewhere, e.ServiceId, by)
+	} else if ready {
+		addCount(c.readyHere, e.ServiceId, by)
+	}
+	if c.elsewhere[e.ServiceId] > 0 && c.readyHere[e.ServiceId] == 0 {
+		c.onlyElsewhere[e.ServiceId] = true
+	} else {
+		delete(c.onlyElsewhere, e.ServiceId)
+	}
+}
+
+func addCount[K comparable](counts map[K]int, key K, by int) {
+	counts[key] += by
+	if counts[key] == 0 {
+		delete(counts, key)
+	}
+}
+
+func (u *builder) whereabouts() whereabouts {
+	w := whereabouts{self: u.self, nodes: u.mesh.Nodes, readyHere: len(u.census.readyHere) > 0, needsOthers: len(u.census.onlyElsewhere) > 0}
+	for index := range u.census.readyOn {
+		if len(w.hosts) == maxProbed/2 {
+			break
+		}
+		if index != u.self {
+			w.hosts = append(w.hosts, index)
 		}
 	}
-	w.readyHere = len(here) > 0
 	w.readyElsewhere = len(w.hosts) > 0
-	for id := range elsewhere {
-		w.needsOthers = w.needsOthers || !here[id]
-	}
 	return w
 }
 
 // peers returns the nodes to probe, those first that are most likely to answer.
 func (w whereabouts) peers() []uint32 {
 	peers := slices.Clone(w.hosts)
-	for index := range w.nodes {
+	for index := range w.nodes.Keys() {
 		if len(peers) == maxProbed {
 			break
 		}
@@ -82,7 +107,7 @@ func (p *Proxy) watchTunnel(ctx context.Context) {
 		t := p.table.Load()
 		if !t.whereabouts.needsOthers {
 			p.health.isolated.Store(false)
-			await(ctx, t.replaced)
+			await(ctx, p.health.needsProbes)
 			continue
 		}
 		isolated := p.isolatedFrom(ctx, t.whereabouts.peers())

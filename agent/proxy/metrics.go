@@ -45,7 +45,8 @@ func (p *Proxy) Collect(set *metric.Set) {
 				set.Add("skein_route_requests_total", "Requests that this node answered, by class of status.", float64(to.totals.byClass[i].Load()), append(labels, "code", strconv.Itoa(i+1)+"xx")...)
 			}
 			set.Add("skein_route_response_bytes_total", "Bytes of response bodies.", float64(to.totals.bytes.Load()), labels...)
-			set.Add("skein_route_backends", "Tasks that take requests.", float64(len(to.rest.backends)+len(to.canary.backends)), labels...)
+			ready := to.rotation.Load()
+			set.Add("skein_route_backends", "Tasks that take requests.", float64(len(ready.rest.backends)+len(ready.canary.backends)), labels...)
 			set.AddHistogram("skein_route_request_duration_seconds", "Time to the end of the response, without WebSockets.", &to.totals.duration, labels...)
 		}
 	}

@@ -31,15 +31,6 @@ func newPageTransport(dial func(context.Context) (net.Conn, error)) *http.Transp
 
 func (to *target) isPage() bool { return to.service.record.ServiceId == route.PageID }
 
-// reservePage leaves no path of the page's host to a service.
-func (t *table) reservePage() {
-	if s := t.services[route.PageID]; s != nil {
-		for _, to := range s.targets {
-			t.hosts[to.Host] = []*target{to}
-		}
-	}
-}
-
 // forwardToPage passes a request for the web page to a manager.
 func (x *exchange) forwardToPage() {
 	defer x.finish()

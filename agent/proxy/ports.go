@@ -17,6 +17,7 @@ import (
 	"skein/agent/connlimit"
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/runtime/immutable"
 )
 
 const (
@@ -47,7 +48,7 @@ type ports struct {
 	mu       sync.Mutex
 	all      [2]port
 	wanted   bool
-	services map[string]*api.ServiceEndpoint
+	services immutable.Map[string, *api.ServiceEndpoint]
 	retry    *time.Timer
 }
 
@@ -73,7 +74,7 @@ func newPorts(cfg Config, handler http.Handler, tlsConfig *tls.Config, changed f
 }
 
 // set opens or closes the ports. services are those of the mesh table.
-func (ps *ports) set(ctx context.Context, wanted bool, services map[string]*api.ServiceEndpoint) {
+func (ps *ports) set(ctx context.Context, wanted bool, services immutable.Map[string, *api.ServiceEndpoint]) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.wanted, ps.services = wanted, services
@@ -160,7 +161,7 @@ func loadFile(ctx context.Context, store FDStore, name string) (*os.File, error)
 
 // taken names who has a port. Published ports have no socket, so a bind would not tell.
 func (ps *ports) taken(ctx context.Context, p *port) (problem string) {
-	for _, s := range ps.services {
+	for s := range ps.services.Values() {
 		for _, c := range s.Ports {
 			if c.Protocol == "tcp" && int(c.Published) == p.number {
 				problem = max(problem, fmt.Sprintf("port %d is published by service %s", p.number, s.Name))

@@ -7,7 +7,6 @@ package proxy
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -52,6 +51,7 @@ type Proxy struct {
 	news      chan struct{} // capacity 1: the leader should get a report at once
 	open      atomic.Int64  // requests
 	mu        sync.Mutex    // orders changes of the table
+	builder   *builder
 }
 
 // New returns a proxy without routes.
@@ -62,6 +62,8 @@ func New(cfg Config) *Proxy {
 	p.table.Store(&table{replaced: make(chan struct{})})
 	p.advice.Store(&advice{})
 	p.health.probed = make(chan struct{})
+	p.health.needsProbes = make(chan struct{}, 1)
+	p.builder = newBuilder(cfg.Logger)
 	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)
 	p.ports.trusted = func(a netip.Addr) bool { return p.ports.balancer(a) || p.table.Load().trusts(a) }
 	p.ports.balancer = func(a netip.Addr) bool { return contains(p.table.Load().clusterProxies(), a) }
@@ -95,13 +97,12 @@ func (p *Proxy) Retire(ctx context.Context) {
 }
 
 func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
-	mesh := tables.Mesh
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.table.Load()
-	t := old.next(mesh, mesh.Nodes.Get(tables.NodeIndex).GetSite(), p.cfg.Logger)
+	t, departures := p.builder.apply(old, tables)
 	if listen {
-		t.whereabouts = whereaboutsOf(tables, t.services)
+		t.whereabouts = p.builder.whereabouts()
 	}
 	if t.emptied = old.emptied; !old.active() {
 		t.emptied = make(chan struct{})
@@ -111,15 +112,20 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	p.certs.use(ctx, listen && t.active())
 	p.table.Store(t)
 	close(old.replaced)
-	for key, b := range old.backends {
-		b.follow(mesh.Endpoints.Get(key.task).GetState(), t.backends[key] == b)
+	for _, d := range departures {
+		d.backend.disconnect(d.state)
 	}
-	p.ports.set(ctx, listen && t.active(), maps.Collect(mesh.Services.All()))
+	if t.whereabouts.needsOthers {
+		wake(p.health.needsProbes)
+	}
+	p.ports.set(ctx, listen && t.active(), tables.Mesh.Services)
 }
 
-func (p *Proxy) reportSoon() {
+func (p *Proxy) reportSoon() { wake(p.news) }
+
+func wake(c chan<- struct{}) {
 	select {
-	case p.news <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

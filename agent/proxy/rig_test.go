@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
 
 	"skein/agent"
 	"skein/manager/api"
@@ -162,7 +163,9 @@ func (r *rig) endpoint(service, id string, revision uint64, port int) {
 }
 
 func (r *rig) state(task, state string) {
-	r.mesh.Endpoints.Get(task).State = state
+	e := proto.CloneOf(r.mesh.Endpoints.Get(task))
+	e.State = state
+	r.mesh.Endpoints = r.mesh.Endpoints.With(task, e)
 	r.apply()
 }
 

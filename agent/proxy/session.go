@@ -77,7 +77,7 @@ func (x *exchange) keepSession(s session) {
 		x.setCookie("", b.cookie)
 	case x.to.Sticky:
 	case divides(split):
-		met = version{split.Revisions[0], x.to.poolOf(b) == &x.to.canary}
+		met = version{split.Revisions[0], x.to.isCanary(b)}
 	case split == nil && met.canary != 0 && b.revision >= met.canary:
 		met.isNew = true
 	}

@@ -1,30 +1,32 @@
 package proxy
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
-	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	"skein/agent"
 	"skein/manager/api"
 	"skein/manager/api/route"
 )
 
-// table is one version of the routes and their tasks. It does not change.
+// table is one version of what the proxy knows. Only the rotations of its targets change, and a newer table follows each such change.
 type table struct {
-	hosts    map[string][]*target // the longest path first
-	services map[string]*service
-	backends map[backendKey]*backend // also those that drain
-	nodes    map[uint32]*peer
+	routes
 	replaced chan struct{} // closed when there is a newer one
 	emptied  chan struct{} // closed when a later one has no route
 
 	whereabouts whereabouts
+}
+
+// routes is shared from table to table until the record of a service changes.
+type routes struct {
+	hosts    map[string][]*target // in the order of compareTargets
+	services map[string]*service
 }
 
 // service is a decoded record of the mesh table.
@@ -33,7 +35,7 @@ type service struct {
 	record  *api.ServiceEndpoint
 	traffic *traffic // passed on from table to table
 	targets []*target
-	drains  bool // a task is ending its requests, and its successor may be waiting for that
+	drains  atomic.Bool // a task is ending its requests, and its successor may be waiting for that
 
 	ejector       *ejector
 	updatingSince time.Time // when this node first saw the update in progress
@@ -42,10 +44,9 @@ type service struct {
 // target is a route with its ready tasks.
 type target struct {
 	route.Route
-	service      *service
-	totals       *totals // passed on from table to table
-	rest, canary pool    // canary: those that the service's split names
-	sticky       map[string]*backend
+	service  *service
+	totals   *totals // passed on from table to table
+	rotation atomic.Pointer[rotation]
 }
 
 func (t *table) active() bool { return len(t.services) > 0 }
@@ -62,89 +63,89 @@ func (t *table) trusts(a netip.Addr) bool {
 	return false
 }
 
-// next builds the table that follows t. Counters and connections to tasks are carried over.
-func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
-	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: make(map[backendKey]*backend, len(t.backends)), nodes: map[uint32]*peer{}, replaced: make(chan struct{})}
-	for id, rec := range mesh.Services.All() {
-		if len(rec.RoutesJson) == 0 {
-			continue
+// with returns the routes after a change of some services, of which those that are nil have no routes any more.
+func (r routes) with(changed map[string]*service) routes {
+	if len(changed) == 0 {
+		return r
+	}
+	next := routes{hosts: make(map[string][]*target, len(r.hosts)), services: make(map[string]*service, len(r.services))}
+	maps.Copy(next.hosts, r.hosts)
+	maps.Copy(next.services, r.services)
+	for id, s := range changed {
+		if old := r.services[id]; old != nil {
+			delete(next.services, id)
+			next.removeTargets(old)
 		}
-		if err := n.addService(rec, t.services[id]); err != nil {
-			log.Error("the routes of a service cannot be read", "service", rec.Name, "err", err)
-		}
-	}
-	if !n.active() {
-		return n
-	}
-	for e := range mesh.Endpoints.Values() {
-		n.addEndpoint(e, site != "" && mesh.Nodes.Get(e.NodeIndex).GetSite() == site, t)
-	}
-	for _, s := range n.services {
-		for _, to := range s.targets {
-			s.ejector.keepHalf(to.rest.backends)
+		if s != nil {
+			next.services[id] = s
+			next.addTargets(s)
 		}
 	}
-	n.reservePage()
-	for _, targets := range n.hosts {
-		slices.SortFunc(targets, func(a, b *target) int {
-			return cmp.Or(len(b.Path)-len(a.Path), cmp.Compare(a.service.Created, b.service.Created), cmp.Compare(a.service.record.ServiceId, b.service.record.ServiceId))
-		})
-	}
-	return n
+	return next
 }
 
-func (t *table) addService(rec *api.ServiceEndpoint, old *service) error {
+// removeTargets and addTargets copy the list of a host, since requests may be reading it.
+func (r routes) removeTargets(s *service) {
+	for _, to := range s.targets {
+		r.hosts[to.Host] = slices.DeleteFunc(slices.Clone(r.hosts[to.Host]), func(other *target) bool { return other == to })
+		if len(r.hosts[to.Host]) == 0 {
+			delete(r.hosts, to.Host)
+		}
+	}
+}
+
+func (r routes) addTargets(s *service) {
+	for _, to := range s.targets {
+		targets := r.hosts[to.Host]
+		at, _ := slices.BinarySearchFunc(targets, to, compareTargets)
+		r.hosts[to.Host] = slices.Concat(targets[:at], []*target{to}, targets[at:])
+	}
+}
+
+// compareTargets puts the longest path first, then the oldest service. The web page precedes all, which leaves them no path of its host.
+func compareTargets(a, b *target) int {
+	switch {
+	case a.isPage() && !b.isPage():
+		return -1
+	case b.isPage() && !a.isPage():
+		return +1
+	}
+	return cmp.Or(len(b.Path)-len(a.Path), cmp.Compare(a.service.Created, b.service.Created), cmp.Compare(a.service.record.ServiceId, b.service.record.ServiceId))
+}
+
+// newService decodes a record, and carries the counters of the one before over. It returns nil if the record is nil or has no routes.
+func newService(record *api.ServiceEndpoint, old *service) (*service, error) {
+	if len(record.GetRoutesJson()) == 0 {
+		return nil, nil
+	}
 	if old == nil {
 		old = &service{traffic: &traffic{}, ejector: &ejector{}}
 	}
-	s := &service{record: rec, traffic: old.traffic, ejector: old.ejector, updatingSince: old.updatingSince}
-	if bytes.Equal(old.record.GetRoutesJson(), rec.RoutesJson) {
-		s.Service = old.Service
-	} else if err := json.Unmarshal(rec.RoutesJson, &s.Service); err != nil {
-		return err
+	s := &service{record: record, traffic: old.traffic, ejector: old.ejector, updatingSince: old.updatingSince}
+	if err := json.Unmarshal(record.RoutesJson, &s.Service); err != nil {
+		return nil, err
 	}
 	if s.Updating && !old.Updating {
 		s.updatingSince = time.Now()
 	}
 	for _, r := range s.Routes {
-		to := &target{Route: r, service: s, totals: old.totalsOf(r), sticky: map[string]*backend{}}
-		s.targets, t.hosts[r.Host] = append(s.targets, to), append(t.hosts[r.Host], to)
+		to := &target{Route: r, service: s, totals: old.totalsOf(r)}
+		to.rotation.Store(&rotation{})
+		s.targets = append(s.targets, to)
 	}
-	t.services[rec.ServiceId] = s
-	return nil
+	return s, nil
 }
 
-func (t *table) addEndpoint(e *api.TaskEndpoint, near bool, old *table) {
-	s := t.services[e.ServiceId]
-	if s == nil || len(e.RoutePorts) != len(s.targets) {
-		return
+// rotate changes the tasks of the service's routes.
+func (s *service) rotate(changes map[*target][]membership, drains bool) {
+	// A request that finds no task must already see the drain that it is to wait for.
+	if drains {
+		s.drains.Store(true)
 	}
-	addr, err := netip.ParseAddr(e.Addr4)
-	if err != nil {
-		return
+	for to, list := range changes {
+		to.rotate(list)
 	}
-	s.drains = s.drains || e.State == stateDraining
-	if t.nodes[e.NodeIndex] == nil {
-		t.nodes[e.NodeIndex] = cmp.Or(old.nodes[e.NodeIndex], &peer{})
-	}
-	for i, to := range s.targets {
-		key := backendKey{e.TaskId, netip.AddrPortFrom(addr, uint16(e.RoutePorts[i])), e.Revision, to.Timeout}
-		b := cmp.Or(t.backends[key], old.backends[key])
-		if e.State == stateReady {
-			if b == nil || b.draining { // a task that returns to rotation must not inherit the end of its streams
-				b = newBackend(key, t.nodes[e.NodeIndex])
-			}
-			to.add(b, near)
-		}
-		if b == nil {
-			continue
-		}
-		t.backends[key] = b
-		if e.State == stateDraining && s.StreamGrace > 0 && !b.draining {
-			b.draining = true
-			time.AfterFunc(s.StreamGrace, b.endStreams)
-		}
-	}
+	s.drains.Store(drains)
 }
 
 // find returns the route with the longest path of the host, else of the wildcard above it; nil if there is none.
@@ -170,51 +171,4 @@ func (to *target) stripped() string {
 		return ""
 	}
 	return strings.TrimSuffix(to.Path, "/")
-}
-
-func (to *target) add(b *backend, near bool) {
-	p := to.poolOf(b)
-	p.backends = append(p.backends, b)
-	if near {
-		p.near = append(p.near, b)
-	}
-	if to.Sticky {
-		to.sticky[b.cookie] = b
-	}
-}
-
-func (to *target) poolOf(b *backend) *pool {
-	if split := to.service.Split; split != nil && slices.Contains(split.Revisions, b.revision) {
-		return &to.canary
-	}
-	return &to.rest
-}
-
-// pick chooses a task that was not tried; nil if there is none.
-func (to *target) pick(s session, tried []*backend, trial trial) *backend {
-	first, second, strict := &to.rest, &to.canary, false
-	split := to.service.Split
-	if split != nil {
-		if s.version.draw(split) {
-			first, second = second, first
-		}
-		strict = !divides(split) && len(first.backends) > 0
-	}
-	if b := to.sticky[s.task]; b != nil && !slices.Contains(tried, b) && (!strict || to.poolOf(b) == first) {
-		if !b.record.ejection.Load().endsSessions() || trial.covers(b) {
-			return b
-		}
-		if divides(split) { // the client changes its task, and keeps its version
-			first, second = &to.rest, &to.canary
-		}
-	}
-	if split == nil && s.version.isNew { // the rolling update after a promotion takes nobody back
-		if b := first.pick(choice{tried: tried, trial: trial, oldest: s.version.canary}); b != nil {
-			return b
-		}
-	}
-	if b := first.pick(choice{tried: tried, trial: trial}); b != nil || strict {
-		return b
-	}
-	return second.pick(choice{tried: tried, trial: trial})
 }
