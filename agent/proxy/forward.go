@@ -75,6 +75,7 @@ func (x *exchange) forward() {
 	traffic := x.to.service.traffic
 	traffic.inFlight.Add(1)
 	defer traffic.inFlight.Add(-1)
+	wake(x.proxy.activity)
 	defer x.finish() // also when a broken response aborts the handler
 	kind := x.in.Header.Get("Content-Type")
 	x.grpc = x.in.ProtoMajor == 2 && strings.HasPrefix(kind, "application/grpc") && !strings.HasPrefix(kind, "application/grpc-web")

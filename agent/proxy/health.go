@@ -108,6 +108,7 @@ func (p *Proxy) stale() bool {
 // serveHealth tells a load balancer whether to send clients to this node. An app that is down is down on all nodes, and changes nothing.
 func (p *Proxy) serveHealth(w http.ResponseWriter, r *http.Request) {
 	p.health.checkedAt.Store(new(time.Now()))
+	wake(p.activity)
 	if where := p.table.Load().whereabouts; where.needsOthers && !where.readyHere {
 		// A node that has just booted must not draw clients before it knows that it reaches their tasks.
 		await(r.Context(), p.health.probed)

@@ -18,6 +18,7 @@ import (
 const (
 	reportWait  = 3 * time.Second        // a manager that takes longer is given up for another
 	reportGap   = 100 * time.Millisecond // between two reports, whatever clients do
+	adviceDelay = 3 * time.Second        // within it a deploy has named the services that it compares
 	redialPause = 500 * time.Millisecond // up to twice as much
 )
 
@@ -76,36 +77,80 @@ func (p *Proxy) followCertificates(ctx context.Context, leader api.RoutesClient,
 
 // report sends each count at most once: those of a report that fails are lost.
 func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID string) error {
+	connected := time.Now()
 	var sent time.Time
-	for due := true; ; {
-		r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
-		r.CutOff = p.cutOff()
-		r.Retiring = p.health.retiring.Load() || p.stale()
-		for id, s := range p.table.Load().services {
-			// The leader blames an update for failed requests only once it has heard that all nodes are alive.
-			due = due || s.Updating
-			counts, busy := s.traffic.take()
-			counts.Ejected = p.ejections(s)
-			if busy || len(counts.Ejected) > 0 {
-				r.Services[id] = counts
-			}
+	for due := true; ctx.Err() == nil; {
+		select {
+		case <-p.activity: // this report covers it
+		default:
 		}
+		r := p.takeReport()
 		// The health path follows the advice, which has to be recent while a load balancer acts on it.
-		due = due || r.CutOff || p.health.checked()
-		if due || len(r.Services)+len(r.Domains) > 0 || time.Since(sent) >= route.ReportIdle {
+		busy := len(r.Services)+len(r.Domains) > 0 || r.CutOff || p.health.checked() || p.mayBeJudged(connected)
+		if due || busy || time.Since(sent) >= route.ReportIdle {
 			if err := p.send(ctx, leader, nodeID, r); err != nil {
 				return err
 			}
 			sent = time.Now()
-			await(ctx, time.After(reportGap))
 		}
-		due = len(r.Services) > 0 // the leader must hear that they have ended
+		urgent := p.awaitNextReport(ctx, sent, busy)
+		due = urgent || len(r.Services) > 0 // the leader must hear that the requests have ended
+	}
+	return ctx.Err()
+}
+
+// takeReport returns what there is to report, and begins to count anew.
+func (p *Proxy) takeReport() route.Report {
+	r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
+	r.CutOff = p.cutOff()
+	r.Retiring = p.health.retiring.Load() || p.stale()
+	for id, s := range p.table.Load().services {
+		counts, busy := s.traffic.take()
+		counts.Ejected = p.ejections(s)
+		if busy || len(counts.Ejected) > 0 {
+			r.Services[id] = counts
+		}
+	}
+	return r
+}
+
+// mayBeJudged reports whether the leader may be judging an update by its answers. It blames one for failed requests only once it has
+// heard that all nodes are alive. Nobody judges a plain "service update", but the advice may not tell yet if update or leader are new.
+func (p *Proxy) mayBeJudged(connected time.Time) bool {
+	for _, s := range p.table.Load().services {
+		if !s.Updating {
+			continue
+		}
+		tooEarlyToTell := min(time.Since(s.updatingSince), time.Since(connected)) < adviceDelay
+		if tooEarlyToTell || s.Split != nil || p.trialOf(s).comparison != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitNextReport returns when there may be something to report, and says whether that is urgent. An idle node sleeps from one report
+// to the next.
+func (p *Proxy) awaitNextReport(ctx context.Context, sent time.Time, busy bool) (urgent bool) {
+	pause, activity := route.ReportIdle, p.activity
+	if busy {
+		pause, activity = route.ReportBusy, nil
+	}
+	timer := time.NewTimer(pause - time.Since(sent))
+	defer timer.Stop()
+	for {
 		select {
-		case <-ctx.Done():
-			return ctx.Err()
+		case <-activity:
+			// Each node keeps its own beat, so that a change which reaches all at once does not make all report at once.
+			timer.Reset(route.ReportBusy - time.Since(sent)%route.ReportBusy)
+			activity = nil
 		case <-p.news:
-			due = true
-		case <-time.After(route.ReportBusy - reportGap):
+			await(ctx, time.After(reportGap-time.Since(sent)))
+			return true
+		case <-timer.C:
+			return false
+		case <-ctx.Done():
+			return false
 		}
 	}
 }

@@ -49,6 +49,7 @@ type Proxy struct {
 	passwords *password.Checker
 	page      *http.Transport
 	news      chan struct{} // capacity 1: the leader should get a report at once
+	activity  chan struct{} // capacity 1: the node may not be idle any more
 	open      atomic.Int64  // requests
 	mu        sync.Mutex    // orders changes of the table
 	builder   *builder
@@ -64,6 +65,7 @@ func New(cfg Config) *Proxy {
 	p.health.probed = make(chan struct{})
 	p.health.needsProbes = make(chan struct{}, 1)
 	p.builder = newBuilder(cfg.Logger)
+	p.activity = make(chan struct{}, 1)
 	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)
 	p.ports.trusted = func(a netip.Addr) bool { return p.ports.balancer(a) || p.table.Load().trusts(a) }
 	p.ports.balancer = func(a netip.Addr) bool { return contains(p.table.Load().clusterProxies(), a) }
@@ -100,6 +102,7 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.table.Load()
+	servicesChanged := tables.Mesh.Services != p.builder.mesh.Services
 	t, departures := p.builder.apply(old, tables)
 	if listen {
 		t.whereabouts = p.builder.whereabouts()
@@ -114,6 +117,9 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	close(old.replaced)
 	for _, d := range departures {
 		d.backend.disconnect(d.state)
+	}
+	if servicesChanged {
+		wake(p.activity) // an update may have begun
 	}
 	if t.whereabouts.needsOthers {
 		wake(p.health.needsProbes)

@@ -83,6 +83,7 @@ func (x *exchange) serve(g gates) {
 		x.redirect()
 	case to.MaxBody > 0 && r.ContentLength > to.MaxBody:
 		x.count(0, time.Now(), errBodySize.status)
+		wake(p.activity)
 		x.fail(w, r, errBodySize)
 	default:
 		x.forward()
