@@ -99,6 +99,7 @@ func (l *leadership) current() (ready, moved chan struct{}) {
 func (n *Node) leaderLoop() {
 	n.wg.Go(func() { n.leaders.deliver(n.closed) })
 	defer n.logs.rest.lead(false)
+	defer n.logs.idleBeats.noteActivity()
 	told := false
 	for {
 		var withdrawn <-chan struct{}
@@ -113,6 +114,7 @@ func (n *Node) leaderLoop() {
 		case <-withdrawn: // Raft's own notice comes only when the disk is back.
 		}
 		n.logs.rest.lead(leads)
+		n.logs.idleBeats.noteActivity()
 		if told {
 			n.leaders.push(false)
 			told = false
@@ -162,7 +164,10 @@ func (n *Node) Linearizable(ctx context.Context) error {
 	}
 	commit := n.raft.CommitIndex()
 	if !n.stalled() {
-		if err := n.askRaft(ctx, n.raft.VerifyLeader); err != nil {
+		n.logs.idleBeats.beginRead()
+		err := n.askRaft(ctx, n.raft.VerifyLeader)
+		n.logs.idleBeats.endRead()
+		if err != nil {
 			return n.mapError(doing, err)
 		}
 	}

@@ -22,13 +22,14 @@ const damageAdvice = "on another manager demote or remove this node (docker node
 // that failed, or an entry that does not read back, ends the process: raft itself would only log it and go on.
 type logStore struct {
 	*raftboltdb.BoltStore
-	path     string
-	progress *progress
-	rest     rest
-	reserve  *reserve
-	cipher   Cipher // may be nil
-	die      func(code int, err error)
-	fault    atomic.Pointer[func() error] // tests: the next write's error
+	path      string
+	progress  *progress
+	rest      rest
+	idleBeats idleBeats
+	reserve   *reserve
+	cipher    Cipher // may be nil
+	die       func(code int, err error)
+	fault     atomic.Pointer[func() error] // tests: the next write's error
 }
 
 func openLogStore(path string, p *progress, r *reserve, c Cipher, die func(int, error)) (_ *logStore, err error) {
@@ -70,6 +71,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 			s.progress.appended(l.Index)
 		}
 		s.rest.appended(l.Index)
+		s.idleBeats.noteActivity()
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"skein/runtime/aligned"
 )
 
 // Followers notice the loss of their leader one after the other.
@@ -39,6 +41,9 @@ func (n *Node) pulse(now time.Time) time.Duration {
 	heartbeat := n.applyTicks(n.raft.State())
 	if n.alone() {
 		return stallRest
+	}
+	if n.raft.State() == raft.Leader {
+		return aligned.Next(2 * n.cfg.Timing.idleBeat())
 	}
 	leader, id := n.raft.LeaderWithID()
 	last := n.raft.LastContact()

@@ -2,7 +2,8 @@ package consensus
 
 import (
 	"sync"
-	"time"
+
+	"skein/runtime/aligned"
 )
 
 // rest holds up the replication to idle followers, which raft would wake after each Timing.Commit.
@@ -13,7 +14,7 @@ type rest struct {
 	ended   chan struct{} // nil: nobody rests
 }
 
-// after waits for repeatIdle, or until the next entry, an interrupt or the end of the leadership. It reports whether this manager still
+// after waits for up to repeatIdle, or until the next entry, an interrupt or the end of the leadership. It reports whether this manager still
 // leads and entry is still the last.
 func (r *rest) after(entry uint64) bool {
 	r.mu.Lock()
@@ -26,7 +27,7 @@ func (r *rest) after(entry uint64) bool {
 		r.mu.Unlock()
 		select {
 		case <-ended:
-		case <-time.After(repeatIdle):
+		case <-aligned.After(repeatIdle):
 		}
 		r.mu.Lock()
 	}

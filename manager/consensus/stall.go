@@ -9,9 +9,9 @@ import (
 // Bounds of noticing that this process stood still.
 const (
 	stallTick   = 100 * time.Millisecond
-	stallHeard  = 170 * time.Millisecond // after a heartbeat; by default the next one comes within 160 ms
+	stallHeard  = 270 * time.Millisecond // after a heartbeat; by default the next one comes within 250 ms
 	stallRest   = time.Minute            // between two looks of a manager that is alone
-	stallMax    = 300 * time.Millisecond // well below the heartbeat timeout, after which others may elect a leader
+	stallMax    = 400 * time.Millisecond // well below the heartbeat timeout, after which others may elect a leader
 	stallMemory = 2 * time.Second        // until every answer from before was read
 )
 

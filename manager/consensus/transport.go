@@ -60,6 +60,10 @@ func (g *heartbeatGate) foreign(rpc raft.RPC, logs raft.StableStore) bool {
 
 // AppendEntries implements raft.Transport. Heartbeats take this way.
 func (t quietTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	// A leader that has just been short of processor time may be so again, and needs all of its lease.
+	if isHeartbeat(req) && !t.node.stalls.recent(time.Now()) {
+		t.node.logs.idleBeats.awaitTurn(id, t.node.cfg.Timing.idleBeat())
+	}
 	t.node.stalls.heard()
 	if t.node.withdrawal.active() {
 		return errUnfit
@@ -69,6 +73,7 @@ func (t quietTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	t.node.recordContact(string(id), sent, err)
 	if err != nil { // a follower that has restarted needs the commit index again
 		t.node.logs.rest.interrupt()
+		t.node.logs.idleBeats.noteActivity()
 	}
 	return err
 }

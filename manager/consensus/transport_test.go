@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"skein/runtime/aligned"
 )
 
 type countingPipeline struct {
@@ -74,7 +76,7 @@ func TestRestDelaysNoEntryAndNoCommit(t *testing.T) {
 			repeat(7, commit, 0, 1)
 			time.Sleep(repeatEvery)
 			repeat(7, commit, 0, 1)
-			repeat(7, commit, time.Duration(commit-6)*repeatIdle, int(commit-6)) // only when all is committed
+			repeat(7, commit, time.Duration(commit-6)*aligned.Next(repeatIdle), int(commit-6)) // only when all is committed
 		}
 		time.AfterFunc(time.Millisecond, r.interrupt)
 		repeat(7, 7, time.Millisecond, 1)
