@@ -18,8 +18,11 @@ import (
 const (
 	keepaliveTime    = 5 * time.Second // a server notices a dead peer after time + timeout; for clients gRPC raises the time to 10 s
 	keepaliveTimeout = 3 * time.Second
-	maxHeaderBytes   = 32 << 10
-	maxStreams       = 4096 // per connection; a forwarding follower and its users share one
+	// windowBytes is how much a sender may have under way: the default limit of Linux for a TCP socket. gRPC would estimate a window by
+	// itself, but for that it follows each heartbeat with a ping, which triples the packets of an idle session.
+	windowBytes    = 4 << 20
+	maxHeaderBytes = 32 << 10
+	maxStreams     = 4096 // per connection; a forwarding follower and its users share one
 	// A session's connection is idle most of the time, and a leader has thousands: the default buffers would take 64 KiB of each.
 	bufferBytes = 8 << 10
 )
@@ -31,6 +34,8 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.Creds(muxCredentials{}),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes),
 		grpc.MaxConcurrentStreams(maxStreams),
+		grpc.StaticStreamWindowSize(windowBytes),
+		grpc.StaticConnWindowSize(windowBytes),
 		grpc.ReadBufferSize(bufferBytes),
 		grpc.WriteBufferSize(bufferBytes),
 		grpc.SharedWriteBuffer(true),
@@ -52,6 +57,12 @@ func ClientOptions(conf *tls.Config) []grpc.DialOption {
 	}
 }
 
+// FixedWindows are the options for a connection to a manager, see windowBytes. Connections to nodes keep gRPC's small first window,
+// because a manager may read the logs of a thousand nodes for one slow client.
+func FixedWindows() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithStaticStreamWindowSize(windowBytes), grpc.WithStaticConnWindowSize(windowBytes)}
+}
+
 // DialGRPC makes a gRPC client connection to a node's port. It connects when first used.
 func (m *Mux) DialGRPC(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return DialGRPC(addr, m.client, opts...)
@@ -71,7 +82,7 @@ func (c muxCredentials) ClientHandshake(ctx context.Context, _ string, raw net.C
 	}
 	conf := c.client.Clone()
 	conf.NextProtos = []string{api.ALPNGRPC}
-	tc := tls.Client(raw, conf)
+	tc := tls.Client(withRawCalls(raw), conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, nil, err

@@ -167,7 +167,7 @@ func (m *Mux) handshake(ctx context.Context, raw net.Conn, silent *waiting) (*Co
 		}
 		return inner(hello)
 	}
-	tc := tls.Server(raw, conf)
+	tc := tls.Server(withRawCalls(raw), conf)
 	err := tc.HandshakeContext(ctx)
 	if speaks != nil {
 		m.handshakes.done(speaks)
@@ -251,7 +251,7 @@ func DialBy(ctx context.Context, dial func(context.Context, string) (net.Conn, e
 	}
 	conf = conf.Clone()
 	conf.NextProtos = []string{alpn}
-	tc := tls.Client(raw, conf)
+	tc := tls.Client(withRawCalls(raw), conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("%s: %w", addr, err)

@@ -201,7 +201,9 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 }
 
 func (n *clusterNode) dialManager(addr string) (*grpc.ClientConn, error) {
-	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager), append(n.dialOptions(addr == n.settings.RPCAddr), grpc.WithChainUnaryInterceptor(n.addHeaders))...)
+	opts := append(transport.FixedWindows(), grpc.WithChainUnaryInterceptor(n.addHeaders))
+	opts = append(opts, n.dialOptions(addr == n.settings.RPCAddr)...)
+	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager), opts...)
 }
 
 func (n *clusterNode) addHeaders(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
@@ -225,7 +227,7 @@ func (n *clusterNode) reach(addr string) string {
 
 func (n *clusterNode) liveness(packets net.PacketConn) (*liveness.Liveness, error) {
 	return liveness.New(liveness.Config{
-		NodeID: n.id.NodeID(), Advertise: n.addr, Packets: packets, Streams: n.mux.Gossip(), Keys: n.id.GossipKeys(),
+		NodeID: n.id.NodeID(), Advertise: n.addr, Packets: transport.PacketsWithRawCalls(packets), Streams: n.mux.Gossip(), Keys: n.id.GossipKeys(),
 		Dial: func(ctx context.Context, id, addr string) (net.Conn, error) {
 			return n.dialStream(ctx, id, addr, api.ALPNGossip)
 		},
