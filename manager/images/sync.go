@@ -20,6 +20,14 @@ const (
 
 // SyncImages takes the list of a node's images, and says which of them must stay, which may go, and what to fetch.
 func (s *Server) SyncImages(ctx context.Context, r *api.SyncImagesRequest) (*api.SyncImagesReply, error) {
+	// Each node asks routinely, and is nearly always told to do nothing. That answer is safe even from a leader that has been replaced, so
+	// it is not worth a round trip to the other managers. A node that is about to remove images makes no offer.
+	if r.Offer != nil {
+		reply, changes, err := s.sync(r)
+		if err == nil && len(reply.Old)+len(changes) == 0 && reply.Copy == nil {
+			return reply, nil
+		}
+	}
 	if err := s.cfg.Linearize(ctx); err != nil {
 		return nil, err
 	}
