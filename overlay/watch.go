@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/overlay/probe"
+	"skein/runtime/aligned"
 )
 
 // watchTunnels looks for blocked tunnels until ctx is done.
@@ -28,7 +29,7 @@ func (d *Driver) watchTunnels(ctx context.Context) {
 		if alone {
 			gotPeers = d.watchWake
 		} else {
-			again = time.After(probe.WatchEvery)
+			again = aligned.After(probe.WatchEvery)
 		}
 		select {
 		case <-ctx.Done():

@@ -4,8 +4,8 @@ package aligned
 
 import "time"
 
-// Next returns the time until the clock next shows a multiple of period: more than 0, at most period. Messages to other nodes should not
-// use it, or all nodes would send at once.
+// Next returns the time until the clock next shows a multiple of period: more than 0, at most period. Messages to the leader should not
+// use it, or it would get those of all nodes at once.
 func Next(period time.Duration) time.Duration {
 	return period - time.Duration(uint64(time.Now().UnixNano())%uint64(period))
 }

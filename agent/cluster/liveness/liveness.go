@@ -142,6 +142,7 @@ func (l *Liveness) Run(ctx context.Context) error {
 	if err := l.awaitOthers(ctx, t); err != nil {
 		return err
 	}
+	alignTickers(ctx)
 	if err := l.watch(ctx, t, 1, fewMembers); err != nil {
 		return err
 	}
@@ -158,11 +159,21 @@ func (l *Liveness) watch(ctx context.Context, t *transport, pace time.Duration, 
 	l.list.Store(list)
 	_, _ = list.Join(former[:min(len(former), maxJoinPerRound)]) // the managers are asked next, and may be away
 	l.keepJoined(ctx, list, members)
+	alignTickers(ctx) // This list goes on answering probes until its successor can start.
 	l.list.Store(nil)
 	if err := list.Shutdown(); err != nil {
 		return fmt.Errorf("liveness: shut down: %w", err)
 	}
 	return ctx.Err()
+}
+
+// alignTickers waits for the moment at which to create a memberlist, so that its tickers share their wake-ups with the daemon's others.
+// Nodes then probe at the same time, but each probes a random peer, so no node gets a burst.
+func alignTickers(ctx context.Context) {
+	select {
+	case <-aligned.After(probeInterval):
+	case <-ctx.Done():
+	}
 }
 
 // awaitOthers returns when there is another node to watch. Memberlist wakes a dozen times a second even when it is alone.
