@@ -20,6 +20,9 @@ const (
 	reportGap   = 100 * time.Millisecond // between two reports, whatever clients do
 	adviceDelay = 3 * time.Second        // within it a deploy has named the services that it compares
 	redialPause = 500 * time.Millisecond // up to twice as much
+
+	// reportIdle is just short of the silence after which a manager pings a connection, which saves both sides that ping.
+	reportIdle = route.ReportIdle - 250*time.Millisecond
 )
 
 var (
@@ -87,7 +90,7 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 		r := p.takeReport()
 		// The health path follows the advice, which has to be recent while a load balancer acts on it.
 		busy := len(r.Services)+len(r.Domains) > 0 || r.CutOff || p.health.checked() || p.mayBeJudged(connected)
-		if due || busy || time.Since(sent) >= route.ReportIdle {
+		if due || busy || time.Since(sent) >= reportIdle {
 			if err := p.send(ctx, leader, nodeID, r); err != nil {
 				return err
 			}
@@ -132,7 +135,7 @@ func (p *Proxy) mayBeJudged(connected time.Time) bool {
 // awaitNextReport returns when there may be something to report, and says whether that is urgent. An idle node sleeps from one report
 // to the next.
 func (p *Proxy) awaitNextReport(ctx context.Context, sent time.Time, busy bool) (urgent bool) {
-	pause, activity := route.ReportIdle, p.activity
+	pause, activity := reportIdle, p.activity
 	if busy {
 		pause, activity = route.ReportBusy, nil
 	}

@@ -55,11 +55,11 @@ func TestWhenANodeReports(t *testing.T) {
 		comparisons map[string]*api.Comparison
 		want        []float64
 	}{
-		"idle":            {func(*Proxy) {}, nil, []float64{0, 5, 10}},
-		"urgent news":     {(*Proxy).reportSoon, nil, []float64{0, 2.5, 7.5}},
-		"a request":       {request, nil, []float64{0, 3, 4, 9}},
+		"idle":            {func(*Proxy) {}, nil, []float64{0, 4.75, 9.5}},
+		"urgent news":     {(*Proxy).reportSoon, nil, []float64{0, 2.5, 7.25}},
+		"a request":       {request, nil, []float64{0, 3, 4, 8.75}},
 		"a load balancer": {func(p *Proxy) { checkHealth(p, false) }, nil, eachSecond},
-		"a plain update":  {setService(route.Service{Updating: true}), nil, []float64{0, 3, 4, 5, 10}},
+		"a plain update":  {setService(route.Service{Updating: true}), nil, []float64{0, 3, 4, 5, 9.75}},
 		"a deploy":        {setService(route.Service{Updating: true}), map[string]*api.Comparison{"web": {}}, eachSecond},
 		"a canary":        {setService(route.Service{Updating: true, Split: &route.Split{}}), nil, eachSecond},
 	} {
