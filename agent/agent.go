@@ -324,7 +324,7 @@ func (a *Agent) assign(u *api.AssignmentUpdate) {
 		wake(a.news)
 		return
 	}
-	a.tasks.Update(set, u.Removed, u.Networks)
+	a.tasks.Update(set, u.Removed, networks)
 }
 
 // replay merges a frame of the journal while it is loaded. A frame that does not fit is skipped: managers will say it again.

@@ -100,6 +100,9 @@ func (k *knowledge) mergeAssignments(u *api.AssignmentUpdate) error {
 	for _, n := range u.Networks {
 		k.networks[n.Id] = n
 	}
+	for _, id := range u.RemovedNetworks {
+		delete(k.networks, id)
+	}
 	for _, a := range u.Set {
 		old := k.assignments[a.TaskId]
 		c, err := complete(a, old, k.templates)

@@ -226,3 +226,18 @@ func TestRetryDelay(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedNetworksAreForgotten(t *testing.T) {
+	k := newKnowledge()
+	for _, u := range []*api.AssignmentUpdate{
+		{Sequence: 1, Full: true, Networks: []*api.NetworkRecord{{Id: "stays"}, {Id: "goes"}}},
+		{Sequence: 2, RemovedNetworks: []string{"goes"}},
+	} {
+		if err := k.merge(assignments(u)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, networks := k.assigned(); len(networks) != 1 || networks[0].Id != "stays" {
+		t.Errorf("the node knows the networks %v", networks)
+	}
+}

@@ -3,7 +3,6 @@ package task
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"sync"
 	"time"
 
@@ -103,8 +102,7 @@ func (m *Manager) Set(s Set) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	wanted := make(map[string]bool, len(s.Assignments))
-	m.networks = map[string]*api.NetworkRecord{}
-	m.learnLocked(s.Networks)
+	m.networks = networksByID(s.Networks)
 	for _, a := range s.Assignments {
 		wanted[a.TaskId] = true
 		m.assignLocked(a, s.Known[a.TaskId])
@@ -125,11 +123,11 @@ func (m *Manager) Set(s Set) {
 	}
 }
 
-// Update changes what this node must run.
+// Update changes what this node must run. networks are all that the node knows, not only the new ones.
 func (m *Manager) Update(set []*api.Assignment, removed []string, networks []*api.NetworkRecord) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.learnLocked(networks)
+	m.networks = networksByID(networks)
 	for _, a := range set {
 		m.assignLocked(a, nil)
 	}
@@ -169,10 +167,13 @@ func (m *Manager) Reports() []*api.TaskReport {
 	return out
 }
 
-func (m *Manager) learnLocked(networks []*api.NetworkRecord) {
+// networksByID makes a map that is never changed, so that workers can share it.
+func networksByID(networks []*api.NetworkRecord) map[string]*api.NetworkRecord {
+	byID := make(map[string]*api.NetworkRecord, len(networks))
 	for _, n := range networks {
-		m.networks[n.Id] = n
+		byID[n.Id] = n
 	}
+	return byID
 }
 
 func (m *Manager) assignLocked(a *api.Assignment, known *api.TaskReport) {
@@ -180,7 +181,7 @@ func (m *Manager) assignLocked(a *api.Assignment, known *api.TaskReport) {
 		w.update(a)
 		return
 	}
-	w := newWorker(m.cfg, a, maps.Clone(m.networks), known)
+	w := newWorker(m.cfg, a, m.networks, known)
 	m.workers[a.TaskId] = w
 	w.setSession(m.connected, m.lostAt)
 	if m.ctx != nil && !m.retiring {

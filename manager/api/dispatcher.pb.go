@@ -1691,17 +1691,18 @@ func (x *ManagerPeer) GetLeader() bool {
 // AssignmentUpdate: full replaces the agent's set, otherwise set and removed are merged into it. A full set comes in parts, of which all
 // but the last say more; it takes effect with the last one, whose total is the number of its tasks.
 type AssignmentUpdate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"` // 1 for the first part of a full set, then consecutive
-	Full          bool                   `protobuf:"varint,2,opt,name=full,proto3" json:"full,omitempty"`
-	Set           []*Assignment          `protobuf:"bytes,3,rep,name=set,proto3" json:"set,omitempty"`
-	Removed       []string               `protobuf:"bytes,4,rep,name=removed,proto3" json:"removed,omitempty"`     // task ids: stop if running, then forget
-	Networks      []*NetworkRecord       `protobuf:"bytes,5,rep,name=networks,proto3" json:"networks,omitempty"`   // every network that the set refers to (with full), or those new to the node
-	Templates     []*Template            `protobuf:"bytes,6,rep,name=templates,proto3" json:"templates,omitempty"` // those new in this session
-	More          bool                   `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
-	Total         uint32                 `protobuf:"varint,8,opt,name=total,proto3" json:"total,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Sequence        uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"` // 1 for the first part of a full set, then consecutive
+	Full            bool                   `protobuf:"varint,2,opt,name=full,proto3" json:"full,omitempty"`
+	Set             []*Assignment          `protobuf:"bytes,3,rep,name=set,proto3" json:"set,omitempty"`
+	Removed         []string               `protobuf:"bytes,4,rep,name=removed,proto3" json:"removed,omitempty"`     // task ids: stop if running, then forget
+	Networks        []*NetworkRecord       `protobuf:"bytes,5,rep,name=networks,proto3" json:"networks,omitempty"`   // every network that the set refers to (with full), or those new to the node
+	Templates       []*Template            `protobuf:"bytes,6,rep,name=templates,proto3" json:"templates,omitempty"` // those new in this session
+	More            bool                   `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
+	Total           uint32                 `protobuf:"varint,8,opt,name=total,proto3" json:"total,omitempty"`
+	RemovedNetworks []string               `protobuf:"bytes,9,rep,name=removed_networks,json=removedNetworks,proto3" json:"removed_networks,omitempty"` // ids of networks that were sent in this session and no longer exist
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AssignmentUpdate) Reset() {
@@ -1788,6 +1789,13 @@ func (x *AssignmentUpdate) GetTotal() uint32 {
 		return x.Total
 	}
 	return 0
+}
+
+func (x *AssignmentUpdate) GetRemovedNetworks() []string {
+	if x != nil {
+		return x.RemovedNetworks
+	}
+	return nil
 }
 
 // Template is what the tasks of one revision of a service have in common. It is sent once in a session, with the first task that needs it,
@@ -2911,7 +2919,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\vManagerPeer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x19\n" +
 	"\brpc_addr\x18\x02 \x01(\tR\arpcAddr\x12\x16\n" +
-	"\x06leader\x18\x03 \x01(\bR\x06leader\"\xa1\x02\n" +
+	"\x06leader\x18\x03 \x01(\bR\x06leader\"\xcc\x02\n" +
 	"\x10AssignmentUpdate\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04full\x18\x02 \x01(\bR\x04full\x12*\n" +
@@ -2920,7 +2928,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\bnetworks\x18\x05 \x03(\v2\x1b.skein.api.v1.NetworkRecordR\bnetworks\x124\n" +
 	"\ttemplates\x18\x06 \x03(\v2\x16.skein.api.v1.TemplateR\ttemplates\x12\x12\n" +
 	"\x04more\x18\a \x01(\bR\x04more\x12\x14\n" +
-	"\x05total\x18\b \x01(\rR\x05total\"\xae\x02\n" +
+	"\x05total\x18\b \x01(\rR\x05total\x12)\n" +
+	"\x10removed_networks\x18\t \x03(\tR\x0fremovedNetworks\"\xae\x02\n" +
 	"\bTemplate\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +

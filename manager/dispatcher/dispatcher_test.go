@@ -334,6 +334,31 @@ func TestDefaultLogDriver(t *testing.T) {
 	})
 }
 
+func TestNodeIsToldOfRemovedNetworks(t *testing.T) {
+	bubble(t, func(l *lab) {
+		l.node("w1")
+		tasks := l.tasks("web", "w1", "w1")
+		p := l.dial("w1").hello(&api.Hello{})
+		defer p.cancel()
+		assigned(p)
+		for _, task := range tasks {
+			p.report(&api.TaskReport{TaskId: task, State: uint32(api.TaskFailed)})
+		}
+		time.Sleep(time.Second)
+
+		l.apply(&api.Change{Kind: &api.Change_DeleteTasks{DeleteTasks: &api.TaskDelete{TaskIds: tasks[:1]}}})
+		if removed := assigned(p).RemovedNetworks; len(removed) > 0 {
+			t.Errorf("the networks %v are called removed, and still exist", removed)
+		}
+		l.apply(&api.Change{Kind: &api.Change_DeleteTasks{DeleteTasks: &api.TaskDelete{TaskIds: tasks[1:]}}},
+			&api.Change{Kind: &api.Change_DeleteService{DeleteService: id("web")}},
+			&api.Change{Kind: &api.Change_DeleteNetwork{DeleteNetwork: id("net")}})
+		if removed := assigned(p).RemovedNetworks; !slices.Equal(removed, []string{id("net")}) {
+			t.Errorf("removed networks: %v, want that of the service", removed)
+		}
+	})
+}
+
 func TestUpdatesCarryOnlyWhatChanged(t *testing.T) {
 	bubble(t, func(l *lab) {
 		l.node("w1", "w2")

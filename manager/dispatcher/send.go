@@ -362,6 +362,8 @@ func (d *Dispatcher) sendChanged(tx store.ReadTx, n *node) {
 		o.add(tx, t, e)
 	}
 	if len(o.u.Set)+len(o.u.Removed) > 0 {
+		// Removed networks are not worth a message of their own, but a session must not collect them for months.
+		o.u.RemovedNetworks = n.session.forgetRemovedNetworks(tx)
 		o.send(false)
 	}
 }
@@ -376,6 +378,17 @@ func (d *Dispatcher) newNetworks(s *session, tx store.ReadTx, t *store.Task) []*
 		}
 	}
 	return out
+}
+
+// forgetRemovedNetworks returns, once, the networks that were sent in this session and no longer exist.
+func (s *session) forgetRemovedNetworks(tx store.ReadTx) (ids []string) {
+	for id := range s.networks {
+		if tx.Network(id) == nil {
+			delete(s.networks, id)
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // greet sends a new session everything: who is who, the full set, the tables.
