@@ -129,14 +129,12 @@ func (r *router) endNetworkFlows(nw *Network) error {
 }
 
 // movable flows can be dealt again. A connection that is just opening cannot: its answer may pass before its entry is deleted.
-func movable(f nft.Flow) bool { return f.Protocol == unix.IPPROTO_UDP }
+const movable = nft.UDPFlows
 
 // end ends all flows that were dealt to backends, and tells their clients.
 func end(ns *link.NS, flows *nft.Syncer, backends ...netip.Addr) error {
-	ended, err := flows.EndDealtFlows(func(nft.Flow) bool { return true }, backends...)
-	if err == nil {
-		err = probe.Reset(ns, ended)
-	}
+	ended, err := flows.EndDealtFlows(nft.AllFlows, backends...)
+	err = errors.Join(err, probe.Reset(ns, ended))
 	if err != nil {
 		return fmt.Errorf("end connections to %v: %w", backends, err)
 	}

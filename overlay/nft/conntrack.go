@@ -57,38 +57,15 @@ type Flow struct {
 // Dealt reports whether the client knows the backend by another address.
 func (f Flow) Dealt() bool { return f.Server.Addr() != f.Backend }
 
-// ForgetFlows deletes the connection tracking entries whose answers come from one of addrs, so that clients of something that is gone are
-// refused or dealt anew instead of waiting for ever. With protocol not zero only entries of that protocol.
+// ForgetFlows deletes the connection tracking entries whose answers come from one of addrs, and counts them. With protocol not zero only
+// entries of that protocol. Any number of addresses costs one search.
 func (s *Syncer) ForgetFlows(protocol byte, addrs ...netip.Addr) (int, error) {
-	ended, err := s.endFlowsOf(addrs, nil, func(f Flow) bool { return protocol == 0 || f.Protocol == protocol })
-	return len(ended), err
-}
-
-// EndDealtFlows deletes those entries that which is true for, of the ones that were dealt to one of addrs, and returns them. The kernel
-// leaves the others out, which on a node that serves routes are nearly all.
-func (s *Syncer) EndDealtFlows(which func(Flow) bool, addrs ...netip.Addr) ([]Flow, error) {
-	var translated link.Attrs
-	translated.Bytes(ctaStatus, binary.BigEndian.AppendUint32(nil, ctDstNAT))
-	translated.Bytes(ctaStatusMask, binary.BigEndian.AppendUint32(nil, ctDstNAT))
-	return s.endFlowsOf(addrs, translated.Encoded(), func(f Flow) bool { return f.Dealt() && which(f) })
-}
-
-// endFlowsOf looks at the entries whose answers come from one of addrs.
-//
-// The kernel's table is one for all namespaces, and looking through it takes milliseconds even when it is empty: the namespace's entries
-// are counted first, and any number of addresses is looked for at once.
-func (s *Syncer) endFlowsOf(addrs []netip.Addr, filter []byte, which func(Flow) bool) ([]Flow, error) {
 	if len(addrs) == 0 {
-		return nil, nil
+		return 0, nil
 	}
-	gone := make(map[netip.Addr]bool, len(addrs))
-	for _, a := range addrs {
-		gone[a] = true
-	}
-	req := flowsOf(addrs)
-	req.Body = append(req.Body, filter...)
-	// The kernel may not know the filter.
-	return s.endFlows(req, func(f Flow) bool { return gone[f.Backend] && which(f) })
+	gone := addrSet(addrs)
+	ended, err := s.endFlows(flowsOf(addrs), func(f Flow) bool { return gone[f.Backend] && (protocol == 0 || f.Protocol == protocol) })
+	return len(ended), err
 }
 
 // EndAnyFlows deletes all entries that which is true for, and returns them.
@@ -118,9 +95,16 @@ func (s *Syncer) EndFlowsTo(which func(Flow) bool, ports ...string) ([]Flow, err
 func (s *Syncer) endFlows(req link.Message, which func(Flow) bool) ([]Flow, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.searchFlows(req, which)
+}
+
+// searchFlows is endFlows for a caller that holds mu. The kernel's table is one for all namespaces, and walking it takes milliseconds
+// even when it is empty, so the namespace's entries are counted first.
+func (s *Syncer) searchFlows(req link.Message, which func(Flow) bool) ([]Flow, error) {
 	if s.noFlows() {
 		return nil, nil
 	}
+	s.searches++
 	var dels []link.Message
 	var ended []Flow
 	err := s.sock.Dump(req, func(_ uint16, b []byte) error {
@@ -140,6 +124,13 @@ func (s *Syncer) endFlows(req link.Message, which func(Flow) bool) ([]Flow, erro
 		return nil, fmt.Errorf("end connections: %w", err)
 	}
 	return ended, nil
+}
+
+// Searches counts how often the syncer had the kernel walk its table of flows.
+func (s *Syncer) Searches() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.searches
 }
 
 // parseFlow reads an entry of a dump, and makes the message that deletes it.

@@ -59,6 +59,9 @@ func (s *Syncer) dump(want *Table) (*Table, error) {
 		return t, nil
 	}
 	for _, set := range t.Sets {
+		if want.Set(set.Name).ledger {
+			continue
+		}
 		elems, err := s.dumpElements(t, set)
 		if err != nil {
 			return nil, err

@@ -76,6 +76,7 @@ func MeshTable(v6family bool, p MeshParams) *Table {
 			loadProto(reg0), loadDport(reg0+1), loadRandom(reg0+2, uint32(n)), lookup("slots", reg0, 1), dnat(true))}})
 	}
 	t.Chains = append(t.Chains, b.raw(), b.rawOut(), b.mark(), b.dnatIn(), b.dnatOut(), b.input(), b.clamp(), b.forward(), b.snat())
+	addLedgers(t, f)
 	return t
 }
 
@@ -258,5 +259,6 @@ func VIPTable(v6family bool, legs string, gateway netip.Addr) *Table {
 			f.rule(notICMP, loadDst(1), vmap("vips", 1))}},
 		&Chain{Name: "snat", Type: "nat", Hook: unix.NF_INET_POST_ROUTING, Priority: prioSNAT, Rules: []Rule{
 			f.rule(loadSrc(reg0), loadDst(reg0+w), in("self", reg0), snat(gateway))}})
+	addLedgers(t, f)
 	return t
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -54,6 +55,7 @@ type Set struct {
 	Key      []Type
 	Value    []Type
 	Verdicts bool
+	ledger   bool // packets fill it, so its elements are not compared; see dealt.go
 	elems    map[string]string
 	changed  map[string]element // keys that differ from the kernel, with what the kernel has
 	written  map[string]element // changed, as the last Sync found it
@@ -189,6 +191,8 @@ type Syncer struct {
 	sock   *link.Socket
 	synced map[*Table]bool // the kernel has the table but for what its sets remember as changed
 	audit  *link.Audit     // nil: nobody watches
+
+	searches int
 }
 
 // NewSyncer opens a netfilter connection into ns.
@@ -203,7 +207,8 @@ func NewSyncer(ns *link.NS) (*Syncer, error) {
 // Close closes the connection; the tables stay.
 func (s *Syncer) Close() error { return s.sock.Close() }
 
-// Load fills a new table with the elements that the kernel's table of this name has, if that has the same rules and sets.
+// Load fills a new table with the elements that the kernel's table of this name has in the sets that both have. Its rules may be those
+// of another version; the next Sync then replaces them.
 func (s *Syncer) Load(t *Table) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,14 +216,31 @@ func (s *Syncer) Load(t *Table) error {
 	if err != nil {
 		return fmt.Errorf("read nft table %s: %w", t.Name, err)
 	}
-	if have == nil || !sameShape(t, have) {
+	if have == nil {
 		return nil
+	}
+	if !sameShape(t, have) {
+		return s.loadCommonSets(t, have)
 	}
 	for _, set := range have.Sets {
 		t.Set(set.Name).elems = set.elems
 		t.Set(set.Name).changed = nil
 	}
 	s.synced[t] = true
+	return nil
+}
+
+func (s *Syncer) loadCommonSets(t, have *Table) error {
+	for _, set := range t.Sets {
+		if set.ledger || !slices.ContainsFunc(have.Sets, set.sameShape) {
+			continue
+		}
+		elems, err := s.dumpElements(t, set)
+		if err != nil {
+			return fmt.Errorf("read nft table %s: %w", t.Name, err)
+		}
+		set.elems = elems
+	}
 	return nil
 }
 
@@ -326,7 +348,7 @@ func sameShape(a, b *Table) bool {
 	}
 	for _, s := range a.Sets {
 		o := sets[s.Name]
-		if o == nil || s.keyLen() != o.keyLen() || s.valueLen() != o.valueLen() || s.Verdicts != o.Verdicts {
+		if o == nil || !s.sameShape(o) {
 			return false
 		}
 	}
@@ -346,6 +368,10 @@ func sameShape(a, b *Table) bool {
 		}
 	}
 	return true
+}
+
+func (s *Set) sameShape(o *Set) bool {
+	return s.Name == o.Name && s.keyLen() == o.keyLen() && s.valueLen() == o.valueLen() && s.Verdicts == o.Verdicts
 }
 
 func (s *Set) keyLen() int   { return fieldsLen(s.Key) }

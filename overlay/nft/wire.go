@@ -120,6 +120,10 @@ func newSet(t *Table, s *Set, id uint32) link.Message {
 		if len(s.Key) > 1 {
 			flags |= setFlagConcat
 		}
+		if s.ledger {
+			flags |= unix.NFT_SET_EVAL | unix.NFT_SET_TIMEOUT
+			a.BE32(unix.NFTA_SET_GC_INTERVAL, uint32(ledgerSweep.Milliseconds()))
+		}
 		a.Str(unix.NFTA_SET_TABLE, t.Name)
 		a.Str(unix.NFTA_SET_NAME, s.Name)
 		a.BE32(unix.NFTA_SET_FLAGS, flags)
