@@ -301,6 +301,7 @@ func (d *Driver) Run(ctx context.Context) error {
 				return nil
 			}
 		}
+		d.forgetOldGateways(time.Now())
 		start := time.Now()
 		compared, err := d.checkIfChanged(ctx)
 		if err != nil {

@@ -82,6 +82,9 @@ func (m *mesh) endFlows() error {
 func (m *mesh) endStrays(known map[netip.Addr]bool) error {
 	ended, err := m.host.NFT.EndAnyFlows(func(f nft.Flow) bool {
 		onMesh := m.cfg.MeshPool.Contains(f.Backend) || (m.cfg.MeshPool6.IsValid() && m.cfg.MeshPool6.Contains(f.Backend))
+		if m.isVacant(f.Backend) {
+			return true
+		}
 		return onMesh && f.Dealt() && !known[f.Backend] && !m.isLocalGateway(f.Backend)
 	})
 	if err != nil {

@@ -107,13 +107,17 @@ func (m *mesh) setGateway(id string, a gateway) error {
 			continue
 		}
 		m.gone = append(m.gone, was)
+		m.former.add(was)
 		if table != nil {
 			maps.DeleteFunc(table.targets, func(_ string, target netip.Addr) bool { return target == was })
 		}
 	}
 	var err error
-	if a.v4.IsValid() { // what used this address before must not be met by what is about to
-		err = m.forgetGateways()
+	if a.v4.IsValid() {
+		err = m.endFlowsToGone()
+	}
+	if m.former.sharesAddress(a) { // what used this address before must not be met by what is about to
+		err = errors.Join(err, m.forgetGateways())
 	}
 	if m.tables[0] == nil {
 		return err
@@ -163,9 +167,9 @@ func (m *mesh) fillGateways() {
 	}
 }
 
-// forgetGateways drops the flows of gateways that are gone.
-func (m *mesh) forgetGateways() error {
-	_, err := m.host.NFT.ForgetFlows(0, m.gone...)
+// endFlowsToGone drops the flows that this node dealt to gateway endpoints that are gone, so that their clients reach another backend.
+func (m *mesh) endFlowsToGone() error {
+	_, err := m.host.NFT.EndDealtFlows(nft.AllFlows, m.gone...)
 	m.gone = nil
 	return err
 }

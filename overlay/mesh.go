@@ -35,7 +35,8 @@ type mesh struct {
 	ends   endings
 	// gateways are the addresses of local gateway endpoints by the tag of their sandbox.
 	gateways map[string]gateway
-	// gone are gateway addresses whose flows are still to be forgotten.
+	former   formerGateways
+	// gone are the former gateway addresses whose flows from this node's published ports are still to be ended.
 	gone []netip.Addr
 	held heldPorts
 }

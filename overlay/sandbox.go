@@ -236,7 +236,7 @@ func (d *Driver) dismiss(ctx context.Context, id string) (*netns.Removal, error)
 	}
 	err = errors.Join(err, d.mesh.setGateway(id, gateway{}), d.applyBridgePorts())
 	if d.leaving.Load() == 0 { // else the last of those that leave at the same time does it for all
-		err = errors.Join(err, d.mesh.forgetGateways())
+		err = errors.Join(err, d.mesh.endFlowsToGone())
 	}
 	return p, err
 }

@@ -182,6 +182,7 @@ var ctDNAT = ctBits(expr.CtKeySTATUS, ctStatusDNAT)
 var ctNotDNAT = exprs(&expr.Ct{Key: expr.CtKeySTATUS, Register: 1},
 	&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: native(ctStatusDNAT), Xor: native(0)},
 	cmp(expr.CmpOpEq, 1, native(0)))
+var ctOriginal = exprs(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: reg0}, cmp(expr.CmpOpEq, reg0, []byte{0}))
 var ctReply = exprs(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: reg0}, cmp(expr.CmpOpEq, reg0, []byte{1}))
 
 // ctMarkIs matches the connection mark under a mask and leaves the whole mark in register 2.

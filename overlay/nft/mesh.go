@@ -171,6 +171,8 @@ func (b meshBuilder) clamp() *Chain {
 func (b meshBuilder) forward() *Chain {
 	w := b.f.addrLen / 4
 	return &Chain{Name: "forward", Type: "filter", Hook: unix.NF_INET_FORWARD, Priority: prioFilter, Rules: b.rules(
+		// A flow from another node may outlive its gateway endpoint, and must not follow the default route then.
+		[]part{ctMarkIs(b.p.MarkBase, b.p.MarkMask), ctOriginal, oifNot(b.p.Gateways), iif(b.p.Device), drop},
 		[]part{ctEstablished, accept},
 		[]part{dstMetadata, iif(b.p.Gateways), loadSrc(1), notIn("metadata", 1), proto(unix.IPPROTO_TCP), resetTCP},
 		[]part{dstMetadata, iif(b.p.Gateways), loadSrc(1), notIn("metadata", 1), unreachable},
