@@ -77,6 +77,9 @@ func (n *Namespace) UDP(states ...byte) ([]Socket, error) { return n.list(unix.I
 const (
 	sockDiagByFamily = 20
 	requestLen       = 56
+	tcpDiagGetSock   = 18
+	tcpRequestLen    = 60 // struct inet_diag_req
+	tcpRequestStates = 52
 	answerLen        = 72
 	infoAttr         = 2 // INET_DIAG_INFO: struct tcp_info
 	infoSent         = 44
@@ -89,15 +92,8 @@ func (n *Namespace) list(protocol byte, states []byte) ([]Socket, error) {
 		return n.listProc(protocol, states)
 	}
 	var out []Socket
-	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
-		req := make([]byte, requestLen)
-		req[0], req[1], req[2] = family, protocol, 1<<(infoAttr-1)
-		var mask uint32
-		for _, s := range states {
-			mask |= 1 << s
-		}
-		binary.NativeEndian.PutUint32(req[4:], mask)
-		err := n.sock.Dump(link.Message{Type: sockDiagByFamily, Body: req}, func(_ uint16, b []byte) error {
+	for _, request := range requests(protocol, states) {
+		err := n.sock.Dump(request, func(_ uint16, b []byte) error {
 			s, err := parse(b)
 			if err == nil {
 				out = append(out, s)
@@ -111,10 +107,33 @@ func (n *Namespace) list(protocol byte, states []byte) ([]Socket, error) {
 			return n.listProc(protocol, states)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("list sockets (family %d, protocol %d): %w", family, protocol, err)
+			return nil, fmt.Errorf("list sockets of protocol %d: %w", protocol, err)
 		}
 	}
 	return out, nil
+}
+
+// requests ask for the sockets of both families. Each request makes the kernel walk a table of all namespaces, and that of TCP is large.
+// The older form of request, which exists only for TCP, covers both families in one walk.
+func requests(protocol byte, states []byte) []link.Message {
+	var mask uint32
+	for _, s := range states {
+		mask |= 1 << s
+	}
+	if protocol == unix.IPPROTO_TCP {
+		body := make([]byte, tcpRequestLen)
+		body[3] = 1 << (infoAttr - 1)
+		binary.NativeEndian.PutUint32(body[tcpRequestStates:], mask)
+		return []link.Message{{Type: tcpDiagGetSock, Body: body}}
+	}
+	var list []link.Message
+	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
+		body := make([]byte, requestLen)
+		body[0], body[1] = family, protocol
+		binary.NativeEndian.PutUint32(body[4:], mask)
+		list = append(list, link.Message{Type: sockDiagByFamily, Body: body})
+	}
+	return list
 }
 
 // parse reads one struct inet_diag_msg and its attributes.
