@@ -54,7 +54,7 @@ func (n *networks) apply(nw *Network, full, peersChanged bool) error {
 	if !full && r.applied != nil && !peersChanged && r.ways == n.underlay.ways.version && sameNetwork(r.applied, nw) {
 		return nil
 	}
-	if full || r.applied == nil || r.applied.MTU != nw.MTU || r.applied.VNI != nw.VNI || peersChanged {
+	if full || r.applied == nil || r.applied.MTU != nw.MTU || r.applied.VNI != nw.VNI || r.applied.Subnet6 != nw.Subnet6 || peersChanged {
 		r.forget()
 		if err := n.setUpRouter(r, nw); err != nil {
 			return fmt.Errorf("network %q: router: %w", nw.Name, err)
@@ -118,6 +118,14 @@ func (n *networks) setUpRouter(r *router, nw *Network) error {
 		return err
 	}
 	r.vx, r.mtu = vx, mtu
+	// Endpoints begin with the setting that they need, because changing it for each is costly.
+	ipv6 := map[string]string{"ipv6/conf/default/disable_ipv6?": "1"}
+	if nw.Subnet6.IsValid() {
+		ipv6 = map[string]string{"ipv6/conf/default/disable_ipv6?": "0", "ipv6/conf/" + ident.VXLANDevice + "/disable_ipv6?": "0"}
+	}
+	if err := r.ns.Sysctl(ipv6); err != nil {
+		return err
+	}
 	gw, gw6 := routerAddrs(nw)
 	msgs := []link.Message{link.Up(ident.Loopback), link.AddAddr(ident.Loopback, ident.Single(gw))}
 	if gw6.IsValid() {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -195,12 +196,32 @@ func writeSysctls(dir int, prefix string, kv map[string]string) error {
 		if optional {
 			k = k[:len(k)-1]
 		}
+		if switchesDeviceIPv6(k) && hasValue(dir, prefix+k, v) {
+			continue
+		}
 		err := writeFile(dir, prefix+k, v)
 		if err != nil && !(optional && errors.Is(err, os.ErrNotExist)) {
 			return reason.Sysctl.About("net/" + k).Mark(fmt.Errorf("set sysctl net/%s to %s: %w", k, v, err))
 		}
 	}
 	return nil
+}
+
+// switchesDeviceIPv6 reports whether a key is disable_ipv6 of one device or the default. A write spins for as long as any other device of the
+// machine is being changed or deleted, even if the value stays. A read does not.
+func switchesDeviceIPv6(key string) bool {
+	return strings.HasSuffix(key, "/disable_ipv6") && !strings.Contains(key, "/all/")
+}
+
+func hasValue(dir int, path, value string) bool {
+	fd, err := unix.Openat(dir, path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	text := make([]byte, len(value)+1)
+	_, err = unix.Read(fd, text)
+	return err == nil && string(text) == value+"\n"
 }
 
 // writeFile writes a file under /proc in one call. The os package would ask the poller first, twice for each file.
