@@ -67,6 +67,9 @@ func (b *bench) builds(ctx context.Context) error {
 		for _, e := range engines {
 			row(what+", "+e.name, walls[what+e.name], cpu[what+e.name])
 		}
+		if docker != nil {
+			target(0.5).printTimes("  CPU of all rounds, over dockerd's", cpu[what+own.name], cpu[what+docker.name])
+		}
 	}
 	return nil
 }

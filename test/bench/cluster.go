@@ -31,7 +31,8 @@ type bench struct {
 	repo   string
 	apis   []*client.Client
 
-	timings *timings // nil unless two builds are compared
+	timings *timings // nil unless they are compared with those of another cluster
+	isSwarm bool     // the nodes run Docker's daemons
 }
 
 func newBench(ctx context.Context, o options) (b *bench, err error) {
@@ -67,7 +68,7 @@ func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 	if err := dev.Down(b.opts.name); err != nil { // of a run that was killed
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, upTime+time.Duration(workers)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 2*upTime+time.Duration(workers)*time.Second)
 	defer cancel()
 	b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: managers, Workers: workers, Binary: b.opts.binary, EqualShares: b.opts.equalShares})
 	if err != nil {
@@ -79,6 +80,11 @@ func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 			return err
 		}
 		b.apis = append(b.apis, api)
+	}
+	if b.isSwarm {
+		if err := b.becomeSwarm(ctx); err != nil {
+			return err
+		}
 	}
 	return b.serve()
 }
@@ -125,6 +131,9 @@ func (b *bench) down() error {
 	}
 	if b.images != nil {
 		errs = append(errs, b.images.Close())
+	}
+	if b.Cluster != nil && b.isSwarm {
+		errs = append(errs, b.removeSystemdGroups())
 	}
 	if b.Cluster != nil && !b.opts.keep {
 		errs = append(errs, dev.Down(b.Name))

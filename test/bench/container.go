@@ -17,6 +17,10 @@ func (b *bench) idle(context.Context) error {
 	before := b.cpu()
 	time.Sleep(idleTime)
 	fmt.Printf("  CPU %s a node and second\n", ms((b.cpu()-before)/(idleTime/time.Second)/time.Duration(len(b.Nodes))))
+	return b.printMemory()
+}
+
+func (b *bench) printMemory() error {
 	ps, err := b.processes()
 	for _, p := range ps {
 		if p.role == "daemon" || p.role == "supervisor" {
@@ -62,7 +66,7 @@ func (b *bench) runs(ctx context.Context) error {
 			if rest > 0 {
 				label += ", rested"
 			}
-			row(label, walls, b.cpu()-cpu)
+			b.report(label, walls, b.cpu()-cpu)
 			for _, p := range []string{"create", "attach", "start", "end"} {
 				row("  "+p, parts[p], 0)
 			}

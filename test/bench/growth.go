@@ -126,6 +126,7 @@ func medians(passes [][]cost) []cost {
 }
 
 func (b *bench) onNewCluster(ctx context.Context, w workload, binary string, times int) (costs []cost, err error) {
+	fmt.Printf(" %s at %d× with %s\n", w.name, times, binary)
 	c := &bench{opts: b.opts, dir: b.dir}
 	c.opts.binary = binary
 	defer func() { err = errors.Join(err, c.down()) }()
@@ -243,6 +244,7 @@ func (b *bench) longIdleCost() ([]cost, error) {
 	}
 	is, err := b.roleCPU()
 	own := cost{name: "of it daemons and supervisors", cpu: is["daemon"] - was["daemon"] + is["supervisor"] - was["supervisor"]}
+	fmt.Printf("  idle: %.2f %% of a core, and %.2f %% without the containers\n", 100*ratio(mean.cpu, idleTime), 100*ratio(own.cpu, idleWindows*idleTime))
 	return []cost{mean, own.per(idleWindows), most}, err
 }
 

@@ -20,6 +20,8 @@
 // growth runs each of its workloads on a new cluster, at the usual size and at ten times that, in turns with the build that -old names. It ends
 // with pull and oci.
 //
+// nodes, one-more, bystander, managers and swarm start their own clusters, also of the build that -old names, and print ratios beside their targets.
+//
 // The others start a development cluster of three managers, taken down at the end, and measure it through its API; CPU is that of
 // everything in the nodes' cgroups: daemons, supervisors, containers.
 //
@@ -30,7 +32,8 @@
 //
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services) with swarm.go, deploy.go, rollouts.go, route.go with proxies.go, nodes.go and bystander.go with site.go and visitor.go,
+// service.go (services) with swarm.go, managers.go, deploy.go, rollouts.go, route.go with proxies.go, nodes.go with trial.go, alarms.go and
+// machine.go, onemore.go, bystander.go, site.go and visitor.go (the routed service), compare.go (two builds, targets),
 // routecost.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
@@ -114,7 +117,8 @@ func steps() []step {
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
 		{"one-more", "what one more task of a small service costs a node that does not run it", ownClusters, (*bench).oneMore},
 		{"bystander", "what an update of 20 tasks costs a node that runs none of them", ownClusters, (*bench).bystander},
-		{"swarm", "memory, scale, update and failover, on Docker Swarm", ownClusters, (*bench).dockerSwarm},
+		{"managers", "idle cost, failover and leader election, beside -old and Docker Swarm", ownClusters, (*bench).managers},
+		{"swarm", "run --rm, scale and update, beside Docker Swarm", ownClusters, (*bench).dockerSwarm},
 		{"memory", "idle memory and CPU of daemons and supervisors", sharedCluster, (*bench).idle},
 		{"run", "run --rm IMAGE true, networks none and bridge", sharedCluster, (*bench).runs},
 		{"exec", "exec in a running container", sharedCluster, (*bench).execs},
@@ -164,10 +168,10 @@ func byFlags() error {
 	flag.IntVar(&o.crowd, "crowd", 1000, "containers of the crowd measurement")
 	flag.StringVar(&o.crun, "crun", "", "further crun executables, separated by commas")
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
-	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy and swarm, where it is installed")
+	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, route-cost, nodes, one-more, bystander and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, route-cost, nodes, one-more, bystander, managers, swarm and pull measure too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
 	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts (0: two), and of nodes, one-more and bystander (0: one)")
 	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")

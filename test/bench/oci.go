@@ -164,6 +164,9 @@ func (m *ociBench) compare(ctx context.Context, name string, spec *specs.Spec, r
 	}
 	for _, c := range left {
 		row(name+c.Name, walls[c.Name], cpus[c.Name])
+		if ours := walls["skein-oci"]; len(ours) > 0 && strings.HasPrefix(c.Name, "crun") {
+			target(1).printTimes("  skein-oci over "+c.Name, middle(ours), middle(walls[c.Name]))
+		}
 	}
 	return nil
 }

@@ -127,7 +127,8 @@ func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layer
 	if theirs.walls == nil {
 		return nil
 	}
-	fmt.Printf("    CPU of skein / containerd: %.2f; of decompression and digests alone: %.2f\n", float64(ours.cpu)/float64(theirs.cpu), float64(floor)/float64(theirs.cpu))
+	target(0.8).printTimes("  CPU of all rounds, over containerd's", ours.cpu, theirs.cpu)
+	fmt.Printf("    decompression and digests alone, over containerd's CPU: %.2f\n", ratio(floor, theirs.cpu))
 	return nil
 }
 

@@ -114,7 +114,13 @@ func (b *bench) remove(ctx context.Context, name string) error {
 	}
 }
 
-const scaleRounds = 3
+// serviceRounds says how often a change of a service is measured. Swarm takes up to half a minute for one, so it gets a single round.
+func (b *bench) serviceRounds(usual int) int {
+	if b.isSwarm {
+		return 1
+	}
+	return usual
+}
 
 // scale grows a service from one task to many, with the image on all nodes.
 func (b *bench) scale(ctx context.Context) error {
@@ -124,7 +130,7 @@ func (b *bench) scale(ctx context.Context) error {
 	var walls []time.Duration
 	var cpu time.Duration
 	roles := map[string]time.Duration{}
-	for range scaleRounds {
+	for range b.serviceRounds(3) {
 		if err := b.create(ctx, "many", uint64(len(b.Nodes)), swarm.UpdateOrderStopFirst); err != nil {
 			return err
 		}
@@ -157,7 +163,7 @@ func (b *bench) scale(ctx context.Context) error {
 		}
 	}
 	b.report(fmt.Sprintf("scale 1→%d", b.opts.tasks), walls, cpu)
-	n := time.Duration(scaleRounds * (b.opts.tasks - 1))
+	n := time.Duration(len(walls) * (b.opts.tasks - 1))
 	fmt.Printf("  CPU per task: %s in all; daemons %s, supervisors %s\n", ms(cpu/n), ms(roles["daemon"]/n), ms(roles["supervisor"]/n))
 	return nil
 }
@@ -183,7 +189,7 @@ func (b *bench) update(ctx context.Context) error {
 		}
 		var walls []time.Duration
 		cpu := b.cpu()
-		for i := range 4 {
+		for i := range b.serviceRounds(4) {
 			to := b.image([]string{"v2", "v1"}[i%2])
 			begun := time.Now()
 			if err := b.change(ctx, "roll", func(s *swarm.ServiceSpec) { s.TaskTemplate.ContainerSpec.Image = to }); err != nil {
@@ -202,43 +208,60 @@ func (b *bench) update(ctx context.Context) error {
 	return nil
 }
 
-// failover kills the last node and waits until its tasks run on the others. It comes last: the node stays dead.
+// failover comes last of the steps that share a cluster, because its node stays dead.
 func (b *bench) failover(ctx context.Context) error {
+	took, cpu, err := b.loseLastNode(ctx, 0)
+	if err == nil {
+		row("failover of 2 of 6 tasks", []time.Duration{took}, cpu)
+	}
+	return err
+}
+
+// loseLastNode starts the service "safe", kills the last node after a rest, and waits until that node's tasks run on the others.
+func (b *bench) loseLastNode(ctx context.Context, rest time.Duration) (took, cpu time.Duration, err error) {
+	const tasks = 6
 	if err := b.network(ctx); err != nil {
-		return err
+		return 0, 0, err
 	}
-	if err := b.create(ctx, "safe", 6, swarm.UpdateOrderStopFirst); err != nil {
-		return err
+	if err := b.create(ctx, "safe", tasks, swarm.UpdateOrderStopFirst); err != nil {
+		return 0, 0, err
 	}
-	if err := b.await(ctx, "safe", b.image("v1"), 6); err != nil {
-		return err
+	if err := b.await(ctx, "safe", b.image("v1"), tasks); err != nil {
+		return 0, 0, err
 	}
-	info, err := b.apis[len(b.apis)-1].Info(ctx, client.InfoOptions{})
+	last := len(b.Nodes) - 1
+	info, err := b.apis[last].Info(ctx, client.InfoOptions{})
+	if err != nil {
+		return 0, 0, err
+	}
+	moved := func() error { return b.runElsewhere(ctx, "safe", tasks, info.Info.Swarm.NodeID) }
+	if moved() == nil {
+		return 0, 0, fmt.Errorf("%s got no task, so there is no failover to measure", b.Nodes[last].Name)
+	}
+	time.Sleep(rest)
+	before := b.cpu()
+	if err := b.Kill(b.Nodes[last]); err != nil {
+		return 0, 0, err
+	}
+	killed := time.Now()
+	err = b.until(ctx, moved)
+	return time.Since(killed), b.cpu() - before, err
+}
+
+// runElsewhere returns an error unless so many tasks of a service run on other nodes than the given one.
+func (b *bench) runElsewhere(ctx context.Context, service string, want int, nodeID string) error {
+	res, err := b.apis[0].TaskList(ctx, client.TaskListOptions{Filters: client.Filters{}.Add("service", service)})
 	if err != nil {
 		return err
 	}
-	victim, id := b.Nodes[len(b.Nodes)-1], info.Info.Swarm.NodeID
-	cpu, begun := b.cpu(), time.Now()
-	if err := b.Kill(victim); err != nil {
-		return err
+	running := 0
+	for _, t := range res.Items {
+		if t.NodeID != nodeID && t.Status.State == swarm.TaskStateRunning && t.DesiredState == swarm.TaskStateRunning {
+			running++
+		}
 	}
-	killed := time.Now()
-	for {
-		res, err := b.apis[0].TaskList(ctx, client.TaskListOptions{Filters: client.Filters{}.Add("service", "safe")})
-		n := 0
-		for _, t := range res.Items {
-			if t.NodeID != id && t.Status.State == swarm.TaskStateRunning && t.DesiredState == swarm.TaskStateRunning {
-				n++
-			}
-		}
-		if err == nil && n == 6 {
-			break
-		}
-		if time.Since(begun) > waitTime {
-			return fmt.Errorf("%d of 6 tasks run elsewhere after %v: %w", n, waitTime, err)
-		}
-		time.Sleep(pollStep)
+	if running != want {
+		return fmt.Errorf("%d of %d tasks run elsewhere", running, want)
 	}
-	row("failover of 2 of 6 tasks", []time.Duration{time.Since(killed)}, b.cpu()-cpu)
 	return nil
 }

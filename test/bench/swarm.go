@@ -15,25 +15,39 @@ import (
 	"skein/runtime/cgroup"
 )
 
-// dockerSwarm makes the measurements of services on Docker Swarm, whose daemons take the places of Skein's in a development cluster.
-func (b *bench) dockerSwarm(ctx context.Context) (err error) {
-	if !installed(b.opts.dockerd) || !installed("iptables") {
+// swarmRuns is the most rounds of run --rm that Docker gets, since each takes it a good part of a second.
+const swarmRuns = 10
+
+// dockerSwarm compares the times of run --rm, scaling and updates with those of Docker Swarm.
+func (b *bench) dockerSwarm(ctx context.Context) error {
+	if !b.hasSwarm() {
 		return nil
 	}
-	c := &bench{opts: b.opts, dir: b.dir}
-	defer func() { err = errors.Join(err, c.removeSystemdGroups(), c.down()) }()
-	if err := c.up(ctx, 3, 0); err != nil {
+	fmt.Println(" Swarm")
+	peer := b.withSwarm()
+	peer.opts.rounds = min(b.opts.rounds, swarmRuns)
+	err := peer.swarmTurn(ctx)
+	if err := errors.Join(err, peer.down()); err != nil {
 		return err
 	}
-	for i, n := range c.Nodes {
-		if err := c.replaceDaemon(ctx, i); err != nil {
-			return fmt.Errorf("start dockerd on %s: %w", n.Name, err)
+	return b.inTurns(0, func(c *bench, v build) error {
+		fmt.Printf(" %s\n", v)
+		if err := c.swarmTurn(ctx); err != nil {
+			return err
 		}
-		if err := c.joinSwarm(ctx, n, c.apis[i]); err != nil {
-			return fmt.Errorf("join %s: %w", n.Name, err)
+		for _, name := range c.timings.names {
+			target(0.15).printTimes(name+", over Swarm", middle(c.timings.walls[name]), middle(peer.timings.walls[name]))
 		}
+		return nil
+	})
+}
+
+func (b *bench) swarmTurn(ctx context.Context) error {
+	b.timings = &timings{}
+	if err := b.up(ctx, 3, 0); err != nil {
+		return err
 	}
-	for _, step := range []func(context.Context) error{c.idle, c.scale, c.update, c.failover} {
+	for _, step := range []func(context.Context) error{b.runs, b.scale, b.update} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -41,11 +55,33 @@ func (b *bench) dockerSwarm(ctx context.Context) (err error) {
 	return nil
 }
 
-func (b *bench) replaceDaemon(ctx context.Context, i int) error {
+func (b *bench) hasSwarm() bool { return installed(b.opts.dockerd) && installed("iptables") }
+
+// withSwarm returns a bench whose cluster will run Docker Swarm.
+func (b *bench) withSwarm() *bench { return &bench{opts: b.opts, dir: b.dir, isSwarm: true} }
+
+// becomeSwarm puts Docker's daemons in the places of Skein's.
+func (b *bench) becomeSwarm(ctx context.Context) error {
+	for i, n := range b.Nodes {
+		_, err := b.apis[i].SwarmLeave(ctx, client.SwarmLeaveOptions{Force: true}) // which frees the port of VXLAN
+		if err := errors.Join(err, cgroup.KillTree(b.Group(n)), cgroup.RemoveTree(b.Group(n))); err != nil {
+			return err
+		}
+		if err := b.startDockerd(ctx, i); err != nil {
+			return fmt.Errorf("start dockerd on %s: %w", n.Name, err)
+		}
+		if err := b.joinSwarm(ctx, n, b.apis[i]); err != nil {
+			return fmt.Errorf("join %s: %w", n.Name, err)
+		}
+	}
+	return nil
+}
+
+// startDockerd starts a node's daemon with an empty /run, as after a boot.
+func (b *bench) startDockerd(ctx context.Context, i int) error {
 	n := b.Nodes[i]
-	dir, group := filepath.Join(b.dir, n.Name), b.Group(n)
-	_, err := b.apis[i].SwarmLeave(ctx, client.SwarmLeaveOptions{Force: true}) // which frees the port of VXLAN
-	if err := errors.Join(err, b.apis[i].Close(), cgroup.KillTree(group), cgroup.RemoveTree(group), os.MkdirAll(dir+"/run", 0o700)); err != nil {
+	dir, group := filepath.Join(b.dir, b.hostname(n)), b.Group(n)
+	if err := errors.Join(b.apis[i].Close(), os.RemoveAll(dir+"/run"), os.MkdirAll(dir+"/run", 0o700)); err != nil {
 		return err
 	}
 	path, _ := exec.LookPath(b.opts.dockerd) // it is installed
@@ -81,9 +117,6 @@ func (b *bench) joinSwarm(ctx context.Context, n *dev.Node, api *client.Client) 
 
 // removeSystemdGroups ends the nodes, and removes the cgroups that runc makes in a hierarchy that Skein does not use.
 func (b *bench) removeSystemdGroups() error {
-	if b.Cluster == nil {
-		return nil
-	}
 	group := filepath.Dir(b.Group(b.Nodes[0]))
 	err := cgroup.KillTree(group)
 	var dirs []string
