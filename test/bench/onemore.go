@@ -2,18 +2,20 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
+	"golang.org/x/sync/errgroup"
 
 	"skein/cmd/dev"
 	"skein/manager/api/route"
 )
 
 const (
-	// otherServices share the other tasks. Each has a route, and one task at first.
+	// otherServices share the other tasks. Each has a route.
 	otherServices = 20
 	// addedTasks are added to the small service, one after the other.
 	addedTasks = 20
@@ -38,68 +40,66 @@ func (b *bench) oneMore(ctx context.Context) error {
 	})
 }
 
-func (b *bench) oneMoreTurn(ctx context.Context) error {
-	if err := b.up(ctx, 3, 1); err != nil {
+// oneMoreTurn measures two clusters at the same time. One after the other, the machine's speed would drift by more than the target allows.
+func (b *bench) oneMoreTurn(ctx context.Context) (err error) {
+	sizes := [2]int{otherServices, b.opts.others}
+	var clusters [2]*bench
+	for i, others := range sizes {
+		clusters[i] = &bench{opts: b.opts, dir: b.dir}
+		clusters[i].opts.name += fmt.Sprint(i)
+		defer func() { err = errors.Join(err, clusters[i].down()) }()
+		if err := clusters[i].upWithOthers(ctx, others); err != nil {
+			return err
+		}
+	}
+	time.Sleep(settleTime)
+	var costs [2]addedCost
+	var both errgroup.Group
+	for i, others := range sizes {
+		both.Go(func() (err error) {
+			costs[i], err = clusters[i].addTasksAmong(ctx, others)
+			return err
+		})
+	}
+	if err := both.Wait(); err != nil {
 		return err
 	}
-	bystander := b.Nodes[3]
-	if err := b.createServicesAround(ctx, bystander); err != nil {
-		return err
-	}
-	few, err := b.addTasksAmong(ctx, bystander, otherServices)
-	if err != nil {
-		return err
-	}
-	many, err := b.addTasksAmong(ctx, bystander, b.opts.others)
-	if err != nil {
-		return err
-	}
-	what := fmt.Sprintf("CPU of one more task, with %d others over %d", b.opts.others, otherServices)
-	target(1.2).printTimes(what+", median", many.median, few.median)
-	target(1.2).printTimes(what+", mean", many.mean, few.mean)
+	what := fmt.Sprintf("CPU of one more task, with %d others over %d", sizes[1], sizes[0])
+	target(1.2).printTimes(what+", median", costs[1].median, costs[0].median)
+	target(1.2).printTimes(what+", mean", costs[1].mean, costs[0].mean)
 	return nil
 }
 
-// createServicesAround creates the small service and the others, on one overlay network. The bystander runs none of them. It runs one
-// task of its own on that network, so it has to know them all.
-func (b *bench) createServicesAround(ctx context.Context, bystander *dev.Node) error {
-	elsewhere := &swarm.Placement{Constraints: []string{"node.hostname!=" + b.hostname(bystander)}}
-	if err := b.createSite(ctx, 1, func(s *swarm.ServiceSpec) { s.TaskTemplate.Placement = elsewhere }); err != nil {
+// upWithOthers runs the small service and the other tasks on three managers and one overlay network. The only worker is the bystander.
+// It runs one task of its own on that network, so it has to know them all.
+func (b *bench) upWithOthers(ctx context.Context, others int) error {
+	if err := b.up(ctx, 3, 1); err != nil {
 		return err
 	}
-	create := func(name string, placement *swarm.Placement) error {
-		spec := b.siteSpec(1)
+	onManagers := &swarm.Placement{Constraints: []string{"node.role==manager"}}
+	if err := b.createSite(ctx, 1, func(s *swarm.ServiceSpec) { s.TaskTemplate.Placement = onManagers }); err != nil {
+		return err
+	}
+	create := func(name string, replicas int, placement *swarm.Placement) error {
+		spec := b.siteSpec(uint64(replicas))
 		spec.Name = name
 		spec.Labels[route.Label] = name + ".test:8080"
 		spec.TaskTemplate.Placement = placement
 		return errOf(b.apis[0].ServiceCreate(ctx, client.ServiceCreateOptions{Spec: spec}))
 	}
-	if err := create("resident", &swarm.Placement{Constraints: []string{"node.hostname==" + b.hostname(bystander)}}); err != nil {
+	if err := create("resident", 1, &swarm.Placement{Constraints: []string{"node.role==worker"}}); err != nil {
 		return err
 	}
-	return repeat(otherServices, func(i int) error { return create(fmt.Sprint("other", i), elsewhere) })
-}
-
-// scaleOthers leaves the small service with one task, and the other services with so many in all.
-func (b *bench) scaleOthers(ctx context.Context, others int) error {
-	if err := b.scaleSite(ctx, 1); err != nil {
-		return err
-	}
-	replicas := uint64(others / otherServices)
-	err := repeat(otherServices, func(i int) error {
-		return b.change(ctx, fmt.Sprint("other", i), func(s *swarm.ServiceSpec) { s.Mode.Replicated.Replicas = &replicas })
-	})
-	if err != nil {
-		return err
+	for i := range otherServices {
+		if err := create(fmt.Sprint("other", i), others/otherServices, onManagers); err != nil {
+			return err
+		}
 	}
 	return b.awaitTasks(ctx, others+2) // with the small service and the resident
 }
 
-func (b *bench) addTasksAmong(ctx context.Context, bystander *dev.Node, others int) (addedCost, error) {
-	if err := b.scaleOthers(ctx, others); err != nil {
-		return addedCost{}, err
-	}
-	time.Sleep(settleTime)
+func (b *bench) addTasksAmong(ctx context.Context, others int) (addedCost, error) {
+	bystander := b.Nodes[len(b.Nodes)-1]
 	idle := b.usualIdleSecond(bystander)
 	stopProfile, err := b.record(fmt.Sprint("one-more", others))
 	if err != nil {
