@@ -177,7 +177,7 @@ func byFlags() error {
 	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")
 	flag.BoolVar(&o.equalShares, "equal-shares", false, "give a manager the processor share of one worker, not of 16")
 	flag.StringVar(&o.nodes, "nodes", "4,40", "sizes of the clusters of the nodes measurement")
-	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only")
+	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only, and pull leaves out the 300,000 small files")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")
 	flag.StringVar(&o.profile, "profile", "", "record profiles with perf to this path, one file per measurement")
 	flag.Parse()

@@ -48,7 +48,9 @@ func (b *bench) pulls(ctx context.Context) error {
 	var gz, zs [pullLayers]packedLayer
 	var small packedLayer
 	var g errgroup.Group
-	g.Go(func() (err error) { small, _, err = files.layer(0, 300_000, 16, 512); return err })
+	if !b.opts.usual {
+		g.Go(func() (err error) { small, _, err = files.layer(0, 300_000, 16, 512); return err })
+	}
 	for i := range pullLayers {
 		g.Go(func() (err error) { gz[i], zs[i], err = files.layer(i, 3000, 256, 256<<10); return err })
 	}
@@ -56,7 +58,11 @@ func (b *bench) pulls(ctx context.Context) error {
 		return err
 	}
 	rounds := min(pullRounds, b.opts.rounds)
-	return errors.Join(b.comparePulls(ctx, "gzip", rounds, gz[:]...), b.comparePulls(ctx, "zstd", rounds, zs[:]...), b.comparePulls(ctx, "small-files", 1, small))
+	err = errors.Join(b.comparePulls(ctx, "gzip", rounds, gz[:]...), b.comparePulls(ctx, "zstd", rounds, zs[:]...))
+	if b.opts.usual {
+		return err
+	}
+	return errors.Join(err, b.comparePulls(ctx, "small-files", 1, small))
 }
 
 // pullRound lets a build pull once, and containerd unless theirs is nil. They are new, so that no earlier pull shows in their memory.

@@ -69,7 +69,7 @@ func (b *bench) routes(ctx context.Context) (err error) {
 	}
 	for _, l := range loads {
 		walls, costs := make([][]time.Duration, len(runs)), make([][]time.Duration, len(runs))
-		for round := range routeRounds * len(runs) {
+		for round := range min(routeRounds, max(b.opts.rounds, 1)) * len(runs) {
 			i := round % len(runs)
 			wall, cost, err := b.proxyRound(ctx, runs[i], l)
 			if err != nil {
