@@ -239,20 +239,22 @@ func TestMending(t *testing.T) {
 		do   func() error
 	}{
 		{"route to a remote endpoint", func() error {
-			return router.conn.Do([]link.Message{link.DelRoute(link.RouteKey{Dst: ident.Single(addr("10.10.0.12"))}, router.routes[link.RouteKey{Dst: ident.Single(addr("10.10.0.12"))}])})
+			return router.conn.Do([]link.Message{link.DelRoute(link.RouteKey{Dst: ident.Single(addr("10.10.0.12"))}, router.routes.routes.wanted[link.RouteKey{Dst: ident.Single(addr("10.10.0.12"))}][0].value)})
 		}},
 		{"route of a local endpoint", func() error {
 			return router.conn.Do([]link.Message{link.DelRoute(link.RouteKey{Dst: ident.Single(addr("10.10.0.11"))}, link.Route{Dev: mustLink(t, router.conn, ident.OverlayPrefix+ident.Tag("task1"))})})
 		}},
 		{"forwarding entry", func() error {
-			return router.conn.Do(link.Diff(nil, router.fdb, link.SetFDB, link.DelFDB))
+			fdb, err := router.conn.FDB(router.vx)
+			l.must(err)
+			return router.conn.Do(link.Diff(nil, fdb, link.SetFDB, link.DelFDB))
 		}},
 		{"VXLAN device", func() error { return router.conn.DelLink(ident.VXLANDevice) }},
 		{"table of VIPs", func() error { return router.nft.Delete(nft.IPv4, "skein_vip") }},
 		{"table of the mesh", func() error { return h.host.NFT.Delete(nft.IPv4, "skein_mesh") }},
 		{"mesh device", func() error { return h.host.Conn.DelLink(ident.MeshDevice) }},
 		{"policy rules", func() error {
-			return h.host.Conn.Do(link.Diff(nil, h.mesh.rules, link.SetRule, link.DelRule))
+			return h.host.Conn.Do(link.Diff(nil, h.mesh.written.rules, link.SetRule, link.DelRule))
 		}},
 		{"gateway leg", func() error { return h.host.Conn.DelLink(ident.GatewayPrefix + ident.Tag("task1")) }},
 		{"overlay leg", func() error { return router.conn.DelLink(ident.OverlayPrefix + ident.Tag("task1")) }},
@@ -630,8 +632,8 @@ func TestNetworkChanges(t *testing.T) {
 		t.Error("a leg on an unknown network was accepted")
 	}
 	l.setAll([]Network{webNetwork(Ready, Ready)}, Mesh{})
-	other := Network{ID: "other", Name: "back", VNI: 5000, Subnet4: netip.MustParsePrefix("10.11.0.0/24"),
-		Endpoints: []Endpoint{{ID: "task1", Node: 1, Addr4: addr("10.11.0.2"), State: Ready}, {ID: "task2", Node: 2, Addr4: addr("10.11.0.3"), State: Ready}}}
+	other := Network{ID: "other", Name: "back", VNI: 5000, Subnet4: netip.MustParsePrefix("10.11.0.0/24")}
+	other.PutEndpoints(Endpoint{ID: "task1", Node: 1, Addr4: addr("10.11.0.2"), State: Ready}, Endpoint{ID: "task2", Node: 2, Addr4: addr("10.11.0.3"), State: Ready})
 	for i, h := range l.hosts {
 		l.serve(l.sandbox(h, webSandbox(i+1)), fmt.Sprintf("task%d", i+1), 80)
 	}
@@ -640,7 +642,7 @@ func TestNetworkChanges(t *testing.T) {
 	l.setAll([]Network{webNetwork(Ready, Ready), other}, Mesh{})
 	for i, h := range l.hosts {
 		s := webSandbox(i + 1)
-		s.Legs = append(s.Legs, Leg{NetworkID: "other", Addr4: netip.PrefixFrom(other.Endpoints[i].Addr4, 24)})
+		s.Legs = append(s.Legs, Leg{NetworkID: "other", Addr4: netip.PrefixFrom(endpointsOf(other)[i].Addr4, 24)})
 		l.sandbox(h, s)
 	}
 	l.spread(t1, "tcp4", "10.11.0.3:80", 1, "10.11.0.2")
@@ -760,7 +762,7 @@ func TestFlowsOfTheGone(t *testing.T) {
 	}
 	udp := onto(t1, "10.10.0.2:80", "task2")
 	nw := webNetwork(Ready, Ready)
-	nw.Endpoints = nw.Endpoints[:1]
+	nw.Endpoints = nw.Endpoints.Without("task2")
 	l.setAll([]Network{nw}, webMesh(1, 2))
 	if got, _, err := udp.ask(); err != nil || got != "task1" {
 		t.Errorf("after task2 is gone the flow goes to %q (%v), want task1", got, err)
@@ -778,12 +780,11 @@ func TestIPv6Overlay(t *testing.T) {
 	l := newLab(t, 2)
 	nw := webNetwork(Ready, Ready)
 	nw.Subnet6 = netip.MustParsePrefix("fd00:10::/64")
-	nw.Services[0].VIP6 = addr("fd00:10::2")
-	nw.Endpoints[0].Addr6, nw.Endpoints[1].Addr6 = addr("fd00:10::11"), addr("fd00:10::12")
+	renumber6(&nw)
 	l.setAll([]Network{nw}, Mesh{})
 	for i, h := range l.hosts {
 		s := webSandbox(i + 1)
-		s.Legs[0].Addr6 = netip.PrefixFrom(nw.Endpoints[i].Addr6, 64)
+		s.Legs[0].Addr6 = netip.PrefixFrom(endpointsOf(nw)[i].Addr6, 64)
 		l.serve(l.sandbox(h, s), fmt.Sprintf("task%d", i+1), 80)
 	}
 	t1 := l.box(1)

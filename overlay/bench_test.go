@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -17,17 +16,16 @@ func bigNetwork() (Network, Mesh) {
 	var mesh Mesh
 	for s := range 1000 {
 		id := fmt.Sprintf("svc%d", s)
-		nw.Services = append(nw.Services, Service{ID: id, Names: []string{id}, VIP4: netip.AddrFrom4([4]byte{10, 20, byte(128 + s>>8), byte(s)})})
-		port := PublishedPort{ServiceID: id, Protocol: "tcp", Published: uint16(10000 + s), Target: 80}
+		nw.PutServices(Service{ID: id, Names: []string{id}, VIP4: netip.AddrFrom4([4]byte{10, 20, byte(128 + s>>8), byte(s)})})
+		mesh.Publish(id, PublishedPort{Protocol: "tcp", Published: uint16(10000 + s), Target: 80})
 		for e := range 5 {
 			n := s*5 + e
 			a := netip.AddrFrom4([4]byte{10, 20, byte(1 + n>>8), byte(n)})
-			nw.Endpoints = append(nw.Endpoints, Endpoint{ID: fmt.Sprint(n), ServiceID: id, Node: uint32(1 + n%10), Addr4: a, State: Ready, Names: []string{fmt.Sprintf("%s.%d", id, e)}})
+			nw.PutEndpoints(Endpoint{ID: fmt.Sprint(n), ServiceID: id, Node: uint32(1 + n%10), Addr4: a, State: Ready, Names: []string{fmt.Sprintf("%s.%d", id, e)}})
 			g := ident.NodeBlock(labPool, uint32(1+n%10)).Addr().As4()
 			g[2], g[3] = g[2]+byte(n/10>>8), byte(n/10)
-			port.Backends = append(port.Backends, Backend{EndpointID: fmt.Sprint(n), Node: uint32(1 + n%10), Addr4: netip.AddrFrom4(g)})
+			mesh.PutBackend(Backend{Endpoint: Endpoint{ID: fmt.Sprint(n), Node: uint32(1 + n%10), Addr4: netip.AddrFrom4(g), ServiceID: id, State: Ready}})
 		}
-		mesh.Ports = append(mesh.Ports, port)
 	}
 	return nw, mesh
 }
@@ -60,12 +58,7 @@ func TestBigTables(t *testing.T) {
 	set("first")
 	set("nothing changed")
 	for i := range 3 {
-		next := nw
-		next.Endpoints = slices.Clone(cfg.Networks[0].Endpoints)
-		next.Endpoints[7+i].State = Draining
-		ports := slices.Clone(cfg.Mesh.Ports)
-		ports[1].Backends = ports[1].Backends[1:]
-		cfg.Networks, cfg.Mesh.Ports = []Network{next}, ports
+		setState(&cfg, fmt.Sprint(7+i), Draining)
 		set("one endpoint drains")
 	}
 	start := time.Now()

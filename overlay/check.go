@@ -137,7 +137,7 @@ func (d *Driver) checkMesh(a *link.Audit) error {
 	} else {
 		d.networks.removeRouters(true)
 	}
-	return errors.Join(err, d.encryption.apply(true), d.mesh.apply(true, false))
+	return errors.Join(err, d.encryption.apply(true), d.mesh.apply(kernelUnknown))
 }
 
 // checkSandboxes looks at the outer ends of all endpoints, and at what answers names inside. The inner ends belong to the containers.

@@ -23,10 +23,7 @@ func checkLab(t *testing.T) *lab {
 	l := newLab(t, 2)
 	nw := webNetwork(Ready, Ready)
 	nw.Subnet6 = netip.MustParsePrefix("fd00:10::/64")
-	nw.Services[0].VIP6 = addr("fd00:10::2")
-	for i := range nw.Endpoints {
-		nw.Endpoints[i].Addr6 = addr(fmt.Sprintf("fd00:10::1%d", i+1))
-	}
+	renumber6(&nw)
 	secret := secretNetwork(2)
 	keys := l.keys()
 	for i, h := range l.hosts {
@@ -36,8 +33,8 @@ func checkLab(t *testing.T) *lab {
 		l.must(errors.Join(err, applied["mesh"], applied[nw.ID], applied[secret.ID]))
 		l.must(h.SetBridges(context.Background(), []Bridge{testBridge()}))
 		s := webSandbox(i + 1)
-		s.Legs[0].Addr6 = netip.PrefixFrom(nw.Endpoints[i].Addr6, 64)
-		s.Legs = append(s.Legs, Leg{NetworkID: secret.ID, Addr4: netip.PrefixFrom(secret.Endpoints[i].Addr4, 24), Addr6: netip.PrefixFrom(secret.Endpoints[i].Addr6, 64)})
+		s.Legs[0].Addr6 = netip.PrefixFrom(endpointsOf(nw)[i].Addr6, 64)
+		s.Legs = append(s.Legs, Leg{NetworkID: secret.ID, Addr4: netip.PrefixFrom(endpointsOf(secret)[i].Addr4, 24), Addr6: netip.PrefixFrom(endpointsOf(secret)[i].Addr6, 64)})
 		s.Bridges = []BridgeLeg{{BridgeID: testBridge().ID, Addr4: netip.MustParsePrefix("172.30.0.5/24"), Ports: []HostPort{{Published: 9000, Target: 80, Protocol: "tcp"}}}}
 		l.sandbox(h, s)
 	}

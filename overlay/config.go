@@ -11,6 +11,7 @@ import (
 	"skein/overlay/crypt"
 	"skein/overlay/dns"
 	"skein/overlay/ident"
+	"skein/runtime/immutable"
 )
 
 // Config is the whole desired state of this node's networks.
@@ -39,6 +40,8 @@ type Config struct {
 	NodePort uint16
 	// KernelWireGuard lets the tunnel be the kernel's.
 	KernelWireGuard bool
+
+	noIPv6 bool // the kernel has none, so such addresses of records are ignored
 }
 
 // Encryption says whether all VXLAN packets travel in WireGuard. Those of encrypted networks always do.
@@ -70,9 +73,7 @@ type Network struct {
 	Internal         bool // no gateway leg for its endpoints
 	// Encrypted networks leave the node inside WireGuard only.
 	Encrypted bool
-	Services  []Service
-	// Endpoints of the whole cluster on this network, local ones too.
-	Endpoints []Endpoint
+	Records
 }
 
 // Service is a name with a VIP on one network.
@@ -116,34 +117,36 @@ type Endpoint struct {
 
 // Mesh is the routing mesh: published ports of the cluster and their backends' gateway addresses.
 type Mesh struct {
-	MTU   int // 0: derived from the underlay
-	Ports []PublishedPort
-	// Leaving were backends and take no new clients; flows to them go on. Lost ones are on nodes that the managers call down.
-	Leaving, Lost []Backend
-	Targets       []Target
+	MTU int // 0: derived from the underlay
+	// Services and Backends are by their ids. As with Records, derive each version from the one before.
+	Services immutable.Map[string, *MeshService]
+	Backends immutable.Map[string, *Backend]
 }
 
-// PublishedPort is one port that answers on every node (or, Local, on this node only: host mode).
+// MeshService is a service whose ports answer on every node.
+type MeshService struct {
+	ID    string
+	Ports []PublishedPort
+}
+
+// PublishedPort is a port of a node that leads to a port of tasks.
 type PublishedPort struct {
-	ServiceID string
-	Protocol  string // tcp, udp
+	Protocol  string // tcp, udp, sctp
 	Published uint16
 	Target    uint16
-	Local     bool
 	// Addrs, unless nil, are the only addresses of a node on which it answers.
-	Addrs    []netip.Addr
-	Backends []Backend
-	// Soon are endpoints of this node that are about to be backends. They may be reached already, because another node may deal to
-	// them before this one does.
-	Soon []Backend
+	Addrs []netip.Addr
 }
 
-// Backend is a task's gateway address. Only ready ones are listed.
+// Backend is a task with its gateway addresses. Only ready ones get new clients; flows to draining and lost ones go on.
 type Backend struct {
-	EndpointID string
-	Node       uint32
-	Addr4      netip.Addr
-	Addr6      netip.Addr
+	Endpoint
+	// HostPorts answer on the task's own node only.
+	HostPorts []PublishedPort
+	// RoutePorts are TCP ports that processes of all nodes may connect to, although they are not published. Containers may not.
+	RoutePorts []uint16
+	// NoBoundPorts keeps the task out of those ports of its service that have Addrs.
+	NoBoundPorts bool
 }
 
 // Sandbox is a container's network namespace and its legs.

@@ -30,7 +30,7 @@ func TestMeasureEncrypted(t *testing.T) {
 	}
 	var boxes []*link.NS
 	for i, h := range l.hosts {
-		e := plain.Endpoints[i]
+		e := endpointsOf(plain)[i]
 		boxes = append(boxes, l.sandbox(h, Sandbox{ID: "p" + e.ID, Legs: []Leg{{NetworkID: plain.ID, Addr4: netip.PrefixFrom(e.Addr4, 24)}}}))
 	}
 	paths := []struct {
@@ -39,8 +39,8 @@ func TestMeasureEncrypted(t *testing.T) {
 		addr     netip.Addr
 	}{
 		{"raw", l.hosts[0].ns, l.hosts[1].ns, l.hosts[1].addr},
-		{"network", boxes[0], boxes[1], plain.Endpoints[1].Addr4},
-		{"encrypted", l.boxes[0], l.boxes[1], l.nw.Endpoints[1].Addr4},
+		{"network", boxes[0], boxes[1], endpointsOf(plain)[1].Addr4},
+		{"encrypted", l.boxes[0], l.boxes[1], endpointsOf(l.nw)[1].Addr4},
 	}
 	l.reaches(0, 1, time.Minute)
 	bulk, rr, cpu := map[string][]float64{}, map[string][]float64{}, map[string][]float64{}

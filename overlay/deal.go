@@ -1,92 +1,94 @@
 package overlay
 
 import (
-	"slices"
-
 	"skein/overlay/lb"
 	"skein/overlay/nft"
 )
 
-// dealer keeps the slots of many services in one map of an nft table, and touches only those whose backends changed.
+// dealer keeps the slots of many VIPs or ports in one map of an nft table, and touches only the slots that change hands.
 type dealer struct {
 	slots, verdicts *nft.Set
-	groups          map[string]dealt // by key in verdicts; nil before the first update
+	pools           map[string]*backendPool // by key in verdicts
+	changed         map[string]bool         // the keys of pools
+	adopted         bool                    // the sets have nothing but what this dealer wrote
 }
 
-type dealt struct {
-	given    []string // as they were told
-	backends []string // encoded, sorted
-	slotKey  func(int) string
-	size     int
+// backendPool has the backends of one VIP or port. Its requests stay in this node's site while that has a backend.
+type backendPool struct {
+	near, far lb.Shares[string]
+	size      int // of its slots in the table
 }
 
-// share is what a service should have.
-type share struct {
-	backends []string
-	slotKey  func(int) string
-}
-
+// newDealer takes over the table's slots. Those of backends that are counted in before the first deal stay where they are.
 func newDealer(t *nft.Table, verdicts string) *dealer {
-	return &dealer{slots: t.Set("slots"), verdicts: t.Set(verdicts)}
+	return &dealer{slots: t.Set("slots"), verdicts: t.Set(verdicts), pools: map[string]*backendPool{}, changed: map[string]bool{}}
 }
 
-// update brings both sets to what want says. The first time it also drops what an earlier driver left there.
-func (d *dealer) update(want map[string]share) {
-	first := d.groups == nil
-	if first {
-		d.groups = map[string]dealt{}
+// count adds a backend to a VIP or port, or takes it away.
+func (d *dealer) count(key, backend string, near bool, delta int) {
+	pool := d.pools[key]
+	if pool == nil {
+		pool = &backendPool{}
+		d.pools[key] = pool
 	}
-	for key, g := range d.groups {
-		if _, ok := want[key]; !ok {
-			for i := range g.size {
-				d.slots.Delete(g.slotKey(i))
-			}
-			d.verdicts.Delete(key)
-			delete(d.groups, key)
-		}
+	shares := &pool.far
+	if near {
+		shares = &pool.near
 	}
-	for key, s := range want {
-		if g, ok := d.groups[key]; ok && slices.Equal(g.given, s.backends) {
-			continue
-		}
-		sorted := slices.Compact(slices.Sorted(slices.Values(s.backends)))
-		if g, ok := d.groups[key]; !ok || !slices.Equal(g.backends, sorted) {
-			d.deal(key, sorted, s.slotKey)
-		}
-		g := d.groups[key]
-		g.given = s.backends
-		d.groups[key] = g
+	if delta == countIn {
+		shares.Add(backend)
+	} else {
+		shares.Remove(backend)
 	}
-	if first {
+	d.changed[key] = true
+}
+
+// deal brings both sets up to date.
+func (d *dealer) deal() {
+	for key := range d.changed {
+		d.dealPool(key, d.pools[key])
+	}
+	d.changed = map[string]bool{}
+	if !d.adopted {
 		d.dropOthers()
+		d.adopted = true
 	}
 }
 
-func (d *dealer) deal(key string, backends []string, slotKey func(int) string) {
-	size := lb.Class(len(backends), nft.SlotClasses())
-	prev := make([]string, size)
-	for i := range prev {
-		prev[i] = d.slots.Get(slotKey(i))
+func (d *dealer) dealPool(key string, pool *backendPool) {
+	used, unused := &pool.near, &pool.far
+	if used.Len() == 0 {
+		used, unused = unused, used
 	}
-	for i, b := range lb.Fill(prev, backends, size) {
-		d.slots.Put(slotKey(i), b)
+	unused.Release()
+	size := 0
+	if used.Len() == 0 {
+		d.verdicts.Delete(key)
+		delete(d.pools, key)
+	} else {
+		size = lb.Class(used.Len(), nft.SlotClasses())
+		holder := func(slot int) string { return d.slots.Get(nft.SlotKey(key, slot)) }
+		assign := func(slot int, backend string) { d.slots.Put(nft.SlotKey(key, slot), backend) }
+		used.Balance(size, holder, assign)
+		d.verdicts.Put(key, nft.PickChain(size))
 	}
-	for i := size; i < d.groups[key].size; i++ {
-		d.slots.Delete(slotKey(i))
+	for slot := size; slot < pool.size; slot++ {
+		d.slots.Delete(nft.SlotKey(key, slot))
 	}
-	d.verdicts.Put(key, nft.PickChain(size))
-	d.groups[key] = dealt{backends: backends, slotKey: slotKey, size: size}
+	pool.size = size
 }
 
+// dropOthers deletes the elements that belong to no pool.
 func (d *dealer) dropOthers() {
-	slots, verdicts := map[string]string{}, map[string]string{}
-	for key, g := range d.groups {
-		verdicts[key] = d.verdicts.Get(key)
-		for i := range g.size {
-			k := g.slotKey(i)
-			slots[k] = d.slots.Get(k)
+	for key := range d.verdicts.All() {
+		if d.pools[key] == nil {
+			d.verdicts.Delete(key)
 		}
 	}
-	d.slots.Replace(slots)
-	d.verdicts.Replace(verdicts)
+	for element := range d.slots.All() {
+		key, slot := nft.SplitSlotKey(element)
+		if pool := d.pools[key]; pool == nil || slot >= pool.size {
+			d.slots.Delete(element)
+		}
+	}
 }

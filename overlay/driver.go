@@ -73,6 +73,8 @@ type Driver struct {
 	mu         sync.Mutex // guards all below
 	cfg        Config
 	have       bool // cfg was set
+	unfinished bool // the last apply failed in part
+	census     census
 	sandboxes  map[string]*sandbox
 	waiting    map[string]Sandbox   // of an earlier daemon, until the tables of their networks are there
 	states     map[string]linkState // of the networks; shared with sandboxes and never changed
@@ -126,8 +128,8 @@ func assemble(opts Options, h *host.Host) *Driver {
 	d.bridges = bridge.New(h, d.settings, flows, dir)
 	d.underlay = &underlay{cfg: cfg, host: h, paths: d.paths, ways: &ways{cfg: cfg}, override: opts.Underlay}
 	d.mesh = &mesh{cfg: cfg, host: h, underlay: d.underlay, settings: d.settings, flows: flows, bridges: d.bridges, log: log,
-		held: heldPorts{host: h, bridges: d.bridges, log: log}}
-	d.encryption = &encryption{cfg: cfg, host: h, underlay: d.underlay}
+		ports: newPortBalancer(cfg), held: heldPorts{host: h, bridges: d.bridges, log: log}}
+	d.encryption = &encryption{cfg: cfg, host: h, underlay: d.underlay, census: &d.census}
 	d.networks = &networks{cfg: cfg, underlay: d.underlay, encryption: d.encryption, dir: dir, log: log, routers: map[string]*router{}}
 	d.resolver = &resolver{cfg: cfg, bridges: d.bridges, sandboxes: d.sandboxes, linked: map[string]bool{}, dir: dir, store: opts.FDStore, log: log,
 		hostResolvers: func() []netip.AddrPort { return dns.HostResolvers() }, server: dns.NewServer(h.NS.Do, log)}
@@ -182,53 +184,80 @@ func (d *Driver) Sandboxes() ([]string, error) {
 // Set makes the kernel agree with cfg, which must not be changed afterwards. The result has, per network id and for "mesh", the reason why it could not be applied or nil;
 // the error is for a config that makes no sense at all, then nothing was changed.
 func (d *Driver) Set(ctx context.Context, cfg Config) (Applied, error) {
-	if err := validate(cfg); err != nil {
-		return nil, err
-	}
+	given := cfg
 	cfg = d.dropIPv6(cfg)
 	cfg.Peers, cfg.KernelWireGuard = d.sameFamily(cfg), cfg.KernelWireGuard && !d.opts.UserspaceWireGuard
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.operations++
-	full := !d.have
-	peersChanged := !full && (cfg.Self != d.cfg.Self || cfg.DataPort != d.cfg.DataPort || cfg.MeshPool != d.cfg.MeshPool ||
-		cfg.MeshPool6 != d.cfg.MeshPool6 || cfg.Encryption != d.cfg.Encryption || !slices.Equal(cfg.Peers, d.cfg.Peers))
-	if full || peersChanged || !slices.Equal(cfg.PlainSites, d.cfg.PlainSites) {
+	changed := kernelUnknown
+	if d.have {
+		changed = scopeOf(&d.cfg, &cfg)
+	}
+	if changed > recordsChanged || len(given.Peers) != len(cfg.Peers) { // else it has passed before
+		if err := validate(given); err != nil {
+			return nil, err
+		}
+	}
+	if changed >= nodesChanged || !slices.Equal(cfg.PlainSites, d.cfg.PlainSites) {
 		poke(d.waysWake)
 		poke(d.watchWake)
 	}
+	newlyLost, sharersChanged := d.census.follow(&d.cfg, &cfg, changed)
+	if newlyLost {
+		poke(d.lostWake)
+	}
+	if sharersChanged || d.unfinished {
+		changed = max(changed, settingsChanged)
+	}
 	d.cfg, d.have = cfg, true
-	if full || peersChanged {
+	if changed >= nodesChanged {
 		d.underlay.locate()
 	}
-	return d.apply(ctx, full, peersChanged), nil
+	if changed > recordsChanged {
+		d.operations++
+	}
+	return d.apply(ctx, changed), nil
 }
 
-// apply brings everything of d.cfg into the kernel; with full it trusts nothing that it remembers. peersChanged is true if the
-// nodes, the data port, the mesh pools or the encryption differ from the last config.
-func (d *Driver) apply(ctx context.Context, full, peersChanged bool) Applied {
-	out := Applied{}
-	if err := d.encryption.apply(full); err != nil { // no error of the mesh, for which all drains of the cluster would wait
-		d.log.Error("no encrypted tunnel to other nodes", "err", err)
+// apply brings d.cfg into the kernel. A part that fails forgets what it wrote, and reads the kernel at the next apply.
+func (d *Driver) apply(ctx context.Context, changed scope) Applied {
+	full := changed == kernelUnknown
+	d.unfinished = false
+	failed := func(message string, details ...any) {
+		d.log.Error(message, details...)
+		d.unfinished = true
+		d.operations++
 	}
-	out["mesh"] = d.mesh.apply(full, peersChanged)
-	d.networks.removeRouters(full)
+	if changed > recordsChanged {
+		if err := d.encryption.apply(full); err != nil { // no error of the mesh, for which all drains of the cluster would wait
+			failed("no encrypted tunnel to other nodes", "err", err)
+		}
+	}
+	out := Applied{meshKey: d.mesh.apply(changed)}
+	if changed > recordsChanged {
+		d.networks.removeRouters(full)
+	}
 	for i := range d.cfg.Networks {
 		nw := &d.cfg.Networks[i]
 		if out[nw.ID] = ctx.Err(); out[nw.ID] == nil {
-			out[nw.ID] = d.networks.apply(nw, full, peersChanged)
+			out[nw.ID] = d.networks.apply(nw, changed)
+		} else if r := d.networks.routers[nw.ID]; r != nil {
+			r.forget() // the next apply would not know what this one was for
 		}
 	}
-	if err := d.passFirewalls(full); err != nil {
-		d.log.Error("cannot allow container traffic in the host firewall", "err", err)
+	if changed > recordsChanged {
+		if err := d.passFirewalls(full); err != nil {
+			failed("cannot allow container traffic in the host firewall", "err", err)
+		}
+		d.resolver.update()
+		d.updateSandboxes(ctx)
+	} else {
+		d.resolver.followRecords()
 	}
-	d.resolver.update()
-	poke(d.lostWake)
-	d.updateSandboxes(ctx)
 	d.takeWaiting(ctx)
 	for table, err := range out {
 		if err != nil {
-			d.log.Error("network not applied", "table", table, "err", err)
+			failed("network not applied", "table", table, "err", err)
 		}
 	}
 	return out

@@ -29,6 +29,7 @@ type encryption struct {
 	cfg      *Config
 	host     *host.Host
 	underlay *underlay
+	census   *census
 
 	tunnel      *crypt.Tunnel
 	keysChanged chan struct{}
@@ -136,17 +137,9 @@ func (c *encryption) applyTunnel(ctx context.Context, full bool) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	shares := map[uint32]bool{}
-	for i := range c.cfg.Networks {
-		if nw := &c.cfg.Networks[i]; nw.Encrypted {
-			for j := range nw.Endpoints {
-				shares[nw.Endpoints[j].Node] = true
-			}
-		}
-	}
 	cfg := crypt.Config{Self: self, Underlay: local, MTU: mtu, Kernel: c.cfg.KernelWireGuard, Published: c.cfg.Keys[self], Relays: c.cfg.Relays}
 	for _, p := range c.cfg.Peers {
-		if c.cfg.Encryption != EncryptionOff || shares[p.Index] {
+		if c.cfg.Encryption != EncryptionOff || c.census.encrypted.has(p.Index) {
 			cfg.Nodes = append(cfg.Nodes, crypt.Node{Index: p.Index, Name: p.Hostname, Underlay: p.Underlay, Keys: c.cfg.Keys[p.Index]})
 		}
 	}

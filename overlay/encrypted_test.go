@@ -164,10 +164,10 @@ func (l *lab) run(h *labHost) {
 
 // secretNetwork has one endpoint on each host, with a service of all of them.
 func secretNetwork(hosts int) Network {
-	nw := Network{ID: "secret", Name: "secret", VNI: 5001, Subnet4: netip.MustParsePrefix("10.77.0.0/24"), Subnet6: netip.MustParsePrefix("fd77::/64"), Encrypted: true,
-		Services: []Service{{ID: "s", Names: []string{"s"}, VIP4: netip.MustParseAddr("10.77.0.2")}}}
+	nw := Network{ID: "secret", Name: "secret", VNI: 5001, Subnet4: netip.MustParsePrefix("10.77.0.0/24"), Subnet6: netip.MustParsePrefix("fd77::/64"), Encrypted: true}
+	nw.PutServices(Service{ID: "s", Names: []string{"s"}, VIP4: netip.MustParseAddr("10.77.0.2")})
 	for i := 1; i <= hosts; i++ {
-		nw.Endpoints = append(nw.Endpoints, Endpoint{ID: fmt.Sprintf("t%d", i), ServiceID: "s", Node: uint32(i),
+		nw.PutEndpoints(Endpoint{ID: fmt.Sprintf("t%d", i), ServiceID: "s", Node: uint32(i),
 			Addr4: netip.AddrFrom4([4]byte{10, 77, 0, byte(10 + i)}), Addr6: netip.MustParseAddr(fmt.Sprintf("fd77::%d", 10+i)), State: Ready})
 	}
 	return nw
@@ -177,7 +177,7 @@ func (l *lab) secretBoxes(nw Network) []*link.NS {
 	l.t.Helper()
 	var out []*link.NS
 	for i, h := range l.hosts {
-		e := nw.Endpoints[i]
+		e := endpointsOf(nw)[i]
 		out = append(out, l.sandbox(h, Sandbox{ID: e.ID, Legs: []Leg{{NetworkID: nw.ID, Addr4: netip.PrefixFrom(e.Addr4, 24), Addr6: netip.PrefixFrom(e.Addr6, 64)}}}))
 	}
 	return out
@@ -199,13 +199,13 @@ func TestEncrypted(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
 		for i := range boxes {
 			for j := range boxes {
-				for _, a := range []netip.Addr{nw.Endpoints[j].Addr4, nw.Endpoints[j].Addr6} {
+				for _, a := range []netip.Addr{endpointsOf(nw)[j].Addr4, endpointsOf(nw)[j].Addr6} {
 					eventually(t, time.Minute, func() error {
 						name, from, err := get(boxes[i], network, netip.AddrPortFrom(a, 80).String())
 						if err != nil {
 							return err
 						}
-						if name != fmt.Sprintf("plaintext%d", j+1) || from != nw.Endpoints[i].Addr4 && from != nw.Endpoints[i].Addr6 {
+						if name != fmt.Sprintf("plaintext%d", j+1) || from != endpointsOf(nw)[i].Addr4 && from != endpointsOf(nw)[i].Addr6 {
 							return fmt.Errorf("%s answered, to %s", name, from)
 						}
 						return nil

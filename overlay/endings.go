@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"skein/overlay/host"
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
@@ -24,46 +23,64 @@ import (
 //   - of a backend that is gone, or whose node does not answer (lost.go): all. Clients of TCP get a reset (probe.Reset): they may be waiting for an
 //     answer and would never send a packet to find out.
 
-// endings are which backends of published ports there were and are. Looking for flows costs a walk of the kernel's whole table, so no other
+// endings are which backends of published ports there were. Looking for flows costs a walk of the kernel's whole table, so no other
 // task is looked for.
 type endings struct {
-	backends map[netip.Addr]bool // now
-	udp      map[netip.Addr]bool // those of UDP ports, when the flows were looked at last
-	dealt    map[netip.Addr]bool // those that may have flows; nil: not looked at in this daemon's life
+	udp   map[netip.Addr]bool // those of UDP ports, when the flows were looked at last
+	dealt map[netip.Addr]bool // those that may have flows; nil: not looked at in this daemon's life
 }
 
-// endFlows ends what led to backends that left with the change under way.
-func (m *mesh) endFlows() error {
-	e := &m.ends
-	known, udp := map[netip.Addr]bool{}, map[netip.Addr]bool{}
-	note := func(in map[netip.Addr]bool, list []Backend) {
-		for _, b := range list {
-			in[b.Addr4], in[b.Addr6] = true, true
-		}
-		delete(in, netip.Addr{})
+// backendUses says what the addresses of the mesh's backends are used for now.
+type backendUses struct {
+	known   counts[netip.Addr]  // their flows go on
+	serving counts[netip.Addr]  // they get new clients of a published port
+	udp     counts[netip.Addr]  // they get those of a UDP port
+	changed map[netip.Addr]bool // since flows were ended last
+}
+
+func newBackendUses() backendUses {
+	return backendUses{known: counts[netip.Addr]{}, serving: counts[netip.Addr]{}, udp: counts[netip.Addr]{}, changed: map[netip.Addr]bool{}}
+}
+
+func (u *backendUses) countKnown(a netip.Addr, delta int) {
+	u.known.count(a, delta)
+	u.changed[a] = true
+}
+
+func (u *backendUses) countServing(a netip.Addr, protocol byte, delta int) {
+	u.serving.count(a, delta)
+	if protocol == unix.IPPROTO_UDP {
+		u.udp.count(a, delta)
 	}
-	for _, p := range m.cfg.Mesh.Ports {
-		note(known, p.Backends)
-		note(known, p.Soon)
-		if proto, _ := host.Protocol(p.Protocol); proto == unix.IPPROTO_UDP {
-			note(udp, p.Backends)
-		}
-	}
-	note(known, m.cfg.Mesh.Leaving)
-	note(known, m.cfg.Mesh.Lost)
+	u.changed[a] = true
+}
+
+// endFlows ends what led to backends that left with the change under way. With recounted, the uses do not know who was there before.
+func (m *mesh) endFlows(recounted bool) error {
+	e, uses := &m.ends, &m.ports.uses
 	if e.dealt == nil { // what left while no daemon was here
-		err := m.endStrays(known)
-		if err == nil {
-			e.dealt, e.udp = known, udp
+		if err := m.endStrays(uses.known); err != nil {
+			return err
 		}
-		return err
+		e.dealt, e.udp = map[netip.Addr]bool{}, map[netip.Addr]bool{}
+		for a := range uses.known {
+			e.dealt[a] = true
+		}
 	}
-	maps.Copy(e.dealt, e.backends)
+	if recounted {
+		maps.Copy(uses.changed, e.dealt)
+	}
 	var left, gone []netip.Addr
-	for a := range e.dealt {
-		if !known[a] {
+	for a := range uses.changed {
+		if uses.serving.has(a) {
+			e.dealt[a] = true
+		}
+		switch {
+		case uses.udp.has(a):
+			e.udp[a] = true
+		case e.dealt[a] && !uses.known.has(a):
 			gone = append(gone, a)
-		} else if e.udp[a] && !udp[a] {
+		case e.udp[a]:
 			left = append(left, a)
 		}
 	}
@@ -74,18 +91,21 @@ func (m *mesh) endFlows() error {
 	for _, a := range gone {
 		delete(e.dealt, a)
 	}
-	e.udp = udp
+	for _, a := range append(left, gone...) {
+		delete(e.udp, a)
+	}
+	uses.changed = map[netip.Addr]bool{}
 	return nil
 }
 
 // endStrays ends all flows to backends on the mesh that nobody knows.
-func (m *mesh) endStrays(known map[netip.Addr]bool) error {
+func (m *mesh) endStrays(known counts[netip.Addr]) error {
 	ended, err := m.host.NFT.EndAnyFlows(func(f nft.Flow) bool {
 		onMesh := m.cfg.MeshPool.Contains(f.Backend) || (m.cfg.MeshPool6.IsValid() && m.cfg.MeshPool6.Contains(f.Backend))
 		if m.isVacant(f.Backend) {
 			return true
 		}
-		return onMesh && f.Dealt() && !known[f.Backend] && !m.isLocalGateway(f.Backend)
+		return onMesh && f.Dealt() && !known.has(f.Backend) && !m.isLocalGateway(f.Backend)
 	})
 	if err != nil {
 		return err
@@ -97,7 +117,7 @@ func (m *mesh) endStrays(known map[netip.Addr]bool) error {
 func (m *mesh) endStale() error {
 	return m.flows.EndStale(func(f nft.Flow) bool {
 		if t := m.tables[ident.FamilyIndex(f.Server.Addr())]; t != nil && t.deals(f.Protocol, f.Server) {
-			return !m.ends.backends[f.Backend]
+			return !m.ports.uses.serving.has(f.Backend)
 		}
 		return m.bridges.Stale(f)
 	})
@@ -105,30 +125,28 @@ func (m *mesh) endStale() error {
 
 // endNetworkFlows ends what led to endpoints that a network's new state has no more, or that take no new clients.
 func (r *router) endNetworkFlows(nw *Network) error {
-	if r.applied == nil {
-		return nil
-	}
-	now := make(map[netip.Addr]EndpointState, 2*len(nw.Endpoints))
-	for i := range nw.Endpoints {
-		e := &nw.Endpoints[i]
-		now[e.Addr4], now[e.Addr6] = e.State, e.State
-	}
 	var left, gone []netip.Addr
-	for i := range r.applied.Endpoints {
-		e := &r.applied.Endpoints[i]
-		for _, a := range []netip.Addr{e.Addr4, e.Addr6} {
-			state, here := now[a]
-			switch {
+	for c := range nw.Endpoints.Since(r.flowsFollow) {
+		if c.Old == nil {
+			continue
+		}
+		stillReady := c.New != nil && c.New.State == Ready
+		for _, f := range r.balancer.families {
+			switch a := pick(f.v6, c.Old.Addr4, c.Old.Addr6); {
 			case !a.IsValid():
-			case !here:
+			case !r.balancer.addrs.has(a):
 				gone = append(gone, a)
-			case e.State == Ready && state != Ready:
+			case c.Old.State == Ready && !stillReady:
 				left = append(left, a)
 			}
 		}
 	}
 	_, err := r.nft.EndDealtFlows(movable, left...)
-	return errors.Join(err, end(r.ns, r.nft, gone...))
+	if err := errors.Join(err, end(r.ns, r.nft, gone...)); err != nil {
+		return err
+	}
+	r.flowsFollow = nw.Endpoints
+	return nil
 }
 
 // movable flows can be dealt again. A connection that is just opening cannot: its answer may pass before its entry is deleted.

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -21,13 +20,17 @@ import (
 
 // leaving adds tasks of hosts that take no new clients.
 func leaving(m Mesh, hosts ...int) Mesh {
-	m.Leaving = webMesh(hosts...).Ports[0].Backends
+	for _, h := range hosts {
+		m.PutBackend(webBackend(h, Draining))
+	}
 	return m
 }
 
 // lost adds tasks of hosts that are called down.
 func lost(m Mesh, hosts ...int) Mesh {
-	m.Lost = webMesh(hosts...).Ports[0].Backends
+	for _, h := range hosts {
+		m.PutBackend(webBackend(h, Lost))
+	}
 	return m
 }
 
@@ -89,7 +92,7 @@ func TestClientsOfTheGoneAreTold(t *testing.T) {
 			t.Errorf("%s: while task2 takes no new clients: %q, %v", name, got, err)
 		}
 	}
-	nw.Endpoints = nw.Endpoints[:1]
+	nw.Endpoints = nw.Endpoints.Without("task2")
 	l.set(l.hosts[0], []Network{nw}, webMesh(1))
 	for name, f := range held {
 		if err := f.listen(5 * time.Second); !errors.Is(err, syscall.ECONNRESET) {
@@ -110,7 +113,7 @@ func TestPortOfAnEndedFlowIsFree(t *testing.T) {
 			f.Close()
 		}
 	}
-	nw.Endpoints = nw.Endpoints[:1]
+	nw.Endpoints = nw.Endpoints.Without("task2")
 	l.set(l.hosts[0], []Network{nw}, webMesh(1))
 	time.Sleep(200 * time.Millisecond) // a moment for answers to what is sent to clients: no event tells that there are none
 	for _, port := range ports {
@@ -138,7 +141,7 @@ func TestStraysAreEnded(t *testing.T) {
 	h.Close()
 	h.Driver = l.driver(1, nil)
 	nw := webNetwork(Ready, Ready)
-	nw.Endpoints = nw.Endpoints[:1]
+	nw.Endpoints = nw.Endpoints.Without("task2")
 	l.set(h, []Network{nw}, webMesh(1))
 	if err := gone.listen(5 * time.Second); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("a flow to a backend that is gone: %v, want a reset", err)
@@ -188,11 +191,11 @@ func TestSendersAreHeardByTheNext(t *testing.T) {
 		return Sandbox{ID: "p", Bridges: []BridgeLeg{leg}}
 	}
 	mesh := webMesh(2)
-	mesh.Ports = append(mesh.Ports, PublishedPort{ServiceID: "svcsink", Protocol: "udp", Published: 8514, Target: 80, Local: true, Backends: webMesh(1).Ports[0].Backends})
-	idle := Mesh{Ports: slices.Clone(mesh.Ports)}
-	for i := range idle.Ports {
-		idle.Ports[i].Backends = nil
-	}
+	sink := webBackend(1, Ready)
+	sink.ServiceID = "svcsink"
+	sink.HostPorts = []PublishedPort{{Protocol: "udp", Published: 8514, Target: 80}}
+	mesh.PutBackend(sink)
+	idle := Mesh{Services: mesh.Services}
 	l.setAll([]Network{webNetwork(Starting, Starting)}, Mesh{}) // nothing is published yet
 	for i, h := range l.hosts {
 		l.serve(l.sandbox(h, webSandbox(i+1)), fmt.Sprintf("task%d", i+1), 80)

@@ -80,7 +80,7 @@ func (l *secretLab) reaches(i, j int, within time.Duration) time.Duration {
 }
 
 func (l *secretLab) ask(i, j int) error {
-	name, _, err := getWithin(l.boxes[i], 400*time.Millisecond, netip.AddrPortFrom(l.nw.Endpoints[j].Addr4, 80).String())
+	name, _, err := getWithin(l.boxes[i], 400*time.Millisecond, netip.AddrPortFrom(endpointsOf(l.nw)[j].Addr4, 80).String())
 	if err == nil && name != fmt.Sprintf("plaintext%d", j+1) {
 		err = fmt.Errorf("%q answered", name)
 	}
@@ -141,7 +141,7 @@ func TestEncryptedFailsClosed(t *testing.T) {
 			l.must(router.conn.Do([]link.Message{
 				link.SetFDB(link.FDBKey{Dev: dev, MAC: ident.NodeMAC(l.nw.VNI, 2)}, l.hosts[1].addr),
 				link.SetNeigh(link.NeighKey{Dev: dev, IP: ident.NodeVia(2, false)}, ident.NodeMAC(l.nw.VNI, 2)),
-				link.SetRoute(link.RouteKey{Dst: ident.Single(l.nw.Endpoints[1].Addr4)}, link.Route{Dev: dev, Via: ident.NodeVia(2, false)}),
+				link.SetRoute(link.RouteKey{Dst: ident.Single(endpointsOf(l.nw)[1].Addr4)}, link.Route{Dev: dev, Via: ident.NodeVia(2, false)}),
 			}))
 		}, func() { l.must(h.Check(ctx)) }},
 		{"the tunnel is closed", func() { h.encryption.tunnel.Close() }, func() {
@@ -176,7 +176,7 @@ func TestEncryptedFailsClosed(t *testing.T) {
 func TestEncryptedRestart(t *testing.T) {
 	l := newSecretLab(t, 2)
 	l.reaches(0, 1, time.Minute)
-	held, err := open(l.boxes[0], "tcp", netip.AddrPortFrom(l.nw.Endpoints[1].Addr4, 80).String())
+	held, err := open(l.boxes[0], "tcp", netip.AddrPortFrom(endpointsOf(l.nw)[1].Addr4, 80).String())
 	l.must(err)
 	defer held.Close()
 	if _, _, err := held.ask(); err != nil {
@@ -284,7 +284,7 @@ func TestEncryptedRotation(t *testing.T) {
 	l := newSecretLab(t, 2, func(o *Options) { o.RotateKeysEvery, o.KeyOverlap = 2*time.Second, 500*time.Millisecond })
 	l.reaches(0, 1, time.Minute)
 	first := l.keys()
-	held, err := open(l.boxes[0], "tcp", netip.AddrPortFrom(l.nw.Endpoints[1].Addr4, 80).String())
+	held, err := open(l.boxes[0], "tcp", netip.AddrPortFrom(endpointsOf(l.nw)[1].Addr4, 80).String())
 	l.must(err)
 	defer held.Close()
 	worst, asked := time.Duration(0), 0
@@ -330,7 +330,7 @@ func TestEncryptedNarrowPath(t *testing.T) {
 		l.must(h.Check(context.Background()))
 	}
 	for i := range 2 {
-		client, server := l.pair(l.boxes[i], l.boxes[1-i], l.nw.Endpoints[1-i].Addr4)
+		client, server := l.pair(l.boxes[i], l.boxes[1-i], endpointsOf(l.nw)[1-i].Addr4)
 		sent := bytes.Repeat([]byte("plaintext and more of it. "), 1<<16)
 		go func() {
 			defer client.Close()
@@ -362,7 +362,7 @@ func TestEncryptedOverIPv6(t *testing.T) {
 	boxes := l.secretBoxes(nw)
 	l.serve(boxes[1], "plaintext", 80)
 	w := l.wire(l.hosts[0])
-	for _, a := range []netip.Addr{nw.Endpoints[1].Addr4, nw.Endpoints[1].Addr6} {
+	for _, a := range []netip.Addr{endpointsOf(nw)[1].Addr4, endpointsOf(nw)[1].Addr6} {
 		eventually(t, time.Minute, func() error {
 			_, _, err := getWithin(boxes[0], time.Second, netip.AddrPortFrom(a, 80).String())
 			return err

@@ -12,7 +12,7 @@ func TestBystanderSearchesNoFlows(t *testing.T) {
 	l, _ := webLab(t, 2)
 	h := l.hosts[0]
 	both, one := webNetwork(Ready, Ready), webNetwork(Ready, Ready)
-	one.Endpoints = one.Endpoints[:1]
+	one.Endpoints = one.Endpoints.Without("task2")
 	replaceTask2 := func() {
 		l.set(h, []Network{both}, webMesh(1, 2))
 		l.set(h, []Network{webNetwork(Ready, Draining)}, leaving(webMesh(1), 2))

@@ -13,8 +13,10 @@ func TestBackendInAFurtherBlock(t *testing.T) {
 	l := newLab(t, 2)
 	far4 := ident.NodeBlock(labPool, 4000).Addr().Next()
 	far6 := ident.NodeAddr6(labPool6, 4000)
-	b := Backend{EndpointID: "far", Node: 2, Addr4: far4, Addr6: far6}
-	mesh := Mesh{Ports: []PublishedPort{{ServiceID: "svc", Protocol: "tcp", Published: 8080, Target: 80, Backends: []Backend{b}}}}
+	b := Backend{Endpoint: Endpoint{ID: "far", ServiceID: "svc", Node: 2, Addr4: far4, Addr6: far6, State: Ready}}
+	var mesh Mesh
+	mesh.Publish("svc", PublishedPort{Protocol: "tcp", Published: 8080, Target: 80})
+	mesh.PutBackend(b)
 	l.setAll(nil, mesh)
 	far := l.sandbox(l.hosts[1], Sandbox{ID: "far", Gateway4: far4, Gateway6: far6})
 	l.serve(far, "far", 80)
@@ -39,8 +41,8 @@ func TestBackendInAFurtherBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kept.Close()
-	mesh.Ports[0].Backends = nil
-	mesh.Leaving = []Backend{b}
+	b.State = Draining
+	mesh.PutBackend(b)
 	l.setAll(nil, mesh)
 	if name, _, err := kept.ask(); err != nil || name != "far" {
 		t.Errorf("a client of a backend that leaves: %s, %v", name, err)

@@ -101,16 +101,13 @@ func (m *mesh) setGateway(id string, a gateway) error {
 	} else {
 		delete(m.gateways, t)
 	}
-	for i, table := range m.tables {
+	for i := range m.tables {
 		was, is := pick(i == 1, old.v4, old.v6), pick(i == 1, a.v4, a.v6)
 		if !was.IsValid() || was == is {
 			continue
 		}
 		m.gone = append(m.gone, was)
 		m.former.add(was)
-		if table != nil {
-			maps.DeleteFunc(table.targets, func(_ string, target netip.Addr) bool { return target == was })
-		}
 	}
 	var err error
 	if a.v4.IsValid() {
@@ -126,7 +123,6 @@ func (m *mesh) setGateway(id string, a gateway) error {
 		m.addGateway(a)
 		return errors.Join(err, m.sync(false))
 	}
-	m.fillPorts() // the endpoint may come after the port that it serves
 	m.fillGateways()
 	return errors.Join(err, m.sync(false))
 }
@@ -158,6 +154,15 @@ func (m *mesh) fillGateways() {
 				}
 			}
 		}
+		maps.DeleteFunc(t.targets, func(_ string, a netip.Addr) bool { // see meshTable.targets
+			_, local := self[nft.SelfKey(a)]
+			return !local
+		})
+		for wanted := range m.ports.targets {
+			if ident.FamilyIndex(wanted.addr) == i {
+				t.targets[nft.TargetKey(wanted.addr, wanted.protocol, wanted.port)] = wanted.addr
+			}
+		}
 		for k := range t.targets {
 			targets[k] = ""
 		}
@@ -165,6 +170,7 @@ func (m *mesh) fillGateways() {
 		t.Set("metadata").Replace(metadata)
 		t.Set("targets").Replace(targets)
 	}
+	m.ports.targetsChanged = false
 }
 
 // endFlowsToGone drops the flows that this node dealt to gateway endpoints that are gone, so that their clients reach another backend.

@@ -2,7 +2,6 @@ package overlay
 
 import (
 	"log/slog"
-	"maps"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -29,26 +28,32 @@ func heldKey(protocol string, port uint16) (string, bool) {
 	return nft.PortKey(proto, port), ok && proto != unix.IPPROTO_SCTP
 }
 
-// update checks the ports that are not served yet. A served port stays served, and so does one that an earlier daemon left in t.
-func (h *heldPorts) update(ports []PublishedPort, t *meshTable) error {
+// servedPorts returns the ports that the mesh has here. At first they are those that an earlier daemon left in t.
+func (h *heldPorts) servedPorts(t *meshTable) map[string]bool {
 	if h.served == nil {
 		h.served = map[string]bool{}
-		if t != nil {
-			for k := range t.Set("published").All() {
-				h.served[k] = true
-			}
+		for key := range t.Set("published").All() {
+			h.served[key] = true
 		}
 	}
-	open, wanted := map[string]PublishedPort{}, map[string]bool{}
-	for _, p := range ports {
-		if key, ok := heldKey(p.Protocol, p.Published); ok && !p.Local {
-			wanted[key] = true
-			if !h.served[key] {
-				open[key] = p
-			}
+	return h.served
+}
+
+// update checks those of the ports that are not served yet. They must include the held ones. A served port stays served while a service
+// claims it.
+func (h *heldPorts) update(ports map[string]bool, claims lists[string, portClaim]) error {
+	open := map[string]portClaim{}
+	for key := range ports {
+		i := slices.IndexFunc(claims[key], func(c portClaim) bool {
+			_, mayBeHeld := heldKey(c.Protocol, c.Published)
+			return mayBeHeld && c.task == nil
+		})
+		if i < 0 {
+			delete(h.served, key)
+		} else if !h.served[key] {
+			open[key] = claims[key][i]
 		}
 	}
-	maps.DeleteFunc(h.served, func(k string, _ bool) bool { return !wanted[k] })
 	if len(open) == 0 {
 		h.ports = nil
 		return nil
@@ -64,12 +69,12 @@ func (h *heldPorts) update(ports []PublishedPort, t *meshTable) error {
 		case taken:
 			now[key] = u
 			if !before {
-				h.log.Warn("published port not served on this node: it was already in use", "port", p.Published, "protocol", p.Protocol, "holder", u.Holder, "pid", u.PID, "service", p.ServiceID)
+				h.log.Warn("published port not served on this node: it was already in use", "port", p.Published, "protocol", p.Protocol, "holder", u.Holder, "pid", u.PID, "service", p.service)
 			}
 		default:
 			h.served[key] = true
 			if before {
-				h.log.Info("published port is served on this node now", "port", p.Published, "protocol", p.Protocol, "service", p.ServiceID)
+				h.log.Info("published port is served on this node now", "port", p.Published, "protocol", p.Protocol, "service", p.service)
 			}
 		}
 	}
@@ -77,17 +82,8 @@ func (h *heldPorts) update(ports []PublishedPort, t *meshTable) error {
 	return nil
 }
 
-// without returns a copy of ports without the held ones.
-func (h *heldPorts) without(ports []PublishedPort) []PublishedPort {
-	return slices.DeleteFunc(slices.Clone(ports), func(p PublishedPort) bool {
-		key, _ := heldKey(p.Protocol, p.Published)
-		_, taken := h.ports[key]
-		return taken && !p.Local
-	})
-}
-
 // uses returns those of the ports that a process or a container has, by nft.PortKey.
-func (h *heldPorts) uses(ports map[string]PublishedPort) (map[string]PortUse, error) {
+func (h *heldPorts) uses(ports map[string]portClaim) (map[string]PortUse, error) {
 	asked := func(protocol string, port uint16) bool {
 		key, ok := heldKey(protocol, port)
 		_, listed := ports[key]
@@ -112,9 +108,9 @@ func (h *heldPorts) freed() bool {
 	if len(h.ports) == 0 {
 		return false
 	}
-	held := map[string]PublishedPort{}
+	held := map[string]portClaim{}
 	for key := range h.ports {
-		held[key] = PublishedPort{}
+		held[key] = portClaim{}
 	}
 	uses, err := h.uses(held)
 	return err != nil || len(uses) < len(held)

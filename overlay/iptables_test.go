@@ -51,7 +51,7 @@ func TestTunnelPassesRejectOfLinkLocal(t *testing.T) {
 	passesByOneRule := func(when string) {
 		t.Helper()
 		eventually(t, time.Minute, func() error {
-			_, _, err := get(boxes[0], "tcp", nw.Endpoints[1].Addr4.String()+":80")
+			_, _, err := get(boxes[0], "tcp", endpointsOf(nw)[1].Addr4.String()+":80")
 			return err
 		})
 		l.must(h.Check(t.Context()))

@@ -21,18 +21,14 @@ func (d *Driver) dropIPv6(cfg Config) Config {
 	cfg.MeshPool6 = netip.Prefix{}
 	cfg.Networks = slices.Clone(cfg.Networks)
 	for i := range cfg.Networks {
-		n := &cfg.Networks[i]
-		n.Subnet6 = netip.Prefix{}
-		n.Services, n.Endpoints = slices.Clone(n.Services), slices.Clone(n.Endpoints)
-		for j := range n.Services {
-			n.Services[j].VIP6 = netip.Addr{}
-		}
-		for j := range n.Endpoints {
-			n.Endpoints[j].Addr6 = netip.Addr{}
-		}
+		cfg.Networks[i].Subnet6 = netip.Prefix{}
 	}
+	cfg.noIPv6 = true
 	return cfg
 }
+
+// supports reports whether the kernel has the family of an address.
+func (c *Config) supports(a netip.Addr) bool { return a.Is4() || !c.noIPv6 }
 
 // sameFamily are the peers to which this node can have tunnels: a device's tunnels are of one family.
 func (d *Driver) sameFamily(cfg Config) []Node {
@@ -91,8 +87,8 @@ func (m *mesh) setUp6(dev int) error {
 	return nil
 }
 
-// addPeers6 adds the IPv6 part of applyPeers. Next hops are link-local, so that the kernel does not look for a route to them.
-func (m *mesh) addPeers6(routes map[link.RouteKey]link.Route, neighs map[link.NeighKey]link.MAC, rules map[link.RuleKey]link.Rule) {
+// addPeers6 adds the IPv6 part of addPeers. Next hops are link-local, so that the kernel does not look for a route to them.
+func (m *mesh) addPeers6(rules map[link.RuleKey]link.Rule) {
 	pool, dev := m.cfg.MeshPool6, m.device
 	if !pool.IsValid() {
 		return
@@ -100,9 +96,9 @@ func (m *mesh) addPeers6(routes map[link.RouteKey]link.Route, neighs map[link.Ne
 	own := ident.NodeAddr6(pool, m.cfg.Self.Index)
 	for _, p := range m.cfg.Peers {
 		via := ident.NodeVia(p.Index, true)
-		neighs[link.NeighKey{Dev: dev, IP: via}] = ident.NodeMAC(ident.MeshVNI, p.Index)
-		routes[link.RouteKey{Dst: ident.NodeBlock6(pool, p.Index)}] = link.Route{Dev: dev, Via: via, Src: own}
-		routes[link.RouteKey{Dst: ident.Anywhere6, Table: ident.TableBase + p.Index}] = link.Route{Dev: dev, Via: via}
+		m.written.neighs.count(link.NeighKey{Dev: dev, IP: via}, ident.NodeMAC(ident.MeshVNI, p.Index), countIn)
+		m.written.routes.count(link.RouteKey{Dst: ident.NodeBlock6(pool, p.Index)}, link.Route{Dev: dev, Via: via, Src: own}, countIn)
+		m.written.routes.count(link.RouteKey{Dst: ident.Anywhere6, Table: ident.TableBase + p.Index}, link.Route{Dev: dev, Via: via}, countIn)
 	}
 	for k, r := range maps.Clone(rules) {
 		k.V6 = true

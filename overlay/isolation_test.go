@@ -78,11 +78,13 @@ func TestNetworksApart(t *testing.T) {
 	red, blue := webNetwork(Ready, Ready), webNetwork(Ready, Ready)
 	blue.ID, blue.Name, blue.VNI = "blueidblueidblueidblueid1", "blue", 4098
 	blue.Subnet6 = netip.MustParsePrefix("fd12:3456:789a:2::/64") // each has its own: only IPv4 subnets are chosen by hand
-	for i := range blue.Services {
-		blue.Services[i].VIP6 = netip.Addr{}
+	blue.Records = Records{}
+	for s := range red.Services.Values() {
+		blue.PutServices(Service{ID: s.ID, Names: s.Names, VIP4: s.VIP4, DNSRR: s.DNSRR})
 	}
-	for i := range blue.Endpoints {
-		blue.Endpoints[i].ID, blue.Endpoints[i].Addr6 = "blue"+blue.Endpoints[i].ID, netip.Addr{}
+	for _, e := range endpointsOf(red) {
+		e.ID, e.Addr6 = "blue"+e.ID, netip.Addr{}
+		blue.PutEndpoints(e)
 	}
 	l.setAll([]Network{red, blue}, Mesh{})
 	boxes := map[string]*link.NS{}

@@ -32,6 +32,7 @@ func (d *Driver) leave() error {
 	}
 	clear(d.waiting)
 	d.have, d.cfg = false, Config{}
+	d.census = census{}
 	err = errors.Join(err, d.passFirewalls(true))
 	d.resolver.update()
 	return err

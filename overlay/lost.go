@@ -3,6 +3,7 @@ package overlay
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -23,7 +24,7 @@ func (d *Driver) watchLost(ctx context.Context) {
 	for {
 		var again <-chan time.Time // a ticker that nobody waits for wakes no thread
 		d.mu.Lock()
-		if len(d.cfg.lostNodes()) > 0 {
+		if len(d.census.lost) > 0 {
 			again = tick.C
 		}
 		d.mu.Unlock()
@@ -39,27 +40,10 @@ func (d *Driver) watchLost(ctx context.Context) {
 	}
 }
 
-// lostNodes are the nodes that have lost endpoints.
-func (c *Config) lostNodes() []uint32 {
-	var out []uint32
-	for _, b := range c.Mesh.Lost {
-		out = append(out, b.Node)
-	}
-	for _, n := range c.Networks {
-		for i := range n.Endpoints {
-			if n.Endpoints[i].State == Lost {
-				out = append(out, n.Endpoints[i].Node)
-			}
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
-}
-
 // endLost asks the nodes that have lost endpoints, and ends the flows to those of the ones that do not answer.
 func (d *Driver) endLost(ctx context.Context) error {
 	d.mu.Lock()
-	nodes, pool := d.cfg.lostNodes(), d.cfg.MeshPool
+	nodes, pool := slices.Sorted(maps.Keys(d.census.lost)), d.cfg.MeshPool
 	d.mu.Unlock()
 	if len(nodes) == 0 {
 		return nil
@@ -74,8 +58,8 @@ func (d *Driver) endLost(ctx context.Context) error {
 // endFlowsTo ends flows to what is still lost on the nodes. The caller holds mu.
 func (d *Driver) endFlowsTo(dead map[uint32]bool) error {
 	var addrs []netip.Addr
-	for _, b := range d.cfg.Mesh.Lost {
-		if dead[b.Node] {
+	for b := range d.cfg.Mesh.Backends.Values() {
+		if b.State == Lost && dead[b.Node] {
 			addrs = append(addrs, b.Addr4, b.Addr6)
 		}
 	}
@@ -83,8 +67,8 @@ func (d *Driver) endFlowsTo(dead map[uint32]bool) error {
 	for i := range d.cfg.Networks {
 		nw := &d.cfg.Networks[i]
 		addrs = addrs[:0]
-		for k := range nw.Endpoints {
-			if e := &nw.Endpoints[k]; e.State == Lost && dead[e.Node] {
+		for e := range nw.Endpoints.Values() {
+			if e.State == Lost && dead[e.Node] {
 				addrs = append(addrs, e.Addr4, e.Addr6)
 			}
 		}

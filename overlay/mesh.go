@@ -15,6 +15,7 @@ import (
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
+	"skein/runtime/immutable"
 )
 
 // mesh programs the routing mesh in the node's own namespace.
@@ -27,9 +28,10 @@ type mesh struct {
 	bridges  bridgePorts
 	log      *slog.Logger
 
-	device int
-	mtu    int
-	peerEntries
+	device  int
+	mtu     int
+	written *meshRoutes // nil: unknown, and ports is out of date too
+	ports   *portBalancer
 	// tables are skein_mesh by family, 0 IPv4 and 1 IPv6; nil: not looked at yet, or no IPv6.
 	tables [2]*meshTable
 	ends   endings
@@ -41,12 +43,13 @@ type mesh struct {
 	held heldPorts
 }
 
-// peerEntries are the kernel entries that lead to other nodes, as last written; nil maps are unknown.
-type peerEntries struct {
-	routes map[link.RouteKey]link.Route
-	neighs map[link.NeighKey]link.MAC
-	fdb    map[link.FDBKey]netip.Addr
-	rules  map[link.RuleKey]link.Rule
+// meshRoutes are the kernel entries that lead to other nodes.
+type meshRoutes struct {
+	*forwarding
+	rules   map[link.RuleKey]link.Rule
+	peers   map[uint32]bool // nil before the first count
+	ways    uint64          // their version then
+	counted immutable.Map[string, *Backend]
 }
 
 // bridgePorts is what the mesh needs to know of single-host networks, which publish ports on the same node.
@@ -59,7 +62,6 @@ type bridgePorts interface {
 type meshTable struct {
 	*nft.Table
 	params nft.MeshParams
-	dealer *dealer
 	// targets may be reached through the mesh. One stays as long as its gateway endpoint, since a packet may be under way to a backend that
 	// has just been taken out.
 	targets map[string]netip.Addr
@@ -71,19 +73,20 @@ func (t *meshTable) deals(protocol byte, to netip.AddrPort) bool {
 	return t.Set("pubs").Has(port) && (!t.Set("bound").Has(port) || t.Set("bound_at").Has(nft.TargetKey(to.Addr(), protocol, to.Port())))
 }
 
-func (m *mesh) forget() { m.peerEntries = peerEntries{} }
+// forget makes the next apply read the kernel.
+func (m *mesh) forget() { m.written = nil }
 
-func (m *mesh) apply(full, peersChanged bool) error {
-	if full || m.device == 0 || peersChanged {
+func (m *mesh) apply(changed scope) error {
+	if changed >= nodesChanged || m.written == nil {
 		m.forget()
 		if err := m.setUp(); err != nil {
 			return fmt.Errorf("mesh: %w", err)
 		}
-		full = true
+		changed = kernelUnknown
 	}
 	err := m.applyPeers() // first the ways to backends, then who is sent there
 	if err == nil {
-		err = m.applyTables(full)
+		err = m.applyTables(changed)
 	}
 	if err != nil {
 		m.forget()
@@ -121,80 +124,63 @@ func (m *mesh) setUp() error {
 
 // applyPeers writes where the other nodes' blocks are and how answers find the entry node.
 func (m *mesh) applyPeers() error {
-	own := ident.NodeAddr(m.cfg.MeshPool, m.cfg.Self.Index)
-	routes := map[link.RouteKey]link.Route{}
-	neighs := map[link.NeighKey]link.MAC{}
-	fdb := map[link.FDBKey]netip.Addr{}
-	rules := commonRules()
-	for _, p := range m.cfg.Peers {
-		via, mac := ident.NodeAddr(m.cfg.MeshPool, p.Index), ident.NodeMAC(ident.MeshVNI, p.Index)
-		neighs[link.NeighKey{Dev: m.device, IP: via}] = mac
-		fdb[link.FDBKey{Dev: m.device, MAC: mac}] = m.underlay.ways.to(p, false)
-		routes[link.RouteKey{Dst: ident.NodeBlock(m.cfg.MeshPool, p.Index)}] = link.Route{Dev: m.device, Via: via, Src: own}
-		routes[link.RouteKey{Dst: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Table: ident.TableBase + p.Index}] = link.Route{Dev: m.device, Via: via}
-		addPeerRule(rules, p.Index)
+	conn := m.host.Conn
+	if m.written == nil {
+		kernel, err := readForwarding(conn, m.device)
+		if err != nil {
+			return err
+		}
+		rules, err := conn.Rules(ownRule)
+		if err != nil {
+			return err
+		}
+		m.written = &meshRoutes{forwarding: kernel, rules: rules}
 	}
-	m.addPeers6(routes, neighs, rules)
-	m.addFurther(routes)
-	if err := m.readPeers(); err != nil {
-		return err
+	var ruleChanges []link.Message
+	if before := m.written; before.peers == nil || before.ways != m.underlay.ways.version {
+		before.countAllOut()
+		m.written = &meshRoutes{forwarding: before.forwarding, rules: commonRules(), peers: map[uint32]bool{}, ways: m.underlay.ways.version}
+		m.addPeers()
+		ruleChanges = link.Diff(m.written.rules, before.rules, link.SetRule, link.DelRule)
 	}
-	err := errors.Join(
-		m.host.Conn.Do(link.Diff(fdb, m.fdb, link.SetFDB, link.DelFDB), unix.ENOENT),
-		m.host.Conn.Do(link.Diff(neighs, m.neighs, link.SetNeigh, link.DelNeigh), unix.ENOENT),
-		m.host.Conn.Do(link.Diff(routes, m.routes, link.SetRoute, link.DelRoute), unix.ESRCH),
-		m.host.Conn.Do(link.Diff(rules, m.rules, link.SetRule, link.DelRule), unix.EEXIST, unix.ENOENT))
-	if err != nil {
+	countChanges(m.written.counted, m.cfg.Mesh.Backends, m.countFurther)
+	m.written.counted = m.cfg.Mesh.Backends
+	if err := errors.Join(m.written.write(conn), conn.Do(ruleChanges, unix.EEXIST, unix.ENOENT)); err != nil {
 		return fmt.Errorf("write routes to peers: %w", err)
 	}
-	m.routes, m.neighs, m.fdb, m.rules = routes, neighs, fdb, rules
 	return nil
 }
 
-// addFurther adds the ways to other nodes' backends that are not in the block of their node, because that was full.
-func (m *mesh) addFurther(routes map[link.RouteKey]link.Route) {
-	peers := make(map[uint32]bool, len(m.cfg.Peers))
+// addPeers counts in the entries and rules of all peers.
+func (m *mesh) addPeers() {
+	own, rules := ident.NodeAddr(m.cfg.MeshPool, m.cfg.Self.Index), m.written.rules
 	for _, p := range m.cfg.Peers {
-		peers[p.Index] = true
+		m.written.peers[p.Index] = true
+		via, mac := ident.NodeAddr(m.cfg.MeshPool, p.Index), ident.NodeMAC(ident.MeshVNI, p.Index)
+		m.written.neighs.count(link.NeighKey{Dev: m.device, IP: via}, mac, countIn)
+		m.written.fdb.count(link.FDBKey{Dev: m.device, MAC: mac}, m.underlay.ways.to(p, false), countIn)
+		m.written.routes.count(link.RouteKey{Dst: ident.NodeBlock(m.cfg.MeshPool, p.Index)}, link.Route{Dev: m.device, Via: via, Src: own}, countIn)
+		m.written.routes.count(link.RouteKey{Dst: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Table: ident.TableBase + p.Index}, link.Route{Dev: m.device, Via: via}, countIn)
+		addPeerRule(rules, p.Index)
 	}
-	pool, pool6, self := m.cfg.MeshPool, m.cfg.MeshPool6, m.cfg.Self.Index
-	add := func(all []Backend) {
-		for _, b := range all {
-			if !peers[b.Node] {
-				continue
-			}
-			if b.Addr4.IsValid() && !ident.NodeBlock(pool, b.Node).Contains(b.Addr4) {
-				routes[link.RouteKey{Dst: ident.Single(b.Addr4)}] = link.Route{Dev: m.device, Via: ident.NodeAddr(pool, b.Node), Src: ident.NodeAddr(pool, self)}
-			}
-			if b.Addr6.IsValid() && pool6.IsValid() && !ident.NodeBlock6(pool6, b.Node).Contains(b.Addr6) {
-				routes[link.RouteKey{Dst: ident.Single(b.Addr6)}] = link.Route{Dev: m.device, Via: ident.NodeVia(b.Node, true), Src: ident.NodeAddr6(pool6, self)}
-			}
-		}
-	}
-	for _, p := range m.cfg.Mesh.Ports {
-		add(p.Backends)
-	}
-	add(m.cfg.Mesh.Leaving)
-	add(m.cfg.Mesh.Lost)
-	add(m.cfg.Mesh.targetBackends())
+	m.addPeers6(rules)
 }
 
-func (m *mesh) readPeers() (err error) {
-	if m.routes != nil {
-		return nil
+// countFurther counts the routes to another node's backend that is not in the block of its node, because that was full.
+func (m *mesh) countFurther(b *Backend, delta int) {
+	needed := b.mayHaveFlows() || len(b.RoutePorts) > 0
+	if !needed || !m.written.peers[b.Node] {
+		return
 	}
-	if m.routes, err = m.host.Conn.Routes(); err != nil {
-		return err
+	pool, pool6, self := m.cfg.MeshPool, m.cfg.MeshPool6, m.cfg.Self.Index
+	if b.Addr4.IsValid() && !ident.NodeBlock(pool, b.Node).Contains(b.Addr4) {
+		route := link.Route{Dev: m.device, Via: ident.NodeAddr(pool, b.Node), Src: ident.NodeAddr(pool, self)}
+		m.written.routes.count(link.RouteKey{Dst: ident.Single(b.Addr4)}, route, delta)
 	}
-	maps.DeleteFunc(m.routes, func(_ link.RouteKey, r link.Route) bool { return r.Dev != m.device })
-	if m.neighs, err = m.host.Conn.Neighs(m.device); err != nil {
-		return err
+	if b.Addr6.IsValid() && pool6.IsValid() && !ident.NodeBlock6(pool6, b.Node).Contains(b.Addr6) {
+		route := link.Route{Dev: m.device, Via: ident.NodeVia(b.Node, true), Src: ident.NodeAddr6(pool6, self)}
+		m.written.routes.count(link.RouteKey{Dst: ident.Single(b.Addr6)}, route, delta)
 	}
-	if m.fdb, err = m.host.Conn.FDB(m.device); err != nil {
-		return err
-	}
-	m.rules, err = m.host.Conn.Rules(ownRule)
-	return err
 }
 
 func (m *mesh) params(v6 bool) nft.MeshParams {
@@ -226,7 +212,6 @@ func (m *mesh) load() error {
 		if err := m.host.NFT.Load(t.Table); err != nil {
 			return err
 		}
-		t.dealer = newDealer(t.Table, "pubs")
 		for k := range t.Set("targets").All() {
 			if a, ok := netip.AddrFromSlice([]byte(k[:params.Node.BitLen()/8])); ok {
 				t.targets[k] = a
@@ -238,13 +223,64 @@ func (m *mesh) load() error {
 }
 
 // applyTables writes table skein_mesh.
-func (m *mesh) applyTables(full bool) error {
-	if err := m.load(); err != nil {
+func (m *mesh) applyTables(changed scope) error {
+	full := changed == kernelUnknown
+	if full {
+		if err := m.load(); err != nil {
+			return err
+		}
+	}
+	if err := m.fillPorts(full); err != nil {
 		return err
 	}
-	if err := m.held.update(m.cfg.Mesh.Ports, m.tables[0]); err != nil {
+	if changed > recordsChanged {
+		m.fillNodes()
+	}
+	if m.ports.targetsChanged {
+		m.fillGateways()
+	}
+	if err := m.sync(full); err != nil {
 		return err
 	}
+	return m.endFlows(full)
+}
+
+// fillPorts fills what follows from published ports. With full it counts all records anew. After an error the tables' ports are as before.
+func (m *mesh) fillPorts(full bool) error {
+	ports := m.ports
+	if full {
+		ports = newPortBalancer(m.cfg)
+		maps.Copy(ports.unsettled, m.held.servedPorts(m.tables[0]))
+	}
+	ports.follow(m.cfg.Mesh)
+	for key := range m.held.ports { // they may be free by now
+		ports.unsettled[key] = true
+	}
+	if err := m.held.update(ports.unsettled, ports.claims); err != nil {
+		return err
+	}
+	for _, t := range m.tables {
+		if full && t != nil {
+			ports.adopt(t.Table)
+		}
+	}
+	ports.settle(m.refuses)
+	m.ports = ports
+	return nil
+}
+
+// refuses reports whether this node cannot serve a port.
+func (m *mesh) refuses(c portClaim) bool {
+	if proto, ok := host.Protocol(c.Protocol); !ok || proto == unix.IPPROTO_SCTP && !m.host.SCTP() {
+		m.log.Error("published port not served: this node's kernel does not support the protocol", "port", c.Published, "protocol", c.Protocol)
+		return true
+	}
+	_, held := m.held.ports[c.key()]
+	return held && c.task == nil
+}
+
+// fillNodes fills what follows from the nodes.
+func (m *mesh) fillNodes() {
 	peerMark, peerZone := map[string]string{}, map[string]string{}
 	nodes := [2]map[string]string{{}, {}}
 	for _, p := range append([]Node{{Index: m.cfg.Self.Index, Underlay: m.underlay.addr()}}, m.cfg.Peers...) {
@@ -266,12 +302,6 @@ func (m *mesh) applyTables(full bool) error {
 		t.Set("peer_zone").Replace(peerZone)
 		t.Set("nodes").Replace(nodes[i])
 	}
-	m.fillPorts()
-	m.fillGateways()
-	if err := m.sync(full); err != nil {
-		return err
-	}
-	return m.endFlows()
 }
 
 // sync writes what changed of the tables.
@@ -287,105 +317,14 @@ func (m *mesh) sync(full bool) error {
 	return errors.Join(append(errs, m.endStale())...)
 }
 
-// fillPorts fills what follows from published ports.
-func (m *mesh) fillPorts() {
-	live := map[netip.Addr]bool{}
-	for i, t := range m.tables {
-		if t != nil {
-			m.fillPortsOf(t, i == 1, live)
-		}
-	}
-	m.ends.backends = live
-}
-
-// fillPortsOf does so for one family, and adds its backends to live.
-func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
-	current := map[string]netip.Addr{}
-	published := make(map[string]string, len(m.cfg.Mesh.Ports))
-	want := make(map[string]share, len(m.cfg.Mesh.Ports))
-	bound, boundAt := map[string]string{}, map[string]string{}
-	near := m.cfg.neighbours()
-	for _, p := range m.portsByPrecedence() {
-		proto, ok := host.Protocol(p.Protocol)
-		if !ok || proto == unix.IPPROTO_SCTP && !m.host.SCTP() {
-			m.log.Error("published port not served: this node's kernel does not support the protocol", "port", p.Published, "protocol", p.Protocol)
-			continue
-		}
-		key := nft.PortKey(proto, p.Published)
-		if _, taken := published[key]; taken || p.Local && !m.hasBackendHere(p) {
-			continue
-		}
-		published[key] = ""
-		if p.Addrs != nil {
-			bound[key] = ""
-		}
-		for _, a := range p.Addrs {
-			if a.IsValid() && a.Is6() == v6 {
-				boundAt[nft.TargetKey(a, proto, p.Published)] = ""
-			}
-		}
-		var ready candidates
-		for _, b := range p.Backends {
-			a := pick(v6, b.Addr4, b.Addr6)
-			if !a.IsValid() || p.Local && b.Node != m.cfg.Self.Index {
-				continue
-			}
-			ready = ready.with(nft.AddrPort(a, p.Target), near[b.Node])
-			live[a] = true
-			if b.Node == m.cfg.Self.Index {
-				current[nft.TargetKey(a, proto, p.Target)] = a
-			}
-		}
-		for _, b := range p.Soon {
-			if a := pick(v6, b.Addr4, b.Addr6); a.IsValid() && b.Node == m.cfg.Self.Index {
-				current[nft.TargetKey(a, proto, p.Target)] = a
-			}
-		}
-		if len(ready.backends) > 0 {
-			want[key] = share{ready.backends, func(i int) string { return nft.MeshSlotKey(proto, p.Published, i) }}
-		}
-	}
-	m.addTargets(current, v6)
-	t.dealer.update(want)
-	t.Set("published").Replace(published)
-	t.Set("bound").Replace(bound)
-	t.Set("bound_at").Replace(boundAt)
-	for k, a := range t.targets { // see meshTable.targets
-		if _, ok := current[k]; !ok && m.isLocalGateway(a) {
-			current[k] = a
-		}
-	}
-	t.targets = current
-}
-
-func (m *mesh) hasBackendHere(p PublishedPort) bool {
-	return slices.ContainsFunc(p.Backends, func(b Backend) bool { return b.Node == m.cfg.Self.Index })
-}
-
-// portsByPrecedence puts ports of this node alone before the cluster's, so that they win. Those that somebody here had before are left out.
-func (m *mesh) portsByPrecedence() []PublishedPort {
-	ports := m.held.without(m.cfg.Mesh.Ports)
-	slices.SortStableFunc(ports, func(a, b PublishedPort) int {
-		switch {
-		case a.Local == b.Local:
-			return 0
-		case a.Local:
-			return -1
-		}
-		return 1
-	})
-	return ports
-}
-
 // holder finds the service that is published on the port of all addresses.
 func (m *mesh) holder(proto string, port uint16) (string, bool) {
-	want, _ := host.Protocol(proto)
-	for _, p := range m.cfg.Mesh.Ports {
-		if n, _ := host.Protocol(p.Protocol); n == want && p.Published == port && (!p.Local || m.hasBackendHere(p)) {
-			return "service " + p.ServiceID, true
-		}
+	number, _ := host.Protocol(proto)
+	claims := m.ports.claims[nft.PortKey(number, port)]
+	if len(claims) == 0 {
+		return "", false
 	}
-	return "", false
+	return "service " + slices.MinFunc(claims, compareClaims).service, true
 }
 
 // remove deletes the mesh's devices, rules, routes and tables, including those of an earlier daemon.
@@ -404,6 +343,7 @@ func (m *mesh) remove() error {
 	}
 	clear(m.gateways)
 	m.device, m.tables = 0, [2]*meshTable{}
+	m.ports = newPortBalancer(m.cfg)
 	m.held.forget()
 	m.forget()
 	return err

@@ -1,15 +1,11 @@
 package overlay
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
-	"slices"
 
 	"github.com/containerd/errdefs"
-	"golang.org/x/sys/unix"
 
 	"skein/overlay/endpoint"
 	"skein/overlay/ident"
@@ -30,7 +26,8 @@ type networks struct {
 }
 
 // apply writes one network to the kernel.
-func (n *networks) apply(nw *Network, full, peersChanged bool) error {
+func (n *networks) apply(nw *Network, changed scope) error {
+	full := changed == kernelUnknown
 	r := n.routers[nw.ID]
 	if r != nil && full { // somebody may have removed the namespace file
 		cur, err := link.OpenNS(r.file)
@@ -51,10 +48,12 @@ func (n *networks) apply(nw *Network, full, peersChanged bool) error {
 		n.routers[nw.ID] = r
 		full = true
 	}
-	if !full && r.applied != nil && !peersChanged && r.ways == n.underlay.ways.version && sameNetwork(r.applied, nw) {
+	rebuild := changed >= nodesChanged || r.applied == nil || !sameSettings(*r.applied, *nw)
+	if !rebuild && changed == recordsChanged && r.applied.Records == nw.Records {
+		r.applied = nw
 		return nil
 	}
-	if full || r.applied == nil || r.applied.MTU != nw.MTU || r.applied.VNI != nw.VNI || r.applied.Subnet6 != nw.Subnet6 || peersChanged {
+	if rebuild {
 		r.forget()
 		if err := n.setUpRouter(r, nw); err != nil {
 			return fmt.Errorf("network %q: router: %w", nw.Name, err)
@@ -69,28 +68,11 @@ func (n *networks) apply(nw *Network, full, peersChanged bool) error {
 		return fmt.Errorf("network %q: %w", nw.Name, err)
 	}
 	if err := r.endNetworkFlows(nw); err != nil {
+		r.forget()
 		return fmt.Errorf("network %q: %w", nw.Name, err)
 	}
-	r.applied, r.ways = nw, n.underlay.ways.version
+	r.applied = nw
 	return nil
-}
-
-// sameNetwork compares all that is written into the kernel or answered by DNS.
-func sameNetwork(a, b *Network) bool {
-	return a.ID == b.ID && a.Name == b.Name && a.VNI == b.VNI && a.Subnet4 == b.Subnet4 && a.Subnet6 == b.Subnet6 && a.MTU == b.MTU && a.Encrypted == b.Encrypted &&
-		slices.Equal(a.More, b.More) && a.Router4 == b.Router4 && a.Router6 == b.Router6 &&
-		slices.EqualFunc(a.Services, b.Services, sameService) &&
-		slices.EqualFunc(a.Endpoints, b.Endpoints, func(a, b Endpoint) bool {
-			return a.ID == b.ID && a.ServiceID == b.ServiceID && a.Node == b.Node && a.Addr4 == b.Addr4 && a.Addr6 == b.Addr6 &&
-				a.State == b.State && slices.Equal(a.Names, b.Names)
-		})
-}
-
-func sameService(a, b Service) bool {
-	sameIdentity := a.ID == b.ID && a.Stack == b.Stack && slices.Equal(a.Names, b.Names)
-	sameAddresses := a.VIP4 == b.VIP4 && a.VIP6 == b.VIP6 && slices.Equal(a.Ports, b.Ports)
-	sameBalancing := a.DNSRR == b.DNSRR && a.SingleReplica == b.SingleReplica
-	return sameIdentity && sameAddresses && sameBalancing
 }
 
 // setUpRouter makes what does not change with endpoints: settings, the VXLAN device, the router's own address.
@@ -152,70 +134,79 @@ func routerAddrs(nw *Network) (v4, v6 netip.Addr) {
 	return v4, v6
 }
 
-// applyEntries writes where other nodes and their endpoints are.
-func (n *networks) applyEntries(r *router, nw *Network) error {
-	routes := make(map[link.RouteKey]link.Route, 2*(len(nw.Endpoints)+len(nw.Services)))
-	neighs := map[link.NeighKey]link.MAC{}
-	fdb := map[link.FDBKey]netip.Addr{}
-	nodes := make(map[uint32]netip.Addr, len(n.cfg.Peers))
-	for _, p := range n.cfg.Peers {
-		nodes[p.Index] = n.underlay.ways.to(p, nw.Encrypted)
-	}
-	for i := range nw.Endpoints {
-		e := &nw.Endpoints[i]
-		under, ok := nodes[e.Node]
-		if !ok { // here, or on a node that is not known yet
-			continue
-		}
-		mac := ident.NodeMAC(nw.VNI, e.Node)
-		fdb[link.FDBKey{Dev: r.vx, MAC: mac}] = under
-		for _, a := range []netip.Addr{e.Addr4, e.Addr6} {
-			if a.IsValid() {
-				via := ident.NodeVia(e.Node, a.Is6())
-				neighs[link.NeighKey{Dev: r.vx, IP: via}] = mac
-				routes[link.RouteKey{Dst: ident.Single(a)}] = link.Route{Dev: r.vx, Via: via}
-			}
-		}
-	}
-	for _, s := range nw.Services {
-		for _, a := range []netip.Addr{s.VIP4, s.VIP6} {
-			if a.IsValid() && !s.DNSRR {
-				routes[link.RouteKey{Dst: ident.Single(a)}] = link.Route{Dev: ident.Loopback, Local: true}
-			}
-		}
-	}
-	if err := r.readEntries(); err != nil {
-		return err
-	}
-	err := errors.Join(
-		r.conn.Do(link.Diff(fdb, r.fdb, link.SetFDB, link.DelFDB), unix.ENOENT),
-		r.conn.Do(link.Diff(neighs, r.neighs, link.SetNeigh, link.DelNeigh), unix.ENOENT),
-		r.conn.Do(link.Diff(routes, r.routes, link.SetRoute, link.DelRoute), unix.ESRCH))
-	if err != nil {
-		return fmt.Errorf("write routes to other nodes: %w", err)
-	}
-	r.routes, r.neighs, r.fdb = routes, neighs, fdb
-	return nil
+// networkRoutes are a router's routes to VIPs and to the endpoints on other nodes. Routes of local endpoints belong to AddSandbox.
+type networkRoutes struct {
+	*forwarding
+	counted Records
+	peers   map[uint32]netip.Addr // where their packets go; nil before the first count
+	ways    uint64                // the version of peers
 }
 
-// readEntries reads from the kernel what is not remembered. Routes of local endpoints belong to AddSandbox.
-func (r *router) readEntries() (err error) {
-	if r.routes != nil {
-		return nil
+// applyEntries writes where other nodes and their endpoints are.
+func (n *networks) applyEntries(r *router, nw *Network) error {
+	if r.routes == nil {
+		kernel, err := readForwarding(r.conn, r.vx, ident.Loopback)
+		if err != nil {
+			return err
+		}
+		r.routes = &networkRoutes{forwarding: kernel}
 	}
-	if r.routes, err = r.conn.Routes(); err != nil {
-		return err
+	w := r.routes
+	if ways := n.underlay.ways; w.peers == nil || w.ways != ways.version {
+		w.countAllOut()
+		*w = networkRoutes{forwarding: w.forwarding, peers: map[uint32]netip.Addr{}, ways: ways.version}
+		for _, p := range n.cfg.Peers {
+			w.peers[p.Index] = ways.to(p, nw.Encrypted)
+		}
 	}
-	maps.DeleteFunc(r.routes, func(_ link.RouteKey, v link.Route) bool { return v.Dev != r.vx && v.Dev != ident.Loopback })
-	if r.neighs, err = r.conn.Neighs(r.vx); err != nil {
-		return err
+	countChanges(w.counted.Endpoints, nw.Endpoints, func(e *Endpoint, delta int) {
+		peer, ok := w.peers[e.Node]
+		if !ok { // here, or on a node that is not known yet
+			return
+		}
+		mac := ident.NodeMAC(nw.VNI, e.Node)
+		w.fdb.count(link.FDBKey{Dev: r.vx, MAC: mac}, peer, delta)
+		for a := range validAddrs(e.Addr4, e.Addr6) {
+			if n.cfg.supports(a) {
+				via := ident.NodeVia(e.Node, a.Is6())
+				w.neighs.count(link.NeighKey{Dev: r.vx, IP: via}, mac, delta)
+				w.routes.count(link.RouteKey{Dst: ident.Single(a)}, link.Route{Dev: r.vx, Via: via}, delta)
+			}
+		}
+	})
+	countChanges(w.counted.Services, nw.Services, func(s *Service, delta int) {
+		for vip := range s.vips() {
+			if n.cfg.supports(vip) {
+				w.routes.count(link.RouteKey{Dst: ident.Single(vip)}, link.Route{Dev: ident.Loopback, Local: true}, delta)
+			}
+		}
+	})
+	w.counted = nw.Records
+	if err := w.write(r.conn); err != nil {
+		return fmt.Errorf("write routes to other nodes: %w", err)
 	}
-	r.fdb, err = r.conn.FDB(r.vx)
-	return err
+	return nil
 }
 
 // applyVIPs writes who answers for which VIP.
 func (n *networks) applyVIPs(r *router, nw *Network, full bool) error {
+	if r.balancer == nil {
+		if err := n.loadVIPs(r, nw); err != nil {
+			return err
+		}
+	}
+	r.balancer.follow(nw.Records)
+	for _, f := range r.balancer.families {
+		if _, err := r.nft.Sync(f.table, full); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadVIPs gives the router a new balancer, which starts from the slots as they are.
+func (n *networks) loadVIPs(r *router, nw *Network) error {
+	r.balancer = newVIPBalancer(n.cfg)
 	gw, gw6 := routerAddrs(nw)
 	for i, gw := range []netip.Addr{gw, gw6} {
 		if !gw.IsValid() {
@@ -224,46 +215,14 @@ func (n *networks) applyVIPs(r *router, nw *Network, full bool) error {
 		t := r.vips[i]
 		if t == nil || t.gateway != gw {
 			t = &vipTable{Table: nft.VIPTable(gw.Is6(), ident.OverlayPrefix+"*", gw), gateway: gw}
-			t.dealer = newDealer(t.Table, "vips")
 			if err := r.nft.Load(t.Table); err != nil {
 				return err
 			}
 			r.vips[i] = t
 		}
-		n.fillVIPs(t, nw, gw.Is6())
-		if _, err := r.nft.Sync(t.Table, full); err != nil {
-			return err
-		}
+		r.balancer.adopt(t.Table)
 	}
 	return nil
-}
-
-func (n *networks) fillVIPs(t *vipTable, nw *Network, v6 bool) {
-	ready, near := make(map[string]candidates, len(nw.Services)), n.cfg.neighbours()
-	unready := unreadyReplicas(nw)
-	self := map[string]string{}
-	for i := range nw.Endpoints {
-		e := &nw.Endpoints[i]
-		a := pick(v6, e.Addr4, e.Addr6)
-		if !a.IsValid() {
-			continue
-		}
-		if e.State == Ready && e.ServiceID != "" || unready[e.ServiceID] == e {
-			ready[e.ServiceID] = ready[e.ServiceID].with(nft.AddrKey(a), near[e.Node])
-		}
-		if e.Node == n.cfg.Self.Index {
-			self[nft.SelfKey(a)] = ""
-		}
-	}
-	want := make(map[string]share, len(nw.Services))
-	for _, s := range nw.Services {
-		vip := pick(v6, s.VIP4, s.VIP6)
-		if !s.DNSRR && vip.IsValid() && len(ready[s.ID].backends) > 0 {
-			want[nft.AddrKey(vip)] = share{ready[s.ID].backends, func(i int) string { return nft.VIPSlotKey(vip, i) }}
-		}
-	}
-	t.dealer.update(want)
-	t.Set("self").Replace(self)
 }
 
 func pick(v6 bool, a4, a6 netip.Addr) netip.Addr {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -23,13 +24,14 @@ func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
 // webNetwork: service web (VIP 10.10.0.2) with one endpoint per host, 10.10.0.1<host>.
 func webNetwork(states ...EndpointState) Network {
 	nw := Network{ID: "netwebidnetwebidnetwebid1", Name: "front", VNI: 4097, Subnet4: netip.MustParsePrefix("10.10.0.0/24"),
-		Subnet6: netip.MustParsePrefix("fd12:3456:789a:1::/64"), Services: []Service{
-			{ID: "svcweb", Names: []string{"web"}, VIP4: addr("10.10.0.2"), VIP6: addr("fd12:3456:789a:1::2")},
-			{ID: "svcrr", Names: []string{"rr"}, DNSRR: true},
-			{ID: "svcempty", Names: []string{"empty"}, VIP4: addr("10.10.0.3"), VIP6: addr("fd12:3456:789a:1::3")},
-		}}
+		Subnet6: netip.MustParsePrefix("fd12:3456:789a:1::/64")}
+	nw.PutServices(
+		Service{ID: "svcweb", Names: []string{"web"}, VIP4: addr("10.10.0.2"), VIP6: addr("fd12:3456:789a:1::2")},
+		Service{ID: "svcrr", Names: []string{"rr"}, DNSRR: true},
+		Service{ID: "svcempty", Names: []string{"empty"}, VIP4: addr("10.10.0.3"), VIP6: addr("fd12:3456:789a:1::3")},
+	)
 	for i, s := range states {
-		nw.Endpoints = append(nw.Endpoints, Endpoint{ID: fmt.Sprintf("task%d", i+1), ServiceID: "svcweb", Node: uint32(i + 1), State: s,
+		nw.PutEndpoints(Endpoint{ID: fmt.Sprintf("task%d", i+1), ServiceID: "svcweb", Node: uint32(i + 1), State: s,
 			Addr4: netip.AddrFrom4([4]byte{10, 10, 0, byte(11 + i)}), Addr6: addr(fmt.Sprintf("fd12:3456:789a:1::1%d", i+1)), Names: []string{fmt.Sprintf("web.%d", i+1)}})
 	}
 	return nw
@@ -43,18 +45,42 @@ func gatewayOf(node int) netip.Addr {
 
 func gateway6Of(node int) netip.Addr { return ident.NodeAddr6(labPool6, uint32(node)).Next() }
 
-// webPort publishes 8080 → 80 on the given hosts' tasks.
+// webMesh publishes 8080 → 80 on the given hosts' tasks. The first has 8082 in host mode.
 func webMesh(hosts ...int) Mesh {
-	var b []Backend
-	for _, h := range hosts {
-		b = append(b, Backend{EndpointID: fmt.Sprintf("task%d", h), Node: uint32(h), Addr4: gatewayOf(h), Addr6: gateway6Of(h)})
+	var m Mesh
+	m.Publish("svcweb", PublishedPort{Protocol: "tcp", Published: 8080, Target: 80}, PublishedPort{Protocol: "udp", Published: 8080, Target: 80})
+	m.Publish("svcempty", PublishedPort{Protocol: "tcp", Published: 8081, Target: 80})
+	for i, h := range hosts {
+		b := webBackend(h, Ready)
+		if i == 0 {
+			b.HostPorts = []PublishedPort{{Protocol: "tcp", Published: 8082, Target: 80}}
+		}
+		m.PutBackend(b)
 	}
-	return Mesh{Ports: []PublishedPort{
-		{ServiceID: "svcweb", Protocol: "tcp", Published: 8080, Target: 80, Backends: b},
-		{ServiceID: "svcweb", Protocol: "udp", Published: 8080, Target: 80, Backends: b},
-		{ServiceID: "svcempty", Protocol: "tcp", Published: 8081, Target: 80},
-		{ServiceID: "svchost", Protocol: "tcp", Published: 8082, Target: 80, Local: true, Backends: b[:1]},
-	}}
+	return m
+}
+
+func webBackend(host int, state EndpointState) Backend {
+	return Backend{Endpoint: Endpoint{ID: fmt.Sprintf("task%d", host), ServiceID: "svcweb", Node: uint32(host), Addr4: gatewayOf(host), Addr6: gateway6Of(host), State: state}}
+}
+
+// endpointsOf returns copies of a network's endpoints, sorted by id.
+func endpointsOf(nw Network) (list []Endpoint) {
+	for _, e := range slices.SortedFunc(nw.Endpoints.Values(), compareEndpoints) {
+		list = append(list, *e)
+	}
+	return list
+}
+
+// renumber6 moves service web and its tasks into fd00:10::/64.
+func renumber6(nw *Network) {
+	web := *nw.Services.Get("svcweb")
+	web.VIP6 = addr("fd00:10::2")
+	nw.PutServices(web)
+	for i, e := range endpointsOf(*nw) {
+		e.Addr6 = addr(fmt.Sprintf("fd00:10::1%d", i+1))
+		nw.PutEndpoints(e)
+	}
 }
 
 func webSandbox(host int) Sandbox {

@@ -7,32 +7,35 @@ import (
 	"skein/overlay/dns"
 )
 
-// ownZones has the names that the starting tasks of a node resolve to themselves, by their IPv4 addresses. A health check may ask the
-// service's name, which leads to its ready siblings otherwise. A name without a VIP keeps its ready tasks too: peers find each other by it.
-func ownZones(nw *Network, shared cachedZone, node uint32) map[netip.Addr]*dns.Zone {
-	zones := map[netip.Addr]*dns.Zone{}
-	for i := range nw.Endpoints {
-		e := &nw.Endpoints[i]
-		if e.Node != node || e.State != Starting && e.State != Waiting {
-			continue
-		}
-		at := slices.IndexFunc(nw.Services, func(s Service) bool { return s.ID == e.ServiceID })
-		if at < 0 {
-			continue
-		}
-		others := dns.View{Zones: []*dns.Zone{shared.zone}}
-		if stack := shared.stacks[e.Addr4]; stack != nil {
-			others.Zones[0] = stack.ready
-		}
-		s, z := nw.Services[at], dns.NewZone(nw.Name)
-		for _, name := range dns.Unique(s.Names) {
-			z.Add(name, false, e.Addr4, e.Addr6)
-			if ready, _ := others.Lookup(name); s.DNSRR && !slices.Contains(ready.Addrs, e.Addr4) {
-				z.Add(name, false, ready.Addrs...)
-			}
-			z.Serve(name, s.Ports)
-		}
-		zones[e.Addr4] = z
+// lookupOwn has the names that a starting task resolves to itself. A health check may ask the service's name, which leads to its ready
+// siblings otherwise. A name without a VIP keeps its ready tasks too: peers find each other by it.
+func (d *directory) lookupOwn(name string, client *Endpoint) (dns.Record, bool) {
+	if client.State != Starting && client.State != Waiting {
+		return dns.Record{}, false
 	}
-	return zones
+	service := d.counted.Services.Get(client.ServiceID)
+	if !slices.Contains(d.servicesByName[name], service) {
+		return dns.Record{}, false
+	}
+	record := dns.Record{Addrs: appendAddrs(nil, client), Ports: service.Ports}
+	if ready, _ := d.lookupReady(name, service.Stack); service.DNSRR && !slices.Contains(ready.Addrs, client.Addr4) {
+		record.Addrs = append(record.Addrs, ready.Addrs...)
+	}
+	return record, true
+}
+
+// askedBy binds a lookup to the endpoint of this node that has an address at the time of the query. Without one it finds nothing.
+func (d *directory) askedBy(a netip.Addr, lookup func(name string, client *Endpoint) (dns.Record, bool)) func(string) (dns.Record, bool) {
+	return func(name string) (dns.Record, bool) {
+		var client *Endpoint
+		for _, e := range d.endpointsByAddr[a] {
+			if e.Node == d.self && (client == nil || e.ID > client.ID) {
+				client = e
+			}
+		}
+		if client == nil {
+			return dns.Record{}, false
+		}
+		return lookup(name, client)
+	}
 }

@@ -11,14 +11,15 @@ import (
 func TestNetworkWithSeveralRanges(t *testing.T) {
 	l := newLab(t, 2)
 	nw := Network{ID: "netwebidnetwebidnetwebid1", Name: "front", VNI: 4097, Subnet4: netip.MustParsePrefix("10.10.0.0/28"), Subnet6: netip.MustParsePrefix("fd00:7::/64"),
-		Router4: addr("10.10.0.14"), Endpoints: []Endpoint{{ID: "old", Node: 1, State: Ready, Addr4: addr("10.10.0.1"), Addr6: addr("fd00:7::21")}}}
+		Router4: addr("10.10.0.14")}
+	nw.PutEndpoints(Endpoint{ID: "old", Node: 1, State: Ready, Addr4: addr("10.10.0.1"), Addr6: addr("fd00:7::21")})
 	l.setAll([]Network{nw}, Mesh{})
 	old := l.sandbox(l.hosts[0], Sandbox{ID: "old", Gateway4: gatewayOf(1), Legs: []Leg{{NetworkID: nw.ID, Addr4: netip.MustParsePrefix("10.10.0.1/28"), Addr6: netip.MustParsePrefix("fd00:7::21/64")}}})
 	l.serve(old, "old", 80)
 
 	nw.More = []netip.Prefix{netip.MustParsePrefix("10.77.0.0/24"), netip.MustParsePrefix("fd00:7::/64"), netip.MustParsePrefix("fd00:8::/64")}
-	nw.Services = []Service{{ID: "svc", Names: []string{"web"}, VIP4: addr("10.77.0.9"), VIP6: addr("fd00:8::9")}}
-	nw.Endpoints = append(nw.Endpoints, Endpoint{ID: "new", ServiceID: "svc", Node: 2, State: Ready, Addr4: addr("10.77.0.1"), Addr6: addr("fd00:8::1")})
+	nw.PutServices(Service{ID: "svc", Names: []string{"web"}, VIP4: addr("10.77.0.9"), VIP6: addr("fd00:8::9")})
+	nw.PutEndpoints(Endpoint{ID: "new", ServiceID: "svc", Node: 2, State: Ready, Addr4: addr("10.77.0.1"), Addr6: addr("fd00:8::1")})
 	l.setAll([]Network{nw}, Mesh{})
 	fresh := l.sandbox(l.hosts[1], Sandbox{ID: "new", Gateway4: gatewayOf(2), Legs: []Leg{{NetworkID: nw.ID, Addr4: netip.MustParsePrefix("10.77.0.1/24"), Addr6: netip.MustParsePrefix("fd00:8::1/64")}}})
 	l.serve(fresh, "new", 80)
@@ -43,12 +44,12 @@ func TestSameSubnetSideBySide(t *testing.T) {
 	for i, name := range []string{"left", "right"} {
 		nw := Network{ID: fmt.Sprintf("net%dnetnetnetnetnetnetnet", i), Name: name, VNI: uint32(4097 + i), Subnet4: netip.MustParsePrefix("10.10.0.0/24")}
 		for h := range 2 {
-			nw.Endpoints = append(nw.Endpoints, Endpoint{ID: fmt.Sprint(name, h+1), ServiceID: "svc" + name, Node: uint32(h + 1), State: Ready, Addr4: netip.AddrFrom4([4]byte{10, 10, 0, byte(11 + h)})})
+			nw.PutEndpoints(Endpoint{ID: fmt.Sprint(name, h+1), ServiceID: "svc" + name, Node: uint32(h + 1), State: Ready, Addr4: netip.AddrFrom4([4]byte{10, 10, 0, byte(11 + h)})})
 		}
-		nw.Services = []Service{{ID: "svc" + name, Names: []string{"web"}, VIP4: addr("10.10.0.2")}}
+		nw.PutServices(Service{ID: "svc" + name, Names: []string{"web"}, VIP4: addr("10.10.0.2")})
 		networks = append(networks, nw)
 	}
-	networks[0].Endpoints = append(networks[0].Endpoints, Endpoint{ID: "only", Node: 2, State: Ready, Addr4: addr("10.10.0.99")})
+	networks[0].PutEndpoints(Endpoint{ID: "only", Node: 2, State: Ready, Addr4: addr("10.10.0.99")})
 	l.setAll(networks, Mesh{})
 	box := func(h int, id string, nw Network, a string) Sandbox {
 		return Sandbox{ID: id, Legs: []Leg{{NetworkID: nw.ID, Addr4: netip.MustParsePrefix(a + "/24")}}}

@@ -108,19 +108,21 @@ func TestForeignNames(t *testing.T) {
 
 // Names, reverse names and ports in both families, as a network with services of both modes has them.
 func TestNamesOfNetworks(t *testing.T) {
-	nw := Network{ID: "front", Name: "front", Subnet4: netip.MustParsePrefix("10.10.0.0/24"), Subnet6: netip.MustParsePrefix("fd00:1::/64"),
-		Services: []Service{
-			{ID: "s1", Names: []string{"web", "www", "web"}, VIP4: addr("10.10.0.2"), VIP6: addr("fd00:1::2"), Ports: []dns.Port{{Name: "http", Protocol: "tcp", Number: 80}}},
-			{ID: "s2", Names: []string{"rr"}, DNSRR: true},
-		},
-		Endpoints: []Endpoint{
-			{ID: "t1", ServiceID: "s1", Addr4: addr("10.10.0.11"), Addr6: addr("fd00:1::11"), State: Ready, Names: []string{"web.1.t1", "0123456789ab", "host1"}},
-			{ID: "t2", ServiceID: "s1", Addr4: addr("10.10.0.12"), Addr6: addr("fd00:1::12"), State: Draining, Names: []string{"web.2.t2"}},
-			{ID: "t3", ServiceID: "s2", Addr4: addr("10.10.0.13"), Addr6: addr("fd00:1::13"), State: Ready, Names: []string{"rr.1.t3"}},
-			{ID: "t4", ServiceID: "s2", Addr4: addr("10.10.0.14"), Addr6: addr("fd00:1::14"), State: Starting, Names: []string{"rr.2.t4"}},
-			{ID: "c1", Addr4: addr("10.10.0.15"), Addr6: addr("fd00:1::15"), State: Ready, Names: []string{"box", "rr"}},
-		}}
-	v := &dns.View{Zones: []*dns.Zone{networkZone(&nw)}}
+	nw := Network{ID: "front", Name: "front", Subnet4: netip.MustParsePrefix("10.10.0.0/24"), Subnet6: netip.MustParsePrefix("fd00:1::/64")}
+	nw.PutServices(
+		Service{ID: "s1", Names: []string{"web", "www", "web"}, VIP4: addr("10.10.0.2"), VIP6: addr("fd00:1::2"), Ports: []dns.Port{{Name: "http", Protocol: "tcp", Number: 80}}},
+		Service{ID: "s2", Names: []string{"rr"}, DNSRR: true},
+	)
+	nw.PutEndpoints(
+		Endpoint{ID: "t1", ServiceID: "s1", Addr4: addr("10.10.0.11"), Addr6: addr("fd00:1::11"), State: Ready, Names: []string{"web.1.t1", "0123456789ab", "host1"}},
+		Endpoint{ID: "t2", ServiceID: "s1", Addr4: addr("10.10.0.12"), Addr6: addr("fd00:1::12"), State: Draining, Names: []string{"web.2.t2"}},
+		Endpoint{ID: "t3", ServiceID: "s2", Addr4: addr("10.10.0.13"), Addr6: addr("fd00:1::13"), State: Ready, Names: []string{"rr.1.t3"}},
+		Endpoint{ID: "t4", ServiceID: "s2", Addr4: addr("10.10.0.14"), Addr6: addr("fd00:1::14"), State: Starting, Names: []string{"rr.2.t4"}},
+		Endpoint{ID: "c1", Addr4: addr("10.10.0.15"), Addr6: addr("fd00:1::15"), State: Ready, Names: []string{"box", "rr"}},
+	)
+	names := newDirectory(&Config{})
+	names.follow(nw.Records)
+	v := &dns.View{Zones: []*dns.Zone{names.readyZone(&nw)}}
 	for _, c := range []struct {
 		name string
 		typ  uint16

@@ -32,11 +32,11 @@ type resolver struct {
 	log           *slog.Logger
 	hostResolvers func() []netip.AddrPort // the node's current resolvers for foreign names
 
-	server    *dns.Server
-	stored    map[string]int        // descriptors from the store that no sandbox took yet
-	zones     map[string]cachedZone // of overlay networks
-	linked    map[string]bool       // sandboxes with aliases of their own for other containers
-	resolvers []netip.AddrPort      // the node's, at the last update
+	server      *dns.Server
+	stored      map[string]int        // descriptors from the store that no sandbox took yet
+	directories map[string]*directory // of overlay networks
+	linked      map[string]bool       // sandboxes with aliases of their own for other containers
+	resolvers   []netip.AddrPort      // the node's, at the last update
 }
 
 // FailedLookups is dns.Server.Failed.
@@ -186,7 +186,7 @@ func closeFDs(fds map[string]int) {
 
 // update gives every served sandbox the names of the present config.
 func (r *resolver) update() {
-	r.updateZones()
+	r.updateDirectories()
 	r.resolvers = r.hostResolvers()
 	for id, b := range r.sandboxes {
 		if b.spec.DNS {
@@ -214,8 +214,8 @@ func (r *resolver) view(s Sandbox, resolvers []netip.AddrPort) *dns.View {
 	v := &dns.View{Bare: slices.ContainsFunc(s.SearchDNS, func(n string) bool { return n != "." }) || len(s.Upstreams) > 0, Upstreams: r.upstreams(s, resolvers)}
 	v.Zones = r.preferredZones(s)
 	for _, l := range s.Legs {
-		if z := r.zones[l.NetworkID].zone; z != nil {
-			v.Zones = append(v.Zones, z)
+		if d := r.directories[l.NetworkID]; d != nil {
+			v.Zones = append(v.Zones, d.readyZone(r.cfg.network(l.NetworkID)))
 		}
 	}
 	for _, b := range s.Bridges {
@@ -227,8 +227,8 @@ func (r *resolver) view(s Sandbox, resolvers []netip.AddrPort) *dns.View {
 		}
 	}
 	for _, l := range s.Legs {
-		if z := r.zones[l.NetworkID].unready; z != nil {
-			v.Zones = append(v.Zones, z)
+		if d := r.directories[l.NetworkID]; d != nil {
+			v.Zones = append(v.Zones, d.unreadyZone(r.cfg.network(l.NetworkID)))
 		}
 	}
 	return v
@@ -275,79 +275,23 @@ func (r *resolver) internal(s Sandbox) bool {
 	return r.bridges.Internal(s.Bridges)
 }
 
-// cachedZone spares building the names of a network that did not change.
-type cachedZone struct {
-	of      *Network
-	zone    *dns.Zone
-	own     map[netip.Addr]*dns.Zone  // see ownZones
-	unready *dns.Zone                 // see unreadyZone
-	stacks  map[netip.Addr]*stackZone // see stackZones
+// updateDirectories gives each overlay network of the config a directory with its present names.
+func (r *resolver) updateDirectories() {
+	old := r.directories
+	r.directories = make(map[string]*directory, len(r.cfg.Networks))
+	for _, nw := range r.cfg.Networks {
+		d := old[nw.ID]
+		if d == nil || d.self != r.cfg.Self.Index {
+			d = newDirectory(r.cfg)
+		}
+		r.directories[nw.ID] = d
+	}
+	r.followRecords()
 }
 
-// updateZones builds the names of the overlay networks that changed.
-func (r *resolver) updateZones() {
-	old := r.zones
-	r.zones = make(map[string]cachedZone, len(r.cfg.Networks))
-	for i := range r.cfg.Networks {
-		nw := &r.cfg.Networks[i]
-		c := old[nw.ID]
-		if c.zone == nil || c.of != nw && !sameNetwork(c.of, nw) {
-			c.zone = networkZone(nw)
-			c.unready = unreadyZone(nw)
-			c.stacks = stackZones(nw, c.zone, r.cfg.Self.Index)
-			c.own = ownZones(nw, c, r.cfg.Self.Index)
-		}
-		c.of = nw
-		r.zones[nw.ID] = c
+// followRecords is enough where only services and endpoints changed, since the sandboxes' views read the directories.
+func (r *resolver) followRecords() {
+	for _, nw := range r.cfg.Networks {
+		r.directories[nw.ID].follow(nw.Records)
 	}
-}
-
-func networkZone(nw *Network) *dns.Zone {
-	z := dns.NewZone(nw.Name, nw.subnets()...)
-	z.Expect(3*len(nw.Services)+2*len(nw.Endpoints), 2*(len(nw.Services)+len(nw.Endpoints)))
-	services := make(map[string]*Service, len(nw.Services))
-	unready := unreadyReplicas(nw)
-	for i := range nw.Services {
-		s := &nw.Services[i]
-		services[s.ID] = s
-		for _, n := range dns.Unique(s.Names) {
-			z.Add("tasks."+n, false)
-			if s.DNSRR || unready[s.ID] != nil { // its addresses follow below
-				z.Add(n, !s.DNSRR)
-			} else {
-				z.Add(n, true, s.VIP4, s.VIP6)
-			}
-			z.Serve(n, s.Ports)
-			z.Serve("tasks."+n, s.Ports)
-		}
-		if len(s.Names) > 0 && !s.DNSRR {
-			z.Point(s.VIP4, s.Names[0], true)
-			z.Point(s.VIP6, s.Names[0], true)
-		}
-	}
-	for i := range nw.Endpoints {
-		e := &nw.Endpoints[i]
-		if len(e.Names) > 0 { // a reverse name helps the logs of others even while the endpoint starts or drains
-			z.Point(e.Addr4, e.Names[0], false)
-			z.Point(e.Addr6, e.Names[0], false)
-		}
-		if e.State != Ready {
-			continue
-		}
-		for _, n := range dns.Unique(e.Names) {
-			z.Add(n, false, e.Addr4, e.Addr6)
-		}
-		s := services[e.ServiceID]
-		if s == nil {
-			continue
-		}
-		for _, n := range dns.Unique(s.Names) {
-			z.Add("tasks."+n, false, e.Addr4, e.Addr6)
-			if s.DNSRR {
-				z.Add(n, false, e.Addr4, e.Addr6)
-			}
-		}
-	}
-	addUnreadyReplicas(z, nw, unready)
-	return z
 }

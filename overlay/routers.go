@@ -9,6 +9,7 @@ import (
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
+	"skein/runtime/immutable"
 )
 
 // router is one network's namespace on this node: containers hang on it by veths, other nodes by a VXLAN device, and every packet between
@@ -23,21 +24,21 @@ type router struct {
 
 	drift *namespaceWatch // nil until it is watched
 
-	// What was last written; nil when unknown.
-	routes map[link.RouteKey]link.Route
-	neighs map[link.NeighKey]link.MAC
-	fdb    map[link.FDBKey]netip.Addr
 	// vips are the tables by family, 0 IPv4 and 1 IPv6; nil: not looked at yet.
 	vips [2]*vipTable
-	// applied is the network as it was last applied without error.
-	applied *Network
-	ways    uint64 // their version then
+
+	// What was last written; nil when unknown.
+	applied  *Network
+	routes   *networkRoutes
+	balancer *vipBalancer
+
+	// flowsFollow are the endpoints for which flows were ended last. A failed apply does not forget them.
+	flowsFollow immutable.Map[string, *Endpoint]
 }
 
 type vipTable struct {
 	*nft.Table
 	gateway netip.Addr
-	dealer  *dealer
 }
 
 func openRouter(file string, create bool) (*router, error) {
@@ -77,7 +78,7 @@ func (r *router) close() {
 }
 
 // forget makes the next apply read the kernel.
-func (r *router) forget() { r.routes, r.neighs, r.fdb, r.applied = nil, nil, nil, nil }
+func (r *router) forget() { r.applied, r.routes, r.balancer = nil, nil, nil }
 
 func (r *router) watch(a *link.Audit) {
 	r.conn.Watch(a)
@@ -208,7 +209,7 @@ func (n *networks) check(a *link.Audit, id string) error {
 	if !n.keepRouter(a, r, n.dir.Router(id)) {
 		return nil
 	}
-	err := n.apply(nw, true, false)
+	err := n.apply(nw, kernelUnknown)
 	if a.Dry() {
 		r.forget()
 	}

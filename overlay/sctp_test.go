@@ -48,9 +48,7 @@ func TestSCTPThroughTheMesh(t *testing.T) {
 		skip.Lacking(t, "connection tracking for SCTP")
 	}
 	mesh := webMesh(2)
-	p := mesh.Ports[0]
-	p.Protocol = "sctp"
-	mesh.Ports = append(mesh.Ports, p)
+	mesh.Publish("svcweb", append(mesh.Services.Get("svcweb").Ports, PublishedPort{Protocol: "sctp", Published: 8080, Target: 80})...)
 	l.setAll([]Network{webNetwork(Ready, Ready)}, mesh)
 	for i, c := range []struct {
 		network, server, client, entry string

@@ -11,19 +11,3 @@ func (c *Config) neighbours() map[uint32]bool {
 	}
 	return near
 }
-
-// candidates are the ready backends of a service. Its requests stay in this node's site while that has one.
-type candidates struct {
-	backends []string
-	near     bool
-}
-
-func (c candidates) with(backend string, near bool) candidates {
-	switch {
-	case near == c.near:
-		c.backends = append(c.backends, backend)
-	case near:
-		return candidates{[]string{backend}, true}
-	}
-	return c
-}

@@ -36,8 +36,8 @@ func TestNamesOfTheOwnStackComeFirst(t *testing.T) {
 				nw := &networks[network]
 				id := stack + "_" + name
 				address := netip.AddrFrom4([4]byte{10, 0, network, vip})
-				nw.Services = append(nw.Services, Service{ID: id, Stack: stack, Names: []string{id, name}, VIP4: address, SingleReplica: true})
-				nw.Endpoints = append(nw.Endpoints, Endpoint{ServiceID: id, State: state, Addr4: address.Next(), Names: []string{hostname}})
+				nw.PutServices(Service{ID: id, Stack: stack, Names: []string{id, name}, VIP4: address, SingleReplica: true})
+				nw.PutEndpoints(Endpoint{ID: id, ServiceID: id, State: state, Addr4: address.Next(), Names: []string{hostname}})
 				return Leg{NetworkID: nw.ID, Addr4: netip.PrefixFrom(address.Next(), 24)}
 			}
 			add(tt.network, 10, "shop", "db", "primary", tt.state)
@@ -48,7 +48,7 @@ func TestNamesOfTheOwnStackComeFirst(t *testing.T) {
 				Gateway6: netip.MustParseAddr("fd00::2"),
 			}
 			r := resolver{cfg: &Config{Networks: networks}}
-			r.updateZones()
+			r.updateDirectories()
 
 			record, _ := r.view(client, nil).Lookup(tt.lookup)
 			if got := fmt.Sprint(record.Addrs); got != tt.want {

@@ -44,15 +44,15 @@ func TestNamesOfUnreadyTasks(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.service.ID = "db"
 			tt.service.Names = []string{"db", "shared"}
-			nw := Network{ID: "net", Name: "net",
-				Services:  []Service{tt.service, {ID: "other", Names: []string{"shared"}, VIP4: netip.MustParseAddr("10.0.0.200")}},
-				Endpoints: []Endpoint{{ServiceID: "other", State: Ready, Addr4: netip.MustParseAddr("10.0.0.201")}}}
+			nw := Network{ID: "net", Name: "net"}
+			nw.PutServices(tt.service, Service{ID: "other", Names: []string{"shared"}, VIP4: netip.MustParseAddr("10.0.0.200")})
+			nw.PutEndpoints(Endpoint{ServiceID: "other", State: Ready, Addr4: netip.MustParseAddr("10.0.0.201")})
 			for i, state := range tt.tasks {
 				address := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
-				nw.Endpoints = append(nw.Endpoints, Endpoint{ServiceID: "db", State: state, Addr4: address, Names: []string{"member"}})
+				nw.PutEndpoints(Endpoint{ID: address.String(), ServiceID: "db", State: state, Addr4: address, Names: []string{"member"}})
 			}
 			r := resolver{cfg: &Config{Networks: []Network{nw}}}
-			r.updateZones()
+			r.updateDirectories()
 			client := Sandbox{Legs: []Leg{{NetworkID: "net"}}, Gateway4: netip.MustParseAddr("10.192.0.2"), Gateway6: netip.MustParseAddr("fd00::2")}
 
 			record, _ := r.view(client, nil).Lookup(tt.lookup)
@@ -64,7 +64,7 @@ func TestNamesOfUnreadyTasks(t *testing.T) {
 				t.Errorf("%s resolves to %v, want %s", tt.lookup, got, tt.want)
 			}
 			var leadsTo byte
-			if task := unreadyReplicas(&nw)["db"]; task != nil {
+			if task := unreadyReplica(&tt.service, r.directories["net"].tasks); task != nil {
 				leadsTo = task.Addr4.As4()[3]
 			}
 			if leadsTo != tt.leadsTo {

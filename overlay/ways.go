@@ -145,7 +145,7 @@ func (d *Driver) tryWays(ctx context.Context) (bool, error) {
 		}
 	}
 	if changed && d.have {
-		d.apply(ctx, false, false)
+		d.apply(ctx, settingsChanged)
 	}
 	return true, nil
 }
@@ -160,7 +160,7 @@ func (d *Driver) followTunnel(ctx context.Context) {
 		}
 		d.mu.Lock()
 		if d.have {
-			d.apply(ctx, false, false)
+			d.apply(ctx, settingsChanged)
 		}
 		d.mu.Unlock()
 		poke(d.pathsWake)

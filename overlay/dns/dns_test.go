@@ -264,9 +264,10 @@ func TestServices(t *testing.T) {
 	z.Add("tasks.web", false, a)
 	z.Add("tasks.web", false, b)
 	ports := []Port{{"http", "tcp", 80}, {"http", "udp", 443}}
-	z.Serve("web", ports)
-	z.Serve("tasks.web", ports)
-	z.Serve("nosuch", ports)
+	for name, record := range z.names {
+		record.Ports = ports
+		z.names[name] = record
+	}
 	z.Point(a, "web.1.x", false)
 	z.Point(b, "web.2.y", false)
 	_, ask := start(t, &View{Zones: []*Zone{z}})

@@ -1,7 +1,7 @@
 // Package dns answers containers' name queries from given tables and passes foreign names on.
 //
 // A Server owns the sockets handed to it and their goroutines until Remove or Close. What a client sees is a View: an ordered list of
-// zones, one per network of its container. Views are immutable; a new one replaces the old at once and no query waits for it.
+// zones, one per network of its container. A new view replaces the old at once; the names in its zones may change at any time.
 // Names of a zone are never passed on to foreign resolvers. Used by package overlay.
 package dns
 
@@ -17,6 +17,7 @@ type Zone struct {
 	Subnets []netip.Prefix
 	name    string // canonical; every name of the zone is also known as NAME.name
 	suffix  string
+	source  Source // zero unless the zone is live
 
 	mu    sync.RWMutex
 	names map[string]Record
@@ -53,15 +54,6 @@ func NewZone(name string, subnets ...netip.Prefix) *Zone {
 	return z
 }
 
-// Expect makes room for so many names and addresses before the first is added.
-func (z *Zone) Expect(names, addrs int) {
-	z.mu.Lock()
-	defer z.mu.Unlock()
-	if len(z.names)+len(z.ptr) == 0 {
-		z.names, z.ptr = make(map[string]Record, names), make(map[netip.Addr]pointer, addrs)
-	}
-}
-
 // Add gives a name addresses, beside those that it has. Invalid addresses are left out, but the name exists all the same.
 func (z *Zone) Add(name string, stable bool, addrs ...netip.Addr) {
 	z.mu.Lock()
@@ -78,17 +70,6 @@ func (z *Zone) Add(name string, stable bool, addrs ...netip.Addr) {
 		}
 	}
 	z.names[name] = r
-}
-
-// Serve tells which ports a name that was added has, for SRV queries.
-func (z *Zone) Serve(name string, ports []Port) {
-	z.mu.Lock()
-	defer z.mu.Unlock()
-	name = canonical(name)
-	if r, ok := z.names[name]; ok && len(ports) > 0 {
-		r.Ports = ports
-		z.names[name] = r
-	}
 }
 
 // Point sets the name that a reverse query for the address gets. Stable is like a Record's.
@@ -123,13 +104,27 @@ func (z *Zone) Unpoint(a netip.Addr) {
 	delete(z.ptr, a)
 }
 
-func (z *Zone) hasAddrs(name string) bool {
+func (z *Zone) record(name string) (Record, bool) {
+	if z.source.Lookup != nil {
+		return z.source.Lookup(name)
+	}
 	z.mu.RLock()
 	defer z.mu.RUnlock()
-	return z.names[name].Addrs != nil
+	r, ok := z.names[name]
+	return r, ok
+}
+
+func (z *Zone) hasAddrs(name string) bool {
+	r, _ := z.record(name)
+	return len(r.Addrs) > 0
 }
 
 func (z *Zone) pointer(a netip.Addr) (pointer, bool) {
+	if z.source.Reverse != nil {
+		if name, stable := z.source.Reverse(a); name != "" {
+			return pointer{canonical(name) + z.suffix, stable}, true
+		}
+	}
 	z.mu.RLock()
 	defer z.mu.RUnlock()
 	p, ok := z.ptr[a]
@@ -138,14 +133,11 @@ func (z *Zone) pointer(a netip.Addr) (pointer, bool) {
 
 // lookup finds a canonical name.
 func (z *Zone) lookup(name string) (Record, bool) {
-	z.mu.RLock()
-	defer z.mu.RUnlock()
-	if r, ok := z.names[name]; ok {
+	if r, ok := z.record(name); ok {
 		return r, true
 	}
 	if short, ok := strings.CutSuffix(name, z.suffix); ok && z.suffix != "" {
-		r, ok := z.names[short]
-		return r, ok
+		return z.record(short)
 	}
 	return Record{}, false
 }

@@ -14,9 +14,10 @@ func TestClass(t *testing.T) {
 }
 
 // Whatever comes and goes: shares differ by at most one, only backends hold slots, and no more slots move than balance demands.
-func TestFillProperties(t *testing.T) {
+func TestBalanceProperties(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	var prev []int
+	var shares Shares[int]
+	var prev, former []int
 	for round := range 3000 {
 		size := []int{64, 256}[r.IntN(2)]
 		if round%10 != 0 && prev != nil {
@@ -26,14 +27,20 @@ func TestFillProperties(t *testing.T) {
 		for i := range backends {
 			backends[i]++ // zero is the empty slot
 		}
-		got := Fill(prev, backends, size)
+		for _, b := range backends {
+			shares.Add(b)
+		}
+		for _, b := range former {
+			shares.Remove(b)
+		}
+		former = backends
+		if round%7 == 0 {
+			shares.Release()
+		}
 		if len(backends) == 0 {
-			if got != nil {
-				t.Fatalf("no backends: %v", got)
-			}
-			prev = nil
 			continue
 		}
+		got := balance(&shares, prev, size)
 		held := map[int]int{}
 		for _, b := range got {
 			held[b]++
@@ -65,12 +72,12 @@ func TestFillProperties(t *testing.T) {
 	}
 }
 
-func TestFillMoreBackendsThanSlots(t *testing.T) {
-	var many []int
+func TestBalanceMoreBackendsThanSlots(t *testing.T) {
+	var many Shares[int]
 	for i := range 100 {
-		many = append(many, i+1)
+		many.Add(i + 1)
 	}
-	got := Fill(nil, many, 64)
+	got := balance(&many, nil, 64)
 	seen := map[int]bool{}
 	for _, b := range got {
 		seen[b] = true
@@ -78,4 +85,11 @@ func TestFillMoreBackendsThanSlots(t *testing.T) {
 	if len(seen) != 64 {
 		t.Errorf("%d backends in 64 slots, want 64", len(seen))
 	}
+}
+
+func balance(shares *Shares[int], before []int, size int) []int {
+	slots := make([]int, size)
+	copy(slots, before)
+	shares.Balance(size, func(slot int) int { return slots[slot] }, func(slot, backend int) { slots[slot] = backend })
+	return slots
 }

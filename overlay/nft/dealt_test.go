@@ -31,7 +31,7 @@ func newDealingNode(t *testing.T) *dealingNode {
 		for n := 1; n <= testBackends; n++ {
 			node.table.Set("pubs").Put(PortKey(protocol, uint16(n)), PickChain(64))
 			for slot := range 64 {
-				node.table.Set("slots").Put(MeshSlotKey(protocol, uint16(n), slot), AddrPort(testBackend(n), 80))
+				node.table.Set("slots").Put(SlotKey(PortKey(protocol, uint16(n)), slot), AddrPort(testBackend(n), 80))
 			}
 		}
 	}

@@ -203,9 +203,13 @@ func (b meshBuilder) snat() *Chain {
 // PortKey is the key of pubs, published and bound.
 func PortKey(protocol byte, port uint16) string { return Concat([]byte{protocol}, be16(port)) }
 
-// MeshSlotKey is the key of the mesh's slots.
-func MeshSlotKey(protocol byte, port uint16, slot int) string {
-	return Concat([]byte{protocol}, be16(port), native(uint32(slot)))
+// SlotKey is the key of slots, for a key of pubs or vips.
+func SlotKey(key string, slot int) string { return key + string(native(uint32(slot))) }
+
+// SplitSlotKey undoes SlotKey.
+func SplitSlotKey(slotKey string) (key string, slot int) {
+	end := len(slotKey) - TypeMark.Size
+	return slotKey[:end], int(binary.NativeEndian.Uint32([]byte(slotKey[end:])))
 }
 
 // AddrPort is the value of the mesh's slots.
@@ -227,9 +231,6 @@ func MarkValue(mark uint32) string { return string(native(mark)) }
 
 // ZoneValue is a value of peer_zone.
 func ZoneValue(zone uint16) string { return string(binary.NativeEndian.AppendUint16(nil, zone)) }
-
-// VIPSlotKey is the key of a network's slots.
-func VIPSlotKey(vip netip.Addr, slot int) string { return Concat(vip.AsSlice(), native(uint32(slot))) }
 
 func be16(v uint16) []byte { return binary.BigEndian.AppendUint16(nil, v) }
 

@@ -59,7 +59,7 @@ func TestTablesLoadAndCompareEqual(t *testing.T) {
 		mesh.Set("peer_zone").Put(mac, ZoneValue(2))
 		mesh.Set("pubs").Put(PortKey(6, 8080), PickChain(64))
 		for i := range 1200 {
-			mesh.Set("slots").Put(MeshSlotKey(6, 8080, i), AddrPort(a, 80))
+			mesh.Set("slots").Put(SlotKey(PortKey(6, 8080), i), AddrPort(a, 80))
 		}
 		mesh.Set("published").Put(PortKey(6, 8080), "")
 		mesh.Set("targets").Put(TargetKey(a, 6, 80), "")
@@ -67,7 +67,7 @@ func TestTablesLoadAndCompareEqual(t *testing.T) {
 		mesh.Set("nodes").Put(AddrKey(a), "")
 		vip := VIPTable(v6, "c-*", a)
 		vip.Set("vips").Put(AddrKey(a), PickChain(256))
-		vip.Set("slots").Put(VIPSlotKey(a, 3), AddrKey(a))
+		vip.Set("slots").Put(SlotKey(AddrKey(a), 3), AddrKey(a))
 		vip.Set("self").Put(SelfKey(a), "")
 		for _, table := range []*Table{mesh, vip} {
 			for _, full := range []bool{false, true} {
@@ -94,7 +94,7 @@ func TestMending(t *testing.T) {
 	a := netip.MustParseAddr("10.0.0.9")
 	slots := table.Set("slots")
 	for i := range 8 {
-		slots.Put(MeshSlotKey(6, 80, i), AddrPort(a, 80))
+		slots.Put(SlotKey(PortKey(6, 80), i), AddrPort(a, 80))
 	}
 	mustSync := func(full, want bool) {
 		t.Helper()
@@ -108,15 +108,15 @@ func TestMending(t *testing.T) {
 	if err := other.Load(foreign); err != nil || foreign.Set("slots").Len() != 8 {
 		t.Fatal(err, foreign.Set("slots").Len())
 	}
-	foreign.Set("slots").Delete(MeshSlotKey(6, 80, 3))
-	foreign.Set("slots").Put(MeshSlotKey(6, 80, 4), AddrPort(a, 81))
+	foreign.Set("slots").Delete(SlotKey(PortKey(6, 80), 3))
+	foreign.Set("slots").Put(SlotKey(PortKey(6, 80), 4), AddrPort(a, 81))
 	if _, err := other.Sync(foreign, false); err != nil {
 		t.Fatal(err)
 	}
 	mustSync(false, false) // not seen without looking
 	mustSync(true, true)
 	again := meshTable(false)
-	if err := other.Load(again); err != nil || again.Set("slots").Len() != 8 || again.Set("slots").Get(MeshSlotKey(6, 80, 4)) != AddrPort(a, 80) {
+	if err := other.Load(again); err != nil || again.Set("slots").Len() != 8 || again.Set("slots").Get(SlotKey(PortKey(6, 80), 4)) != AddrPort(a, 80) {
 		t.Fatal(err, again.Set("slots").elems)
 	}
 	foreign.Chains = foreign.Chains[:len(foreign.Chains)-1] // a chain went away
@@ -129,7 +129,7 @@ func TestMending(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustSync(true, true)
-	slots.Replace(map[string]string{MeshSlotKey(6, 80, 0): AddrPort(a, 82)})
+	slots.Replace(map[string]string{SlotKey(PortKey(6, 80), 0): AddrPort(a, 82)})
 	mustSync(false, true)
 	mustSync(true, false)
 	for range 2 {
@@ -153,7 +153,7 @@ func TestManyElements(t *testing.T) {
 	a := netip.MustParseAddr("10.0.0.9")
 	for p := range 1000 {
 		for i := range 64 {
-			slots.Put(MeshSlotKey(6, uint16(p), i), AddrPort(a, 80))
+			slots.Put(SlotKey(PortKey(6, uint16(p)), i), AddrPort(a, 80))
 		}
 	}
 	for _, full := range []bool{false, true} {
@@ -161,7 +161,7 @@ func TestManyElements(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	slots.Put(MeshSlotKey(6, 3, 3), AddrPort(a, 81))
+	slots.Put(SlotKey(PortKey(6, 3), 3), AddrPort(a, 81))
 	if changed, err := s.Sync(table, false); err != nil || !changed {
 		t.Fatal(changed, err)
 	}

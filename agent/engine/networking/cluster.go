@@ -12,7 +12,6 @@ import (
 	"skein/agent/engine/clusternet"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/localnet"
-	"skein/agent/engine/overlayconfig"
 	"skein/agent/engine/record"
 	"skein/manager/api"
 	"skein/runtime/errkind"
@@ -21,7 +20,7 @@ import (
 // SetTables turns the cluster's tables into the overlay's configuration and applies it (agent.Network).
 func (nw *Service) SetTables(ctx context.Context, t agent.Tables) map[string]error {
 	nw.cfg.Attachments.NoteTables(t)
-	cfg, bad := overlayconfig.FromTables(t)
+	cfg, bad := nw.translator.Translate(t)
 	applied, err := nw.cfg.Driver.Set(ctx, cfg)
 	if err != nil {
 		all := map[string]error{api.MeshTable: err}

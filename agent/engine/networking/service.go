@@ -12,6 +12,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/eventbus"
 	"skein/agent/engine/localnet"
+	"skein/agent/engine/overlayconfig"
 	"skein/overlay"
 )
 
@@ -37,7 +38,8 @@ type Config struct {
 
 // Service connects this node's containers. Methods that take an entry expect the caller to hold its Op.
 type Service struct {
-	cfg Config
+	cfg        Config
+	translator overlayconfig.Translator
 }
 
 // New returns the Service of one engine.

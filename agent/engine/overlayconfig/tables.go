@@ -1,7 +1,7 @@
 // Package overlayconfig translates between the managers' records and the overlay driver's types: endpoint tables into the driver's
 // configuration, and the keys and host info that the driver knows into what a node reports.
 //
-// Its functions are pure. It applies nothing, asks nobody and keeps nothing.
+// It applies nothing and asks nobody.
 package overlayconfig
 
 import (
@@ -17,32 +17,31 @@ import (
 	"skein/overlay/dns"
 )
 
-// FromTables returns what the tables ask of the overlay. Records that cannot be read are left out; the errors are by the table that they are of.
-func FromTables(t agent.Tables) (overlay.Config, map[string]error) {
-	bad := map[string]error{}
+// clusterConfig returns all of the config but the mesh and the networks. What cannot be read is left out, and named by the error.
+func clusterConfig(t agent.Tables) (_ overlay.Config, bad error) {
 	cfg := overlay.Config{DataPort: uint16(t.DataPort), Keys: map[uint32][]crypt.Key{}}
 	if u := t.Mesh.Underlay; u != nil { // until then a former version may return, and would find its port taken by the kernel's device
 		cfg.Encryption, cfg.PlainSites, cfg.KernelWireGuard = overlay.Encryption(u.Encryption), u.PlainSites, true
 	}
 	var err error
 	if cfg.MeshPool, err = netip.ParsePrefix(t.MeshPool); err != nil {
-		bad[api.MeshTable] = fmt.Errorf("mesh pool %q: %w", t.MeshPool, err)
+		bad = fmt.Errorf("mesh pool %q: %w", t.MeshPool, err)
 	}
 	if t.MeshPool6 != "" {
 		if cfg.MeshPool6, err = netip.ParsePrefix(t.MeshPool6); err != nil {
-			bad[api.MeshTable] = fmt.Errorf("IPv6 prefix %q of the mesh: %w", t.MeshPool6, err)
+			bad = fmt.Errorf("IPv6 prefix %q of the mesh: %w", t.MeshPool6, err)
 		}
 	}
 	nodes := map[uint32]*api.NodeEndpoint{}
 	maps.Insert(nodes, t.Mesh.Nodes.All())
-	for _, tab := range t.Networks { // while nothing is published, the mesh does not list them
-		maps.Insert(nodes, tab.Nodes.All())
+	for _, id := range slices.Sorted(maps.Keys(t.Networks)) { // while nothing is published, the mesh does not list them
+		maps.Insert(nodes, t.Networks[id].Nodes.All())
 	}
 	for _, idx := range slices.Sorted(maps.Keys(nodes)) {
 		n := nodes[idx]
 		a, err := netip.ParseAddr(n.UnderlayAddr)
 		if err != nil {
-			bad[api.MeshTable] = fmt.Errorf("node %s: address %q: %w", n.NodeId, n.UnderlayAddr, err)
+			bad = fmt.Errorf("node %s: address %q: %w", n.NodeId, n.UnderlayAddr, err)
 			continue
 		}
 		for _, text := range n.Addrs {
@@ -66,68 +65,44 @@ func FromTables(t agent.Tables) (overlay.Config, map[string]error) {
 			cfg.Peers = append(cfg.Peers, node)
 		}
 	}
-	cfg.Mesh = meshConfig(t.Mesh, t.NodeIndex)
-	for _, id := range slices.Sorted(maps.Keys(t.Networks)) {
-		n, err := networkConfig(t.Networks[id])
-		if err != nil {
-			bad[id] = err
-			continue
-		}
-		cfg.Networks = append(cfg.Networks, n)
-	}
 	return cfg, bad
 }
 
-func meshConfig(t agent.Table, self uint32) overlay.Mesh {
-	m := overlay.Mesh{MTU: linkMTU(t.Network.EffectiveMTU())}
-	backends, soon := map[string][]overlay.Backend{}, map[string][]overlay.Backend{}
-	for _, id := range slices.Sorted(t.Endpoints.Keys()) {
-		ep := t.Endpoints.Get(id)
-		b := overlay.Backend{EndpointID: ep.TaskId, Node: ep.NodeIndex, Addr4: Addr(ep.Addr4), Addr6: Addr(ep.Addr6)}
-		for _, port := range ep.RoutePorts {
-			m.Targets = append(m.Targets, overlay.Target{Backend: b, Port: uint16(port)})
-		}
-		switch overlay.EndpointState(ep.State) {
-		case overlay.Ready:
-			backends[ep.ServiceId] = append(backends[ep.ServiceId], b)
-		case overlay.Starting:
-			if ep.NodeIndex == self {
-				soon[ep.ServiceId] = append(soon[ep.ServiceId], b)
-			}
-		case overlay.Draining:
-			m.Leaving = append(m.Leaving, b)
-		case overlay.Lost:
-			m.Lost = append(m.Lost, b)
-		}
-		if ep.NodeIndex != self || ep.State != string(overlay.Ready) {
-			continue
-		}
-		for _, p := range publishedPorts(ep.ServiceId, ep.HostPorts, ep.BoundHostPorts, true) {
-			p.Backends = []overlay.Backend{b}
-			m.Ports = append(m.Ports, p)
-		}
+// meshService is nil for a service that publishes no port on all nodes.
+func meshService(id string, s *api.ServiceEndpoint) *overlay.MeshService {
+	ports := publishedPorts(s.Ports, s.BoundPorts, false)
+	if len(ports) == 0 {
+		return nil
 	}
-	for id, list := range backends { // its ports were taken back, the task runs still
-		if s := t.Services.Get(id); len(s.GetPorts())+len(s.GetBoundPorts()) == 0 {
-			m.Leaving = append(m.Leaving, list...)
-		}
-	}
-	for _, id := range slices.Sorted(t.Services.Keys()) {
-		for _, p := range publishedPorts(id, t.Services.Get(id).Ports, t.Services.Get(id).BoundPorts, false) {
-			if p.Backends, p.Soon = backends[id], soon[id]; p.Addrs != nil {
-				p.Backends = slices.DeleteFunc(slices.Clone(p.Backends), func(b overlay.Backend) bool { return t.Endpoints.Get(b.EndpointID).GetNoBoundPorts() })
-			}
-			m.Ports = append(m.Ports, p)
-		}
-	}
-	return m
+	return &overlay.MeshService{ID: id, Ports: ports}
 }
 
-// publishedPorts are the ports of one mode, without backends. An address that cannot be read matches nothing.
-func publishedPorts(service string, open []*api.PortConfig, bound []*api.BoundPort, host bool) (list []overlay.PublishedPort) {
+func backend(id string, e *api.TaskEndpoint) *overlay.Backend {
+	b := &overlay.Backend{Endpoint: *endpoint(id, e), HostPorts: publishedPorts(e.HostPorts, e.BoundHostPorts, true), NoBoundPorts: e.NoBoundPorts}
+	for _, port := range e.RoutePorts {
+		b.RoutePorts = append(b.RoutePorts, uint16(port))
+	}
+	return b
+}
+
+func service(id string, s *api.ServiceEndpoint) *overlay.Service {
+	return &overlay.Service{
+		ID: id, Names: append([]string{s.Name}, s.Aliases...), VIP4: Addr(s.Vip4), VIP6: Addr(s.Vip6), DNSRR: s.Dnsrr,
+		Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, Stack: s.Stack,
+	}
+}
+
+func endpoint(id string, e *api.TaskEndpoint) *overlay.Endpoint {
+	return &overlay.Endpoint{
+		ID: id, ServiceID: e.ServiceId, Node: e.NodeIndex, Addr4: Addr(e.Addr4), Addr6: Addr(e.Addr6), State: overlay.EndpointState(e.State), Names: e.Names,
+	}
+}
+
+// publishedPorts are the ports of one mode. An address that cannot be read matches nothing.
+func publishedPorts(open []*api.PortConfig, bound []*api.BoundPort, host bool) (list []overlay.PublishedPort) {
 	add := func(p *api.PortConfig, addrs []netip.Addr) {
 		if p.GetPublished() != 0 && (host || p.Mode != "host") {
-			list = append(list, overlay.PublishedPort{ServiceID: service, Protocol: p.Protocol, Published: uint16(p.Published), Target: uint16(p.Target), Local: host, Addrs: addrs})
+			list = append(list, overlay.PublishedPort{Protocol: p.Protocol, Published: uint16(p.Published), Target: uint16(p.Target), Addrs: addrs})
 		}
 	}
 	for _, p := range open {
@@ -154,8 +129,8 @@ func linkMTU(wish int) int {
 	return max(wish, minIPv6MTU)
 }
 
-func networkConfig(t agent.Table) (overlay.Network, error) {
-	rec := t.Network
+// networkSettings returns a network without its services and endpoints.
+func networkSettings(rec *api.NetworkRecord) (overlay.Network, error) {
 	if rec == nil {
 		return overlay.Network{}, fmt.Errorf("the table carries no network record")
 	}
@@ -171,20 +146,6 @@ func networkConfig(t agent.Table) (overlay.Network, error) {
 	}
 	if err := networkRanges(rec, &n); err != nil {
 		return n, fmt.Errorf("network %s: %w", rec.Name, err)
-	}
-	for _, id := range slices.Sorted(t.Services.Keys()) {
-		s := t.Services.Get(id)
-		n.Services = append(n.Services, overlay.Service{
-			ID: id, Names: append([]string{s.Name}, s.Aliases...), VIP4: Addr(s.Vip4), VIP6: Addr(s.Vip6), DNSRR: s.Dnsrr,
-			Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, Stack: s.Stack,
-		})
-	}
-	n.Endpoints = slices.Grow(n.Endpoints, t.Endpoints.Len())
-	for _, id := range slices.Sorted(t.Endpoints.Keys()) {
-		ep := t.Endpoints.Get(id)
-		n.Endpoints = append(n.Endpoints, overlay.Endpoint{
-			ID: id, ServiceID: ep.ServiceId, Node: ep.NodeIndex, Addr4: Addr(ep.Addr4), Addr6: Addr(ep.Addr6), State: overlay.EndpointState(ep.State), Names: ep.Names,
-		})
 	}
 	return n, nil
 }

@@ -2,36 +2,72 @@ package overlayconfig
 
 import (
 	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"skein/agent"
 	"skein/manager/api"
+	"skein/overlay"
 	"skein/overlay/crypt"
-	"skein/runtime/immutable"
 )
 
-// A task that is about to be ready is not dealt to, but may be reached here: another node may apply the table first.
-func TestMeshConfigByState(t *testing.T) {
-	ep := func(id string, node uint32, state string) *api.TaskEndpoint {
-		return &api.TaskEndpoint{TaskId: id, ServiceId: "s", NodeIndex: node, Addr4: "10.192.4." + id, State: state}
+func TestAnyChangesTranslateLikeAFirstTime(t *testing.T) {
+	random := rand.New(rand.NewPCG(4, 8))
+	change := func(table agent.Table) agent.Table {
+		n, value := 1+random.Uint32N(4), 1+random.Uint32N(3)
+		id, address := fmt.Sprint(n), fmt.Sprint("10.0.0.", value)
+		switch random.IntN(9) {
+		case 0:
+			table.Nodes = table.Nodes.With(n, &api.NodeEndpoint{Index: n, UnderlayAddr: address})
+		case 1:
+			table.Nodes = table.Nodes.Without(n)
+		case 2:
+			table.Services = table.Services.With(id, &api.ServiceEndpoint{Vip4: address, Ports: []*api.PortConfig{{Protocol: "tcp", Published: value - 1}}})
+		case 3:
+			table.Services = table.Services.Without(id)
+		case 4, 5:
+			table.Endpoints = table.Endpoints.With(id, &api.TaskEndpoint{Addr4: address, NodeIndex: value, RoutePorts: []uint32{value}})
+		case 6:
+			table.Endpoints = table.Endpoints.Without(id)
+		case 7:
+			table.Network = &api.NetworkRecord{Subnet4: fmt.Sprint("10.0.0.0/", 12*value)} // 36 bits cannot be read
+		case 8:
+			table.Underlay = &api.Underlay{Encryption: api.Encryption(value)}
+		}
+		return table
 	}
-	m := meshConfig(agent.Table{
-		Services: immutable.From(map[string]*api.ServiceEndpoint{"s": {ServiceId: "s", Ports: []*api.PortConfig{{Protocol: "tcp", Published: 80, Target: 8080, Mode: "ingress"}}}}),
-		Endpoints: immutable.From(map[string]*api.TaskEndpoint{
-			"2": ep("2", 1, "ready"), "3": ep("3", 2, "ready"), "4": ep("4", 1, "starting"), "5": ep("5", 2, "starting"), "6": ep("6", 1, "draining"),
-		}),
-	}, 1)
-	if len(m.Ports) != 1 {
-		t.Fatalf("ports %+v", m.Ports)
+	// The shape of an immutable map depends on its history, so contents are compared.
+	plain := func(cfg overlay.Config, bad map[string]error) []any {
+		all := []any{fmt.Sprint(bad), maps.Collect(cfg.Mesh.Services.All()), maps.Collect(cfg.Mesh.Backends.All())}
+		cfg.Mesh = overlay.Mesh{MTU: cfg.Mesh.MTU}
+		for i, nw := range cfg.Networks {
+			all = append(all, maps.Collect(nw.Services.All()), maps.Collect(nw.Endpoints.All()))
+			cfg.Networks[i].Records = overlay.Records{}
+		}
+		return append(all, cfg)
 	}
-	p := m.Ports[0]
-	if len(p.Backends) != 2 || p.Backends[0].EndpointID != "2" || p.Backends[1].EndpointID != "3" {
-		t.Errorf("backends %+v, want the two ready ones", p.Backends)
-	}
-	if len(p.Soon) != 1 || p.Soon[0].EndpointID != "4" {
-		t.Errorf("soon %+v, want this node's starting one", p.Soon)
+	var longLived Translator
+	tables := agent.Tables{NodeIndex: 1, MeshPool: "10.192.0.0/10", Networks: map[string]agent.Table{}}
+	for step := range 1000 {
+		tables.Networks = maps.Clone(tables.Networks)
+		switch id, draw := fmt.Sprint(random.IntN(2)), random.IntN(50); {
+		case draw == 0:
+			delete(tables.Networks, id)
+		case draw == 1:
+			tables.NodeIndex = 1 + random.Uint32N(4)
+		case draw < 20:
+			tables.Mesh = change(tables.Mesh)
+		default:
+			tables.Networks[id] = change(tables.Networks[id])
+		}
+		if got, want := plain(longLived.Translate(tables)), plain(new(Translator).Translate(tables)); !reflect.DeepEqual(got, want) {
+			t.Fatalf("step %d:\n got %+v\nwant %+v", step, got, want)
+		}
 	}
 }
 

@@ -206,21 +206,20 @@ func pathWorld(ctx context.Context, w *world) ([]way, error) {
 
 // pathBoxes sets the drivers of h1 and h2 up and returns the containers: the client and the server on h1, the server on h2.
 func pathBoxes(ctx context.Context, w *world, encryption overlay.Encryption) ([]*link.NS, error) {
-	nw := overlay.Network{ID: "benchfront", Name: "front", VNI: 4101, Subnet4: prefix("10.10.0.0/24"),
-		Services: []overlay.Service{{ID: "far", Names: []string{"far"}, VIP4: addr("10.10.0.2")}, {ID: "near", Names: []string{"near"}, VIP4: addr("10.10.0.3")}},
-		Endpoints: []overlay.Endpoint{
-			{ID: "a", Node: 1, Addr4: addr("10.10.0.11"), State: overlay.Ready},
-			{ID: "b", ServiceID: "far", Node: 2, Addr4: addr("10.10.0.12"), State: overlay.Ready},
-			{ID: "c", ServiceID: "near", Node: 1, Addr4: addr("10.10.0.13"), State: overlay.Ready},
-		}}
+	nw := overlay.Network{ID: "benchfront", Name: "front", VNI: 4101, Subnet4: prefix("10.10.0.0/24")}
+	nw.PutServices(overlay.Service{ID: "far", Names: []string{"far"}, VIP4: addr("10.10.0.2")}, overlay.Service{ID: "near", Names: []string{"near"}, VIP4: addr("10.10.0.3")})
+	nw.PutEndpoints(
+		overlay.Endpoint{ID: "a", Node: 1, Addr4: addr("10.10.0.11"), State: overlay.Ready},
+		overlay.Endpoint{ID: "b", ServiceID: "far", Node: 2, Addr4: addr("10.10.0.12"), State: overlay.Ready},
+		overlay.Endpoint{ID: "c", ServiceID: "near", Node: 1, Addr4: addr("10.10.0.13"), State: overlay.Ready},
+	)
 	var mesh overlay.Mesh
-	for _, proto := range []string{"tcp", "udp"} {
-		mesh.Ports = append(mesh.Ports, overlay.PublishedPort{ServiceID: "far", Protocol: proto, Published: 8080, Target: 80,
-			Backends: []overlay.Backend{{EndpointID: "b", Node: 2, Addr4: meshAddr(2, 2)}}})
-	}
+	mesh.Publish("far", overlay.PublishedPort{Protocol: "tcp", Published: 8080, Target: 80}, overlay.PublishedPort{Protocol: "udp", Published: 8080, Target: 80})
+	mesh.PutBackend(overlay.Backend{Endpoint: overlay.Endpoint{ID: "b", ServiceID: "far", Node: 2, Addr4: meshAddr(2, 2), State: overlay.Ready}})
 	nodes := []overlay.Node{{Index: 1, Hostname: "h1", Underlay: addr("192.0.2.1")}, {Index: 2, Hostname: "h2", Underlay: addr("192.0.2.2")}}
-	secret := overlay.Network{ID: "benchsecret", Name: "secret", VNI: 4103, Subnet4: prefix("10.11.0.0/24"), Encrypted: true, Endpoints: []overlay.Endpoint{
-		{ID: "a", Node: 1, Addr4: addr("10.11.0.11"), State: overlay.Ready}, {ID: "b", Node: 2, Addr4: addr("10.11.0.12"), State: overlay.Ready}}}
+	secret := overlay.Network{ID: "benchsecret", Name: "secret", VNI: 4103, Subnet4: prefix("10.11.0.0/24"), Encrypted: true}
+	secret.PutEndpoints(
+		overlay.Endpoint{ID: "a", Node: 1, Addr4: addr("10.11.0.11"), State: overlay.Ready}, overlay.Endpoint{ID: "b", Node: 2, Addr4: addr("10.11.0.12"), State: overlay.Ready})
 	var drivers []*overlay.Driver
 	keys := map[uint32][]crypt.Key{}
 	for _, self := range nodes {

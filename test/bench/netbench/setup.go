@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"skein/overlay"
@@ -60,10 +59,10 @@ func setup(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	nw := overlay.Network{ID: "setupnet", Name: "front", VNI: 4102, Subnet4: prefix("10.20.0.0/16"), Subnet6: prefix("fd00:20::/64"),
-		Services: []overlay.Service{{ID: "s", Names: []string{"s"}, VIP4: addr("10.20.0.2"), VIP6: addr("fd00:20::2")}}}
+	nw := overlay.Network{ID: "setupnet", Name: "front", VNI: 4102, Subnet4: prefix("10.20.0.0/16"), Subnet6: prefix("fd00:20::/64")}
+	nw.PutServices(overlay.Service{ID: "s", Names: []string{"s"}, VIP4: addr("10.20.0.2"), VIP6: addr("fd00:20::2")})
 	for i := range b.containers + warmContainers {
-		nw.Endpoints = append(nw.Endpoints, overlay.Endpoint{ID: boxOf(i).ID, ServiceID: "s", Node: 1, Addr4: setupAddr(i), Addr6: setupAddr6(i), State: overlay.Ready, Names: []string{boxOf(i).ID}})
+		nw.PutEndpoints(overlay.Endpoint{ID: boxOf(i).ID, ServiceID: "s", Node: 1, Addr4: setupAddr(i), Addr6: setupAddr6(i), State: overlay.Ready, Names: []string{boxOf(i).ID}})
 	}
 	cfg.Networks = []overlay.Network{nw}
 	if err := set(ctx, d, cfg); err != nil {
@@ -131,15 +130,14 @@ func bigTables(endpoints int) (overlay.Network, overlay.Mesh) {
 	var mesh overlay.Mesh
 	for s := range endpoints / 5 {
 		id := fmt.Sprintf("svc%d", s)
-		nw.Services = append(nw.Services, overlay.Service{ID: id, Names: []string{id}, VIP4: netip.AddrFrom4([4]byte{10, 20, byte(128 + s>>8), byte(s)})})
-		port := overlay.PublishedPort{ServiceID: id, Protocol: "tcp", Published: uint16(10000 + s), Target: 80}
+		nw.PutServices(overlay.Service{ID: id, Names: []string{id}, VIP4: netip.AddrFrom4([4]byte{10, 20, byte(128 + s>>8), byte(s)})})
+		mesh.Publish(id, overlay.PublishedPort{Protocol: "tcp", Published: uint16(10000 + s), Target: 80})
 		for e := range 5 {
 			n := s*5 + e
 			node := 1 + n%10
-			nw.Endpoints = append(nw.Endpoints, overlay.Endpoint{ID: fmt.Sprint(n), ServiceID: id, Node: uint32(node), Addr4: setupAddr(n), State: overlay.Ready, Names: []string{fmt.Sprintf("%s.%d", id, e)}})
-			port.Backends = append(port.Backends, overlay.Backend{EndpointID: fmt.Sprint(n), Node: uint32(node), Addr4: meshAddr(node, 2+n/10)})
+			nw.PutEndpoints(overlay.Endpoint{ID: fmt.Sprint(n), ServiceID: id, Node: uint32(node), Addr4: setupAddr(n), State: overlay.Ready, Names: []string{fmt.Sprintf("%s.%d", id, e)}})
+			mesh.PutBackend(overlay.Backend{Endpoint: overlay.Endpoint{ID: fmt.Sprint(n), Node: uint32(node), Addr4: meshAddr(node, 2+n/10), ServiceID: id, State: overlay.Ready}})
 		}
-		mesh.Ports = append(mesh.Ports, port)
 	}
 	return nw, mesh
 }
@@ -171,19 +169,17 @@ func change(ctx context.Context, b *bench) (err error) {
 	var took []time.Duration
 	cpu := cpuTime()
 	for i := range b.changes {
-		n := (i * 7 / 2) % b.endpoints
+		id := fmt.Sprint((i * 7 / 2) % b.endpoints)
 		nw := cfg.Networks[0]
-		nw.Endpoints = slices.Clone(nw.Endpoints)
-		ports := slices.Clone(cfg.Mesh.Ports)
-		p := &ports[n/5]
-		if state := &nw.Endpoints[n].State; *state == overlay.Ready {
-			*state = overlay.Draining
-			p.Backends = slices.DeleteFunc(slices.Clone(p.Backends), func(o overlay.Backend) bool { return o.EndpointID == nw.Endpoints[n].ID })
-		} else {
-			*state = overlay.Ready
-			p.Backends = append(slices.Clone(p.Backends), overlay.Backend{EndpointID: nw.Endpoints[n].ID, Node: nw.Endpoints[n].Node, Addr4: meshAddr(int(nw.Endpoints[n].Node), 2+n/10)})
+		endpoint, backend := *nw.Endpoints.Get(id), *cfg.Mesh.Backends.Get(id)
+		state := overlay.Ready
+		if endpoint.State == overlay.Ready {
+			state = overlay.Draining
 		}
-		cfg.Networks, cfg.Mesh.Ports = []overlay.Network{nw}, ports
+		endpoint.State, backend.State = state, state
+		nw.PutEndpoints(endpoint)
+		cfg.Mesh.PutBackend(backend)
+		cfg.Networks = []overlay.Network{nw}
 		begun := time.Now()
 		if err := set(ctx, d, cfg); err != nil {
 			return err

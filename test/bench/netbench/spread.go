@@ -247,7 +247,7 @@ func (f *fleet) node(i int, dir string, lis *bufconn.Listener, d *overlay.Driver
 	fake.OnChange(func(t agent.Tables) { f.applied(i, t) })
 	var nw agent.Network = fake
 	if i == 0 {
-		nw = kernelNetwork{d, fake}
+		nw = kernelNetwork{d, &overlayconfig.Translator{}, fake}
 	}
 	f.agents = append(f.agents, exec)
 	a, err := agent.New(agent.Config{NodeID: nodeID(i), Hostname: nodeID(i), RPCAddr: nodeID(i), UnderlayAddr: fmt.Sprintf("192.0.2.%d", i+1), StateDir: dir,
@@ -267,12 +267,13 @@ func (f *fleet) node(i int, dir string, lis *bufconn.Listener, d *overlay.Driver
 
 // kernelNetwork applies tables as the engine does, then takes note.
 type kernelNetwork struct {
-	driver *overlay.Driver
-	fake   *tasktest.Network
+	driver     *overlay.Driver
+	translator *overlayconfig.Translator
+	fake       *tasktest.Network
 }
 
 func (k kernelNetwork) SetTables(ctx context.Context, t agent.Tables) map[string]error {
-	cfg, bad := overlayconfig.FromTables(t)
+	cfg, bad := k.translator.Translate(t)
 	applied, err := k.driver.Set(ctx, cfg)
 	for id, e := range applied {
 		if e != nil {
