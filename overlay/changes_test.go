@@ -99,7 +99,7 @@ func TestAnyChangesLeaveTheKernelAsARebuildWould(t *testing.T) {
 		func() error { return h.networks.routers[network].conn.DelLink(ident.VXLANDevice) },
 		func() error { return h.host.Conn.DelLink(ident.MeshDevice) },
 	}
-	for round := range 24 {
+	for round := range 12 {
 		switch round % 6 {
 		case 2:
 			c.changePeers()

@@ -40,11 +40,16 @@ func watchNamespace(c *link.Conn, tables *nft.Syncer) (*namespaceWatch, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A task on another node changes only routes and elements of sets here. It must not cost a comparison of everything.
+	if err := m.IgnoreOwnRoutes(); err != nil {
+		m.Close()
+		return nil, err
+	}
 	return &namespaceWatch{Monitor: m, nft: tables}, nil
 }
 
 func (w *namespaceWatch) changed() bool {
-	generation, err := w.nft.Generation()
+	generation, err := w.nft.ForeignGeneration()
 	changed := w.Changed() || err != nil || generation != w.generation
 	w.generation = generation
 	return changed

@@ -234,7 +234,7 @@ func (d *Driver) apply(ctx context.Context, changed scope) Applied {
 		}
 	}
 	out := Applied{meshKey: d.mesh.apply(changed)}
-	if changed > recordsChanged {
+	if changed > recordsChanged || len(d.networks.routers) > len(d.cfg.Networks) { // one may wait for its last container
 		d.networks.removeRouters(full)
 	}
 	for i := range d.cfg.Networks {

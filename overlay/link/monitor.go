@@ -33,7 +33,7 @@ func NewMonitor(c *Conn, neighbours func(Link) bool) (*Monitor, error) {
 	if neighbours != nil {
 		groups = append(groups, unix.RTNLGRP_NEIGH)
 	}
-	err = errors.Join(unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, monitorBuffer), dropExpired(s.fd))
+	err = errors.Join(unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, monitorBuffer), attachFilter(s.fd, dropExpired()))
 	for _, g := range groups {
 		err = errors.Join(err, unix.SetsockoptInt(s.fd, unix.SOL_NETLINK, unix.NETLINK_ADD_MEMBERSHIP, g))
 	}
@@ -66,29 +66,61 @@ func (m *Monitor) Changed() (changed bool) {
 	return true
 }
 
+// Offsets in a notification, and instructions of a socket filter.
+const (
+	typeOffset   = 4
+	portOffset   = 12
+	familyOffset = unix.NLMSG_HDRLEN
+	stateOffset  = unix.NLMSG_HDRLEN + 8
+
+	loadByte = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS
+	loadHalf = unix.BPF_LD | unix.BPF_H | unix.BPF_ABS
+	loadWord = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
+	ifEqual  = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+)
+
+// filterHalf is a number as a filter sees it. That loads numbers in network byte order, and netlink writes them in the machine's.
+func filterHalf(v uint16) uint32 {
+	return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, v)))
+}
+
+func filterWord(v uint32) uint32 {
+	return binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, v))
+}
+
+// IgnoreOwnRoutes has the kernel keep quiet about the routes that are written through the monitor's Conn.
+func (m *Monitor) IgnoreOwnRoutes() error {
+	dropOwn := []unix.SockFilter{
+		{Code: loadWord, K: portOffset},
+		{Code: ifEqual, K: filterWord(m.conn.Port()), Jf: 4}, // else go on behind
+		{Code: loadHalf, K: typeOffset},
+		{Code: ifEqual, K: filterHalf(unix.RTM_NEWROUTE), Jt: 1}, // drop
+		{Code: ifEqual, K: filterHalf(unix.RTM_DELROUTE), Jf: 1}, // else go on behind
+		{Code: unix.BPF_RET, K: 0},
+	}
+	if err := attachFilter(m.events.fd, append(dropOwn, dropExpired()...)); err != nil {
+		return fmt.Errorf("filter notifications of network changes: %w", err)
+	}
+	return nil
+}
+
 // dropExpired has the kernel keep quiet about deleted neighbours that it made itself. It deletes them in bursts, one for each new device,
 // which would overflow the socket. Ours are permanent, or failed once somebody deletes them.
-func dropExpired(fd int) error {
-	const (
-		typ, family, state = 4, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN + 8 // offsets in a notification
-		loadByte, loadHalf = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, unix.BPF_LD | unix.BPF_H | unix.BPF_ABS
-		ifEqual            = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
-	)
-	// A filter loads numbers in network byte order, and netlink writes them in the machine's.
-	half := func(v uint16) uint32 {
-		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, v)))
-	}
-	filter := []unix.SockFilter{
-		{Code: loadHalf, K: typ},
-		{Code: ifEqual, K: half(unix.RTM_DELNEIGH), Jf: 5}, // else keep
-		{Code: loadByte, K: family},
+func dropExpired() []unix.SockFilter {
+	return []unix.SockFilter{
+		{Code: loadHalf, K: typeOffset},
+		{Code: ifEqual, K: filterHalf(unix.RTM_DELNEIGH), Jf: 5}, // else keep
+		{Code: loadByte, K: familyOffset},
 		{Code: ifEqual, K: unix.AF_BRIDGE, Jt: 3}, // keep
-		{Code: loadHalf, K: state},
-		{Code: ifEqual, K: half(unix.NUD_NOARP), Jt: 2}, // drop
-		{Code: ifEqual, K: half(unix.NUD_STALE), Jt: 1}, // drop
+		{Code: loadHalf, K: stateOffset},
+		{Code: ifEqual, K: filterHalf(unix.NUD_NOARP), Jt: 2}, // drop
+		{Code: ifEqual, K: filterHalf(unix.NUD_STALE), Jt: 1}, // drop
 		{Code: unix.BPF_RET, K: math.MaxUint32},
 		{Code: unix.BPF_RET, K: 0},
 	}
+}
+
+func attachFilter(fd int, filter []unix.SockFilter) error {
 	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
 }
 

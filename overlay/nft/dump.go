@@ -10,11 +10,11 @@ import (
 	"skein/overlay/link"
 )
 
-// Generation is a number that the kernel raises with every change of a table of the namespace.
-func (s *Syncer) Generation() (uint32, error) {
+// ForeignGeneration returns a number that changes when anybody but this Syncer changes nftables in the namespace.
+func (s *Syncer) ForeignGeneration() (uint32, error) {
 	_, b, err := s.sock.Get(message(unix.NFT_MSG_GETGEN, 0, unix.NFPROTO_UNSPEC, func(*link.Attrs) {}))
 	if id := link.Attribute(b[min(4, len(b)):], unix.NFTA_GEN_ID); id != nil {
-		return be32(id), nil
+		return be32(id) - s.commits.Load(), nil
 	}
 	return 0, errors.Join(errors.New("the kernel names no generation of nftables"), err)
 }

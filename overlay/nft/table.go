@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -193,6 +194,7 @@ type Syncer struct {
 	audit  *link.Audit     // nil: nobody watches
 
 	searches int
+	commits  atomic.Uint32 // each has advanced the kernel's generation by one
 }
 
 // NewSyncer opens a netfilter connection into ns.

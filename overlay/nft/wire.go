@@ -35,7 +35,11 @@ func (s *Syncer) transact(msgs []link.Message) error {
 	batch = append(batch, link.Message{Type: unix.NFNL_MSG_BATCH_BEGIN, Body: res})
 	batch = append(batch, msgs...)
 	batch = append(batch, link.Message{Type: unix.NFNL_MSG_BATCH_END, Body: res})
-	return s.sock.Transact(batch, len(msgs))
+	if err := s.sock.Transact(batch, len(msgs)); err != nil {
+		return err
+	}
+	s.commits.Add(1)
+	return nil
 }
 
 func newTable(t *Table) link.Message {

@@ -1,0 +1,22 @@
+package overlay
+
+import "testing"
+
+func TestRemoteTaskCostsNoComparison(t *testing.T) {
+	l := newLab(t, 2)
+	h := l.hosts[0]
+	before, mesh := webNetwork(Ready, Ready), webMesh(1, 2)
+	after := before
+	after.PutEndpoints(Endpoint{ID: "more", ServiceID: "svcweb", Node: 2, State: Ready, Addr4: addr("10.10.0.20"), Addr6: addr("fd12:3456:789a:1::20")})
+	l.set(h, []Network{before}, mesh)
+	// The kernel announces some things about new devices late, so one quiet round is enough.
+	for range 20 {
+		l.settle(h)
+		l.set(h, []Network{after}, leaving(mesh, 2))
+		l.set(h, []Network{before}, mesh)
+		if h.operations == h.drift.operations && !h.drift.host.changed() && !h.networks.routers[before.ID].drift.changed() {
+			return
+		}
+	}
+	t.Error("the driver takes its own changes for somebody else's")
+}
