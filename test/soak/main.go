@@ -19,6 +19,7 @@ import (
 	"skein/test/soak/power"
 	"skein/test/soak/program"
 	"skein/test/soak/share"
+	"skein/test/soak/steady"
 	"skein/test/soak/truth"
 )
 
@@ -36,6 +37,7 @@ var programs = []struct {
 	{"matrix", matrix.Run, "published ports keep the client's address on every path"},
 	{"power", power.Run, "all managers lose power; files of one are damaged"},
 	{"share", share.Run, "nodes get an image from each other while some are killed"},
+	{"steady", steady.Run, "memory, goroutines, descriptors and disk use stay level under hours of deploys, scaling and cron"},
 	{"truth", truth.Run, "after partitions every node's networks agree with the managers; also addresses"},
 }
 
