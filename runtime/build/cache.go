@@ -61,6 +61,10 @@ func (b *Builder) Trim(ctx context.Context) error {
 	if err := s.worker.Prune(ctx, nil, s.worker.GCPolicy()...); err != nil {
 		return fmt.Errorf("trim the build cache: %w", err)
 	}
+	// BuildKit drops the keys of deleted results only when its own clean-up finds something, and this one has left it nothing.
+	if err := s.keys.ReleaseUnreferenced(ctx); err != nil {
+		return fmt.Errorf("trim the keys of the build cache: %w", err)
+	}
 	return nil
 }
 

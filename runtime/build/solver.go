@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"sync/atomic"
-	"time"
 
 	"github.com/containerd/containerd/v2/core/leases"
 	"github.com/containerd/containerd/v2/pkg/gc"
@@ -40,15 +39,15 @@ import (
 	"google.golang.org/grpc"
 )
 
-const (
-	maxHistory    = 50 // builds whose logs `docker buildx history` shows
-	maxHistoryAge = 48 * time.Hour
-)
+// maxHistory is the number of builds whose logs `docker buildx history` shows. There is no age beside it, because BuildKit would then
+// keep every younger build, however many there are.
+const maxHistory = 50
 
 // solver is BuildKit on the node's image store.
 type solver struct {
 	control *control.Controller
 	worker  *nodeWorker
+	keys    bksolver.CacheManager // finds the cached result of a step
 	server  *grpc.Server
 }
 
@@ -95,13 +94,7 @@ func openSolver(ctx context.Context, b *Builder) (_ *solver, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := newController(ctx, b, w, links, past)
-	if err != nil {
-		return nil, err
-	}
-	s := &solver{control: c, worker: w, server: newServer(b)}
-	c.Register(s.server)
-	return s, nil
+	return newSolver(ctx, b, w, links, past)
 }
 
 // close ends BuildKit. No request may be under way.
@@ -217,7 +210,7 @@ func newWorker(ctx context.Context, b *Builder, records *metadata.Store) (*nodeW
 	return wrapWorker(w, b, &noImages)
 }
 
-func newController(ctx context.Context, b *Builder, w *nodeWorker, links *bboltcachestorage.Store, past *history) (*control.Controller, error) {
+func newSolver(ctx context.Context, b *Builder, w *nodeWorker, links *bboltcachestorage.Store, past *history) (*solver, error) {
 	workers := &worker.Controller{}
 	if err := workers.Add(w); err != nil {
 		return nil, err
@@ -228,11 +221,12 @@ func newController(ctx context.Context, b *Builder, w *nodeWorker, links *bboltc
 	if !b.isConfined() {
 		entitled = []string{string(entitlements.EntitlementNetworkHost)} // as docker: host network yes, no sandbox no
 	}
+	keys := bksolver.NewCacheManager(ctx, "local", links, worker.NewCacheResultStorage(workers))
 	c, err := control.NewController(control.Opt{
 		SessionManager:   b.sessions,
 		WorkerController: workers,
 		Frontends:        map[string]frontend.Frontend{"dockerfile.v0": compiledIn, "gateway.v0": syntaxFrontend{compiledIn}},
-		CacheManager:     bksolver.NewCacheManager(ctx, "local", links, worker.NewCacheResultStorage(workers)),
+		CacheManager:     keys,
 		CacheStore:       links,
 		ResolveCacheImporterFuncs: map[string]remotecache.ResolveCacheImporterFunc{
 			"local": local.ResolveCacheImporterFunc(b.sessions), "registry": registry.ResolveCacheImporterFunc(b.sessions, blobs, hosts),
@@ -244,7 +238,7 @@ func newController(ctx context.Context, b *Builder, w *nodeWorker, links *bboltc
 		Entitlements:   entitled,
 		HistoryDB:      past,
 		GracefulStop:   past.closed,
-		HistoryConfig:  &config.HistoryConfig{MaxEntries: maxHistory, MaxAge: config.Duration{Duration: maxHistoryAge}},
+		HistoryConfig:  &config.HistoryConfig{MaxEntries: maxHistory},
 		LeaseManager:   w.LeaseManager(),
 		ContentStore:   blobs,
 		GarbageCollect: w.GarbageCollect,
@@ -252,5 +246,7 @@ func newController(ctx context.Context, b *Builder, w *nodeWorker, links *bboltc
 	if err != nil {
 		return nil, fmt.Errorf("start BuildKit: %w", err)
 	}
-	return c, nil
+	s := &solver{control: c, worker: w, keys: keys, server: newServer(b)}
+	c.Register(s.server)
+	return s, nil
 }
