@@ -71,10 +71,17 @@ func (s *Store) Apply(index uint64, entry []byte) []error {
 	return results
 }
 
+// maxKeptDirty is for how many changed keys the memory is kept from one entry to the next.
+const maxKeptDirty = 1 << 14
+
 func (s *state) apply(index uint64, e *api.Entry) ([]error, []dirtyKey) {
 	s.version, s.time = index, e.TimeUnixNano
 	s.alloc.Advance(e.TimeUnixNano)
-	s.dirty = nil
+	// The keys of the last entry were published before this one came, so their memory can be used again.
+	s.dirty = s.dirty[:0]
+	if cap(s.dirty) > maxKeptDirty {
+		s.dirty = nil
+	}
 	results := make([]error, len(e.Txns))
 	for i, t := range e.Txns {
 		results[i] = s.applyTxn(t)

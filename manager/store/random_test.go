@@ -229,6 +229,10 @@ func checkTasks(t *testing.T, tx store.ReadTx, hold func(what, by string)) {
 	byNode, byService := 0, map[string]int{}
 	for _, k := range tx.Tasks() {
 		byService[k.ServiceID]++
+		ref, _ := tx.TaskRef(k.ID)
+		if complains := k.Status.GetErr() != "" || k.Status.GetReason() != ""; complains != (ref.Complaint() != nil) {
+			t.Fatalf("task %s has the status %v and the complaint %v", k.ID, k.Status, ref.Complaint())
+		}
 		if k.NodeID != "" {
 			byNode++
 		}

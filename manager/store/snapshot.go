@@ -16,7 +16,7 @@ func (s *Store) Snapshot() func(io.Writer) error {
 	st := stateOf(s)
 	c := &frozen{
 		header: &api.SnapshotHeader{Format: api.FormatV1, Level: st.level(), Index: st.version, TimeUnixNano: st.time, NextVni: st.alloc.NextVNI()},
-		nodes:  cloneTable(st.nodes), services: cloneTable(st.services), networks: cloneTable(st.networks), tasks: st.tasks.Snapshot(),
+		nodes:  cloneTable(st.nodes.table), services: cloneTable(st.services.table), networks: cloneTable(st.networks), tasks: st.tasks.Snapshot(),
 		deps: cloneTable(st.deps), past: cloneTable(st.past), extra: cloneTable(st.extra), homes: cloneTable(st.homes), attachments: cloneTable(st.attachments),
 		imageNames: cloneTable(st.imageNames),
 		registries: cloneTable(st.registries),

@@ -19,8 +19,8 @@ type state struct {
 	time    int64  // its time
 
 	cluster     *Cluster
-	nodes       table[string, *Node]
-	services    table[string, *Service]
+	nodes       hashedTable[*Node]
+	services    hashedTable[*Service]
 	networks    table[string, *Network]
 	tasks       *tasktable.Table
 	deps        table[string, *Dependency]
@@ -51,8 +51,8 @@ func newState() *state {
 	j := &allocator.Journal{}
 	s := &state{
 		j:            j,
-		nodes:        newTable[string, *Node](j, strings.Compare),
-		services:     newTable[string, *Service](j, strings.Compare),
+		nodes:        newHashedTable[*Node](j),
+		services:     newHashedTable[*Service](j),
 		networks:     newTable[string, *Network](j, strings.Compare),
 		tasks:        tasktable.New(),
 		deps:         newTable[string, *Dependency](j, strings.Compare),

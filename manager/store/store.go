@@ -7,6 +7,7 @@ import (
 	"context"
 
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
 // Proposer replicates one encoded entry and returns once this manager applied it, with the result of each transaction in order.
@@ -42,6 +43,7 @@ type ReadTx interface {
 	EachTaskOfService(id string, f func(TaskRef) bool) // by slot (or node id) and generation
 	EachTaskOfNode(id string, f func(TaskRef) bool)
 	CountTasks() int
+	TasksVersion(serviceID string) TasksVersion                     // differs after any change of the service's tasks
 	VolumeHome(serviceID string, slot uint64, volume string) string // node id, empty if it has none
 	EachVolumeHome(serviceID string, f func(slot uint64, volume, node string))
 	CheckVolumeMove(m *api.VolumeMove) error
@@ -70,6 +72,9 @@ type ReadTx interface {
 	// ServicesUsing lists services that refer to the network.
 	ServicesUsing(networkID string) []*Service
 }
+
+// TasksVersion lets a reader keep what it has computed from the tasks of a service. Compare two with ==.
+type TasksVersion = tasktable.ServiceVersion
 
 // WriteTx collects changes on top of a view. Nothing is visible to others before the entry applied.
 type WriteTx interface {

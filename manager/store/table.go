@@ -64,6 +64,29 @@ func (t table[K, V]) all() []V {
 	return out
 }
 
+// hashedTable is a table whose look-ups take the same time at any size. Each change of a task has its node and its service looked up
+// many times.
+type hashedTable[V any] struct {
+	table[string, V]
+	byID map[string]V
+}
+
+func newHashedTable[V any](j *allocator.Journal) hashedTable[V] {
+	return hashedTable[V]{table: newTable[string, V](j, strings.Compare), byID: map[string]V{}}
+}
+
+func (t hashedTable[V]) get(id string) V { return t.byID[id] }
+
+func (t hashedTable[V]) put(id string, v V) {
+	t.table.put(id, v)
+	allocator.Set(t.j, t.byID, id, v)
+}
+
+func (t hashedTable[V]) del(id string) {
+	t.table.del(id)
+	allocator.Unset(t.j, t.byID, id)
+}
+
 // pair is a key of two ids: node and task, or network and service.
 type pair struct{ a, b string }
 

@@ -67,6 +67,10 @@ func (v view) NewestTask(service string, slot uint64, node string) (TaskRef, boo
 // CountTasks counts all tasks.
 func (v view) CountTasks() int { return v.s.tasks.Len() }
 
+func (v view) TasksVersion(serviceID string) TasksVersion {
+	return v.s.tasks.VersionOfService(serviceID)
+}
+
 func (v view) ServicesUsing(networkID string) []*Service {
 	var out []*Service
 	for _, id := range v.s.servicesUsing(networkID) {
@@ -89,7 +93,7 @@ func (v view) FindNode(ref string) (*Node, error) {
 	if len(named) > 0 {
 		return one("node", ref, named)
 	}
-	return one("node", ref, withPrefix(v.s.nodes, ref))
+	return one("node", ref, withPrefix(v.s.nodes.table, ref))
 }
 
 // FindService takes an id, a name, or the beginning of an id.
@@ -100,7 +104,7 @@ func (v view) FindService(ref string) (*Service, error) {
 	if s := v.ServiceByName(ref); s != nil {
 		return s, nil
 	}
-	return one("service", ref, withPrefix(v.s.services, ref))
+	return one("service", ref, withPrefix(v.s.services.table, ref))
 }
 
 // FindNetwork takes an id, a name, or the beginning of an id.

@@ -66,12 +66,33 @@ func (w *Watcher) C() <-chan struct{} { return w.ready }
 // Take returns the changed keys, in order of their first change, and empties the watcher. With overflow, too much changed to be listed
 // (or a snapshot replaced everything): look at all objects.
 func (w *Watcher) Take() (keys []Key, overflow bool) {
-	w.mu.Lock()
-	batches, n := w.batches, w.n
-	overflow = w.overflow
-	w.batches, w.n, w.overflow = nil, 0, false
-	w.mu.Unlock()
+	batches, n, overflow := w.empty()
 	return w.coalesce(batches, n), overflow
+}
+
+// TakeEach is Take with a key for each change, oldest first. It is much cheaper for a reader that sorts the keys anyway.
+func (w *Watcher) TakeEach() (keys []Key, overflow bool) {
+	batches, n, overflow := w.empty()
+	keys = make([]Key, 0, n)
+	for _, batch := range batches {
+		for _, k := range batch {
+			if w.kinds[k.Kind] {
+				keys = append(keys, k)
+			}
+		}
+	}
+	return keys, overflow
+}
+
+// Discard empties the watcher, for a reader that does not ask what has changed.
+func (w *Watcher) Discard() { w.empty() }
+
+func (w *Watcher) empty() (batches [][]Key, n int, overflow bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	batches, n, overflow = w.batches, w.n, w.overflow
+	w.batches, w.n, w.overflow = nil, 0, false
+	return batches, n, overflow
 }
 
 // coalesce lists the keys that it watches, each once, as it was last.

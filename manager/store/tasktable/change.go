@@ -75,6 +75,7 @@ func (t *Table) Touch(id Row, at Stamp) { t.stamp(id, at) }
 func (t *Table) stamp(id Row, at Stamp) *taskRow {
 	r := t.mut(id)
 	r.version, r.updated = at.Version, at.Time
+	t.lists.services.val[r.service].newest = at.Version
 	return r
 }
 

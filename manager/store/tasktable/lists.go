@@ -27,6 +27,7 @@ type names[V any] struct {
 // serviceTasks are the tasks of a service, by slot: the newest of each, from which rows lead to the older ones.
 type serviceTasks struct {
 	n      int
+	newest uint64         // the highest version that any of them has had
 	heads  []slotHead     // by slot
 	far    map[uint64]Row // slots beyond 32 bits
 	byNode []slotHead     // of global services: slot is the node's number, sorted by the node's id
@@ -165,6 +166,7 @@ func (l *taskLists) addToSlot(t *Table, id Row) {
 	r := t.row(id)
 	v := &l.services.val[r.service]
 	v.n++
+	v.newest = max(v.newest, r.version)
 	v.use(r.revision)
 	if r.slot > math.MaxUint32 {
 		if v.far == nil {

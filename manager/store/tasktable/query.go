@@ -37,6 +37,19 @@ func (t *Table) EachOfService(service string, f func(Ref) bool) {
 	t.ofService(service, func(id Row) bool { return f(t.Ref(id)) })
 }
 
+// ServiceVersion tells two states of a service's tasks apart. An entry that creates or changes a task raises newest, and one that only
+// removes tasks lowers count. It may also change with a refused transaction, so it is not the same on all managers.
+type ServiceVersion struct {
+	newest uint64
+	count  int
+}
+
+// VersionOfService returns a value that differs after any change of the service's tasks.
+func (t *Table) VersionOfService(service string) ServiceVersion {
+	tasks := &t.lists.services.val[t.lists.services.number[service]]
+	return ServiceVersion{newest: tasks.newest, count: tasks.n}
+}
+
 // OfService lists a service's tasks by slot, or node id, and generation.
 func (t *Table) OfService(service string) (rows []Row) {
 	t.ofService(service, func(id Row) bool {

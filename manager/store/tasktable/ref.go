@@ -37,6 +37,9 @@ func (r Ref) Slot() uint64 { return r.r.slot }
 // Generation grows within a slot.
 func (r Ref) Generation() uint32 { return r.r.generation }
 
+// HasOlder reports whether its slot still has a task of an earlier generation.
+func (r Ref) HasOlder() bool { return r.r.older != 0 }
+
 // Revision is that of its service's spec.
 func (r Ref) Revision() uint64 { return uint64(r.r.revision) }
 
@@ -73,6 +76,20 @@ func (r Ref) Status() *api.TaskReport {
 	report := &api.TaskReport{}
 	if err := readStatus(report, d, r.r, r.ID(), r.NodeID(), plainText); err != nil {
 		panic(err) // it was encoded here
+	}
+	return report
+}
+
+// Complaint is the last report if that has an error or a reason, and otherwise nil. For a task that is well it allocates nothing.
+func (r Ref) Complaint() *api.TaskReport {
+	d := readSide(r.t.sideOf(r.id))
+	compact := d.flags&(sideStatus|sideRaw) == sideStatus
+	if compact && d.statusFlags()&(saidErr|saidReason) == 0 {
+		return nil
+	}
+	report := r.Status()
+	if report.GetErr() == "" && report.GetReason() == "" {
+		return nil
 	}
 	return report
 }

@@ -279,14 +279,16 @@ func hexDigit(c byte) byte {
 	return 255
 }
 
+// statusFlags says which fields a status has that is not a message of the log.
+func (s *side) statusFlags() int { return int(s.status[0]) | int(s.status[1])<<8 }
+
 // readStatus fills r with what was said. text makes strings out of bytes, hexadecimal ones first.
 func readStatus(r *api.TaskReport, s side, row *taskRow, id, node string, text func(hexed, plain []byte) string) error {
 	if s.flags&sideRaw != 0 {
 		return proto.Unmarshal(s.status, r)
 	}
-	b := s.status
-	flags := int(b[0]) | int(b[1])<<8
-	b = b[2:]
+	flags := s.statusFlags()
+	b := s.status[2:]
 	varint := func() int64 {
 		v, n := binary.Varint(b)
 		b = b[n:]
