@@ -19,7 +19,6 @@ import (
 	"skein/manager/diagnose"
 	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
-	"skein/manager/feature/deploy"
 	"skein/manager/feature/metrics"
 	"skein/manager/store"
 	"skein/manager/store/decision"
@@ -46,6 +45,7 @@ type Judge struct {
 	Disk func(nodeID string) (usedBytes, sizeBytes int64)
 	View func() LeaderView
 
+	tallies  tallies
 	sites    sites
 	logLines logLines
 }
@@ -93,6 +93,10 @@ type verdict struct {
 	closedPort string      // why a route cannot reach a task that runs
 }
 
+func newVerdict(svc *store.Service, now time.Time) *verdict {
+	return &verdict{Service: health.Service{Name: svc.Name, ID: svc.Id, State: health.Healthy}, svc: svc, now: now}
+}
+
 func (v *verdict) add(state health.State, code health.Code, format string, args ...any) {
 	v.addReason(health.Reason{Code: code, State: state, Text: fmt.Sprintf(format, args...), Alert: code.AlertKind()})
 }
@@ -123,8 +127,6 @@ func (v *verdict) doubt(code health.Code) {
 	}
 }
 
-func (v *verdict) age(nanos int64) time.Duration { return v.now.Sub(time.Unix(0, nanos)) }
-
 // Report judges everything. If a document does not decode there is an error, beside what can be said without it.
 func (j *Judge) Report(ctx context.Context, now time.Time) (Report, error) {
 	f := j.find(now)
@@ -134,20 +136,10 @@ func (j *Judge) Report(ctx context.Context, now time.Time) (Report, error) {
 
 func (j *Judge) find(now time.Time) *findings {
 	f := &findings{now: now, services: map[string]*verdict{}}
-	var services []*store.Service
-	var unfit map[string]*store.Node
-	j.Store.View(func(tx store.ReadTx) {
-		services = tx.Services()
-		unfit = unfitNodes(tx)
-		f.try(func() { f.latestDeploys = deploy.Latest(tx) }, health.FailedDeploy)
-	})
+	services := j.judgeTasks(f)
 	counted := j.Counted()
 	for _, svc := range services {
-		v := &verdict{Service: health.Service{Name: svc.Name, ID: svc.Id, State: health.Healthy}, svc: svc, now: now}
-		f.services[svc.Name] = v
-		j.Store.View(func(tx store.ReadTx) { // a view each: writes wait for views
-			f.try(func() { v.tasks(tx, unfit) }, health.NoTask, health.CrashLoop, health.Unhealthy, health.Memory, health.JobFailed)
-		})
+		v := f.services[svc.Name]
 		j.sites.judge(v, counted[svc.Id])
 		v.explainClosedPort()
 		lastKill, measured := j.LastKill(svc.Id)
@@ -163,6 +155,30 @@ func (j *Judge) find(now time.Time) *findings {
 		f.cluster(tx, view, j.Disk)
 	})
 	return f
+}
+
+// judgeTasks begins the verdict of each service with what its tasks show, and returns the services.
+func (j *Judge) judgeTasks(f *findings) (services []*store.Service) {
+	j.tallies.mu.Lock()
+	defer j.tallies.mu.Unlock()
+	var unfit map[string]*store.Node
+	j.Store.View(func(tx store.ReadTx) {
+		services = tx.Services()
+		unfit = unfitNodes(tx)
+		j.tallies.dropOutdated(tx)
+	})
+	for _, svc := range services {
+		v := newVerdict(svc, f.now)
+		f.services[svc.Name] = v
+		j.Store.View(func(tx store.ReadTx) { // a view each: writes wait for views
+			f.try(func() {
+				slots := j.tallies.of(tx, svc, unfit, f.now)
+				*v = slots.verdictAt(f.now)
+				v.tasks(tx, slots)
+			}, health.NoTask, health.CrashLoop, health.Unhealthy, health.Memory, health.JobFailed)
+		})
+	}
+	return services
 }
 
 // appKey tells a stack from a service of the same name that belongs to none.

@@ -49,7 +49,10 @@ func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID st
 	f.clusterCertificates(tx)
 	f.data(tx)
 	f.try(func() { f.routeCertificates(certificates.List(tx, f.now)) }, health.Certificate)
-	f.try(func() { f.deploys(deploy.Latest(tx), tx.Services()) }, health.FailedDeploy)
+	f.try(func() {
+		f.latestDeploys = deploy.Latest(tx)
+		f.deploys(f.latestDeploys, tx.Services())
+	}, health.FailedDeploy)
 }
 
 func (f *findings) nodeDown(n *store.Node) {

@@ -55,6 +55,7 @@ type suspect struct {
 func (j *Judge) watchSites(ctx context.Context) error {
 	j.sites.reset(time.Now())
 	defer j.sites.reset(time.Time{})
+	defer j.tallies.release()
 	for {
 		select {
 		case <-ctx.Done():

@@ -30,14 +30,10 @@ const (
 	crashCalm   = 5 * time.Minute  // a task that runs so long ends the loop
 )
 
-// tasks counts the slots that serve, and names what keeps one of the others from it.
-func (v *verdict) tasks(tx store.ReadTx, unfit map[string]*store.Node) {
-	var done, fleeting int
-	var obstacle string
-	var abandoned bool // a slot has had no task for a while
-	var unhealthy *api.TaskReport
+// countSlots counts the slots that serve, and names what keeps one of the others from it.
+func (v *tally) countSlots(tx store.ReadTx, unfit map[string]*store.Node) {
 	metrics.EachSlot(tx, v.ID, func(slot []store.TaskRef) {
-		unhealthy = cmp.Or(unhealthy, unhealthyStatus(tx, slot))
+		v.unhealthy = cmp.Or(v.unhealthy, unhealthyStatus(tx, slot))
 		v.crashLoop(tx, slot)
 		v.killed(slot)
 		v.noteWitness(slot)
@@ -49,24 +45,39 @@ func (v *verdict) tasks(tx store.ReadTx, unfit map[string]*store.Node) {
 			v.Running++
 			v.Wanted++
 			if v.betweenCrashes(slot) {
-				fleeting++
+				v.fleeting++
 			}
 		case newest.Desired() == api.TaskRemove:
 		case newest.State() == api.TaskComplete && v.called(): // and its policy starts no other
 			v.Wanted++
-			obstacle = cmp.Or(obstacle, "the program has ended, and its restart policy does not start it again")
+			v.obstacle = cmp.Or(v.obstacle, "the program has ended, and its restart policy does not start it again")
 		case newest.State() == api.TaskComplete:
-			done++
-		case !stopped(newest) && !orchestrator.Unreachable(tx, newest, v.now):
-			if v.Wanted++; obstacle == "" {
-				obstacle = v.obstacle(tx, slot)
+			v.done++
+		case !stopped(newest) && !v.unreachable(tx, newest):
+			v.Wanted++
+			if v.obstacle == "" {
+				v.obstacle = v.obstacleOf(tx, slot)
 			}
 		default:
-			abandoned = abandoned || lost(tx, newest) || newest.State().Terminal() && v.age(newest.Updated()) > time.Minute
+			v.abandoned = v.abandoned || lost(tx, newest) || newest.State().Terminal() && !v.within(time.Minute, newest.Updated())
 		}
 	})
-	if unhealthy != nil {
-		v.unhealthy(tx, unhealthy)
+}
+
+// unreachable reports whether a task is only still wanted because its node may come back.
+func (v *tally) unreachable(tx store.ReadTx, t store.TaskRef) bool {
+	if t.State() != api.TaskRunning {
+		return false
+	}
+	v.doNotKeep()
+	return orchestrator.Unreachable(tx, t, v.now)
+}
+
+// tasks compares the tally of the slots with what the service should have.
+func (v *verdict) tasks(tx store.ReadTx, slots *tally) {
+	obstacle := slots.obstacle
+	if slots.unhealthy != nil {
+		v.unhealthy(tx, slots.unhealthy)
 	}
 	switch {
 	case cronjob.Is(v.svc.Spec):
@@ -76,14 +87,14 @@ func (v *verdict) tasks(tx store.ReadTx, unfit map[string]*store.Node) {
 		v.Wanted = 0
 	case v.svc.Spec.Mode.Replicated != nil:
 		filled := v.Wanted
-		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-done); filled < v.Wanted && abandoned {
+		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-slots.done); filled < v.Wanted && slots.abandoned {
 			obstacle = cmp.Or(obstacle, "a task has ended with its node, and none has replaced it")
 		}
 	case v.Wanted == 0 && v.called(): // it is global
 		v.Wanted, obstacle = 1, "no node has one"
 	}
 	switch {
-	case v.Wanted > 0 && v.Running > 0 && v.Running == fleeting:
+	case v.Wanted > 0 && v.Running > 0 && v.Running == slots.fleeting:
 		v.add(health.Down, health.NoTask, "no task runs for more than a few seconds")
 	case v.Running >= v.Wanted:
 	case v.Running == 0 && obstacle == "":
@@ -97,7 +108,7 @@ func (v *verdict) tasks(tx store.ReadTx, unfit map[string]*store.Node) {
 }
 
 func (v *verdict) noteClosedPort(t store.TaskRef) {
-	complains := t.State() == api.TaskRunning && !stopped(t) && t.Status().GetErr() != ""
+	complains := t.State() == api.TaskRunning && !stopped(t) && t.Complaint().GetErr() != ""
 	if complains && t.Status().Why().Code == reason.RouteUnreachable {
 		v.closedPort = t.Status().Err
 	}
@@ -126,7 +137,7 @@ func (v *verdict) called() bool { return v.routed() || v.publishes() }
 
 func serves(tx store.ReadTx, slot []store.TaskRef) bool {
 	for _, t := range slot {
-		if t.State() == api.TaskRunning && t.Desired() <= api.TaskComplete && !lost(tx, t) && !paused(t.Status()) {
+		if t.State() == api.TaskRunning && t.Desired() <= api.TaskComplete && !lost(tx, t) && !paused(t.Complaint()) {
 			return true
 		}
 	}
@@ -149,8 +160,8 @@ func stopped(t store.TaskRef) bool {
 	return t.Desired() == api.TaskRemove || (t.Desired() > api.TaskComplete || t.State().Terminal()) && !failed(t)
 }
 
-// obstacle is empty for a slot that is just starting.
-func (v *verdict) obstacle(tx store.ReadTx, slot []store.TaskRef) string {
+// obstacleOf is empty for a slot that is just starting.
+func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 	t := slot[len(slot)-1]
 	switch {
 	case failed(t):
@@ -159,17 +170,18 @@ func (v *verdict) obstacle(tx store.ReadTx, slot []store.TaskRef) string {
 		return "node " + tx.Node(t.NodeID()).Hostname + " is down"
 	case t.State() == api.TaskRunning:
 		return "a task is paused"
-	case t.Status().GetErr() != "" && t.State() < api.TaskAssigned:
+	case t.Complaint().GetErr() != "" && t.State() < api.TaskAssigned:
 		return t.Status().Err
 	case len(slot) > 1 && metrics.Restarts(slot).GetAttempts() > 0 && (failed(slot[len(slot)-2]) || slot[len(slot)-2].State() == api.TaskComplete):
 		return v.cause(tx, slot[len(slot)-2])
-	case v.age(t.Task().Created) > startPatience:
+	case !v.within(startPatience, t.Created()):
 		return cmp.Or(t.Status().GetErr(), "a task does not get ready")
 	}
 	return ""
 }
 
-func (v *verdict) cause(tx store.ReadTx, t store.TaskRef) string {
+func (v *tally) cause(tx store.ReadTx, t store.TaskRef) string {
+	v.doNotKeep()
 	if why := t.Status().Why(); why.Code == reason.Exited || why.Code == reason.CommandNotFound && why.Name != "" {
 		return control.Cause(tx, v.svc, t.Task()) // The task's error would only repeat it.
 	}
@@ -177,18 +189,21 @@ func (v *verdict) cause(tx store.ReadTx, t store.TaskRef) string {
 }
 
 // crashLoop ends with a new spec, since restarts are counted anew.
-func (v *verdict) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
+func (v *tally) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 	newest := slot[len(slot)-1]
-	if v.Has(health.CrashLoop) || stopped(newest) || newest.State() == api.TaskRunning && v.age(newest.Started()) >= crashCalm {
+	if v.Has(health.CrashLoop) || stopped(newest) {
 		return
 	}
 	restarts := metrics.Restarts(slot)
 	if restarts.GetAttempts() < crashes {
 		return
 	}
+	if newest.State() == api.TaskRunning && !v.within(crashCalm, newest.Started()) {
+		return
+	}
 	failures, cause := 0, "it ends soon after its start"
 	for _, t := range slot {
-		if failed(t) && t.Status().Cause() == reason.ByApp && v.age(t.Updated()) < crashWindow {
+		if failed(t) && t.Status().Cause() == reason.ByApp && v.within(crashWindow, t.Updated()) {
 			failures, cause = failures+1, v.cause(tx, t)
 		}
 	}
@@ -200,18 +215,18 @@ func (v *verdict) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 }
 
 // betweenCrashes reports whether a slot that serves has yet to outlive the tasks before it, which ended at once.
-func (v *verdict) betweenCrashes(slot []store.TaskRef) bool {
-	return v.Has(health.CrashLoop) && metrics.Restarts(slot).GetCrashes() >= crashes && v.age(slot[len(slot)-1].Started()) <= orchestrator.ShortLife &&
+func (v *tally) betweenCrashes(slot []store.TaskRef) bool {
+	return v.Has(health.CrashLoop) && metrics.Restarts(slot).GetCrashes() >= crashes && v.within(orchestrator.ShortLife, slot[len(slot)-1].Started()) &&
 		!slices.ContainsFunc(slot[:len(slot)-1], func(t store.TaskRef) bool { return t.State() == api.TaskRunning && !stopped(t) }) // start-first
 }
 
 // killed looks at the task that the slot's newest has replaced without a change of the spec.
-func (v *verdict) killed(slot []store.TaskRef) {
+func (v *tally) killed(slot []store.TaskRef) {
 	if len(slot) < 2 {
 		return
 	}
 	t := slot[len(slot)-2]
-	if failed(t) && v.age(t.Updated()) < killNotice && t.Status().Why().Code == reason.OutOfMemory && metrics.Restarts(slot).GetAttempts() > 0 {
+	if failed(t) && v.within(killNotice, t.Updated()) && t.Status().Why().Code == reason.OutOfMemory && metrics.Restarts(slot).GetAttempts() > 0 {
 		v.add(health.Degraded, health.Memory, "the kernel killed task %s for lack of memory", metrics.SlotName(v.svc, t))
 	}
 }

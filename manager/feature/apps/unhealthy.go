@@ -10,7 +10,7 @@ import (
 // unhealthyStatus returns the status of a slot's task that is in service although its health check has given it up, or nil.
 func unhealthyStatus(tx store.ReadTx, slot []store.TaskRef) *api.TaskReport {
 	for _, t := range slot {
-		if t.State() == api.TaskRunning && t.Desired() == api.TaskRunning && orchestrator.Unhealthy(t.Status()) && !lost(tx, t) {
+		if t.State() == api.TaskRunning && t.Desired() == api.TaskRunning && orchestrator.Unhealthy(t.Complaint()) && !lost(tx, t) {
 			return t.Status()
 		}
 	}
