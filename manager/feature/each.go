@@ -36,7 +36,7 @@ func Each(ctx context.Context, s *store.Store, list func(store.ReadTx) []string,
 		case name := <-ended:
 			delete(running, name)
 		case <-w.C():
-			w.Take()
+			w.Discard()
 		}
 	}
 	for range running {

@@ -60,7 +60,7 @@ func Await(ctx context.Context, s *store.Store, done func(store.ReadTx) bool, ki
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-w.C():
-			w.Take()
+			w.Discard()
 		}
 	}
 }

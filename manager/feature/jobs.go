@@ -61,7 +61,7 @@ func (j *Jobs) Run(ctx context.Context, env Env, plan func(store.ReadTx) []Job, 
 	var all sync.WaitGroup
 	defer all.Wait()
 	for {
-		w.Take()
+		w.Discard()
 		began := time.Now()
 		var due <-chan time.Time
 		if next := j.look(ctx, env, plan, &all); !next.IsZero() {

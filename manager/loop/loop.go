@@ -11,7 +11,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -69,7 +68,7 @@ const (
 type Driver struct {
 	store   Store
 	ctl     Controller
-	dirty   map[store.Key]struct{}
+	dirty   []store.Key // an object may be in it many times
 	all     bool
 	wake    time.Time // wanted by the controller
 	refused []store.Key
@@ -79,15 +78,13 @@ type Driver struct {
 
 // NewDriver returns a driver whose first round considers everything.
 func NewDriver(st Store, ctl Controller) *Driver {
-	return &Driver{store: st, ctl: ctl, dirty: map[store.Key]struct{}{}, all: true}
+	return &Driver{store: st, ctl: ctl, all: true}
 }
 
 // Mark adds dirty keys; with overflow everything is dirty.
 func (d *Driver) Mark(keys []store.Key, overflow bool) {
 	d.all = d.all || overflow
-	for _, k := range keys {
-		d.dirty[k] = struct{}{}
-	}
+	d.dirty = append(d.dirty, keys...)
 }
 
 // Round takes the dirty keys, decides and commits. It returns the instant of the next round unless something is marked earlier, zero
@@ -114,8 +111,9 @@ func (d *Driver) Round(ctx context.Context, now time.Time) (time.Time, error) {
 
 // take empties the dirty set, in a deterministic order.
 func (d *Driver) take() Keys {
-	keys := Keys{All: d.all, Keys: slices.SortedFunc(maps.Keys(d.dirty), compareKeys)}
-	clear(d.dirty)
+	slices.SortFunc(d.dirty, compareKeys)
+	keys := Keys{All: d.all, Keys: slices.CompactFunc(d.dirty, sameObject)}
+	d.dirty = nil
 	d.all = false
 	return keys
 }
@@ -184,7 +182,20 @@ func (d *Driver) next() time.Time {
 	return d.wake
 }
 
+// compareKeys orders tasks by slot, which is the order in which they mostly change and lie in memory. Of two keys of one task, the one
+// that names a node comes first, and is kept.
 func compareKeys(a, b store.Key) int {
-	return cmp.Or(cmp.Compare(a.Kind, b.Kind),
-		strings.Compare(a.ServiceID, b.ServiceID), strings.Compare(a.ID, b.ID), strings.Compare(a.NodeID, b.NodeID))
+	switch {
+	case a.Kind != b.Kind:
+		return cmp.Compare(a.Kind, b.Kind)
+	case a.ServiceID != b.ServiceID:
+		return strings.Compare(a.ServiceID, b.ServiceID)
+	case a.Slot != b.Slot:
+		return cmp.Compare(a.Slot, b.Slot)
+	case a.ID != b.ID:
+		return strings.Compare(a.ID, b.ID)
+	}
+	return strings.Compare(b.NodeID, a.NodeID)
 }
+
+func sameObject(a, b store.Key) bool { return a.Kind == b.Kind && a.ID == b.ID }

@@ -34,7 +34,7 @@ func Run(ctx context.Context, st *store.Store, ctl Controller) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-watcher.C():
-			d.Mark(watcher.Take())
+			d.Mark(watcher.TakeEach())
 		case <-due:
 		}
 	}

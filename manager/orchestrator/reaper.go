@@ -43,7 +43,7 @@ func (r *Reaper) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.C
 		if slot != 0 {
 			n.node = ""
 		}
-		if !seen[n] {
+		if mayNeedReaping(view, n) && !seen[n] {
 			seen[n] = true
 			slots = append(slots, n)
 		}
@@ -80,6 +80,12 @@ func (r *Reaper) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.C
 		w.changes = append(w.changes, r.giveUp(view, id, now)...)
 	}
 	return w.changes, r.down.Next()
+}
+
+// mayNeedReaping is false for most slots: those whose only task is still wanted.
+func mayNeedReaping(view store.ReadTx, at place) bool {
+	newest, exists := view.NewestTask(at.service, at.slot, at.node)
+	return exists && (newest.HasOlder() || newest.Desired() > api.TaskRunning)
 }
 
 // giveUp orphans what still runs, as far as the store knows, on a node that has been down for long: it frees its resources and names.

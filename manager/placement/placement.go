@@ -131,8 +131,8 @@ func earlier(a, b time.Time) time.Time {
 // that are over.
 func (p *Placement) noteRefused(view store.ReadTx, now time.Time) time.Time {
 	for _, id := range p.decided {
-		t := view.Task(id)
-		if t == nil || t.State >= api.TaskAssigned || t.Desired > api.TaskRunning {
+		t, exists := view.TaskRef(id)
+		if !exists || t.State() >= api.TaskAssigned || t.Desired() > api.TaskRunning {
 			delete(p.refused, id)
 			continue
 		}

@@ -36,7 +36,7 @@ func (s *server) follow(ctx context.Context, look func() (wake time.Time, over b
 	w := s.Store.Watch(store.KindService, store.KindTask, store.KindNode, store.KindDocument)
 	defer w.Close()
 	for ctx.Err() == nil {
-		w.Take()
+		w.Discard()
 		began := time.Now()
 		wake, over, err := look()
 		if over || err != nil {

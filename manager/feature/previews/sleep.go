@@ -48,7 +48,7 @@ func (s Previews) rounds(ctx context.Context) error {
 	uses := map[string]*use{}
 	for {
 		held := s.Held()
-		tasks.Take()
+		tasks.Discard()
 		var started <-chan struct{}
 		if waking := s.round(ctx, uses); waking {
 			started = tasks.C()

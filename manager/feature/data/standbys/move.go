@@ -168,7 +168,7 @@ func (s *Server) stopTasks(ctx context.Context, m *move) error {
 	watcher := s.env.Store.Watch(store.KindTask, store.KindNode)
 	defer watcher.Close()
 	for {
-		watcher.Take()
+		watcher.Discard()
 		var allEnded bool
 		err := s.updateSource(ctx, m.source, func(set *volumeSet, current primary) error {
 			if !set.isUp(current.nodeID()) || !set.isUp(m.to.Id) {
