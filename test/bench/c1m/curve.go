@@ -191,15 +191,16 @@ func (v *curve) print(o options) {
 			if svc == nil {
 				continue
 			}
-			for _, t := range tx.TasksByService(svc.Id) {
+			tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
 				created++
-				if t.State >= api.TaskAssigned {
+				if t.State() >= api.TaskAssigned {
 					placed++
 				}
-				if t.State == api.TaskRunning {
+				if t.State() == api.TaskRunning {
 					running++
 				}
-			}
+				return true
+			})
 		}
 	})
 	rss, heap := memory()
