@@ -71,6 +71,7 @@ type options struct {
 	containerd  string
 	million     int
 	old         string
+	oldBench    string
 	workloads   string
 	usual       bool
 	passes      int
@@ -119,6 +120,7 @@ func steps() []step {
 		{"bystander", "what an update of 20 tasks costs a node that runs none of them", ownClusters, (*bench).bystander},
 		{"managers", "idle cost, failover and leader election, beside -old and Docker Swarm", ownClusters, (*bench).managers},
 		{"swarm", "run --rm, scale and update, beside Docker Swarm", ownClusters, (*bench).dockerSwarm},
+		{"simulated", "the CPU of a task of c1m at two sizes, beside -old-bench; a million need 11 GiB", ownClusters, (*bench).simulated},
 		{"memory", "idle memory and CPU of daemons and supervisors", sharedCluster, (*bench).idle},
 		{"run", "run --rm IMAGE true, networks none and bridge", sharedCluster, (*bench).runs},
 		{"exec", "exec in a running container", sharedCluster, (*bench).execs},
@@ -170,8 +172,9 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
 	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, route-cost, nodes, one-more, bystander, managers, swarm and pull measure too")
+	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
+	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
 	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts (0: two), and of nodes, one-more and bystander (0: one)")
 	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")
