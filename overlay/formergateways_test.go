@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"net"
 	"testing"
 	"time"
 
@@ -79,5 +80,32 @@ func TestFlowsOfFormerGatewaysAreForgotten(t *testing.T) {
 		if n := flows(); n != 0 {
 			t.Errorf("%s: %d flows are left", c.when, n)
 		}
+	}
+}
+
+func TestFlowOfAFormerGatewayDoesNotLeaveTheNode(t *testing.T) {
+	l := newLab(t, 2)
+	h, box := l.hosts[1], webSandbox(2)
+	l.setAll([]Network{webNetwork(Ready, Ready)}, webMesh(2))
+	stop := l.serve(l.sandbox(h, box), "task2", 80)
+	client := l.onto(l.cl, "udp4", "192.0.2.1:8080", "task2")
+	stop()
+	l.must(h.RemoveSandbox(t.Context(), box.ID))
+	l.must(h.reaper.WaitAll(t.Context()))
+
+	// The node's default route leads to the switch, which takes the container's address.
+	l.address(l.sw, "br0", box.Gateway4.String()+"/32")
+	l.must(l.sw.Sysctl(map[string]string{"ipv4/conf/all/rp_filter": "0", "ipv4/conf/br0/rp_filter": "0"}))
+	var outside net.PacketConn
+	l.must(l.sw.Do(func() (err error) {
+		outside, err = net.ListenPacket("udp4", ":80")
+		return err
+	}))
+	defer outside.Close()
+	_, err := client.Write([]byte("private"))
+	l.must(err)
+	l.must(outside.SetReadDeadline(time.Now().Add(200 * time.Millisecond))) // No event tells that a packet was dropped.
+	if _, _, err := outside.ReadFrom(make([]byte, 16)); err == nil {
+		t.Error("a packet for a removed container left by the default route")
 	}
 }
