@@ -16,6 +16,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
+	"skein/runtime/aligned"
 )
 
 // Bounds of looking for a leader and of a session.
@@ -215,7 +216,8 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 	go a.watchDescription(ctx, hello.DescriptionJson, cancel)
 	addrs := make(chan *api.NodeAddrs)
 	go a.tellAddrs(ctx, hello.Addrs, addrs)
-	sendErr := a.send(ctx, stream, every, delay, addrs, hello.Conditions)
+	nextBeat := func() time.Duration { return aligned.NextTurn(every, welcome.Node.GetIndex()) }
+	sendErr := a.send(ctx, stream, nextBeat, delay, addrs, hello.Conditions)
 	cancel(nil)
 	recvErr := <-received
 	if c := context.Cause(ctx); errors.Is(c, errSilent) {
@@ -286,12 +288,12 @@ func (a *Agent) receiveAll(stream sessionStream, delay *delayMeter, alive func()
 }
 
 // send says what there is to say until the session ends.
-func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Duration, delay *delayMeter, addrs <-chan *api.NodeAddrs, inHello api.Conditions) error {
+func (a *Agent) send(ctx context.Context, stream sessionStream, nextBeat func() time.Duration, delay *delayMeter, addrs <-chan *api.NodeAddrs, inHello api.Conditions) error {
 	conditions := conditionSender{agent: a, sent: inHello}
 	if err := conditions.sendIfChanged(stream); err != nil {
 		return err
 	}
-	beat := time.NewTicker(every)
+	beat := time.NewTimer(nextBeat())
 	defer beat.Stop()
 	var last time.Time
 	hold := time.NewTimer(0) // reports wait for it, so that a busy node sends batches
@@ -306,6 +308,7 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Durat
 		case <-ctx.Done():
 			return cause(ctx, ctx.Err())
 		case <-beat.C:
+			beat.Reset(nextBeat())
 			if a.mustFallSilent() {
 				return errHungDisk
 			}

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/runtime/aligned"
 )
 
 const (
@@ -20,9 +21,6 @@ const (
 	reportGap   = 100 * time.Millisecond // between two reports, whatever clients do
 	adviceDelay = 3 * time.Second        // within it a deploy has named the services that it compares
 	redialPause = 500 * time.Millisecond // up to twice as much
-
-	// reportIdle is just short of the silence after which a manager pings a connection, which saves both sides that ping.
-	reportIdle = route.ReportIdle - 250*time.Millisecond
 )
 
 var (
@@ -82,6 +80,7 @@ func (p *Proxy) followCertificates(ctx context.Context, leader api.RoutesClient,
 func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID string) error {
 	connected := time.Now()
 	var sent time.Time
+	var idlePause time.Duration // from sent until the node's next turn, which it shares with a heartbeat
 	for due := true; ctx.Err() == nil; {
 		select {
 		case <-p.activity: // this report covers it
@@ -90,13 +89,14 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 		r := p.takeReport()
 		// The health path follows the advice, which has to be recent while a load balancer acts on it.
 		busy := len(r.Services)+len(r.Domains) > 0 || r.CutOff || p.health.checked() || p.mayBeJudged(connected)
-		if due || busy || time.Since(sent) >= reportIdle {
+		if due || busy || time.Since(sent) >= idlePause {
 			if err := p.send(ctx, leader, nodeID, r); err != nil {
 				return err
 			}
+			idlePause = aligned.NextTurn(route.ReportIdle, p.table.Load().whereabouts.self)
 			sent = time.Now()
 		}
-		urgent := p.awaitNextReport(ctx, sent, busy)
+		urgent := p.awaitNextReport(ctx, sent, idlePause, busy)
 		due = urgent || len(r.Services) > 0 // the leader must hear that the requests have ended
 	}
 	return ctx.Err()
@@ -134,8 +134,8 @@ func (p *Proxy) mayBeJudged(connected time.Time) bool {
 
 // awaitNextReport returns when there may be something to report, and says whether that is urgent. An idle node sleeps from one report
 // to the next.
-func (p *Proxy) awaitNextReport(ctx context.Context, sent time.Time, busy bool) (urgent bool) {
-	pause, activity := reportIdle, p.activity
+func (p *Proxy) awaitNextReport(ctx context.Context, sent time.Time, idlePause time.Duration, busy bool) (urgent bool) {
+	pause, activity := idlePause, p.activity
 	if busy {
 		pause, activity = route.ReportBusy, nil
 	}

@@ -14,6 +14,7 @@ import (
 	"skein/agent"
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/runtime/aligned"
 )
 
 // listeningLeader notes when reports arrive.
@@ -55,15 +56,16 @@ func TestWhenANodeReports(t *testing.T) {
 		comparisons map[string]*api.Comparison
 		want        []float64
 	}{
-		"idle":            {func(*Proxy) {}, nil, []float64{0, 4.75, 9.5}},
-		"urgent news":     {(*Proxy).reportSoon, nil, []float64{0, 2.5, 7.25}},
-		"a request":       {request, nil, []float64{0, 3, 4, 8.75}},
+		"idle":            {func(*Proxy) {}, nil, []float64{0, 5, 10}},
+		"urgent news":     {(*Proxy).reportSoon, nil, []float64{0, 2.5, 5, 10}},
+		"a request":       {request, nil, []float64{0, 3, 4, 5, 10}},
 		"a load balancer": {func(p *Proxy) { checkHealth(p, false) }, nil, eachSecond},
-		"a plain update":  {setService(route.Service{Updating: true}), nil, []float64{0, 3, 4, 5, 9.75}},
+		"a plain update":  {setService(route.Service{Updating: true}), nil, []float64{0, 3, 4, 5, 10}},
 		"a deploy":        {setService(route.Service{Updating: true}), map[string]*api.Comparison{"web": {}}, eachSecond},
 		"a canary":        {setService(route.Service{Updating: true, Split: &route.Split{}}), nil, eachSecond},
 	} {
 		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(aligned.NextTurn(route.ReportIdle, 0))
 			p := New(Config{Store: emptyStore{}})
 			setService(route.Service{})(p)
 			leader := &listeningLeader{advice: &api.ProxyAdvice{Given: true, Comparisons: tc.comparisons}, began: time.Now()}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// pathsEvery is how often the paths are judged.
-	pathsEvery = 500 * time.Millisecond
+	// pathsEvery is the least time between two judgements of the paths. It is less than the longest rest of the wheel, whose turns run them.
+	pathsEvery = 450 * time.Millisecond
 	// pathTextEvery bounds how often a record is written only because it names other nodes.
 	pathTextEvery = 10 * time.Second
 	// pathsNamed is how many nodes one record names.

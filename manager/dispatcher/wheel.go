@@ -1,6 +1,10 @@
 package dispatcher
 
-import "time"
+import (
+	"time"
+
+	"skein/runtime/aligned"
+)
 
 // The wheel looks at each node when its lease may have ended. A beat only notes its time: nothing is moved or armed by it, and a turn costs
 // the nodes of one slot.
@@ -43,10 +47,14 @@ func (w *wheel) due(now time.Time) (out []*node) {
 
 // rest returns the time until the next turn. It skips empty steps, but so few that a rest is not taken for a stall.
 func (w *wheel) rest() time.Duration {
+	const longestRest = heartbeat / 2
 	steps := 1
-	for steps < int(heartbeat/2/wheelStep) && len(w.slots[(w.at+steps)%wheelSlots]) == 0 {
+	for steps < int(longestRest/wheelStep) && len(w.slots[(w.at+steps)%wheelSlots]) == 0 {
 		steps++
 	}
 	w.resting = steps > 1
+	if steps == int(longestRest/wheelStep) {
+		return aligned.Next(longestRest) // Nothing is due before, so the turn can share a wake-up.
+	}
 	return time.Duration(steps) * wheelStep
 }

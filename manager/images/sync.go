@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/aligned"
 )
 
 const (
@@ -54,8 +55,12 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now, hasDocuments := s.cfg.Now(), false
+	var nodeIndex uint32
 	err := s.cfg.Store.View(func(tx store.ReadTx) {
 		k.read(tx, now)
+		if node := tx.Node(r.NodeId); node != nil {
+			nodeIndex = node.Index
+		}
 		hasDocuments = tx.Cluster().GetFeatureLevel() >= api.LevelDeploys
 	})
 	if err != nil {
@@ -63,7 +68,8 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 	}
 	k.take(r, now)
 	k.adopt(r)
-	reply := &api.SyncImagesReply{AgainNanos: int64(min(max(syncEvery, time.Duration(len(k.nodes))*syncSpacing), maxSyncEvery))}
+	period := min(max(syncEvery, time.Duration(len(k.nodes))*syncSpacing), maxSyncEvery).Truncate(time.Second)
+	reply := &api.SyncImagesReply{AgainNanos: int64(aligned.NextTurn(period, nodeIndex))}
 	reply.Needed, reply.Old = k.judge(r, now)
 	if r.Offer == nil {
 		return reply, nil, nil

@@ -4,10 +4,12 @@ package aligned
 
 import "time"
 
-// Next returns the time until the clock next shows a multiple of period: more than 0, at most period. Messages to the leader should not
-// use it, or it would get those of all nodes at once.
-func Next(period time.Duration) time.Duration {
-	return period - time.Duration(uint64(time.Now().UnixNano())%uint64(period))
+// Next returns the time until the clock next shows a multiple of period: more than 0, at most period. Messages to the leader use
+// NextTurn instead, or it would get those of all nodes at once.
+func Next(period time.Duration) time.Duration { return untilMultiple(time.Now(), period) }
+
+func untilMultiple(from time.Time, period time.Duration) time.Duration {
+	return period - time.Duration(uint64(from.UnixNano())%uint64(period))
 }
 
 // After is time.After for that time.

@@ -142,7 +142,7 @@ func (l *Liveness) Run(ctx context.Context) error {
 	if err := l.awaitOthers(ctx, t); err != nil {
 		return err
 	}
-	alignTickers(ctx)
+	alignTickers(ctx, 1)
 	if err := l.watch(ctx, t, 1, fewMembers); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (l *Liveness) watch(ctx context.Context, t *transport, pace time.Duration, 
 	l.list.Store(list)
 	_, _ = list.Join(former[:min(len(former), maxJoinPerRound)]) // the managers are asked next, and may be away
 	l.keepJoined(ctx, list, members)
-	alignTickers(ctx) // This list goes on answering probes until its successor can start.
+	alignTickers(ctx, calmPace) // This list goes on answering probes until its successor can start.
 	l.list.Store(nil)
 	if err := list.Shutdown(); err != nil {
 		return fmt.Errorf("liveness: shut down: %w", err)
@@ -169,9 +169,9 @@ func (l *Liveness) watch(ctx context.Context, t *transport, pace time.Duration, 
 
 // alignTickers waits for the moment at which to create a memberlist, so that its tickers share their wake-ups with the daemon's others.
 // Nodes then probe at the same time, but each probes a random peer, so no node gets a burst.
-func alignTickers(ctx context.Context) {
+func alignTickers(ctx context.Context, pace time.Duration) {
 	select {
-	case <-aligned.After(probeInterval):
+	case <-aligned.After(pace * probeInterval):
 	case <-ctx.Done():
 	}
 }

@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	keepaliveTime    = 5 * time.Second // a server notices a dead peer after time + timeout; for clients gRPC raises the time to 10 s
+	// A server notices a dead peer after time + timeout; for clients gRPC raises the time to 10 s. An idle proxy reports every 5 s, so its
+	// connection needs no ping.
+	keepaliveTime    = 6 * time.Second
 	keepaliveTimeout = 3 * time.Second
 	// windowBytes is how much a sender may have under way: the default limit of Linux for a TCP socket. gRPC would estimate a window by
 	// itself, but for that it follows each heartbeat with a ping, which triples the packets of an idle session.
