@@ -52,6 +52,8 @@ type Orchestrator struct {
 	members  memberTurns
 	room     int   // tasks that this step may still create
 	step     int64 // counts steps: nodes are read once in each
+
+	specsKept int // the size of specs after its last clean-up
 }
 
 // place names a slot of a service: a number, or the node for a global service. A service itself is the place without either.
@@ -91,6 +93,7 @@ func (o *Orchestrator) Kinds() []store.Kind {
 func (o *Orchestrator) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
 	o.step++
 	o.room = maxCreates
+	o.forgetObsoleteFacts(view)
 	var changes loop.Changes
 	for _, w := range o.gather(view, dirty, now) {
 		if err := store.Try(func() { changes = append(changes, o.reconcile(view, w, now.UnixNano())...) }); err != nil {

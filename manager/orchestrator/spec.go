@@ -21,8 +21,8 @@ const (
 	defaultParallelism   = 1
 )
 
-// maxFacts bounds the decoded specs that are kept.
-const maxFacts = 10_000
+// minFactsGrowth is how many specs are added to the cache at least before it is searched for obsolete ones.
+const minFactsGrowth = 16
 
 // specFacts is what is derived once from a revision's spec.
 type specFacts struct {
@@ -37,9 +37,6 @@ func (o *Orchestrator) facts(spec *swarm.ServiceSpec) *specFacts {
 	if f := o.specs[spec]; f != nil {
 		return f
 	}
-	if len(o.specs) >= maxFacts {
-		clear(o.specs)
-	}
 	f := &specFacts{task: fingerprint(spec), opts: serviceOptionsOf(spec.Labels)}
 	f.canary, _ = rollout.Parse(spec.Labels) // control has checked them
 	if req, err := placement.RequirementsOf(spec); err == nil {
@@ -47,6 +44,24 @@ func (o *Orchestrator) facts(spec *swarm.ServiceSpec) *specFacts {
 	}
 	o.specs[spec] = f
 	return f
+}
+
+// forgetObsoleteFacts drops the facts of specs that the store no longer has, whenever the cache has grown by an eighth. Each deploy,
+// scaling and run of a cron job makes a new spec, which the cache would keep in memory.
+func (o *Orchestrator) forgetObsoleteFacts(view store.ReadTx) {
+	if len(o.specs) < o.specsKept+max(o.specsKept/8, minFactsGrowth) {
+		return
+	}
+	current := map[*swarm.ServiceSpec]*specFacts{}
+	for _, svc := range view.Services() {
+		for _, spec := range svc.Revs {
+			if f := o.specs[spec]; f != nil {
+				current[spec] = f
+			}
+		}
+	}
+	o.specs = current
+	o.specsKept = len(current)
 }
 
 // class says how a revision's tasks compare with the current spec.
