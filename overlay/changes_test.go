@@ -206,3 +206,47 @@ func setState(cfg *Config, task string, state EndpointState) {
 	cfg.Mesh.PutBackend(b)
 	cfg.Networks = []Network{nw}
 }
+
+// Allocations stand for the work, because they do not depend on the machine's load.
+func TestOneChangeCostsTheSameAmongManyTasks(t *testing.T) {
+	l := newLab(t, 2)
+	h := l.hosts[0]
+	allocations := func(own, others int) float64 {
+		cfg, nw := l.baseConfig(h), webNetwork()
+		for n := range own + others {
+			service := 0
+			if n >= own {
+				service = 1 + n%10
+			}
+			id := fmt.Sprint("service", service)
+			nw.PutServices(Service{ID: id, Names: []string{id}, VIP4: addr(fmt.Sprint("10.10.0.", 100+service))})
+			cfg.Mesh.Publish(id, PublishedPort{Protocol: "tcp", Published: uint16(8000 + service), Target: 80})
+			e := Endpoint{ID: fmt.Sprint(n), ServiceID: id, Node: 2, State: Ready, Names: []string{fmt.Sprint("task", n)}}
+			e.Addr4 = netip.AddrFrom4([4]byte{10, 11, byte(n >> 8), byte(n)})
+			nw.PutEndpoints(e)
+			e.Addr4 = netip.AddrFrom4([4]byte{10, 192, byte(8 + n>>8), byte(n)})
+			cfg.Mesh.PutBackend(Backend{Endpoint: e})
+		}
+		cfg.Networks = []Network{nw}
+		drainAndReturn := func() {
+			for _, state := range []EndpointState{Draining, Ready} {
+				setState(&cfg, "0", state)
+				applied, err := h.Set(t.Context(), cfg)
+				l.must(errors.Join(err, applied[meshKey], applied[nw.ID]))
+			}
+		}
+		// Other goroutines allocate too, so the least of a few runs counts.
+		var runs []float64
+		for range 5 {
+			runs = append(runs, testing.AllocsPerRun(1, drainAndReturn))
+		}
+		return slices.Min(runs)
+	}
+	few := allocations(8, 20)
+	if many := allocations(8, 2000); many > 1.2*few {
+		t.Errorf("%v allocations among 2,000 other tasks, %v among 20", many, few)
+	}
+	if large := allocations(400, 20); large > 1.2*few {
+		t.Errorf("%v allocations in a service of 400 tasks, %v in one of 8", large, few)
+	}
+}

@@ -46,7 +46,7 @@ const (
 	gatherLimit = 250 * time.Millisecond
 	lateFactor  = 4
 	lateLimit   = time.Second
-	// A delta has each holder build its configuration again, whether it carries one endpoint or a hundred. So each endpoint in it lengthens
+	// Each holder wakes, writes and answers for a delta, whether it carries one endpoint or a hundred. So each endpoint in it lengthens
 	// the pause, by holderCost for each holder beyond a few, up to endpointCost: a single change hardly waits, and a flood goes in few deltas.
 	fewHolders   = 8
 	holderCost   = 1500 * time.Microsecond

@@ -2,12 +2,12 @@ package link
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
-
-	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -179,6 +179,8 @@ type class struct {
 	list func(o object) Message
 	// key is equal for the requested object and the listed one.
 	key func(o object) string
+	// get is the request for o alone. A class has either this, or list and key.
+	get func(o object) Message
 	// same compares what is in the headers.
 	same func(want, have object) bool
 	// inKey are attributes that the key has looked at, or that no list shows.
@@ -257,6 +259,16 @@ func nested(b []byte) (map[uint16][]byte, bool) {
 
 // list returns the listed objects with the key of want. Lists are kept until something is written.
 func (w *watch) list(c *Conn, cl *class, want object) ([]object, error) {
+	if cl.get != nil {
+		_, body, err := c.Get(cl.get(want))
+		if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENODEV) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		return []object{newObject(body, cl.header)}, nil
+	}
 	all, err := w.dump(c, cl, cl.list(want))
 	return all[cl.key(want)], err
 }

@@ -138,10 +138,12 @@ func ruleClass() *class {
 
 func neighClass() *class {
 	return &class{kind: "neighbour", header: sizeofNdMsg, typ: unix.RTM_NEWNEIGH,
-		list: func(o object) Message {
-			return Message{Type: unix.RTM_GETNEIGH, Body: ndmsg(o.body[0], 0, 0, o.body[10]&unix.NTF_PROXY)}
+		// A list would make the kernel walk the neighbours of all namespaces.
+		get: func(o object) Message {
+			request := Attrs{b: ndmsg(o.body[0], int(u32(o.body[4:])), 0, o.body[10]&unix.NTF_PROXY)}
+			request.Bytes(unix.NDA_DST, o.attrs[unix.NDA_DST])
+			return Message{Type: unix.RTM_GETNEIGH, Body: request.b}
 		},
-		key: func(o object) string { return fmt.Sprintf("%d %x", u32(o.body[4:]), o.attrs[unix.NDA_DST]) },
 		same: func(want, have object) bool {
 			w, h := binary.NativeEndian.Uint16(want.body[8:]), binary.NativeEndian.Uint16(have.body[8:])
 			return w&^h&unix.NUD_PERMANENT == 0
