@@ -147,6 +147,9 @@ func (f figures) addDisk(stateDir string) error {
 		if err != nil {
 			return err
 		}
+		if entry.IsDir() && filepath.Dir(path) == "cluster/logs" {
+			f[levels.OldestLog] = max(f[levels.OldestLog], time.Since(info.ModTime()).Minutes())
+		}
 		part := "other"
 		if i := slices.IndexFunc(diskParts, func(part string) bool { return strings.HasPrefix(path+"/", part+"/") }); i >= 0 {
 			part = diskParts[i]

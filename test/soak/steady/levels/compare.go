@@ -32,6 +32,9 @@ const MappedRaftLog = "daemon mapped Raft log MiB"
 // OpenSettings names the descriptors with which an idle daemon watches the kernel's network settings.
 const OpenSettings = "daemon open kernel settings"
 
+// OldestLog names the age of the oldest log of a removed task.
+const OldestLog = "oldest kept log, minutes"
+
 // Disk names the figure for a part of the state directory.
 func Disk(part string) string { return "disk " + part + " MiB" }
 
@@ -43,13 +46,16 @@ var bounds = map[string]float64{
 	Disk("supervisor/journal"): 4.25,
 	// Those of the node and its network, and 4 for each task of the run.
 	OpenSettings: 32 + 4*4,
+	// The run keeps logs for 10 minutes, and the clean-up gets two more. Their number depends on the pace of the machine.
+	OldestLog:            10 + 2,
+	Disk("cluster/logs"): 1024,
 	// The reserve, and the log that may be written between two snapshots.
 	Disk("cluster/raft"): 64 + 64,
 	MappedRaftLog:        64,
 }
 
 // followPlacement has the figures that depend on where recent tasks happened to run. They are compared as sums of all nodes.
-var followPlacement = []string{Disk("cluster/logs"), Disk("engine"), Disk("images"), Disk("other")}
+var followPlacement = []string{Disk("engine"), Disk("images"), Disk("other")}
 
 // Verdict compares the level of a figure after the first quarter of a run with that at its end.
 type Verdict struct {
