@@ -81,6 +81,11 @@ func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 		}
 		b.apis = append(b.apis, api)
 	}
+	if b.opts.binary == b.opts.old {
+		if err := b.weighOldDaemons(); err != nil {
+			return err
+		}
+	}
 	if b.isSwarm {
 		if err := b.becomeSwarm(ctx); err != nil {
 			return err

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"skein/runtime/cgroup"
 )
 
 // build is one of the executables that a run measures.
@@ -37,6 +39,18 @@ func (b *bench) with(v build) *bench {
 		c.opts.profile = "" // It would overwrite the profiles of this build.
 	}
 	return c
+}
+
+// weighOldDaemons gives the old build's daemons the processor share that this build's take by themselves (see package protect).
+// The share decides how often a daemon is preempted, which changes the processor time that is compared.
+func (b *bench) weighOldDaemons() error {
+	const daemonShares = 10 << 10
+	for _, n := range b.Nodes {
+		if err := cgroup.Weigh(b.Group(n)+"/daemon", daemonShares); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // inTurns calls measure for each build, and removes the cluster that it starts. The order changes with the round, so that neither

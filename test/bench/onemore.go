@@ -17,8 +17,11 @@ import (
 const (
 	// otherServices share the other tasks. Each has a route.
 	otherServices = 20
-	// addedTasks are added to the small service, one after the other.
-	addedTasks = 20
+	// addedTasks are added to the small service, one after the other. To stay small, it shrinks to one task after each tasksInARow.
+	addedTasks  = 60
+	tasksInARow = 20
+	// shrinkTime keeps the removal of those tasks out of the next measurement.
+	shrinkTime = 3 * time.Second
 	// spreadTime is the part of each measurement that follows the start of the task, in which the other nodes hear of it.
 	spreadTime = 500 * time.Millisecond
 )
@@ -109,8 +112,15 @@ func (b *bench) addTasksAmong(ctx context.Context, others int) (addedCost, error
 	var costs []time.Duration
 	var total time.Duration
 	for added := range uint64(addedTasks) {
+		running := 1 + added%tasksInARow
+		if running == 1 && added > 0 {
+			if err := b.scaleSite(ctx, running); err != nil {
+				return addedCost{}, err
+			}
+			time.Sleep(shrinkTime)
+		}
 		before, began := b.daemonCPU(bystander), time.Now()
-		if err := b.scaleSite(ctx, added+2); err != nil {
+		if err := b.scaleSite(ctx, running+1); err != nil {
 			return addedCost{}, err
 		}
 		time.Sleep(spreadTime)
