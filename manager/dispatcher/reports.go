@@ -96,6 +96,9 @@ func told(t *store.Task, r *api.TaskReport) bool {
 
 // cleanReason bounds what a node has sent, and keeps it text.
 func cleanReason(encoded string) string {
+	if encoded == "" {
+		return ""
+	}
 	r := reason.Decode(encoded)
 	for _, field := range []*string{(*string)(&r.Code), (*string)(&r.Cause), (*string)(&r.Check), &r.Name, &r.Volume, &r.Node, &r.Other} {
 		*field = fmt.Sprintf("%.300s", printable.Line(*field))

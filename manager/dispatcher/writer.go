@@ -173,7 +173,10 @@ func (w *writer) take() *batch {
 		b.add(r, "", nil, nil, &api.Change{Kind: &api.Change_ReportTask{ReportTask: r}})
 		delete(w.reports, id)
 	}
-	w.order = append([]string(nil), w.order[n:]...)
+	w.order = w.order[n:]
+	if len(w.order) == 0 {
+		w.order = nil // This frees the memory of a burst.
+	}
 	return b
 }
 
