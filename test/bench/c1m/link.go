@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/test/bufconn"
+
+	"skein/agent/cluster/transport"
 )
 
 const (
@@ -89,9 +91,10 @@ func (c linkCredentials) OverrideServerName(string) error { return nil }
 
 // dial makes a connection of a simulated node to a manager's listener within the process.
 func dial(lis *bufconn.Listener, b *book, number int) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///manager",
+	options := append(transport.FixedWindows(), // as a real node has them
 		grpc.WithTransportCredentials(linkCredentials{b, uint32(number)}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return lis.DialContext(ctx) }),
 		grpc.WithReadBufferSize(4<<10), grpc.WithWriteBufferSize(4<<10), grpc.WithSharedWriteBuffer(true),
 	)
+	return grpc.NewClient("passthrough:///manager", options...)
 }
