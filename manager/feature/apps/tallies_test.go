@@ -172,7 +172,9 @@ func (c *cluster) changeTask(t *store.Task, node string) *api.Change {
 		report.Reason = reason.Reason{Code: pick(c, reason.Exited, reason.OutOfMemory)}.Encode()
 	case dice == 7:
 		report.Err = "it is not well"
-		report.Reason = pick(c, []reason.Reason{{Code: reason.Paused}, {Code: reason.RouteUnreachable}, {Check: reason.CheckUnhealthy}}...).Encode()
+		why := reason.Reason{Code: pick(c, reason.Paused, reason.RouteUnreachable, reason.Other)}
+		why.Check = pick(c, reason.CheckPassing, reason.CheckUnhealthy)
+		report.Reason = why.Encode()
 	}
 	return &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}}
 }
