@@ -20,10 +20,11 @@ func TestBystanderSearchesNoFlows(t *testing.T) {
 		l.set(h, []Network{one}, webMesh(1))
 	}
 	searches := func() int { return h.host.NFT.Searches() + h.networks.routers[both.ID].nft.Searches() }
-	replaceTask2() // This completes the ledgers.
+	l.set(h, []Network{one}, webMesh(1))
 	l.onto(l.cl, "tcp4", "192.0.2.1:8080", "task1")
 	l.onto(l.cl, "udp6", "[2001:db8:1::1]:8080", "task1")
 	l.onto(l.box(1), "tcp4", "10.10.0.2:80", "task1")
+	replaceTask2() // This completes the ledgers, in case a flow was older than they.
 	before := searches()
 	replaceTask2()
 	if n := searches() - before; n != 0 {

@@ -18,8 +18,9 @@ import (
 // The kernel has no index of flows by backend: any search walks the flows of the whole machine. So each table that deals flows to backends
 // has ledgers, sets in which the first packet of a flow enters its backend. A backend that is not in the ledger needs no search.
 //
-// That holds only for a complete ledger, which says so by holding the unspecified address, its seal. A ledger has no seal when its table is
-// new, when somebody flushed it, when it had no room for a backend, and when a search was interrupted. The next search then completes it.
+// That holds only for a complete ledger, which says so by holding the unspecified address, its seal. A ledger has no seal when flows are older
+// than its table, when somebody flushed it, when it had no room for a backend, and when a search was interrupted. The next search
+// then completes it.
 
 // FlowKind selects flows by their protocol. Its value is the name of their ledger.
 type FlowKind string
@@ -59,10 +60,24 @@ func addLedgers(t *Table, f family) {
 	}
 }
 
+// sealNewLedgers spares a table that was just made its first search, if the namespace has no flow that its ledgers could have missed.
+func (s *Syncer) sealNewLedgers(t *Table) {
+	for _, set := range t.Sets {
+		if set.ledger && s.noFlows() {
+			l := s.ledgerOf(familyOf(t.Family == IPv6), FlowKind(set.Name))
+			_ = l.change(unix.NFT_MSG_NEWSETELEM, []netip.Addr{l.seal}) // Otherwise the first search seals it.
+		}
+	}
+}
+
 // EndDealtFlows deletes the entries of the flows that were dealt to one of the backends, and returns them.
 func (s *Syncer) EndDealtFlows(kind FlowKind, backends ...netip.Addr) ([]Flow, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// One question settles it for any number of backends. If they stay in a ledger, that costs a needless search at most.
+	if len(backends) == 0 || s.noFlows() {
+		return nil, nil
+	}
 	var unsealed []ledger
 	var suspects []netip.Addr
 	complete := true

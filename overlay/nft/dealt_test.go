@@ -97,6 +97,7 @@ func TestLedgersMissNoFlow(t *testing.T) {
 			udp[backend]++
 		case 5:
 			node.must(node.transact(replaceTable(node.table, true)))
+			node.sealNewLedgers(node.table)
 		case 6:
 			if got, _ := node.end(UDPFlows, backend); got != udp[backend] {
 				t.Fatalf("step %d: ended %d UDP flows, want %d", step, got, udp[backend])
@@ -118,6 +119,14 @@ func TestLedgersMissNoFlow(t *testing.T) {
 	}
 }
 
+func TestLedgerOfANewNamespaceIsComplete(t *testing.T) {
+	node := newDealingNode(t)
+	node.open(unix.SOCK_STREAM, 1)
+	if _, searched := node.end(AllFlows, 2); searched {
+		t.Error("searched for a backend that never had a flow")
+	}
+}
+
 func TestFullLedgerMissesNoFlow(t *testing.T) {
 	node := newDealingNode(t)
 	msgs := replaceTable(node.table, true)
@@ -130,7 +139,7 @@ func TestFullLedgerMissesNoFlow(t *testing.T) {
 		}
 	}
 	node.must(node.transact(msgs))
-	node.end(AllFlows, 1) // The seal takes one of the two places.
+	node.sealNewLedgers(node.table) // The seal takes one of the two places.
 	node.open(unix.SOCK_STREAM, 1)
 	node.open(unix.SOCK_STREAM, 2)
 	listed, err := node.ledgerOf(v4, AllFlows).listed([]netip.Addr{testBackend(2)})

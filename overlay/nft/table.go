@@ -287,6 +287,9 @@ func (s *Syncer) Sync(want *Table, full bool) (changed bool, err error) {
 		set.written, set.changed = set.changed, nil
 	}
 	s.synced[want] = true
+	if replace {
+		s.sealNewLedgers(want)
+	}
 	return len(msgs) > 0, nil
 }
 
