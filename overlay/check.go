@@ -24,8 +24,10 @@ type Report struct {
 
 // Check compares everything with the kernel and mends what differs. Before the first Set it leaves networks alone. It works table by table,
 // so that a change has to wait for one table only.
-func (d *Driver) Check(ctx context.Context) error {
-	report, err := d.Compare(ctx, true)
+func (d *Driver) Check(ctx context.Context) error { return d.check(ctx, true) }
+
+func (d *Driver) check(ctx context.Context, withEntries bool) error {
+	report, err := d.compare(ctx, link.NewAudit(false), withEntries)
 	d.mended.Add(uint64(len(report.Findings) + report.More))
 	for i, f := range report.Findings {
 		if i == maxLogged {
@@ -41,11 +43,12 @@ func (d *Driver) Check(ctx context.Context) error {
 func (d *Driver) checkIfChanged(ctx context.Context) (bool, error) {
 	d.mu.Lock()
 	suspect := d.drift.suspect(d)
+	withEntries := d.drift.takeEntriesSuspect()
 	d.mu.Unlock()
 	if !suspect {
 		return false, nil
 	}
-	return true, d.Check(ctx)
+	return true, d.check(ctx, withEntries)
 }
 
 // Mended counts the differences that Check found since the driver was made.
@@ -57,15 +60,19 @@ const maxLogged = 50
 // Compare compares everything with the kernel and names each difference. With repair they are mended at once; the error tells what could not
 // be mended or not be compared.
 func (d *Driver) Compare(ctx context.Context, repair bool) (Report, error) {
-	a := link.NewAudit(!repair)
+	return d.compare(ctx, link.NewAudit(!repair), true)
+}
+
+// compare looks at the cluster's entries (see drift) only if withEntries is set, or once it has found another difference.
+func (d *Driver) compare(ctx context.Context, a *link.Audit, withEntries bool) (Report, error) {
 	errs := []error{d.reaper.WaitAll(ctx),
-		d.audited(a, "mesh", func() error { return d.checkMesh(a) })}
+		d.audited(a, "mesh", func() error { return d.checkMesh(a, withEntries) })}
 	d.mu.Lock()
 	networks := slices.Clone(d.cfg.Networks)
 	d.mu.Unlock()
 	for i := range networks {
 		if ctx.Err() == nil {
-			errs = append(errs, d.audited(a, "network "+networks[i].Name, func() error { return d.networks.check(a, networks[i].ID) }))
+			errs = append(errs, d.audited(a, "network "+networks[i].Name, func() error { return d.networks.check(a, networks[i].ID, withEntries) }))
 		}
 	}
 	errs = append(errs, d.audited(a, "bridges", func() error {
@@ -91,7 +98,11 @@ func (d *Driver) step(f func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.operations++
-	return f()
+	err := f()
+	if err != nil { // a table may be left unwritten
+		d.drift.entriesSuspect = true
+	}
+	return err
 }
 
 // audited carries out f while the audit watches all that it may write with. An error of a dry run follows from what was found, because what is
@@ -123,11 +134,13 @@ func (d *Driver) watch(a *link.Audit) {
 	d.networks.watch(a)
 }
 
-func (d *Driver) checkMesh(a *link.Audit) error {
+func (d *Driver) checkMesh(a *link.Audit, withEntries bool) error {
 	if !d.have {
 		return nil
 	}
+	before := d.underlay.addr()
 	d.underlay.locate()
+	withEntries = withEntries || d.underlay.addr() != before // the table lists the addresses of nodes
 	left, err := d.networks.leftRouters()
 	for _, f := range left {
 		a.Add("namespace", f, "surplus")
@@ -137,7 +150,13 @@ func (d *Driver) checkMesh(a *link.Audit) error {
 	} else {
 		d.networks.removeRouters(true)
 	}
-	return errors.Join(err, d.encryption.apply(true), d.mesh.apply(kernelUnknown))
+	err = errors.Join(err, d.encryption.apply(true))
+	if !withEntries && d.mesh.written != nil {
+		if setUpErr := d.mesh.setUp(); setUpErr == nil && a.Count() == 0 {
+			return err
+		}
+	}
+	return errors.Join(err, d.mesh.apply(kernelUnknown))
 }
 
 // checkSandboxes looks at the outer ends of all endpoints, and at what answers names inside. The inner ends belong to the containers.

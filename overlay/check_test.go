@@ -149,16 +149,18 @@ func (l *lab) damaged(h *labHost, dm damage) {
 	if !h.drift.suspect(h.Driver) {
 		l.t.Error("the change is not noticed, so no comparison would run")
 	}
+	withEntries := h.drift.takeEntriesSuspect()
 	h.mu.Unlock()
 	names := func(list []link.Finding) bool {
 		return slices.ContainsFunc(list, func(f link.Finding) bool {
 			return f.Kind == dm.kind && strings.Contains(f.Object, dm.object) && f.Err == ""
 		})
 	}
-	for _, when := range []string{"first", "second"} { // a dry comparison changes nothing
-		if found := l.compare(h, false); !names(found) {
-			l.t.Errorf("the %s comparison does not name it: %v", when, found)
-		}
+	if first, err := h.compare(l.t.Context(), link.NewAudit(true), withEntries); err != nil || !names(first.Findings) {
+		l.t.Errorf("the comparison that the signs ask for does not name it: %v, %v", first.Findings, err)
+	}
+	if found := l.compare(h, false); !names(found) { // a dry comparison changes nothing
+		l.t.Errorf("the second comparison does not name it: %v", found)
 	}
 	if found := l.compare(h, true); !names(found) {
 		l.t.Errorf("the repair does not name it: %v", found)

@@ -22,8 +22,12 @@ type drift struct {
 	mounts int // descriptor of this process's mount table; 0: not open
 
 	clean      *link.SysctlMonitor // of the last comparison, if it found nothing
-	cleanAt    time.Time
-	operations uint64 // of the driver, before that comparison
+	operations uint64              // of the driver, before that comparison
+
+	// The cluster's entries are the routes, rules and tables that lead to VIPs, ports and other nodes. Comparing them costs as much as the
+	// cluster is large, so it needs a sign of its own: a container that comes or goes here is none.
+	entriesSuspect  bool
+	entriesCompared time.Time
 }
 
 // namespaceWatch watches the node's namespace or a router's.
@@ -48,11 +52,13 @@ func watchNamespace(c *link.Conn, tables *nft.Syncer) (*namespaceWatch, error) {
 	return &namespaceWatch{Monitor: m, nft: tables}, nil
 }
 
-func (w *namespaceWatch) changed() bool {
+// changed reports whether anything in the namespace may have changed, and whether the cluster's entries may be among it.
+func (w *namespaceWatch) changed(vxlan int) (anything, entries bool) {
 	generation, err := w.nft.ForeignGeneration()
-	changed := w.Changed() || err != nil || generation != w.generation
+	tables := err != nil || generation != w.generation
 	w.generation = generation
-	return changed
+	anything, entries = w.ChangedOn(vxlan, ident.Loopback)
+	return anything || tables, entries || tables
 }
 
 // suspect reports whether a comparison is due. It reads every source, so that the next call reports only what changed after this one.
@@ -61,17 +67,36 @@ func (w *drift) suspect(d *Driver) bool {
 	changed, err := w.open(d)
 	if err != nil {
 		d.log.Warn("cannot watch the network for changes; comparing all of it", "err", err)
+		w.entriesSuspect = true
 		return true
 	}
-	changed = w.host.changed() || changed
+	overdue := time.Since(w.entriesCompared) > compareAnyway
+	if changed || overdue || w.clean == nil || d.mesh.held.freed() {
+		w.entriesSuspect = true
+	}
+	note := func(anything, entries bool) {
+		changed = changed || anything
+		w.entriesSuspect = w.entriesSuspect || anything && entries
+	}
+	note(w.host.changed(d.mesh.device))
 	for _, r := range d.networks.routers {
-		changed = r.drift.changed() || changed
+		note(r.drift.changed(r.vx))
 	}
 	mounted, err := unix.Poll([]unix.PollFd{{Fd: int32(w.mounts), Events: unix.POLLPRI}}, 0)
 	changed = changed || err != nil || mounted > 0 || d.operations != w.operations
 	w.operations = d.operations
-	return changed || w.clean == nil || time.Since(w.cleanAt) > compareAnyway || w.clean.Changed() ||
-		len(d.waiting) > 0 || d.mesh.held.freed() || d.bridges.LacksMacvlans() || d.resolver.hostChanged() || len(d.encryption.tunnel.Differences()) > 0
+	return changed || w.entriesSuspect || w.clean.Changed() ||
+		len(d.waiting) > 0 || d.bridges.LacksMacvlans() || d.resolver.hostChanged() || len(d.encryption.tunnel.Differences()) > 0
+}
+
+// takeEntriesSuspect reports whether the comparison that now begins must include the cluster's entries.
+func (w *drift) takeEntriesSuspect() bool {
+	if !w.entriesSuspect {
+		return false
+	}
+	w.entriesSuspect = false
+	w.entriesCompared = time.Now()
+	return true
 }
 
 // open watches what is not watched yet, and reports whether there was any.
@@ -106,7 +131,7 @@ func (w *drift) compared(clean *link.Audit) {
 		w.clean.Close()
 	}
 	if w.clean = nil; clean != nil {
-		w.clean, w.cleanAt = clean.MonitorSysctls(), time.Now()
+		w.clean = clean.MonitorSysctls()
 	}
 }
 

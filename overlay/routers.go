@@ -200,7 +200,7 @@ func (n *networks) leftRouters() ([]string, error) {
 }
 
 // check compares one network with the kernel.
-func (n *networks) check(a *link.Audit, id string) error {
+func (n *networks) check(a *link.Audit, id string, withEntries bool) error {
 	nw := n.cfg.network(id)
 	if nw == nil {
 		return nil // it went meanwhile
@@ -208,6 +208,11 @@ func (n *networks) check(a *link.Audit, id string) error {
 	r := n.routers[id]
 	if !n.keepRouter(a, r, n.dir.Router(id)) {
 		return nil
+	}
+	if !withEntries && r != nil && r.applied != nil {
+		if err := n.setUpRouter(r, nw); err == nil && a.Count() == 0 {
+			return nil
+		}
 	}
 	err := n.apply(nw, kernelUnknown)
 	if a.Dry() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -47,23 +48,59 @@ func NewMonitor(c *Conn, neighbours func(Link) bool) (*Monitor, error) {
 // Close ends the subscription.
 func (m *Monitor) Close() { m.events.Close() }
 
-// Changed reports whether something may have changed since the last call.
-func (m *Monitor) Changed() (changed bool) {
-	b := make([]byte, unix.NLMSG_HDRLEN+sizeofNdMsg) // the rest of a notification is of no interest
-	for range monitorBuffer / 64 {                   // more than can wait: a flood does not hold the caller
-		_, _, err := unix.Recvfrom(m.events.fd, b, unix.MSG_DONTWAIT)
+// Changed reports whether something may have changed since the last call of it or of ChangedOn.
+func (m *Monitor) Changed() bool {
+	anything, _ := m.ChangedOn()
+	return anything
+}
+
+// ChangedOn is Changed, and also reports whether the change may concern rules, or the routes and neighbours of one of the devices.
+func (m *Monitor) ChangedOn(devices ...int) (anything, onDevices bool) {
+	b := make([]byte, 256)         // the rest of a notification is of no interest
+	for range monitorBuffer / 64 { // more than can wait: a flood does not hold the caller
+		n, _, err := unix.Recvfrom(m.events.fd, b, unix.MSG_DONTWAIT)
 		if errors.Is(err, unix.EAGAIN) {
-			return changed
+			return anything, onDevices
 		}
-		switch typ := binary.NativeEndian.Uint16(b[4:]); {
-		case err == nil && (typ == unix.RTM_NEWNEIGH || typ == unix.RTM_DELNEIGH):
-			changed = changed || m.hasNeighbours(int(u32(b[unix.NLMSG_HDRLEN+4:])))
-		default:
-			changed = true
+		var typ uint16
+		device := anyDevice // after an error, notifications were lost
+		if err == nil {
+			typ, device = subjectOf(b[:n])
+		}
+		isSetting := typ == unix.RTM_NEWNETCONF || typ == unix.RTM_DELNETCONF
+		if !isSetting && (device == anyDevice || slices.Contains(devices, device)) {
+			onDevices = true
+		}
+		if typ == unix.RTM_NEWNEIGH || typ == unix.RTM_DELNEIGH {
+			anything = anything || m.hasNeighbours(device)
+		} else {
+			anything = true
 			clear(m.relevant)
 		}
 	}
-	return true
+	return true, true
+}
+
+const anyDevice = 0
+
+// subjectOf returns the type of a notification, and the only device that it concerns or anyDevice.
+func subjectOf(notification []byte) (typ uint16, device int) {
+	if len(notification) < unix.NLMSG_HDRLEN+unix.SizeofRtMsg {
+		return 0, anyDevice
+	}
+	typ = binary.NativeEndian.Uint16(notification[typeOffset:])
+	body := notification[unix.NLMSG_HDRLEN:]
+	switch typ {
+	case unix.RTM_NEWLINK, unix.RTM_DELLINK, unix.RTM_NEWADDR, unix.RTM_DELADDR, unix.RTM_NEWNEIGH, unix.RTM_DELNEIGH:
+		return typ, int(u32(body[4:]))
+	case unix.RTM_NEWROUTE, unix.RTM_DELROUTE:
+		// A program's route may have replaced that of another device. The kernel only adds and deletes routes along with their device.
+		byKernel := u32(notification[portOffset:]) == 0
+		if index := Attribute(body[unix.SizeofRtMsg:], unix.RTA_OIF); byKernel && index != nil {
+			return typ, int(u32(index))
+		}
+	}
+	return typ, anyDevice
 }
 
 // Offsets in a notification, and instructions of a socket filter.
