@@ -208,6 +208,10 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 			}
 		case store.KindTask:
 			p.sync(view, k.ID, view.Task(k.ID))
+			// Tasks outlive their service, and the scheduler can forget it only with the last of them.
+			if view.Service(k.ServiceID) == nil {
+				p.forgetService(k.ServiceID)
+			}
 			p.changed = p.changed || p.forDisks               // a driver may have started, or a task have let go of a volume
 			if p.forData && len(p.pending[k.ServiceID]) > 0 { // a slot may have taken a copy, or left one
 				p.waits.open[k.ServiceID] = struct{}{}
@@ -233,9 +237,13 @@ func (p *Placement) forget(view store.ReadTx, id string) {
 		}
 	}
 	if svc == nil {
-		delete(p.failures, id)
-		p.sched.RemoveService(id)
+		p.forgetService(id)
 	}
+}
+
+func (p *Placement) forgetService(id string) {
+	delete(p.failures, id)
+	p.sched.RemoveService(id)
 }
 
 // sync makes the mirror agree with one task, and with those that it replaces.
