@@ -250,3 +250,26 @@ func TestOneChangeCostsTheSameAmongManyTasks(t *testing.T) {
 		t.Errorf("%v allocations in a service of 400 tasks, %v in one of 8", large, few)
 	}
 }
+
+// A router outlives its network's table while a container is still attached. The table may return before that container has gone.
+func TestReturningNetworkFollowsNodesThatChangedMeanwhile(t *testing.T) {
+	l := newLab(t, 1)
+	h := l.hosts[0]
+	set := func(peerAddr string, networks ...Network) {
+		cfg := l.baseConfig(h)
+		cfg.Peers = []Node{{Index: 2, Underlay: addr(peerAddr)}}
+		cfg.Networks = networks
+		applied, err := h.Set(t.Context(), cfg)
+		l.must(err)
+		for _, err := range applied {
+			l.must(err)
+		}
+	}
+	set("192.0.2.2", webNetwork(Ready, Ready))
+	l.sandbox(h, webSandbox(1))
+	set("192.0.2.3")
+	set("192.0.2.3", webNetwork(Starting, Ready))
+	if report, err := h.Compare(t.Context(), false); err != nil || len(report.Findings) > 0 {
+		t.Errorf("%v, differences: %+v", err, report.Findings)
+	}
+}

@@ -107,7 +107,12 @@ func (n *networks) removeRouters(full bool) {
 		want[filepath.Base(n.dir.Router(n.cfg.Networks[i].ID))] = true
 	}
 	for id, r := range n.routers {
-		if !want[filepath.Base(r.file)] && n.removeRouter(r, false) {
+		if want[filepath.Base(r.file)] {
+			continue
+		}
+		// A router that has to stay misses all changes of nodes from now on, and its network may return.
+		r.forget()
+		if n.removeRouter(r, false) {
 			delete(n.routers, id)
 		}
 	}
