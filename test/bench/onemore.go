@@ -24,6 +24,8 @@ const (
 	shrinkTime = 3 * time.Second
 	// spreadTime is the part of each measurement that follows the start of the task, in which the other nodes hear of it.
 	spreadTime = 500 * time.Millisecond
+	// idleSeconds are sampled for the idle cost. An idle second costs more than an added task, so an error in it would decide the ratio.
+	idleSeconds = 45
 )
 
 // addedCost is what a node pays for a task that starts elsewhere, beyond its idle cost. The mean also has what happens seldom, such as
@@ -124,6 +126,8 @@ func (b *bench) addTasksAmong(ctx context.Context, others int) (addedCost, error
 			return addedCost{}, err
 		}
 		time.Sleep(spreadTime)
+		// A node's timers fire at fixed moments of each second, so only whole seconds have a fair share of them.
+		time.Sleep(time.Second - time.Since(began)%time.Second)
 		idleShare := time.Duration(float64(idle) * time.Since(began).Seconds())
 		cost := b.daemonCPU(bystander) - before - idleShare
 		costs = append(costs, cost)
@@ -135,10 +139,10 @@ func (b *bench) addTasksAmong(ctx context.Context, others int) (addedCost, error
 	return addedCost{median: middle(costs), mean: total / addedTasks}, err
 }
 
-// usualIdleSecond returns the median processor time of a few seconds.
+// usualIdleSecond returns the median processor time of an idle second.
 func (b *bench) usualIdleSecond(node *dev.Node) time.Duration {
 	var seconds []time.Duration
-	for range 7 {
+	for range idleSeconds {
 		before := b.daemonCPU(node)
 		time.Sleep(time.Second)
 		seconds = append(seconds, b.daemonCPU(node)-before)

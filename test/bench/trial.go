@@ -16,6 +16,8 @@ const (
 	trialManagers = 3
 	// maxSiteTasks keeps the largest clusters within this machine's memory and time. Smaller ones have ten tasks a node.
 	maxSiteTasks = 400
+	// leaderRest is the period in which the leader of 40 nodes collects its metrics history. A shorter rest would miss that work or overweigh it.
+	leaderRest = 80 * time.Second
 )
 
 // trialPlan says what one cluster of the step nodes does.
@@ -83,7 +85,7 @@ func (t *trial) phases() []phase {
 	if t.plan.rest {
 		phases = append(phases,
 			phase{name: "settle", unit: "a node and second", units: uint64(settleTime.Seconds()) * nodes, work: pause(settleTime)},
-			phase{name: "rest", unit: "a node and second", units: uint64(idleTime.Seconds()) * nodes, work: t.measureIdleLeader})
+			phase{name: "rest", unit: "a node and second", units: uint64(leaderRest.Seconds()) * nodes, work: t.measureIdleLeader})
 	}
 	phases = append(phases, phase{name: "update", unit: "a task", units: t.tasks(), work: t.visited(t.rollSite), keep: &t.costs.replaced})
 	if t.plan.repeat {
@@ -143,7 +145,7 @@ func (t *trial) measureIdleLeader(ctx context.Context) error {
 	leader := t.Nodes[index]
 	var samples []int64
 	before, began := t.daemonCPU(leader), time.Now()
-	for time.Since(began) < idleTime {
+	for time.Since(began) < leaderRest {
 		time.Sleep(time.Second)
 		_, private := memory(leader.PID)
 		samples = append(samples, private)
