@@ -38,7 +38,7 @@ var (
 		"manager/volumes.Catalog":                 101, // one view with its changes: each rule reads what the ones before it have changed
 		"manager/consensus.Node":                  61,  // one member of the Raft group: its log, its role and its peers
 		"manager/feature/data/standbys.volumeSet": 65,  // the rules of standby copies, over one view
-		"overlay.Driver":                          66,  // the one door to a node's networks: most only take its lock and call a part
+		"overlay.Driver":                          70,  // the one door to a node's networks: most only take its lock and call a part
 		"runtime/image.store":                     78,  // the steps of pull, unpack and removal share the leases of one database
 		"runtime/supervisor.container":            67,  // one process from creation to removal, under one lock
 	}
@@ -48,6 +48,7 @@ var (
 		"manager/control":        5660, // checks each field of Docker's specs
 		"manager/feature/deploy": 8850, // plan, verdict and history of a stack share one record
 		"manager/orchestrator":   5450, // every rule that stops or starts a task is part of one pass
+		"overlay":                5500, // the parts of one driver, which share its lock and its config
 		"runtime/image":          5241, // one store: pull, unpack and removal share its leases
 		"runtime/supervisor":     7160, // one protocol, both sides
 	}
@@ -56,7 +57,7 @@ var (
 		"cmd/cli":         16, // one for each group of verbs
 		"manager/api":     41, // the wire types of each feature, which the client links one by one
 		"manager/feature": 18, // one for each feature
-		"runtime":         21, // seven are leaves for all parts, since the top level is fixed
+		"runtime":         22, // eight are leaves for all parts, since the top level is fixed
 	}
 )
 
