@@ -155,7 +155,7 @@ var (
 		Help:  "Internal addresses that webhooks and metric URLs may lead to."})
 )
 
-var serving = &Section{Title: "Nodes that serve routes", Page: "guides/certificates.md#nodes-that-serve", On: Cluster}
+var serving = &Section{Title: "Nodes that serve routes", Page: "guides/certificates.md#choose-the-nodes-that-serve-routes", On: Cluster}
 
 // Nodes that serve routes.
 var (

@@ -12,7 +12,7 @@ const (
 	MaxCronRetries = 10
 )
 
-var routes = &Section{Title: "Routes", Page: "guides/routes.md#labels", Group: routesGroup, ItemNoun: "route", On: Service, Level: 6}
+var routes = &Section{Title: "Routes", Page: "guides/routes.md", Group: routesGroup, ItemNoun: "route", On: Service, Level: 6}
 
 // Routes.
 var (
@@ -111,7 +111,7 @@ var (
 		Help: "How many runs of each outcome are kept."})
 )
 
-var autoscale = &Section{Title: "Autoscaling", Page: "guides/scaling.md#replicas", Group: "skein.autoscale", ItemNoun: "scaling window", On: Service, Level: 6}
+var autoscale = &Section{Title: "Autoscaling", Page: "guides/scaling.md", Group: "skein.autoscale", ItemNoun: "scaling window", On: Service, Level: 6}
 
 // Autoscaling.
 var (
@@ -168,7 +168,7 @@ var (
 		Help:  "The most replicas during the window."})
 )
 
-var resources = &Section{Title: "Automatic limits and reservations", Page: "guides/scaling.md#limits-and-reservations", Group: "skein.resources", On: Service, Level: 6}
+var resources = &Section{Title: "Automatic limits and reservations", Page: "guides/scaling.md", Group: "skein.resources", On: Service, Level: 6}
 
 // Automatic limits and reservations.
 var (
@@ -256,8 +256,8 @@ var (
 )
 
 var (
-	canary    = &Section{Title: "Canary updates", Page: "guides/canary.md#labels", Group: "skein.canary", On: Service, Level: 6}
-	blueGreen = &Section{Title: "Blue/green updates", Page: "guides/canary.md#labels", Group: "skein.blue-green", On: Service, Level: 6}
+	canary    = &Section{Title: "Canary updates", Page: "guides/canary.md", Group: "skein.canary", On: Service, Level: 6}
+	blueGreen = &Section{Title: "Blue/green updates", Page: "guides/canary.md", Group: "skein.blue-green", On: Service, Level: 6}
 )
 
 // Canary and blue/green updates.
