@@ -130,7 +130,8 @@ func (r *release) identify() error {
 	r.time = time.Unix(seconds, 0).UTC()
 	if r.version == "" {
 		if r.version, err = command(nil, "git", "describe", "--tags", "--exact-match", "--match=v[0-9]*"); err != nil {
-			r.version = string(next[1]) + r.time.Format(".20060102150405")
+			// apt and "skein upgrade" pass over a version that is installed already, so each commit needs its own.
+			r.version = string(next[1]) + "-dev." + r.time.Format("20060102150405")
 		}
 	}
 	r.version = strings.TrimPrefix(r.version, "v")
@@ -140,8 +141,11 @@ func (r *release) identify() error {
 	return nil
 }
 
+// compile gives the same bytes for the same code and version, in any directory and at any commit.
+// The binary is stripped, so the compiler need not write debugging information.
 func (r *release) compile(target []string, to string) error {
-	_, err := command(target, "go", "build", "-trimpath", "-ldflags=-s -w -X main.version="+r.version, "-o", to, "./cmd/skein")
+	_, err := command(target, "go", "build", "-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false",
+		"-ldflags=-s -w -X main.version="+r.version, "-o", to, "./cmd/skein")
 	return err
 }
 

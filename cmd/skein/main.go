@@ -11,8 +11,8 @@ import (
 	"skein/cmd/cli"
 )
 
-// version is set by the linker.
-var version = "0.1.0-dev"
+// version is the release that this source is, or leads to. In a package, the linker sets it.
+var version = "0.9.0"
 
 func main() {
 	superviseIfAsked() // first of all: the supervisor forks its zygote while this process is small

@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,18 +10,17 @@ import (
 
 const (
 	formerURL     = releaseURL + "/former"
-	formerVersion = "0.0.9-dev"
+	formerVersion = "0.1.0-dev"
 )
 
-// packageFormer makes a release of the binary of commit 76719064. An upgrade passes over nodes of its own version,
-// so the binary gets a lower number of the same length.
+// packageFormer makes a release of the binary of commit 76719064.
 func packageFormer(dir string) error {
 	program, err := os.ReadFile(filepath.Join(os.Getenv("SKEIN_RELEASE_TO_UPGRADE"), "skein"))
 	if err != nil {
 		return fmt.Errorf("needs SKEIN_RELEASE_TO_UPGRADE, which test/run makes with -long: %w", err)
 	}
 	binary := filepath.Join(dir, "skein-former")
-	if err := os.WriteFile(binary, bytes.ReplaceAll(program, []byte("0.1.0-dev"), []byte(formerVersion)), 0o755); err != nil {
+	if err := os.WriteFile(binary, program, 0o755); err != nil {
 		return err
 	}
 	return makeRelease(dir, "skein-former", "dist/former")
