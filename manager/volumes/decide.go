@@ -151,7 +151,7 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 		return volume.Outcome{}, err
 	}
 	if len(old) == 0 && here == nil {
-		return volume.Outcome{}, errkind.NotFound("the cluster misses no volume %.200s", r.Name)
+		return volume.Outcome{}, errkind.NotFound("volume %.200s is not missing, so there is nothing to adopt", r.Name)
 	}
 	out := c.replace(r.Name, old, to, volume.Ready)
 	adopted := c.On(r.Name, to.Id)
@@ -177,7 +177,7 @@ func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
 	for _, cp := range old {
 		running := slices.ContainsFunc(c.tasksOn(cp), func(t *store.Task) bool { return t.State == api.TaskRunning })
 		if running && c.State(cp) == volume.Ready {
-			return target, errkind.Conflict("volume %s is in order on node %s, and a task runs with it: scale its service to 0 first", r.Name, c.nodeName(cp))
+			return target, errkind.Conflict("volume %s is healthy on node %s, and a task is using it: scale its service to 0 first", r.Name, c.nodeName(cp))
 		}
 	}
 	if there := c.On(r.Name, target.NodeID); there != nil && there.present() && !there.Empty {

@@ -64,7 +64,7 @@ func (b *bench) move(ctx context.Context, name string, size int) error {
 	if err != nil {
 		return err
 	}
-	_, pause, _ := strings.Cut(strings.Split(out, "\n")[1], "run for ")
+	_, pause, _ := strings.Cut(strings.Split(out, "\n")[1], "stopped for ")
 	fmt.Printf("  %2d GiB: moved in %v; no task could run for %s The largest daemon had %d MiB of its own\n", size>>30, time.Since(began).Round(time.Second), pause, peak>>20)
 	if size == 1<<30 {
 		moved, err := dir(1)

@@ -109,7 +109,7 @@ func (s *shop) shell(want, script string, args ...string) {
 func (s *shop) prove() {
 	s.t.Helper()
 	rows := s.acknowledged()
-	s.do(manager, "saved in", "backup", "run", volume)
+	s.do(manager, "backed up", "backup", "run", volume)
 	var ranges []string // a list of all rows would outgrow an argument
 	for i, first := 0, 0; i < len(rows); i++ {
 		if i+1 == len(rows) || rows[i+1] != rows[i]+1 {
@@ -145,7 +145,7 @@ func (s *shop) underLoad(f func()) {
 func (s *shop) goBack() {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	s.do(manager, "saved in", "backup", "run", volume)
+	s.do(manager, "backed up", "backup", "run", volume)
 	s.sql("delete from orders")
 	s.do(manager, "kept as "+volume+".before-", "backup", "restore", volume)
 }
@@ -180,7 +180,7 @@ func inDirectory(s *shop) {
 
 func asDump(s *shop) {
 	s.saveTo("succeeded", "to: nas, dump: [/pg/pg_dump, -h, /tmp, -U, postgres, -t, orders]", "{}")
-	s.do(manager, "saved in nas", "backup", "run", volume)
+	s.do(manager, `to "nas"`, "backup", "run", volume)
 	s.do(manager, "database dump complete", "backup", "get", volume)
 }
 
@@ -204,7 +204,7 @@ func loseAll(s *shop) {
 	certificate := s.do(manager, "", "certificate", "inspect", "--format", "{{.Serial}}", "shop.example.com")
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	s.do(manager, "shop_notes, shop_pg: saved in offsite", "backup", "run", "--all")
+	s.do(manager, "shop_notes, shop_pg: backed up", "backup", "run", "--all")
 	for _, n := range slices.Clone(s.Nodes) {
 		s.must(s.Kill(n))
 	}
@@ -218,7 +218,7 @@ func loseAll(s *shop) {
 	s.do(s.entry, "", "backup", "resume")
 	s.until(s.entry, "swordfishshop_notes", "exec", "shop_db", "--", "cat", "/run/secrets/word", "/notes/name")
 	s.do(s.entry, certificate, "certificate", "inspect", "--format", "{{.Serial}}", "shop.example.com")
-	s.do(s.entry, "saved in offsite", "backup", "run", volume)
+	s.do(s.entry, `to "offsite"`, "backup", "run", volume)
 }
 
 // serveS3 offers a bucket where the nodes reach it, and names it in the environment.

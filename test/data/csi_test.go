@@ -144,7 +144,7 @@ func (s *shop) withDockerCLI() {
 	if out := s.Must(manager, "volume", "ls", "--cluster"); !strings.Contains(out, "in use (1 node)") {
 		s.t.Errorf("docker volume ls --cluster:\n%s", out)
 	}
-	s.do(manager, "grows", "volume", "grow", "note1", "2G")
+	s.do(manager, "Expanding", "volume", "grow", "note1", "2G")
 	s.until(manager, "1.9G", "exec", "notes", "--", "df", "-h", "/notes")
 	s.Must(manager, "volume", "update", "--availability", "drain", "note1")
 	s.until(manager, "has the availability drain", "service", "ps", "--no-trunc", "notes")

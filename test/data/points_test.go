@@ -88,16 +88,16 @@ func (s *shop) writeValue(task, path, value string) {
 }
 
 func verifyAnonymousData(s *shop) {
-	s.do(manager, "saved in", "backup", "run", "shop_slip")
+	s.do(manager, "backed up", "backup", "run", "shop_slip")
 	s.fails("it is empty", "backup", "verify", "shop_slip", "--", "true")
 	s.writeValue("shop_slip", "/data/own/value", "anonymous")
-	s.do(manager, "saved in", "backup", "run", "shop_slip")
+	s.do(manager, "backed up", "backup", "run", "shop_slip")
 	s.do(manager, "the check has passed", "backup", "verify", "shop_slip", "--", "grep", "anonymous", "/data/own/value")
 }
 
 func restoreTwoVolumes(s *shop) {
 	s.do(manager, "", psql("create table orders as select 'first' item")...)
-	s.do(manager, "saved in", "backup", "run", "shop_pg")
+	s.do(manager, "backed up", "backup", "run", "shop_pg")
 	s.do(manager, "the health check has passed", "backup", "verify", "shop_pg")
 	s.do(manager, "", psql("update orders set item = 'second'")...)
 
@@ -117,12 +117,12 @@ func restoreTwoVolumes(s *shop) {
 }
 
 func recreateByMistake(s *shop) {
-	s.do(manager, "saved in", "backup", "run", "shop_pg")
+	s.do(manager, "backed up", "backup", "run", "shop_pg")
 	lastGood := strings.Fields(s.do(manager, "", "backup", "ls", "--format", "{{json .Time}}", "shop_pg"))[0]
 	s.do(manager, "", "stack", "rm", "--volumes", "shop")
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	for range 3 {
-		s.do(manager, "saved in", "backup", "run", "shop_pg")
+		s.do(manager, "backed up", "backup", "run", "shop_pg")
 	}
 	proofs := s.do(manager, "", "volume", "history", "--format", "{{if eq .Kind `backup`}}[{{.Verified}}]{{end}}", "shop_pg")
 	if got := strings.Join(strings.Fields(proofs), ""); got != "[][][][healthy]" {
@@ -150,7 +150,7 @@ func recoverFiveServices(s *shop) {
 		s.writeValue(v[0], v[1], v[2])
 	}
 	s.do(manager, "", "exec", "--all", "shop_shard", "--", "sh", "-c", "echo $SLOT >/data/value")
-	s.do(manager, "shop_shard-2: saved in offsite", "backup", "run", "--all")
+	s.do(manager, "shop_shard-2: backed up", "backup", "run", "--all")
 	for _, n := range slices.Clone(s.Nodes) {
 		s.must(s.Kill(n))
 	}

@@ -63,7 +63,7 @@ func (vs *Service) stoodStill(volumes []string, since time.Time) error {
 	writes := func(v record.Volume) bool { return slices.Contains(volumes, v.Name) && !v.ReadOnly }
 	for _, r := range vs.Users(volumes...) {
 		if slices.ContainsFunc(r.Volumes, writes) && (r.State.Status == container.StateRunning || r.State.StartedAt.After(since)) {
-			return errkind.Conflict("container %s ran meanwhile, so the files are not of one moment: try again", r.Name)
+			return errkind.Conflict("container %s ran meanwhile, so the copy is not crash-consistent: try again", r.Name)
 		}
 	}
 	return nil

@@ -89,9 +89,9 @@ type restorer struct {
 // restoreFlags gives a command the flags that say where a volume is restored.
 func restoreFlags(c daemon.Client, cmd *cobra.Command) *restorer {
 	r := &restorer{Client: c}
-	cmd.Flags().StringVar(&r.request.Node, "node", "", "Node to restore on (default: one that fits the services that miss the volume, else the one that is asked)")
+	cmd.Flags().StringVar(&r.request.Node, "node", "", "Node to restore on (default: one that the waiting services may run on, or else the node you are connected to)")
 	cmd.Flags().StringVar(&r.request.From, "from", "", fromUsage)
-	cmd.Flags().BoolVar(&r.request.Force, "replace", false, "Replace a volume that is in order; it is kept aside, and its tasks start again")
+	cmd.Flags().BoolVar(&r.request.Force, "replace", false, "Replace a healthy volume; its data is kept as a spare, and its tasks restart")
 	return r
 }
 
@@ -115,7 +115,7 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	if to.Replaces {
 		r.request.Node = to.NodeID
 		if err := r.Ask(cmd, http.MethodPost, volume.Path+"/adopt", r.request, &out); err != nil {
-			return fmt.Errorf("volume %s is restored on %s, but its services do not know: %w: run \"skein volume adopt %[1]s %[2]s\"", name, to.Node, err)
+			return fmt.Errorf("volume %s is restored on %s, but its services were not switched to it: %w: run \"skein volume adopt %[1]s %[2]s\"", name, to.Node, err)
 		}
 	}
 	if out.Replaces || len(out.Users) > 0 { // not if the former copy has come back meanwhile
@@ -140,7 +140,7 @@ func (r *restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
 	if used.Node == restored.Node {
 		argument = restored.NodeID
 	}
-	note := fmt.Sprintf("This is a second copy, on %s. Service %s goes on with the one on %s. To start it on this one: skein volume adopt %s %s",
+	note := fmt.Sprintf("This is a second copy, on %s. Service %s keeps using the one on %s. To switch to the restored copy: skein volume adopt %s %s",
 		nodeName(restored, both), used.Users[0], nodeName(used, both), v.Name, argument)
 	fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(note))
 }

@@ -24,9 +24,9 @@ func backupCommand(d daemon.Client) *cobra.Command {
 	var pause backupPause
 	var node string
 	cmd := &cobra.Command{
-		Use: "backup [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Save the files of a volume", Args: cobra.ExactArgs(2),
+		Use: "backup [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Export a volume to a tar archive", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: completeVolume(d, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
-		Long:              "Save the files of a volume as a tar archive in zstd; FILE may be - for standard output. A manager finds the volume on any node.\nThe file is not encrypted. " + destination.BucketHelp,
+		Long:              "Export a volume to a zstd-compressed tar archive; FILE may be - for standard output. A manager finds the volume on any node.\nThe file is not encrypted. " + destination.BucketHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var in destination.Folder
 			var name string
@@ -64,10 +64,10 @@ func backupCommand(d daemon.Client) *cobra.Command {
 
 func restoreCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Make a volume of a backup, and start its service on it", Args: cobra.ExactArgs(2),
+		Use: "restore [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Restore a volume from a tar archive, and start its service on it", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: completeVolume(d, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
-		Long: "Make a volume of a backup or of any tar archive, plain or in gzip or zstd; FILE may be - for standard input.\n" +
-			"Asked on a manager, it takes the place of a volume that is missing or whose node is gone, and the tasks that wait for that start.\n" + destination.BucketHelp,
+		Long: "Restore a volume from any tar archive, plain or compressed with gzip or zstd; FILE may be - for standard input.\n" +
+			"On a manager, the restored volume replaces one that is missing or whose node is gone, and the waiting tasks start.\n" + destination.BucketHelp,
 	}
 	r := restoreFlags(d, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

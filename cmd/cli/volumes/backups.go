@@ -25,16 +25,16 @@ import (
 
 // BackupsCommand is "skein backup": the backups that the cluster makes by itself.
 func BackupsCommand(d daemon.Client) *cobra.Command {
-	status := daemon.ListCommand(d, "Show how the backups of each volume are doing", endpoint.GetBackupStatus.Path, statusTable)
+	status := daemon.ListCommand(d, "Show the last and next backup of each volume, and any problem", endpoint.GetBackupStatus.Path, statusTable)
 	status.Use, status.Aliases = "status", nil
 	resume := &cobra.Command{
-		Use: "resume", Short: "Confirm that the cluster which this one was restored from is gone, and let backups go on", Args: cobra.NoArgs,
+		Use: "resume", Short: "Resume backups and failover after disaster recovery, once the original cluster is gone", Args: cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return d.Ask(cmd, http.MethodPost, endpoint.ResumeBackups.Path, nil, nil)
 		},
 	}
-	cmd := &cobra.Command{Use: "backup", Short: "Manage the backups that the cluster makes"}
+	cmd := &cobra.Command{Use: "backup", Short: "Manage scheduled backups and restore from them"}
 	cmd.AddCommand(targetCommand(d), status, listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d), getBackup(d), resume)
 	return cmd
 }
@@ -70,7 +70,7 @@ func completeBackedUp(d daemon.Client) cobra.CompletionFunc {
 
 func listBackups(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls [OPTIONS] [VOLUME]", Aliases: []string{"list"}, Short: "List what the targets have, the newest first", Args: cobra.MaximumNArgs(1),
+		Use: "ls [OPTIONS] [VOLUME]", Aliases: []string{"list"}, Short: "List backups, newest first", Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeBackedUp(d),
 	}
 	o := output.ListFlags(cmd)
@@ -98,11 +98,11 @@ func (s *selector) addSubjects(cmd *cobra.Command, all string) {
 
 func (s *selector) addChoice(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&s.at, "at", "", "Take the newest backup that is not later than a time (2026-05-01T14:00:00Z), or than so long ago (2h)")
-	f.StringVar(&s.Target, "target", "", "Look in this target (default: that of the volume, else all)")
-	f.StringVar(&s.From, "from", "", "Take a backup of this node's copy")
-	f.StringVar(&s.Cluster, "cluster", "", "Take a backup of the cluster with this ID")
-	f.StringVar(&s.keyFile, "recovery-key", "", "File of the recovery key, if the cluster's own key does not open the backup")
+	f.StringVar(&s.at, "at", "", "Use the newest backup at or before this time (2026-05-01T14:00:00Z), or at least this old (2h)")
+	f.StringVar(&s.Target, "target", "", "Look in this target (default: the volume's target, or all targets if it has none)")
+	f.StringVar(&s.From, "from", "", "Use a backup that was made on this node")
+	f.StringVar(&s.Cluster, "cluster", "", "Use a backup that was made by the cluster with this ID")
+	f.StringVar(&s.keyFile, "recovery-key", "", "Recovery key file, needed when the cluster's own key cannot decrypt the backup")
 }
 
 func (s *selector) selection(volumes []string) (_ backup.Selection, err error) {
@@ -130,7 +130,7 @@ func parseMoment(text string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("--at %q: want a time such as 2026-05-01T14:00:00Z, or an age such as 2h or 3d", text)
+	return time.Time{}, fmt.Errorf("--at %q is not a time: use a timestamp such as 2026-05-01T14:00:00Z, or an age such as 2h or 3d", text)
 }
 
 // act sends a request that takes as long as its work, prints what has come of it, and fails if any part has.
@@ -154,7 +154,7 @@ func act(d daemon.Client, cmd *cobra.Command, path string, request any) error {
 
 func runBackups(d daemon.Client) *cobra.Command {
 	var s selector
-	cmd := &cobra.Command{Use: "run [OPTIONS] [VOLUME...]", Short: "Make backups now, and wait for them", ValidArgsFunction: completeBackedUp(d)}
+	cmd := &cobra.Command{Use: "run [OPTIONS] [VOLUME...]", Short: "Back up now, and wait for the result", ValidArgsFunction: completeBackedUp(d)}
 	s.addSubjects(cmd, "All volumes that have backups, and the cluster's state and images")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		s.Volumes = args
@@ -173,12 +173,12 @@ func verifyBackups(d daemon.Client) *cobra.Command {
 	var s selector
 	var r backup.Restore
 	cmd := &cobra.Command{
-		Use: "verify [OPTIONS] [VOLUME...] [-- COMMAND [ARG...]]", Short: "Prove a backup by starting its service on it", ValidArgsFunction: completeBackedUp(d),
+		Use: "verify [OPTIONS] [VOLUME...] [-- COMMAND [ARG...]]", Short: "Test a backup by restoring it and starting its service in isolation", ValidArgsFunction: completeBackedUp(d),
 		Long: "Restore a backup into scratch volumes, start the service's image on them without a network, and run its health check and then COMMAND.",
 	}
 	s.addSubjects(cmd, "All volumes that have backups")
 	s.addChoice(cmd)
-	cmd.Flags().StringVar(&r.Node, "node", "", "Node to try it on (default: the volume's)")
+	cmd.Flags().StringVar(&r.Node, "node", "", "Node to run the test on (default: the volume's node)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if dash := cmd.ArgsLenAtDash(); dash >= 0 && dash < len(args) {
 			args, r.Check = args[:dash], args[dash:]
@@ -195,16 +195,16 @@ func restoreBackups(d daemon.Client) *cobra.Command {
 	var s selector
 	var r backup.Restore
 	cmd := &cobra.Command{
-		Use: "restore [OPTIONS] [VOLUME...]", Short: "Bring volumes back, and start their services on them", ValidArgsFunction: completeBackedUp(d),
-		Long: "Bring volumes back from their newest backup, or from that of a time. What was there is kept aside, and the tasks start again.",
+		Use: "restore [OPTIONS] [VOLUME...]", Short: "Restore volumes from backups, and restart their services", ValidArgsFunction: completeBackedUp(d),
+		Long: "Restore volumes from their newest backup, or from an earlier one with --at.\nThe current data is kept as a spare volume, and the services restart on the restored data.",
 	}
 	s.addSubjects(cmd, "All volumes that have backups and no usable copy, and the images that exist only in the cluster")
 	s.addChoice(cmd)
-	cmd.Flags().StringVar(&r.As, "as", "", "Make a new volume of this name, and change nothing else")
-	cmd.Flags().StringVar(&r.Node, "node", "", "Node to restore on (default: the volume's, else one that fits its services)")
+	cmd.Flags().StringVar(&r.As, "as", "", "Restore into a new volume with this name, and change nothing else")
+	cmd.Flags().StringVar(&r.Node, "node", "", "Node to restore on (default: the volume's node, or another that its services may run on)")
 	cmd.Flags().BoolVar(&r.Together, "together", false, "Also restore the volumes that were saved together with a named one")
 	cmd.Flags().BoolVar(&r.Only, "only", false, "Restore only the named volumes, although others were saved with them")
-	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask")
+	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if r.Selection, err = s.selection(args); err != nil {
 			return err
@@ -220,7 +220,7 @@ func restoreBackups(d daemon.Client) *cobra.Command {
 func getBackup(d daemon.Client) *cobra.Command {
 	var s selector
 	cmd := &cobra.Command{
-		Use: "get [OPTIONS] VOLUME [PATH]", Short: "Print one file of a backup, all of it as a tar archive, or a dump", Args: cobra.RangeArgs(1, 2),
+		Use: "get [OPTIONS] VOLUME [PATH]", Short: "Download a backup (tar archive or database dump), or one file from it", Args: cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completeBackedUp(d),
 	}
 	s.addChoice(cmd)
@@ -234,7 +234,7 @@ func getBackup(d daemon.Client) *cobra.Command {
 			return err
 		}
 		if docker.Out().IsTerminal() {
-			return errors.New("this is data of any kind, and not for a terminal: send it to a file or a program")
+			return errors.New("a backup may contain binary data, so it is not printed to a terminal: redirect it to a file or a pipe")
 		}
 		content, err := d.Request(cmd, http.MethodPost, endpoint.ReadBackup.Path, nil, r)
 		if err != nil {
@@ -242,7 +242,7 @@ func getBackup(d daemon.Client) *cobra.Command {
 		}
 		defer content.Close()
 		if _, err := io.Copy(cmd.OutOrStdout(), content); err != nil {
-			return fmt.Errorf(`the backup has broken off, so what was printed is not whole: %w: see the daemon's log, and "skein backup verify"`, err)
+			return fmt.Errorf(`the download was interrupted, so the output is incomplete: %w: check the daemon's log, and test the backup with "skein backup verify"`, err)
 		}
 		return nil
 	}

@@ -22,16 +22,16 @@ func Commands(c daemon.Client) []*cobra.Command {
 	}
 	r := volume.Request{Force: true}
 	adopt := &cobra.Command{
-		Use: "adopt [--from NODE] VOLUME NODE", Short: "Say that a volume is on this node now", Args: cobra.ExactArgs(2), ValidArgsFunction: complete,
-		Long: `Make the data that a node has under a volume's name, or at the path of a bind, the one that tasks start on. Tasks that run on another copy
-end and start again on this one. The other copy is kept as a spare; nothing is deleted.`,
+		Use: "adopt [--from NODE] VOLUME NODE", Short: "Use the copy of a volume that is on a given node", Args: cobra.ExactArgs(2), ValidArgsFunction: complete,
+		Long: `Switch services to the data that NODE has under the volume's name, or at the path of a bind mount. Tasks that run on another copy
+restart on this one. The other copy is kept as a spare; nothing is deleted.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name, r.Node = args[0], args[1]
 			return decide(c, cmd, "adopt", r, "is")
 		},
 	}
 	reset := &cobra.Command{
-		Use: "reset [OPTIONS] VOLUME", Short: "Let the tasks of a volume start with an empty one", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+		Use: "reset [OPTIONS] VOLUME", Short: "Give up a lost volume, and start its tasks with an empty one", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
 		Long: "Give up a volume that tasks wait for, and let them start with an empty one. What a node still has of it is kept as a spare; nothing is deleted.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]

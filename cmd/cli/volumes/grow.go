@@ -18,7 +18,7 @@ import (
 
 func growCommand(d daemon.Client) *cobra.Command {
 	return &cobra.Command{
-		Use: "grow VOLUME SIZE", Short: "Have its driver make a cluster volume larger", Args: cobra.ExactArgs(2), Example: "  skein volume grow shop_pg 20G",
+		Use: "grow VOLUME SIZE", Short: "Expand a cluster volume (CSI, experimental)", Args: cobra.ExactArgs(2), Example: "  skein volume grow shop_pg 20G",
 		ValidArgsFunction: daemon.Complete(d, endpoint.ListCSIVolumes.Path, func(v docker.Volume) string { return v.Name }),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			size, err := units.RAMInBytes(args[1])
@@ -35,7 +35,7 @@ func growCommand(d daemon.Client) *cobra.Command {
 			if err := d.Ask(cmd, http.MethodPost, path+"/update", to, nil); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "Volume %s grows to %s: \"skein volume ls --cluster\" shows when it has.\n", v.Name, printable.Bytes(size))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "Expanding volume %s to %s. \"skein volume ls --cluster\" shows the new size when the driver is done.\n", v.Name, printable.Bytes(size))
 			return err
 		},
 	}

@@ -22,9 +22,9 @@ func moveCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mv [OPTIONS] VOLUME [VOLUME...] NODE", Short: "Move local volumes to another node; tasks of services follow", Args: cobra.MinimumNArgs(2),
 		ValidArgsFunction: completeVolume(d, completeNodes(d)),
-		Long: `Move local volumes to another node of the cluster. Ask a manager. Tasks of services that have the volumes are placed there from then on.
-Nothing may run with the volumes meanwhile, unless --live is given: then they are copied while their tasks run, and those stop only for the
-last changes. All volumes of the tasks go along.`,
+		Long: `Move local volumes to another node of the cluster. Run this against a manager. The services that use the volumes follow them.
+Stop those services first, or use --live: it copies the volumes while the tasks run, and stops the tasks only to copy the
+last changes. With --live, all volumes of those tasks move together.`,
 		Example: `  skein volume mv --live shop_pg worker2`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			move.Volumes, move.To = args[:len(args)-1], args[len(args)-1]
@@ -38,7 +38,7 @@ last changes. All volumes of the tasks go along.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&move.From, "from", "", "Node that has the volumes (default where services have them, or the one that is asked)")
+	cmd.Flags().StringVar(&move.From, "from", "", "Node that has the volumes (default: where services use them, or else the node you are connected to)")
 	cmd.Flags().BoolVar(&live, "live", false, "Copy while the tasks run, and stop them only for the last changes")
 	cmd.MarkFlagsMutuallyExclusive("from", "live")
 	return cmd
@@ -67,9 +67,9 @@ func moveRunning(d daemon.Client, cmd *cobra.Command, names []string, node strin
 func failoverCommand(d daemon.Client) *cobra.Command {
 	var r volume.Request
 	cmd := &cobra.Command{
-		Use: "failover [OPTIONS] VOLUME", Short: "Start the tasks of a volume on its standby copy", Args: cobra.ExactArgs(1),
+		Use: "failover [OPTIONS] VOLUME", Short: "Fail over to the standby copy of a volume", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: daemon.Complete(d, volume.Path, func(v volume.Volume) string { return v.Name }),
-		Long: `Make the standby copy of a volume the one that tasks start on, with those of all volumes that these tasks have. If the volume's node is up,
+		Long: `Restart the tasks of a volume on its standby copy. All volumes of those tasks fail over together. If the volume's node is up,
 this is a move, and nothing is lost. If it is gone, the command waits until that node has certainly stopped writing, and says how much time
 is lost. The old copy is kept as a spare.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -96,9 +96,9 @@ func printHandover(w io.Writer, h volume.Handover) {
 	case !h.Time.IsZero():
 		lines = append(lines, fmt.Sprintf("The data is as of %s: up to %v of writes are lost.", h.Time.Format(time.RFC3339Nano), volume.RoundLoss(h.Lost)))
 	case h.LeftBehind != "":
-		lines = append(lines, fmt.Sprintf("These volumes have all their writes. No task could run for %v.", stopped))
+		lines = append(lines, fmt.Sprintf("These volumes have all their writes. The tasks were stopped for %v.", stopped))
 	default:
-		lines = append(lines, fmt.Sprintf("Nothing is lost. No task could run for %v.", stopped))
+		lines = append(lines, fmt.Sprintf("Nothing is lost. The tasks were stopped for %v.", stopped))
 	}
 	if h.LeftBehind != "" {
 		lines = append(lines, fmt.Sprintf("WARNING: %s.", h.LeftBehind))

@@ -20,7 +20,7 @@ type backupPause struct {
 }
 
 func (p *backupPause) addFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&p.on, "pause", false, "Pause the containers that have the volume meanwhile, so that its files are of one moment")
+	cmd.Flags().BoolVar(&p.on, "pause", false, "Pause the volume's containers during the export, so that it is crash-consistent")
 	cmd.Flags().DurationVar(&p.limit, "pause-limit", checkup.DefaultPauseLimit, "End the pause after this time, and fail (implies --pause)")
 }
 
@@ -42,5 +42,5 @@ func (p *backupPause) explain(err error) error {
 	case time.Since(p.began) >= p.limit:
 		return fmt.Errorf("%w: the backup took longer than its pause may last (%v): use a faster destination, or raise --pause-limit", err, p.limit)
 	}
-	return fmt.Errorf("%w: the backup broke off, as it does when the daemon ends, or a container with the volume starts or is unpaused: try again", err)
+	return fmt.Errorf("%w: the backup was interrupted, probably because the daemon stopped, or a container with the volume was started or unpaused: try again", err)
 }

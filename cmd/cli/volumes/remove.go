@@ -64,7 +64,7 @@ func ExtendPrune(c daemon.Client, cmd *cobra.Command) {
 		if names := would.Report.VolumesDeleted; len(names) > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "This deletes %s in:\n  %s\n", printable.Bytes(int64(would.Report.SpaceReclaimed)), printable.Text(strings.Join(names, "\n  ")))
 		} else if err == nil && all {
-			fmt.Fprintln(cmd.ErrOrStderr(), `There is nothing to delete. Spares and the volumes of services go only when you name them to "skein volume rm".`)
+			fmt.Fprintln(cmd.ErrOrStderr(), `There is nothing to delete. Prune keeps spares and the volumes of services: delete those with "skein volume rm".`)
 		}
 		return prune(cmd, args)
 	}

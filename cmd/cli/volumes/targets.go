@@ -40,13 +40,13 @@ func targetPath(name string) string {
 
 func targetCommand(d daemon.Client) *cobra.Command {
 	remove := &cobra.Command{
-		Use: "rm NAME", Aliases: []string{"remove"}, Short: "Forget a target; its backups stay where they are", Args: cobra.ExactArgs(1),
+		Use: "rm NAME", Aliases: []string{"remove"}, Short: "Remove a target; its backups are not deleted", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: daemon.Complete(d, endpoint.ListBackupTargets.Path, func(t backup.Target) string { return t.Name }),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.Ask(cmd, http.MethodDelete, targetPath(args[0]), nil, nil)
 		},
 	}
-	cmd := &cobra.Command{Use: "target", Short: "Name the places for backups"}
+	cmd := &cobra.Command{Use: "target", Short: "Manage backup targets: S3 buckets, directories and restic repositories"}
 	cmd.AddCommand(daemon.ListCommand(d, "List targets", endpoint.ListBackupTargets.Path, targetTable), setTargetCommand(d), remove)
 	return cmd
 }
@@ -58,8 +58,8 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set [OPTIONS] NAME s3://BUCKET/PREFIX/|DIRECTORY|restic:REPOSITORY", Short: "Add or replace a target", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: daemon.Complete(d, endpoint.ListBackupTargets.Path, func(t backup.Target) string { return t.Name }),
-		Long: "Add or replace a target. The cluster tries it, keeps its credentials, and from then on saves its own state and images there.\n" +
-			destination.BucketHelp + "\nFor restic: the password is that of RESTIC_PASSWORD or RESTIC_PASSWORD_FILE.",
+		Long: "Add or replace a target. The cluster tests it, stores its credentials, and from then on backs up its own state and images there.\n" +
+			destination.BucketHelp + "\nFor restic, the password is read from RESTIC_PASSWORD or RESTIC_PASSWORD_FILE.",
 		Example: `  skein backup target set --recovery-key recovery.key offsite s3://backups/shop/
   skein backup target set --recovery-key recovery.key --node nas1 --node nas2 nas /mnt/backup
   skein backup target set --recovery-key recovery.key --env B2_ACCOUNT_ID --env B2_ACCOUNT_KEY b2 restic:b2:backups:shop`,
@@ -86,11 +86,11 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&key, "recovery-key", "", "Public recovery key (age1…), or a file with it")
-	f.StringArrayVar(&t.Nodes, "node", nil, "Node that has the directory; name several for one that is down")
-	f.StringArrayVar(&env, "env", nil, "Variable of this environment that restic needs for its storage")
-	f.StringVar(&limit, "limit", "", "Send at most so many bytes a second, such as 10m")
+	f.StringArrayVar(&t.Nodes, "node", nil, "Node that has the directory; repeat it so that backups continue when one node is down")
+	f.StringArrayVar(&env, "env", nil, "Environment variable to pass to restic, such as a credential for its storage")
+	f.StringVar(&limit, "limit", "", "Upload bandwidth limit in bytes per second, such as 10m")
 	f.StringVar(&t.Schedule, "state-schedule", backup.DefaultClusterSchedule, `When the cluster's state and images are saved, or "off"`)
-	f.StringVar(&t.Keep, "state-keep", backup.DefaultKeep, "For how long, or how many of, the backups of the state stay")
+	f.StringVar(&t.Keep, "state-keep", backup.DefaultKeep, "Retention of the state's backups: an age or a number")
 	f.BoolVar(&t.NoClusterKey, "no-cluster-key", false, "Encrypt to the recovery key alone: the cluster cannot verify or restore without it")
 	return cmd
 }
@@ -113,7 +113,7 @@ func addCredentials(t *backup.Target, names []string) (err error) {
 	repository, isRestic := strings.CutPrefix(t.URL, destination.ResticScheme)
 	switch {
 	case !isRestic && len(names) > 0:
-		return errors.New("--env is for a repository of restic")
+		return errors.New("--env applies only to restic targets: leave it out")
 	case strings.HasPrefix(t.URL, destination.Scheme):
 		t.Account, err = destination.FindAccount()
 		return err
@@ -129,7 +129,7 @@ func addCredentials(t *backup.Target, names []string) (err error) {
 		password = strings.TrimSpace(text) // as restic reads the same file
 	}
 	if password == "" {
-		return errors.New("set RESTIC_PASSWORD or RESTIC_PASSWORD_FILE, and keep the password with the recovery key")
+		return errors.New("a restic target needs a password: set RESTIC_PASSWORD or RESTIC_PASSWORD_FILE, and keep the password with the recovery key")
 	}
 	t.Env = []string{"RESTIC_PASSWORD=" + password}
 	if strings.HasPrefix(repository, "s3:") {

@@ -101,18 +101,18 @@ func (h History) planOneRestore(from volume.Point, r Restore, planned []string) 
 	case r.Missing && h.allInOrder(named):
 		return h.planLeaving(from, named)
 	case hasRival:
-		plan.Refusal = fmt.Sprintf("it has backups of different data, and the newer need not be the better: choose one with --at %s or --at %s",
+		plan.Refusal = fmt.Sprintf("it has backups of different data, as after a reset, and the newer one may not be the one you want: choose one with --at %s or --at %s",
 			ExactTime(from), ExactTime(rival))
 	case r.Only && len(others)+len(taken) > 0:
 		apart := strings.Join(slices.Concat(others, taken), ", ")
-		plan.Notes = append(plan.Notes, apart+", which was saved with it, is of another moment afterwards")
+		plan.Notes = append(plan.Notes, apart+", which was saved with it, will be at a different point in time")
 	case len(taken) > 0:
 		plan.Volumes = named
-		plan.Refusal = fmt.Sprintf("it was last saved together with %s, which has a newer backup: add --at %s for both, or --only to mix the moments",
+		plan.Refusal = fmt.Sprintf("it was last saved together with %s, which has a newer backup: add --at %s for both, or --only to restore them to different points in time",
 			strings.Join(taken, ", "), ExactTime(from))
 	case len(others) > 0 && !r.Together:
 		plan.Volumes = named
-		plan.Refusal = fmt.Sprintf("%s also has %s, and the app may not start on volumes of different moments: add --together to restore all, or --only for just %s",
+		plan.Refusal = fmt.Sprintf("%s also has %s, and the app may not start on volumes from different points in time: add --together to restore all, or --only for just %s",
 			from, strings.Join(others, ", "), strings.Join(named, ", "))
 	}
 	return plan
@@ -123,7 +123,7 @@ func (h History) planLeaving(newest volume.Point, names []string) volume.Plan {
 	plan := volume.Plan{Action: volume.Restore, Volumes: names}
 	switch {
 	case h.isOfLiveData(newest):
-		plan.Skipped = "its data is in order; to go back in time, name it or add --at"
+		plan.Skipped = "its data is healthy; to go back in time, name it or add --at"
 	case newest.Kind == volume.DumpPoint: // A dump is always loaded into a new volume.
 		plan.Skipped = fmt.Sprintf(`it has started empty; unless you have loaded it, its dump is "skein backup get --at %s %s"`, ExactTime(newest), names[0])
 	default:
@@ -176,7 +176,7 @@ func (h History) lossOfRestore(from volume.Point) string {
 	}
 	missed := "what was written after " + from.Time.UTC().Format(time.RFC3339)
 	if diverged(live[0], from) {
-		missed = "the current data, which began anew,"
+		missed = "the current data, which was recreated or reset since,"
 	}
 	if live[0].State == volume.Ready {
 		return missed + " is not in the backup; it is kept as a spare"

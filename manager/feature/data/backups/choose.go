@@ -14,12 +14,12 @@ import (
 	"skein/runtime/errkind"
 )
 
-var errNothingSelected = errkind.NotFound(`nothing there has backups: see "skein backup status", or name volumes of "skein backup ls"`)
+var errNothingSelected = errkind.NotFound(`none of the selected volumes has backups: see "skein backup status", or name a volume from "skein backup ls"`)
 
 func checkSelection(sel backup.Selection) error {
 	ways := slices.DeleteFunc([]bool{len(sel.Volumes) > 0, sel.Stack != "", sel.All}, func(set bool) bool { return !set })
 	if len(ways) != 1 {
-		return errkind.Invalid("name volumes, a stack, or all")
+		return errkind.Invalid("choose exactly one of: volume names, --stack or --all")
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func (d *directory) Open(ctx context.Context, name string) (io.ReadCloser, error
 		return nil, err
 	}
 	if len(holders) == 0 {
-		return nil, errkind.NotFound("no node that answers has %s", d.Path(name))
+		return nil, errkind.NotFound("%s is on none of the target's reachable nodes: bring the others back", d.Path(name))
 	}
 	content, w := io.Pipe()
 	go func() {

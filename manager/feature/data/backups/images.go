@@ -52,7 +52,7 @@ func (s *saver) saveImages(ctx context.Context) (failed error) {
 		}
 		err := s.saveImage(ctx, img, name, nodes)
 		if err != nil && img.ForRollback { // No node may have it any more, and the services run without it.
-			s.run.Note = decision.OneLine("a rollback would lack its "+err.Error(), maxError)
+			s.run.Note = decision.OneLine("could not back up what a rollback needs: "+err.Error(), maxError)
 			continue
 		}
 		failed = errors.Join(failed, err)
@@ -123,7 +123,7 @@ func (b *Backups) restoreImages(ctx context.Context, sel backup.Selection) (outc
 		}
 		done := "restored"
 		if err != nil && img.ForRollback {
-			done, err = "not restored, so a rollback would lack it: "+err.Error(), nil
+			done, err = "not restored (only a rollback needs it): "+err.Error(), nil
 		}
 		outcomes = append(outcomes, outcome([]string{img.Name}, done, err))
 	}

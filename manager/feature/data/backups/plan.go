@@ -38,7 +38,7 @@ func (b *Backups) answerPlan(ctx context.Context, _ feature.Request, r backup.Re
 func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r restoration, err error) {
 	switch {
 	case request.As != "" && len(request.Volumes) != 1 || request.Check != nil:
-		return r, errkind.Invalid("another name is for one volume, and a check for verify")
+		return r, errkind.Invalid("--as needs exactly one volume, and only \"skein backup verify\" takes a check command")
 	case request.Together && (request.Only || request.As != ""):
 		return r, errkind.Invalid("--together restores all volumes of a backup: leave out --only and --as")
 	}
@@ -179,7 +179,7 @@ func (r *restoration) review(tx store.ReadTx, plan *volume.Plan) {
 	case svc != nil:
 		plan.Notes = append(plan.Notes, stateMismatches(tx, svc, *plan.Point)...)
 	case isGone && r.Node == "":
-		plan.Notes = append(plan.Notes, "no service has settings for it now; if one will have constraints, choose its node with --node")
+		plan.Notes = append(plan.Notes, "no service is configured for it now; if its service has placement constraints, choose a matching node with --node")
 	}
 	plan.Notes = append(plan.Notes, r.found.gaps()...)
 }
@@ -192,9 +192,9 @@ func loadSteps(dump volume.Point, svc *store.Service, inOrder bool) string {
 	}
 	load := fmt.Sprintf(`"skein backup get --at %s %s | skein exec -i %s -- PROGRAM"`, history.ExactTime(dump), name, service)
 	if inOrder {
-		return "its backup is a dump, which only its program reads: load it with " + load
+		return "its backup is a dump, which the database must load itself: load it with " + load
 	}
-	return fmt.Sprintf(`its backup is a dump, which only its program reads: let the service start empty with "skein volume reset %s", and then load the dump with %s`,
+	return fmt.Sprintf(`its backup is a dump, which the database must load itself: let the service start empty with "skein volume reset %s", and then load the dump with %s`,
 		name, load)
 }
 

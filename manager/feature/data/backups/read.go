@@ -54,16 +54,16 @@ func copyFile(w io.Writer, archive *tar.Reader, name string) error {
 		h, err := archive.Next()
 		switch {
 		case err == io.EOF:
-			return errkind.NotFound("it has no file %.200q", shown(name))
+			return errkind.NotFound("the backup has no file %.200q", shown(name))
 		case err != nil:
 			return err
 		case path.Clean(h.Name) != name:
 		case h.Typeflag == tar.TypeReg:
 			return copyFrom(archive)(w)
 		case h.Linkname != "":
-			return errkind.Invalid("%.200q is a link to %.200q: ask for that", shown(name), shown(h.Linkname))
+			return errkind.Invalid("%.200q is a link to %.200q: get that path instead", shown(name), shown(h.Linkname))
 		default:
-			return errkind.Invalid("%.200q is no regular file: leave the path out, and unpack the archive", shown(name))
+			return errkind.Invalid("%.200q is not a regular file: leave the path out, and unpack the archive", shown(name))
 		}
 	}
 }

@@ -73,7 +73,7 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	}
 	adopted, err := b.Adopt(context.WithoutCancel(ctx), adoptions...)
 	if err != nil {
-		return "", fmt.Errorf(`%s, but its services do not know: %w: run "skein volume adopt VOLUME %s"`, done, err, to.Node)
+		return "", fmt.Errorf(`%s, but its services were not switched to it: %w: run "skein volume adopt VOLUME %s"`, done, err, to.Node)
 	}
 	if len(adopted) > 0 && len(adopted[0].Kept) > 0 {
 		done += "; the copy on " + strings.Join(adopted[0].Kept, ", ") + " is kept as a spare"

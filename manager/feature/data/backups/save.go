@@ -69,7 +69,7 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 	err := b.Store.View(func(tx store.ReadTx) {
 		var t *target
 		if t, refused = findTarget(tx, j.To); refused == nil && t.held(tx) {
-			refused = errkind.Conflict("no backup is made in %s: %s", j.To, feature.HeldAdvice)
+			refused = errkind.Conflict("backups to %s are on hold: %s", j.To, feature.HeldAdvice)
 		} else if refused == nil {
 			s.shelf = b.open(t)
 		}
@@ -84,7 +84,7 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 		since := run.Started
 		switch {
 		case scheduled && before.interrupted() && s.madeSince(ctx, before.Save.Tried):
-			run.Note = "the run before had made it"
+			run.Note = "the interrupted run had already made this backup"
 			since = before.Save.Tried
 		case j.service == nil:
 			err = s.saveState(ctx)
@@ -224,7 +224,7 @@ func (s *saver) saveSnapshot(ctx context.Context, c backuppb.NodeBackupsClient, 
 	}
 	moment := time.Unix(0, first.Moment.GetTime())
 	if moment.Before(asked) || time.Until(moment) > time.Minute { // with a time far ahead it would stay the newest for ever
-		return errkind.Invalid("it dates its snapshot %s, which cannot be", moment.UTC().Format(time.RFC3339))
+		return errkind.Invalid("it reports the snapshot time %s, which cannot be right", moment.UTC().Format(time.RFC3339))
 	}
 	s.run.Paused = max(s.run.Paused, time.Duration(first.Moment.GetPaused()))
 	for i := range p.volumes {

@@ -72,7 +72,7 @@ func (s shelf) put(ctx context.Context, n backup.Name, write func(io.Writer) err
 	defer cancelCheck()
 	files, err := s.List(ctx, n.File())
 	if err == nil && !slices.Contains(files, destination.File{Name: n.File(), Size: sent}) {
-		err = errkind.DataLoss("the target has taken %s, and does not list it with its %d bytes", n.File(), sent)
+		err = errkind.DataLoss("the target accepted %s, but does not list it with its %d bytes: check the target's storage", n.File(), sent)
 		return 0, errors.Join(err, s.Remove(ctx, n.File()))
 	}
 	return sent, err

@@ -53,7 +53,7 @@ func (s *state) interrupted() bool {
 func (s *state) begin(run backup.Run) {
 	for i, r := range s.Runs {
 		if r.Ended.IsZero() && r.Verify == run.Verify {
-			s.Runs[i].Ended, s.Runs[i].Error = run.Started, "it was interrupted, as by a change of the leader"
+			s.Runs[i].Ended, s.Runs[i].Error = run.Started, "it was interrupted, probably by a leader change"
 		}
 	}
 	s.Runs = slices.Insert(s.Runs[:min(len(s.Runs), keptRuns-1)], 0, run)

@@ -54,7 +54,7 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 	case st.Save.Error != "":
 		s.Problem = "the last backup has failed: " + st.Save.Error
 	case !due.IsZero() && now.After(due.Add(minOverdue)) && now.After(after(j.Schedule, j.Timezone, due)):
-		s.Problem = fmt.Sprintf("the backup that was due at %s is not made yet: runs in %s take too long, or hang", due.UTC().Format(time.RFC3339), j.To)
+		s.Problem = fmt.Sprintf("the backup that was due at %s is overdue: backups to %s are too slow or stuck, so check that target and its --limit", due.UTC().Format(time.RFC3339), j.To)
 	case st.Verify.Error != "":
 		s.Problem = "the last verification has failed: " + st.Verify.Error
 	case st.Unremoved != "":
@@ -95,12 +95,12 @@ func Collect(set *metric.Set, tx store.ReadTx) {
 		labels := []string{"kind", string(s.Kind), "name", s.Name, "target", s.Target}
 		set.Add("skein_backup_ok", "1 unless a backup has failed, is overdue or is held.", metric.Bool(s.Problem == ""), labels...)
 		set.Add("skein_backup_last_timestamp_seconds", "When the last good backup began; 0: never.", seconds(s.Last), labels...)
-		set.Add("skein_backup_verified_timestamp_seconds", "When a backup last proved itself; 0: never.", seconds(s.Verified), labels...)
+		set.Add("skein_backup_verified_timestamp_seconds", "When a backup was last verified; 0: never.", seconds(s.Verified), labels...)
 		for _, run := range s.Runs {
 			if !run.Verify && run.Started.Equal(s.Last) {
 				set.Add("skein_backup_size_bytes", "What the last good backup has added to its target.", float64(run.Size), labels...)
 				set.Add("skein_backup_duration_seconds", "How long the last good backup took.", run.Ended.Sub(run.Started).Seconds(), labels...)
-				set.Add("skein_backup_pause_seconds", "How long the app stood still for the last good backup.", run.Paused.Seconds(), labels...)
+				set.Add("skein_backup_pause_seconds", "How long the app was paused for the last good backup.", run.Paused.Seconds(), labels...)
 			}
 		}
 	}

@@ -91,7 +91,7 @@ func everyTarget(string) bool { return true }
 // gaps returns a sentence for each target whose backups the survey lacks.
 func (s survey) gaps() (notes []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.unlisted)) {
-		notes = append(notes, fmt.Sprintf("the backups in %s are not known: %v", name, s.unlisted[name]))
+		notes = append(notes, fmt.Sprintf("the backups in %s could not be listed: %v", name, s.unlisted[name]))
 	}
 	return notes
 }

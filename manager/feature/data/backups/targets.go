@@ -43,7 +43,7 @@ func (t *target) held(tx store.ReadTx) bool { return feature.Held(tx, t.Generati
 func findTarget(tx store.ReadTx, name string) (*target, error) {
 	doc := targets.Get(tx, name)
 	if doc.Version == 0 {
-		return nil, errkind.NotFound(`there is no target %.100s: an admin names it with "skein backup target set"`, name)
+		return nil, errkind.NotFound(`there is no target %.100s: an admin can add it with "skein backup target set"`, name)
 	}
 	return &doc.Value, nil
 }
@@ -92,17 +92,17 @@ func checkTarget(t *backup.Target) (err error) {
 	case !isBucket && !isRestic && !path.IsAbs(t.URL):
 		return fmt.Errorf("%.200q: want s3://BUCKET/PREFIX/, an absolute path, or restic:REPOSITORY", t.URL)
 	case path.IsAbs(t.URL) != (len(t.Nodes) > 0):
-		return fmt.Errorf("a directory needs --node, and nothing else takes it")
+		return fmt.Errorf("a directory needs --node, and other targets do not accept it")
 	case isBucket != (t.Account != destination.Account{}):
-		return fmt.Errorf("a bucket needs an account, and nothing else takes one")
+		return fmt.Errorf("an S3 bucket needs credentials, and other targets do not accept them")
 	case t.Account.SessionToken != "":
-		return fmt.Errorf("the key has a session token, and would expire: make one that lasts")
+		return fmt.Errorf("these credentials have a session token and would expire: use a long-lived access key")
 	case isRestic != hasPassword:
-		return fmt.Errorf("a repository of restic needs RESTIC_PASSWORD, and nothing else takes it")
+		return fmt.Errorf("a restic repository needs RESTIC_PASSWORD, and other targets do not accept it")
 	case isRestic && t.NoClusterKey:
-		return fmt.Errorf("the password opens a repository of restic, so the cluster can always read it")
+		return fmt.Errorf("the cluster stores restic's password and can always read the repository: leave out --no-cluster-key")
 	case t.Limit < 0:
-		return fmt.Errorf("the limit is below zero")
+		return fmt.Errorf("--limit must not be negative")
 	case isBucket:
 		t.URL = strings.TrimSuffix(t.URL, "/") + "/"
 		_, _, err = destination.ParseBucket(t.URL)
@@ -194,7 +194,7 @@ func (b *Backups) removeTarget(ctx context.Context, r feature.Request) (struct{}
 		}
 		for _, j := range jobs(tx) {
 			if j.service != nil && j.To == r.Ref {
-				return errkind.Conflict("target %s has the backups of volume %s: change that in service %s first", r.Ref, j.Volume, j.service.Name)
+				return errkind.Conflict("target %s is still used by volume %s: change the backup setting of service %s first", r.Ref, j.Volume, j.service.Name)
 			}
 		}
 		forgetStates(tx, r.Ref, nil)

@@ -14,7 +14,7 @@ import (
 // stallLimit ends a transfer in which no byte has moved for so long, and any other request to a target.
 const stallLimit = 10 * time.Minute
 
-var errStalled = errkind.Unavailable("nothing has moved for %v: the target or the node hangs", stallLimit)
+var errStalled = errkind.Unavailable("nothing was transferred for %v: check the target, the node and the network between them", stallLimit)
 
 // resticBacklog is how long restic may upload within a limit without reading, while it empties its buffers.
 func resticBacklog(limit int64) time.Duration {

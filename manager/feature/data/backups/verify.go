@@ -32,7 +32,7 @@ import (
 )
 
 func errNoPolicy(j *job) error {
-	return errkind.NotFound("no service has a backup for volume %.200s: give it one with x-skein: {backup: {to: TARGET}}", j.Volume)
+	return errkind.NotFound("volume %.200s has no backup setting: add x-skein: {backup: {to: TARGET}} to the volume in the Compose file, and deploy", j.Volume)
 }
 
 // runNow makes backups outside their schedules.
@@ -40,9 +40,9 @@ func (b *Backups) runNow(ctx context.Context, _ feature.Request, sel backup.Sele
 	list, err := b.selectedJobs(sel)
 	for _, j := range list {
 		run, err := b.runInTurn(ctx, j)
-		done := fmt.Sprintf("saved in %s: %s", j.To, units.HumanSize(float64(run.Size)))
+		done := fmt.Sprintf("backed up %s to %q", units.HumanSizeWithPrecision(float64(run.Size), 3), j.To)
 		if run.Paused > 0 {
-			done += fmt.Sprintf(", the app stood still for %v", printable.Duration(run.Paused))
+			done += fmt.Sprintf(" (app paused for %v)", printable.Duration(run.Paused))
 		}
 		outcomes = append(outcomes, runOutcome(j, run, done, err))
 	}
@@ -73,7 +73,7 @@ func runOutcome(j *job, run backup.Run, done string, err error) backup.Outcome {
 
 func (b *Backups) verifyNow(ctx context.Context, _ feature.Request, r backup.Restore) (outcomes []backup.Outcome, _ error) {
 	if r.As != "" {
-		return nil, errkind.Invalid("a verification keeps no volume: restore it under another name")
+		return nil, errkind.Invalid("a verification keeps no volume: to keep one, use \"skein backup restore --as\"")
 	}
 	list, err := b.selectedJobs(r.Selection)
 	for _, j := range slices.DeleteFunc(list, (*job).isState) {
@@ -100,7 +100,7 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 		run.Files = point.Files()
 		run.Note = fmt.Sprintf("%s: %s", point, proof.words)
 		if err := b.markVerified(ctx, found, point, proof.how); err != nil {
-			run.Note += decision.OneLine("; the target could not be told: "+err.Error(), maxError)
+			run.Note += decision.OneLine("; the result could not be recorded in the target: "+err.Error(), maxError)
 		}
 		return nil
 	}
@@ -126,7 +126,7 @@ func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.
 			return proof{}, errkind.Invalid("it is a dump, which is not started, so no check can run")
 		}
 		err := found.shelves[point.Target].get(ctx, nameOf(point.Members[0]), r.Key, func(dump io.Reader) error { return copyFrom(dump)(io.Discard) })
-		return proof{volume.ProofOpened, "the dump opens and is whole; it was not loaded"}, err
+		return proof{volume.ProofOpened, "the dump is readable and complete; it was not loaded into a database"}, err
 	}
 	var nodes []*store.Node
 	var err error

@@ -20,7 +20,7 @@ func allowAlways(*volumeSet, primary, time.Time) error { return nil }
 
 func allowUnlessRisky(set *volumeSet, source primary, writesUntil time.Time) error {
 	if why := set.manualFailoverReason(source, writesUntil); why != "" {
-		return errkind.Precondition("%s. To fail over all the same, add --force", why)
+		return errkind.Precondition("%s. To fail over anyway, add --force", why)
 	}
 	return nil
 }

@@ -95,6 +95,6 @@ func (s *volumeSet) describeFailover(name string, f failover) string {
 	if spare == nil {
 		return ""
 	}
-	return fmt.Sprintf(`it has failed over at %s. What was written after %s is only in the spare copy on node %s. When you miss nothing, run "skein volume rm --force --node %[3]s %s"`,
+	return fmt.Sprintf(`it has failed over at %s. What was written after %s is only in the spare copy on node %s. Once you no longer need those writes, run "skein volume rm --force --node %[3]s %s"`,
 		formatTime(f.At), formatTime(f.Time), spare.Hostname, spare.Name)
 }

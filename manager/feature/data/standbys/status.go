@@ -156,7 +156,7 @@ func (s *volumeSet) copyProblem(source primary, now time.Time) string {
 	case s.bindWithData() != "":
 		return "it cannot fail over: " + bindAdvice(s.bindWithData())
 	case last.Node != "" && now.Sub(last.Time) > s.policy.MaxLoss:
-		return fmt.Sprintf("its standby copy is from %s, and max-loss is %v: the rounds take too long, or hang", formatTime(last.Time), s.policy.MaxLoss)
+		return fmt.Sprintf("its standby copy is from %s, and max-loss is %v: copying is too slow or stuck", formatTime(last.Time), s.policy.MaxLoss)
 	case s.failsOverAutomatically() && s.policy.MaxLoss <= s.policy.Failover:
 		return fmt.Sprintf("it can never fail over by itself: a silent node may write for the %v of its lease, and max-loss is %v. Raise max-loss", s.policy.Failover, s.policy.MaxLoss)
 	}
@@ -201,6 +201,6 @@ func Collect(set *metric.Set, tx store.ReadTx) {
 		set.Add("skein_standby_ok", "1 unless a standby copy has a problem.", metric.Bool(s.Problem == ""), "volume", s.Volume)
 		set.Add("skein_standby_timestamp_seconds", "The moment that a standby copy has; 0: there is none.", float64(max(0, s.Time.Unix())), "volume", s.Volume)
 		set.Add("skein_standby_sent_bytes", "What the last round has sent.", float64(s.Sent), "volume", s.Volume)
-		set.Add("skein_standby_pause_seconds", "How long the app stood still for the last round.", s.Paused.Seconds(), "volume", s.Volume)
+		set.Add("skein_standby_pause_seconds", "How long the app was paused for the last round.", s.Paused.Seconds(), "volume", s.Volume)
 	}
 }
