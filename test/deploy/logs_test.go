@@ -22,7 +22,7 @@ func TestKeptLogsAndAudit(t *testing.T) {
 		t.Errorf("a reader sees another stack:\n%s", out)
 	}
 	u.run(reader+"skein grep needle --stack logsb", 1, "needs the role read:logsb")
-	u.run(reader+"skein audit", 1, "needs the role admin")
+	u.run(reader+"skein audit", 1, "only admins can read the audit log")
 	u.run(reader+"skein service rm logsb_job", 1, "may not")
 
 	const audit = "skein audit 'logs[ab]|hunter2' --format '{{.Author}}|{{.Object}}|{{.Request}}|{{.Status}}'"

@@ -284,7 +284,7 @@ func (a *accessLab) fromLaptop(t *testing.T) {
 	a.laptop.run(t, "docker service update -d --mount-add type=bind,src="+a.dir+",dst=/host shop_web", 1, "may not use path")
 	a.admin.run(t, "docker service create -d --replicas 0 --name admins --mount src=shop_host,dst=/h,volume-opt=type=none,volume-opt=o=bind,volume-opt=device="+a.dir+" "+a.image, 0)
 	a.laptop.run(t, "docker service update -d --mount-add src=shop_host,dst=/host shop_web", 1, "volume-driver:local")
-	a.laptop.run(t, "docker swarm join-token manager", 1, "needs the role admin")
+	a.laptop.run(t, "docker swarm join-token manager", 1, "only admins can manage the cluster and its join tokens")
 	a.laptop.run(t, "docker events --since 1h --until "+exactlyNow(), 0, "user deny ann", "author=user ann, name=shop_web")
 
 	sh := a.admin.with("DOCKER_HOST=", "NO_PROXY=*", "PATH="+a.dir+"/bin:"+os.Getenv("PATH"))

@@ -65,7 +65,7 @@ func Check(r *http.Request, route *Route, user *api.User, cluster Cluster, conta
 	rule, ok := ruleOf(r.Method, *route)
 	// HTTP/2 leads to the builder, past the routes.
 	if !ok || r.ProtoMajor != 1 || q.route.OnContainer() && container == nil {
-		return nil, q.denied("%s %.200s: that needs the role admin", r.Method, r.URL.Path)
+		return nil, q.refuseRoute()
 	}
 	if err := rule.allow(q); err != nil {
 		return nil, err
@@ -75,29 +75,6 @@ func Check(r *http.Request, route *Route, user *api.User, cluster Cluster, conta
 		return nil, nil
 	}
 	return func(o Object) bool { return rule.show(q, o) }, nil
-}
-
-func (q *request) denied(format string, args ...any) error {
-	return errkind.Denied("user %s may not "+format, append([]any{q.user.Name}, args...)...)
-}
-
-// needRole returns an error unless the user has a role, deploy or read, for the stack that an object is in.
-func (q *request) needRole(role, stack, what string) error {
-	switch {
-	case q.user.MayDeploy(stack), role == api.UserRead && q.user.MayRead(stack):
-		return nil
-	case stack == "":
-		return q.denied("do this with %s: it is in no stack (label %s)", what, api.StackLabel)
-	}
-	return q.denied("do this with %s: that needs the role %s:%s", what, role, stack)
-}
-
-// needGrant returns an error unless the user has the grant.
-func (q *request) needGrant(kind, name string) error {
-	if q.user.Granted(kind, name) {
-		return nil
-	}
-	return q.denied("use %s %q: an admin allows it with: skein user update %s --grant-add %q", kind, name, q.user.Name, kind+":"+name)
 }
 
 // readFromLeader returns the whole answer of a route without {id}, whatever the user may see of it.

@@ -23,7 +23,7 @@ func runBackups(q *request) error {
 	}
 	return withBody(q, func(sel *backup.Selection) error {
 		if sel.All {
-			return q.denied("back up the whole cluster: that needs the role admin. Name a volume, or use --stack")
+			return fmt.Errorf("%w: name a volume, or use --stack", q.onlyAdmins("back up the whole cluster"))
 		}
 		if sel.Stack != "" {
 			if err := q.needRole(api.UserDeploy, sel.Stack, "stack "+sel.Stack); err != nil {

@@ -186,7 +186,7 @@ func createData(kind string) func(*request) error {
 
 func (q *request) checkNewData(kind string, s *swarm.SecretSpec) error {
 	if s.Driver != nil && s.Driver.Name != "" {
-		return q.denied("use a secret driver: that needs the role admin")
+		return q.onlyAdmins("use a secret driver")
 	}
 	return q.checkNew(kind, s.Name, s.Labels)
 }
@@ -214,11 +214,11 @@ func (q *request) checkNetwork(n *network.CreateRequest) error {
 		return err
 	}
 	if n.Driver != "overlay" || n.Ingress || n.ConfigOnly || n.ConfigFrom != nil && n.ConfigFrom.Network != "" {
-		return q.denied("create other networks than plain overlay networks: that needs the role admin")
+		return q.onlyAdmins("create a network that is not a plain overlay network")
 	}
 	for key := range n.Options {
 		if key != "encrypted" && key != "com.docker.network.driver.mtu" {
-			return q.denied("set the network option %s: that needs the role admin", key)
+			return q.onlyAdmins("set the network option %s", key)
 		}
 	}
 	if n.IPAM != nil {

@@ -1,9 +1,6 @@
 package access
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/moby/moby/api/types/container"
 
 	"skein/manager/api"
@@ -145,14 +142,6 @@ func followEvents(q *request) error {
 
 func anyDeployer(q *request) error { return q.needDeployer("ask registries") }
 
-// needDeployer returns an error unless the user may deploy some stack.
-func (q *request) needDeployer(action string) error {
-	if slices.ContainsFunc(q.user.Roles, func(role string) bool { return strings.HasPrefix(role, api.UserDeploy) }) {
-		return nil
-	}
-	return q.denied("%s: that needs the role deploy", action)
-}
-
 // hidden refuses with "not found": docker inspect tries all kinds of objects, and stops at any other error.
 func hidden(q *request) error {
 	return errkind.NotFound("%.200s not found: only admins see %s", q.route.Ref, q.route.Kind)
@@ -203,7 +192,7 @@ func createExec(q *request) error {
 	}
 	return withBody(q, func(b *body) error {
 		if b.Privileged {
-			return q.denied("exec with --privileged: that needs the role admin")
+			return q.onlyAdmins("exec with --privileged")
 		}
 		return nil
 	})

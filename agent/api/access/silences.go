@@ -1,6 +1,8 @@
 package access
 
 import (
+	"fmt"
+
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/endpoint"
@@ -26,7 +28,7 @@ func addSilence(q *request) error {
 // stackToSilence returns the stack of the user that an object is, or belongs to.
 func (q *request) stackToSilence(object string) (string, error) {
 	if object == "" {
-		return "", q.denied("silence all alerts: that needs the role admin. Name a stack or a service")
+		return "", fmt.Errorf("%w: name a stack or a service", q.onlyAdmins("silence all alerts"))
 	}
 	// A host, or a volume with a name of its own, shows its stack only in its alert.
 	alerts, err := readFromLeader(q.ctx, q.Features, endpoint.ListAlerts, "all=true")

@@ -36,7 +36,7 @@ func (q *request) checkSpec(spec *swarm.ServiceSpec, stack string) error {
 	task := &spec.TaskTemplate
 	cs := task.ContainerSpec
 	if cs == nil || task.PluginSpec != nil || task.NetworkAttachmentSpec != nil || task.Runtime != "" && task.Runtime != swarm.RuntimeContainer {
-		return q.denied("deploy other services than those of containers")
+		return q.onlyAdmins("deploy a service that is not made of containers")
 	}
 	if len(task.Networks)+len(cs.Secrets)+len(cs.Configs) > maxReferences {
 		return errkind.Invalid("service %s has more than %d networks, secrets and configs", spec.Name, maxReferences)
@@ -92,7 +92,7 @@ func (c *specCheck) networks(list []swarm.NetworkAttachmentConfig) {
 		o := c.use("network", n.Target)
 		list[i].Target = o.id
 		if len(n.DriverOpts) > 0 {
-			c.add(c.denied("set driver options on network %s: that needs the role admin", n.Target))
+			c.add(c.onlyAdmins("set driver options on network %s", n.Target))
 		}
 		// On a shared network an alias could take another stack's clients. Stack deploy always adds the service's short name.
 		for _, alias := range n.Aliases {
@@ -169,7 +169,7 @@ func (c *specCheck) privileges(cs *swarm.ContainerSpec) {
 		c.need("security", "selinux")
 	}
 	if s := p.CredentialSpec; s != nil && *s != (swarm.CredentialSpec{}) {
-		c.add(c.denied("use a credential spec: that needs the role admin"))
+		c.add(c.onlyAdmins("use a credential spec"))
 	}
 }
 
@@ -226,10 +226,10 @@ func (c *specCheck) mount(m mount.Mount) {
 		c.bind(m)
 	case mount.TypeTmpfs:
 		if o := m.TmpfsOptions; o != nil && slices.Contains(slices.Concat(o.Options...), "dev") {
-			c.add(c.denied("mount a tmpfs with the option dev: that needs the role admin"))
+			c.add(c.onlyAdmins("mount a tmpfs with the option dev"))
 		}
 	default:
-		c.add(c.denied("use mounts of type %q: that needs the role admin", m.Type))
+		c.add(c.onlyAdmins("use mounts of type %q", m.Type))
 	}
 }
 
@@ -240,7 +240,7 @@ func (c *specCheck) bind(m mount.Mount) {
 		o = *m.BindOptions
 	}
 	if o.Propagation == mount.PropagationShared || o.Propagation == mount.PropagationRShared {
-		c.add(c.denied("share mounts with the host (%s): that needs the role admin", o.Propagation))
+		c.add(c.onlyAdmins("share mounts with the host (%s)", o.Propagation))
 	}
 	private := o.Propagation == "" || o.Propagation == mount.PropagationPrivate || o.Propagation == mount.PropagationRPrivate
 	if m.ReadOnly && private && !o.ReadOnlyNonRecursive && !c.user.Granted("path", m.Source) {
