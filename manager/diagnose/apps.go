@@ -84,7 +84,7 @@ func (s *service) lastChange() []Finding {
 	for _, c := range r.Changes {
 		changes = append(changes, c.Path) // no values: people pass findings on
 	}
-	fix := Fix{}.WithNote("The values: skein service history %s. If it worked before: skein rollback %s", quote(s.Spec.Name), quote(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name)))
+	fix := Fix{}.WithNote("To see the values: skein service history %s. If it worked before: skein rollback %s", quote(s.Spec.Name), quote(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name)))
 	var deploys []project.Deploy
 	if stack := s.Spec.Labels[stackLabel]; stack != "" && s.get("/skein/deploys?stack="+url.QueryEscape(stack), &deploys) == nil {
 		if change := variableChangeAt(deploys, r.CreatedAt); change != nil {
@@ -118,7 +118,7 @@ func (c *cluster) whyStack(name string) (checkup.Answer, error) {
 		return c.State == health.Healthy || c.ObjectType != "service" && !slices.ContainsFunc(app.Conditions, func(o health.Condition) bool { return o.Cause == c.Subject() })
 	}))
 	if app.State == health.Healthy && checkup.HasProblem(a.Findings) {
-		a.State = "its tasks run, but a closer look has found problems"
+		a.State = "its tasks are running, but there are problems"
 	}
 	return a, nil
 }
@@ -139,7 +139,7 @@ func (c *cluster) whyRoute(address string) (checkup.Answer, error) {
 			r := slices.MaxFunc(routes, func(a, b route.Status) int { return len(a.Path) - len(b.Path) })
 			c.asked = r.Name
 			a, err := c.whyService(r.ServiceID)
-			a.Name, a.State = r.Name, fmt.Sprintf("leads to service %s: %s", r.Service, a.State)
+			a.Name, a.State = r.Name, fmt.Sprintf("routed to service %s: %s", r.Service, a.State)
 			return a, err
 		}
 	}

@@ -27,7 +27,7 @@ func (c *cluster) checkBackups() (found []Finding) {
 			what, fix = "volume "+s.Name, run("skein backup run {}", s.Name)
 		}
 		if s.Problem != "" {
-			found = append(found, about(what, problem("backup", fix.WithNote("Remove the cause first."), "%s", s.Problem))...)
+			found = append(found, about(what, problem("backup", fix.WithNote("Fix the cause first."), "%s", s.Problem))...)
 		}
 		if s.Spared.Count > 0 {
 			fix := run("skein volume history {}", s.Name).WithNote("Delete the files that you no longer need from the target.")
@@ -45,7 +45,7 @@ func (c *cluster) checkBackups() (found []Finding) {
 		}
 	}
 	if bare != nil {
-		fix := Fix{}.WithNote(`Name a place with "skein backup target set", and give each volume "x-skein: {backup: {to: TARGET}}".`)
+		fix := Fix{}.WithNote(`Add a backup target with "skein backup target set", and give each volume "x-skein: {backup: {to: TARGET}}".`)
 		found = append(found, about("cluster", advice("no-backup", fix, "volumes that services use have no backup").With(bare...))...)
 	}
 	targets := list[backup.Target](c, endpoint.ListBackupTargets.Path+"?check=true")

@@ -85,7 +85,7 @@ func (c *cluster) refused(err error) []Finding {
 	if !reason.Is(err, reason.NoLeader) {
 		return nil
 	}
-	f := problem("quorum", Fix{}, "the cluster has no leader and takes no changes")
+	f := problem("quorum", Fix{}, "the cluster has no leader and accepts no changes")
 	managers := orZero(c.report("").Member).Managers
 	for _, addr := range slices.Sorted(maps.Keys(managers)) {
 		if why := managers[addr]; why != "" {
@@ -141,7 +141,7 @@ func (c *cluster) checkQuorum() []Finding {
 	up, fix := len(managers)-len(away), run("skein swarm join-token manager").WithNote("It prints the command with which a further machine joins.")
 	switch {
 	case len(managers) == 1 && len(workers) >= 2:
-		return about("cluster", advice("quorum-margin", run("skein node promote {} {}", c.ref(workers[0]), c.ref(workers[1])), "1 of %d nodes is a manager: when it fails, the cluster takes no changes", len(c.nodes)))
+		return about("cluster", advice("quorum-margin", run("skein node promote {} {}", c.ref(workers[0]), c.ref(workers[1])), "1 of %d nodes is a manager: if it fails, the cluster accepts no changes", len(c.nodes)))
 	case !health.LacksQuorumMargin(len(managers), up):
 		return nil
 	case len(away) > 0:
@@ -149,7 +149,7 @@ func (c *cluster) checkQuorum() []Finding {
 	case len(workers) > 0:
 		fix = run("skein node promote {}", c.ref(workers[0]))
 	}
-	return about("cluster", problem("quorum-margin", fix, "%d of %d managers are up: when one more fails, the cluster takes no changes", up, len(managers)))
+	return about("cluster", problem("quorum-margin", fix, "%d of %d managers are up: if one more fails, the cluster loses its quorum", up, len(managers)))
 }
 
 // checkCoverage keeps a new cluster from looking tested: nodes have tunnels to all others only while a port is published.
@@ -160,7 +160,7 @@ func (e *examination) checkCoverage() []Finding {
 	if len(e.nodes) < 2 || slices.ContainsFunc(e.services, publishes) {
 		return nil
 	}
-	return about("cluster", advice("unchecked", Fix{}.WithNote("Once a service publishes a port, all paths are."), "VXLAN and the path MTU were only checked between nodes that have a tunnel already"))
+	return about("cluster", advice("unchecked", Fix{}.WithNote("All node pairs are checked once a service publishes a port."), "VXLAN and the path MTU were only checked between nodes that have a tunnel already"))
 }
 
 func (e *examination) checkServices() []Finding {

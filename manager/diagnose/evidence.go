@@ -116,12 +116,12 @@ func (s *service) checked(probes int, tasks []*inquiry) []string {
 		list = append(list, "backups", fmt.Sprintf("errors and latency of the last %d requests to routes", h.Traffic.Requests))
 	}
 	if probes > 0 {
-		list = append(list, fmt.Sprintf("%d requests of its own through the nodes", probes))
+		list = append(list, fmt.Sprintf("%d test requests through the nodes", probes))
 	}
 	if i := slices.IndexFunc(tasks, func(q *inquiry) bool { return q.err != nil }); i >= 0 {
 		list = append(list, fmt.Sprintf("but not the inside of %s (%v)", s.taskName(tasks[i].task), tasks[i].err))
 	} else if len(tasks) > 0 {
-		list = append(list, fmt.Sprintf("limits, mounts, look-ups, connections and logs of %d of %d running tasks", len(tasks), len(s.running)))
+		list = append(list, fmt.Sprintf("limits, mounts, DNS lookups, connections and logs of %d of %d running tasks", len(tasks), len(s.running)))
 	}
 	return list
 }

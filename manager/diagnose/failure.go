@@ -21,7 +21,7 @@ func (s *service) exitFailure(t api.Task, log string) Finding {
 	code := orZero(t.Status.ContainerStatus).ExitCode
 	switch {
 	case t.Status.State == swarm.TaskStateComplete:
-		return problem("exits", s.update("--restart-condition on-failure").WithNote("A server must stay in the foreground instead."), "the program ends with exit code 0, and is started again each time")
+		return problem("exits", s.update("--restart-condition on-failure").WithNote("Use that for a one-off task. If it is a server, run it in the foreground instead."), "the program exits with code 0, and is restarted each time")
 	case why == reason.ProbeNotRun:
 		fix := s.update("--health-cmd {}", need("COMMAND")).WithNote("It is run by /bin/sh of the image. Or: --no-healthcheck")
 		return problem("health-command", fix, "the command of the health check cannot be run in the image")
@@ -35,15 +35,15 @@ func (s *service) exitFailure(t api.Task, log string) Finding {
 	case why == reason.OutOfMemory:
 		return s.outOfMemory("out-of-memory", "it", t)
 	case spec.ReadOnly && strings.Contains(log, "read-only file system"):
-		return problem("read-only", s.writableRoot(), "the program writes to its read-only root file system, and exits with %d", code)
+		return problem("read-only", s.writableRoot(), "the program tried to write to its read-only root file system, and crashed (exit code %d)", code)
 	case limit.Pids > 0 && containsAny(log, "resource temporarily unavailable", "can't fork", "cannot fork"):
-		return problem("pids-limit", s.update("--limit-pids {}", 4*limit.Pids), "the program reaches its limit of %d processes and threads, and exits with %d", limit.Pids, code)
+		return problem("pids-limit", s.update("--limit-pids {}", 4*limit.Pids), "the program reached its limit of %d processes and threads, and crashed (exit code %d)", limit.Pids, code)
 	}
 	var fix Fix
 	if containsAny(log, "environ", "is not set", "must be set", "not specified", "unbound variable", "parameter not set") {
-		fix = s.update("--env-add {}", need("SETTING")).WithNote("SETTING is the NAME=VALUE that its log asks for.")
+		fix = s.update("--env-add {}", need("SETTING")).WithNote("Its log suggests a missing environment variable: give it as SETTING, in the form NAME=VALUE.")
 	}
-	return problem("crash", fix, "the program exits with %d", code)
+	return problem("crash", fix, "the program crashed (exit code %d)", code)
 }
 
 // startFailure explains a task that its node could not start. A name that the node sends counts only if the spec has it too.
@@ -68,7 +68,7 @@ func (s *service) startFailure(t api.Task) Finding {
 			}
 		}
 	case reason.PortTaken:
-		return problem("port-taken", s.republish(why.Name).WithNote("Or end what has the port."), "port %s is taken on node %s", why.Name, host)
+		return problem("port-taken", s.republish(why.Name).WithNote("Or stop the program that uses the port."), "port %s is taken on node %s", why.Name, host)
 	case reason.DiskFull:
 		return problem("disk", freeDisk(host), "the disk of node %s is full", host)
 	case reason.CommandPlatform, reason.ImagePlatform:
@@ -76,7 +76,7 @@ func (s *service) startFailure(t api.Task) Finding {
 	case reason.ImageMissing, reason.RegistryLogin, reason.RegistryCA, reason.RegistryPlain, reason.RegistryTrouble:
 		return s.pullFailure(spec.Image, why.Code, host)
 	case reason.UnknownUser:
-		fix := s.update("--user {}", "65534:65534").WithNote("That is nobody; numbers need no entry in the image.")
+		fix := s.update("--user {}", "65534:65534").WithNote("65534 is the user nobody. A numeric user needs no entry in the image.")
 		return problem("user", fix, "the image does not know the user or a group of %q", spec.User)
 	case reason.CPULimit:
 		most := cpus(s.byID[t.NodeID].Description.Resources.NanoCPUs)
@@ -98,7 +98,7 @@ func (s *service) startFailure(t api.Task) Finding {
 		}
 		return problem("command", s.update("--entrypoint {}", need("PROGRAM")).WithNote(script), "the command is missing in the image, or cannot be executed")
 	}
-	return problem("start", s.update("--force").WithNote("It tries again: remove the cause first."), "node %s cannot run the task", host)
+	return problem("start", s.update("--force").WithNote("Fix the cause first: this command only retries."), "node %s cannot run the task", host)
 }
 
 // missingInterpreter explains a script that is there, and whose first line names a program that is not.
@@ -140,7 +140,7 @@ func (s *service) pullFailure(image string, why reason.Code, host string) Findin
 	case reason.RegistryLogin:
 		fix := run("printf %s {} | skein registry login --password-stdin --username {} {}", need("PASSWORD"), need("ACCOUNT"), registry).
 			WithNote("Some registries answer the same to a misspelt name.")
-		return problem("registry-login", fix, "registry %s wants a valid login for %s", registry, image)
+		return problem("registry-login", fix, "registry %s needs a valid login for %s", registry, image)
 	case reason.RegistryCA:
 		return problem("registry-tls", run("install -D -m 644 {} {}", need("CA_FILE"), dir+"/ca.crt").On(host), "node %s does not trust the certificate of registry %s", host, registry)
 	case reason.RegistryPlain:

@@ -59,7 +59,7 @@ func (q *inquiry) checkLog(known []Finding) []Finding {
 	if len(lines) == 0 || !q.ailing && count < often {
 		return nil
 	}
-	f := advice("log", Fix{}.WithNote("All of it: skein logs %s", quote(q.Spec.Name)), "%s reports errors, in %d of its last %d lines", q.taskName(q.task), count, len(q.log))
+	f := advice("log", Fix{}.WithNote("Full log: skein logs %s", quote(q.Spec.Name)), "%s reports errors, in %d of its last %d lines", q.taskName(q.task), count, len(q.log))
 	f.Logs = lines
 	return []Finding{f}
 }

@@ -84,7 +84,7 @@ func (c *cluster) checkNetworks() (found []Finding) {
 		}
 	}
 	return append(found, tunnels.blame(func(host, peers string) Finding {
-		return problem("firewall", openPort(host, addr, "udp", port), "nothing passes UDP port %s between %s and %s: overlay networks and published ports lose requests", port, host, peers)
+		return problem("firewall", openPort(host, addr, "udp", port), "traffic is blocked on UDP port %s between %s and %s: overlay networks and published ports lose requests", port, host, peers)
 	})...)
 }
 
@@ -103,7 +103,7 @@ func (c *cluster) checkGossip(nodes []swarm.Node) []Finding {
 	return paths.blame(func(host, peers string) Finding {
 		n := byName[host]
 		port := c.report(n.ID).Member.Port
-		return advice("firewall", openPort(host, n.Status.Addr, "udp", port), "nothing passes UDP port %d between %s and %s: gossip falls back to TCP, and finds dead nodes later", port, host, peers)
+		return advice("firewall", openPort(host, n.Status.Addr, "udp", port), "traffic is blocked on UDP port %d between %s and %s: gossip falls back to TCP, and finds dead nodes later", port, host, peers)
 	})
 }
 

@@ -101,10 +101,10 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 	case why == reason.CertificateRefused, why == reason.CertificateExpired:
 		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, why)
 	case why == reason.HostUnreachable:
-		f.Cause += ": the machine is off or cut off"
+		f.Cause += ": the machine is off or unreachable"
 		f.Fix = f.Fix.WithNote("Look at its power, network and firewall first.")
 	default:
-		f.Cause += ": the machine takes connections, but its daemon hangs"
+		f.Cause += ": the machine accepts connections, but its daemon hangs"
 	}
 	waiting := "Services with volumes there"
 	for _, name := range c.volumesToFailOver(n.ID) {

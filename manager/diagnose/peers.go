@@ -78,7 +78,7 @@ func (q *inquiry) checkLookups() []Finding {
 	case first != "" && !strings.Contains(first, "."):
 		f.Cause += ": " + q.explainLocalName(first)
 	case len(networks) > 0 && !slices.ContainsFunc(networks, func(a swarm.NetworkAttachmentConfig) bool { return !q.network(a).Internal }):
-		f.Cause += ": all its networks are internal, so it has no way out"
+		f.Cause += ": all its networks are internal, so it has no internet access"
 	case len(servers) > 0:
 		f.Cause += fmt.Sprint(": it asks DNS servers of its own, ", servers)
 	}
@@ -119,7 +119,7 @@ func (q *inquiry) checkConnections() (found []Finding) {
 		found = append(found, advice("refused", Fix{}, "%d connections of %s have failed since its start", q.FailedConnects, name))
 	}
 	if q.stalls && len(q.Awaited) > 0 {
-		found = append(found, advice("awaited", Fix{}, "while requests wait, %s hears nothing from %s", name, q.describe(q.Awaited)))
+		found = append(found, advice("awaited", Fix{}, "while requests wait, %s gets no response from %s", name, q.describe(q.Awaited)))
 	}
 	if q.Backlog > 0 {
 		found = append(found, q.weigh(problem("backlog", Fix{}, "%s has not accepted %d connections: it hangs, or all its workers are busy", name, q.Backlog), nil))

@@ -80,7 +80,7 @@ func (s *service) checkListeners() (found []Finding) {
 		case len(open) > 0:
 			found = append(found, problem("target-port", retarget(open[0].Port()), "%s leads to port %d, but %s listens on %d", what, target, s.taskName(t), open[0].Port()))
 		default:
-			found = append(found, problem("target-port", configure, "%s leads to port %d, but %s listens on none", what, target, s.taskName(t)))
+			found = append(found, problem("target-port", configure, "%s leads to port %d, but %s listens on no port", what, target, s.taskName(t)))
 		}
 	}
 	for _, p := range ports {
@@ -112,7 +112,7 @@ func (s *service) unreachable(t api.Task) Finding {
 	if t.Status.State == swarm.TaskStateStarting {
 		return problem("target-port", fix, "a task is not ready, because it has not opened the port of a route")
 	}
-	return problem("target-port", fix, "a task does not listen where a route leads")
+	return problem("target-port", fix, "a task does not listen on the port of its route")
 }
 
 func (s *service) checkRoutes() (found []Finding) {

@@ -201,7 +201,7 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 			reached = append(reached, o)
 		} else if len(found) == 0 {
 			fix := Fix{}.WithNote("Open ports 80 and 443 in its firewall. If no client calls it: skein node update --label-add %s=off %s", route.LabelNodes, quote(s.ref(o.node)))
-			found = append(found, problem("node-closed", fix, "node %s takes no connections for %s: %v", hostname(o.node), r, failed))
+			found = append(found, problem("node-closed", fix, "node %s accepts no connections for %s: %v", hostname(o.node), r, failed))
 		}
 	}
 	if len(reached) == 0 {

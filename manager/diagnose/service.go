@@ -101,7 +101,7 @@ func (s *service) isJob() bool {
 func (s *service) update(flags string, args ...any) Fix {
 	fix := run("skein service update "+flags+" {}", append(args, s.Spec.Name)...)
 	if stack := s.Spec.Labels[stackLabel]; stack != "" {
-		fix = fix.WithNote("Change the file of stack %s too.", stack)
+		fix = fix.WithNote("Make the same change in the Compose file of stack %s, or the next deploy undoes it.", stack)
 	}
 	return fix
 }
@@ -109,7 +109,7 @@ func (s *service) update(flags string, args ...any) Fix {
 func (s *service) state() string {
 	state := fmt.Sprintf("tasks running: %d", len(s.running))
 	if r := s.Spec.Mode.Replicated; r != nil {
-		state = fmt.Sprintf("%d of %d replicas run", len(s.running), orZero(r.Replicas))
+		state = fmt.Sprintf("%d of %d replicas running", len(s.running), orZero(r.Replicas))
 	}
 	if h := s.health().State; h == health.Degraded || h == health.Down {
 		state += "; " + string(h)
@@ -135,11 +135,11 @@ func (s *service) check() []Finding {
 	}
 	switch u := orZero(s.UpdateStatus); {
 	case u.State == swarm.UpdateStatePaused && len(found) == 0:
-		found = append(found, problem("update-paused", s.update("--force").WithNote("Or go back: skein service rollback %s", quote(s.Spec.Name)), "%s", u.Message))
+		found = append(found, problem("update-paused", s.update("--force").WithNote("Or roll back: skein service rollback %s", quote(s.Spec.Name)), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackPaused && len(found) == 0:
 		found = append(found, problem("update-paused", s.update("--force"), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackCompleted:
-		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was taken back: %s", u.Message))
+		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was rolled back: %s", u.Message))
 	}
 	return about("service "+s.Spec.Name, slices.Concat(s.checkMembers(), found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
 }
@@ -204,7 +204,7 @@ func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
 			f.Cause += "; the update is paused"
 			forward := f.Fix.Command
 			if f.Fix = run("skein service rollback {}", s.Spec.Name); forward != "" {
-				f.Fix = f.Fix.WithNote("Or go forward: %s", forward)
+				f.Fix = f.Fix.WithNote("Or fix the new version: %s", forward)
 			}
 		}
 		if i := slices.IndexFunc(found, func(o Finding) bool { return o.Cause == f.Cause }); i >= 0 {
@@ -265,7 +265,7 @@ func (s *service) checkCron() (found []Finding, last [][]api.Task) {
 		}
 		r := slices.MaxFunc(started, func(a, b cronjob.Run) int { return cmp.Compare(a.Number, b.Number) })
 		if r.State == cronjob.Failed {
-			found = append(found, problem("cron", run("skein cron run {}", s.Spec.Name).WithNote("Remove the cause first."), "run %d failed: %s", r.Number, r.Reason))
+			found = append(found, problem("cron", run("skein cron run {}", s.Spec.Name).WithNote("Fix the cause first."), "run %d failed: %s", r.Number, r.Reason))
 		}
 		for _, t := range where(slices.Concat(s.slots...), func(t api.Task) bool { return t.ID == r.Tasks[len(r.Tasks)-1] }) {
 			last = append(last, []api.Task{t})

@@ -23,7 +23,7 @@ services:
 `)
 	u.run("skein deploy", 0)
 	u.run("skein status --filter app=kiosk", 0, "healthy", "2/2", "http://kiosk.test", "revision 1")
-	u.await("skein why https://kiosk.test/cart?x=1", "leads to service kiosk_web", "No problem found", "requests of its own", "1 of 1 running tasks")
+	u.await("skein why https://kiosk.test/cart?x=1", "routed to service kiosk_web", "No problem found", "test requests through the nodes", "1 of 1 running tasks")
 	u.run("skein status kiosk_web --format {{.Traffic.Requests}}.", 0, "0.")
 	u.await("skein logs kiosk", "serving v1", "serving v2")
 	for _, verb := range []string{"status", "why", "logs", "restart", "rollback"} {
@@ -78,8 +78,8 @@ func TestServerWithoutATaskIsDown(t *testing.T) {
 	t.Cleanup(func() { u.try("skein service rm idle-ended idle-nowhere") })
 	u.run(fmt.Sprintf(`skein service create -d --name idle-ended -p %d:8080 --restart-condition on-failure --entrypoint /app $APP:v1 exit 0 &&
 		skein service create -d --name idle-nowhere -p %d:8080 --mode global --constraint node.labels.none==1 $APP:v1`, u.port(), u.port()), 0)
-	u.await("skein status idle-ended", "down", "the program has ended")
-	u.await("skein status idle-nowhere", "down", "no node has one")
+	u.await("skein status idle-ended", "down", "the program has exited")
+	u.await("skein status idle-nowhere", "down", "not scheduled on any node")
 }
 
 func TestExecTakesAServiceBeforeThePrefixOfAnID(t *testing.T) {

@@ -77,9 +77,9 @@ func TestTrapsOfDeploy(t *testing.T) {
 	u.run("skein service inspect --pretty ${NAME}_web", 0, "DB_PASSWORD=hunter1", `\x1b[2J`)
 	u.run("skein stack history rollback", 1, "there is no deploy")
 
-	u.run("skein deploy --strict -f other.yaml", 1, "no service of stack "+name+" would stay", "nothing was changed")
+	u.run("skein deploy --strict -f other.yaml", 1, "would remove every service of stack "+name, "nothing was changed")
 	u.run("skein service inspect ${NAME}_web && ! skein service inspect ${NAME}_blog", 0)
-	u.run("skein plan -f other.yaml", 0, "warning: no service of stack")
+	u.run("skein plan -f other.yaml", 0, "warning: this deploy would remove every service of stack")
 	u.run("skein deploy --strict status", 1, "name of a new stack")
 	u.run("skein plan web", 0, "name of a new stack")
 	u.run("skein plan --strict ${NAME}-staging", 0)

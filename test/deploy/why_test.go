@@ -24,7 +24,7 @@ func TestWhyGivesCommandsThatWork(t *testing.T) {
 	u.awaitPage(u.url(0, port))
 	u.run("skein service update -d --route ailing.test:81,https=off ailing", 0)
 	mend("ailing", "target-port")
-	u.await("skein why ailing --filter check=target-port", "1 of 1 replicas run", "No problem found.")
+	u.await("skein why ailing --filter check=target-port", "1 of 1 replicas running", "No problem found.")
 
 	// The services of other tests have problems too.
 	u.await("rm -f bundle.json; skein doctor --offline --bundle bundle.json --filter 'object=service ailing' --filter 'check=no-*'", "no memory limit", "no health check")

@@ -39,7 +39,7 @@ func badMachines(t *testing.T) {
 		printf '#!/bin/sh\n[ "$1" != -r ] || exec echo 4.19.0\nexec /usr/bin/uname "$@"\n' | install /dev/stdin /usr/local/bin/uname; fallocate -l 3300M /var/filler`)
 	r.ann("skein machine add -y bob@d", false, "machine bob@d: its kernel 4.19.0 is too old: install Linux 5.15", "is full", "enlarge")
 	d.must("rm /usr/local/bin/uname /var/filler")
-	r.ann("skein machine add bob@d </dev/null", false, "found the cluster", "nothing was changed")
+	r.ann("skein machine add bob@d </dev/null", false, "create the cluster", "nothing was changed")
 	if _, hasWireGuard := d.try("ip link add probe type wireguard && ip link del probe"); hasWireGuard {
 		t.Log("this kernel has WireGuard, so the rig has no machine that cannot encrypt")
 	} else {
@@ -54,9 +54,9 @@ func badMachines(t *testing.T) {
 	r.boot("a", "203.0.113.1")
 	const add = "skein machine add -y root@a bob@d"
 	r.provider("tcp dport 2377")
-	r.ann(add+" --managers 2", false, "machine root@a does not reach TCP 2377 of machine bob@d", "security group")
+	r.ann(add+" --managers 2", false, "machine root@a cannot reach TCP 2377 of machine bob@d", "security group")
 	r.provider("udp dport 51840")
-	r.ann(add, true, "nothing passes UDP 51840 between a and d", "security group")
+	r.ann(add, true, "traffic is blocked on UDP 51840 between a and d", "security group")
 	r.provider("tcp dport 443")
 	r.ann(add, true, "machine bob@d does not answer this computer on TCP 443")
 	r.provider("")
@@ -71,7 +71,7 @@ func (r *rig) killed() {
 	const add = "skein machine add -y --name second --managers 2 root@b root@c"
 	for _, at := range []struct{ line, then string }{
 		{"MACHINE", "0"}, {"installing", "0.2"}, {"installing", "1.5"}, {"WireGuard", "3"}, {"WireGuard", "5"}, {"WireGuard", "1.5"},
-		{"founding", "0.1"}, {"joining", "0.2"}, {"joining", "0.6"}, {"Trying", "0.1"}, {"becoming", "0.1"},
+		{"creating", "0.1"}, {"joining", "0.2"}, {"joining", "0.6"}, {"Testing", "0.1"}, {"becoming", "0.1"},
 	} {
 		cmd := r.laptop.command(asAnn(add))
 		out, err := cmd.StdoutPipe()

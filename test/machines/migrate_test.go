@@ -166,7 +166,7 @@ func (r *rig) otherNode(a, old *machine) {
 
 // besideDocker makes the old host a node, while its Docker goes on with the Compose project.
 func (r *rig) besideDocker(old *machine) {
-	r.ann("skein machine add -y root@old", false, "have Docker leave")
+	r.ann("skein machine add -y root@old", false, "port 2377 is in use")
 	old.must("docker swarm leave --force")
 	r.ann("skein machine add -y root@old && skein service create -q --name beside --constraint node.hostname==old -p 9100:80 --stop-signal KILL bb:1 httpd -f -h /etc", true)
 	const all = "skein net check; for url in a:9100/hosts old:9100/hosts old:9005; do curl -fsS -m 5 http://$url; done"

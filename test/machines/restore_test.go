@@ -35,7 +35,7 @@ func restoreFromLaptop(t *testing.T) {
 	b.must("! ufw status | grep -F 203.0.113.4")
 
 	r.interrupt(restore, "restoring")
-	r.interrupt(restore, "to follow")
+	r.interrupt(restore, "to reconnect")
 	said := r.ann(restore, true, "orders")
 	if strings.Contains(said, "uploads") {
 		t.Error("the survivor's volume is said to need restoring")

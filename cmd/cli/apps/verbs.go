@@ -57,7 +57,7 @@ func find(d daemon.Client, cmd *cobra.Command, name string) (t target, _ error) 
 	}
 	switch {
 	case t.stack && named != nil:
-		return t, fmt.Errorf(`both a stack and a service are named %s: use the verbs of "skein stack" or "skein service"`, name)
+		return t, fmt.Errorf(`both a stack and a service are named %s: use the subcommands of "skein stack" or "skein service"`, name)
 	case !t.stack && named == nil:
 		return t, unknownName{name, spelling.Hint(name, names)}
 	}
@@ -76,7 +76,7 @@ func delegate(cmd, to *cobra.Command, args ...string) error {
 func copyFlags(cmd, to *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if to.Flags().Lookup(f.Name) == nil {
-			err = fmt.Errorf("--%s does not go with a service", f.Name)
+			err = fmt.Errorf("--%s cannot be used with a service", f.Name)
 		} else if err == nil {
 			err = to.Flags().Set(f.Name, f.Value.String())
 		}
@@ -127,7 +127,7 @@ func ExtendRestart(d daemon.Client, restart *cobra.Command) {
 	restart.Short = "Restart containers, services or stacks"
 	orApp(d, restart, func(cmd *cobra.Command, t target) error {
 		if cmd.Flags().NFlag() > 0 {
-			return errors.New("--signal and --timeout do not go with a service, which has a stop signal and a grace period of its own")
+			return errors.New("--signal and --timeout cannot be used with a service, which has a stop signal and a grace period of its own")
 		}
 		for _, s := range t.services {
 			if t.stack && isJob(s.Spec) {
@@ -146,8 +146,8 @@ func ExtendRestart(d daemon.Client, restart *cobra.Command) {
 func ScaleCommand(d daemon.Client, serviceScale *cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "scale SERVICE|STACK=REPLICAS...", Short: "Set the replicas of a service or stack", Args: cobra.MinimumNArgs(1), ValidArgsFunction: complete(d),
-		Long: "Set the replicas of a service or stack. Of a stack, only the services with routes that write to no volume change.\n" +
-			"The next deploy returns to the file's numbers.",
+		Long: "Set the replicas of a service or stack. For a stack, this scales only the services that have a route and write to no volume.\n" +
+			"The next deploy restores the replica counts of the Compose file.",
 	}
 	cmd.Flags().BoolP("detach", "d", false, "Do not wait for the tasks")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -188,7 +188,7 @@ func webTier(spec swarm.ServiceSpec) bool {
 // RollbackCommand is "rollback".
 func RollbackCommand(d daemon.Client, docker *command.DockerCli, serviceRollback *cobra.Command) *cobra.Command {
 	cmd := deploy.RollbackCommand(d)
-	cmd.Use, cmd.Short, cmd.ValidArgsFunction = "rollback [OPTIONS] STACK|SERVICE", "Return a stack or service to an earlier revision", complete(d)
+	cmd.Use, cmd.Short, cmd.ValidArgsFunction = "rollback [OPTIONS] STACK|SERVICE", "Roll a stack or service back to an earlier revision", complete(d)
 	ofStack := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch t, err := find(d, cmd, args[0]); {

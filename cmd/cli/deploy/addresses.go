@@ -92,7 +92,7 @@ func routeURL(r route.Route, certificates []certificate.Status) string {
 		scheme = "https"
 	}
 	if r.Maintenance {
-		notes = append(notes, "shows its maintenance page")
+		notes = append(notes, "in maintenance mode")
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%s://%s (%s)", scheme, r, strings.Join(notes, "; ")), " ()")
 }

@@ -59,7 +59,7 @@ func (r *run) offerCertificates(services []swarm.Service, all []certificate.Stat
 	}
 	names, agreed := printable.Line(strings.Join(hosts, ", ")), false
 	if r.hostsBefore != nil && slices.ContainsFunc(hosts, func(h string) bool { return !r.hostsBefore[h] }) {
-		agreed, _ = output.Confirm(r.cmd, "\nNo certificate covers "+names+". Let's Encrypt gives them for free, once the names point at the nodes.\n"+
+		agreed, _ = output.Confirm(r.cmd, "\nNo certificate covers "+names+". Let's Encrypt issues free HTTPS certificates once the DNS records point at the nodes.\n"+
 			"Do you accept its terms ("+letsEncryptTerms+"), and want certificates for all routes?") // an interrupt is no yes
 	}
 	if !agreed {
@@ -77,7 +77,7 @@ func (r *run) offerCertificates(services []swarm.Service, all []certificate.Stat
 		}
 	}
 	if err != nil {
-		fmt.Fprintf(r.cmd.ErrOrStderr(), "WARNING: order certificates: %s\n", printable.Text(err.Error()))
+		fmt.Fprintf(r.cmd.ErrOrStderr(), "WARNING: could not order certificates: %s\n", printable.Text(err.Error()))
 	}
 	for _, c := range all {
 		if slices.Contains(hosts, c.Name) && c.State == certificate.Failed {

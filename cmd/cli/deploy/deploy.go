@@ -15,7 +15,7 @@ import (
 	"skein/manager/api/project"
 )
 
-const exitCodes = "\n\nExit code: 0 succeeded, 1 failed, 2 rolled back. Ctrl-C detaches; the deploy goes on."
+const exitCodes = "\n\nExit code: 0 succeeded, 1 failed, 2 rolled back. Ctrl-C only detaches: the deploy continues."
 
 // Commands returns deploy, plan, apply, preview and env.
 func Commands(c daemon.Client) []*cobra.Command {
@@ -24,12 +24,12 @@ func Commands(c daemon.Client) []*cobra.Command {
 
 func deployCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "deploy [OPTIONS] [NAME]", Short: "Deploy a Compose file, and wait for the verdict", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
-		Long:    "Build and deploy a Compose file as the stack NAME, by default named as in docker compose." + exitCodes,
+		Use: "deploy [OPTIONS] [NAME]", Short: "Deploy a Compose file, and wait for the result", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
+		Long:    "Build and deploy a Compose file as the stack NAME. The default name is the one that docker compose would use." + exitCodes,
 		Example: "  skein deploy\n  skein deploy -f compose.yaml -f prod.yaml --strict shop",
 	}
 	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags().withCredentialsFlag()
-	yes := cmd.Flags().BoolP("yes", "y", false, "Ask nothing on a terminal: remove services, deploy what does not fit, and do not offer certificates")
+	yes := cmd.Flags().BoolP("yes", "y", false, "Do not prompt: remove services that are not in the files, deploy even if tasks do not fit, and do not offer certificates")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		source, err := f.openToDeploy(r, args)
 		if err != nil {
@@ -87,7 +87,7 @@ func removesService(c project.Change) bool { return c.Kind == "service" && c.Act
 func confirm(cmd *cobra.Command, removes bool) error {
 	question, declined := "\nDeploy anyway?", "nothing was changed"
 	if removes {
-		question = "\nThis removes services. Go on?"
+		question = "\nThis removes services. Continue?"
 		declined += "; --prune=false keeps services that are not in the files"
 	}
 	yes, err := output.Confirm(cmd, question)

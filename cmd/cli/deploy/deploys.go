@@ -84,7 +84,7 @@ func inspectCommand(c daemon.Client) *cobra.Command {
 
 func attachCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "attach [OPTIONS] DEPLOY|STACK", Short: "Watch a deploy, and wait for its verdict", Args: cobra.ExactArgs(1), ValidArgsFunction: completeStacks(c),
+		Use: "attach [OPTIONS] DEPLOY|STACK", Short: "Watch a deploy, and wait for its result", Args: cobra.ExactArgs(1), ValidArgsFunction: completeStacks(c),
 		Long: "Watch a deploy, or the newest of a stack, whoever started it." + exitCodes,
 	}
 	r := newRun(c, cmd).withWatchFlags()
@@ -100,7 +100,7 @@ func attachCommand(c daemon.Client) *cobra.Command {
 
 func cancelCommand(c daemon.Client) *cobra.Command {
 	return &cobra.Command{
-		Use: "cancel DEPLOY|STACK", Short: "End a deploy in progress, as if it had failed", Args: cobra.ExactArgs(1), ValidArgsFunction: completeStacks(c),
+		Use: "cancel DEPLOY|STACK", Short: "Cancel a deploy in progress, as if it had failed", Args: cobra.ExactArgs(1), ValidArgsFunction: completeStacks(c),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			d, err := newRun(c, cmd).find(args[0])
 			if err == nil {

@@ -134,7 +134,7 @@ func (r *run) awaitDrain(nodeID string) error {
 		name := printable.Line(node.Description.Hostname)
 		switch {
 		case node.Spec.Availability != swarm.NodeAvailabilityDrain:
-			return fmt.Errorf("the drain of node %s was called off: its availability is now %q", name, node.Spec.Availability)
+			return fmt.Errorf("the drain of node %s was cancelled: its availability is now %q", name, node.Spec.Availability)
 		case len(tasks) == 0:
 			fmt.Fprintf(r.cmd.ErrOrStderr(), "Node %s is drained.\n", name)
 			return nil

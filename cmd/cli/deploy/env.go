@@ -94,7 +94,7 @@ func (t *envTarget) change(change project.VariableChange) error {
 func envSetCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set [OPTIONS] NAME=VALUE...", Short: "Set variables, and roll them out", Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
-		Long:    "Store variables in the cluster, where they win over those of any folder." + rollsOut + exitCodes,
+		Long:    "Store variables in the cluster, where they override those from a local .env file or shell." + rollsOut + exitCodes,
 		Example: "  skein env set LOG_LEVEL=debug\n  skein env set --stack shop --previews STRIPE_KEY=sk_test_1",
 	}
 	target := envFlags(newRun(c, cmd).withStartFlags())

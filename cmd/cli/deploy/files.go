@@ -19,7 +19,7 @@ import (
 
 const strictUsage = "Refuse files with keys that would be ignored, and what looks like a mistake"
 
-const restoreUsage = `Give this secret the project's content, although "secret update" has replaced that`
+const restoreUsage = `Overwrite this secret with the project's value, even though "secret update" has rotated it`
 
 // files are the flags that say what is deployed.
 type files struct {
@@ -41,10 +41,10 @@ func fileFlags(cmd *cobra.Command) *files {
 	f, fs := readerFlags(cmd), cmd.Flags()
 	fs.StringArrayVarP(&f.in.Files, "file", "f", nil, `Compose file, or "-" for standard input (default compose.yaml and compose.override.yaml)`)
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
-	fs.BoolVar(&f.noBuild, "no-build", false, "Take the images as they are")
+	fs.BoolVar(&f.noBuild, "no-build", false, "Do not build images")
 	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
 	fs.BoolVar(&f.RegistryAuth, "with-registry-auth", false, "Send your logins to registries to the nodes")
-	fs.StringVar(&f.ResolveImage, "resolve-image", "always", "Ask what the tags of images mean: always, changed or never")
+	fs.StringVar(&f.ResolveImage, "resolve-image", "always", "Resolve image tags to digests: always, changed or never")
 	fs.StringArrayVar(&f.RestoreSecrets, "restore-secret", nil, restoreUsage)
 	f.preview.add(fs)
 	return f

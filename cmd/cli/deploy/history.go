@@ -29,7 +29,7 @@ func StackCommands(c daemon.Client) []*cobra.Command {
 }
 
 func historyCommand(c daemon.Client) *cobra.Command {
-	cmd := &cobra.Command{Use: "history [OPTIONS] STACK", Short: "List the revisions of a stack, with their verdicts", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "history [OPTIONS] STACK", Short: "List the revisions of a stack, with the result of each deploy", Args: cobra.ExactArgs(1)}
 	o := output.ListFlags(cmd)
 	table := output.Table[project.Deploy]{
 		Header: append([]string{"REVISION"}, deployTable.Header[2:]...),
@@ -100,7 +100,7 @@ func lockCommand(c daemon.Client, verb, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " STACK", Short: short, Args: cobra.ExactArgs(1)}
 	var lock project.Lock
 	if verb == "lock" {
-		cmd.Flags().StringVarP(&lock.Message, "message", "m", "", "Reason, for those whose deploys are refused")
+		cmd.Flags().StringVarP(&lock.Message, "message", "m", "", "Reason to show to anyone who tries to deploy")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := c.Ask(cmd, http.MethodPost, stackPath(args[0], verb), lock, nil)

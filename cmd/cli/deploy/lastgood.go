@@ -58,7 +58,7 @@ func (c *lastGoodClient) confirmUndoOfAdjustment(service string) error {
 	if !c.ask {
 		return nil
 	}
-	yes, err := output.Confirm(c.cmd, "Go on?")
+	yes, err := output.Confirm(c.cmd, "Continue?")
 	if yes || err != nil {
 		return err
 	}

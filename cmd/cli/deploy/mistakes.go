@@ -32,7 +32,7 @@ func (r *run) checkReplaces(o stack.Options, before map[string]swarm.Service, p 
 	if !p.Prune || len(before) == 0 || slices.ContainsFunc(p.Services, stays) {
 		return nil
 	}
-	return r.doubt(o.Strict, "no service of stack %s would stay: the files have none of %.500s. If they are another project's, give it a name of its own",
+	return r.doubt(o.Strict, "this deploy would remove every service of stack %s: the files have none of %.500s. If this is a different project, deploy it under another name",
 		o.Name, strings.Join(slices.Sorted(maps.Keys(before)), ", "))
 }
 
@@ -54,7 +54,7 @@ func (r *run) checkName(o stack.Options, source *stack.Source) error {
 	if !slices.ContainsFunc(first, isService) && !isVerb(r.cmd.Root(), o.Name) {
 		return nil
 	}
-	return r.doubt(o.Strict, "%q is taken as the name of a new stack, beside %s, and not as a verb or a service. \"skein deploy --help\" lists the verbs", o.Name, usual)
+	return r.doubt(o.Strict, "%q is taken as the name of a new stack, so this deploys a second copy of %s. If you meant a subcommand, see \"skein deploy --help\"", o.Name, usual)
 }
 
 // isVerb reports whether a word is, or is close to, something that people ask of a stack.

@@ -40,7 +40,7 @@ func planCommand(c daemon.Client) *cobra.Command {
 		if err := r.showPlan(plan); err != nil || len(plan.Changes) == 0 {
 			return err
 		}
-		fmt.Fprintf(r.log(), "To do just this, run %q with the same arguments.\n", next)
+		fmt.Fprintf(r.log(), "To apply exactly this plan, run %q with the same arguments.\n", next)
 		return nil
 	}
 	return cmd
@@ -48,7 +48,7 @@ func planCommand(c daemon.Client) *cobra.Command {
 
 func applyCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "apply [OPTIONS] [NAME]", Short: "Do what plan has shown, or nothing", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
+		Use: "apply [OPTIONS] [NAME]", Short: "Deploy exactly what the last plan showed", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
 		Long: "Deploy as \"skein plan\" has shown. If the files or the cluster have changed since, nothing is done." + exitCodes,
 	}
 	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags()

@@ -35,7 +35,7 @@ func (f *previewFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&f.name, "preview", "", "Deploy a copy of the stack under this name, such as a branch")
 	fs.DurationVar(&f.Idle, "sleep-after", 0, "A preview sleeps after this time without a request (default 30m)")
 	fs.DurationVar(&f.Lifetime, "remove-after", 0, "A preview is removed this long after its last deploy (default 168h)")
-	fs.StringArrayVar(&f.backups, "from-backup", nil, "A preview's volume starts as the stack's backup of it: VOLUME[@TIME]")
+	fs.StringArrayVar(&f.backups, "from-backup", nil, "Fill a preview's volume from the stack's backup of it: VOLUME[@TIME]")
 }
 
 // stackOf returns the stack that is deployed.
@@ -115,7 +115,7 @@ func previewCommand(c daemon.Client) *cobra.Command {
 			return err
 		},
 	}
-	cmd := &cobra.Command{Use: "preview", Short: "Manage the copies that deploy --preview makes"}
+	cmd := &cobra.Command{Use: "preview", Short: "Manage preview environments (see deploy --preview)"}
 	cmd.AddCommand(daemon.ListCommand(c, "List previews", previewsPath, table), remove, previewAllowCommand(c))
 	return cmd
 }

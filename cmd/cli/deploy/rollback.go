@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	rollbackShort = "Return a stack to an earlier revision"
+	rollbackShort = "Roll a stack back to an earlier revision"
 	rollbackLong  = "Deploy an earlier revision of a stack again. Hooks and other jobs do not run."
 )
 
@@ -92,7 +92,7 @@ func deployRollbackCommand(deploy *cobra.Command, f *files, r *run) *cobra.Comma
 		}
 		for _, flag := range forFiles {
 			if cmd.Flags().Changed(flag) || deploy.Flags().Changed(flag) {
-				return fmt.Errorf("--%s does not go with a rollback, which deploys a stored revision and no files", flag)
+				return fmt.Errorf("--%s cannot be used with a rollback, which deploys a stored revision and no files", flag)
 			}
 		}
 		if len(args) > 0 {

@@ -69,13 +69,13 @@ func (r *run) withOptionFlags() *run {
 	fs := r.cmd.Flags()
 	fs.StringVarP(&r.options.Message, "message", "m", "", "Comment for the stack's history")
 	fs.DurationVar(&r.options.Timeout, "timeout", 0, "Fail after this time (default: after ten minutes without progress)")
-	fs.BoolVar(&r.options.NoRollback, "no-rollback", false, "Leave a deploy that fails as it is")
+	fs.BoolVar(&r.options.NoRollback, "no-rollback", false, "Do not roll back if the deploy fails")
 	return r
 }
 
 func (r *run) withStartFlags() *run {
-	r.cmd.Flags().BoolVarP(&r.detach, "detach", "d", false, "Do not wait for the verdict")
-	r.cmd.Flags().BoolVar(&r.options.Supersede, "supersede", false, "End a deploy of the stack that is in progress")
+	r.cmd.Flags().BoolVarP(&r.detach, "detach", "d", false, "Do not wait for the result")
+	r.cmd.Flags().BoolVar(&r.options.Supersede, "supersede", false, "Take over from a deploy of the stack that is still in progress")
 	r.cmd.Flags().BoolVar(&r.options.Force, "force", false, "Replace the healthy members of a set although another is missing")
 	r.cmd.Flags().DurationVar(&r.waitTurn, "wait-turn", 0, "Wait up to this long for other deploys of the stack, instead of failing")
 	return r.withOptionFlags().withWatchFlags()

@@ -56,7 +56,7 @@ func (r *run) whenInTurn(stack string, start func() error) error {
 	case r.waitTurn == 0:
 		return start()
 	case r.waitTurn < 0 || r.options.Supersede:
-		return errors.New("--wait-turn wants a time above 0, and does not go with --supersede")
+		return errors.New("--wait-turn needs a duration above 0, and cannot be used with --supersede")
 	}
 	return place{r, stack, rand.Text(), time.Now()}.inTurn(start)
 }

@@ -30,7 +30,7 @@ func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.
 	cmd.MarkFlagsMutuallyExclusive("plan", "rollback")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if u.run.credentials && !u.planOnly {
-			return errors.New("--show-credentials goes with --plan")
+			return errors.New("--show-credentials needs --plan")
 		}
 		if rollback, _ := cmd.Flags().GetBool("rollback"); rollback { // that it is rolled back is its success
 			return dockers(cmd, args)

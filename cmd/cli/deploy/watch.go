@@ -27,7 +27,7 @@ func (r *run) attach(d project.Deploy) error {
 		if d.Source == project.FromRollback {
 			version = "earlier"
 		}
-		fmt.Fprintf(r.log(), "The %s version runs, and is watched for failures.\n", version)
+		fmt.Fprintf(r.log(), "The %s version is running. Watching it for failures.\n", version)
 		r.showAddresses(d)
 		d, err = r.follow(d, v, func(project.Deploy) bool { return false })
 	}
@@ -74,7 +74,7 @@ func (r *run) follow(d project.Deploy, v display, enough func(project.Deploy) bo
 }
 
 func goesOn(w io.Writer, d project.Deploy) {
-	fmt.Fprintf(w, "Deploy %s has no verdict yet. To wait for it: skein deploy attach %[1]s\n", printable.Line(d.ID))
+	fmt.Fprintf(w, "Deploy %s is still in progress. To wait for it: skein deploy attach %[1]s\n", printable.Line(d.ID))
 }
 
 func conclude(w io.Writer, d project.Deploy) error {
@@ -102,7 +102,7 @@ func failure(headline string, v project.Verdict) error {
 			}
 		}
 		if len(c.Logs) > 0 {
-			b.WriteString("\n  end of its log:")
+			b.WriteString("\n  last log lines:")
 		}
 		for _, line := range c.Logs {
 			b.WriteString("\n  | " + printable.Line(strings.ReplaceAll(line, "\t", "    ")))

@@ -26,7 +26,7 @@ import (
 func Command(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Show what is wrong with this node and its cluster", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		Long: "Check this node and, on a manager, all nodes, the paths between them, services and certificates.\n" +
+		Long: "Check this node and, on a manager, all nodes, the network between them, services and certificates.\n" +
 			"The exit code is 1 when there is a problem, and 0 when there is only advice.",
 	}
 	o := output.ListFlags(cmd)

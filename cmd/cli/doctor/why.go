@@ -19,8 +19,8 @@ import (
 // WhyCommand is "skein why".
 func WhyCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "why STACK|SERVICE|TASK|NODE|HOST|URL", Short: "Show why something does not work, and the command that mends it", Args: cobra.ExactArgs(1),
-		Long: "Show the cause, its numbers and the command that mends it. A task is an id or a name such as web.2.\n" +
+		Use: "why STACK|SERVICE|TASK|NODE|HOST|URL", Short: "Show why something does not work, and how to fix it", Args: cobra.ExactArgs(1),
+		Long: "Show the cause, the evidence and the command that fixes it. A task is an id or a name such as web.2.\n" +
 			"Where names collide, write stack/NAME, service/NAME or node/NAME. The exit code is 1 when there is a problem.",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
@@ -57,7 +57,7 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 			for _, what := range a.Checked {
 				fmt.Fprintln(w, "  checked:", printable.Line(what))
 			}
-			fmt.Fprintln(w, `If requests fail all the same, "skein doctor" checks the nodes and the paths between them.`)
+			fmt.Fprintln(w, `If requests still fail, run "skein doctor" to check the nodes and the network between them.`)
 		}
 		return verdict(a.Findings, err)
 	}

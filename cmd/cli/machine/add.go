@@ -48,7 +48,7 @@ func (v *addVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	hasCluster := p.context.clusterID != "" || len(p.context.managers) > 0
 	if hasCluster || slices.ContainsFunc(named, func(h *host) bool { return h.manages }) {
 		if err := p.connect(ctx, named...); err != nil {
-			return nil, fmt.Errorf("%w\nIf another machine manages the cluster, name it too. To begin a new cluster, pass a new --name", err)
+			return nil, fmt.Errorf("%w\nIf another machine manages the cluster, name it too. To create a new cluster, pass a new --name", err)
 		}
 	}
 	a, err := v.decide(ctx, p, named, p.nodes)
@@ -181,7 +181,7 @@ func (a *addition) checkCollisions() error {
 		name := h.facts.get("hostname")
 		for _, other := range a.named[:i] {
 			if other.facts.get("hostname") == name {
-				return fmt.Errorf("machine %s is called %q, as machine %s is: %s", h, name, other, rename)
+				return fmt.Errorf("machine %s has the host name %q, and so has machine %s: %s", h, name, other, rename)
 			}
 		}
 		for _, n := range a.staying {
@@ -196,7 +196,7 @@ func (a *addition) checkCollisions() error {
 			case n.Spec.Labels[labelLeaving] != "":
 				return errors.New(unfinished(n))
 			case isReady(n) && !sameAddress:
-				return fmt.Errorf("machine %s is called %q, as node %s is: %s", h, name, n.ID, rename)
+				return fmt.Errorf("machine %s has the host name %q, and so has node %s: %s", h, name, n.ID, rename)
 			default:
 				return fmt.Errorf(`machine %s has the name or the address of node %s, but not its state. If it was reinstalled, run "skein machine replace %[2]s %[1]s"`, h, nameOf(n))
 			}

@@ -40,8 +40,8 @@ func (a *addition) found(ctx context.Context) error {
 	} else if a.encrypted {
 		labels[site.LabelEncryption] = encryptionOn
 	}
-	a.say(h.String(), "founding the cluster")
-	if err := h.act(ctx, "found the cluster", func(ctx context.Context) error { return h.daemon.found(ctx, h.address, labels) }); err != nil {
+	a.say(h.String(), "creating the cluster")
+	if err := h.act(ctx, "create the cluster", func(ctx context.Context) error { return h.daemon.found(ctx, h.address, labels) }); err != nil {
 		return err
 	}
 	if err := h.readIdentity(ctx); err != nil {
@@ -120,7 +120,7 @@ func (a *addition) join(ctx context.Context, h *host) error {
 // admit lets the new machines take tasks. A node that its owner has paused or drained stays so.
 func (a *addition) admit(ctx context.Context) error {
 	return each(a.named, func(h *host) error {
-		return h.failed("let it take tasks", a.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) {
+		return h.failed("activate its node", a.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) {
 			if isJoining(swarm.Node{Spec: *s}) {
 				s.Availability = swarm.NodeAvailabilityActive
 			}
@@ -140,7 +140,7 @@ func (a *addition) changeRoles(ctx context.Context) error {
 func (a *addition) checkAdmitted() error {
 	for _, h := range a.named {
 		if a.isNew(h) {
-			return fmt.Errorf("machine %s takes no tasks", h)
+			return fmt.Errorf("machine %s has joined, but is still paused: run the command again", h)
 		}
 		n, _ := a.node(h.nodeID)
 		if err := trouble(n); err != nil {

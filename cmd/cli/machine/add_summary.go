@@ -15,21 +15,21 @@ func (a *addition) describe(pl *plan) {
 	if a.founder == nil {
 		pl.describe("The cluster of %s has %d nodes.\n", a.via, len(a.nodes))
 	} else {
-		pl.describe("A new cluster begins, in the context %s.\n", a.context.name)
+		pl.describe("This creates a new cluster, and saves it as the context %s.\n", a.context.name)
 	}
 	pl.describe("%s", a.table())
 	a.roles.describeDemotions(pl)
 	for _, n := range a.leftovers {
 		pl.describe("Node %s (%s) never finished joining, and is removed.", nameOf(n), n.ID)
 	}
-	pl.describe("Where ufw or firewalld is on, it opens the cluster's ports to the nodes, and TCP 80 and 443 to all. Its other rules stay.")
+	pl.describe("If ufw or firewalld is active, the cluster's ports are opened to the other nodes, and TCP 80 and 443 to everyone. Other rules are kept.")
 	switch {
 	case a.encrypted && mixed(a.addresses):
-		pl.describe("The nodes will use WireGuard. TCP 2377 and UDP 51840 are opened to all, since a machine connects outbound from an address that may change.")
+		pl.describe("The nodes will use WireGuard. TCP 2377 and UDP 51840 are opened to everyone, since a machine connects outbound from an address that may change.")
 	case a.encrypted:
 		pl.describe("The nodes will use WireGuard.")
 	case slices.ContainsFunc(a.addresses, site.Public):
-		pl.describe(`WARNING: requests travel between the nodes in plain text, over public addresses. "skein cluster set encryption=on" changes that.`)
+		pl.describe(`WARNING: traffic between the nodes crosses public addresses in plain text. To encrypt it, run "skein cluster set encryption=on".`)
 	}
 	version := ""
 	for _, h := range a.named {
@@ -42,7 +42,7 @@ func (a *addition) describe(pl *plan) {
 	}
 	for _, n := range a.staying {
 		if runs := n.Description.Engine.EngineVersion; version != "" && runs != version {
-			pl.describe(`WARNING: node %s runs version %s: bring all to one with "skein upgrade"`, nameOf(n), runs)
+			pl.describe(`WARNING: node %s runs version %s: run "skein upgrade" to bring all nodes to the same version`, nameOf(n), runs)
 			break
 		}
 	}
@@ -77,13 +77,13 @@ func (a *addition) stepsOf(h *host) (steps []string) {
 		steps = append(steps, "open "+firewall)
 	}
 	if h == a.founder {
-		steps = append(steps, "found the cluster")
+		steps = append(steps, "create the cluster")
 	} else if h.nodeID == "" {
 		steps = append(steps, "join")
 	}
-	steps = append(steps, "try its paths")
+	steps = append(steps, "test connectivity")
 	if h.nodeID != "" && a.isNew(h) {
-		steps = append(steps, "take tasks")
+		steps = append(steps, "activate")
 	}
 	if slices.Contains(a.roles.promote, h) {
 		steps = append(steps, "become a manager")

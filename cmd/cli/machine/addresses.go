@@ -83,7 +83,7 @@ func chooseAddresses(ctx context.Context, anchor *host, hosts []*host) error {
 			h.address = h.outside(ctx)
 		}
 		if other := taken[h.address]; !h.address.IsGlobalUnicast() || h.address.Is4() != anchor.address.Is4() || other != nil && other != h {
-			return fmt.Errorf("machine %s: its address %s does not fit: each node needs one of its own, and all of one family. Name it with --address %s=ADDRESS", h, h.address, h)
+			return fmt.Errorf("machine %s: its address %s cannot be used: each node needs a unique address, and all must be IPv4 or all IPv6. Choose one with --address %s=ADDRESS", h, h.address, h)
 		}
 		taken[h.address] = h
 	}
@@ -125,10 +125,10 @@ func checkPrivateRoute(ctx context.Context, h, manager *host) error {
 	_, sshPort := manager.login()
 	for _, port := range []string{sshPort, strconv.Itoa(clusterPort)} {
 		if closed, err := h.shell.closed(ctx, port, manager.address.String()); len(closed) == 0 {
-			return h.failed("try its paths", err)
+			return h.failed("test connectivity", err)
 		}
 	}
-	return fmt.Errorf("machine %s does not reach the private address %s of the manager %s. Attach it to that network and pass --address %[1]s=ADDRESS, "+
+	return fmt.Errorf("machine %s cannot reach the private address %s of the manager %s. Attach it to that network and pass --address %[1]s=ADDRESS, "+
 		"or give the managers public addresses first (%[4]s)", h, manager.address, manager, addressAdvice)
 }
 

@@ -65,7 +65,7 @@ func (p *planner) connectAt(ctx context.Context, login remote.Machine) (err erro
 		return h.failed("ask the daemon", err)
 	}
 	if !h.manages {
-		return h.failed("ask the daemon", errors.New("it is no manager"))
+		return h.failed("ask the daemon", errors.New("it is not a manager"))
 	}
 	if err := p.checkCluster(h.clusterID); h.clusterID != "" && err != nil {
 		return h.failed("ask the daemon", err)

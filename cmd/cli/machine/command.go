@@ -18,7 +18,7 @@ import (
 
 // Command is "skein machine".
 func Command(d daemon.Client) *cobra.Command {
-	cmd := &cobra.Command{Use: "machine", Short: "Add, replace, reboot and remove the machines of a cluster, by SSH"}
+	cmd := &cobra.Command{Use: "machine", Short: "Add, replace, reboot and remove the machines of a cluster over SSH"}
 	list := daemon.ListCommand(d, "List the machines", "/nodes", output.Table[swarm.Node]{
 		Header: []string{"NAME", "ROLE", "STATE", "AVAILABILITY", "ADDRESS", "SSH", "VERSION"},
 		Row: func(n swarm.Node) []string {
@@ -44,7 +44,7 @@ type planOptions struct {
 
 func planFlags(cmd *cobra.Command) *planOptions {
 	o := &planOptions{}
-	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask after the plan")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation")
 	cmd.Flags().BoolVar(&o.planOnly, "plan", false, "Show the plan and change nothing")
 	return o
 }
@@ -97,21 +97,21 @@ func (v *addVerb) parse(logins []string, addresses map[string]string) error {
 	return nil
 }
 
-const addHelp = `Check the machines, install Skein on them, and found a cluster or join the one of the current context. It shows its plan first, and can be
-run again after any failure. It logs in by your own ssh, as root or as a user of sudo without a password. Packages go from this computer to the
-machines, which download nothing.`
+const addHelp = `Check the machines, install Skein on them, and create a cluster or join the one of the current context. It shows its plan first, and can be
+run again after any failure. It logs in with your own ssh client, as root or as a user with passwordless sudo. Packages are uploaded from this computer, so the
+machines do not download Skein.`
 
 func addCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add [OPTIONS] USER@HOST...", Short: "Make machines nodes of a cluster", Long: addHelp, Args: cobra.MinimumNArgs(1),
+		Use: "add [OPTIONS] USER@HOST...", Short: "Install Skein on machines, and create or join a cluster", Long: addHelp, Args: cobra.MinimumNArgs(1),
 		Example: "  skein machine add root@a root@b root@c\n  skein machine add --name staging --release ./dist ann@d:2222",
 	}
 	v := &addVerb{}
 	o := planFlags(cmd)
 	o.makesContext = true
 	parse := newMachineFlags(cmd, o, v)
-	cmd.Flags().StringVar(&o.contextName, "name", "", `Context of the cluster; a new name begins a new cluster (default: the current context, or "skein")`)
-	cmd.Flags().IntVar(&v.managers, "managers", 0, "Managers that the cluster is to have from now on (default: as before; at first 1, and 3 from three nodes on)")
+	cmd.Flags().StringVar(&o.contextName, "name", "", `Context of the cluster; a new name creates a new cluster (default: the current context, or "skein")`)
+	cmd.Flags().IntVar(&v.managers, "managers", 0, "Number of managers from now on (default: as set before; otherwise 1, or 3 once there are three nodes)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := parse(args); err != nil {
 			return err

@@ -46,7 +46,7 @@ func describeLoss(v volume.Volume, machine string) string {
 	case v.Kind != volume.Named:
 		return fmt.Sprintf("the data in %s was only on %s", v.Name, machine)
 	case v.Standby != nil && v.Standby.Node != "":
-		return fmt.Sprintf(`the latest writes to volume %s were only on %s. To go on with its standby copy, run "skein volume failover %[1]s"`, v.Name, machine)
+		return fmt.Sprintf(`the latest writes to volume %s were only on %s. To switch to its standby copy, run "skein volume failover %[1]s"`, v.Name, machine)
 	}
 	return fmt.Sprintf(`volume %s was only on %s. Tasks that need it wait for "skein backup restore %[1]s"`, v.Name, machine)
 }

@@ -48,7 +48,7 @@ func (a *addition) chooseEncryption() error {
 			continue
 		}
 		if public && !a.encrypted && !chosePlain {
-			return errors.New(`the nodes would meet over public addresses in plain text: run "skein cluster set encryption=on" first, or pass --plain-text`)
+			return errors.New(`traffic between the nodes would cross public addresses in plain text: run "skein cluster set encryption=on" first, or pass --plain-text`)
 		}
 		if a.encrypted && !h.facts.is("encrypts") {
 			refusals = append(refusals, fmt.Errorf("machine %s cannot encrypt: it has neither the kernel module wireguard nor /dev/net/tun. "+

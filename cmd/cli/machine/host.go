@@ -17,10 +17,10 @@ import (
 var errOtherMachine = errors.New("the login leads to another machine, or to a reinstalled one")
 
 // errDaemonSilent means that a machine is on and may be the node that was meant, so it must not be taken for dead.
-var errDaemonSilent = errors.New(`it has the state of a cluster's node, but its daemon does not say which: start it with "systemctl start skein", or move /var/lib/skein away`)
+var errDaemonSilent = errors.New(`it has a node's state in /var/lib/skein, but its daemon does not answer: start it with "systemctl start skein", or move /var/lib/skein away`)
 
 // errNoSocket means that a daemon runs, but that neither the usual socket nor the usual state directory tells its node.
-var errNoSocket = errors.New("its daemon tells no node ID at the usual socket")
+var errNoSocket = errors.New("its daemon reports no node ID at the default socket")
 
 // host is a machine, and what is known of it.
 type host struct {
@@ -62,17 +62,17 @@ func (p *planner) survey(ctx context.Context, login remote.Machine) (*host, erro
 
 func (h *host) readFacts(ctx context.Context) (err error) {
 	h.facts, err = h.shell.facts(ctx)
-	return h.failed("look at it", err)
+	return h.failed("inspect it", err)
 }
 
 // readIdentity learns which node the machine is, as after a join. It must still be the same machine.
 func (h *host) readIdentity(ctx context.Context) error {
 	found, err := h.shell.identify(ctx)
 	if err != nil {
-		return h.failed("look at it", err)
+		return h.failed("inspect it", err)
 	}
 	if h.machineID != "" && found.machineID != h.machineID {
-		return h.failed("look at it", errOtherMachine)
+		return h.failed("inspect it", errOtherMachine)
 	}
 	if !found.address.IsValid() {
 		found.address = h.address
@@ -122,7 +122,7 @@ func (p *planner) hostOf(ctx context.Context, n swarm.Node) (*host, error) {
 	}
 	login, ok := p.loginOf(n)
 	if !ok {
-		return nil, fmt.Errorf(`it is not known how to log in at node %s: run "skein machine add USER@HOST" for it`, nameOf(n))
+		return nil, fmt.Errorf(`no SSH login is known for node %s: run "skein machine add USER@HOST" for it`, nameOf(n))
 	}
 	h := p.hostAt(login)
 	h.address = addressOf(n)
@@ -144,7 +144,7 @@ func (p *planner) reachNodes(ctx context.Context) {
 			continue
 		}
 		if _, err := p.hostOf(ctx, n); err != nil && ctx.Err() == nil {
-			p.warn("the firewall of node %s is not brought up to date: %v", nameOf(n), err)
+			p.warn("the firewall of node %s could not be updated: %v", nameOf(n), err)
 		}
 	}
 }

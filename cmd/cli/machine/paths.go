@@ -15,7 +15,7 @@ import (
 const clusterPort = 2377
 
 // The machines' own ufw and firewalld are open by then.
-const providerAdvice = "A firewall is in the way, most likely the provider's (a security group): allow TCP 2377 and UDP 51840 between the nodes, and without encryption also UDP 2377 and 4789"
+const providerAdvice = "A firewall blocks the traffic, most likely the provider's (a security group): allow TCP 2377 and UDP 51840 between the nodes, and without encryption also UDP 2377 and 4789"
 
 // tryTCP connects from one machine to the cluster's port of others.
 func tryTCP(ctx context.Context, from *host, to []*host) error {
@@ -26,10 +26,10 @@ func tryTCP(ctx context.Context, from *host, to []*host) error {
 		}
 	}
 	closed, err := from.shell.closed(ctx, strconv.Itoa(clusterPort), addresses...)
-	err = from.failed("try its paths", err)
+	err = from.failed("test connectivity", err)
 	for _, h := range to {
 		if slices.Contains(closed, h.address.String()) {
-			err = errors.Join(err, fmt.Errorf("machine %s does not reach TCP %d of machine %s at %s\n  %s", from, clusterPort, h, h.address, providerAdvice))
+			err = errors.Join(err, fmt.Errorf("machine %s cannot reach TCP %d of machine %s at %s\n  %s", from, clusterPort, h, h.address, providerAdvice))
 		}
 	}
 	return err
@@ -37,7 +37,7 @@ func tryTCP(ctx context.Context, from *host, to []*host) error {
 
 // tryPaths tries TCP between the named machines and all, both ways, and has the nodes try their tunnels.
 func (a *addition) tryPaths(ctx context.Context) error {
-	a.print("Trying the paths between the nodes")
+	a.print("Testing connectivity between the nodes")
 	all := a.allHosts()
 	err := each(all, func(from *host) error {
 		var targets []*host
@@ -68,7 +68,7 @@ func (a *addition) tryPaths(ctx context.Context) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nA new machine takes no task until its paths have passed", err)
+		return fmt.Errorf("%w\nA new machine gets no tasks until it passes the connectivity test", err)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (a *addition) warnOfRelays(ctx context.Context) error {
 	}
 	for _, path := range paths {
 		if path.Relay != "" {
-			a.warn("nothing passes UDP %d between %s and %s, so a manager relays their traffic, which is slower: "+
+			a.warn("traffic is blocked on UDP %d between %s and %s, so a manager relays their traffic, which is slower: "+
 				"allow that port in the provider's firewall (a security group)", api.CryptPort, path.From, path.To)
 		}
 	}
@@ -102,7 +102,7 @@ func (a *addition) warnOfWebPorts(ctx context.Context) error {
 	return each(a.named, func(h *host) error {
 		if at := h.outside(ctx); site.Public(at) {
 			for _, port := range h.shell.silentWebPorts(ctx, at) {
-				a.warn("machine %s does not answer this computer on TCP %s: allow that port in the provider's firewall, or no visitor and no CA gets there", h, port)
+				a.warn("machine %s does not answer this computer on TCP %s: allow that port in the provider's firewall, or neither visitors nor Let's Encrypt can reach it", h, port)
 			}
 		}
 		return nil

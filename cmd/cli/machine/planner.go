@@ -98,7 +98,7 @@ func (p *planner) run(ctx context.Context, v verb) (err error) {
 	}
 	p.print("")
 	if err := p.carryOut(ctx, pl); err != nil {
-		return fmt.Errorf("%w\nWhat is done stays. Run the command again to go on", err)
+		return fmt.Errorf("%w\nFinished steps are kept. Run the command again to continue", err)
 	}
 	return nil
 }
@@ -121,12 +121,12 @@ func (p *planner) askConsent(pl *plan) error {
 	if p.consent.yes || len(pl.steps) == 0 {
 		return nil
 	}
-	answer, err := p.world.ask("\nGo on? [y/N] ")
+	answer, err := p.world.ask("\nContinue? [y/N] ")
 	if err != nil {
 		return err
 	}
 	if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
-		return errors.New("nothing was changed; --yes goes on without asking")
+		return errors.New("nothing was changed; pass --yes to continue without a prompt")
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func unfinished(n swarm.Node) string {
 	case n.Spec.Labels[labelRebooting] != "":
 		return fmt.Sprintf(`the reboot of %s was interrupted: finish it with "skein machine reboot %[1]s"`, name)
 	case isJoining(n) && n.Spec.Labels[labelJoining] != "":
-		return fmt.Sprintf("%s takes no task, because its paths have not passed: add it again", name)
+		return fmt.Sprintf("%s gets no tasks, because it has not passed the connectivity test: add it again", name)
 	}
 	return ""
 }

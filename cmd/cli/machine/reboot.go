@@ -54,7 +54,7 @@ func (v *rebootVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		return pl, nil
 	}
 	pl.describe("These machines are drained and rebooted, one at a time: %s", strings.Join(names, ", "))
-	pl.describe(`Tasks do not move back: "skein rebalance" levels them afterwards.`)
+	pl.describe(`Tasks do not move back by themselves: run "skein rebalance" afterwards.`)
 	if slices.ContainsFunc(order, isManager) && p.workingManagers() < usualManagers {
 		pl.describe("WARNING: with fewer than three managers there is no quorum while one reboots. Apps keep running, but nothing is deployed or rescheduled.")
 	}
@@ -119,7 +119,7 @@ func (r *rebooting) reboot(ctx context.Context) error {
 		r.say(r.name, "it has rebooted since the command was interrupted")
 	} else {
 		if err := r.drain(ctx, before); err != nil {
-			return h.failed("it is not rebooted", err)
+			return h.failed("it was not rebooted", err)
 		}
 		if err := r.restart(ctx); err != nil {
 			return err
@@ -214,7 +214,7 @@ func (r *rebooting) awaitServices(ctx context.Context, before []swarm.Service) e
 		for _, s := range now {
 			name, status := s.Spec.Name, s.ServiceStatus
 			if status != nil && status.RunningTasks < min(ran[name], status.DesiredTasks) {
-				return fmt.Errorf(`service %s runs %d tasks, and ran %d: see "skein why %[1]s"`, name, status.RunningTasks, ran[name])
+				return fmt.Errorf(`service %s runs %d tasks, but ran %d before the reboot: see "skein why %[1]s"`, name, status.RunningTasks, ran[name])
 			}
 		}
 		return err

@@ -40,7 +40,7 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	r := &removal{planner: p, force: v.force, leaving: n}
 	pl := &plan{}
 	if r.host, err = r.findMachine(ctx); err == nil {
-		pl.describe("Machine %s (%s) hands over its volumes and tasks, leaves the cluster, and loses the package. Its own containers stop.", nameOf(n), r.host)
+		pl.describe("Machine %s (%s) is drained and leaves the cluster. Its volumes move to other nodes, its standalone containers stop, and Skein is uninstalled.", nameOf(n), r.host)
 		if err := r.checkBackupTargets(ctx, pl); err != nil {
 			return nil, err
 		}

@@ -55,7 +55,7 @@ func (v *replaceVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	if len(add.logins) == 0 {
 		login, err := remote.Parse(old.Login)
 		if err != nil {
-			return nil, fmt.Errorf(`it is not known how to log in at %s: run "skein machine replace %[1]s USER@HOST"`, old.Name)
+			return nil, fmt.Errorf(`no SSH login is known for %s: run "skein machine replace %[1]s USER@HOST"`, old.Name)
 		}
 		add.logins = []remote.Machine{login}
 	}
@@ -74,7 +74,7 @@ func (v *replaceVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		return nil, err
 	}
 	pl := &plan{}
-	pl.describe("Machine %s takes the place of %s (node %s).", named[0], old.Name, old.NodeID)
+	pl.describe("Machine %s replaces %s (node %s).", named[0], old.Name, old.NodeID)
 	a.inherited = old.labelsFor(named[0])
 	for _, key := range slices.Sorted(maps.Keys(a.inherited)) {
 		pl.describe("It gets the label %s=%s.", key, a.inherited[key])

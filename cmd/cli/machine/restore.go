@@ -171,7 +171,7 @@ func (r *restoration) surveyFormerNodes(ctx context.Context, pl *plan) error {
 		case err != nil:
 			pl.describe("WARNING: the firewall of %s is not opened to the new manager: %v", nameOf(n), err)
 		case !r.isSaved(n.ID) || r.behindNAT(h, addressesOf(r.saved.nodes, nil)):
-			pl.describe(`WARNING: the new manager cannot call %s, which is behind NAT or newer than the backup. `+
+			pl.describe(`WARNING: the new manager cannot connect to %s, which is behind NAT or newer than the backup. `+
 				`If it does not follow, run "skein swarm leave" there and add it again.`, nameOf(n))
 			if !r.isSaved(n.ID) {
 				pl.describe("WARNING: %s", describeNewerData(n))
@@ -252,7 +252,7 @@ func (r *restoration) refuseReachableManager(ctx context.Context, survivor *host
 		}
 		closed, err := survivor.shell.closed(ctx, strconv.Itoa(int(manager.Port())), manager.Addr().String())
 		if err != nil {
-			return survivor.failed("try its paths", err)
+			return survivor.failed("test connectivity", err)
 		}
 		if len(closed) == 0 {
 			return fmt.Errorf("%w: machine %s still reaches the manager at %s. Repair your login there, or switch it off", errOldClusterLives, survivor, manager)

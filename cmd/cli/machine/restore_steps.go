@@ -66,7 +66,7 @@ func (r *restoration) gatherSurvivors(ctx context.Context) error {
 	if err := each(r.survivors, func(h *host) error { return tryTCP(ctx, h, []*host{r.manager}) }); err != nil {
 		return err
 	}
-	r.print("Waiting for the nodes that are left to follow")
+	r.print("Waiting for the surviving nodes to reconnect")
 	var status recoverypb.Status
 	tookOver := false
 	err := await(ctx, followLimit, func(ctx context.Context) (err error) {
@@ -124,7 +124,7 @@ func (r *restoration) checkPaths(ctx context.Context) error {
 	if len(r.survivors) == 0 {
 		return nil
 	}
-	r.print("Trying the paths between the nodes")
+	r.print("Testing connectivity between the nodes")
 	return r.cluster().tryTunnels(ctx, nodeIDs(r.members()))
 }
 
@@ -156,7 +156,7 @@ func (r *restoration) reportOpenWork(ctx context.Context) error {
 		}
 	}
 	if len(status.Kept) > 0 {
-		r.warn(`containers that began after the backup still run, without ports and routes: see "skein swarm recovery"`)
+		r.warn(`containers that started after the backup still run, without ports and routes: see "skein swarm recovery"`)
 	}
 	if r.swarm.Spec.EncryptionConfig.AutoLockManagers {
 		r.warn(`the cluster has autolock: note the key of "skein swarm unlock-key" before a manager restarts`)

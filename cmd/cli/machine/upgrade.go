@@ -112,7 +112,7 @@ func (h *host) checkIsNode(ctx context.Context, n swarm.Node) error {
 	err := h.readIdentity(ctx)
 	tellsNoID := err == nil && h.nodeID == ""
 	if err == nil && h.nodeID != n.ID {
-		err = h.failed("look at it", errOtherMachine)
+		err = h.failed("inspect it", errOtherMachine)
 	}
 	if !tellsNoID && !errors.Is(err, errDaemonSilent) && !errors.Is(err, errNoSocket) {
 		return err

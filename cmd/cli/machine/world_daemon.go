@@ -82,7 +82,7 @@ func (d httpDaemon) identify(ctx context.Context) (identity, error) {
 	}
 	s := info.Swarm
 	if s.LocalNodeState != swarm.LocalNodeStateInactive && s.LocalNodeState != swarm.LocalNodeStateActive {
-		return identity{}, fmt.Errorf(`its part in a cluster is %s: see "skein info" there`, s.LocalNodeState)
+		return identity{}, fmt.Errorf(`its swarm state is %s: see "skein info" there`, s.LocalNodeState)
 	}
 	found := identity{nodeID: s.NodeID, manages: s.ControlAvailable}
 	found.address, _ = netip.ParseAddr(s.NodeAddr) // there is none outside a cluster

@@ -99,7 +99,7 @@ func (w *sshWorld) loadContext() (contextRecord, error) {
 	}
 	switch {
 	case len(record.managers) == 0 && w.contextName != w.docker.CurrentContext():
-		return record, fmt.Errorf("the context %s does not go by SSH: select it with --context, or choose another --name", w.contextName)
+		return record, fmt.Errorf("the context %s does not use SSH: select it with --context, or choose another --name", w.contextName)
 	case len(record.managers) == 0:
 		record.managers = []remote.Machine{{}}
 	case w.contextName != command.DefaultContextName:

@@ -131,8 +131,8 @@ func (o *options) carryOver(d daemon.Client, cmd *cobra.Command, c *carrier) err
 		c.say("Stack %s is STOPPED on the source, and is down until you deploy it.", s.name)
 	}
 	if !o.yes {
-		if yes, err := output.Confirm(cmd, "\nGo on?"); !yes {
-			return errors.Join(err, errors.New("nothing was changed; --yes goes on without asking"))
+		if yes, err := output.Confirm(cmd, "\nContinue?"); !yes {
+			return errors.Join(err, errors.New("nothing was changed; pass --yes to continue without a prompt"))
 		}
 	}
 	if err := c.carry(cmd.Context()); err != nil {

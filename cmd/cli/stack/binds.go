@@ -104,7 +104,7 @@ func (s *Stack) readBinds() (binds []project.Bind) {
 			s.examine(&b, &room, mounted)
 		}
 		if b.Decided == project.BindFiles && len(b.Files) == 0 {
-			s.refuse(b.Path+" cannot travel: "+b.Why, extension, bindsKey)
+			s.refuse(b.Path+" cannot be uploaded: "+b.Why, extension, bindsKey)
 		}
 		binds = append(binds, b)
 	}
@@ -233,7 +233,7 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 	}
 	for _, b := range binds {
 		if b.Decided != project.BindNode && !b.Data {
-			s.ignore(b.Path+" stays a path of the nodes, empty where it is missing: upgrade the managers to have files travel", "services", s.bound[b.Source].services[0], "volumes")
+			s.ignore(b.Path+" stays a path of the nodes, empty where it is missing: upgrade the managers to have project files uploaded", "services", s.bound[b.Source].services[0], "volumes")
 		}
 	}
 	return nil

@@ -69,7 +69,7 @@ func TestWhatTravels(t *testing.T) {
 		{must(filepath.Abs("nginx.conf")) + ":/n:ro", "", "./nginx.conf: its path is absolute"},
 		{"/var/run/docker.sock:/var/run/docker.sock, /etc/localtime:/etc/localtime:ro", "", "nothing"},
 
-		{"./gone:/n", "x-skein: {binds: {./gone: files}}", "a.yml:3: x-skein.binds: ./gone cannot travel"},
+		{"./gone:/n", "x-skein: {binds: {./gone: files}}", "a.yml:3: x-skein.binds: ./gone cannot be uploaded"},
 		{"./www:/n", "x-skein: {binds: {./www: yes}}", "a.yml:3: x-skein.binds../www: want files or node"},
 		{"", "x-skein: {binds: {./www: files}}", "a.yml:3: x-skein.binds../www: ignored"},
 	} {

@@ -68,7 +68,7 @@ func askOnTerminal(d daemon.Client, cmd *cobra.Command) (asked bool, _ error) {
 	if err != nil || !docker.In().IsTerminal() {
 		return false, err
 	}
-	yes, err := output.Confirm(cmd, "Go on?")
+	yes, err := output.Confirm(cmd, "Continue?")
 	if err == nil && !yes {
 		err = errors.New("nothing was changed")
 	}

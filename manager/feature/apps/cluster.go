@@ -37,7 +37,7 @@ func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID st
 	f.recovery(view.Recovery)
 	f.clones(tx, view.Clones)
 	if q := view.Quorum; health.LacksQuorumMargin(q.Voters, q.Reachable) {
-		f.raise(ofCluster(health.QuorumMargin), "%d of %d managers are reachable: if one more fails, the cluster takes no changes. See: docker node ls", q.Reachable, q.Voters)
+		f.raise(ofCluster(health.QuorumMargin), "%d of %d managers are reachable: if one more fails, the cluster loses its quorum. See: skein node ls", q.Reachable, q.Voters)
 	}
 	threshold, _ := alert.DiskPercent(store.ClusterLabels(tx)[alert.LabelDisk]) // checked when it was set
 	for _, n := range tx.Nodes() {
@@ -88,7 +88,7 @@ func quietIfDrained(c health.Condition, n *store.Node) health.Condition {
 func (f *findings) disk(n *store.Node, used, size int64, threshold int) {
 	switch c := ofNode(health.Disk, n); {
 	case health.DiskIsFull(used, size, threshold):
-		f.raise(c, "the disk of node %s is %d%% full, %s are free. See there: docker system df", n.Hostname, 100*used/size, units.BytesSize(float64(size-used)))
+		f.raise(c, "the disk of node %s is %d%% full, %s are free. Run on that node: skein system df", n.Hostname, 100*used/size, units.BytesSize(float64(size-used)))
 	case size == 0 || health.DiskIsFull(used, size, threshold-diskSlack):
 		f.doubt(c)
 	}
@@ -121,7 +121,7 @@ func (f *findings) usersOfCertificate(c certificate.Status) (names []string) {
 
 func (f *findings) clusterCertificates(tx store.ReadTx) {
 	if end := metrics.RootExpiry(tx); !end.IsZero() && end.Sub(f.now) < rootNotice {
-		f.raise(ofCluster(health.Certificate), "the cluster's root certificate %s. Replace it with: docker swarm ca --rotate", f.expires(end))
+		f.raise(ofCluster(health.Certificate), "the cluster's root certificate %s. Replace it with: skein swarm ca --rotate", f.expires(end))
 	}
 	var spec swarm.Spec
 	_ = json.Unmarshal(tx.Cluster().GetSpecJson(), &spec) // no spec, the default

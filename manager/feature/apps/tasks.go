@@ -50,7 +50,7 @@ func (v *tally) countSlots(tx store.ReadTx, unfit map[string]*store.Node) {
 		case newest.Desired() == api.TaskRemove:
 		case newest.State() == api.TaskComplete && v.called(): // and its policy starts no other
 			v.Wanted++
-			v.obstacle = cmp.Or(v.obstacle, "the program has ended, and its restart policy does not start it again")
+			v.obstacle = cmp.Or(v.obstacle, "the program has exited, and its restart policy does not start it again")
 		case newest.State() == api.TaskComplete:
 			v.done++
 		case !stopped(newest) && !v.unreachable(tx, newest):
@@ -88,22 +88,22 @@ func (v *verdict) tasks(tx store.ReadTx, slots *tally) {
 	case v.svc.Spec.Mode.Replicated != nil:
 		filled := v.Wanted
 		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-slots.done); filled < v.Wanted && slots.abandoned {
-			obstacle = cmp.Or(obstacle, "a task has ended with its node, and none has replaced it")
+			obstacle = cmp.Or(obstacle, "a task was lost with its node, and has not been replaced")
 		}
 	case v.Wanted == 0 && v.called(): // it is global
-		v.Wanted, obstacle = 1, "no node has one"
+		v.Wanted, obstacle = 1, "the service is not scheduled on any node"
 	}
 	switch {
 	case v.Wanted > 0 && v.Running > 0 && v.Running == slots.fleeting:
-		v.add(health.Down, health.NoTask, "no task runs for more than a few seconds")
+		v.add(health.Down, health.NoTask, "every task exits within seconds of starting")
 	case v.Running >= v.Wanted:
 	case v.Running == 0 && obstacle == "":
 		v.add(health.Down, health.Starting, "its tasks are starting")
 		v.doubt(health.NoTask)
 	case v.Running == 0:
-		v.add(health.Down, health.NoTask, "no task runs: %s", obstacle)
+		v.add(health.Down, health.NoTask, "%s; no task is running", obstacle)
 	case obstacle != "":
-		v.add(health.Degraded, health.FewTasks, "%d of %d tasks run: %s", v.Running, v.Wanted, obstacle)
+		v.add(health.Degraded, health.FewTasks, "%s; %d of %d tasks are running", obstacle, v.Running, v.Wanted)
 	}
 }
 
@@ -123,7 +123,7 @@ func (v *verdict) explainClosedPort() {
 		v.Reasons[i].Text = decision.OneLine(v.Reasons[i].Text+": "+v.closedPort, maxText)
 		return
 	}
-	v.add(health.Degraded, health.FewTasks, "a task cannot get requests: %s", v.closedPort)
+	v.add(health.Degraded, health.FewTasks, "a task cannot receive requests: %s", v.closedPort)
 }
 
 func (v *verdict) routed() bool { return len(route.OfSpec(v.svc.Spec)) > 0 }
@@ -175,7 +175,7 @@ func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 	case len(slot) > 1 && metrics.Restarts(slot).GetAttempts() > 0 && (failed(slot[len(slot)-2]) || slot[len(slot)-2].State() == api.TaskComplete):
 		return v.cause(tx, slot[len(slot)-2])
 	case !v.within(startPatience, t.Created()):
-		return cmp.Or(t.Status().GetErr(), "a task does not get ready")
+		return cmp.Or(t.Status().GetErr(), "a task is not becoming ready")
 	}
 	return ""
 }
@@ -201,7 +201,7 @@ func (v *tally) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 	if newest.State() == api.TaskRunning && !v.within(crashCalm, newest.Started()) {
 		return
 	}
-	failures, cause := 0, "it ends soon after its start"
+	failures, cause := 0, "it exits soon after starting"
 	for _, t := range slot {
 		if failed(t) && t.Status().Cause() == reason.ByApp && v.within(crashWindow, t.Updated()) {
 			failures, cause = failures+1, v.cause(tx, t)
@@ -227,13 +227,13 @@ func (v *tally) killed(slot []store.TaskRef) {
 	}
 	t := slot[len(slot)-2]
 	if failed(t) && v.within(killNotice, t.Updated()) && t.Status().Why().Code == reason.OutOfMemory && metrics.Restarts(slot).GetAttempts() > 0 {
-		v.add(health.Degraded, health.Memory, "the kernel killed task %s for lack of memory", metrics.SlotName(v.svc, t))
+		v.add(health.Degraded, health.Memory, "task %s ran out of memory and was OOM-killed", metrics.SlotName(v.svc, t))
 	}
 }
 
 func (v *verdict) kills(last time.Time, measured bool) {
 	if v.now.Sub(last) < killNotice && last.UnixNano() > v.svc.UpdateStatus.GetCompleted() {
-		v.add(health.Degraded, health.Memory, "the kernel killed a process inside a running task for lack of memory")
+		v.add(health.Degraded, health.Memory, "a process inside a running task ran out of memory and was OOM-killed")
 	} else if !measured {
 		v.doubt(health.Memory)
 	}

@@ -25,5 +25,5 @@ func (v *verdict) unhealthy(tx store.ReadTx, example *api.TaskReport) {
 		return
 	}
 	v.doubt(health.Unhealthy)
-	v.add(health.Degraded, health.FewTasks, "a task fails its health check, and is ended unless it recovers: %.280s", example.Err)
+	v.add(health.Degraded, health.FewTasks, "a task fails its health check, and will be stopped unless it recovers: %.280s", example.Err)
 }

@@ -175,7 +175,7 @@ func (p *pass) compare(st *step, svc *store.Service, status *updateStatus) {
 	c, w := st.Answers, p.listener.watch(svc.Id)
 	found := w.judge(c, p.now)
 	if found.Finding == answers.Worse {
-		c.Failure = &project.Cause{Service: svc.Name, Message: fmt.Sprintf("the new version of service %s answers with errors or not at all: %s", svc.Name, found)}
+		c.Failure = &project.Cause{Service: svc.Name, Message: fmt.Sprintf("the new version of service %s returns errors or does not respond: %s", svc.Name, found)}
 		if w.witness != nil {
 			c.Failure.Task = w.witness.ID
 			c.Failure.Node = p.tx.Node(w.witness.NodeID).GetHostname()
@@ -194,7 +194,7 @@ func (p *pass) compare(st *step, svc *store.Service, status *updateStatus) {
 	if !open || status.Wanted == 0 || w.outOfPatience(found, p.now) {
 		p.closeComparison(st, found)
 	} else if found.Finding == answers.Suspect {
-		status.Detail = "some requests failed, waiting for more answers"
+		status.Detail = "some requests failed, waiting for more responses"
 		if awaited := w.circumstances.Awaited; awaited != "" {
 			status.Detail = "requests fail while " + awaited + " is not ready"
 		}
@@ -210,11 +210,11 @@ func (p *pass) closeComparison(st *step, found result) {
 	switch {
 	case found.Finding == answers.NoWorse && !failsSinceDeploy:
 	case found.Finding == answers.Suspect, found.Finding == answers.NoWorse:
-		p.log("Could not tell whether %s answers worse than before: %s. Check it with: skein why %s", st.Name, found, st.Name)
+		p.log("Could not tell whether %s fails more requests than before: %s. Check it with: skein why %s", st.Name, found, st.Name)
 	case found.Old.Requests == 0 && len(c.Tests) == 0:
-		p.log("Did not compare the answers of %s: there are none of an earlier version", st.Name)
+		p.log("Did not compare the error rate of %s: there are no responses of an earlier version", st.Name)
 	default:
-		p.log("Did not compare the answers of %s: no request has reached the new version", st.Name)
+		p.log("Did not compare the error rate of %s: no request has reached the new version", st.Name)
 	}
 }
 

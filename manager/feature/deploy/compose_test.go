@@ -61,7 +61,7 @@ func TestThePlanSaysWhatBecomesReadOnly(t *testing.T) {
 		file, decided := found("/app/conf", "", "text"), found("/app/conf", "", "text")
 		decided.Decided = project.BindFiles
 		says := func(bind string, b project.Bind) bool {
-			return strings.Contains(strings.Join(c.plan(bound(app("web", "v1", binds(bind)), b)).Warnings, ""), "./conf: uploaded, and so read-only")
+			return strings.Contains(strings.Join(c.plan(bound(app("web", "v1", binds(bind)), b)).Warnings, ""), "./conf: uploaded and mounted read-only")
 		}
 		if !says("/app/conf:/c", file) || says("/app/conf:/c:ro", file) || says("/app/conf:/c", decided) {
 			c.Error("want the line for a bind without :ro that the files have not decided, and for no other")
@@ -71,7 +71,7 @@ func TestThePlanSaysWhatBecomesReadOnly(t *testing.T) {
 
 func TestAServiceThatEndsIsToldTheRule(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		c.deploy(shop(app("setup", "exit", mounts())), project.Failed, "exit code 0. Unless a service says otherwise", `give it restart: \"no\"`)
+		c.deploy(shop(app("setup", "exit", mounts())), project.Failed, "exit code 0. A service is expected to keep running", `give it restart: \"no\"`)
 		c.deploy(shop(app("setup", "exit", mounts(), with(`"TaskTemplate":{"RestartPolicy":{"Condition":"none"}}`))), project.Succeeded)
 		if d := c.deploy(shop(app("setup", "crash", mounts())), project.RolledBack); strings.Contains(d.Cause.Message, "restart") {
 			c.Errorf("a crash got the advice: %s", d.Cause.Message)

@@ -64,7 +64,7 @@ func (s *server) saveFile(ctx context.Context, r feature.Request, f account.Stac
 			return errkind.Exhausted("the cluster keeps the files of %d stacks already: keep this one yourself", maxPageFiles)
 		}
 		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
-			return api.LevelTooLow("the page needs feature level %d for this, the cluster has %d", api.LevelGates, level)
+			return api.LevelTooLow("the web UI needs feature level %d for this, the cluster has %d", api.LevelGates, level)
 		}
 		tx.Add(pageFiles.Put(r.Ref, f))
 		return nil

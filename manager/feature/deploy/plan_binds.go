@@ -64,7 +64,7 @@ func checkBinds(binds []project.Bind) error {
 func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[string]file, seeded bool, former mount.Mount) error {
 	if b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path }) {
 		if len(b.Files) == 0 {
-			return errkind.Invalid("%s has travelled with stack %s so far, and now cannot: %s. Fix that, or set %s for a path of the nodes, empty where it is missing",
+			return errkind.Invalid("%s was uploaded with earlier deploys of stack %s, but cannot be now: %s. Fix that, or set %s to mount a path of the nodes, which is empty where it is missing",
 				b.Path, p.stack, b.Why, bindSetting(b, project.BindNode))
 		}
 		return p.carry(ctx, b)
@@ -80,7 +80,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	switch {
 	case len(b.Files) > 0 && !taken:
 		if b.Decided == "" && p.mayWrite(b) {
-			p.noticeAbout(project.Warns, b.Path, `uploaded, and so read-only although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`)
+			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`)
 		}
 		return p.carry(ctx, b)
 	case len(b.Files) > 0 && b.Decided == project.BindFiles:
@@ -91,7 +91,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	case b.Decided == project.BindNode, b.Data && taken:
 		return nil
 	case b.Data:
-		p.noticeAbout(project.Informs, b.Path, "taken for data: a path of the node, which starts empty if it is missing")
+		p.noticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
 		p.warnOfUntracked(b)
 		return nil
 	case len(b.Files) > 0, len(b.Seeds) > 0 && taken:
@@ -263,7 +263,7 @@ func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[strin
 	old := p.before.Services[spec.Name].Spec
 	for _, m := range bindsOf(spec) {
 		if m.Type == project.MountFiles {
-			return errkind.Denied("service %s: %s may not bind %.200s: it does not travel, since a service binds or has bound that path: ask an admin for the grant",
+			return errkind.Denied("service %s: %s may not bind %.200s: it is not uploaded, since a service binds or has bound that path: ask an admin for the grant",
 				spec.Name, p.author, m.Source)
 		}
 		if old == nil || slices.ContainsFunc(bindsOf(old), sourceIs(path.Clean(m.Source))) {

@@ -109,7 +109,7 @@ func TestFilesTravel(t *testing.T) {
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{To: 8}), project.Succeeded)
 		has("v3")
 
-		c.refuses("plan", bound(app("web", "web", binds("/p/conf:/etc/app:ro")), found("/p/conf")), "has travelled with stack shop so far")
+		c.refuses("plan", bound(app("web", "web", binds("/p/conf:/etc/app:ro")), found("/p/conf")), "was uploaded with earlier deploys of stack shop")
 		c.deploy(shop(app("web", "web", binds("/p/conf:/etc/app:ro"))), project.Succeeded, "takes the place of the project's files")
 	})
 }
@@ -161,7 +161,7 @@ func TestBindsInDoubt(t *testing.T) {
 		p.StrictBinds = true
 		c.refuses("plan", p, "--strict: ./www: not uploaded, since it may be data")
 		p.Binds[0].Decided = project.BindNode
-		c.deploy(p, project.Succeeded, "./data: taken for data")
+		c.deploy(p, project.Succeeded, "./data: treated as data")
 		p.Binds[0].Decided = ""
 		c.deploy(p, project.Succeeded, "./www: not uploaded")
 

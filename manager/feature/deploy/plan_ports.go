@@ -112,9 +112,9 @@ func (p *planner) warnOfOpenedPorts(old, spec *swarm.ServiceSpec) {
 		switch database := databasePorts[port.TargetPort]; {
 		case wasPublic[port.TargetPort] || hostaddr.Of(spec.Labels, port) != nil:
 		case wasPublished[port.TargetPort]:
-			p.noticeAbout(project.Exposes, subject, "no longer limited to an address, so whoever reaches a node can connect")
+			p.noticeAbout(project.Exposes, subject, "no longer limited to an address, so anyone who can reach a node can connect")
 		case database != "":
-			p.noticeAbout(project.Exposes, subject+" ("+database+")", `whoever reaches a node can connect. Other services need no published port: remove it, or put "127.0.0.1:" before it`)
+			p.noticeAbout(project.Exposes, subject+" ("+database+")", `anyone who can reach a node can connect. Other services need no published port: remove it, or put "127.0.0.1:" before it`)
 		}
 	}
 }

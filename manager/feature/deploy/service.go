@@ -87,5 +87,5 @@ func explainEnd(c *project.Cause, svc *store.Service) {
 	if project.ReadAsCompose(svc.Spec.Labels) {
 		fix = `give it restart: "no"`
 	}
-	c.Message += ". Unless a service says otherwise it has to keep running, and is restarted whenever it ends: if this one is meant to end, " + fix
+	c.Message += ". A service is expected to keep running, and is restarted whenever it exits. If this one is meant to end, " + fix
 }

@@ -118,7 +118,7 @@ func (p *planner) checkSource(tx store.ReadTx, set appvars.Set) error {
 
 func (p *planner) noteOverridden(names []string) {
 	if len(names) > 0 {
-		p.notice(project.Informs, "%.1000s: the value from \"skein env set\" wins over this folder's", strings.Join(names, ", "))
+		p.notice(project.Informs, "%.1000s: the value from \"skein env set\" overrides the one in this folder", strings.Join(names, ", "))
 	}
 }
 

@@ -333,6 +333,6 @@ func (r *reading) cause(t *store.Task) *project.Cause {
 	if code := int(t.Status.GetExitCode()); t.State != api.TaskRejected && (code != 0 || t.State == api.TaskComplete) {
 		c.ExitCode, why = &code, cmp.Or(t.Status.GetErr(), fmt.Sprint("it ended with exit code ", code))
 	}
-	c.Message = fmt.Sprintf("task %s of service %s failed on node %s: %.500s", t.ID, c.Service, c.Node, why)
+	c.Message = fmt.Sprintf("service %s failed on node %s: %.500s", c.Service, c.Node, strings.TrimPrefix(why, "task: "))
 	return c
 }

@@ -47,7 +47,7 @@ var serviceFaults = []fault{
 	{name: "loopback", plant: `create -p 9004:8080 -e LISTEN=127.0.0.1:8080 $APP`, check: "loopback", says: "127.0.0.1:8080", person: `SETTING=LISTEN=:8080`, works: `app get http://$N1:9004`},
 	{name: "read-only-root", plant: `create --read-only -e WRITE=/app.pid $APP`, check: "read-only", says: "/app.pid"},
 	{name: "bad-update", plant: `create $APP; await steady; skein service update -d --args=--fast $S; await eval 'skein service inspect $S | grep paused'`, check: "crash", says: "unknown argument --fast"},
-	{name: "job-as-service", plant: `create $APP done`, check: "exits", says: "exit code 0",
+	{name: "job-as-service", plant: `create $APP done`, check: "exits", says: "exits with code 0",
 		works: `a=$(skein service ps -q $S); sleep 10; [ "$a" = "$(skein service ps -q $S)" ]`},
 	{name: "cpu-limit", plant: `create --limit-cpu 900 $APP`, check: "cpu-limit", says: "900 CPUs"},
 	{name: "log-collector", plant: `create --log-driver syslog --log-opt syslog-address=tcp://127.0.0.1:9005 $APP`, check: "log-driver", says: "127.0.0.1:9005"},
