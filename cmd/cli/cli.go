@@ -85,6 +85,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	commands.AddCommands(root, docker)
 	replaceBuild(root, d)
 	adaptDocker(root, docker)
+	markExperimental(root)
 	extendServices(root, d, docker)
 	extendContainers(root, d)
 	extendImages(child(root, "image"), d)

@@ -12,22 +12,22 @@ import (
 
 const intro = `Usage:  skein [OPTIONS] COMMAND
 
-Skein makes a few Linux machines one place to run containers. Its verbs are docker's; services run on all machines together.
+Skein runs containers on a cluster of Linux machines. It has the commands of docker, and more for deploying and operating apps.
 
 First steps:
 `
 
 const firstSteps = `  skein demo                                          See it all on this machine; nothing is left behind
   skein dev up                                        A cluster of three nodes on this machine, to play with
-  skein machine add USER@HOST...                      Make a cluster of Linux machines, by SSH
+  skein machine add USER@HOST...                      Create a cluster of Linux machines over SSH
   skein daemon                                        Run this machine's node, then "skein swarm init" or "skein swarm join"
   skein deploy                                        Deploy the Compose file of this directory, then "skein status"
   skein service create --name web -p 80:8080 IMAGE    Run a single service, then "skein scale web=10"
 `
 
 // clientSteps are for a system that cannot be a node.
-const clientSteps = `  skein machine add USER@HOST...      Make a cluster of Linux machines, by SSH
-  skein -H ssh://USER@HOST node ls    Reach one that there is; SKEIN_HOST takes the place of -H
+const clientSteps = `  skein machine add USER@HOST...      Create a cluster of Linux machines over SSH
+  skein -H ssh://USER@HOST node ls    Use an existing cluster; you can set SKEIN_HOST instead of -H
   skein deploy                        Deploy the Compose file of this directory there, then "skein status"
 `
 
@@ -64,6 +64,9 @@ func writeHelp(w io.Writer, root *cobra.Command) {
 		steps = clientSteps
 	}
 	fmt.Fprint(w, intro, steps)
+	if runtime.GOOS == "darwin" {
+		fmt.Fprint(w, macOSNote)
+	}
 	shown := map[string]bool{"help": true, "completion": true}
 	section := func(title string, cmds []*cobra.Command) {
 		if len(cmds) == 0 {

@@ -98,7 +98,7 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Labels, "label", nil, "engine label key=value, for placement constraints engine.labels.KEY")
 	f.StringSliceVar(&c.Generic, "node-generic-resource", nil, "resource that services may reserve: KIND=ID once for each, or KIND=NUMBER (gpu=GPU-1, ssd=3)")
 	f.StringVar(&c.LogLevel, "log-level", "info", "debug, info, warn or error")
-	f.StringSliceVar(&c.CDIDirs, "cdi-spec-dir", []string{"/etc/cdi", "/var/run/cdi"}, "directory of CDI files, which describe GPUs and other devices")
+	f.StringSliceVar(&c.CDIDirs, "cdi-spec-dir", []string{"/etc/cdi", "/var/run/cdi"}, "directory of CDI files, which describe devices such as GPUs (GPU support is experimental)")
 	f.StringSliceVar(&c.PluginDirs, "plugin-dir", []string{"/run/docker/plugins", "/etc/docker/plugins", "/usr/lib/docker/plugins"}, "directory of the sockets, .spec and .json files of volume plugins")
 	f.StringVar(&c.LogDriver, "log-driver", "json-file", "default log driver of containers: json-file, local, syslog, journald, fluentd, gelf or none")
 	f.StringArrayVar(&c.LogOptions, "log-opt", nil, "option of that log driver, as max-size=20m (in the config file an object, log-opts, as docker has it); without max-size and max-file, json-file keeps 5 files of 20 MB")
