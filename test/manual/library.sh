@@ -6,7 +6,7 @@ mkdir .docker work
 [ -z "$PLUGINS" ] || ln -s "$PLUGINS/cli-plugins" .docker/
 cd work
 declare -A placeholders=()
-typing='' keys=''
+typing='' keys='' untrue_outputs=0
 trap '[ "$BASH_SUBSHELL" != 0 ] || fail "$BASH_COMMAND"' ERR
 trap 'exit 1' TERM
 trap finish EXIT
@@ -38,8 +38,15 @@ type_in() {
 		eval "$typing"
 	fi >~/said 2>&1
 	typing='' keys=''
-	uniq ~/said | tail -n 25
+	last_output | uniq | tail -n 60
 }
+
+# Pages call the nodes n1, n2 and so on.
+last_output() { sed "s/$CLUSTER-//g" ~/said; }
+
+# shows TEXT follows a command whose output the page shows. The page goes on after a difference, so that one run finds all of them.
+shows() { last_output | "$TEST_PROGRAM" compare-output "$1" || untrue_outputs=$((untrue_outputs + 1)); }
+require_true_output() { [ "$untrue_outputs" = 0 ] || fail "$untrue_outputs blocks of output differ from what was printed"; }
 
 # An update reads an object and then writes it. When the cluster writes it in between, the API wants the user to repeat the command.
 client() {

@@ -22,34 +22,68 @@ func pages(t *testing.T) (names []string) {
 			}
 		}
 	}
+	// Pages about operation are tested if they have a script.
+	scripts, err := filepath.Glob("operate/*.sh")
+	check(t, err)
+	for _, script := range scripts {
+		names = append(names, strings.TrimSuffix(script, ".sh"))
+	}
 	return names
 }
 
+// command is a line of a page. The last one of a block can have the output that the page shows for it.
+type command struct{ line, output string }
+
 // commandBlocks returns the lines of each fenced block that is not marked as data.
-func commandBlocks(page string) (blocks [][]string) {
-	for i, part := range strings.Split(page, "```") {
-		language, body, _ := strings.Cut(part, "\n")
-		if i%2 == 1 && !slices.Contains([]string{"yaml", "json", "text"}, language) {
-			blocks = append(blocks, strings.Split(strings.TrimSpace(body), "\n"))
+func commandBlocks(page string) (blocks [][]command, err error) {
+	parts := strings.Split(page, "```")
+	for i := 1; i < len(parts); i += 2 {
+		language, body, _ := strings.Cut(parts[i], "\n")
+		switch language {
+		case "yaml", "json", "text":
+		case "output":
+			if len(blocks) == 0 {
+				return nil, fmt.Errorf("no command stands before the output: %s", body)
+			}
+			block := blocks[len(blocks)-1]
+			last := &block[len(block)-1]
+			last.output += body
+		default:
+			var block []command
+			for line := range strings.SplitSeq(strings.TrimSpace(body), "\n") {
+				block = append(block, command{line: line})
+			}
+			blocks = append(blocks, block)
 		}
 	}
-	return blocks
+	return blocks, nil
 }
 
-// take removes the first line that has the text, and those before it in its block.
-func take(blocks [][]string, text string) []string {
-	for i, lines := range blocks {
-		if at := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, text) }); at >= 0 {
-			blocks[i] = lines[at+1:]
-			return lines[:at+1]
+// take removes the first line that has the text, and those before it in its block. It returns them as one command.
+func take(blocks [][]command, text string) (taken command, found bool) {
+	for i, block := range blocks {
+		at := slices.IndexFunc(block, func(c command) bool { return strings.Contains(c.line, text) })
+		if at < 0 {
+			continue
 		}
+		var lines []string
+		for _, c := range block[:at+1] {
+			lines = append(lines, c.line)
+		}
+		blocks[i] = block[at+1:]
+		return command{line: strings.Join(lines, "\n"), output: block[at].output}, true
 	}
-	return nil
+	return command{}, false
 }
+
+func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // expand puts a page's commands in the place of the script's @run lines. It fails unless each command is run or has a reason.
 func expand(page, script string) (string, error) {
-	blocks := commandBlocks(page)
+	blocks, err := commandBlocks(page)
+	if err != nil {
+		return "", err
+	}
 	var program strings.Builder
 	var faults []error
 	for line := range strings.Lines(script) {
@@ -59,17 +93,23 @@ func expand(page, script string) (string, error) {
 			continue
 		}
 		text, reason, _ := strings.Cut(rest, " # ")
-		switch commands := take(blocks, text); {
-		case commands == nil:
+		taken, found := take(blocks, text)
+		switch {
+		case !found:
 			faults = append(faults, fmt.Errorf("%s %s: the page has no such command left", verb, text))
 		case verb == "@run":
-			fmt.Fprintf(&program, "type_in '%s'\n", strings.ReplaceAll(strings.Join(commands, "\n"), "'", `'\''`))
+			fmt.Fprintf(&program, "type_in %s\n", shellQuote(taken.line))
+			if taken.output != "" {
+				fmt.Fprintf(&program, "shows %s\n", shellQuote(taken.output))
+			}
 		case reason == "":
 			faults = append(faults, fmt.Errorf("@skip %s: give a reason after #", text))
+		case taken.output != "" && !strings.HasPrefix(reason, "Test"):
+			faults = append(faults, fmt.Errorf("@skip %s: the page shows its output, so run it, or begin the reason with the test that compares it", text))
 		}
 	}
-	for _, command := range slices.Concat(blocks...) {
-		faults = append(faults, fmt.Errorf("no @run or @skip for: %s", command))
+	for _, left := range slices.Concat(blocks...) {
+		faults = append(faults, fmt.Errorf("no @run or @skip for: %s", left.line))
 	}
 	return program.String(), errors.Join(faults...)
 }
@@ -112,6 +152,19 @@ func TestExpand(t *testing.T) {
 		"@run one\n@run three":               "no @run or @skip for: two",
 		"@run two\n@skip three":              "give a reason",
 		"@run two\n@run three\n@run one":     "no such command",
+	} {
+		if got := fmt.Sprint(expand(page, script)); !strings.Contains(got, want) {
+			t.Errorf("%q: got %q, want %q", script, got, want)
+		}
+	}
+}
+
+func TestExpandOutput(t *testing.T) {
+	const page = "```sh\none\ntwo\n```\nIt prints:\n```output\nit's 2\n```\n"
+	for script, want := range map[string]string{
+		"@run one\n@run two":       "type_in 'one'\ntype_in 'two'\nshows 'it'\\''s 2\n'\n<nil>",
+		"@skip two # too slow":     "the page shows its output",
+		"@skip two # TestMachines": "<nil>",
 	} {
 		if got := fmt.Sprint(expand(page, script)); !strings.Contains(got, want) {
 			t.Errorf("%q: got %q, want %q", script, got, want)

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"skein/cmd/dev"
 	"skein/test/images"
 	"skein/test/lab"
+	"skein/test/manual/shown"
 )
 
 var long = flag.Bool("long", false, "also the slow pages")
@@ -29,7 +31,25 @@ const databasesPage = "guides/replicated-databases"
 // pageEnv names the page in the process that runs it.
 const pageEnv = "MANUAL_PAGE"
 
+// compareWord is the argument by which a page's script has this program compare shown output, the next argument, with standard input.
+const compareWord = "compare-output"
+
+func compareOutput(shownText string) error {
+	printed, err := io.ReadAll(os.Stdin)
+	if err != nil {
+		return err
+	}
+	return shown.Check(shownText, string(printed))
+}
+
 func TestMain(m *testing.M) {
+	if len(os.Args) == 3 && os.Args[1] == compareWord {
+		if err := compareOutput(os.Args[2]); err != nil {
+			fmt.Println("FAILED:", err)
+			os.Exit(1)
+		}
+		return
+	}
 	if os.Getenv(pageEnv) != "" {
 		os.Exit(m.Run())
 	}
@@ -138,6 +158,8 @@ func follow(t *testing.T, name string) {
 		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = os.Getenv("HOME"), append(os.Environ(), env...), os.Stdout, os.Stdout
 		check(t, cmd.Run())
 	}
+	self, err := os.Executable()
+	check(t, err)
 	bash(ownMachine)
-	bash(`. "$TOOLS/library.sh"`+"\n"+program(t, name), serveInternet(t)...)
+	bash(`. "$TOOLS/library.sh"`+"\n"+program(t, name)+"\nrequire_true_output", append(serveInternet(t), "TEST_PROGRAM="+self)...)
 }

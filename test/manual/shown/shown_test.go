@@ -1,0 +1,32 @@
+package shown
+
+import "testing"
+
+func TestCheck(t *testing.T) {
+	for _, c := range []struct {
+		name, shown, printed string
+		fits                 bool
+	}{
+		{"same text", "web is healthy", "web is healthy\n", true},
+		{"another word", "web is healthy", "web is unhealthy", false},
+		{"a part of a line", "web is healthy", "web is healthy no more", false},
+		{"lines left out", "one\n...\nfour", "one\ntwo\nthree\nfour\nfive", true},
+		{"another order", "two\none", "one\ntwo", false},
+		{"a line shown twice", "one\none", "one\ntwo", false},
+		{"nothing shown", "...", "one", false},
+		{"columns", "NAME   NODE\nweb.1  n2", "NAME NODE\nweb.12     n3  ", true},
+		{"durations", "done in 1.2s, paused for 10 ms", "done in 1m3s, paused for 1.5 s", true},
+		{"ages", "Running 3 seconds ago", "Running less than a second ago", true},
+		{"a word for a duration", "done in 1.2s", "done in vain", false},
+		{"sizes", "Backed up 3.5 MB.", "Backed up 512 kB.", true},
+		{"dates", "Tue Dec 29 21:00", "Fri Jan 1 03:10", true},
+		{"an ID without digits", "task 3f9a1c0b77de runs", "task abcdefabcdef runs", true},
+		{"a long word is no ID", "deploy succeeded", "deploy cancelled", false},
+		{"a terminal's codes", "✔ ready (yes)", "waiting\r\x1b[2K\x1b[32m✔\x1b[0m ready (yes)\r\n", true},
+	} {
+		err := Check(c.shown, c.printed)
+		if (err == nil) != c.fits {
+			t.Errorf("%s: Check(%q, %q) = %v, want fitting = %v", c.name, c.shown, c.printed, err, c.fits)
+		}
+	}
+}
