@@ -20,8 +20,18 @@ import (
 	_ "skein/test/programs"
 )
 
+// BinaryVariable names a skein executable that the tests run instead of building one. That is how a release is tested as shipped.
+const BinaryVariable = "SKEIN_TEST_BINARY"
+
 // Build compiles a package without cgo into the file out.
 func Build(ctx context.Context, out, pkg string) error {
+	if given := os.Getenv(BinaryVariable); given != "" && pkg == "skein/cmd/skein" {
+		program, err := os.ReadFile(given)
+		if err != nil {
+			return fmt.Errorf("%s: %w", BinaryVariable, err)
+		}
+		return os.WriteFile(out, program, 0o755)
+	}
 	// Unlike go build, go run keeps what it links in its cache: a dozen packages of tests need the same large program.
 	cmd := exec.CommandContext(ctx, "go", "run", "-exec", "install", pkg, out)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
