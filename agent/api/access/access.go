@@ -20,7 +20,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// maxBody is that of a project with its secrets and configs.
+// maxBody bounds the body of a request. The largest one is a project with its secrets and configs.
 const maxBody = 3 << 20
 
 // Cluster is where the objects of a request are looked up.
@@ -43,12 +43,14 @@ type request struct {
 	route     *Route
 	user      *api.User
 	container *api.TaskContainer
-	stacks    map[string]string   // see stackOf
-	known     map[[2]string]owned // of a project only: what it declares or was looked up for it, by kind and reference
+	// stacks caches the stack of each object by its id. Read it through knownStacks or stackOf.
+	stacks map[string]string
+	// projectObjects has the objects that a project declares, and those that were looked up for it. It is nil for other requests.
+	projectObjects map[objectRef]owned
 	// backupsChecked is set by checkBackups. Until then each backup setting of a new spec needs its grant.
 	backupsChecked bool
-
-	hiders map[string]func(string) string // see hiderOf
+	// hiders caches the answers of hiderOf by stack.
+	hiders map[string]func(string) string
 }
 
 // Check returns an error unless the user may make the request. It rewrites the request and its route to what it checked. container is
@@ -62,9 +64,12 @@ func Check(r *http.Request, route *Route, user *api.User, cluster Cluster, conta
 		return nil, err
 	}
 	q := &request{Cluster: cluster, ctx: r.Context(), http: r, route: route, user: user, container: container}
-	rule, ok := ruleOf(r.Method, *route)
-	// HTTP/2 leads to the builder, past the routes.
-	if !ok || r.ProtoMajor != 1 || q.route.OnContainer() && container == nil {
+	rule, hasRule := ruleOf(r.Method, *route)
+	// An HTTP/2 request goes straight to the builder, whatever its path says, so no rule describes it.
+	bypassesRoutes := r.ProtoMajor != 1
+	// A container that belongs to no task is in no stack, so no role covers it.
+	isStandaloneContainer := route.OnContainer() && container == nil
+	if !hasRule || bypassesRoutes || isStandaloneContainer {
 		return nil, q.refuseRoute()
 	}
 	if err := rule.allow(q); err != nil {
@@ -99,11 +104,13 @@ func withBody[T any](q *request, check func(*T) error) error {
 		return err
 	}
 	b, err := json.Marshal(body)
-	q.http.Body, q.http.ContentLength, q.http.TransferEncoding = io.NopCloser(bytes.NewReader(b)), int64(len(b)), nil
+	q.http.Body = io.NopCloser(bytes.NewReader(b))
+	q.http.ContentLength = int64(len(b))
+	q.http.TransferEncoding = nil
 	return err
 }
 
-// dropped takes a field that some clients send and that means nothing here. Tag it omitzero.
+// dropped is the type of a field that some clients send and that means nothing here. Tag it omitzero, so that it is not passed on.
 type dropped struct{}
 
 func (*dropped) UnmarshalJSON([]byte) error { return nil }

@@ -55,12 +55,14 @@ func (q *request) checkBackups(change protection.Change, decision protection.Dec
 	after := backupPolicies(remaining)
 
 	var refusals []error
-	for _, setting := range before.lacks(after) {
+	added := before.lacks(after)
+	for _, setting := range added {
 		if err := q.needGrant("label", setting); err != nil {
 			refusals = append(refusals, fmt.Errorf("this would add a backup setting: %w", err))
 		}
 	}
-	for _, setting := range after.lacks(before) {
+	removed := after.lacks(before)
+	for _, setting := range removed {
 		if err := q.needGrant("label", setting); err != nil {
 			refusals = append(refusals, fmt.Errorf("this would remove a backup setting: %w", err))
 		}
@@ -135,7 +137,7 @@ func (q *request) checkBackupsOfProject(stored project.Stored, p *project.Projec
 		change.Untouched = nil
 	}
 	switch {
-	case p == stored.Target:
+	case p == stored.Target: // The project is an earlier revision, so this is a rollback.
 		return q.checkBackups(change, decideRollback(stored, change))
 	case stored.KeepsPolicies:
 		return q.checkBackups(change, protection.Deploy(change))

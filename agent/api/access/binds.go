@@ -9,8 +9,8 @@ import (
 	"skein/manager/api/project"
 )
 
-// onlyAsFiles lets a user without a grant for a path deploy the project's files there: they touch no path of a node. The leader refuses such
-// a mount unless it puts the files in its place.
+// onlyAsFiles lets a user deploy a bind mount of uploaded project files without a grant for its path, because those files touch no path
+// of a node. It changes the type of such a mount. The leader refuses that type unless it replaces the mount with the uploaded files.
 func (q *request) onlyAsFiles(p *project.Project) {
 	for _, s := range p.Services {
 		c := s.Spec.TaskTemplate.ContainerSpec
@@ -23,7 +23,7 @@ func (q *request) onlyAsFiles(p *project.Project) {
 				continue
 			}
 			check := specCheck{request: q}
-			check.bind(m)
+			check.checkBind(m)
 			if len(check.refusals) > 0 {
 				c.Mounts[i].Type = project.MountFiles
 			}

@@ -37,13 +37,13 @@ func BuildsOf(ctx context.Context) *Builds {
 func buildForStack(q *request) error {
 	stack := q.http.Header.Get(project.StackHeader)
 	if !buildStack.MatchString(stack) || !q.user.MayDeploy(stack) {
-		return otherBuild(q)
+		return refuseBuild(q)
 	}
 	*q.http = *q.http.WithContext(context.WithValue(q.http.Context(), buildsKey{}, &Builds{q.Cluster, q.user, stack}))
 	return nil
 }
 
-func otherBuild(q *request) error {
+func refuseBuild(q *request) error {
 	return q.denied(`make this build: the role deploy:STACK builds for that stack with "skein deploy --build"; every other build needs the role admin`)
 }
 
@@ -68,36 +68,43 @@ func (b *Builds) check(ctx context.Context, image, grant, verb string) error {
 	if err != nil {
 		return err
 	}
-	q, repo := &request{Cluster: b.cluster, ctx: ctx, user: b.user}, reference.FamiliarName(named)
+	q := &request{Cluster: b.cluster, ctx: ctx, user: b.user}
+	repo := reference.FamiliarName(named)
 	if b.user.Granted("image", repo) || b.user.Granted(grant, repo) {
 		return nil
 	}
 	why := fmt.Sprintf("the images of stack %s are called %s-NAME, and not like those of another stack", b.stack, strings.ToLower(b.stack))
 	if q.ownsImage(b.stack, repo) {
-		if foreign, err := q.runsElsewhere(repo); err != nil || !foreign {
+		usedByOthers, err := q.isImageUsedByOthers(repo)
+		if err != nil {
 			return err
+		}
+		if !usedByOthers {
+			return nil
 		}
 		why = "a service has it that the user may not deploy"
 	}
 	return q.denied("%s image %s: %s; an admin allows it with: skein user update %s --grant-add %q", verb, repo, why, b.user.Name, grant+":"+repo)
 }
 
-// ownsImage reports whether a repository is called as Compose calls the images of the stack, and of no stack with a name that is as long.
+// ownsImage reports whether a repository has the name that Compose gives to the stack's images: STACK-NAME or STACK_NAME, in lower case.
+// If the name fits several stacks, the one with the longest name owns it. Stacks that differ only in case own none.
 func (q *request) ownsImage(stack, repo string) bool {
-	of := func(stack string) bool {
+	isNamedAfter := func(stack string) bool {
 		rest, ok := strings.CutPrefix(repo, strings.ToLower(stack))
 		return ok && (strings.HasPrefix(rest, "-") || strings.HasPrefix(rest, "_"))
 	}
 	for _, other := range q.knownStacks() {
-		if other != stack && len(other) >= len(stack) && of(other) {
+		if other != stack && len(other) >= len(stack) && isNamedAfter(other) {
 			return false
 		}
 	}
-	return of(stack) && !strings.Contains(repo, "/") // else it would begin with a registry, or a user of one
+	// Before a slash stands a registry, or an account at one, which the stack does not own.
+	return isNamedAfter(stack) && !strings.Contains(repo, "/")
 }
 
-// runsElsewhere reports whether a service that the user may not deploy has an image of the repository: its next update would take the build.
-func (q *request) runsElsewhere(repo string) (found bool, _ error) {
+// isImageUsedByOthers reports whether a service that the user may not deploy has an image of the repository: its next update would take the build.
+func (q *request) isImageUsedByOthers(repo string) (found bool, _ error) {
 	list := func(ctx context.Context, r *api.ListRequest) (*api.Objects, error) {
 		return q.Control.ListServices(ctx, r)
 	}
@@ -107,7 +114,8 @@ func (q *request) runsElsewhere(repo string) (found bool, _ error) {
 			if err := json.Unmarshal(object, &s); err != nil {
 				return err
 			}
-			if stack := s.Spec.Labels[api.StackLabel]; !found && hasImage(s.Spec.TaskTemplate.ContainerSpec, repo) {
+			if !found && hasImage(s.Spec.TaskTemplate.ContainerSpec, repo) {
+				stack := s.Spec.Labels[api.StackLabel]
 				found = !q.user.MayDeploy(stack) || q.checkStored(&s.Spec, stack) != nil
 			}
 		}

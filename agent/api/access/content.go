@@ -11,7 +11,7 @@ import (
 // changeContent allows another version of a secret or config.
 func changeContent(kind string) func(*request) error {
 	return func(q *request) error {
-		o, err := q.target(kind, api.UserDeploy)
+		o, err := q.authorizeTarget(kind, api.UserDeploy)
 		if err != nil {
 			return err
 		}
@@ -19,16 +19,16 @@ func changeContent(kind string) func(*request) error {
 		if err != nil {
 			return err
 		}
-		if err := q.protected(stored)[o.id]; err != nil {
+		if err := q.protectedContent(stored)[o.id]; err != nil {
 			return fmt.Errorf("%s %s is in use: %w", kind, o.name, err)
 		}
 		return nil
 	}
 }
 
-// protected returns, by id, why the user may not change the content of secrets and configs. A service may run it as a script, so the user
-// must be able to deploy every service that has it.
-func (q *request) protected(stored project.Stored) map[string]error {
+// protectedContent returns the secrets and configs whose content the user may not change, by id and with the reason. A service
+// may run that content as a script, so the user must be able to deploy every service that mounts it.
+func (q *request) protectedContent(stored project.Stored) map[string]error {
 	refusals := map[string]error{}
 	for _, spec := range slices.Concat(stored.Specs, stored.Outside) {
 		cs, stack := spec.TaskTemplate.ContainerSpec, spec.Labels[api.StackLabel]

@@ -2,7 +2,6 @@ package access
 
 import (
 	"cmp"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -48,7 +47,8 @@ func abortCanary(q *request) error {
 	return q.checkReturn(o.stack, "abort="+o.id)
 }
 
-// checkReturn wants the grants for what would come back: an admin may be taking it away.
+// checkReturn wants the grants for the specs and contents that a rollback would bring back. The deploy that is undone may be an admin's,
+// which takes a privilege away from the stack. query tells the leader which rollback is meant.
 func (q *request) checkReturn(stack, query string) error {
 	stored, err := q.storedStack(stack, query)
 	if err != nil {
@@ -63,7 +63,7 @@ func (q *request) checkReturn(stack, query string) error {
 			return fmt.Errorf("service %s would return to its earlier spec: %w", spec.Name, err)
 		}
 	}
-	protected := q.protected(stored)
+	protected := q.protectedContent(stored)
 	for _, id := range stored.Return.Data {
 		if protected[id] != nil {
 			return fmt.Errorf("a secret or config would return to its earlier content: %w", protected[id])
@@ -89,7 +89,9 @@ func deployProject(q *request) error {
 		return err
 	}
 	return withBody(q, func(p *project.Project) error {
-		// One that exists is only used, whoever made it. It leaves the list, or removing it just now would have it made unchecked.
+		// The user may use a network of the stack that only an admin could have created. It leaves the project's list: if it stayed, and
+		// were removed just after this check, the deploy would create it with the user's settings.
+		// A project that is too large is refused below, and must not cost a question to the leader for each network first.
 		p.Networks = slices.DeleteFunc(p.Networks, func(n network.CreateRequest) bool {
 			return p.Objects() <= project.MaxObjects && q.checkNetwork(&n) != nil && q.inStack("network", n.Name)
 		})
@@ -107,6 +109,7 @@ func rollBackStack(q *request) error {
 		if err != nil {
 			return err
 		}
+		// The request may leave the revision open. The one that is checked here must be the one that is deployed.
 		b.To = stored.To
 		return q.checkReplacement(stored.Target, &b.Options, stored)
 	})
@@ -121,6 +124,7 @@ func (q *request) storedStack(stack, query string) (stored project.Stored, _ err
 	return stored, err
 }
 
+// inStack reports whether the stack of the request already has an object of exactly this name.
 func (q *request) inStack(kind, name string) bool {
 	o, err := q.find(kind, name)
 	return err == nil && o.name == name && o.stack == q.route.Ref
@@ -140,23 +144,27 @@ func (q *request) checkReplacement(p *project.Project, o *project.Options, store
 // checkProject makes the checks of the routes that would write the project's objects one by one. The leader refuses the deploy if the stack is
 // not as it was checked, or if another stack has one of the project's names.
 func (q *request) checkProject(p *project.Project, o *project.Options, stored project.Stored) error {
-	stack, deployed := q.route.Ref, map[string]*swarm.ServiceSpec{}
-	o.Checked, q.known = stored.Digest, map[[2]string]owned{}
-	o.Protected = strings.Join(slices.Sorted(maps.Keys(q.protected(stored))), " ") // only the leader can compare contents
-	o.NoRollback = o.NoRollback || q.checkBackupsOfReturn(stored, stored.Fallback) != nil
-	for _, spec := range stored.Fallback {
-		o.NoRollback = o.NoRollback || q.checkStored(&spec, stack) != nil
+	stack := q.route.Ref
+	q.projectObjects = map[objectRef]owned{}
+	o.Checked = stored.Digest
+	// Only the leader can tell whether the project changes a content, so it gets the ids of those that must stay as they are.
+	o.Protected = strings.Join(slices.Sorted(maps.Keys(q.protectedContent(stored))), " ")
+	// A deploy that fails on purpose must not bring back what the user could not deploy.
+	if !o.NoRollback && !q.mayDeployFallback(stored) {
+		o.NoRollback = true
 	}
+	deployed := map[string]*swarm.ServiceSpec{}
 	for _, spec := range stored.Specs {
 		deployed[spec.Name] = &spec
+		isReplaced := slices.ContainsFunc(p.Services, func(s project.Service) bool { return s.Spec.Name == spec.Name })
 		// A failed deploy returns to these specs, and makes pruned services again.
-		if p.Prune || slices.ContainsFunc(p.Services, func(s project.Service) bool { return s.Spec.Name == spec.Name }) {
+		if p.Prune || isReplaced {
 			if err := q.checkStored(&spec, stack); err != nil {
 				return err
 			}
 		}
 	}
-	if err := q.declare(p); err != nil {
+	if err := q.declareObjects(p); err != nil {
 		return err
 	}
 	for i := range p.Services {
@@ -167,14 +175,27 @@ func (q *request) checkProject(p *project.Project, o *project.Options, stored pr
 	return nil
 }
 
-// declare checks the networks, secrets and configs of a project, and lets find return them before they exist.
-func (q *request) declare(p *project.Project) error {
+// mayDeployFallback reports whether the user could deploy the specs that a failed deploy would be rolled back to.
+func (q *request) mayDeployFallback(stored project.Stored) bool {
+	if q.checkBackupsOfReturn(stored, stored.Fallback) != nil {
+		return false
+	}
+	for _, spec := range stored.Fallback {
+		if q.checkStored(&spec, q.route.Ref) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// declareObjects checks the networks, secrets and configs of a project, and lets find return them before they exist.
+func (q *request) declareObjects(p *project.Project) error {
 	for _, n := range p.Networks {
 		o := owned{id: n.Name, name: n.Name, stack: q.route.Ref}
 		if err := cmp.Or(q.checkSameStack(o, n.Labels), q.checkNetwork(&n)); err != nil {
 			return err
 		}
-		q.known[[2]string{"network", n.Name}] = o
+		q.projectObjects[objectRef{"network", n.Name}] = o
 	}
 	for kind, list := range map[string][]swarm.SecretSpec{"secret": p.Secrets, "config": p.Configs} {
 		for _, s := range list {
@@ -182,22 +203,28 @@ func (q *request) declare(p *project.Project) error {
 			if err := q.checkSameStack(o, s.Labels); err != nil {
 				return err
 			}
-			if err := q.checkNewData(kind, &s); err != nil && (s.Driver != nil || !q.inStack(kind, s.Name)) {
-				return err
+			if err := q.checkNewData(kind, &s); err != nil {
+				// The rule for new names does not hold for an object that the stack already has. A driver is refused either way.
+				onlyUpdates := s.Driver == nil && q.inStack(kind, s.Name)
+				if !onlyUpdates {
+					return err
+				}
 			}
-			q.known[[2]string{kind, s.Name}] = o
+			q.projectObjects[objectRef{kind, s.Name}] = o
 		}
 	}
 	return nil
 }
 
+// checkProjectService checks one service of a project. deployed is its present spec, or nil if the service is new.
 func (q *request) checkProjectService(s *project.Service, deployed *swarm.ServiceSpec) error {
 	if deployed == nil {
 		if err := q.checkNew("service", s.Spec.Name, s.Spec.Labels); err != nil {
 			return err
 		}
-	} else if s.RegistryAuth == "" && registryOf(&s.Spec) != registryOf(deployed) { // as in updateService
-		s.RegistryAuth = base64.URLEncoding.EncodeToString([]byte("{}"))
+	} else if s.RegistryAuth == "" && registryOf(&s.Spec) != registryOf(deployed) {
+		// The service's credentials may be somebody else's. Nodes must not take them to another registry.
+		s.RegistryAuth = noCredentials
 	}
 	if err := q.checkNextSpec(owned{name: s.Spec.Name, stack: q.route.Ref}, &s.Spec); err != nil {
 		return fmt.Errorf("service %.200s: %w", s.Spec.Name, err)

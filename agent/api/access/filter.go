@@ -36,7 +36,7 @@ func (f Filter) Serve(w http.ResponseWriter, handle func(http.ResponseWriter)) {
 	handle(fw)
 }
 
-// filterWriter has no Unwrap: nothing may get past it.
+// filterWriter sends what a handler writes through the filter. It must not get an Unwrap method, or a handler could write past it.
 type filterWriter struct {
 	http.ResponseWriter
 	filter Filter
@@ -65,7 +65,8 @@ func (w *filterWriter) WriteHeader(code int) {
 }
 
 func (w *filterWriter) Write(p []byte) (int, error) {
-	if w.WriteHeader(http.StatusOK); w.pipe != nil {
+	w.WriteHeader(http.StatusOK)
+	if w.pipe != nil {
 		return w.pipe.Write(p)
 	}
 	return w.ResponseWriter.Write(p)
@@ -90,7 +91,9 @@ func (f Filter) copy(w http.ResponseWriter, from io.Reader) error {
 		_, _ = dec.Token()
 		_, _ = io.WriteString(w, "[") // a later write reports the error
 	}
-	for shown := 0; dec.More(); limit.N = maxObject {
+	shown := 0
+	// The limit is renewed after each object, because a stream may go on for ever.
+	for ; dec.More(); limit.N = maxObject {
 		var o Object
 		if err := dec.Decode(&o); err != nil {
 			return err
@@ -98,7 +101,8 @@ func (f Filter) copy(w http.ResponseWriter, from io.Reader) error {
 		if !f(o) {
 			continue
 		}
-		if shown++; array && shown > 1 {
+		shown++
+		if array && shown > 1 {
 			_, _ = io.WriteString(w, ",")
 		}
 		err := enc.Encode(o)

@@ -8,7 +8,8 @@ import (
 
 // searchLogs confines a search to the stacks that the user may read.
 func searchLogs(q *request) error {
-	if q.user.MayRead("") {
+	readsAllStacks := q.user.MayRead("")
+	if readsAllStacks {
 		return nil
 	}
 	query := q.http.URL.Query()

@@ -21,14 +21,18 @@ type owned struct {
 	json            []byte
 }
 
-// find returns an object that a request refers to.
-func (q *request) find(kind, ref string) (o owned, err error) {
-	o, ok := q.known[[2]string{kind, ref}]
-	if ok {
+// objectRef is how a request refers to an object: ref is a name or an id.
+type objectRef struct{ kind, ref string }
+
+// find returns an object that a request refers to. For a project, the leader is asked only once about each.
+func (q *request) find(kind, ref string) (owned, error) {
+	key := objectRef{kind, ref}
+	if o, ok := q.projectObjects[key]; ok {
 		return o, nil
 	}
-	if o, err = q.lookUp(kind, ref); err == nil && q.known != nil {
-		q.known[[2]string{kind, ref}] = o
+	o, err := q.lookUp(kind, ref)
+	if err == nil && q.projectObjects != nil {
+		q.projectObjects[key] = o
 	}
 	return o, err
 }
@@ -55,7 +59,7 @@ func (q *request) lookUp(kind, ref string) (owned, error) {
 	}
 	var o struct {
 		ID, ServiceID     string
-		swarm.Annotations // a network's
+		swarm.Annotations // A network has no Spec: its name and labels are at the top.
 		Spec              swarm.Annotations
 	}
 	if err := json.Unmarshal(reply.Json, &o); err != nil {
@@ -64,7 +68,12 @@ func (q *request) lookUp(kind, ref string) (owned, error) {
 	if kind == "task" {
 		return owned{id: o.ID, name: o.ID, stack: q.stackOf(o.ServiceID)}, nil
 	}
-	return owned{o.ID, cmp.Or(o.Spec.Name, o.Name), cmp.Or(o.Spec.Labels[api.StackLabel], o.Labels[api.StackLabel]), reply.Json}, nil
+	return owned{
+		id:    o.ID,
+		name:  cmp.Or(o.Spec.Name, o.Name),
+		stack: cmp.Or(o.Spec.Labels[api.StackLabel], o.Labels[api.StackLabel]),
+		json:  reply.Json,
+	}, nil
 }
 
 // maxRemembered bounds the ids that one stream of events keeps.
@@ -81,14 +90,15 @@ func (q *request) knownStacks() map[string]string {
 // stackOf returns the stack of an object. It remembers objects that are gone, for the events of their removal.
 func (q *request) stackOf(id string) string {
 	if _, known := q.knownStacks()[id]; !known {
+		// The object may be newer than the cache. If it is not, the empty entry saves reading all stacks again for this id.
 		q.stacks[id] = ""
 		maps.Copy(q.stacks, q.Stacks())
 	}
 	return q.stacks[id]
 }
 
-// target finds the object of the path, checks the user's role for it, and puts its id into the path.
-func (q *request) target(kind, role string) (owned, error) {
+// authorizeTarget finds the object of the path, checks the user's role for it, and puts its id into the path.
+func (q *request) authorizeTarget(kind, role string) (owned, error) {
 	o, err := q.find(kind, q.route.Ref)
 	if err != nil {
 		return o, err
@@ -107,27 +117,32 @@ func (q *request) shared(kind, name string) bool {
 
 func reads(kind string) func(*request) error {
 	return func(q *request) error {
-		_, err := q.target(kind, api.UserRead)
+		_, err := q.authorizeTarget(kind, api.UserRead)
 		return err
 	}
 }
 
 func deploys(kind string) func(*request) error {
 	return func(q *request) error {
-		_, err := q.target(kind, api.UserDeploy)
+		_, err := q.authorizeTarget(kind, api.UserDeploy)
 		return err
 	}
 }
 
-// ownsName reports whether a name is among those of a stack: it begins with "STACK_", and is not one of a stack "STACK_MORE". A template
-// is, if nothing that it may expand to is another stack's.
+// ownsName reports whether a name belongs to a stack. The stack "shop" owns the names that begin with "shop_", except those of a stack
+// with a longer name, such as "shop_eu". It owns a template if no expansion can be the name of another stack's object.
 func (q *request) ownsName(stack, name string) bool {
 	literal, template := literalPrefix(name)
 	if !strings.HasPrefix(literal, stack+"_") {
 		return false
 	}
 	for _, other := range q.knownStacks() {
-		if len(other) > len(stack) && (strings.HasPrefix(literal, other+"_") || template && strings.HasPrefix(other, literal)) {
+		if len(other) <= len(stack) {
+			continue
+		}
+		belongsToOther := strings.HasPrefix(literal, other+"_")
+		mayExpandToOther := template && strings.HasPrefix(other, literal)
+		if belongsToOther || mayExpandToOther {
 			return false
 		}
 	}
@@ -193,7 +208,7 @@ func (q *request) checkNewData(kind string, s *swarm.SecretSpec) error {
 
 func updateData(kind string) func(*request) error {
 	return func(q *request) error {
-		o, err := q.target(kind, api.UserDeploy)
+		o, err := q.authorizeTarget(kind, api.UserDeploy)
 		if err != nil {
 			return err
 		}
@@ -213,7 +228,10 @@ func (q *request) checkNetwork(n *network.CreateRequest) error {
 	if err := q.checkNew("network", n.Name, n.Labels); err != nil {
 		return err
 	}
-	if n.Driver != "overlay" || n.Ingress || n.ConfigOnly || n.ConfigFrom != nil && n.ConfigFrom.Network != "" {
+	isPlainOverlay := n.Driver == "overlay" && !n.Ingress && !n.ConfigOnly
+	// The settings of another network would get past the checks below.
+	copiesSettings := n.ConfigFrom != nil && n.ConfigFrom.Network != ""
+	if !isPlainOverlay || copiesSettings {
 		return q.onlyAdmins("create a network that is not a plain overlay network")
 	}
 	for key := range n.Options {

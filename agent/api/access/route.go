@@ -37,9 +37,13 @@ func RouteOf(r *http.Request) Route {
 		return Route{}
 	}
 	rt := Route{Version: version, Kind: m[1], Ref: m[2], Verb: m[3]}
+	// In POST /services/create, POST /networks/prune and GET /containers/json, the second segment is a verb, not the name of an object.
+	postsToKind := r.Method == http.MethodPost && rt.Ref != ""
+	listsContainers := rt.Kind == "containers" && rt.Ref == "json"
 	switch {
-	case rt.Verb == "" && (r.Method == http.MethodPost && rt.Ref != "" || rt.Ref == "json" && rt.Kind == "containers"):
-		rt.Ref, rt.Verb = "", "/"+rt.Ref // create, prune, json
+	case rt.Verb == "" && (postsToKind || listsContainers):
+		rt.Verb = "/" + rt.Ref
+		rt.Ref = ""
 	case rt.Kind == "images" || rt.Kind == "distribution": // their names have slashes
 		if i := strings.LastIndexByte(rt.Verb, '/'); i > 0 {
 			rt.Ref, rt.Verb = rt.Ref+rt.Verb[:i], rt.Verb[i:]
@@ -50,7 +54,8 @@ func RouteOf(r *http.Request) Route {
 
 // Pattern is the route without version, and with {id} for its Ref.
 func (rt Route) Pattern(method string) string {
-	if rt.Version = ""; rt.Ref != "" {
+	rt.Version = ""
+	if rt.Ref != "" {
 		rt.Ref = "{id}"
 	}
 	return method + " " + rt.path()
@@ -61,8 +66,8 @@ func (rt Route) OnContainer() bool {
 	return rt.Ref != "" && (rt.Kind == "containers" || rt.Kind == "exec")
 }
 
-// Apply gives a request this route's path in one spelling, for another node, and its pattern and id, by which this node's Docker API
-// takes it to its handler: what was checked is what is done.
+// Apply rewrites a request to this route, so that what was checked is what is done. Another node routes the request by its path, which
+// gets one canonical spelling. This node's Docker API finds the handler by the pattern and the id, and does not parse the path again.
 func (rt Route) Apply(r *http.Request) {
 	r.URL.Path, r.URL.RawPath = rt.path(), ""
 	r.Pattern = rt.Pattern(r.Method)

@@ -11,7 +11,7 @@ import (
 // rule says when a user who is no admin may use a route, and what of the answer's objects that user sees.
 type rule struct {
 	allow func(*request) error
-	show  func(*request, Object) bool // nil: all
+	show  func(*request, Object) bool // If it is nil, the user sees the whole answer.
 }
 
 // ruleOf returns false for a route that only admins may use.
@@ -25,7 +25,7 @@ func ruleOf(method string, route Route) (rule, bool) {
 	return rule{allow, show}, hasRight && hasFilter
 }
 
-// rights and filters are what the rows of Skein's own routes name.
+// Each of Skein's own routes names a right and a filter in manager/api/endpoint. These tables give those names their meaning.
 var (
 	rights = map[endpoint.Right]func(*request) error{
 		endpoint.AnyUser:            anyUser,
@@ -74,14 +74,14 @@ var rules = map[string]rule{
 	"GET /nodes/{id}": {allow: anyUser},
 
 	"GET /distribution/{id}/json": {allow: anyDeployer},
-	"GET /images/{id}/json":       {allow: hidden},
-	"GET /volumes/{id}":           {allow: hidden},
-	"GET /plugins/{id}/json":      {allow: hidden},
+	"GET /images/{id}/json":       {allow: refuseAsNotFound},
+	"GET /volumes/{id}":           {allow: refuseAsNotFound},
+	"GET /plugins/{id}/json":      {allow: refuseAsNotFound},
 
 	"POST /grpc":         {allow: buildForStack},
 	"POST /session":      {allow: buildForStack},
-	"POST /build":        {allow: otherBuild},
-	"POST /build/cancel": {allow: otherBuild},
+	"POST /build":        {allow: refuseBuild},
+	"POST /build/cancel": {allow: refuseBuild},
 
 	"GET /services":              {anyUser, showSpec("service")},
 	"GET /services/{id}":         {reads("service"), showSpec("service")},
@@ -142,8 +142,8 @@ func followEvents(q *request) error {
 
 func anyDeployer(q *request) error { return q.needDeployer("ask registries") }
 
-// hidden refuses with "not found": docker inspect tries all kinds of objects, and stops at any other error.
-func hidden(q *request) error {
+// refuseAsNotFound refuses with "not found": docker inspect tries all kinds of objects, and stops at any other error.
+func refuseAsNotFound(q *request) error {
 	return errkind.NotFound("%.200s not found: only admins see %s", q.route.Ref, q.route.Kind)
 }
 
@@ -152,8 +152,10 @@ func readContainer(q *request) error {
 }
 
 func readLogs(q *request) error {
-	if query := q.http.URL.Query(); !q.user.MayDeploy(q.container.Stack) {
-		query.Del("details") // log options put values of the environment there
+	if !q.user.MayDeploy(q.container.Stack) {
+		// Log options can copy values of the environment into the details, and a reader must not see those.
+		query := q.http.URL.Query()
+		query.Del("details")
 		q.http.URL.RawQuery = query.Encode()
 	}
 	return readContainer(q)
@@ -163,7 +165,8 @@ func controlContainer(q *request) error {
 	return q.needRole(api.UserDeploy, q.container.Stack, "container "+q.container.Name)
 }
 
-// enterContainer allows only containers that the user could have deployed: an admin may have given one of the stack the host's files.
+// enterContainer allows only containers that the user could have deployed: an admin may have given a container of this stack
+// access to the host, and whoever enters it gets that access too.
 func enterContainer(q *request) error {
 	if err := controlContainer(q); err != nil {
 		return err

@@ -15,6 +15,9 @@ import (
 	"skein/runtime/errkind"
 )
 
+// noCredentials is a registry login without content. Unlike a missing one, it replaces the credentials that a service has.
+var noCredentials = base64.URLEncoding.EncodeToString([]byte("{}"))
+
 // withSpec is withBody for the spec of a service.
 func withSpec(q *request, check func(*swarm.ServiceSpec) error) error {
 	type body struct {
@@ -46,7 +49,8 @@ func createService(q *request) error {
 
 // serviceToChange returns the service of the path, if the user could have deployed it as it is: a failed update returns to that spec.
 func (q *request) serviceToChange() (o owned, svc swarm.Service, err error) {
-	if o, err = q.target("service", api.UserDeploy); err != nil {
+	o, err = q.authorizeTarget("service", api.UserDeploy)
+	if err != nil {
 		return o, svc, err
 	}
 	if err := json.Unmarshal(o.json, &svc); err != nil {
@@ -93,7 +97,8 @@ func updateService(q *request) error {
 	if query.Get("version") != strconv.FormatUint(svc.Version.Index, 10) {
 		return outOfSequence(svc)
 	}
-	if query.Get("rollback") == "previous" { // the body counts for nothing
+	// A rollback ignores the body, so it is the previous spec that must pass.
+	if query.Get("rollback") == "previous" {
 		if svc.PreviousSpec == nil {
 			return errkind.Invalid("service %s does not have a previous spec", o.name)
 		}
@@ -106,7 +111,7 @@ func updateService(q *request) error {
 	return withSpec(q, func(s *swarm.ServiceSpec) error {
 		// An update keeps the service's registry credentials, which may be somebody else's. Nodes must not take them to another registry.
 		if q.http.Header.Get(registry.AuthHeader) == "" && registryOf(s) != registryOf(authFrom) {
-			q.http.Header.Set(registry.AuthHeader, base64.URLEncoding.EncodeToString([]byte("{}")))
+			q.http.Header.Set(registry.AuthHeader, noCredentials)
 		}
 		return q.checkUpdatedSpec(o, &svc.Spec, s)
 	})
@@ -121,6 +126,7 @@ func rollBackService(q *request) error {
 		if b.Version != 0 && b.Version != svc.Version.Index {
 			return outOfSequence(svc)
 		}
+		// This makes the rollback fail if the service changes after this check.
 		b.Version = svc.Version.Index
 		list, err := q.Control.ListRevisions(q.ctx, &api.RevisionsRequest{Ref: o.id, Numbers: []uint64{b.To}})
 		if err != nil {

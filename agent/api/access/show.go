@@ -16,21 +16,25 @@ const (
 
 // show reports whether the user sees an object of a stack, and hides what is not for readers.
 func (q *request) show(stack string, o Object) bool {
-	if !q.user.MayDeploy(stack) {
-		redact(o)
+	if q.user.MayDeploy(stack) {
+		return true
 	}
-	if q.user.MayRead(stack) && !q.user.MayDeploy(stack) {
-		q.hideVariables(stack, o, false)
+	// This comes before the question of reading, because a caller may show a granted object of a stack that the user cannot read.
+	redact(o)
+	if !q.user.MayRead(stack) {
+		return false
 	}
-	return q.user.MayRead(stack)
+	q.hideVariables(stack, o, false)
+	return true
 }
 
 func showSpec(kind string) func(*request, Object) bool {
 	return func(q *request, o Object) bool {
-		if kind != "service" && !q.user.MayDeploy(text(o, "Spec", "Labels", api.StackLabel)) {
+		stack := text(o, "Spec", "Labels", api.StackLabel)
+		if kind != "service" && !q.user.MayDeploy(stack) {
 			delete(child(o, "Spec"), "Data")
 		}
-		return q.show(text(o, "Spec", "Labels", api.StackLabel), o) || q.shared(kind, text(o, "Spec", "Name"))
+		return q.show(stack, o) || q.shared(kind, text(o, "Spec", "Name"))
 	}
 }
 
@@ -83,17 +87,25 @@ func showEvent(q *request, o Object) bool {
 	case "container":
 		service := text(o, "Actor", "Attributes", serviceLabel)
 		stack := q.stackOf(service)
-		for _, key := range []string{"Action", "status"} { // people type passwords into the commands of execs
-			if action, _, _ := strings.Cut(text(o, key), ":"); strings.HasPrefix(action, "exec_") && !q.user.MayDeploy(stack) {
-				o[key] = action
-			}
+		if !q.user.MayDeploy(stack) {
+			hideExecCommand(o)
 		}
-		if text(o, "Action") == "create" { // It may have values that are newer than this stream.
+		if text(o, "Action") == "create" { // The container may have values of variables that are newer than this stream.
 			delete(q.hiders, stack)
 		}
 		return service != "" && q.show(stack, o)
 	}
 	return false
+}
+
+// hideExecCommand cuts an event's "exec_start: COMMAND" down to "exec_start", because people type passwords into such commands.
+func hideExecCommand(event Object) {
+	for _, key := range []string{"Action", "status"} {
+		action, _, _ := strings.Cut(text(event, key), ":")
+		if strings.HasPrefix(action, "exec_") {
+			event[key] = action
+		}
+	}
 }
 
 // showInfo leaves what clients need. The rest has addresses of proxies and mirrors, which may hold passwords, and the cluster's settings.
@@ -137,6 +149,7 @@ func redact(v any) {
 	}
 }
 
+// child returns the object at a path of keys, or nil if there is none.
 func child(o Object, path ...string) Object {
 	for _, key := range path {
 		o, _ = o[key].(Object)
@@ -144,6 +157,7 @@ func child(o Object, path ...string) Object {
 	return o
 }
 
+// text returns the string at a path of keys, or "" if there is none.
 func text(o Object, path ...string) string {
 	last := len(path) - 1
 	s, _ := child(o, path[:last]...)[path[last]].(string)

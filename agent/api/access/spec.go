@@ -35,7 +35,7 @@ type specCheck struct {
 func (q *request) checkSpec(spec *swarm.ServiceSpec, stack string) error {
 	task := &spec.TaskTemplate
 	cs := task.ContainerSpec
-	if cs == nil || task.PluginSpec != nil || task.NetworkAttachmentSpec != nil || task.Runtime != "" && task.Runtime != swarm.RuntimeContainer {
+	if !runsContainers(task) {
 		return q.onlyAdmins("deploy a service that is not made of containers")
 	}
 	if len(task.Networks)+len(cs.Secrets)+len(cs.Configs) > maxReferences {
@@ -48,15 +48,24 @@ func (q *request) checkSpec(spec *swarm.ServiceSpec, stack string) error {
 	}
 	c.add(q.checkLabels(stack, labels))
 	c.add(q.checkLabels(stack, cs.Labels))
-	c.networks(task.Networks)
-	c.routes()
-	c.files(cs)
-	c.privileges(cs)
-	c.hostResources(task)
+	c.checkNetworks(task.Networks)
+	c.checkRoutes()
+	c.checkSecretsAndConfigs(cs)
+	c.checkPrivileges(cs)
+	c.checkHostResources(task)
 	for _, m := range cs.Mounts {
-		c.mount(m)
+		c.checkMount(m)
 	}
 	return errors.Join(c.refusals...)
+}
+
+// runsContainers reports whether a task is a plain container. A plugin or a network attachment has fields that no check here looks at.
+func runsContainers(task *swarm.TaskSpec) bool {
+	if task.PluginSpec != nil || task.NetworkAttachmentSpec != nil {
+		return false
+	}
+	hasContainerRuntime := task.Runtime == "" || task.Runtime == swarm.RuntimeContainer
+	return hasContainerRuntime && task.ContainerSpec != nil
 }
 
 // checkStored is checkSpec for a spec that is deployed already, and must not be written to.
@@ -69,12 +78,14 @@ func (q *request) checkStored(stored *swarm.ServiceSpec, stack string) error {
 	return nil
 }
 
+// add records a refusal, and ignores nil. The check goes on, so that one answer lists all the grants that are missing.
 func (c *specCheck) add(err error) {
 	if err != nil && len(c.refusals) < maxRefusals {
 		c.refusals = append(c.refusals, err)
 	}
 }
 
+// need records a refusal unless the user has the grant.
 func (c *specCheck) need(kind, name string) { c.add(c.needGrant(kind, name)) }
 
 // use allows an object of the same stack, or a granted one.
@@ -87,21 +98,29 @@ func (c *specCheck) use(kind, ref string) owned {
 	return o
 }
 
-func (c *specCheck) networks(list []swarm.NetworkAttachmentConfig) {
+func (c *specCheck) checkNetworks(list []swarm.NetworkAttachmentConfig) {
 	for i, n := range list {
 		o := c.use("network", n.Target)
 		list[i].Target = o.id
 		if len(n.DriverOpts) > 0 {
 			c.add(c.onlyAdmins("set driver options on network %s", n.Target))
 		}
-		// On a shared network an alias could take another stack's clients. Stack deploy always adds the service's short name.
+		// On a shared network an alias could take another stack's clients. The service's short name must pass all the same, because
+		// "docker stack deploy" always adds it.
+		isSharedNetwork := o.stack != c.stack
 		for _, alias := range n.Aliases {
-			short := c.stack+"_"+alias == c.spec.Name && !strings.Contains(alias, ".") && !c.ofOtherStack(alias)
-			if o.stack != c.stack && !short && !c.ownsName(c.stack, alias) {
+			if isSharedNetwork && !c.isHarmlessShortName(alias) && !c.ownsName(c.stack, alias) {
 				c.add(c.denied("use the alias %q on the shared network %s: begin it with %q", alias, o.name, c.stack+"_"))
 			}
 		}
 	}
+}
+
+// isHarmlessShortName reports whether an alias is the service's name without its stack, and resembles neither a domain nor a name of
+// another stack.
+func (c *specCheck) isHarmlessShortName(alias string) bool {
+	isShortName := c.stack+"_"+alias == c.spec.Name
+	return isShortName && !strings.Contains(alias, ".") && !c.ofOtherStack(alias)
 }
 
 // ofOtherStack reports whether DNS, which ignores case, could take a name for one of another stack.
@@ -114,36 +133,40 @@ func (c *specCheck) ofOtherStack(name string) bool {
 	return false
 }
 
-// files checks secrets and configs by id, as the managers read them.
-func (c *specCheck) files(cs *swarm.ContainerSpec) {
+// checkSecretsAndConfigs goes by ids, because the managers do. The name beside an id could be any name.
+func (c *specCheck) checkSecretsAndConfigs(cs *swarm.ContainerSpec) {
 	for _, s := range cs.Secrets {
 		if s != nil {
-			c.file("secret", s.SecretName, &s.SecretID)
+			c.checkReference("secret", s.SecretName, &s.SecretID)
 		}
 	}
 	for _, s := range cs.Configs {
 		if s != nil {
-			c.file("config", s.ConfigName, &s.ConfigID)
+			c.checkReference("config", s.ConfigName, &s.ConfigID)
 		}
 	}
 }
 
-// file checks one. A project may give only the name: it gets the id that was checked, unless the project itself declares the object.
-func (c *specCheck) file(kind, name string, id *string) {
-	if *id == "" && c.known != nil {
+// checkReference checks one secret or config of a spec. A project may give only the name. The reference then gets the id that was
+// checked, or stays without one if the project itself declares the object.
+func (c *specCheck) checkReference(kind, name string, id *string) {
+	isProject := c.projectObjects != nil
+	if *id == "" && isProject {
 		*id = c.use(kind, name).id
 	} else {
 		c.use(kind, *id)
 	}
 }
 
-func (c *specCheck) privileges(cs *swarm.ContainerSpec) {
+func (c *specCheck) checkPrivileges(cs *swarm.ContainerSpec) {
 	for _, name := range cs.CapabilityAdd {
 		c.need("cap", strings.TrimPrefix(strings.ToUpper(name), "CAP_"))
 	}
 	onHost := slices.ContainsFunc(c.spec.TaskTemplate.Networks, func(n swarm.NetworkAttachmentConfig) bool { return n.Target == network.NetworkHost })
 	for key := range cs.Sysctls {
-		if onHost || !strings.HasPrefix(key, "net.") || strings.Contains(key, "/") {
+		// Only the settings of the container's own network namespace are free. A key becomes a path, so a slash could lead elsewhere.
+		isNetworkSetting := strings.HasPrefix(key, "net.") && !strings.Contains(key, "/")
+		if onHost || !isNetworkSetting {
 			c.need("sysctl", key)
 		}
 	}
@@ -159,8 +182,11 @@ func (c *specCheck) privileges(cs *swarm.ContainerSpec) {
 	if p == nil {
 		return
 	}
-	if s := p.Seccomp; s != nil && (s.Mode != "" && s.Mode != swarm.SeccompModeDefault || len(s.Profile) > 0) {
-		c.need("security", "seccomp")
+	if s := p.Seccomp; s != nil {
+		changesMode := s.Mode != "" && s.Mode != swarm.SeccompModeDefault
+		if changesMode || len(s.Profile) > 0 {
+			c.need("security", "seccomp")
+		}
 	}
 	if a := p.AppArmor; a != nil && a.Mode != "" && a.Mode != swarm.AppArmorModeDefault {
 		c.need("security", "apparmor")
@@ -180,7 +206,7 @@ func (q *request) checkUlimit(name string) error {
 	return q.needGrant("ulimit", name)
 }
 
-func (c *specCheck) hostResources(task *swarm.TaskSpec) {
+func (c *specCheck) checkHostResources(task *swarm.TaskSpec) {
 	// Other drivers make the daemon open the sockets and files that their options name. Without a name the driver is the node's choice.
 	switch d := task.LogDriver; {
 	case d == nil, d.Name == "json-file", d.Name == "local", d.Name == "none":
@@ -205,25 +231,26 @@ func (c *specCheck) hostResources(task *swarm.TaskSpec) {
 	}
 	if e := c.spec.EndpointSpec; e != nil {
 		for _, p := range e.Ports {
-			if p.PublishedPort != 0 && p.PublishMode != "" && p.PublishMode != swarm.PortConfigPublishModeIngress {
+			usesRoutingMesh := p.PublishMode == "" || p.PublishMode == swarm.PortConfigPublishModeIngress
+			if p.PublishedPort != 0 && !usesRoutingMesh {
 				c.need("host-port", fmt.Sprint(p.PublishedPort))
 			}
 		}
 	}
 }
 
-func (c *specCheck) mount(m mount.Mount) {
+func (c *specCheck) checkMount(m mount.Mount) {
 	switch m.Type {
 	case mount.TypeImage:
 	case mount.TypeVolume:
-		c.volume(m)
+		c.checkVolume(m)
 	case mount.TypeCluster:
 		if !c.ownsName(c.stack, m.Source) {
 			c.need("volume", m.Source)
 		}
-	case project.MountFiles: // see onlyAsFiles
+	case project.MountFiles: // These are uploaded files, not a path of a node: see onlyAsFiles.
 	case mount.TypeBind:
-		c.bind(m)
+		c.checkBind(m)
 	case mount.TypeTmpfs:
 		if o := m.TmpfsOptions; o != nil && slices.Contains(slices.Concat(o.Options...), "dev") {
 			c.add(c.onlyAdmins("mount a tmpfs with the option dev"))
@@ -233,8 +260,8 @@ func (c *specCheck) mount(m mount.Mount) {
 	}
 }
 
-// bind allows the granted path itself and nothing below it: a container could put a link to anywhere there.
-func (c *specCheck) bind(m mount.Mount) {
+// checkBind allows the granted path itself and nothing below it: a container could put a link to anywhere there.
+func (c *specCheck) checkBind(m mount.Mount) {
 	var o mount.BindOptions
 	if m.BindOptions != nil {
 		o = *m.BindOptions
@@ -243,17 +270,20 @@ func (c *specCheck) bind(m mount.Mount) {
 		c.add(c.onlyAdmins("share mounts with the host (%s)", o.Propagation))
 	}
 	private := o.Propagation == "" || o.Propagation == mount.PropagationPrivate || o.Propagation == mount.PropagationRPrivate
-	if m.ReadOnly && private && !o.ReadOnlyNonRecursive && !c.user.Granted("path", m.Source) {
+	// A mount below the path can be writable if it propagates from the host later, or if read-only is not recursive.
+	staysReadOnly := m.ReadOnly && private && !o.ReadOnlyNonRecursive
+	// The grant "path" includes "path-ro". A user who has neither is told to ask for the smaller one.
+	if staysReadOnly && !c.user.Granted("path", m.Source) {
 		c.need("path-ro", m.Source)
 		return
 	}
 	c.need("path", m.Source)
 }
 
-func (c *specCheck) volume(m mount.Mount) {
+func (c *specCheck) checkVolume(m mount.Mount) {
 	if o := m.VolumeOptions; o != nil {
 		c.add(c.checkLabels(c.stack, o.Labels))
-		c.volumeDriver(o.DriverConfig)
+		c.checkVolumeDriver(o.DriverConfig)
 	}
 	if m.Source == "" || c.user.Granted("volume", m.Source) {
 		return
@@ -263,14 +293,16 @@ func (c *specCheck) volume(m mount.Mount) {
 		c.need("volume", m.Source)
 		return
 	}
-	for _, other := range c.driverVolumes() { // a volume keeps the options that it was made with
+	// A volume keeps the driver options that it was made with. So a mount that only names it needs the grants for the options that any
+	// other service gives to that name.
+	for _, other := range c.driverVolumes() {
 		if mayBeEqual(name, other.Source) {
-			c.volumeDriver(other.VolumeOptions.DriverConfig)
+			c.checkVolumeDriver(other.VolumeOptions.DriverConfig)
 		}
 	}
 }
 
-func (c *specCheck) volumeDriver(d *mount.Driver) {
+func (c *specCheck) checkVolumeDriver(d *mount.Driver) {
 	switch {
 	case d == nil:
 	case d.Name != "" && d.Name != "local":
@@ -284,7 +316,9 @@ func (c *specCheck) volumeDriver(d *mount.Driver) {
 func mayBeEqual(a, b string) bool {
 	a, aTemplate := literalPrefix(a)
 	b, bTemplate := literalPrefix(b)
-	return a == b || aTemplate && strings.HasPrefix(b, a) || bTemplate && strings.HasPrefix(a, b)
+	aMayExpandToB := aTemplate && strings.HasPrefix(b, a)
+	bMayExpandToA := bTemplate && strings.HasPrefix(a, b)
+	return a == b || aMayExpandToB || bMayExpandToA
 }
 
 // literalPrefix is what every expansion of a name begins with. A template can trim the white space before it.

@@ -22,6 +22,7 @@ func changeVariables(q *request) error {
 		return err
 	}
 	return withBody(q, func(change *project.VariableChange) error {
+		// An empty project that prunes touches every service, so each is checked as it is deployed. Nothing is removed.
 		return q.checkProject(&project.Project{Prune: true}, &change.Options, stored)
 	})
 }
@@ -51,7 +52,8 @@ func (q *request) hideVariables(stack string, value any, inPlainField bool) any 
 	return value
 }
 
-// hiderOf asks the leader once for each stack. Without its answer any text may hold a value.
+// hiderOf returns a function that hides the values of a stack's variables in a text. It asks the leader once for each stack. If the leader
+// does not answer, any text may hold a value, so the function hides all of it.
 func (q *request) hiderOf(stack string) func(string) string {
 	if hide := q.hiders[stack]; hide != nil {
 		return hide

@@ -11,7 +11,8 @@ func (q *request) byNameOnly(m mount.Mount) bool {
 	return m.Type == mount.TypeVolume && m.Source != "" && !q.user.Granted("volume", m.Source)
 }
 
-// confineVolumes marks the mounts whose volumes the nodes must check. The user's own marks count for nothing.
+// confineVolumes labels each mount that is allowed only by its name. Volumes are local, so only the node can check that a volume of that
+// name is really the stack's. A label that the user has set is removed first, because it could name another stack.
 func (q *request) confineVolumes(mounts []mount.Mount, stack string) {
 	for i := range mounts {
 		m := &mounts[i]
