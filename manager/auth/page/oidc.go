@@ -43,9 +43,14 @@ func (s *server) discover(ctx context.Context, issuer string) (*discovery, error
 	return d, nil
 }
 
+// isSecure reports whether secrets may be sent to an address: it has HTTPS, or it does not leave the machine.
 func isSecure(address string) bool {
 	u, err := url.Parse(address)
-	return err == nil && (u.Scheme == "https" || u.Scheme == "http" && net.ParseIP(u.Hostname()).IsLoopback())
+	if err != nil {
+		return false
+	}
+	isLocalHTTP := u.Scheme == "http" && net.ParseIP(u.Hostname()).IsLoopback()
+	return u.Scheme == "https" || isLocalHTTP
 }
 
 func (s *server) provider(ctx context.Context, p account.Page) (*discovery, error) {
@@ -65,8 +70,8 @@ func (d *discovery) config(p account.Page) *oauth2.Config {
 	}
 }
 
-// derive makes state, nonce and PKCE's verifier of the secret in a browser's cookie. So nothing is kept for a stranger, and a login
-// outlasts its leader.
+// derive computes a login's state, nonce or PKCE verifier from the secret in the browser's cookie. So the leader stores nothing for a
+// stranger who begins a login, and a login survives a change of leader.
 func derive(seed, purpose string) string {
 	sum := sha256.Sum256([]byte(purpose + " " + seed))
 	return base64.RawURLEncoding.EncodeToString(sum[:])
@@ -97,11 +102,14 @@ func (s *server) identify(ctx context.Context, p account.Page, l account.Login) 
 	return c.address(p.TrustUnverified)
 }
 
+// exchange trades the code of a login for the claims about its user, and verifies that they are meant for this login.
 func (d *discovery) exchange(ctx context.Context, p account.Page, l account.Login) (c claims, _ error) {
 	token, err := d.config(p).Exchange(ctx, l.Code, oauth2.VerifierOption(derive(l.Seed, "verifier")))
-	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // a stranger reads this, and the body may quote our secret
+	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		// The body of the provider's answer is left out: it may quote the client secret, and a stranger reads this error.
 		return c, fmt.Errorf("%s %s", refused.Response.Status, refused.ErrorCode)
-	} else if err != nil {
+	}
+	if err != nil {
 		return c, err
 	}
 	raw, _ := token.Extra("id_token").(string)
@@ -115,7 +123,9 @@ func (d *discovery) exchange(ctx context.Context, p account.Page, l account.Logi
 	if err := id.Claims(&c); err != nil {
 		return c, err
 	}
-	if _, stated := c.verification(); c.Email != "" && (stated || p.TrustUnverified) {
+	_, statesVerification := c.verification()
+	tokenIsEnough := c.Email != "" && (statesVerification || p.TrustUnverified)
+	if tokenIsEnough {
 		return c, nil
 	}
 	// The user's info replaces all claims: the token's verification may be about another address.

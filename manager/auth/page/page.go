@@ -54,7 +54,10 @@ func New(env feature.Env, client *http.Client) feature.Feature {
 
 // settings fails while the page is off.
 func (s *server) settings() (p account.Page, _ error) {
-	if s.store.View(func(tx store.ReadTx) { p = routestate.Page(tx) }); p.Host == "" {
+	if err := s.store.View(func(tx store.ReadTx) { p = routestate.Page(tx) }); err != nil {
+		return p, err
+	}
+	if p.Host == "" {
 		return p, errkind.Precondition(`the page is off: an admin turns it on with "skein page enable HOST"`)
 	}
 	return p, nil
@@ -67,18 +70,23 @@ func (s *server) show(context.Context, feature.Request) (p account.Page, _ error
 }
 
 func (s *server) enable(ctx context.Context, r feature.Request, p account.Page) (none account.Page, err error) {
-	p.Host, p.SessionLife = strings.ToLower(p.Host), cmp.Or(p.SessionLife, account.DefaultSessionLife)
+	p.Host = strings.ToLower(p.Host)
+	p.SessionLife = cmp.Or(p.SessionLife, account.DefaultSessionLife)
 	if err := s.validate(ctx, p); err != nil {
 		return none, err
 	}
 	old, _ := s.settings() // it may be off
-	for again := true; again; again = check.Overtaken(err) {
+	for {
 		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
 			tx.Add(routestate.Pages.Put(routestate.PageName, p))
 			return cmp.Or(needLevel(tx), check.ClaimForPage(tx, p.Host))
 		})
+		if !check.Overtaken(err) {
+			break
+		}
 	}
-	if err == nil && old.Host != p.Host { // browsers would hand them to whoever gets the former host
+	// Browsers would send their session cookies to whoever gets the former host next.
+	if err == nil && old.Host != p.Host {
 		err = s.users.EndSessions(ctx)
 	}
 	if err != nil {
@@ -88,14 +96,17 @@ func (s *server) enable(ctx context.Context, r feature.Request, p account.Page) 
 }
 
 func (s *server) validate(ctx context.Context, p account.Page) error {
-	switch err := route.CheckPageHost(p.Host); {
-	case err != nil:
+	if err := route.CheckPageHost(p.Host); err != nil {
 		return errkind.Invalid("%v", err)
+	}
+	providerSettings := p.Issuer + p.ClientID + p.ClientSecret
+	usesProvider := providerSettings != "" || p.TrustUnverified
+	switch {
 	case p.SessionLife < time.Minute || p.SessionLife > maxSessionLife:
 		return errkind.Invalid("invalid lifetime %s of sessions: want a minute to 30 days", p.SessionLife)
-	case p.Issuer+p.ClientID+p.ClientSecret == "" && !p.TrustUnverified:
+	case !usesProvider:
 		return nil
-	case p.Issuer == "" || p.ClientID == "" || len(p.Issuer+p.ClientID+p.ClientSecret) > maxSettings:
+	case p.Issuer == "" || p.ClientID == "" || len(providerSettings) > maxSettings:
 		return errkind.Invalid("a login by OpenID Connect needs an issuer and a client id, with the secret at most %d bytes", maxSettings)
 	}
 	_, err := s.discover(ctx, p.Issuer)

@@ -35,7 +35,8 @@ func ensureAuthority(rec *api.AccessRecord) error {
 		Subject: pkix.Name{CommonName: "skein-api-ca"}, NotBefore: time.Now().Add(-clockSkew), NotAfter: time.Now().Add(authorityLife),
 		KeyUsage: x509.KeyUsageCertSign, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 	}
-	if rec.AuthorityCert, err = x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key); err != nil {
+	rec.AuthorityCert, err = x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key)
+	if err != nil {
 		return err
 	}
 	rec.AuthorityKey, err = x509.MarshalPKCS8PrivateKey(key)

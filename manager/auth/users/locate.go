@@ -42,7 +42,7 @@ func (x Index) Container(ref string) (api.TaskContainer, error) {
 	case 1:
 		return found[0], nil
 	}
-	// Ids are the nodes' word: one that repeats another's must not get its requests.
+	// Each node reports the ids of its own containers. A node that repeats the id of another node's container must not get its requests.
 	return api.TaskContainer{}, errkind.Invalid("multiple IDs found with provided prefix: %s: use the container's name", ref)
 }
 
@@ -70,7 +70,8 @@ func (x Index) Containers(service string, all bool) (list []api.TaskContainer, e
 			return
 		}
 		var svc *store.Service
-		if svc, err = tx.FindService(service); err == nil {
+		svc, err = tx.FindService(service)
+		if err == nil {
 			tx.EachTaskOfService(svc.Id, add)
 		}
 	})

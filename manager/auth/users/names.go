@@ -36,7 +36,7 @@ func nameInCluster(tx store.ReadTx, kind, ref string) string {
 		return idWithPrefix(tx.Cluster().GetLimitedTokens(), ref)
 	case "tokens":
 		for _, t := range tx.Cluster().GetAccess().GetTokens() {
-			if t.Id == ref && isOfPage(t) { // nobody has ever seen its id
+			if t.Id == ref && isLinkOrSession(t) { // nobody has ever seen its id
 				return t.Proof.Kind + " of " + t.User
 			}
 		}

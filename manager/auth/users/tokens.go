@@ -19,7 +19,7 @@ func (s *Server) Authenticate(ctx context.Context, p *api.Proof) (*api.User, err
 		return nil, err
 	}
 	if t := tokenOf(rec, p); t != nil && !expired(t) {
-		return find(rec, t.User)
+		return findUser(rec, t.User)
 	}
 	err = errkind.Unauthenticated(`the token is unknown, expired or revoked: an admin makes one with "skein token create"`)
 	return nil, reason.UnknownToken.Mark(err)
@@ -32,15 +32,16 @@ func (s *Server) AddToken(ctx context.Context, r *api.UserToken) (*api.AddTokenR
 	}
 	reply := &api.AddTokenReply{Id: api.NewID()}
 	return reply, s.change(ctx, func(tx store.ReadTx, rec *api.AccessRecord) error {
-		if _, err := find(rec, r.User); err != nil {
+		if _, err := findUser(rec, r.User); err != nil {
 			return err
 		}
-		proof, err := resolve(tx, r.Proof)
+		proof, err := resolveProof(tx, r.Proof)
 		if err != nil {
 			return err
 		}
 		rec.Tokens = slices.DeleteFunc(rec.Tokens, func(t *api.UserToken) bool {
-			return expired(t) || t.Proof.Kind == api.ProofNode && tx.Node(t.Proof.Value) == nil
+			nodeIsGone := t.Proof.Kind == api.ProofNode && tx.Node(t.Proof.Value) == nil
+			return expired(t) || nodeIsGone
 		})
 		if t := tokenOf(rec, proof); t != nil {
 			return errkind.Exists(`this %s acts as user %s already: end that with "skein token rm %s"`, proof.Kind, t.User, t.Id)
@@ -70,8 +71,8 @@ func (s *Server) RemoveToken(ctx context.Context, r *api.GetRequest) (*api.Empty
 	})
 }
 
-// resolve checks a new proof. A node is kept by id: its hostname is its own choice.
-func resolve(tx store.ReadTx, p *api.Proof) (*api.Proof, error) {
+// resolveProof checks a new proof, and returns it as it is stored. A node is stored by id, because a node chooses its own hostname.
+func resolveProof(tx store.ReadTx, p *api.Proof) (*api.Proof, error) {
 	switch p.GetKind() {
 	case api.ProofNode:
 		n, err := tx.FindNode(p.Value)
@@ -87,7 +88,7 @@ func resolve(tx store.ReadTx, p *api.Proof) (*api.Proof, error) {
 	return nil, errkind.Invalid("invalid token: want a node, or the SHA-256 digest of a secret or a certificate")
 }
 
-// tokenOf compares digests, so its timing says nothing of a secret.
+// tokenOf returns the token of a proof, even an expired one, or nil. It compares digests, so its timing says nothing of a secret.
 func tokenOf(rec *api.AccessRecord, p *api.Proof) *api.UserToken {
 	for _, t := range rec.GetTokens() {
 		if t.Proof.Kind == p.Kind && t.Proof.Value == p.Value {

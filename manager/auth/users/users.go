@@ -54,8 +54,11 @@ func (s *Server) ListUsers(ctx context.Context, _ *api.Empty) (*api.AccessRecord
 	if err != nil {
 		return nil, err
 	}
-	over := func(t *api.UserToken) bool { return isOfPage(t) && expired(t) } // unlike other tokens, nobody has to renew these
-	return &api.AccessRecord{Users: rec.GetUsers(), Tokens: slices.DeleteFunc(slices.Clone(rec.GetTokens()), over)}, nil
+	// An expired token stays in the list, since somebody may have to replace it. Nobody has to replace an expired link or session.
+	isEndedLogin := func(t *api.UserToken) bool { return isLinkOrSession(t) && expired(t) }
+	tokens := slices.DeleteFunc(slices.Clone(rec.GetTokens()), isEndedLogin)
+	// The answer is a new record, because the stored one also has the key of the certificate authority.
+	return &api.AccessRecord{Users: rec.GetUsers(), Tokens: tokens}, nil
 }
 
 // ChangeUser creates a user, or changes its roles and grants.
@@ -64,7 +67,7 @@ func (s *Server) ChangeUser(ctx context.Context, c *api.UserChange) (*api.Empty,
 		return nil, err
 	}
 	return &api.Empty{}, s.change(ctx, func(_ store.ReadTx, rec *api.AccessRecord) error {
-		u, err := find(rec, c.Name)
+		u, err := findUser(rec, c.Name)
 		switch {
 		case c.Create && err == nil:
 			return errkind.Exists(`user %s already exists: change it with "skein user update"`, c.Name)
@@ -74,13 +77,14 @@ func (s *Server) ChangeUser(ctx context.Context, c *api.UserChange) (*api.Empty,
 		case err != nil:
 			return err
 		}
-		if u.Roles, err = edit(u, u.Roles, c.AddRoles, c.RemoveRoles); err != nil {
+		u.Roles, err = editSet(u, u.Roles, c.AddRoles, c.RemoveRoles)
+		if err != nil {
 			return err
 		}
 		if len(u.Roles) == 0 {
 			return errkind.Invalid("user %s needs a role: admin, deploy[:STACK], preview[:STACK] or read[:STACK]", u.Name)
 		}
-		u.Grants, err = edit(u, u.Grants, c.AddGrants, c.RemoveGrants)
+		u.Grants, err = editSet(u, u.Grants, c.AddGrants, c.RemoveGrants)
 		return err
 	})
 }
@@ -88,7 +92,7 @@ func (s *Server) ChangeUser(ctx context.Context, c *api.UserChange) (*api.Empty,
 // RemoveUser removes a user and its tokens.
 func (s *Server) RemoveUser(ctx context.Context, r *api.GetRequest) (*api.Empty, error) {
 	return &api.Empty{}, s.change(ctx, func(_ store.ReadTx, rec *api.AccessRecord) error {
-		if _, err := find(rec, r.Ref); err != nil {
+		if _, err := findUser(rec, r.Ref); err != nil {
 			return err
 		}
 		rec.Users = slices.DeleteFunc(rec.Users, func(u *api.User) bool { return u.Name == r.Ref })
@@ -107,7 +111,8 @@ func validate(c *api.UserChange) error {
 		}
 	}
 	for _, grant := range c.AddGrants {
-		if kind, name, _ := strings.Cut(grant, ":"); !slices.Contains(grantKinds, kind) || name == "" || !printable(name) {
+		kind, name, _ := strings.Cut(grant, ":")
+		if !slices.Contains(grantKinds, kind) || name == "" || !printable(name) {
 			return errkind.Invalid("invalid grant %.80q: want KIND:NAME, where KIND is one of %s", grant, strings.Join(grantKinds, ", "))
 		}
 	}
@@ -118,8 +123,9 @@ func printable(s string) bool {
 	return len(s) <= maxText && !strings.ContainsFunc(s, unicode.IsControl)
 }
 
-// edit changes a set. Removing what is not there is an error: a typo must not leave a right in place unnoticed.
-func edit(u *api.User, set, add, remove []string) ([]string, error) {
+// editSet changes the roles or the grants of a user.
+// Removing what is not there is an error: a typo must not leave a right in place unnoticed.
+func editSet(u *api.User, set, add, remove []string) ([]string, error) {
 	for _, item := range remove {
 		i := slices.Index(set, item)
 		if i < 0 {
@@ -132,7 +138,7 @@ func edit(u *api.User, set, add, remove []string) ([]string, error) {
 	return slices.Compact(set), nil
 }
 
-func find(rec *api.AccessRecord, name string) (*api.User, error) {
+func findUser(rec *api.AccessRecord, name string) (*api.User, error) {
 	for _, u := range rec.GetUsers() {
 		if u.Name == name {
 			return u, nil

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/containerd/errdefs"
 
@@ -55,6 +58,58 @@ func TestUsers(t *testing.T) {
 	} {
 		if _, err := s.ChangeUser(ctx, c); !errdefs.IsInvalidArgument(err) {
 			t.Errorf("%v: %v, want it invalid", c, err)
+		}
+	}
+}
+
+func TestUserNames(t *testing.T) {
+	for _, tc := range []struct {
+		name  string
+		valid bool
+	}{
+		{"ann", true},
+		{"ci-shop_2", true},
+		{"ann@example.com", true},
+		{strings.Repeat("a", 64), true},
+		{strings.Repeat("a", 65), false},
+		{"", false},
+		{"-ann", false},
+		{"ann smith", false},
+		{"ann\n", false},
+	} {
+		err := validate(&api.UserChange{Name: tc.name})
+		if valid := err == nil; valid != tc.valid {
+			t.Errorf("%q: valid is %v, want %v", tc.name, valid, tc.valid)
+		}
+	}
+}
+
+func TestTheOldestSessionMakesRoom(t *testing.T) {
+	record := &api.AccessRecord{}
+	add := func(user, kind, secret string) *api.Proof {
+		proof := api.NewProof(kind, []byte(secret))
+		addLogin(record, user, proof, time.Hour)
+		return proof
+	}
+	otherUser := add("bob", api.ProofSession, "bob's")
+	link := add("ann", api.ProofLink, "link")
+	var sessions []*api.Proof
+	for i := range maxLoginsPerKind + 1 {
+		sessions = append(sessions, add("ann", api.ProofSession, strconv.Itoa(i)))
+	}
+	for _, tc := range []struct {
+		name  string
+		proof *api.Proof
+		kept  bool
+	}{
+		{"the oldest session", sessions[0], false},
+		{"the second oldest session", sessions[1], true},
+		{"the newest session", sessions[maxLoginsPerKind], true},
+		{"an older link of the same user", link, true},
+		{"an older session of another user", otherUser, true},
+	} {
+		if kept := tokenOf(record, tc.proof) != nil; kept != tc.kept {
+			t.Errorf("%s: kept is %v, want %v", tc.name, kept, tc.kept)
 		}
 	}
 }
