@@ -6,17 +6,30 @@ const keyName = 'Skein-Key';
 export const session = {ended: '', Libraries: false, Team: false, Provider: ''};
 let logins = 0;
 
-// A template that escapes its values: url`/api/services/${name}`.
+/**
+ * A template that escapes its values: url`/api/services/${name}`.
+ * @param {TemplateStringsArray} parts
+ * @param {...(string | number)} values
+ */
 export const url = (parts, ...values) => String.raw({raw: parts}, ...values.map(encodeURIComponent));
 
-// For links and WebSockets, which have no headers.
+/**
+ * For links and WebSockets, which have no headers.
+ * @param {string} path
+ */
 export const withKey = path => `${path}${path.includes('?') ? '&' : '?'}${keyName}=${localStorage.getItem(keyName)}`;
 
-// Throws an error with the daemon's message, its status, and as its code one of package runtime/reason.
+/**
+ * Throws an error with the daemon's message, its status, and as its code one of package runtime/reason.
+ * @param {string} method
+ * @param {string} path
+ * @param {object} [body]
+ * @param {AbortSignal} [signal]
+ */
 export async function request(method, path, body, signal) {
-  if (body && !(body instanceof FormData || body instanceof Blob)) body = JSON.stringify(body);
+  const content = body instanceof FormData || body instanceof Blob ? body : body && JSON.stringify(body);
   const login = logins;
-  const send = () => fetch(path, {method, body, signal, headers: {[keyName]: localStorage.getItem(keyName)}});
+  const send = () => fetch(path, {method, body: content, signal, headers: {[keyName]: localStorage.getItem(keyName)}});
   // Chromium drops its requests when the machine gets a network interface, as with each new container.
   const answer = await (method === 'GET' ? send().catch(send) : send()).catch(error => {
     throw new Error(error.name === 'TimeoutError' ? 'the daemon does not answer' : session.Team ? 'the cluster does not answer' : 'skein ui does not answer: is it still running?');
@@ -30,33 +43,64 @@ export async function request(method, path, body, signal) {
 
 /**
  * Whether a request has failed because the daemon or the cluster is of an older version.
- * @param {Error & {status?: number, code?: string}} error
+ * @param {RequestError} error
  */
 export const isTooOld = error =>
   error.status === 501 || ['no-route', 'old-leader', 'feature-level'].includes(error.code);
 
+/**
+ * @template {string} Path
+ * @template [Answer=unknown]
+ * @param {Path} path
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<AnswerTo<Path, Answer>>}
+ */
 export const get = async (path, signal) => (await request('GET', path, null, signal)).json();
+
+/**
+ * @template [Answer=unknown]
+ * @param {string} path
+ * @param {object} [body]
+ * @returns {Promise<Answer>}
+ */
 export const post = async (path, body) => JSON.parse((await (await request('POST', path, body)).text()) || 'null');
 
-// For what is sent back: a spec may have integers that a Number would round.
-export const getExact = path => request('GET', path).then(exact);
+/**
+ * For what is sent back: a spec may have integers that a Number would round.
+ * @template [Answer=unknown]
+ * @param {string} path
+ * @returns {Promise<Answer>}
+ */
+export const getExact = path => request('GET', path).then(answer => exact(answer));
 
+/**
+ * @template [Answer=unknown]
+ * @param {Response} answer
+ * @returns {Promise<Answer>}
+ */
 export async function exact(answer) {
-  return JSON.parse(await answer.text(), (name, value, context) => {
+  return /** @type {Answer} */ (JSON.parse(await answer.text(), (name, value, context) => {
     if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
     if (!JSON.rawJSON) throw new Error(`this browser would round the value of ${name}: use a newer one, or the command line`);
     return JSON.rawJSON(context.source);
-  });
+  }));
 }
 
-// proof is a link's {Token}, or the provider's {Code, State} or {refusal}. Without a good one an earlier session may still hold.
-// Returns why the proof was refused.
+/**
+ * proof is a link's {Token}, or the provider's {Code, State} or {refusal}. Without a good one an earlier session may still hold.
+ * Returns why the proof was refused.
+ * @param {Proof | null} proof
+ */
 export async function logIn(proof) {
   let refusal = proof?.refusal;
   let ended = '';
   try {
     Object.assign(session, await get('/login'));
-    if (proof && !refusal) await post('/login', proof).then(({Key}) => localStorage.setItem(keyName, Key), error => (refusal = error.message));
+    if (proof && !refusal) {
+      /** @type {Promise<{Key: string}>} */
+      const login = post('/login', proof);
+      await login.then(({Key}) => localStorage.setItem(keyName, Key), error => (refusal = error.message));
+    }
     Object.assign(session, await get('/session'));
   } catch (error) {
     ended = refusal ?? error.message;
@@ -67,12 +111,20 @@ export async function logIn(proof) {
 }
 
 export async function logOut() {
-  const failure = await post('/logout').then(() => null, error => error);
+  /** @type {RequestError | undefined} */
+  let failure;
+  await post('/logout').catch(error => (failure = error));
   localStorage.removeItem(keyName);
   session.ended = failure && failure.status !== 401 ? 'you have logged out of this browser, but the session could not be revoked' : 'you have logged out';
 }
 
-// Opens a WebSocket. ended resolves to its error, or to '' at a clean end.
+/**
+ * Opens a WebSocket. ended resolves to its error, or to '' at a clean end.
+ * @param {string} path
+ * @param {AbortSignal} signal
+ * @param {(bytes: Uint8Array) => void} onBytes
+ * @returns {{socket: WebSocket, ended: Promise<string>}}
+ */
 export function connect(path, signal, onBytes) {
   const socket = new WebSocket(location.origin.replace('http', 'ws') + withKey(path));
   const close = () => socket.close();
@@ -86,7 +138,11 @@ export function connect(path, signal, onBytes) {
 
 const maxLine = 1 << 20;
 
-// Returns a function that takes bytes in any pieces and calls onLine for each line.
+/**
+ * Returns a function that takes bytes in any pieces and calls onLine for each line.
+ * @param {(line: string) => void} onLine
+ * @returns {(bytes: Uint8Array) => void}
+ */
 export function byLine(onLine) {
   const decoder = new TextDecoder();
   let rest = '';
@@ -97,7 +153,11 @@ export function byLine(onLine) {
   };
 }
 
-// Reads the messages of a pull or a build, and throws the error among them.
+/**
+ * Reads the messages of a pull or a build, and throws the error among them.
+ * @param {Response} answer
+ * @param {(message: jsonstream.Message) => void} onMessage
+ */
 export async function readProgress(answer, onMessage) {
   const reader = answer.body.getReader();
   const take = byLine(line => {

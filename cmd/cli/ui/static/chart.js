@@ -6,13 +6,31 @@ import {duration} from './format.js';
 import {state} from './route.js';
 import {redraw} from './store.js';
 
+/**
+ * @typedef {object} View what one chart keeps between two draws
+ * @property {[number[], number[]]} data
+ * @property {number} [total]
+ * @property {number[]} marks
+ * @property {number | null} [cursor] the index of the point under the pointer
+ * @property {(() => void) | null} [update] gives the new data to uPlot
+ */
+
 const height = 120;
 const minTop = 0.01; // of an axis, so that the noise of an idle cluster stays flat
 const ink = {line: '#7376ee', fill: '#7376ee22', grid: '#8890a822', mark: '#8890a8'}; // for both themes
+
+/** @param {number} seconds */
 const clock = seconds => new Date(seconds * 1000).toLocaleTimeString('en-GB');
 
-// data is [seconds, values]. The scale goes up to total, if there is one; marks are seconds. A screen reader gets the figures in words.
+/**
+ * data is [seconds, values]. The scale goes up to total, if there is one; marks are seconds. A screen reader gets the figures in words.
+ * @param {string} title
+ * @param {[number[], number[]]} data
+ * @param {(value: number) => string} format
+ * @param {{total?: number, steps?: number[], marks?: number[]}} [options]
+ */
 export function chart(title, data, format, {total, steps, marks = []} = {}) {
+  /** @type {View} */
   const view = Object.assign(state(`chart ${title}`, {}), {data, total, marks});
   const [times, values] = data;
   const at = Math.min(view.cursor ?? Infinity, times.length - 1);
@@ -25,8 +43,10 @@ export function chart(title, data, format, {total, steps, marks = []} = {}) {
         : [line(view), h('small.muted', summary)]);
 }
 
+/** @param {View} view */
 function line({data: [times, values], total = 0, marks}) {
   const top = Math.max(minTop, total, ...values);
+  /** @param {number} t */
   const x = t => (100 * (t - times[0])) / (times.at(-1) - times[0]);
   const points = times.map((t, i) => `${x(t)},${98 - (90 * values[i]) / top}`).join(' ');
   return h('svg.plot', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
@@ -35,7 +55,11 @@ function line({data: [times, values], total = 0, marks}) {
     h('path', {d: `M${points}`, fill: 'none', stroke: ink.line, 'stroke-width': 2, 'vector-effect': 'non-scaling-stroke'}));
 }
 
-// Dashed lines: across at the total, upright at each mark.
+/**
+ * Dashed lines: across at the total, upright at each mark.
+ * @param {import('uplot')} u
+ * @param {View} view
+ */
 function guides(u, {total, marks}) {
   const {ctx, bbox: box} = u;
   const across = total ? `M${box.left},${u.valToPos(total, 'y', true)}h${box.width}` : '';
@@ -45,6 +69,13 @@ function guides(u, {total, marks}) {
   ctx.restore();
 }
 
+/**
+ * @param {HTMLElement} element
+ * @param {AbortSignal} signal
+ * @param {View} view
+ * @param {(value: number) => string} format
+ * @param {number[]} [steps]
+ */
 async function plot(element, signal, view, format, steps) {
   const [{default: UPlot}] = await Promise.all([import('./lib/uPlot.esm.js'), loadStyle('/static/lib/uPlot.min.css')]);
   if (signal.aborted) return;

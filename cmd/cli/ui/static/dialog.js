@@ -8,9 +8,15 @@ import {refresh} from './store.js';
 
 const noticeTime = 6000;
 const maxOutput = 200_000; // characters
+
+/** @type {number | undefined} */
 let noticeTimer;
 
-// An error stays until it is dismissed.
+/**
+ * An error stays until it is dismissed.
+ * @param {Content} text
+ * @param {string} [tone]
+ */
 export function notify(text, tone = 'good') {
   const notice = document.getElementById('notice');
   patch(notice, note(tone, h('span', text), tone !== 'good' && button('Dismiss', () => patch(notice))));
@@ -18,7 +24,13 @@ export function notify(text, tone = 'good') {
   if (tone === 'good') noticeTimer = setTimeout(() => patch(notice), noticeTime);
 }
 
-// A button for what needs no question. done is the notice of its success.
+/**
+ * A button for what needs no question. done is the notice of its success.
+ * @param {string} text
+ * @param {() => Promise<unknown>} work
+ * @param {string} [done]
+ * @param {string} [kind]
+ */
 export function action(text, work, done, kind) {
   return button(text, async ({currentTarget: pressed}) => {
     if (pressed.ariaDisabled) return;
@@ -29,13 +41,23 @@ export function action(text, work, done, kind) {
   }, kind);
 }
 
-// Leads through steps. A step is {body, verb, danger, submit(fields)}, where submit returns the next step, or nothing at the end.
-// first returns the first step. Earlier steps stay in the document, hidden, so that Back finds what was typed.
+/**
+ * Leads through steps. A step is {body, verb, danger, submit(fields)}, where submit returns the next step, or nothing at the end.
+ * first returns the first step. Earlier steps stay in the document, hidden, so that Back finds what was typed.
+ * @param {string} title
+ * @param {() => Step | Promise<Step>} first
+ */
 export function dialog(title, first) {
   const element = document.body.appendChild(document.createElement('dialog'));
+  /** @type {Step[]} */
   const steps = [];
   let busy = false;
+  /** @type {Error | null} */
   let error;
+  /**
+   * @param {Step} step
+   * @param {number} i
+   */
   const form = (step, i) => h('form.stack', {key: i, hidden: i < steps.length - 1, onsubmit: e => (e.preventDefault(), advance(() => step.submit(e.target.elements)))},
     h('div.stack', step.body),
     error && failure(error),
@@ -44,8 +66,9 @@ export function dialog(title, first) {
       button(step.verb ? 'Cancel' : 'Close', () => element.close()),
       step.verb && h('button', {class: step.danger ? 'danger' : 'primary', 'aria-disabled': busy && 'true'}, step.verb)));
   const draw = () => patch(element, h('h2', {id: 'dialog-title', tabindex: -1}, title), (steps.length ? steps : [{body: busy && h('p.empty', 'Loading…')}]).map(form));
-  const focus = () => (element.querySelector('form:not([hidden]) :is(input, textarea)') ?? element.firstChild).focus();
+  const focus = () => /** @type {HTMLElement} */ (element.querySelector('form:not([hidden]) :is(input, textarea)') ?? element.firstChild).focus();
 
+  /** @param {() => NextStep | Promise<NextStep>} next */
   async function advance(next) {
     if (busy) return;
     [busy, error] = [true, null];
@@ -71,12 +94,23 @@ export function dialog(title, first) {
   advance(first);
 }
 
-// A button that asks before it does what cannot be undone.
+/**
+ * A button that asks before it does what cannot be undone.
+ * @param {string} verb
+ * @param {string} object
+ * @param {string} consequence
+ * @param {() => Promise<unknown>} work
+ */
 export function confirmed(verb, object, consequence, work) {
   return button(verb, () => dialog(`${verb} ${object}?`, () => ({body: h('p', consequence), verb, danger: true, submit: async () => void (await work())})));
 }
 
-// options are [value, text].
+/**
+ * options are [value, text].
+ * @param {string} label
+ * @param {string} name
+ * @param {{hint?: string, rows?: number, options?: Choices, value?: string | number} & Props} [settings]
+ */
 export function field(label, name, {hint, rows, options, ...props} = {}) {
   const common = {name, spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off'};
   return h('label.field', h('span', label),
@@ -85,14 +119,25 @@ export function field(label, name, {hint, rows, options, ...props} = {}) {
     hint && h('small.muted', hint));
 }
 
-// The step that shows a pull or a build. start(signal) returns its answer; leaving the step cancels it.
+/**
+ * The step that shows a pull or a build. start(signal) returns its answer; leaving the step cancels it.
+ * @param {(signal: AbortSignal) => Promise<Response>} start
+ * @param {{running?: string, done?: string}} texts
+ * @returns {Step}
+ */
 export function progress(start, {running, done}) {
+  /**
+   * @param {HTMLElement} element
+   * @param {AbortSignal} signal
+   */
   async function mount(element, signal) {
+    /** @type {Map<string, string>} */
     const layers = new Map();
     let text = '';
+    /** @param {Content} verdict */
     const draw = verdict => {
       patch(element, h('pre.output', {tabindex: 0, role: 'group', 'aria-label': 'Progress'}, plain([...layers.values(), text].join('\n'))), h('div', {role: 'status'}, verdict));
-      element.firstChild.scrollTop = element.firstChild.scrollHeight;
+      element.firstElementChild.scrollTop = element.firstElementChild.scrollHeight;
     };
     draw(running);
     try {

@@ -1,18 +1,33 @@
 // Views describe elements with h; patch makes the document agree. Elements that stay keep focus, selection and scroll position.
 // A string is always a text node: nothing here parses markup.
 
+/**
+ * An element or a text node, with what patch remembers about it.
+ * @typedef {ChildNode & {identity?: string, props?: Props, life?: AbortController}} DrawnNode
+ */
+
 const svgTags = new Set(['svg', 'path']);
 
-// h('a.button', {href}, ...children). Besides attributes there are handlers (onclick), key, and mount(element, signal) for an element that
-// fills itself: mount runs once for a key, and the signal aborts when the element leaves.
+/**
+ * h('a.button', {href}, ...children). Besides attributes there are handlers (onclick), key, and mount(element, signal) for an element that
+ * fills itself: mount runs once for a key, and the signal aborts when the element leaves.
+ * @param {string} selector
+ * @param {...(Props | Content)} children
+ * @returns {Described}
+ */
 export function h(selector, ...children) {
   const [tag, ...classes] = selector.split('.');
-  const props = children[0]?.constructor === Object ? children.shift() : {};
+  const props = children[0]?.constructor === Object ? /** @type {Props} */ (children.shift()) : {};
   if (classes.length) props.class = classes.concat(props.class || []).join(' ');
-  return new Description(tag, props, flatten(children));
+  return new Description(tag, props, flatten(/** @type {Content[]} */ (children)));
 }
 
 class Description {
+  /**
+   * @param {string} tag
+   * @param {Props} props
+   * @param {(Described | string)[]} children
+   */
   constructor(tag, props, children) {
     this.tag = tag;
     this.props = props;
@@ -20,14 +35,31 @@ class Description {
   }
 }
 
-// What is absent keeps its place as an empty text, so that its siblings keep their elements.
-const flatten = children => children.flat(Infinity).map(c => (c instanceof Description ? c : c == null || c === false ? '' : String(c)));
+/**
+ * What is absent keeps its place as an empty text, so that its siblings keep their elements.
+ * @param {Content[]} children
+ * @returns {(Described | string)[]}
+ */
+const flatten = children => /** @type {unknown[]} */ (children).flat(Infinity)
+  .map(c => (c instanceof Description ? c : c == null || c === false ? '' : String(c)));
 
+/**
+ * @param {Element} parent
+ * @param {...Content} children
+ */
 export const patch = (parent, ...children) => patchChildren(parent, flatten(children));
 
+/**
+ * @param {Element} parent
+ * @param {(Described | string)[]} children
+ */
 function patchChildren(parent, children) {
-  const identity = (d, i) => `${d.tag} ${d.props?.key ?? i}`;
-  const old = new Map(Array.from(parent.childNodes, node => [node.identity, node]));
+  /**
+   * @param {Described | string} d
+   * @param {number} i
+   */
+  const identity = (d, i) => (typeof d === 'string' ? `#text ${i}` : `${d.tag} ${d.props.key ?? i}`);
+  const old = new Map(Array.from(parent.childNodes, (/** @type {DrawnNode} */ node) => [node.identity, node]));
   const nodes = children.map((d, i) => {
     const id = identity(d, i);
     const node = old.get(id) ?? create(d);
@@ -45,22 +77,36 @@ function patchChildren(parent, children) {
   });
 }
 
-function create({tag}) {
-  if (!tag) return document.createTextNode('');
+/**
+ * @param {Described | string} description
+ * @returns {DrawnNode}
+ */
+function create(description) {
+  if (typeof description === 'string') return document.createTextNode('');
+  const {tag} = description;
   return svgTags.has(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag);
 }
 
+/**
+ * @param {DrawnNode} node
+ * @param {Described | string} d
+ */
 function update(node, d) {
-  if (!d.tag) {
-    if (node.data !== d) node.data = d;
-    return;
-  }
+  if (typeof d !== 'string') updateElement(/** @type {DrawnNode & HTMLElement} */ (node), d);
+  else if (node.nodeValue !== d) node.nodeValue = d;
+}
+
+/**
+ * @param {DrawnNode & HTMLElement} node
+ * @param {Described} d
+ */
+function updateElement(node, d) {
   for (const name in {...node.props, ...d.props}) {
     const value = d.props[name];
     if (value === node.props?.[name] || name === 'key' || name === 'mount') continue;
-    if (name.startsWith('on')) node[name] = value;
+    if (name.startsWith('on')) Object.assign(node, {[name]: value});
     else if (value == null || value === false) node.removeAttribute(name);
-    else node.setAttribute(name, value === true ? '' : value);
+    else node.setAttribute(name, value === true ? '' : String(value));
   }
   node.props = d.props;
   if (!d.props.mount) {
@@ -72,12 +118,18 @@ function update(node, d) {
   }
 }
 
+/** @param {DrawnNode} node */
 export function remove(node) {
-  for (const n of [node, ...(node.querySelectorAll?.('[data-mounted]') ?? [])]) n.life?.abort();
+  /** @type {DrawnNode[]} */
+  const leaving = node instanceof Element ? [node, ...node.querySelectorAll('[data-mounted]')] : [node];
+  for (const n of leaving) n.life?.abort();
   node.remove();
 }
 
-// Returns a function that has draw run once before the next frame, however often it is called.
+/**
+ * Returns a function that has draw run once before the next frame, however often it is called.
+ * @param {() => void} draw
+ */
 export function batched(draw) {
   let due = false;
   return () => {
@@ -90,8 +142,10 @@ export function batched(draw) {
   };
 }
 
+/** @type {Record<string, Promise<Event>>} */
 const styles = {};
 
+/** @param {string} href */
 export function loadStyle(href) {
   return (styles[href] ??= new Promise((onload, onerror) => {
     document.head.prepend(Object.assign(document.createElement('link'), {rel: 'stylesheet', href, onload, onerror}));

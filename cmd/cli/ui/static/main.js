@@ -25,7 +25,12 @@ import {services} from './views/services.js';
 import {task} from './views/tasks.js';
 import {volumes} from './views/volumes.js';
 
-// Each is [name, view, icon]. A view gets the rest of the place as arguments.
+/**
+ * @typedef {(...rest: string[]) => Content} View gets the rest of the place as arguments
+ * @typedef {[name: string, view: View, icon: string]} MenuItem
+ */
+
+/** @type {MenuItem[]} */
 const ofCluster = [
   ['overview', overview, 'M3 3h6v8H3zM12 3h5v4h-5zM12 10h5v7h-5zM3 14h6v3H3z'],
   ['apps', apps, 'M3 4h14v12H3zM3 8h14M5.5 6h.1'],
@@ -37,33 +42,53 @@ const ofCluster = [
   ['routes', routes, 'M2 10h5l4-5h6M7 10l4 5h6M15 3l2 2-2 2M15 13l2 2-2 2'],
   ['secrets', secrets, 'M4 9h12v8H4zM7 9V6a3 3 0 0 1 6 0v3M10 12v2'],
 ];
+
+/** @type {MenuItem[]} */
 const ofBoth = [
   ['volumes', volumes, 'M4 5c0-3 12-3 12 0s-12 3-12 0v10c0 3 12 3 12 0V5M4 10c0 3 12 3 12 0'],
   ['networks', networks, 'M8 3h4v4H8zM3 13h4v4H3zM13 13h4v4h-4zM10 7v3M5 13v-3h10v3'],
   ['events', activity, 'M2 10h4l2-6 4 12 2-6h4'],
 ];
+
+/** @type {MenuItem[]} */
 const ofNode = [
   ['containers', containers, 'M10 2l7 4v8l-7 4-7-4V6zM3 6l7 4 7-4M10 10v8'],
   ['images', images, 'M3 7h10v10H3zM7 7V3h10v10h-4'],
 ];
+
+/** @type {MenuItem[]} */
 const ofTeam = [['sessions', sessions, 'M10 3a3 3 0 1 0 0 6 3 3 0 0 0 0-6M4 17c0-7 12-7 12 0']];
-const views = new Map([...ofTeam, ...ofCluster, ...ofBoth, ...ofNode, ['task', task], ['image', image]]);
+
+const views = new Map([...ofTeam, ...ofCluster, ...ofBoth, ...ofNode].map(([name, view]) => [name, view]));
+// These have no item in the menu.
+views.set('task', task);
+views.set('image', image);
 
 const app = document.getElementById('app');
 const brand = () => h('a.brand', {href: '#/'}, h('img', {src: '/static/icon.svg', alt: '', width: 26, height: 26}), 'Skein');
 const leave = () => action('Log out', () => logOut().then(redraw));
 const focusContent = () => document.querySelector('main').focus({preventScroll: true});
 
+/** @param {string} word */
 const membership = word => ({inactive: 'In no cluster', active: 'A worker. Ask a manager to see the cluster.'})[word] ?? `The cluster's state here: ${word}`;
 
+/** @param {string} theme */
 function setTheme(theme) {
   localStorage.setItem('theme', theme);
   document.documentElement.dataset.theme = theme;
   redraw();
 }
 
+/**
+ * @param {ReturnType<typeof me>} user
+ * @param {string} current
+ */
 function sidebar(user, current) {
   const menu = state('menu', {open: false});
+  /**
+   * @param {string} title
+   * @param {MenuItem[]} items
+   */
   const group = (title, items) => [
     h('p.group', title),
     items.map(([name, , d]) => h('a', {href: href(name), 'aria-current': name === current && 'page'}, icon(d), sentence(name))),
@@ -91,6 +116,10 @@ function page() {
   return [sidebar(user, {task: 'services', image: 'images'}[name] ?? name), h('main.stack', {key: location.hash, tabindex: -1}, content(name, rest))];
 }
 
+/**
+ * @param {string} name
+ * @param {string[]} rest
+ */
 function content(name, rest) {
   try {
     return views.get(name)?.(...rest) ?? [heading('Not found'), empty('The page has no such address.')];
@@ -101,6 +130,8 @@ function content(name, rest) {
 }
 
 let loggingIn = false;
+
+/** @type {string | undefined} */
 let drawn; // the address
 
 function draw() {
@@ -114,7 +145,7 @@ function draw() {
   if (drawn !== undefined && drawn !== location.hash) {
     if (!inTabs) scrollTo(0, 0);
     focusContent();
-    if (inTabs) app.querySelector('.tabs [aria-current]')?.focus();
+    if (inTabs) /** @type {HTMLElement} */ (app.querySelector('.tabs [aria-current]'))?.focus();
   }
   drawn = location.hash;
 }
@@ -135,7 +166,9 @@ addEventListener('hashchange', () => {
   else draw();
 });
 addEventListener('keydown', e => {
-  const filter = e.key === '/' && !e.target.closest('input, textarea, select, dialog') && app.querySelector('[type=search]');
+  const isTyping = /** @type {Element} */ (e.target).closest('input, textarea, select, dialog');
+  /** @type {HTMLInputElement | null} */
+  const filter = e.key === '/' && !isTyping && app.querySelector('[type=search]');
   if (!filter) return;
   e.preventDefault();
   filter.focus();

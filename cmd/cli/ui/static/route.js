@@ -1,6 +1,9 @@
 // The place in the page is the fragment of its address: #/services/web/logs.
 
+/** @param {...string} parts */
 export const href = (...parts) => '#/' + parts.map(encodeURIComponent).join('/');
+
+/** @param {...string} parts */
 export const go = (...parts) => (location.hash = href(...parts));
 
 export function place() {
@@ -11,10 +14,17 @@ export function place() {
   }
 }
 
+/** @type {{hash?: string, states?: Record<string, unknown>}} */
 let visit = {};
 
-// What a view remembers until the user leaves it, such as a filter.
+/**
+ * What a view remembers until the user leaves it, such as a filter.
+ * @template State
+ * @param {string} name
+ * @param {State} initial
+ * @returns {State}
+ */
 export function state(name, initial) {
   if (visit.hash !== location.hash) visit = {hash: location.hash, states: {}};
-  return (visit.states[name] ??= initial);
+  return /** @type {State} */ (visit.states[name] ??= initial);
 }

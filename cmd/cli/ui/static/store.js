@@ -2,24 +2,49 @@
 
 import {byLine, connect, get, session} from './api.js';
 
+/**
+ * @typedef {object} Entry what is known about one path
+ * @property {string} path
+ * @property {boolean} slow
+ * @property {unknown} [data]
+ * @property {RequestError | null} [error]
+ * @property {boolean} [used] a view has read it since the last dropUnused
+ * @property {boolean} [stale] it must be asked for again
+ * @property {boolean} [busy] a request for it, or the pause after one, is under way
+ */
+
 const minPause = 250; // ms between two requests for one path
 const maxAge = 15_000; // measurements and ages change without an event
 const timeout = 60_000;
 const retryPause = 3000;
 const maxEvents = 1000;
 
+/** @type {Map<string, Entry>} */
 const entries = new Map();
+
+/** @type {docker.Event[]} */
 export const events = []; // the newest first
 export const redraw = () => dispatchEvent(new Event('redraw'));
+
+/** @param {number} ms */
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 
-// Returns {data, error}; neither until the first answer. With slow, changes of the cluster do not ask again.
+/**
+ * Returns {data, error}; neither until the first answer. With slow, changes of the cluster do not ask again.
+ * @template {string} Path
+ * @template [Answer=unknown]
+ * @param {Path} path
+ * @param {{slow?: boolean}} [options]
+ * @returns {{data?: AnswerTo<Path, Answer>, error?: RequestError}}
+ */
 export function read(path, {slow = false} = {}) {
   if (!entries.has(path)) {
     entries.set(path, {path, slow});
     load(entries.get(path));
   }
-  return Object.assign(entries.get(path), {used: true});
+  const entry = entries.get(path);
+  entry.used = true;
+  return /** @type {Entry & {data?: AnswerTo<Path, Answer>}} */ (entry);
 }
 
 export function dropUnused() {
@@ -43,6 +68,7 @@ export function outage() {
   return standing && !standing.Quorum && standing;
 }
 
+/** @param {Entry} entry */
 async function load(entry) {
   entry.stale = true;
   if (entry.busy) return;
@@ -73,6 +99,7 @@ export function refresh({all = false} = {}) {
 export function me() {
   const {data: info, error} = read('/api/info');
   const member = Boolean(info?.Swarm?.NodeID);
+  /** @type {{data?: account.User, error?: RequestError}} */
   const who = member ? read('/api/skein/whoami', {slow: true}) : {};
   const roles = who.data?.Roles ?? (session.Team ? [] : ['admin']); // a socket has all rights
   const admin = roles.includes('admin');
@@ -82,15 +109,19 @@ export function me() {
     name: who.data?.Name,
     cluster: Boolean(info?.Swarm?.ControlAvailable || who.data),
     deploysAny: admin || roles.some(role => role.startsWith('deploy')),
-    mayPreview: stack => admin || roles.includes('preview') || roles.includes(`preview:${stack}`),
-    mayDeploy: stack => admin || roles.includes('deploy') || roles.includes(`deploy:${stack}`),
+    mayPreview: (/** @type {string} */ stack) => admin || roles.includes('preview') || roles.includes(`preview:${stack}`),
+    mayDeploy: (/** @type {string} */ stack) => admin || roles.includes('deploy') || roles.includes(`deploy:${stack}`),
   };
 }
 
-// The daemon repeats the events that it keeps to each new connection.
+/**
+ * The daemon repeats the events that it keeps to each new connection.
+ * @param {AbortSignal} signal
+ */
 function followEvents(signal) {
   let fresh = true;
   return connect('/api/events?since=1', signal, byLine(line => {
+    /** @type {docker.Event} */
     const event = JSON.parse(line);
     if (event.Action.startsWith('exec_') && event.Actor.Attributes?.author === 'skein') return; // health checks
     events.length = fresh ? 0 : Math.min(events.length, maxEvents - 1);
@@ -101,8 +132,13 @@ function followEvents(signal) {
   }));
 }
 
+/** @param {AbortSignal} signal */
 const followChanges = signal => connect('/changes', signal, () => refresh());
 
+/**
+ * @param {(signal: AbortSignal) => {ended: Promise<string>}} follow
+ * @param {AbortSignal} signal
+ */
 async function keep(follow, signal) {
   while (!signal.aborted) {
     await follow(signal).ended;
@@ -111,6 +147,7 @@ async function keep(follow, signal) {
   }
 }
 
+/** @type {{scope?: string, life?: AbortController}} */
 let following = {};
 
 // Follows the daemon while the page is seen. A hidden tab asks nothing.

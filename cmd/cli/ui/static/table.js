@@ -6,27 +6,69 @@ import {empty, search} from './parts.js';
 import {state} from './route.js';
 import {redraw} from './store.js';
 
+/**
+ * @typedef {object} View what the user has chosen for one table
+ * @property {string} filter
+ * @property {number} page
+ * @property {string} [sort] the title of a column
+ * @property {boolean} [down]
+ */
+
 const pageSize = 100;
 const filterFrom = 9; // rows
 
-// A cell that sorts by its bytes.
+/**
+ * A cell that sorts by its bytes.
+ * @param {number} n
+ */
 export const size = n => h('data', {value: n}, bytes(n));
 
-const textOf = cell => (Array.isArray(cell) ? cell.map(textOf).join(' ') : cell?.tag ? textOf(cell.children) : String(cell === false ? '' : cell ?? ''));
-const sortKey = cell => String(cell?.props?.datetime ?? cell?.props?.value ?? textOf(cell));
+/**
+ * @param {Content} cell
+ * @returns {string}
+ */
+function textOf(cell) {
+  if (Array.isArray(cell)) return cell.map(textOf).join(' ');
+  if (cell == null || cell === false) return '';
+  return typeof cell === 'object' ? textOf(cell.children) : String(cell);
+}
 
-// columns maps titles to functions of a row, or to false. none is shown for an empty list; tools stand beside the filter.
+/** @param {Content} cell */
+function sortKey(cell) {
+  const props = /** @type {Partial<Described>} */ (cell)?.props;
+  return String(props?.datetime ?? props?.value ?? textOf(cell));
+}
+
+/**
+ * @template Row
+ * @param {Columns<Row>[string]} column
+ * @param {Row} row
+ */
+const cellOf = (column, row) => column && column(row);
+
+/**
+ * columns maps titles to functions of a row, or to false. none is shown for an empty list; tools stand beside the filter.
+ * @template Row
+ * @param {string} name
+ * @param {Row[]} all
+ * @param {Columns<NoInfer<Row>>} columns
+ * @param {{none?: Content, tools?: Content}} [options]
+ */
 export function table(name, all, columns, {none = `No ${name}.`, tools} = {}) {
+  /** @type {View} */
   const view = state(name, {filter: '', page: 0});
+  /** @param {Partial<View>} to */
   const change = to => (Object.assign(view, {page: 0}, to), redraw());
   const titles = Object.keys(columns).filter(title => columns[title]);
   const rows = arrange(all, view, columns, titles);
   const page = Math.max(0, Math.min(view.page, Math.ceil(rows.length / pageSize) - 1));
   const filters = all.length >= filterFrom || view.filter;
+  /** @param {string} title */
   const header = title => h('th', {scope: 'col', 'aria-sort': view.sort === title && (view.down ? 'descending' : 'ascending')},
     title === 'Actions' ? h('span.unseen', title) : h('button', {type: 'button', onclick: () => change({sort: title, down: view.sort === title && !view.down})}, title));
+  /** @param {Row & {ID?: string, Id?: string, Name?: string}} row */
   const line = row => h('tr', {key: row.ID ?? row.Id ?? row.Name}, titles.map(title => {
-    const cell = columns[title](row);
+    const cell = cellOf(columns[title], row);
     return h('td', {'data-title': title, class: !textOf(cell).trim() && 'blank'}, h('div', cell));
   }));
   return h('div.table', {key: name},
@@ -37,18 +79,31 @@ export function table(name, all, columns, {none = `No ${name}.`, tools} = {}) {
     rows.length > pageSize && pager(page, rows.length, change));
 }
 
+/**
+ * @template Row
+ * @param {Row[]} rows
+ * @param {View} view
+ * @param {Columns<Row>} columns
+ * @param {string[]} titles
+ */
 function arrange(rows, view, columns, titles) {
   const words = view.filter.toLowerCase().split(' ').filter(Boolean);
   if (words.length) {
     rows = rows.filter(row => {
-      const text = textOf(titles.map(title => title !== 'Actions' && columns[title](row))).toLowerCase();
+      const text = textOf(titles.map(title => title !== 'Actions' && cellOf(columns[title], row))).toLowerCase();
       return words.every(word => text.includes(word));
     });
   }
   if (!columns[view.sort]) return rows;
-  return rows.map(row => [sortKey(columns[view.sort](row)), row]).sort((a, b) => compare(a[0], b[0]) * (view.down ? -1 : 1)).map(pair => pair[1]);
+  const keyed = rows.map(row => ({key: sortKey(cellOf(columns[view.sort], row)), row}));
+  return keyed.sort((a, b) => compare(a.key, b.key) * (view.down ? -1 : 1)).map(({row}) => row);
 }
 
+/**
+ * @param {number} page
+ * @param {number} total
+ * @param {(to: Partial<View>) => void} change
+ */
 function pager(page, total, change) {
   const last = Math.min(total, (page + 1) * pageSize);
   return h('div.tools.pager',

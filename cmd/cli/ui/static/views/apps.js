@@ -10,19 +10,26 @@ import {appsPath} from './app/model.js';
 import {appPage} from './app/page.js';
 import {addresses} from './routes.js';
 
+/** @type {WeakMap<health.App[], Map<string, health.Service>>} */
 const indexes = new WeakMap(); // a table asks for each of its rows
 
-// The judgement of a service; none if the managers are too old for it.
+/**
+ * The judgement of a service; none if the managers are too old for it.
+ * @param {string} id
+ */
 export function judgement(id) {
   const list = optional(appsPath);
   if (!indexes.has(list)) indexes.set(list, new Map(list.flatMap(app => app.Services.map(s => [s.ID, s]))));
   return indexes.get(list).get(id);
 }
 
+/** @param {health.Service[]} services */
 const tasks = services => `${number(sum(services, s => s.Running))}/${number(sum(services, s => s.Wanted))}`;
 
+/** @param {health.App[]} list */
 export const worstFirst = list => sortBy(list, app => `${['down', 'degraded', 'healthy'].indexOf(app.State)} ${app.Name}`);
 
+/** @param {health.App[]} list */
 export const appTable = list => table('apps', list.map(app => ({...app, ID: app.Services[0].ID})), {
   App: app => link(app.Name, app.Stack ? 'apps' : 'services', app.Name),
   State: app => badge(app.State),
@@ -32,6 +39,10 @@ export const appTable = list => table('apps', list.map(app => ({...app, ID: app.
   Cause: list.some(app => app.State !== 'healthy') && firstCause,
 }, {none: 'No apps yet.'});
 
+/**
+ * @param {string} [name]
+ * @param {string} [tab]
+ */
 export function apps(name, tab) {
   const actions = me().deploysAny && button('Deploy a file', () => editFile(), 'primary');
   if (!name) return [heading('Apps', {actions}), load(appsPath, list => appTable(worstFirst(list)))];

@@ -6,13 +6,33 @@ import {h} from '../dom.js';
 import {plain, sentence} from '../format.js';
 import {badge, muted, note} from '../parts.js';
 
-// A cluster that is too old for targets has none.
-const targetOf = v => get('/api/skein/backups/status').then(list => list?.find(s => s.Service && s.Name === v.Name)?.Target, () => undefined);
+/**
+ * A cluster that is too old for targets has none.
+ * @param {volume.Volume} v
+ * @returns {Promise<string | undefined>}
+ */
+async function targetOf(v) {
+  try {
+    const statuses = await get('/api/skein/backups/status');
+    return statuses?.find(s => s.Service && s.Name === v.Name)?.Target;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @param {backup.Outcome[]} list */
 const outcomes = list => ({body: list.map(o => note(o.Failed ? 'bad' : 'good', `${o.Subjects.join(', ')}: ${plain(o.Message)}`))});
 
+/** @param {volume.Volume} v */
 export const backUp = v => dialog(`Back up ${v.Name}`, async () => {
   const target = await targetOf(v);
+  /**
+   * @param {volume.Copy} c
+   * @param {number} pause
+   * @param {string} text
+   */
   const download = (c, pause, text) => h('a', {href: withKey(url`/api/skein/volumes/${v.Name}/backup?node=${c.NodeID}&pause=${pause}`), download: `${v.Name}.tar.zst`}, text);
+  /** @param {volume.Copy} c */
   const offer = c => h('p', `The copy on ${plain(c.Node)} `, badge(c.State), ' ', download(c, 0, 'Download'), ' · ', download(c, 1, 'Pause and download'));
   return {
     body: [
@@ -24,9 +44,17 @@ export const backUp = v => dialog(`Back up ${v.Name}`, async () => {
   };
 });
 
+/** @param {volume.Volume} v */
 export const restore = v => dialog(`Restore ${v.Name}`, async () => {
+  /** @type {string | undefined} */
   let problem; // a file must work while the target does not
-  const listed = (await targetOf(v)) && await get(url`/api/skein/backups?volume=${v.Name}`).catch(error => void (problem = error.message));
+  /** @type {backup.Backup[] | undefined} */
+  let listed;
+  try {
+    if (await targetOf(v)) listed = await get(url`/api/skein/backups?volume=${v.Name}`);
+  } catch (error) {
+    problem = error.message;
+  }
   const saved = listed?.filter(b => b.Kind === 'volume') ?? [];
   const inUse = v.Copies.filter(c => c.State !== 'spare');
   return {
@@ -40,7 +68,7 @@ export const restore = v => dialog(`Restore ${v.Name}`, async () => {
     verb: 'Restore',
     danger: true,
     async submit({backup, file: {files: [file]}, from}) {
-      const b = saved[backup?.value];
+      const b = backup?.value ? saved[Number(backup.value)] : undefined;
       if (!b === !file) throw new Error(saved.length ? 'choose either a backup or a file' : 'choose a file');
       if (file) return fromFile(v, file, from?.value);
       return outcomes(await post('/api/skein/backups/restore', {Volumes: [v.Name], At: b.Time, Target: b.Target, From: b.Host, Cluster: b.Cluster}));
@@ -48,9 +76,16 @@ export const restore = v => dialog(`Restore ${v.Name}`, async () => {
   };
 });
 
-// The steps of skein volume restore --replace.
+/**
+ * The steps of skein volume restore --replace.
+ * @param {volume.Volume} volume
+ * @param {File} file
+ * @param {string} [From]
+ */
 async function fromFile({Name, Stack = ''}, file, From) {
+  /** @type {volume.Outcome} */
   const to = await post('/api/skein/clustervolumes/place', {Name, From, Force: true});
+  /** @type {endpoint.VolumeRestored} */
   const done = await post(url`/api/skein/volumes/${Name}/restore?node=${to.NodeID}&replace=1&stack=${Stack}`, file);
   if (to.Replaces) {
     await post('/api/skein/clustervolumes/adopt', {Name, From, Node: to.NodeID, Force: true}).catch(error => {

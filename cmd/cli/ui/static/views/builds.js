@@ -8,7 +8,9 @@ import {table} from '../table.js';
 const maxBytes = 1 << 30;
 const maxFiles = 20_000;
 
+/** @param {Fields} fields */
 function context({folder, remote, dockerfile}) {
+  /** @type {Map<string, Blob>} */
   const files = new Map([...folder.files].map(file => [file.webkitRelativePath.replace(/^[^/]*\//, ''), file]));
   if (files.size && remote.value) throw new Error('give a folder or a URL, not both');
   if (dockerfile.value.trim()) files.set('Dockerfile', new Blob([dockerfile.value]));
@@ -38,13 +40,14 @@ export const build = () => dialog('Build an image', () => ({
   },
 }));
 
+/** @param {Build} b */
 const showLog = b => dialog(`Build of ${b.Image || b.ID}`, () => progress(signal => request('GET', url`/builds/${b.ID}`, null, signal), {}));
 
 export const builds = () => load('/builds', list => table('builds', list, {
   Image: b => b.Image.replace(/docker\.io\/(library\/)?/g, '') || 'unnamed',
   State: b => badge(!b.Ended ? 'building' : b.Error ? 'failed' : 'succeeded'),
   Started: b => time(b.Started),
-  Took: b => b.Ended && duration(new Date(b.Ended) - new Date(b.Started)),
+  Took: b => b.Ended && duration(Date.parse(b.Ended) - Date.parse(b.Started)),
   Result: b => b.Ended && plain(b.Error ?? `${count(b.Steps, 'step')}, ${b.Cached} cached`),
   Actions: b => button('Log', () => showLog(b)),
 }));

@@ -6,10 +6,20 @@ import {imageName} from '../format.js';
 import {planStep} from './plan.js';
 import {stackOf} from './tasks.js';
 
+/** @typedef {(version: number) => Promise<swarm.ServiceUpdateResponse>} Send writes a change of that version of a service */
+
+/**
+ * @param {string} id
+ * @returns {Promise<docker.Service>}
+ */
 const inspect = id => getExact(url`/api/services/${id}`);
 const maxTries = 5;
 
-// A service's version moves with its rollout too. The plan holds for as long as the spec is the one that it was made from.
+/**
+ * A service's version moves with its rollout too. The plan holds for as long as the spec is the one that it was made from.
+ * @param {docker.Service} planned
+ * @param {Send} send
+ */
 async function write(planned, send) {
   for (let tries = 1; ; tries++) {
     const now = await inspect(planned.ID);
@@ -22,6 +32,12 @@ async function write(planned, send) {
   }
 }
 
+/**
+ * @param {docker.Service} service
+ * @param {swarm.ServiceSpec} spec
+ * @param {string} verb
+ * @param {{warnings?: string[], send?: Send}} [options]
+ */
 function propose(service, spec, verb, {warnings, send = version => post(url`/api/services/${service.ID}/update?version=${version}`, spec)} = {}) {
   return planStep(post(url`/api/skein/updates/${service.ID}/plan`, spec), verb, async () => {
     const warned = (await write(service, send))?.Warnings?.join(' ');
@@ -29,16 +45,30 @@ function propose(service, spec, verb, {warnings, send = version => post(url`/api
   }, {warnings});
 }
 
+/** @param {docker.Service} s */
 const undone = s => (stackOf(s) ? [`The next deploy of stack ${stackOf(s)} takes this back: change its file too.`] : []);
+
+/**
+ * @param {string} verb
+ * @param {docker.Service} service
+ * @param {(current: docker.Service) => Step | Promise<Step>} first
+ */
 const open = (verb, {ID, Spec}, first) => dialog(`${verb} ${Spec.Name}`, async () => first(await inspect(ID)));
+
+/**
+ * @param {swarm.ServiceSpec} spec
+ * @param {swarm.TaskSpec} change
+ */
 const withTemplate = (spec, change) => ({...spec, TaskTemplate: {...spec.TaskTemplate, ...change}});
 
+/** @param {docker.Service} service */
 export const scale = service => open('Scale', service, s => ({
   body: field('Replicas', 'replicas', {type: 'number', min: 0, required: true, value: s.Spec.Mode.Replicated.Replicas}),
   verb: 'Show plan',
   submit: ({replicas}) => propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale', {warnings: undone(s)}),
 }));
 
+/** @param {docker.Service} service */
 export const addRoute = service => open('Add a route to', service, s => ({
   body: [
     field('Address', 'address', {required: true, placeholder: 'shop.example.com', hint: 'HOST or HOST/PATH. Its name must lead to a node.'}),
@@ -53,9 +83,11 @@ export const addRoute = service => open('Add a route to', service, s => ({
   },
 }));
 
+/** @param {docker.Service} service */
 export const restart = service => open('Restart', service, s =>
   propose(s, withTemplate(s.Spec, {ForceUpdate: (s.Spec.TaskTemplate.ForceUpdate ?? 0) + 1}), 'Restart'));
 
+/** @param {docker.Service} service */
 export const update = service => open('Update', service, s => {
   const {ContainerSpec: old, Placement} = s.Spec.TaskTemplate;
   const {simple = [], multiline = []} = Object.groupBy(old.Env ?? [], entry => (/[\r\n]/.test(entry) ? 'multiline' : 'simple'));
@@ -69,6 +101,7 @@ export const update = service => open('Update', service, s => {
     verb: 'Show plan',
     async submit({image, resolve, env}) {
       const name = image.value.trim();
+      /** @type {PinnedImage} */
       const pinned = name !== shownImage || resolve.checked ? await post(url`/pin?image=${name}`) : old;
       const Env = env.value === env.defaultValue ? old.Env : [...multiline, ...env.value.split('\n').filter(line => !/^\s*(#|$)/.test(line)).map(line => line.replace(/^export +/, ''))];
       const spec = withTemplate(s.Spec, {
@@ -80,10 +113,16 @@ export const update = service => open('Update', service, s => {
   };
 });
 
+/** @param {docker.Service} service */
 export const rollBack = service => open('Roll back', service, s =>
   propose(s, s.PreviousSpec, 'Roll back', {send: version => post(url`/api/services/${s.ID}/update?version=${version}&rollback=previous`, s.Spec)}));
 
+/**
+ * @param {docker.Service} service
+ * @param {number} To
+ */
 export const rollBackTo = (service, To) => open('Roll back', service, async s => {
+  /** @type {{Spec: swarm.ServiceSpec}[]} */
   const [revision] = await getExact(url`/api/skein/services/${s.ID}/revisions?number=${To}`);
   return propose(s, revision.Spec, 'Roll back', {send: Version => post(url`/api/skein/services/${s.ID}/rollback`, {To, Version})});
 });

@@ -9,12 +9,28 @@ import {table} from '../table.js';
 import {terminal} from '../terminal.js';
 
 export const containersPath = '/api/containers/json?all=1';
+
+/** @param {docker.Labels} [labels] */
 const taskOf = labels => labels?.['com.docker.swarm.task.id'];
+
+/** @param {docker.ListedContainer} c */
 const nameOf = c => c.Names[0].slice(1).replace(`.${taskOf(c.Labels)}`, '');
+
+/** @param {docker.ListedContainer} c */
 export const containerLink = c => link(nameOf(c), 'containers', c.Id);
 
-// A task's container runs once: its service starts the next.
+/**
+ * A task's container runs once: its service starts the next.
+ * @param {string} id
+ * @param {string} name
+ * @param {string} status
+ * @param {docker.Labels} [labels]
+ */
 function controls(id, name, status, labels) {
+  /**
+   * @param {string} text
+   * @param {string} done
+   */
   const verb = (text, done) => action(text, () => post(url`/api/containers/${id}/${text.toLowerCase()}`), `${done} ${name}.`);
   if (taskOf(labels)) return me().cluster && link('Task', 'task', taskOf(labels));
   if (['running', 'paused', 'restarting'].includes(status)) return [verb('Stop', 'Stopped'), verb('Restart', 'Restarted')];
@@ -24,7 +40,11 @@ function controls(id, name, status, labels) {
   ];
 }
 
-export const containers = (id, tab) => (id ? load(url`/api/containers/${id}/json`, c => container(c, id, tab)) : [
+/**
+ * @param {string} [id]
+ * @param {string} [tab]
+ */
+export const containers = (id, tab) => (id ? load(url`/api/containers/${id}/json`, (/** @type {docker.Container} */ c) => container(c, id, tab)) : [
   heading('Containers', {about: `On ${me().info.Name}`}),
   load(containersPath, list => table('containers', sortBy(list, c => `${c.State !== 'running'} ${nameOf(c)}`), {
     Container: containerLink,
@@ -37,6 +57,11 @@ export const containers = (id, tab) => (id ? load(url`/api/containers/${id}/json
   }, {none: ['No containers. Start one with ', code('skein run'), '.']})),
 ]);
 
+/**
+ * @param {docker.Container} c
+ * @param {string} id
+ * @param {string} [tab]
+ */
 function container(c, id, tab) {
   const name = c.Name.slice(1);
   return [
@@ -67,9 +92,12 @@ function container(c, id, tab) {
   ];
 }
 
-// The cache is left out of the memory, as by docker stats.
-const usage = id => card('Usage', load(url`/api/containers/${id}/stats?stream=0`, ({memory_stats: m, ...s}) => facts({
-  CPU: `${number((s.cpu_stats.cpu_usage.total_usage - s.precpu_stats.cpu_usage.total_usage) / (new Date(s.read) - new Date(s.preread)) / 1e4 || 0)} % of a core`,
+/**
+ * The cache is left out of the memory, as by docker stats.
+ * @param {string} id
+ */
+const usage = id => card('Usage', load(url`/api/containers/${id}/stats?stream=0`, (/** @type {docker.Stats} */ {memory_stats: m, ...s}) => facts({
+  CPU: `${number((s.cpu_stats.cpu_usage.total_usage - s.precpu_stats.cpu_usage.total_usage) / (Date.parse(s.read) - Date.parse(s.preread)) / 1e4 || 0)} % of a core`,
   Memory: m.usage && `${bytes(Math.max(0, m.usage - (m.stats?.total_inactive_file ?? m.stats?.inactive_file ?? 0)))} of ${bytes(m.limit)}`,
   Processes: s.pids_stats?.current,
 }), {slow: true}));

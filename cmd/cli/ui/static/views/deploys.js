@@ -10,10 +10,19 @@ import {editFile} from './app/editor.js';
 import {cause, changes, planStep} from './plan.js';
 import {withHostnames} from './tasks.js';
 
+/** @param {{State?: string}} deploy */
 export const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
-const isLatest = d => optional(url`/api/skein/stacks/${d.Stack}`).Latest === d.ID;
-const took = d => d.Ended && duration(new Date(d.Ended) - new Date(d.Started));
 
+/** @param {project.Deploy} d */
+const isLatest = d => /** @type {project.Stack} */ (optional(url`/api/skein/stacks/${d.Stack}`)).Latest === d.ID;
+
+/** @param {project.Deploy} d */
+const took = d => d.Ended && duration(Date.parse(d.Ended) - Date.parse(d.Started));
+
+/**
+ * @param {project.Deploy[]} list
+ * @param {{brief?: boolean}} [options]
+ */
 export const deployTable = (list, {brief} = {}) => table('deploys', list, {
   Deploy: d => link(d.ID, 'deploys', d.ID),
   State: stateBadge,
@@ -23,15 +32,32 @@ export const deployTable = (list, {brief} = {}) => table('deploys', list, {
   Message: d => plain(d.Cause?.Message ?? d.Message ?? ''),
 }, {none: ['No deploys yet. ', code('skein deploy'), ' starts one from a Compose file.']});
 
-export const deploys = (id, tab) => (id ? load(url`/api/skein/deploys/${id}`, d => deploy(d, tab)) : [heading('Deploys'), load('/api/skein/deploys', deployTable)]);
+/**
+ * @param {string} [id]
+ * @param {string} [tab]
+ */
+export const deploys = (id, tab) => (id
+  ? load(url`/api/skein/deploys/${id}`, (/** @type {project.Deploy} */ d) => deploy(d, tab))
+  : [heading('Deploys'), load('/api/skein/deploys', deployTable)]);
 
-// Without a revision it is to the last good one.
+/**
+ * Without a revision it is to the last good one.
+ * @param {project.Deploy} target
+ */
 export function rollBack({Stack, Revision: To}) {
   const path = url`/api/skein/stacks/${Stack}/rollback`;
   dialog(`Roll ${Stack} back${To ? ` to revision ${To}` : ''}`, () =>
-    planStep(post(`${path}?plan=1`, {To}), 'Roll back', async plan => go('deploys', (await post(path, {To, Plan: plan.Digest})).ID)));
+    planStep(post(`${path}?plan=1`, {To}), 'Roll back', async plan => {
+      /** @type {project.Deploy} */
+      const started = await post(path, {To, Plan: plan.Digest});
+      go('deploys', started.ID);
+    }));
 }
 
+/**
+ * @param {project.Deploy} d
+ * @param {string} [tab]
+ */
 function deploy(d, tab) {
   const mine = me().mayDeploy(d.Stack);
   return [
@@ -58,7 +84,8 @@ function deploy(d, tab) {
         }),
         d.Events && card('Steps', output('Steps', d.Events.map(e => `${new Date(e.Time).toLocaleTimeString('en-GB')} ${plain(e.Message)}\n`))),
       ],
-      Changes: mine && (() => load(url`/api/skein/stacks/${d.Stack}/diff?to=${d.Revision}`, list => (list.length ? changes(list) : empty('The same as the revision before.')))),
+      Changes: mine && (() => load(url`/api/skein/stacks/${d.Stack}/diff?to=${d.Revision}`,
+        (/** @type {project.Change[]} */ list) => (list.length ? changes(list) : empty('The same as the revision before.')))),
     }),
   ];
 }

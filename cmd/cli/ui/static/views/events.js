@@ -6,10 +6,12 @@ import {alertTable} from './metrics.js';
 import {audit} from './search.js';
 import {withHostnames} from './tasks.js';
 
-export const decisionTable = list => table('decisions', list.toSorted((a, b) => new Date(b.Time) - new Date(a.Time)), {
+/** @param {api.Decision[]} list */
+export const decisionTable = list => table('decisions', list.toSorted((a, b) => Date.parse(b.Time) - Date.parse(a.Time)), {
   Object: d => d.Object, Decision: d => badge(d.Action), Time: d => time(d.Time), Reason: d => plain(withHostnames(d.Reason)),
 });
 
+/** @param {docker.Event} e */
 const attributes = e => Object.entries(e.Actor.Attributes ?? {}).filter(([key]) => key !== 'name' && !key.startsWith('com.docker.'))
   .map(([key, value]) => `${key}=${value.replace(/@sha256:\w+/, '').replace(/^[0-9a-f]{64}$/, shortID)}`).join(', ');
 
@@ -20,6 +22,7 @@ const eventTable = () => table('events', events.toSorted((a, b) => b.timeNano - 
   Details: e => muted(plain(attributes(e))),
 });
 
+/** @param {string} [tab] */
 export const activity = tab => [
   heading('Events'),
   tabs(['events'], tab, {

@@ -7,6 +7,7 @@ import {size, table} from '../table.js';
 import {build, builds} from './builds.js';
 import {containersPath} from './containers.js';
 
+/** @param {docker.ListedImage | docker.Image} i */
 const untagged = i => (i.RepoDigests?.length ? imageName(i.RepoDigests[0]) : 'untagged');
 
 const pull = () => dialog('Pull an image', () => ({
@@ -16,6 +17,7 @@ const pull = () => dialog('Pull an image', () => ({
     {running: 'Pulling. Close cancels.', done: `Pulled ${image.value}.`}),
 }));
 
+/** @param {string} [tab] */
 export const images = tab => [
   heading('Images', {about: `On ${me().info.Name}`, actions: [button('Pull', pull), button('Build', build, 'primary')]}),
   tabs(['images'], tab, {
@@ -27,6 +29,7 @@ export const images = tab => [
   }),
 ];
 
+/** @param {docker.ListedImage[]} list */
 function local(list) {
   const used = new Set(optional(containersPath).map(c => c.ImageID));
   const rows = list.flatMap(i => (i.RepoTags?.length ? i.RepoTags.map(tag => ({...i, ID: tag, name: tag})) : {...i, ID: i.Id, name: untagged(i)}));
@@ -39,12 +42,17 @@ function local(list) {
   });
 }
 
-export const image = (id, tab) => load(url`/api/images/${id}/json`, i => [
+/**
+ * @param {string} id
+ * @param {string} [tab]
+ */
+export const image = (id, tab) => load(url`/api/images/${id}/json`, (/** @type {docker.Image} */ i) => [
   heading(i.RepoTags?.[0] ?? untagged(i), {about: [code(shortID(i.Id)), ` · ${i.Os}/${i.Architecture} · ${bytes(i.Size)}`]}),
   tabs(['image', id], tab, {
-    Layers: () => load(url`/api/images/${id}/history`, list => table('layers', list.toReversed().map((layer, n) => ({...layer, ID: n + 1})), {
-      Step: l => l.ID, Instruction: l => code(l.CreatedBy), Size: l => size(l.Size), Created: l => time(l.Created * 1000),
-    })),
+    Layers: () => load(url`/api/images/${id}/history`, (/** @type {docker.Layer[]} */ list) =>
+      table('layers', list.toReversed().map((layer, n) => ({...layer, ID: n + 1})), {
+        Step: l => l.ID, Instruction: l => code(l.CreatedBy), Size: l => size(l.Size), Created: l => time(l.Created * 1000),
+      })),
     JSON: () => json(i),
   }),
 ]);

@@ -7,9 +7,13 @@ import {table} from '../table.js';
 import {isJob} from './services.js';
 import {servicesPath} from './tasks.js';
 
+/** @param {cronjob.Job} job */
 const runNow = job => me().mayDeploy(job.Stack) && action('Run now', () => post(url`/api/skein/cron/${job.ServiceID}/run`), `A run of ${job.Name} is due.`);
+
+/** @param {cronjob.Job} job */
 const newestFirst = job => (job.Runs ?? []).toSorted((a, b) => b.Number - a.Number);
 
+/** @param {string} [name] */
 export const jobs = name => (name ? load(url`/api/skein/cron/${name}`, runs) : [
   heading('Jobs'),
   card('On a schedule', load('/api/skein/cron', list => table('scheduled jobs', list, {
@@ -28,13 +32,14 @@ export const jobs = name => (name ? load(url`/api/skein/cron/${name}`, runs) : [
   }))),
 ]);
 
+/** @param {cronjob.Job} job */
 const runs = job => [
   heading(job.Name, {about: [code(job.Schedule), job.Next && [' · next ', time(job.Next)], ' · ', link('Service', 'services', job.Name)], actions: runNow(job)}),
   table('runs', newestFirst(job), {
     Run: r => r.Number,
     State: r => badge(r.State),
     Due: r => time(r.Due),
-    Took: r => r.Started && r.Ended && duration(new Date(r.Ended) - new Date(r.Started)),
+    Took: r => r.Started && r.Ended && duration(Date.parse(r.Ended) - Date.parse(r.Started)),
     Logs: r => lines(r.Tasks?.map((id, i) => link(`Attempt ${i + 1}`, 'task', id))),
     Reason: r => plain(r.Reason ?? ''),
   }),

@@ -7,7 +7,10 @@ import {sentence} from '../format.js';
 import {code, heading, load, time} from '../parts.js';
 import {table} from '../table.js';
 
-// Takes what logs in out of the address, and so out of the browser's history.
+/**
+ * Takes what logs in out of the address, and so out of the browser's history.
+ * @returns {Proof | null}
+ */
 export function takeProof() {
   const Token = location.hash.match(/^#login=(.*)/)?.[1];
   if (Token) {
@@ -22,7 +25,7 @@ export function takeProof() {
 
 async function goToProvider() {
   sessionStorage.setItem('place', location.hash);
-  location.assign((await post('/login/begin')).URL);
+  location.assign(/** @type {account.Link} */ (await post('/login/begin')).URL);
 }
 
 export const login = () => [

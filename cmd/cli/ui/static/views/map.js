@@ -13,8 +13,13 @@ const maxNamed = 150; // with more tasks, each is a square
 const maxSquares = 1000; // of one node
 const hues = 5;
 
+/** @param {api.TaskContainer} t */
 const label = t => t.Name.split('.').slice(0, -1).filter(part => part !== t.NodeID).join('.');
+
+/** @param {api.TaskContainer} t */
 const condition = t => (t.Ready || t.State !== 'running' ? t.State : 'leaving');
+
+/** @param {api.TaskContainer} t */
 const summary = t => `${label(t)}: ${condition(t)}, ${imageName(t.Image)}`;
 
 export function map() {
@@ -29,6 +34,7 @@ export function map() {
       const tasks = wanted ? all.filter(t => `${summary(t)} ${t.Node}`.toLowerCase().includes(wanted)) : all;
       const byNode = Map.groupBy(tasks, t => t.NodeID);
       const hue = new Map(sortBy(services, s => s.Spec.Name).map((s, i) => [s.ID, i % hues]));
+      /** @param {api.TaskContainer} t */
       const look = t => `hue${hue.get(t.ServiceID) ?? 0}${t.Ready ? '' : ' hollow'}`;
       return [
         unplaced(services, all),
@@ -44,17 +50,32 @@ export function map() {
   ];
 }
 
+/**
+ * @param {docker.Service[]} services
+ * @param {api.TaskContainer[]} tasks
+ */
 function unplaced(services, tasks) {
   const placed = Map.groupBy(tasks, t => t.ServiceID);
-  const waiting = services.filter(s => !isJob(s)).map(s => [s.Spec.Name, s.ServiceStatus.DesiredTasks - (placed.get(s.ID)?.length ?? 0)]).filter(([, n]) => n > 0);
-  return waiting.length > 0 && note('warn', 'On no node: ', waiting.map(([name, n], i) => [i > 0 && ', ', `${count(n, 'task')} of `, link(name, 'services', name)]));
+  const waiting = services.filter(s => !isJob(s))
+    .map(s => ({name: s.Spec.Name, n: s.ServiceStatus.DesiredTasks - (placed.get(s.ID)?.length ?? 0)}))
+    .filter(({n}) => n > 0);
+  return waiting.length > 0 && note('warn', 'On no node: ', waiting.map(({name, n}, i) => [i > 0 && ', ', `${count(n, 'task')} of `, link(name, 'services', name)]));
 }
 
+/**
+ * @param {api.TaskContainer[]} tasks
+ * @param {(task: api.TaskContainer) => string} look
+ */
 const chips = (tasks, look) =>
   h('div.chips', sortBy(tasks, label).map(t => h('a', {key: t.Task, class: look(t), href: href('task', t.Task), title: summary(t)}, label(t), !t.Ready && ` ${condition(t)}`)));
 
-// Thousands of links would be of no use to a keyboard: the node's own view lists its tasks.
+/**
+ * Thousands of links would be of no use to a keyboard: the node's own view lists its tasks.
+ * @param {api.TaskContainer[]} tasks
+ * @param {(task: api.TaskContainer) => string} look
+ */
 function squares(tasks, look) {
+  /** @param {PointEvent} e */
   const at = e => tasks[[...e.currentTarget.children].indexOf(e.target)];
   return h('div.squares', {
     role: 'img',

@@ -16,6 +16,7 @@ const chosen = () => state('charts', {span: '1h'});
 
 // Nothing, where the daemon is too old or the user may not see them.
 export function clusterCharts() {
+  /** @type {series.Series[]} */
   const [series] = optional(url`/api/skein/series?since=${chosen().span}`, {slow: true});
   return [series?.Points?.length > 0 && toolbar(), chartsOf(series)];
 }
@@ -23,15 +24,17 @@ export function clusterCharts() {
 /**
  * @param {'node' | 'service'} kind
  * @param {string} id
- * @param {{NanoCPUs?: number, MemoryBytes?: number}} [limits] those of one task
- * @param {object} [tools] more controls, beside the choice of the time
+ * @param {swarm.Limit} [limits] those of one task
+ * @param {Content} [tools] more controls, beside the choice of the time
  */
 export function charts(kind, id, limits, tools) {
   const path = url`/api/skein/series?kind=${kind}&ref=${id}&since=${chosen().span}`;
+  /** @param {series.Series[]} answer */
   const draw = ([series]) => [chartsOf(series, limits), !series?.Points?.length && empty('Nothing is measured yet.')];
   return [toolbar(tools), load(path, draw, {slow: true})];
 }
 
+/** @param {Content} [tools] */
 function toolbar(tools) {
   const chooser = select('Time', spans, chosen().span, span => {
     chosen().span = span;
@@ -40,6 +43,10 @@ function toolbar(tools) {
   return h('div.tools', {key: 'span'}, tools, chooser, muted('Dashed lines mark the limit, and deploys.'));
 }
 
+/**
+ * @param {series.Series | undefined} series
+ * @param {swarm.Limit} [limits]
+ */
 function chartsOf(series, limits = {}) {
   const points = series?.Points ?? [];
   const last = points.at(-1);
@@ -48,6 +55,13 @@ function chartsOf(series, limits = {}) {
   const times = points.map(p => Date.parse(p.Time) / 1000);
   const marks = optional('/api/skein/deploys').filter(d => series.Kind !== 'service' || d.Stack === series.Stack)
     .map(d => Date.parse(d.Started) / 1000).filter(t => t >= times[0] && t <= times.at(-1));
+  /**
+   * @param {string} title
+   * @param {Exclude<keyof series.Point, 'Time'>} field
+   * @param {(value: number) => string} format
+   * @param {number} [total]
+   * @param {number[]} [steps]
+   */
   const draw = (title, field, format, total, steps) => chart(title, [times, points.map(p => p[field] ?? 0)], format, {total: total || undefined, steps, marks});
   return [
     problem,
@@ -63,6 +77,7 @@ function chartsOf(series, limits = {}) {
   ];
 }
 
+/** @param {alert.Alert[]} list */
 export const alertTable = list => table('alerts', list, {
   Alert: a => a.Kind.replace('-', '\u00a0'),
   State: a => (a.Silenced ? badge('silenced', 'warn') : badge(a.State, a.State === 'firing' ? 'bad' : 'good')),

@@ -5,8 +5,10 @@ import {me} from '../store.js';
 import {table} from '../table.js';
 import {hostname, servicesPath} from './tasks.js';
 
+/** @param {docker.Network} n */
 const subnets = n => lines(n.IPAM?.Config?.map(c => code(c.Subnet)));
 
+/** @param {string} [id] */
 export const networks = id => (id ? load(url`/api/networks/${id}`, network) : [
   heading('Networks'),
   load('/api/networks', list => table('networks', sortBy(list, n => n.Name), {
@@ -20,7 +22,7 @@ export const networks = id => (id ? load(url`/api/networks/${id}`, network) : [
 
 /**
  * Nodes try their paths every minute. The status of each names the peers that it misses, and what else is wrong there.
- * @param {{ID: string, Status: {State: string, Message?: string}}[]} nodes
+ * @param {docker.Node[]} nodes
  */
 function paths(nodes) {
   const troubled = sortBy(nodes, hostname).filter(({Status}) => Status.State !== 'ready' || Status.Message);
@@ -31,8 +33,10 @@ function paths(nodes) {
   }, {none: 'No node reports a path that fails.'});
 }
 
+/** @param {docker.Network} n */
 function network(n) {
   const shared = n.Scope === 'swarm' && me().cluster;
+  /** @param {docker.Service} s */
   const attached = s => s.Spec.TaskTemplate.Networks?.some(a => a.Target === n.Id) || s.Endpoint?.VirtualIPs?.some(v => v.NetworkID === n.Id);
   return [
     heading(n.Name),

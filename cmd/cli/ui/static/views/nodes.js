@@ -9,13 +9,24 @@ import {planStep} from './plan.js';
 import {hostname, naming, servicesPath, tasksPath, taskTable} from './tasks.js';
 import {why} from './why.js';
 
+/** @param {docker.Node} n */
 export const role = n => (n.ManagerStatus?.Leader ? 'leader' : n.Spec.Role);
+
+/** @param {docker.Node} n */
 export const nodeBadges = n => [
   badge(n.Status.State), ' ', n.Spec.Availability !== 'active' && badge(n.Spec.Availability), ' ', n.ManagerStatus?.Reachability === 'unreachable' && badge('unreachable'),
 ];
+
+/** @param {docker.Node} n */
 const cpus = n => (n.Description?.Resources?.NanoCPUs ?? 0) / 1e9;
+
+/** @param {docker.Node} n */
 const memory = n => n.Description?.Resources?.MemoryBytes ?? 0;
 
+/**
+ * @param {docker.Node[]} list
+ * @param {{brief?: boolean}} [options]
+ */
 export const nodeTable = (list, {brief} = {}) => table('nodes', list, {
   Node: n => link(hostname(n), 'nodes', n.ID),
   State: nodeBadges,
@@ -27,19 +38,35 @@ export const nodeTable = (list, {brief} = {}) => table('nodes', list, {
   Message: list.some(n => n.Status.Message) && (n => n.Status.Message),
 });
 
+/**
+ * @param {string} [id]
+ * @param {string} [tab]
+ */
 export const nodes = (id, tab) =>
-  (id ? load(url`/api/nodes/${id}`, n => node(n, id, tab)) : [heading('Nodes'), load('/api/nodes', list => nodeTable(sortBy(list, hostname)))]);
+  (id ? load(url`/api/nodes/${id}`, (/** @type {docker.Node} */ n) => node(n, id, tab))
+    : [heading('Nodes'), load('/api/nodes', list => nodeTable(sortBy(list, hostname)))]);
 
+/**
+ * @param {docker.Node} node
+ * @param {'active' | 'pause' | 'drain'} Availability
+ */
 async function setAvailability({ID}, Availability) {
+  /** @type {docker.Node} */
   const {Spec, Version} = await get(url`/api/nodes/${ID}`);
   await post(url`/api/nodes/${ID}/update?version=${Version.Index}`, {...Spec, Availability});
 }
 
+/** @param {docker.Node} n */
 const drain = n => dialog(`Drain ${hostname(n)}`, () => planStep(post(url`/api/skein/drains/${n.ID}/plan`), 'Drain', async () => {
   await setAvailability(n, 'drain');
   notify(`Draining ${hostname(n)}.`);
 }, {none: 'No task would move. The node gets no new ones.'}));
 
+/**
+ * @param {docker.Node} n
+ * @param {string} id
+ * @param {string} [tab]
+ */
 function node(n, id, tab) {
   const {Availability, Labels} = n.Spec;
   return [
@@ -56,7 +83,7 @@ function node(n, id, tab) {
     }),
     n.Status.Message && note('warn', n.Status.Message),
     tabs(['nodes', id], tab, {
-      Tasks: () => load([tasksPath('node', n.ID), servicesPath], (tasks, services) => taskTable(tasks, naming(services))),
+      Tasks: () => load([tasksPath('node', n.ID), servicesPath], (/** @type {docker.Task[]} */ tasks, services) => taskTable(tasks, naming(services))),
       Usage: () => charts('node', n.ID),
       Details: () => card('Node', facts({
         ID: code(n.ID), Architecture: n.Description?.Platform?.Architecture, Version: n.Description?.Engine?.EngineVersion, Labels: pairs(Labels), Joined: time(n.CreatedAt),

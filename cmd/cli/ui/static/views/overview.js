@@ -15,13 +15,37 @@ import {doctor} from './why.js';
 const maxRows = 8;
 const maxEndedDeploys = 4;
 
+/**
+ * @param {string} title
+ * @param {string} to
+ * @param {string} tone
+ * @param {Content} figure
+ * @param {string} text
+ */
 const tile = (title, to, tone, figure, text) => h('a.tile', {href: href(to)}, h('span.muted', title), h('strong', figure), h('span.verdict', {class: tone}, text));
+
+/**
+ * @param {number} part
+ * @param {number} whole
+ */
 const share = (part, whole) => [number(part), h('small', ` of ${number(whole)}`)];
+
+/**
+ * @param {unknown[]} list
+ * @param {string} name
+ */
 const more = (list, name) => list.length > maxRows && link(`All ${number(list.length)} ${name}`, name);
+
+/** @param {docker.Service} s */
 const isWell = s => ['running', 'stopped'].includes(health(s));
+
+/** @param {health.Condition} condition */
 const isOutsideApps = condition => !condition.Stack && condition.ObjectType !== 'service';
+
+/** @param {docker.Node} n */
 const isReady = n => n.Status.State === 'ready';
 
+/** @param {docker.Node[]} nodes */
 function quorum(nodes) {
   const managers = nodes.filter(n => n.ManagerStatus);
   const reachable = managers.filter(n => n.ManagerStatus.Reachability === 'reachable' && n.Status.State !== 'down').length;
@@ -30,6 +54,10 @@ function quorum(nodes) {
   return tile('Quorum margin', 'nodes', tone, margin, `${reachable} of ${count(managers.length, 'manager')} up, ${text}`);
 }
 
+/**
+ * @param {docker.Node[]} nodes
+ * @param {docker.Service[]} services
+ */
 function tiles(nodes, services) {
   const down = nodes.filter(n => !isReady(n)).length;
   const rolling = services.filter(isRolling).length;

@@ -5,24 +5,31 @@ import {h} from '../dom.js';
 import {count, plain, sentence} from '../format.js';
 import {badge, code, facts, lines, link, note, output} from '../parts.js';
 
+/** @param {string} text */
 const shortDigest = text => text.replace(/(@sha256:\w{12})\w{52}/, '$1…');
 
+/** @param {project.Field[]} [fields] */
 export const fieldChanges = fields => (fields ?? []).map(f =>
   h('div.diff', h('span.muted', {title: f.Path}, f.Title ?? f.Path.replace(/^TaskTemplate\.(ContainerSpec\.)?/, '')),
     f.Old && h('del', '− ', shortDigest(f.Old)), f.New && h('ins', '+ ', shortDigest(f.New))));
 
+/** @param {project.TaskChange} t */
 function taskChange(t) {
   const where = t.Action === 'move' ? `from ${t.From} to ${t.To}` : `on ${t.To ?? t.From}`;
   return t.Unfit ? note('bad', `No node takes ${count(t.Count, 'task')}: ${t.Unfit}`) : h('div', `${sentence(t.Action)} ${count(t.Count, 'task')} ${where}`);
 }
 
+/** @param {project.Change[]} list */
 export const changes = list => list.map(c => h('div.change',
   h('div.title', h('b', `${sentence(c.Kind)} ${c.Name}`), badge(c.Action, c.Action === 'remove' && 'bad')),
   c.Image && facts({Image: code(shortDigest(c.Image)), 'Public ports': lines(c.Ports), Routes: lines(c.Routes)}),
   fieldChanges(c.Fields),
   (c.Tasks ?? []).map(taskChange)));
 
-// The gravest comes first. A severity that a later version has added is shown before them all.
+/**
+ * The gravest comes first. A severity that a later version has added is shown before them all.
+ * @type {Record<string, {tone: string, label?: string}>}
+ */
 const severities = {
   breaks: {tone: 'bad', label: 'Will break: '},
   exposes: {tone: 'bad', label: 'Exposed: '},
@@ -32,25 +39,37 @@ const severities = {
 
 /**
  * Returns all that there is to read before a plan is applied, each text once and the gravest first.
- * @param {{Notices?: {Severity: string, Text: string}[], Warnings?: string[], Volumes?: object[]}} plan
+ * @param {project.Plan} plan
  * @param {string[]} warnings those of the client
  * @returns {{text: string, tone: string, label?: string}[]}
  */
 function rankedNotices({Notices = [], Warnings = [], Volumes = []}, warnings) {
   const ofVolumes = Volumes.filter(v => v.Effect !== 'kept' || v.Note).map(plannedVolume);
   const texts = new Set([...warnings, ...Notices.map(notice => notice.Text), ...Warnings, ...ofVolumes]);
+  /** @param {string} text */
   const severityOf = text => Notices.find(notice => notice.Text === text)?.Severity ?? 'warning';
+  /** @param {string} text */
   const rank = text => Object.keys(severities).indexOf(severityOf(text));
   const ranked = [...texts].sort((a, b) => rank(a) - rank(b));
   return ranked.map(text => ({text, tone: 'bad', ...severities[severityOf(text)]}));
 }
 
+/** @param {{text: string, tone: string, label?: string}} notice */
 const drawNotice = ({text, tone, label}) => note(tone, label ? [h('b', label), plain(text)] : sentence(plain(text)));
 
+/** @param {volume.Planned} v */
 const plannedVolume = v => `volume ${v.Name}: ${v.Effect}${v.Nodes ? ` on ${v.Nodes.join(', ')}` : ''}${v.Note ? `; ${v.Note}` : ''}`;
 
-// The step of a dialog that shows a plan, which is a promise. An older cluster makes none, and the change is still possible.
+/**
+ * The step of a dialog that shows a plan, which is a promise. An older cluster makes none, and the change is still possible.
+ * @param {Promise<project.Plan>} planning
+ * @param {string} verb
+ * @param {(plan: project.Plan) => Promise<unknown>} submit
+ * @param {{warnings?: string[], none?: string}} [options]
+ * @returns {Promise<Step>}
+ */
 export async function planStep(planning, verb, submit, {warnings = [], none = 'Nothing would change.'} = {}) {
+  /** @type {project.Plan} */
   const plan = await planning.catch(error => {
     if (isTooOld(error)) return {Warnings: [`There is no plan: ${error.message}`]};
     throw error;
@@ -70,6 +89,7 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
   };
 }
 
+/** @param {project.Cause} [c] */
 export function cause(c) {
   return c && h('section.card.cause', {key: 'cause'},
     h('h2', 'Cause'),

@@ -4,12 +4,17 @@ import {count} from '../format.js';
 import {badge, card, heading, muted, note} from '../parts.js';
 import {table} from '../table.js';
 
+/** @param {number} status */
 function verdict(status) {
   if (!status) return badge('no answer', 'bad');
   if (status === 401 || status === 403) return badge('closed to this check', 'warn'); // perhaps by the proxy, without asking the app
   return status < 500 || status === 501 ? badge('answers', 'good') : badge('fails', 'bad'); // 501: it does not know HEAD
 }
 
+/**
+ * @param {Standing} standing
+ * @param {Content} actions
+ */
 export function noQuorum({Reached, Missing, Sites, MoreSites}, actions) {
   const managers = [...Missing ?? [], ...Reached ?? []];
   return [

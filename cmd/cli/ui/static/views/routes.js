@@ -16,12 +16,13 @@ export function siteLink(address) {
   return h('a', {href: `http://${address}`, target: '_blank', rel: 'noreferrer'}, address);
 }
 
-/** @param {{ID: string}[]} services */
+/** @param {health.Service[]} services */
 export function addresses(services) {
   const own = optional(routesPath).filter(route => services.some(s => s.ID === route.ServiceID));
   return lines(own.map(route => siteLink(route.Name)));
 }
 
+/** @param {route.Status} r */
 const condition = r => (r.Maintenance ? 'maintenance' : r.Problems ? 'degraded' : r.Tasks || r.Redirect ? 'ok' : 'no tasks');
 
 export const routes = () => [

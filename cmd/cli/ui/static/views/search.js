@@ -10,11 +10,21 @@ import {table} from '../table.js';
 
 const limit = 1000;
 
+/**
+ * @template Item
+ * @param {string} name
+ * @param {string} path
+ * @param {string} hint
+ * @param {Columns<Item>} columns
+ */
 function searchAll(name, path, hint, columns) {
+  /** @type {{result?: {found?: {Items?: Item[], More?: boolean, Problems?: string[]}, error?: Error}}} */
   const view = state('search', {});
+  /** @param {FormEvent} e */
   async function onsubmit(e) {
     e.preventDefault();
-    const result = (view.result = {});
+    view.result = {};
+    const {result} = view;
     redraw();
     await get(path + url`limit=${limit}&pattern=${e.target.elements.pattern.value}`).then(found => (result.found = found), error => (result.error = error));
     redraw();
@@ -30,15 +40,22 @@ function searchAll(name, path, hint, columns) {
   ];
 }
 
-export const keptLogs = service => searchAll('lines', url`/api/skein/logs?service=${service}&`, 'Searches the whole logs on all nodes, also those of removed tasks.', {
-  Time: l => time(l.Time), Task: l => l.Task, Node: l => l.Node, Line: l => code(plain(l.Text)),
-});
+/** @type {Columns<logspb.Line>} */
+const lineColumns = {Time: l => time(l.Time), Task: l => l.Task, Node: l => l.Node, Line: l => code(plain(l.Text))};
 
-export const audit = () => searchAll('changes', '/api/skein/audit?', 'Who changed what, on all nodes. An empty search lists the last changes.', {
+/** @param {string} service */
+export const keptLogs = service => searchAll('lines', url`/api/skein/logs?service=${service}&`,
+  'Searches the whole logs on all nodes, also those of removed tasks.', lineColumns);
+
+/** @type {Columns<logspb.AuditEntry>} */
+const auditColumns = {
   Request: c => code(plain(c.Request)),
   State: c => badge(c.Status, c.Status < 400 ? 'good' : 'bad'),
   Object: c => plain(c.Object ?? ''),
   Author: c => c.Author,
   Node: c => c.Node,
   Time: c => time(c.Time),
-});
+};
+
+export const audit = () => searchAll('changes', '/api/skein/audit?',
+  'Who changed what, on all nodes. An empty search lists the last changes.', auditColumns);

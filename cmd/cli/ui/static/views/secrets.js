@@ -8,12 +8,17 @@ import {me} from '../store.js';
 import {table} from '../table.js';
 import {servicesPath, stackLabel, stackOf, withHostnames} from './tasks.js';
 
+/**
+ * @param {string} [kind] "secrets" or "configs"
+ * @param {string} [name]
+ */
 export const secrets = (kind, name) => (name ? versions(kind, name) : [
   heading('Secrets and configs', {about: 'Values are never shown.', actions: me().deploysAny && button('Add a secret', add, 'primary')}),
   card('Secrets', list('secrets', c => c?.Secrets?.map(r => r.SecretID))),
   card('Configs', list('configs', c => c?.Configs?.map(r => r.ConfigID))),
 ]);
 
+/** @param {string} text */
 const base64 = text => btoa(Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join(''));
 
 const add = () => dialog('Add a secret', () => ({
@@ -31,6 +36,10 @@ const add = () => dialog('Add a secret', () => ({
   },
 }));
 
+/**
+ * @param {'secrets' | 'configs'} kind
+ * @param {(container?: swarm.ContainerSpec) => string[] | undefined} usedIDs
+ */
 const list = (kind, usedIDs) => load([`/api/${kind}`, servicesPath], (all, services) => table(kind, sortBy(all, o => o.Spec.Name), {
   Name: o => link(o.Spec.Name, 'secrets', kind, o.Spec.Name),
   'Used by': o => lines(services.filter(s => usedIDs(s.Spec.TaskTemplate.ContainerSpec)?.includes(o.ID)).map(s => link(s.Spec.Name, 'services', s.Spec.Name))),
@@ -43,6 +52,7 @@ const rotate = name => dialog(`Rotate ${name}`, () => ({
   body: field('New value', 'value', {rows: 4, required: true, hint: 'Its services get it at once, exactly as typed.'}),
   verb: 'Rotate',
   async submit({value}) {
+    /** @type {rotation.Result} */
     const {Version, Paused} = await post(url`/api/skein/secrets/${name}/update`, {Data: base64(value.value)});
     if (Paused) notify(`The old value stays in services whose update is paused: ${Paused.join(', ')}.`, 'warn');
     else notify(`${name} is at version ${Version}.`);
@@ -55,9 +65,13 @@ function rotateButton(name) {
   return secret && me().mayDeploy(stackOf(secret)) && button('Rotate', () => rotate(name), 'primary');
 }
 
+/**
+ * @param {string} kind "secrets" or "configs"
+ * @param {string} name
+ */
 const versions = (kind, name) => [
   heading(name, {actions: kind === 'secrets' && rotateButton(name)}),
-  load(url`/api/skein/${kind}/${name}/versions`, all => table('versions', all, {
+  load(url`/api/skein/${kind}/${name}/versions`, (/** @type {rotation.Entry[]} */ all) => table('versions', all, {
     Version: v => [v.Version, ' ', v.Current && badge('current')],
     Created: v => time(v.CreatedAt),
     Author: v => withHostnames(v.Author),

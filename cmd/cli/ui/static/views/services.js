@@ -15,11 +15,19 @@ import {keptLogs} from './search.js';
 import {naming, runs, servicesPath, stackOf, tasksPath, taskTable, taskTerminal, withHostnames} from './tasks.js';
 import {why} from './why.js';
 
+/** @param {docker.Service} s */
 export const isJob = s => Boolean(s.Spec.Mode.ReplicatedJob || s.Spec.Mode.GlobalJob);
+
+/** @param {docker.Service} s */
 export const isRolling = s => ['updating', 'rollback_started'].includes(s.UpdateStatus?.State);
+
+/** @param {docker.Service} s */
 const ports = s => s.Endpoint?.Ports?.map(p => `${p.PublishedPort ?? '*'} → ${p.TargetPort}/${p.Protocol}`);
+
+/** @type {Record<string, string>} */
 const updateWords = {updating: 'updating', paused: 'paused', rollback_started: 'rolling back', rollback_paused: 'paused'};
 
+/** @param {docker.Service} s */
 export function health(s) {
   const {RunningTasks: running, DesiredTasks: desired} = s.ServiceStatus;
   if (isJob(s)) return running ? 'running' : 'idle';
@@ -27,6 +35,10 @@ export function health(s) {
   return updateWords[s.UpdateStatus?.State] ?? (state !== 'healthy' ? state : desired ? 'running' : 'stopped');
 }
 
+/**
+ * @param {docker.Service[]} list
+ * @param {{brief?: boolean}} [options]
+ */
 export const serviceTable = (list, {brief} = {}) => table('services', list, {
   Service: s => link(s.Spec.Name, 'services', s.Spec.Name),
   State: s => badge(health(s)),
@@ -36,6 +48,10 @@ export const serviceTable = (list, {brief} = {}) => table('services', list, {
   Changed: !brief && (s => time(s.UpdatedAt)),
 }, {none: ['No services yet. Start some with ', code('skein deploy'), ' or ', code('skein service create'), '.']});
 
+/**
+ * @param {string} [name]
+ * @param {string} [tab]
+ */
 export function services(name, tab) {
   if (!name) return [heading('Services'), load(servicesPath, list => serviceTable(sortBy(list.filter(s => !isJob(s)), s => s.Spec.Name)))];
   return load(servicesPath, list => {
@@ -44,6 +60,10 @@ export function services(name, tab) {
   });
 }
 
+/**
+ * @param {docker.Service} s
+ * @param {string} [tab]
+ */
 function service(s, tab) {
   const mine = me().mayDeploy(stackOf(s));
   const names = naming([s]);
@@ -64,10 +84,11 @@ function service(s, tab) {
     health(s) !== 'running' && !isJob(s) && reasons(optional(path)),
     judgement(s.ID)?.Reasons?.filter(r => !['starting', 'no-task', 'few-tasks'].includes(r.Code)).map(r => note('warn', sentence(plain(r.Text)))),
     tabs(['services', s.Spec.Name], tab, {
-      Tasks: () => load(path, tasks => taskTable(tasks, names, {all: isJob(s)})),
-      Logs: () => load(path, tasks => logs(url`/api/services/${s.ID}/logs`, {tasks: new Map(tasks.map(t => [t.ID, names.both(t)]))})),
+      Tasks: () => load(path, (/** @type {docker.Task[]} */ tasks) => taskTable(tasks, names, {all: isJob(s)})),
+      Logs: () => load(path, (/** @type {docker.Task[]} */ tasks) =>
+        logs(url`/api/services/${s.ID}/logs`, {tasks: new Map(tasks.map(t => [t.ID, names.both(t)]))})),
       Search: () => keptLogs(s.Spec.Name),
-      Terminal: mine && (() => load(path, tasks => taskTerminal(tasks, names))),
+      Terminal: mine && (() => load(path, (/** @type {docker.Task[]} */ tasks) => taskTerminal(tasks, names))),
       Revisions: mine && (() => revisions(s)),
       Usage: () => charts('service', s.ID, s.Spec.TaskTemplate.Resources?.Limits),
       Details: () => details(s),
@@ -76,22 +97,34 @@ function service(s, tab) {
   ];
 }
 
-// The distinct errors of the slots that have no running task.
+/**
+ * The distinct errors of the slots that have no running task.
+ * @param {docker.Task[]} tasks
+ */
 function reasons(tasks) {
   const slots = Map.groupBy(tasks.toSorted((a, b) => b.Version.Index - a.Version.Index), t => t.Slot ?? t.NodeID);
-  const errors = [...slots.values()].filter(slot => !slot.some(runs)).flatMap(slot => slot.slice(0, 2).find(t => t.Status.Err)?.Status.Err ?? []);
+  const errors = [...slots.values()].filter(slot => !slot.some(runs))
+    .map(slot => slot.slice(0, 2).find(t => t.Status.Err)?.Status.Err)
+    .filter(Boolean);
   return [...Map.groupBy(errors, text => text)].slice(0, 5).map(([text, all]) => note('warn', h('b', count(all.length, 'task'), ': '), plain(text)));
 }
 
+/**
+ * @param {docker.Service} s
+ * @param {docker.Task[]} tasks
+ * @param {boolean} mine
+ */
 function rollout(s, tasks, mine) {
   const status = s.UpdateStatus;
   if (!status?.State || status.State === 'completed') return null;
-  const failed = status.State !== 'updating' && cause(read(url`/api/skein/updates/${s.ID}`).data?.Cause);
+  const failed = status.State !== 'updating' && cause(/** @type {project.Verdict} */ (read(url`/api/skein/updates/${s.ID}`).data)?.Cause);
   if (!isRolling(s)) return h('details.note.warn', h('summary', sentence(plain(status.Message ?? status.State)), ' ', time(status.CompletedAt)), failed);
+  /** @param {swarm.TaskSpec} spec */
   const shape = spec => JSON.stringify([spec.ContainerSpec, spec.ForceUpdate, spec.Resources, spec.Networks]);
   const wanted = shape(s.Spec.TaskTemplate);
   const done = tasks.filter(t => runs(t) && t.DesiredState === 'running' && shape(t.Spec) === wanted).length;
   const canary = optional('/api/skein/canaries').find(c => c.Service === s.Spec.Name);
+  /** @param {'promote' | 'abort'} verb */
   const command = verb => () => post(url`/api/skein/canaries/${s.ID}/${verb}`);
   return [card('Rollout',
     meter('Rollout', done, s.ServiceStatus.DesiredTasks),
@@ -101,7 +134,8 @@ function rollout(s, tasks, mine) {
       confirmed('Abort', 'the rollout', 'All requests return to the old version.', command('abort')))), failed];
 }
 
-const revisions = s => load(url`/api/skein/services/${s.ID}/revisions`, list => table('revisions', list, {
+/** @param {docker.Service} s */
+const revisions = s => load(url`/api/skein/services/${s.ID}/revisions`, (/** @type {endpoint.Revision[]} */ list) => table('revisions', list, {
   Revision: r => [r.Number, ' ', r.Current && badge('current')],
   Created: r => time(r.CreatedAt),
   Author: r => withHostnames(r.Author),
@@ -109,8 +143,10 @@ const revisions = s => load(url`/api/skein/services/${s.ID}/revisions`, list => 
   Actions: r => !r.Current && button(`Roll back to ${r.Number}`, () => rollBackTo(s, r.Number)),
 }));
 
+/** @param {docker.Service} s */
 function details(s) {
   const {ContainerSpec: c = {}, Resources, Placement, Networks} = s.Spec.TaskTemplate;
+  /** @param {swarm.Limit | swarm.Resources} [r] */
   const amount = r => [r?.NanoCPUs && count(r.NanoCPUs / 1e9, 'CPU'), r?.MemoryBytes && bytes(r.MemoryBytes)].filter(Boolean).join(', ');
   const sized = optional('/api/skein/load').find(l => l.ID === s.ID);
   return [

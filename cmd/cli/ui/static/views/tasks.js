@@ -9,29 +9,60 @@ import {terminal} from '../terminal.js';
 import {why} from './why.js';
 
 export const servicesPath = '/api/services?status=true';
+
+/**
+ * @param {'service' | 'node'} kind
+ * @param {string} id
+ */
 export const tasksPath = (kind, id) => url`/api/tasks?filters=${JSON.stringify({[kind]: {[id]: true}})}`;
 export const stackLabel = 'com.docker.stack.namespace';
+
+/** @param {docker.Service | docker.Secret} object */
 export const stackOf = object => object.Spec.Labels?.[stackLabel];
+
+/** @param {Pick<docker.Node, 'ID' | 'Description'>} node */
 export const hostname = node => node.Description?.Hostname ?? node.ID;
+
+/** @param {docker.Task} task */
 export const runs = task => task.Status.State === 'running';
+
+/** @param {docker.Task} task */
 const ended = task => ['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'].includes(task.Status.State);
+
+/** @param {docker.Task} task */
 const taskBadge = task => (task.Status.State === 'ready' ? badge('ready', 'busy') : badge(task.Status.State));
 
 // The managers record a node's id where a person wants its name.
 export const withHostnames = (text = '') => text.replace(/(?<=node )\w{25}/g, id => hostname(optional('/api/nodes').find(n => n.ID === id) ?? {ID: id}));
 
-// Returns functions that name a task of the services, and its node.
+/**
+ * Returns functions that name a task of the services, and its node.
+ * @param {Pick<docker.Service, 'ID' | 'Spec'>[]} services
+ */
 export function naming(services) {
-  const names = new Map([...services.map(s => [s.ID, s.Spec.Name]), ...optional('/api/nodes').map(n => [n.ID, hostname(n)])]);
+  const names = new Map(services.map(s => [s.ID, s.Spec.Name]));
+  for (const n of optional('/api/nodes')) names.set(n.ID, hostname(n));
+  /** @param {string} [id] */
   const of = id => names.get(id) ?? shortID(id ?? '');
+  /** @param {docker.Task} task */
   const node = task => of(task.NodeID);
+  /** @param {docker.Task} task */
   const name = task => `${of(task.ServiceID)}.${task.Slot ?? node(task)}`;
-  return {name, node, both: task => `${name(task)}@${node(task)}`};
+  return {name, node, both: (/** @type {docker.Task} */ task) => `${name(task)}@${node(task)}`};
 }
 
+/**
+ * @param {docker.Task[]} tasks
+ * @param {ReturnType<typeof naming>} names
+ */
 export const taskTerminal = (tasks, names) =>
   terminal(tasks.filter(runs).map(t => [t.Status.ContainerStatus?.ContainerID, names.both(t)]).sort((a, b) => compare(a[1], b[1])));
 
+/**
+ * @param {docker.Task[]} tasks
+ * @param {ReturnType<typeof naming>} names
+ * @param {{all?: boolean}} [options]
+ */
 export function taskTable(tasks, names, {all = false} = {}) {
   const view = state('ended tasks', {all});
   const shown = tasks.filter(t => view.all || !ended(t) || t.DesiredState === 'running');
@@ -46,7 +77,11 @@ export function taskTable(tasks, names, {all = false} = {}) {
   }, {tools: checkbox('Show ended tasks', view.all, on => ((view.all = on), redraw()))});
 }
 
-export const task = (id, tab) => load(url`/api/tasks/${id}`, t => load(url`/api/services/${t.ServiceID}`, service => {
+/**
+ * @param {string} id
+ * @param {string} [tab]
+ */
+export const task = (id, tab) => load(url`/api/tasks/${id}`, (/** @type {docker.Task} */ t) => load(url`/api/services/${t.ServiceID}`, (/** @type {docker.Service} */ service) => {
   const names = naming([service]);
   const container = t.Status.ContainerStatus;
   return [

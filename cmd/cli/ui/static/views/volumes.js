@@ -10,6 +10,10 @@ import {containerLink, containersPath} from './containers.js';
 
 const maxPreview = 256 << 10; // bytes
 
+/**
+ * @param {string} [name]
+ * @param {...string} path
+ */
 export const volumes = (name, ...path) => (name ? files(name, path) : [
   heading('Volumes'),
   me().cluster && card('Of the cluster', load('/api/skein/clustervolumes', ofCluster)),
@@ -22,6 +26,7 @@ export const volumes = (name, ...path) => (name ? files(name, path) : [
   }))),
 ]);
 
+/** @param {volume.Volume[]} list */
 const ofCluster = list => table('volumes of the cluster', list, {
   Volume: v => [plain(v.Name), ' ', v.Split && badge('split', 'warn')],
   Copies: v => lines(v.Copies.map(c => [badge(c.State), ` ${plain(c.Node)}`, c.Size >= 0 && `, ${bytes(c.Size)}`])),
@@ -30,18 +35,27 @@ const ofCluster = list => table('volumes of the cluster', list, {
   Actions: me().admin && (v => v.Kind === 'volume' && h('div.actions', button('Back up', () => backUp(v)), button('Restore', () => restore(v)))),
 });
 
+/**
+ * @param {string} volume
+ * @param {string[]} path
+ */
 function files(volume, path) {
+  /** @param {endpoint.File} e */
   const address = e => url`/api/skein/volumes/${volume}/file?path=${[...path, e.Name].join('/')}`;
-  const [isFolder, isFile] = [e => e.Mode[0] === 'd', e => e.Mode[0] === '-'];
+  /** @param {endpoint.File} e */
+  const isFolder = e => e.Mode[0] === 'd';
+  /** @param {endpoint.File} e */
+  const isFile = e => e.Mode[0] === '-';
+  /** @param {endpoint.File} e */
   const name = e => h('span.measure',
     icon(isFolder(e) ? 'M2 4h6l2 2h8v10H2z' : 'M5 2h7l4 4v12H5zM12 2v4h4'),
     isFolder(e) ? link(plain(e.Name), 'volumes', volume, ...path, e.Name) : isFile(e) ? button(plain(e.Name), () => preview(e, address(e)), 'link') : plain(e.Name),
     e.Target && muted(`→ ${plain(e.Target)}`));
   return [
     heading(volume, {about: [link('Volumes', 'volumes'), [volume, ...path].map((part, i) => [' / ', link(part, 'volumes', volume, ...path.slice(0, i))])]}),
-    load(url`/api/skein/volumes/${volume}/files?path=${path.join('/')}`, ({Entries, More}) => [
+    load(url`/api/skein/volumes/${volume}/files?path=${path.join('/')}`, (/** @type {endpoint.Listing} */ {Entries, More}) => [
       More && note('warn', `The folder has more than these ${number(Entries.length)} files.`),
-      table('files', Entries.toSorted((a, b) => isFolder(b) - isFolder(a)), {
+      table('files', Entries.toSorted((a, b) => Number(isFolder(b)) - Number(isFolder(a))), {
         Name: name,
         Size: e => isFile(e) && size(e.Size),
         Mode: e => code(e.Mode),
@@ -52,6 +66,10 @@ function files(volume, path) {
   ];
 }
 
+/**
+ * @param {endpoint.File} entry
+ * @param {string} address
+ */
 const preview = (entry, address) => dialog(plain(entry.Name), async () => {
   const reader = (await request('GET', address)).body.getReader();
   const pieces = [];

@@ -6,6 +6,7 @@ import {h} from '../dom.js';
 import {plain} from '../format.js';
 import {badge, button, lines, linkTo, muted, note, output} from '../parts.js';
 
+/** @param {checkup.Finding} finding */
 const finding = ({Fix: fix = {}, ...f}) => h('div.change',
   h('div.title', badge(f.Severity, f.Severity === 'problem' ? 'bad' : 'warn'), linkTo(f.Object.split(' ')[0], f.Object.split(' ')[1], f.Object)),
   h('b', plain(f.Cause)),
@@ -16,7 +17,12 @@ const finding = ({Fix: fix = {}, ...f}) => h('div.change',
     output('Command', plain(fix.Command))),
   fix.Note && muted(plain(fix.Note)));
 
+/**
+ * @param {string} kind
+ * @param {string} id
+ */
 export const why = (kind, id) => button('Why?', () => dialog(`The state of this ${kind}`, async () => {
+  /** @type {checkup.Answer} */
   const {Name, Kind, State, Findings, Checked} = await get(url`/api/skein/why?name=${kind}/${id}`);
   return {body: [h('p', `${Name || Kind}: ${plain(State)}`), Findings?.length ? Findings.map(finding) : note('good', 'No problem found.', lines(Checked?.map(what => `Checked: ${plain(what)}`)))]};
 }));

@@ -9,11 +9,6 @@ import {me} from '../../store.js';
 import {table} from '../../table.js';
 import {withHostnames} from '../tasks.js';
 
-/**
- * @typedef {{Kind: string, State: string, Object: string, Stack?: string, Message: string, Silenced?: boolean}} Alert
- * @typedef {{ID: string, Object?: string, Kind?: string, Until: string, Author: string}} Silence
- */
-
 const silencesPath = '/api/skein/silences';
 const nanosecondsPerHour = 3600e9;
 const hourOptions = [[1, '1 hour'], [4, '4 hours'], [24, '1 day'], [168, '1 week']];
@@ -24,6 +19,7 @@ export function alertsCard(stack) {
   if (!alerts.length) return null;
   const mayDeploy = me().mayDeploy(stack);
   const silences = mayDeploy ? optional(silencesPath) : [];
+  /** @param {alert.Alert} alert */
   const silenceOf = alert => silences.find(s => s.Object === alert.Object && s.Kind === alert.Kind);
   return card('Alerts', table('alerts of the app', alerts, {
     Alert: a => `${a.Kind}: ${plain(a.Object)}`,
@@ -34,15 +30,15 @@ export function alertsCard(stack) {
   }));
 }
 
-/** @param {Silence} [silence] */
+/** @param {alert.Silence} [silence] */
 const describe = silence => silence && [`by ${withHostnames(silence.Author)}, ends `, time(silence.Until)];
 
-/** @param {Silence} [silence] missing if a wider silence covers the alert, which must not end with it */
+/** @param {alert.Silence} [silence] missing if a wider silence covers the alert, which must not end with it */
 function endButton(silence) {
   return silence && action('End silence', () => request('DELETE', url`/api/skein/silences/${silence.ID}`));
 }
 
-/** @param {Alert} alert */
+/** @param {alert.Alert} alert */
 function askToSilence(alert) {
   dialog(`Silence ${alert.Kind} of ${alert.Object}`, () => ({
     body: [
@@ -51,7 +47,7 @@ function askToSilence(alert) {
     ],
     verb: 'Silence',
     async submit({hours}) {
-      await post(silencesPath, {Object: alert.Object, Kind: alert.Kind, For: hours.value * nanosecondsPerHour});
+      await post(silencesPath, {Object: alert.Object, Kind: alert.Kind, For: Number(hours.value) * nanosecondsPerHour});
       notify(`Silenced for ${hours.selectedOptions[0].text}.`);
     },
   }));

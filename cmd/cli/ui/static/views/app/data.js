@@ -9,21 +9,12 @@ import {me} from '../../store.js';
 import {restore} from '../backups.js';
 import {shortName} from './model.js';
 
-/**
- * @typedef {{Node?: string, Time?: string, Failover?: number, Problem?: string, NoQuorum?: string}} Standby
- * @typedef {{Node: string, State: string, Size: number, Users?: string[]}} Copy
- * @typedef {{
- *   Name: string, Kind: string, Copies: Copy[], Standby?: Standby, Waiting?: string, Problem?: string,
- * }} Volume
- * @typedef {{
- *   Target: string, Schedule: string, Last?: string, Next?: string, Verified?: string, Problem?: string,
- * }} Backups
- */
-
 /** @param {string} stack */
 export function dataTab(stack) {
-  return load([url`/api/skein/clustervolumes?stack=${stack}`, '/api/skein/backups/status'], (volumes, statuses) => {
+  const volumesPath = url`/api/skein/clustervolumes?stack=${stack}`;
+  return load([volumesPath, '/api/skein/backups/status'], (/** @type {volume.Volume[]} */ volumes, statuses) => {
     if (!volumes.length) return empty('This app has no volumes.');
+    /** @param {volume.Volume} volume */
     const backupsOf = volume => statuses.find(status => status.Service && status.Name === volume.Name);
     return h('div.columns', volumes.map(volume => volumeCard(stack, volume, backupsOf(volume))));
   });
@@ -31,8 +22,8 @@ export function dataTab(stack) {
 
 /**
  * @param {string} stack
- * @param {Volume} volume
- * @param {Backups} [backups]
+ * @param {volume.Volume} volume
+ * @param {backup.Status} [backups]
  */
 function volumeCard(stack, volume, backups) {
   const standby = volume.Standby;
@@ -61,7 +52,7 @@ function volumeCard(stack, volume, backups) {
 
 /**
  * A schedule protects nothing until a backup has been made.
- * @param {Backups} [backups]
+ * @param {backup.Status} [backups]
  */
 function backupBadge(backups) {
   if (!backups) return badge('no backup', 'warn');
@@ -69,19 +60,19 @@ function backupBadge(backups) {
   return backups.Last ? badge('backed up', 'good') : badge('no backup yet', 'warn');
 }
 
-/** @param {Volume} volume */
+/** @param {volume.Volume} volume */
 function adviceWithoutBackup({Kind}) {
   if (Kind === 'cluster') return 'Its storage driver holds the data. Skein makes no backup of it.';
   const where = Kind === 'volume' ? 'to the volume' : 'to a named volume in its place';
   return ['To back it up, add ', code('x-skein: {backup: {to: TARGET}}'), ` ${where}.`];
 }
 
-/** @param {Copy} copy */
+/** @param {volume.Copy} copy */
 function describeCopy({Node, Size, State}) {
   return [plain(Node), Size >= 0 && `, ${bytes(Size)}`, State !== 'ready' && [' ', badge(State)]];
 }
 
-/** @param {Standby} [standby] */
+/** @param {volume.Standby} [standby] */
 function describeStandby(standby) {
   if (!standby) return 'none';
   if (!standby.Node) return 'not complete yet';
@@ -89,9 +80,10 @@ function describeStandby(standby) {
   return [`on ${plain(standby.Node)}, as of `, time(standby.Time), `; ${failover}`];
 }
 
-/** @param {Volume} volume */
+/** @param {volume.Volume} volume */
 async function backUpNow(volume) {
   notify(`Backing up ${volume.Name}…`, 'busy');
+  /** @type {backup.Outcome[]} */
   const outcomes = await post('/api/skein/backups/run', {Volumes: [volume.Name]});
   const text = outcomes.map(outcome => `${outcome.Subjects.join(', ')}: ${plain(outcome.Message)}`).join(' ');
   notify(text, outcomes.some(outcome => outcome.Failed) ? 'bad' : 'good');

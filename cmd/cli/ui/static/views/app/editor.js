@@ -17,12 +17,14 @@ const variablesHint = 'NAME=VALUE, one a line, as in .env. Those that are set in
 /**
  * Before the cluster kept records, it kept the last file from the web UI, with only the names of its variables.
  * @param {string} stack
- * @returns {Promise<(import('./model.js').Source & {Variables?: string[]}) | undefined>}
+ * @returns {Promise<(project.Source & {Variables?: string[]}) | undefined>}
  */
 async function deployedSource(stack) {
+  /** @type {project.Stack} */
   const {TakesSource, Latest} = await get(stackPath(stack));
-  const source = TakesSource && (await get(recordPath(stack))).Source;
+  const source = TakesSource && /** @type {project.Record} */ (await get(recordPath(stack))).Source;
   if (source?.Files) return source;
+  /** @type {account.StackFile} */
   const {Text, Profiles, Deploy, Author, Saved, Variables} = await get(`${stackPath(stack)}/file`);
   if (!Text) return undefined;
   return {
@@ -41,6 +43,7 @@ export function editFile(stack) {
     const files = source?.Files ?? [{Name: defaultName, Text: ''}];
     const variables = [...source?.Variables ?? []];
     if (source?.Profiles?.length) variables.push(`${profilesVariable}=${source.Profiles.join()}`);
+    /** @param {number} index */
     const fieldName = index => (index ? `text${index}` : 'text');
     return {
       body: [
@@ -78,6 +81,7 @@ async function propose(edit) {
   const path = stackPath(edit.stack);
   const Variables = Object.entries(edit.variables).map(pair => pair.join('='));
   const answer = await request('POST', '/compose', {Stack: edit.stack, Files: edit.files, Variables});
+  /** @type {{Project: project.Project, Notes?: string}} */
   const {Project, Notes} = await exact(answer);
   const warnings = Notes ? plain(Notes).split('\n') : [];
   const current = edit.basis && await deployedSource(edit.stack);
@@ -87,6 +91,7 @@ async function propose(edit) {
   const Key = crypto.randomUUID(); // a second click after a lost answer finds the same deploy
   return planStep(post(`${path}/plan`, Project), 'Deploy', async plan => {
     const options = {Plan: plan.Digest, NoRollback: !edit.rollback, Key, Message: 'file from the web UI'};
+    /** @type {project.Deploy} */
     const {ID} = await post(`${path}/apply`, {...Project, ...options});
     if (!Project.Source) await saveWithoutRecord(edit, ID);
     go('deploys', ID);

@@ -8,8 +8,9 @@ import {recordPath} from './model.js';
 
 /** @param {string} stack */
 export function fileTab(stack) {
-  return load(recordPath(stack), ({Source: source}) => {
+  return load(recordPath(stack), (/** @type {project.Record} */ {Source: source}) => {
     if (!source?.Files) return empty('No file is recorded yet. The next ', code('skein deploy'), ' stores it.');
+    /** @param {project.SourceFile} file */
     const draw = ({Name, Text}) => card(plain(Name), output(plain(Name), numberedLines(Text)));
     return [origin(source), source.Files.map(draw)];
   });
@@ -20,7 +21,7 @@ const numberedLines = text => plain(text).trimEnd().split('\n').map(line => h('s
 
 /**
  * Says who has sent the files, and whether they still describe the stack.
- * @param {import('./model.js').Source} source
+ * @param {project.Source} source
  */
 export function origin({Deploy, Author, Time, Profiles, Outdated}) {
   const sent = [

@@ -5,14 +5,13 @@ import {count, plain, sentence} from '../../format.js';
 import {badge, card, linkTo, muted, output} from '../../parts.js';
 import {shortName} from './model.js';
 
-/** @import {App, Condition} from './model.js' */
-
 /**
  * An older leader sends only the reasons of each service.
- * @param {App} app
- * @returns {Condition[]}
+ * @param {health.App} app
+ * @returns {health.Condition[]}
  */
 function conditionsOf(app) {
+  /** @param {health.Service} service */
   const ofService = ({Name, State, Reasons = []}) =>
     Reasons.map(reason => ({State, ...reason, ObjectType: 'service', Object: Name}));
   return app.Conditions ?? app.Services.flatMap(ofService);
@@ -20,8 +19,8 @@ function conditionsOf(app) {
 
 /**
  * Sets apart the conditions that another one of the list explains.
- * @param {Condition[]} conditions
- * @returns {{causes: Condition[], effects: Condition[]}}
+ * @param {health.Condition[]} conditions
+ * @returns {{causes: health.Condition[], effects: health.Condition[]}}
  */
 function separateCauses(conditions) {
   const subjects = new Set(conditions.filter(c => !c.Cause).map(c => `${c.ObjectType} ${c.Object}`));
@@ -31,17 +30,18 @@ function separateCauses(conditions) {
   };
 }
 
-/** @param {App} app */
+/** @param {health.App} app */
 export const healthCard = app => conditionsCard('Health', conditionsOf(app), app.Stack);
 
 /**
  * @param {string} title
- * @param {Condition[]} conditions
+ * @param {health.Condition[]} conditions
  * @param {string} [stack] whose objects go by their short names
  */
 export function conditionsCard(title, conditions, stack) {
   if (!conditions.length) return null;
   const {causes, effects} = separateCauses(conditions);
+  /** @param {health.Condition} condition */
   const draw = ({State, ObjectType, Object: name, Text, Log}) => h('div.condition',
     h('div.title',
       linkTo(ObjectType, name, h('b', plain(shortName(stack, name || ObjectType)))),
@@ -55,7 +55,7 @@ export function conditionsCard(title, conditions, stack) {
 
 /**
  * One line for a list of apps.
- * @param {App} app
+ * @param {health.App} app
  */
 export function firstCause(app) {
   const [first, ...others] = separateCauses(conditionsOf(app).filter(c => c.State !== 'healthy')).causes;

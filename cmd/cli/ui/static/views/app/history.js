@@ -9,20 +9,13 @@ import {table} from '../../table.js';
 import {rollBack, stateBadge} from '../deploys.js';
 import {withHostnames} from '../tasks.js';
 
-/**
- * @typedef {object} Revision
- * @property {number} Revision
- * @property {string} Source what made the change, such as "deploy" or "service update"
- * @property {string} [Message]
- * @property {{Message: string}} [Cause] why it failed
- */
-
 /** @param {string} stack */
 export function historyTab(stack) {
-  return load(url`/api/skein/deploys?stack=${stack}&variables=true`, changes => {
+  return load(url`/api/skein/deploys?stack=${stack}&variables=true`, (/** @type {project.Deploy[]} */ changes) => {
     // A rollback steps over changes of variables, so these alone give it nothing to do.
     const revisions = changes.filter(change => change.Revision && change.Source !== 'env');
     const mayRollBack = me().mayDeploy(stack) && revisions.length > 1;
+    /** @param {project.Deploy} change */
     const isTarget = ({State, Revision}) => State === 'succeeded' && Revision > 0 && Revision < revisions[0].Revision;
     const tools = mayRollBack && [
       button('Roll back', () => rollBack({Stack: stack})),
@@ -39,7 +32,7 @@ export function historyTab(stack) {
   });
 }
 
-/** @param {Revision} revision */
+/** @param {project.Deploy} revision */
 function describe({Source, Message, Cause}) {
   return [sentence(plain(Message || Source)), Cause && h('div.muted', plain(Cause.Message))];
 }

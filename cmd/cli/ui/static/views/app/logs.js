@@ -11,7 +11,7 @@ import {shortName} from './model.js';
 // Each service takes one of the connections that a node passes on to the web UI.
 const maxServices = 20;
 
-/** @param {import('./model.js').App} app */
+/** @param {health.App} app */
 export function logsTab(app) {
   const view = state('logged service', {id: ''});
   const services = app.Services.map(s => ({ID: s.ID, Spec: {Name: shortName(app.Name, s.Name)}}));
@@ -27,7 +27,7 @@ export function logsTab(app) {
   const leavesOut = !chosen && services.length > maxServices;
   return [
     leavesOut && note('warn', `These are the logs of the first ${maxServices} services. Choose any other by name.`),
-    load(url`/api/tasks?filters=${filters}`, tasks => logs(followed.map(s => url`/api/services/${s.ID}/logs`), {
+    load(url`/api/tasks?filters=${filters}`, (/** @type {docker.Task[]} */ tasks) => logs(followed.map(s => url`/api/services/${s.ID}/logs`), {
       tasks: new Map(tasks.map(task => [task.ID, names.name(task)])),
       tools: chooser,
     })),

@@ -12,12 +12,10 @@ import {alertsCard} from './alerts.js';
 import {healthCard} from './health.js';
 import {shortName} from './model.js';
 
-/** @import {App} from './model.js' */
-
-/** @param {App} app */
+/** @param {health.App} app */
 export const overviewTab = app => [healthCard(app), alertsCard(app.Name), servicesCard(app), serviceCharts(app)];
 
-/** @param {App} app */
+/** @param {health.App} app */
 function servicesCard(app) {
   return card('Services', table('services of the app', app.Services, {
     Service: s => link(shortName(app.Name, s.Name), 'services', s.Name),
@@ -30,10 +28,11 @@ function servicesCard(app) {
 
 /**
  * Begins with a service that has a route, since its charts show what users get.
- * @param {App} app
+ * @param {health.App} app
  */
 function serviceCharts(app) {
   const view = state('charted service', {id: ''});
+  /** @param {health.Service} service */
   const hasRoute = service => optional(routesPath).some(route => route.ServiceID === service.ID);
   const {ID} = app.Services.find(s => s.ID === view.id) ?? app.Services.find(hasRoute) ?? app.Services[0];
   const limits = optional(servicesPath).find(s => s.ID === ID)?.Spec.TaskTemplate.Resources?.Limits;

@@ -16,10 +16,8 @@ import {previewsPath, previewsTab, removePreviewButton} from './previews.js';
 import {removeStack} from './removal.js';
 import {variablesTab} from './variables.js';
 
-/** @import {App, Preview} from './model.js' */
-
 /**
- * @param {App} app
+ * @param {health.App} app
  * @param {string} [tab]
  */
 export function appPage(app, tab) {
@@ -49,8 +47,8 @@ export function appPage(app, tab) {
 }
 
 /**
- * @param {App} app
- * @param {Preview} [preview] set if the app is one
+ * @param {health.App} app
+ * @param {preview.Preview} [preview] set if the app is one
  */
 function summary({Name, Deploy: latest}, preview) {
   return [
@@ -65,6 +63,7 @@ function summary({Name, Deploy: latest}, preview) {
 
 /** @param {string} stack */
 function lockNote(stack) {
-  const lock = optional(stackPath(stack)).Lock;
+  /** @type {project.Stack} */
+  const {Lock: lock} = optional(stackPath(stack));
   return lock && note('warn', `Locked by ${withHostnames(lock.Author)} `, time(lock.Time), `: ${plain(lock.Message)}`);
 }

@@ -15,7 +15,10 @@ export const previewsPath = '/api/skein/previews';
 
 /** @param {string} stack */
 export function previewsTab(stack) {
-  // The user may see that a preview exists without the right to look into it.
+  /**
+   * The user may see that a preview exists without the right to look into it.
+   * @param {preview.Preview} preview
+   */
   const appOf = preview => optional(appsPath).find(app => app.Stack === preview.Stack);
   return load(previewsPath, all => {
     const previews = all.filter(preview => preview.Of === stack);
@@ -31,7 +34,7 @@ export function previewsTab(stack) {
   });
 }
 
-/** @param {import('./model.js').Preview} preview */
+/** @param {preview.Preview} preview */
 export function removePreviewButton(preview) {
   if (!me().mayPreview(preview.Of)) return null;
   return confirmed('Remove', `preview ${preview.Name}`, 'Its services, volumes and images are deleted.', async () => {

@@ -14,6 +14,7 @@ export function removeStack(stack) {
   const filters = JSON.stringify({label: {[`${stackLabel}=${stack}`]: true}});
   dialog(`Remove ${stack}?`, async () => {
     const parts = await Promise.all(['Services', 'Secrets', 'Configs', 'Networks'].map(async kind => {
+      /** @type {{Name?: string, Spec?: {Name: string}}[]} */
       const objects = await get(url`/api/${kind.toLowerCase()}?filters=${filters}`);
       return [kind, lines(objects.map(object => (object.Spec ?? object).Name))];
     }));
@@ -41,7 +42,7 @@ export function removeStack(stack) {
  */
 async function remove(stack) {
   const answer = await request('DELETE', stackPath(stack));
-  /** @type {{Left?: {Kind: string, Name: string, Problem: string}[]}} */
+  /** @type {endpoint.StackRemoval} */
   const {Left} = await answer.json();
   if (Left?.length) throw new Error(Left.map(o => `${o.Kind} ${o.Name} is left: ${plain(o.Problem)}`).join('\n'));
 }

@@ -13,8 +13,6 @@ import {parseVariables} from './dotenv.js';
 import {recordPath, shortName, stackPath} from './model.js';
 
 /**
- * @import {Variable} from './model.js'
- *
  * @typedef {object} Scope one of an app's two sets of variables
  * @property {string} stack
  * @property {'production' | 'previews'} name
@@ -22,6 +20,7 @@ import {recordPath, shortName, stackPath} from './model.js';
  * @property {string} effect what a change does
  */
 
+/** @type {Omit<Scope, 'stack'>[]} */
 const scopes = [
   {name: 'production', list: 'Variables', effect: 'A change is rolled out at once, and taken back if that fails.'},
   {name: 'previews', list: 'Previews', effect: 'Each preview gets a change with its next deploy.'},
@@ -30,15 +29,17 @@ const scopes = [
 /** @param {string} stack */
 export function variablesTab(stack) {
   if (!me().mayDeploy(stack)) return empty('Variables need the role ', code(`deploy:${stack}`), '.');
+  /** @param {project.Record} record */
   const draw = record => scopes.map(scope => scopeCard({...scope, stack}, record[scope.list] ?? []));
   return load(recordPath(stack), draw);
 }
 
 /**
  * @param {Scope} scope
- * @param {Variable[]} variables
+ * @param {project.Variable[]} variables
  */
 function scopeCard(scope, variables) {
+  /** @param {project.Variable} variable */
   const isFromFolder = variable => variable.Origin === 'folder';
   return h('section.card', {'aria-label': sentence(scope.name)},
     h('div.heading',
@@ -59,15 +60,17 @@ function scopeCard(scope, variables) {
 
 /**
  * @param {string} stack
- * @param {Variable} variable
+ * @param {project.Variable} variable
  */
 function usedBy(stack, {UsedBy = [], Pending = []}) {
+  /** @param {string[]} names */
   const list = names => names.map(name => shortName(stack, name)).join(', ');
   return [list(UsedBy), Pending.length > 0 && h('div', badge('needs a deploy', 'warn'), ` ${list(Pending)}`)];
 }
 
 /** @type {(scope: Scope, name: string) => void} */
 const showValue = (scope, name) => dialog(`${name} for ${scope.name}`, async () => {
+  /** @type {project.Record} */
   const record = await get(`${recordPath(scope.stack)}?show-credentials=true`);
   const variable = record[scope.list]?.find(v => v.Name === name);
   if (!variable) throw new Error(`${name} has been unset meanwhile`);
@@ -99,11 +102,14 @@ const askToUnset = (scope, name) => dialog(`Unset ${name} for ${scope.name}?`, (
 /**
  * The step of a dialog that sends a change, and leads to its verdict.
  * @param {Scope} scope
- * @param {{body: object, verb: string, danger?: boolean, changeOf: (fields: object) => object}} step
+ * @param {Step & {changeOf: (fields: Fields) => project.VariableChange}} step
+ * @returns {Step}
  */
 function changeStep(scope, {body, verb, danger, changeOf}) {
+  /** @param {Fields} fields */
   async function submit(fields) {
     const change = {...changeOf(fields), Previews: scope.name === 'previews'};
+    /** @type {project.VariableOutcome} */
     const {Deploy, Warnings} = await post(`${stackPath(scope.stack)}/variables`, change);
     if (Warnings) notify(Warnings.map(text => sentence(plain(text))).join('. '), 'warn');
     else if (!Deploy) notify('Saved. Nothing that runs has changed.');
