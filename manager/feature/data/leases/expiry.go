@@ -46,8 +46,12 @@ func (s *Server) Expiry(ctx context.Context, node string, volumes []string) (Exp
 			expiry.ClusterStarted = started
 		}
 	}
-	if end := s.Unrenewed(node, volumes); end.After(expiry.At) {
-		expiry.At = end
+	unrenewed, err := s.Unrenewed(node, volumes)
+	if err != nil {
+		return Expiry{}, err
+	}
+	if unrenewed.After(expiry.At) {
+		expiry.At = unrenewed
 	}
 	if s.hasRenewedAny(list) {
 		expiry.ClusterStarted = time.Time{}

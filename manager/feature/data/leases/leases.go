@@ -128,22 +128,31 @@ func (s *Server) plan(tx store.ReadTx) (jobs []feature.Job) {
 		if doc.Value.isKept(tx) || !feature.IsReady(tx.Node(node)) {
 			continue
 		}
-		jobs = append(jobs, feature.Job{Kind: "lease", Names: []string{node}, Run: func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
-			defer cancel()
-			err := s.Nodes.Call(ctx, node, func(ctx context.Context, c volumepb.NodeLeasesClient) error {
-				_, err := c.Notify(ctx, &volumepb.Done{})
-				return err
-			})
-			s.env.Store.View(func(tx store.ReadTx) {
-				if now := leases.Get(tx, doc.Name); err == nil && now.Version == doc.Version {
-					err = errkind.Unavailable("node %s does not keep the lease %s", node, doc.Name)
-				}
-			})
-			return err
-		}})
+		notify := func(ctx context.Context) error { return s.notify(ctx, node, doc) }
+		jobs = append(jobs, feature.Job{Kind: "lease", Names: []string{node}, Run: notify})
 	}
 	return jobs
+}
+
+// notify has a node fetch its leases. The node confirms them with a renewal before it answers, which changes the lease's document.
+func (s *Server) notify(ctx context.Context, node string, unconfirmed store.Document[lease]) error {
+	ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
+	defer cancel()
+	err := s.Nodes.Call(ctx, node, func(ctx context.Context, c volumepb.NodeLeasesClient) error {
+		_, err := c.Notify(ctx, &volumepb.Done{})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var version uint64
+	if err := s.env.Store.View(func(tx store.ReadTx) { version = leases.Get(tx, unconfirmed.Name).Version }); err != nil {
+		return err
+	}
+	if version == unconfirmed.Version {
+		return errkind.Unavailable("node %s does not keep the lease %s", node, unconfirmed.Name)
+	}
+	return nil
 }
 
 // Renew implements volumepb.LeasesServer.
@@ -196,30 +205,34 @@ func (s *Server) renew(r *volumepb.LeaseList) (answer *volumepb.LeaseList, chang
 
 // forget keeps the times of renewals for the leases that exist. The caller has the lock.
 func (s *Server) forget() {
-	_ = s.env.Store.View(func(tx store.ReadTx) { // all are kept then
-		renewed := map[string]time.Time{}
-		for _, doc := range leases.List(tx, "") {
-			renewed[doc.Value.ID] = s.renewed[doc.Value.ID]
-		}
-		s.renewed = renewed
-	})
+	var all []store.Document[lease]
+	if err := s.env.Store.View(func(tx store.ReadTx) { all = leases.List(tx, "") }); err != nil {
+		// Any of the times may be that of the lease which does not decode, and without it End would wait too little.
+		return
+	}
+	renewed := map[string]time.Time{}
+	for _, doc := range all {
+		renewed[doc.Value.ID] = s.renewed[doc.Value.ID]
+	}
+	s.renewed = renewed
 }
 
 // Unrenewed returns when no leader will have renewed some leases of a node for their duration, if the node stays silent.
-func (s *Server) Unrenewed(node string, volumes []string) (at time.Time) {
+// It fails if one of them does not decode, because that one may have any duration.
+func (s *Server) Unrenewed(node string, volumes []string) (at time.Time, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	elected := s.elected
 	if elected.IsZero() {
 		elected = time.Now()
 	}
-	s.env.Store.View(func(tx store.ReadTx) {
+	err := s.env.Store.View(func(tx store.ReadTx) {
 		for _, name := range volumes {
 			l := leases.Get(tx, key(node, name)).Value
 			at = slices.MaxFunc([]time.Time{at, elected.Add(l.Duration), s.renewed[l.ID].Add(l.Duration)}, time.Time.Compare)
 		}
 	})
-	return at
+	return at, err
 }
 
 // End revokes the leases that a node has for some volumes, and returns when they have certainly ended. They must be in force. The changes
@@ -241,7 +254,10 @@ func (s *Server) End(ctx context.Context, node string, volumes []string) (change
 	if err != nil {
 		return nil, err
 	}
-	end := s.Unrenewed(node, volumes)
+	end, err := s.Unrenewed(node, volumes)
+	if err != nil {
+		return nil, err
+	}
 	for _, l := range revoked {
 		left, err := s.fence(ctx, node, l)
 		if err != nil {
@@ -252,7 +268,7 @@ func (s *Server) End(ctx context.Context, node string, volumes []string) (change
 	if err := backoff.Sleep(ctx, time.Until(end)); err != nil {
 		return nil, err
 	}
-	s.env.Store.View(func(tx store.ReadTx) {
+	undecodable := s.env.Store.View(func(tx store.ReadTx) {
 		for i, name := range volumes {
 			doc := leases.Get(tx, key(node, name))
 			if doc.Value.ID != revoked[i].ID {
@@ -261,6 +277,9 @@ func (s *Server) End(ctx context.Context, node string, volumes []string) (change
 			changes = append(changes, leases.Expect(doc.Name, doc.Version), leases.Delete(doc.Name))
 		}
 	})
+	if undecodable != nil {
+		return nil, undecodable
+	}
 	return changes, err
 }
 

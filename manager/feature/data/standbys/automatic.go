@@ -59,14 +59,23 @@ func (s *Server) awaitNode(ctx context.Context, nodeID string, deadline time.Tim
 // node's writes have ended, and fails over if it may.
 func (s *Server) watchLeases(ctx context.Context, source primary) error {
 	nodeID := source.nodeID()
-	if s.awaitNode(ctx, nodeID, s.leases.Unrenewed(nodeID, source.names())) || ctx.Err() != nil {
+	unrenewed, err := s.leases.Unrenewed(nodeID, source.names())
+	if err != nil {
+		return err
+	}
+	if s.awaitNode(ctx, nodeID, unrenewed) || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if renewedFor := time.Until(s.leases.Unrenewed(nodeID, source.names())); renewedFor > 0 {
+	// A node that is marked down may have renewed its leases during that wait.
+	unrenewed, err = s.leases.Unrenewed(nodeID, source.names())
+	if err != nil {
+		return err
+	}
+	if renewedFor := time.Until(unrenewed); renewedFor > 0 {
 		return backoff.Sleep(ctx, min(renewedFor, time.Second))
 	}
 	var before outage
-	err := s.withVolumeSet(source[0].Name, func(set *volumeSet, _ primary) error {
+	err = s.withVolumeSet(source[0].Name, func(set *volumeSet, _ primary) error {
 		before = set.outageOf(source)
 		return nil
 	})

@@ -24,7 +24,7 @@ import (
 
 // Leases is what a failover needs of package leases.
 type Leases interface {
-	Unrenewed(node string, volumes []string) time.Time
+	Unrenewed(node string, volumes []string) (time.Time, error)
 	Expiry(ctx context.Context, node string, volumes []string) (leases.Expiry, error)
 	End(ctx context.Context, node string, volumes []string) ([]*api.Change, error)
 }

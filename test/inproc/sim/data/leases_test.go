@@ -182,4 +182,4 @@ func (m misinformed) Expiry(ctx context.Context, node string, volumes []string) 
 
 type endless struct{ standbys.Leases }
 
-func (endless) Unrenewed(string, []string) time.Time { return time.Now().Add(time.Hour) }
+func (endless) Unrenewed(string, []string) (time.Time, error) { return time.Now().Add(time.Hour), nil }
