@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"log/slog"
 	"time"
 
 	"skein/manager/api"
@@ -34,7 +35,11 @@ func (d *Dispatcher) refreshUnhealthy(tx store.ReadTx) {
 	for service, before := range d.spread.unhealthy {
 		var orders map[string]api.UnhealthyOrder
 		if svc := tx.Service(service); svc != nil {
-			orders = orchestrator.TriageOf(tx, svc, time.Now()).Orders
+			// This reads the records of the service's volumes. One that does not decode must not end the round, which serves all nodes.
+			if err := store.Try(func() { orders = orchestrator.TriageOf(tx, svc, time.Now()).Orders }); err != nil {
+				slog.Error("the unhealthy tasks of a service get no new orders", "service", svc.Name, "err", err)
+				continue
+			}
 		}
 		d.spread.unhealthy[service] = orders
 		if len(orders) == 0 {
