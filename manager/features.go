@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
@@ -111,13 +112,15 @@ func Collect(m *Manager, set *metric.Set) {
 		node.Collect(set)
 	}
 	if m.IsLeader() {
-		metrics.Collect(set, m.store, group{m}.quorum())
+		err := metrics.Collect(set, m.store, group{m}.quorum())
 		m.collectHealth(set)
-		m.store.View(func(tx store.ReadTx) {
-			alerts.Collect(set, tx)
-			backups.Collect(set, tx)
-			standbys.Collect(set, tx)
-		})
+		// Each has its own view, so that a document which does not decode costs only the metrics of its feature.
+		for _, collect := range []func(*metric.Set, store.ReadTx){alerts.Collect, backups.Collect, standbys.Collect} {
+			err = cmp.Or(err, m.store.View(func(tx store.ReadTx) { collect(set, tx) }))
+		}
+		if err != nil {
+			m.log.Warn("some metrics are left out", "err", err)
+		}
 	}
 }
 

@@ -24,7 +24,9 @@ func Each(ctx context.Context, s *store.Store, list func(store.ReadTx) []string,
 	}
 	for ctx.Err() == nil {
 		var names []string
-		s.View(func(tx store.ReadTx) { names = list(tx) })
+		if err := s.View(func(tx store.ReadTx) { names = list(tx) }); err != nil {
+			slog.Warn("list work", "err", err)
+		}
 		for _, name := range names {
 			if !running[name] {
 				running[name] = true

@@ -60,10 +60,14 @@ func (k *keeper) admit(ctx context.Context) {
 			return
 		case name := <-k.nodes.Agreed():
 			var known bool
-			if k.Store.View(func(tx store.ReadTx) { known = records.Get(tx, name).Value.Domain }); known {
+			err := k.Store.View(func(tx store.ReadTx) { known = records.Get(tx, name).Value.Domain })
+			if known {
 				continue
 			}
-			if err := k.admitDomain(ctx, name); err != nil && ctx.Err() == nil {
+			if err == nil {
+				err = k.admitDomain(ctx, name)
+			}
+			if err != nil && ctx.Err() == nil {
 				k.Log.Debug("a domain is not taken", "host", name, "error", err)
 			}
 			_ = backoff.Sleep(ctx, passPause) // it has read all hosts, and asked the app

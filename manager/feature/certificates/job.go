@@ -67,7 +67,10 @@ func (j *job) save(ctx context.Context, changes ...*api.Change) error {
 	if err := j.commit(ctx, append(changes, records.Expect(j.name, j.version), records.Put(j.name, j.record))...); err != nil {
 		return fmt.Errorf("%w: %w", errNotStored, err)
 	}
-	j.Store.View(func(tx store.ReadTx) { j.version = records.Get(tx, j.name).Version })
+	// Without the new version the job could store nothing more, so it must not go on to ask the CA.
+	if err := j.Store.View(func(tx store.ReadTx) { j.version = records.Get(tx, j.name).Version }); err != nil {
+		return fmt.Errorf("%w: %w", errNotStored, err)
+	}
 	return nil
 }
 

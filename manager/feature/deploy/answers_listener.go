@@ -95,20 +95,23 @@ func (l *listener) watch(serviceID string) *watch {
 }
 
 // readTraffic fetches the counts of the deploy's routed services.
-func (l *listener) readTraffic(s *store.Store, deployID string) {
+func (l *listener) readTraffic(s *store.Store, deployID string) error {
 	if l.watches == nil {
+		var target revision
+		if err := s.View(func(tx store.ReadTx) { target = revisions.Get(tx, deployID).Value }); err != nil {
+			return err
+		}
 		l.watches = map[string]*watch{}
-		s.View(func(tx store.ReadTx) {
-			for _, svc := range revisions.Get(tx, deployID).Value.Services {
-				if l.Traffic != nil && len(route.OfSpec(svc.Spec)) > 0 {
-					l.watch(svc.ID)
-				}
+		for _, svc := range target.Services {
+			if l.Traffic != nil && len(route.OfSpec(svc.Spec)) > 0 {
+				l.watch(svc.ID)
 			}
-		})
+		}
 	}
 	for id, w := range l.watches {
 		w.traffic = l.Traffic(id)
 	}
+	return nil
 }
 
 func (l *listener) queue(round answers.Round) *testRound {

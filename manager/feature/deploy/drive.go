@@ -76,7 +76,9 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 	for range maxAttempts {
 		var p *pass
 		var source logSource
-		heard.readTraffic(s.Store, id)
+		if err := heard.readTraffic(s.Store, id); err != nil {
+			return time.Time{}, err
+		}
 		undecodable := s.Store.View(func(tx store.ReadTx) {
 			if p = decide(tx, id, target, heard, started, refusals); p != nil {
 				err = claimHosts(p.tx)

@@ -3,6 +3,7 @@
 package metrics
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"time"
@@ -22,19 +23,21 @@ type Quorum struct{ Voters, Reachable int }
 // Margin is how many more managers may fail before the cluster takes no writes.
 func (q Quorum) Margin() int { return q.Reachable - (q.Voters/2 + 1) }
 
-// Collect adds the metrics of the cluster's objects.
-func Collect(set *metric.Set, s *store.Store, q Quorum) {
+// Collect adds the metrics of the cluster's objects. It leaves out those that need a document which does not decode, and returns the first
+// such error.
+func Collect(set *metric.Set, s *store.Store, q Quorum) error {
 	set.Add("skein_cluster_managers", "Managers that have a vote.", float64(q.Voters))
 	set.Add("skein_cluster_quorum_margin", "How many more managers may fail.", float64(q.Margin()))
 	var services []*store.Service
-	s.View(func(tx store.ReadTx) {
+	err := s.View(func(tx store.ReadTx) {
 		services = tx.Services()
 		collectCluster(set, tx)
 		collectCertificates(set, tx)
 	})
 	for _, svc := range services { // a view each: writes wait for views
-		s.View(func(tx store.ReadTx) { collectService(set, tx, svc) })
+		err = cmp.Or(err, s.View(func(tx store.ReadTx) { collectService(set, tx, svc) }))
 	}
+	return err
 }
 
 func collectCluster(set *metric.Set, tx store.ReadTx) {

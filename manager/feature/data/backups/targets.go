@@ -53,7 +53,11 @@ var passwordInURL = regexp.MustCompile(`(://[^/:@]*):[^/]*@`)
 func (b *Backups) listTargets(ctx context.Context, r feature.Request) ([]backup.Target, error) {
 	var warnings map[string]string
 	if r.Query.Has("check") {
-		warnings = b.refreshWarnings(ctx)
+		refreshed, err := b.refreshWarnings(ctx)
+		if err != nil {
+			return nil, err
+		}
+		warnings = refreshed
 	}
 	list := []backup.Target{}
 	err := b.Store.View(func(tx store.ReadTx) {

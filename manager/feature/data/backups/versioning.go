@@ -27,13 +27,16 @@ func (s shelf) versioningWarning(ctx context.Context) (string, error) {
 }
 
 // refreshWarnings asks all buckets again, stores what has changed, and returns the warnings by target. A bucket that does not answer is left out.
-func (b *Backups) refreshWarnings(ctx context.Context) map[string]string {
+func (b *Backups) refreshWarnings(ctx context.Context) (map[string]string, error) {
 	var all []target
-	_ = b.Store.View(func(tx store.ReadTx) { // the caller reads them too, and reports a failure
+	err := b.Store.View(func(tx store.ReadTx) {
 		for _, doc := range targets.List(tx, "") {
 			all = append(all, doc.Value)
 		}
 	})
+	if err != nil {
+		return nil, err
+	}
 	warnings := map[string]string{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -52,7 +55,7 @@ func (b *Backups) refreshWarnings(ctx context.Context) map[string]string {
 		})
 	}
 	asking.Wait()
-	return warnings
+	return warnings, nil
 }
 
 func (b *Backups) storeWarning(ctx context.Context, asked *target, warning string) {
