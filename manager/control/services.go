@@ -295,6 +295,7 @@ func (s *Server) GetService(ctx context.Context, r *api.GetRequest) (*api.Object
 			return nil, err
 		}
 		out := serviceObject(tx, svc)
+		images.DropStaleTag(tx, &out.Spec)
 		if r.InsertDefaults {
 			err = insertDefaults(&out.Spec)
 		}

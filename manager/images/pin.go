@@ -2,6 +2,7 @@ package images
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"skein/manager/api"
+	"skein/manager/api/imagetag"
 	"skein/manager/store"
 )
 
@@ -38,6 +40,7 @@ func Admit(tx store.ReadTx, spec, old *swarm.ServiceSpec, checked string) (notes
 		return Trusted(tx, pinned, checked)
 	}
 	err = admit(&c.Image, ran)
+	DropStaleTag(tx, spec)
 	for i, m := range c.Mounts {
 		// A mount that was stored without a digest stays so: pinning it would replace the tasks of a service that is only scaled.
 		if err == nil && m.Type == mount.TypeImage && !slices.Contains(mounted, m.Source) {
@@ -45,6 +48,23 @@ func Admit(tx store.ReadTx, spec, old *swarm.ServiceSpec, checked string) (notes
 		}
 	}
 	return notes, err
+}
+
+// DropStaleTag takes the label of package imagetag from a spec, unless its tag means the spec's image in the cluster now.
+// A client that is shown the tag therefore gets the same bytes when it sends the tag back, and sees the digest after the tag has moved.
+func DropStaleTag(tx store.ReadTx, spec *swarm.ServiceSpec) {
+	if _, labelled := spec.Labels[imagetag.Label]; !labelled {
+		return
+	}
+	if tag := imagetag.Of(spec); tag != "" {
+		pinned, _ := Pin(tx, tag)
+		isClusterName := pinned != tag
+		if isClusterName && pinned == spec.TaskTemplate.ContainerSpec.Image {
+			return
+		}
+	}
+	spec.Labels = maps.Clone(spec.Labels) // the map may be the store's
+	delete(spec.Labels, imagetag.Label)
 }
 
 // Pin gives an image of a service's spec the digest that its name has in the cluster, so that all tasks run the same one. note says so to the

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/imagetag"
 	"skein/manager/store"
 )
 
@@ -50,5 +51,41 @@ func TestMountedImagesArePinnedAndChecked(t *testing.T) {
 				t.Errorf("%s: %q, %v; want %q", c.what, api.ImagesOf(s), err, c.want)
 			}
 		})
+	}
+}
+
+func TestATagIsRememberedOnlyWhileItMeansTheImage(t *testing.T) {
+	f := newFleet(t, "m1", "w1")
+	former := f.name("m1", "build", "app:1", "former")
+	app := f.name("m1", "build", "app:1", "app")
+	other := f.name("m1", "build", "other:1", "other")
+	theirs := f.name("w1", "build", "theirs:1", "theirs")
+	remote := "r.example/x:1@" + f.digest("hub")
+	for _, c := range []struct {
+		what, tag, image, wantImage string
+		remembered                  bool
+	}{
+		{"the manager adds the digest", "app:1", "app:1", app, true},
+		{"the client has added the digest", "app:1", app, app, true},
+		{"the tag has moved to a newer build", "app:1", former, former, false},
+		{"the service has got another image", "app:1", other, other, false},
+		{"a worker's name", "theirs:1", theirs, theirs, false},
+		{"a registry's tag", "r.example/x:1", "r.example/x:1", "r.example/x:1", false},
+		{"a registry's digest", "r.example/x:1", remote, remote, false},
+	} {
+		labels := map[string]string{imagetag.Label: c.tag}
+		spec := specOf(c.image)
+		spec.Labels = labels
+		var admitErr error
+		if err := f.store.View(func(tx store.ReadTx) { _, admitErr = Admit(tx, spec, nil, "") }); err != nil || admitErr != nil {
+			t.Fatalf("%s: %v, %v", c.what, err, admitErr)
+		}
+		_, remembered := spec.Labels[imagetag.Label]
+		if image := spec.TaskTemplate.ContainerSpec.Image; image != c.wantImage || remembered != c.remembered {
+			t.Errorf("%s: image %s, remembered %v; want %s, %v", c.what, image, remembered, c.wantImage, c.remembered)
+		}
+		if labels[imagetag.Label] != c.tag {
+			t.Errorf("%s: the caller's map was changed, which may be the store's", c.what)
+		}
 	}
 }

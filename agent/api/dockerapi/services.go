@@ -56,6 +56,9 @@ func (h *handlers) serviceCreate(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if raw, err = rememberTag(r, raw, true); err != nil {
+		return err
+	}
 	created, err := ctl.CreateService(r.Context(), &api.CreateRequest{SpecJson: raw, RegistryAuth: r.Header.Get(registry.AuthHeader)})
 	if err != nil {
 		return err
@@ -72,7 +75,13 @@ func (h *handlers) serviceInspect(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
-	return writeRaw(w, obj.GetJson())
+	service := obj.GetJson()
+	if mayBeTerraform(r) {
+		if service, err = showTag(service); err != nil {
+			return err
+		}
+	}
+	return writeRaw(w, service)
 }
 
 type stackDeployKey struct{}
@@ -118,6 +127,9 @@ func (h *handlers) serviceUpdate(w http.ResponseWriter, r *http.Request) error {
 		if raw, warnings, err = h.pinTag(r, ctl, ref, raw); err != nil {
 			return err
 		}
+	}
+	if raw, err = rememberTag(r, raw, false); err != nil {
+		return err
 	}
 	upd, err := ctl.UpdateService(r.Context(), &api.UpdateRequest{
 		Ref: ref, Version: version, SpecJson: withoutParameters(raw), RegistryAuth: auth, RegistryAuthFrom: authFrom, Rollback: rollback,
