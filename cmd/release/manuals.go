@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,29 +15,22 @@ import (
 	"skein/cmd/daemon"
 	"skein/cmd/demo"
 	"skein/cmd/dev"
+	"skein/cmd/release/packaging"
 )
 
-// writeManuals writes the manual, man pages and completions. The completions ask skein, and so know the cluster's names.
-func (r *release) writeManuals() error {
-	root := cli.New(r.version, daemon.Command(r.version), dev.Command(), demo.Command())
-	var bash, zsh, fish bytes.Buffer
-	if err := errors.Join(root.GenBashCompletionV2(&bash, true), root.GenZshCompletion(&zsh), root.GenFishCompletion(&fish, true)); err != nil {
-		return err
-	}
-	share := filepath.Join(r.tree, "share")
-	return errors.Join(
-		writeFile(filepath.Join(share, "bash-completion/completions/skein"), bash.Bytes()),
-		writeFile(filepath.Join(share, "zsh/site-functions/_skein"), zsh.Bytes()),
-		writeFile(filepath.Join(share, "fish/vendor_completions.d/skein.fish"), fish.Bytes()),
-		os.CopyFS(filepath.Join(share, "doc/skein"), os.DirFS("docs")),
-		r.writeManPages(root))
+// manPages returns a page for each command. They are made from the commands themselves, which is why this program builds only on Linux.
+func manPages(build *packaging.Build) (packaging.Tree, error) {
+	pages := packaging.Tree{}
+	root := cli.New(build.Version, daemon.Command(build.Version), dev.Command(), demo.Command())
+	return pages, addManPages(pages, build, root)
 }
 
-// writeManPages writes the pages of a command and of those below it.
-func (r *release) writeManPages(cmd *cobra.Command) error {
+// addManPages adds the pages of a command and of those below it.
+func addManPages(pages packaging.Tree, build *packaging.Build, cmd *cobra.Command) error {
 	// Help texts are plain, and the generator reads Markdown.
 	plain := strings.NewReplacer(`\`, `\\`, "<", `\<`, "*", `\*`, "_", `\_`)
-	cmd.Long, cmd.DisableAutoGenTag = plain.Replace(cmd.Long), true
+	cmd.Long = plain.Replace(cmd.Long)
+	cmd.DisableAutoGenTag = true
 	home, _ := os.UserHomeDir()
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		f.Usage = plain.Replace(f.Usage)
@@ -50,16 +42,18 @@ func (r *release) writeManPages(cmd *cobra.Command) error {
 	})
 	var page bytes.Buffer
 	z := gzip.NewWriter(&page)
-	header := &doc.GenManHeader{Section: "1", Date: &r.time, Source: "Skein " + r.version, Manual: "Skein Manual"}
+	header := &doc.GenManHeader{Section: "1", Date: &build.Time, Source: "Skein " + build.Version, Manual: "Skein Manual"}
 	if err := errors.Join(doc.GenMan(cmd, header, z), z.Close()); err != nil {
 		return err
 	}
+	pages["share/man/man1/"+strings.ReplaceAll(cmd.CommandPath(), " ", "-")+".1.gz"] = page.Bytes()
 	for _, c := range cmd.Commands() {
-		if c.IsAvailableCommand() {
-			if err := r.writeManPages(c); err != nil {
-				return err
-			}
+		if !c.IsAvailableCommand() {
+			continue
+		}
+		if err := addManPages(pages, build, c); err != nil {
+			return err
 		}
 	}
-	return writeFile(filepath.Join(r.tree, "share/man/man1", strings.ReplaceAll(cmd.CommandPath(), " ", "-")+".1.gz"), page.Bytes())
+	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"skein/cmd/release/packaging"
 )
 
 const pageLockFile = "cmd/cli/ui/libraries/package-lock.json"
@@ -37,7 +39,7 @@ func library(kind, name, version, sum string) component {
 }
 
 // writeSBOM lists beside a binary the modules that it was linked from, and the libraries of its web page.
-func (r *release) writeSBOM(binary string) error {
+func writeSBOM(build *packaging.Build, binary string) error {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return err
@@ -61,8 +63,8 @@ func (r *release) writeSBOM(binary string) error {
 			list = append(list, library("npm", name, lock.Packages[dir].Version, lock.Packages[dir].Integrity))
 		}
 	}
-	return writeJSON(binary+".cdx.json", map[string]any{
+	return packaging.WriteJSON(binary+".cdx.json", map[string]any{
 		"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1, "components": list,
-		"metadata": map[string]any{"timestamp": r.time, "component": component{Type: "application", Name: "skein", Version: r.version}},
+		"metadata": map[string]any{"timestamp": build.Time, "component": component{Type: "application", Name: "skein", Version: build.Version}},
 	})
 }

@@ -20,11 +20,12 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/upgrade/manifest"
 	"skein/manager/api"
 )
 
 const help = `Install RELEASE, the directory or URL of a release or a skein binary, on one node after the other: managers first, the leader last of them.
-Without RELEASE it installs the release that install.sh has put on this computer.
+Without RELEASE it installs the release that install.sh or "go run ./cmd/install" has put on this computer.
 Containers go on running. The next node waits until this one is healthy, and a failure stops the upgrade.
 To go back, name the former release. That works until the feature level rises: see "skein swarm upgrade".
 
@@ -48,7 +49,7 @@ func Command(c daemon.Client, planner Planner) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case o.describe:
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(Release{Version: cmd.Root().Version, FeatureLevel: api.FeatureLevel})
+				return json.NewEncoder(cmd.OutOrStdout()).Encode(manifest.Manifest{Version: cmd.Root().Version, FeatureLevel: api.FeatureLevel})
 			case o.Timeout <= 0 || o.Monitor < 0:
 				return errors.New("--timeout must be above 0, and --monitor not below")
 			case !o.PlanOnly && (!o.List.IsTable() || len(o.List.Filters) > 0):
@@ -106,17 +107,17 @@ func (o *options) run(cmd *cobra.Command, place string, planner Planner) error {
 	return planner(cmd, &o.Upgrade)
 }
 
-// installedRelease returns the release that install.sh has noted, which "machine add" installs too.
+// installedRelease returns the release that install.sh or cmd/install has noted, which "machine add" installs too.
 func installedRelease(ctx context.Context, ownVersion string) (*Release, error) {
 	release, err := OpenRelease(ctx, filepath.Join(daemon.ConfigDir(), "release"))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, errors.New("install.sh has noted no release on this computer: name the directory or the URL of one, or a skein binary: skein upgrade --plan ./dist")
+		return nil, errors.New("no release is installed on this computer: name the directory or the URL of one, or a skein binary: skein upgrade --plan ./dist")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if release.Version != ownVersion {
-		return nil, fmt.Errorf("this is skein %s, but install.sh has noted release %s: run install.sh again, or name a release", ownVersion, release.Version)
+		return nil, fmt.Errorf("this is skein %s, but the release on this computer is %s: install Skein here again, or name a release", ownVersion, release.Version)
 	}
 	return release, nil
 }

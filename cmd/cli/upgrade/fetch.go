@@ -9,10 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-)
 
-// placeFile names the directory or URL that has the files of a release of which install.sh has kept only the manifest.
-const placeFile = "place"
+	"skein/cmd/cli/upgrade/manifest"
+)
 
 // Package returns the path and the checksum of a file of the release. It gets one that is not here from the release's place.
 func (r *Release) Package(ctx context.Context, arch, format string) (path, sum string, _ error) {
@@ -21,7 +20,7 @@ func (r *Release) Package(ctx context.Context, arch, format string) (path, sum s
 		return "", "", err
 	}
 	err = r.verify(f)
-	if place, _ := os.ReadFile(filepath.Join(r.dir, placeFile)); err != nil && len(place) > 0 {
+	if place, _ := os.ReadFile(filepath.Join(r.dir, manifest.PlaceName)); err != nil && len(place) > 0 {
 		from := strings.TrimSpace(string(place)) + "/" + f.Name
 		if err := fetch(ctx, from, r.path(f)); err != nil {
 			return "", "", fmt.Errorf("get %s: %w: run install.sh again, or name the release's directory", from, err)
@@ -41,7 +40,7 @@ func fetchManifest(ctx context.Context, url, dir string) error {
 	if err := fetch(ctx, url+"/"+ManifestFile, filepath.Join(dir, ManifestFile)); err != nil {
 		return fmt.Errorf("get %s/%s: %w: name the URL that install.sh takes", url, ManifestFile, err)
 	}
-	return os.WriteFile(filepath.Join(dir, placeFile), []byte(url), 0o600)
+	return os.WriteFile(filepath.Join(dir, manifest.PlaceName), []byte(url), 0o600)
 }
 
 // fetch may leave a part of the file, which its checksum gives away.

@@ -14,14 +14,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/upgrade/manifest"
 )
 
 func TestSourceOfRelease(t *testing.T) {
-	manifest := fmt.Appendf(nil, `{"Version":"2","FeatureLevel":9,"Files":[{"Name":"skein.deb","Arch":"amd64","Format":"deb","SHA256":"%x"}]}`, sha256.Sum256([]byte("package")))
+	content := fmt.Appendf(nil, `{"Version":"2","FeatureLevel":9,"Files":[{"Name":"skein.deb","Arch":"amd64","Format":"deb","SHA256":"%x"}]}`, sha256.Sum256([]byte("package")))
 	server := httptest.NewServer(http.FileServerFS(fstest.MapFS{
-		"good/release.json":    {Data: manifest},
+		"good/release.json":    {Data: content},
 		"good/skein.deb":       {Data: []byte("package")},
-		"damaged/release.json": {Data: manifest},
+		"damaged/release.json": {Data: content},
 		"damaged/skein.deb":    {Data: []byte("pack")},
 	}))
 	defer server.Close()
@@ -40,7 +41,7 @@ func TestSourceOfRelease(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			config.SetDir(t.TempDir())
 			if c.noted {
-				note := fstest.MapFS{ManifestFile: {Data: manifest}, placeFile: {Data: []byte(server.URL + "/good\n")}}
+				note := fstest.MapFS{ManifestFile: {Data: content}, manifest.PlaceName: {Data: []byte(server.URL + "/good\n")}}
 				if err := os.CopyFS(filepath.Join(daemon.ConfigDir(), "release"), note); err != nil {
 					t.Fatal(err)
 				}

@@ -41,7 +41,7 @@ func plan(s state, r *Release, sel selection) ([]node, error) {
 		case n.Problem == "" && n.Version == r.Version: // of a node that is down, only the version that last ran is known
 			continue
 		case sel.forwardOnly && semver.Compare("v"+n.Version, "v"+r.Version) > 0:
-			return nil, fmt.Errorf("node %s runs version %s, and this computer has the older %s: run install.sh of the newer release, or name a release to go back to", n.Name, n.Version, r.Version)
+			return nil, fmt.Errorf("node %s runs version %s, and this computer has the older %s: install the newer release here, or name a release to go back to", n.Name, n.Version, r.Version)
 		case n.Manager && r.FeatureLevel < s.level:
 			return nil, fmt.Errorf("the cluster uses feature level %d, which version %s does not know: its managers would not start; only a backup from before the upgrade leads back", s.level, r.Version)
 		}

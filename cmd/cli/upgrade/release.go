@@ -2,41 +2,30 @@ package upgrade
 
 import (
 	"context"
-	"crypto/sha256"
 	"debug/elf"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"skein/cmd/cli/upgrade/manifest"
 	"skein/manager/api"
 )
 
-// ManifestFile is the name of the Release in a release's directory.
-const ManifestFile = "release.json"
+// ManifestFile is the name of the manifest in a release's directory.
+const ManifestFile = manifest.Name
 
-// Release is a version of Skein and the files that install it.
+// Release is a manifest, and the directory that has its files or gets them.
 type Release struct {
-	Version string
-	// FeatureLevel is the highest that its managers know.
-	FeatureLevel uint32
-	Files        []File `json:",omitempty"`
+	manifest.Manifest
 
 	dir string
 }
 
-// File installs a release on one kind of machine.
-type File struct {
-	Name   string
-	Arch   string // as Go calls it
-	Format string // "binary", "deb" or "rpm"
-	SHA256 string
-}
-
-// OpenRelease reads a directory that cmd/release wrote, or asks a binary what it is.
+// OpenRelease reads a directory that cmd/release or cmd/install wrote, or asks a binary what it is.
 func OpenRelease(ctx context.Context, path string) (*Release, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -49,14 +38,14 @@ func OpenRelease(ctx context.Context, path string) (*Release, error) {
 	if !info.IsDir() {
 		return openBinary(ctx, path)
 	}
-	manifest := filepath.Join(path, ManifestFile)
-	b, err := os.ReadFile(manifest)
+	manifestPath := filepath.Join(path, ManifestFile)
+	b, err := os.ReadFile(manifestPath)
 	if err != nil {
 		return nil, fmt.Errorf("%w: name the directory of a release, or a skein binary", err)
 	}
 	r := &Release{dir: path}
 	if json.Unmarshal(b, r) != nil || r.Version == "" || r.FeatureLevel == 0 {
-		return nil, fmt.Errorf("%s is damaged: get the release again", manifest)
+		return nil, fmt.Errorf("%s is damaged: get the release again", manifestPath)
 	}
 	return r, nil
 }
@@ -76,45 +65,51 @@ func openBinary(ctx context.Context, path string) (*Release, error) {
 		return nil, fmt.Errorf("%s is not a skein binary", path)
 	}
 	// Versions that cannot describe themselves know this level at most.
-	r := &Release{Version: version, FeatureLevel: api.LevelDeploys - 1, dir: filepath.Dir(path)}
+	r := &Release{Manifest: manifest.Manifest{Version: version, FeatureLevel: api.LevelDeploys - 1}, dir: filepath.Dir(path)}
 	if out, err := exec.CommandContext(ctx, path, "upgrade", "--describe").Output(); err == nil {
 		if err := json.Unmarshal(out, r); err != nil {
 			return nil, fmt.Errorf("ask %s for its feature level: %w", path, err)
 		}
 	}
-	sum, err := Checksum(path)
+	sum, err := manifest.Checksum(path)
 	arch := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[f.Machine]
-	r.Files = []File{{Name: filepath.Base(path), Arch: arch, Format: "binary", SHA256: sum}}
+	r.Files = []manifest.File{{Name: filepath.Base(path), Arch: arch, Format: "binary", SHA256: sum}}
 	return r, err
 }
 
-func (r *Release) file(arch, format string) (File, error) {
+func (r *Release) file(arch, format string) (manifest.File, error) {
 	for _, f := range r.Files {
 		if f.Arch == arch && f.Format == format && filepath.IsLocal(f.Name) {
 			return f, nil
 		}
 	}
-	return File{}, fmt.Errorf("version %s comes without a %q file for %q: name the directory of a release that has one", r.Version, format, arch)
+	if command, ok := r.commandToBuild(arch); ok {
+		return manifest.File{}, fmt.Errorf("this computer has no build of Skein for %s: run this in your clone, and try again: %s", arch, command)
+	}
+	return manifest.File{}, fmt.Errorf("version %s comes without a %q file for %q: name the directory of a release that has one", r.Version, format, arch)
 }
 
-func (r *Release) path(f File) string { return filepath.Join(r.dir, f.Name) }
+// commandToBuild returns the command that adds an architecture to a release that was built from a clone.
+// It also names the architectures that the release has, because a new build replaces the former one.
+func (r *Release) commandToBuild(arch string) (command string, ok bool) {
+	archs := []string{arch}
+	for _, f := range r.Files {
+		archs = append(archs, f.Arch)
+	}
+	canBeBuilt := r.FromClone && slices.Contains(manifest.Archs, arch)
+	if !canBeBuilt || slices.Contains(archs[1:], arch) {
+		return "", false
+	}
+	slices.Sort(archs)
+	return "go run ./cmd/install -arch " + strings.Join(slices.Compact(archs), ","), true
+}
 
-func (r *Release) verify(f File) error {
-	sum, err := Checksum(r.path(f))
+func (r *Release) path(f manifest.File) string { return filepath.Join(r.dir, f.Name) }
+
+func (r *Release) verify(f manifest.File) error {
+	sum, err := manifest.Checksum(r.path(f))
 	if err == nil && sum != f.SHA256 {
 		err = fmt.Errorf("%s has the wrong checksum: get the release again", r.path(f))
 	}
 	return err
-}
-
-// Checksum is the SHA-256 of a file, in hexadecimal.
-func Checksum(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	h := sha256.New()
-	_, err = io.Copy(h, f)
-	return fmt.Sprintf("%x", h.Sum(nil)), err
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/cmd/cli/upgrade/manifest"
 	"skein/manager/api/memberset"
 )
 
@@ -68,7 +69,7 @@ func TestRollout(t *testing.T) {
 					c.before(&s)
 				}
 				got, start, back := "", time.Now(), time.Now()
-				r := rollout{release: &Release{Version: "2", FeatureLevel: 6, Files: []File{{Name: "skein", Arch: "amd64", Format: "binary"}}},
+				r := rollout{release: &Release{Manifest: manifest.Manifest{Version: "2", FeatureLevel: 6, Files: []manifest.File{{Name: "skein", Arch: "amd64", Format: "binary"}}}},
 					selection: c.selection, timeout: time.Minute, monitor: 10 * time.Second, out: io.Discard}
 				r.install = func(_ context.Context, n node) error {
 					got, back = got+n.Name, time.Now().Add(2*time.Second)
@@ -99,7 +100,7 @@ func TestInstallByCommand(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "skein"), []byte("program"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	sum, err := Checksum(filepath.Join(dir, "skein"))
+	sum, err := manifest.Checksum(filepath.Join(dir, "skein"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +111,7 @@ func TestInstallByCommand(t *testing.T) {
 		{"a", "127.0.0.1", "00", "wrong checksum"},
 	} {
 		u := Upgrade{exec: `printf '%s \033' "$NODE_NAME"; cat "$RELEASE_BINARY"; exit 3`, Timeout: time.Minute,
-			Release: &Release{dir: dir, Files: []File{{Name: "skein", Arch: "amd64", Format: "binary", SHA256: c.sum}}}}
+			Release: &Release{dir: dir, Manifest: manifest.Manifest{Files: []manifest.File{{Name: "skein", Arch: "amd64", Format: "binary", SHA256: c.sum}}}}}
 		if err := u.install(t.Context(), nil, node{Name: c.name, Address: c.address, Arch: "amd64"}); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
