@@ -21,11 +21,14 @@ import (
 	"skein/runtime/errkind"
 )
 
-// Shares of a lease's duration.
+// The duration of a lease is divided by these.
 const (
-	marginShare  = 5 // it ends so much earlier here than the leader takes it to: clocks drift, and a kill takes time
-	timeoutShare = 5 // of one question
-	pauseShare   = 10
+	// marginShare gives how much earlier a lease ends here than the leader assumes, because clocks drift and a kill takes time.
+	marginShare = 5
+	// timeoutShare gives the timeout of one call to the leader or a witness.
+	timeoutShare = 5
+	// pauseShare gives the pause between two renewals.
+	pauseShare = 10
 )
 
 // notifiedTimeout bounds the question of a node that has no lease yet.
@@ -93,11 +96,11 @@ func (k *Keeper) Run(ctx context.Context, c Cluster) error {
 	k.mu.Unlock()
 	for {
 		var again <-chan time.Time
-		if k.shortest() > 0 {
+		if k.shortestLease() > 0 {
 			if err := k.renew(ctx); err != nil && ctx.Err() == nil {
 				k.log.Debug("renew the leases of volumes", "err", err)
 			}
-			again = time.After(k.shortest() / pauseShare)
+			again = time.After(k.shortestLease() / pauseShare)
 		}
 		select {
 		case <-ctx.Done():
@@ -129,10 +132,11 @@ func (k *Keeper) Notify(ctx context.Context) error {
 func (k *Keeper) Forget(ctx context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.keep(ctx, nil)
+	return k.replaceLeases(ctx, nil)
 }
 
-func (k *Keeper) shortest() (d time.Duration) {
+// shortestLease returns 0 if the node has no lease.
+func (k *Keeper) shortestLease() (d time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, l := range k.leases {
@@ -155,13 +159,15 @@ func (k *Keeper) renew(ctx context.Context) error {
 	if cluster == nil {
 		return errkind.Unavailable("this node is in no cluster yet")
 	}
-	asked, timeout := k.machine.Uptime(), cmp.Or(k.shortest()/timeoutShare, notifiedTimeout)
-	if duration := k.shortest(); duration > 0 {
+	asked := k.machine.Uptime()
+	timeout := cmp.Or(k.shortestLease()/timeoutShare, notifiedTimeout)
+	if duration := k.shortestLease(); duration > 0 {
 		k.stuckAt.Store(int64(asked + duration - duration/marginShare))
 		defer k.stuckAt.Store(0)
 	}
 	kept := &volumepb.LeaseList{NodeId: cluster.NodeID, OnFailedDisk: k.onFailedDisk()}
-	if settled { // the leader relies on those that are named
+	// The leader relies on each lease that is named here, so none is named before the supervisor and the disk have it.
+	if settled {
 		kept.Leases = leases
 	}
 	answer, err := askLeader(ctx, cluster, kept, timeout)
@@ -171,7 +177,7 @@ func (k *Keeper) renew(ctx context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.extend(answer.Leases, asked)
-	return k.keep(ctx, answer.Leases)
+	return k.replaceLeases(ctx, answer.Leases)
 }
 
 // Stuck reports whether a lease has ended while its renewal waits for this machine, so that its writers have been killed. It takes no lock,
@@ -225,35 +231,45 @@ func (k *Keeper) askWitness(ctx context.Context, c *Cluster, id string, own []*v
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.extend(slices.DeleteFunc(own, func(l *volumepb.Lease) bool { return !has(answer.Leases, l.Id) }), asked) // on our terms, not on the witness's
-	return k.tell(ctx)
+	// The witness only says which leases go on. Their durations are those that the leader has given.
+	renewed := slices.DeleteFunc(own, func(l *volumepb.Lease) bool { return !has(answer.Leases, l.Id) })
+	k.extend(renewed, asked)
+	return k.tellSupervisor(ctx)
 }
 
 func has(list []*volumepb.Lease, id string) bool {
 	return slices.ContainsFunc(list, func(l *volumepb.Lease) bool { return l.Id == id })
 }
 
+// extend moves the ends of the leases that are not revoked, counting from the uptime at which the node asked. The caller has the lock.
 func (k *Keeper) extend(leases []*volumepb.Lease, asked time.Duration) {
 	for _, l := range leases {
-		if d := time.Duration(l.Duration); !l.Revoked {
-			k.until[l.Volume] = asked + d - d/marginShare
+		if l.Revoked {
+			continue
 		}
+		duration := time.Duration(l.Duration)
+		k.until[l.Volume] = asked + duration - duration/marginShare
 	}
 }
 
-// keep makes leases the node's. The caller has the lock.
-func (k *Keeper) keep(ctx context.Context, leases []*volumepb.Lease) (err error) {
-	same := k.settled && proto.Equal(&volumepb.LeaseList{Leases: leases}, &volumepb.LeaseList{Leases: k.leases})
+// replaceLeases makes a list the node's leases, at the supervisor and on the disk. The caller has the lock.
+func (k *Keeper) replaceLeases(ctx context.Context, leases []*volumepb.Lease) error {
+	isSaved := k.settled && proto.Equal(&volumepb.LeaseList{Leases: leases}, &volumepb.LeaseList{Leases: k.leases})
 	before := k.leases
 	for _, l := range before {
 		k.lifted[l.Volume] = true
 	}
 	k.leases = leases
 	maps.DeleteFunc(k.until, func(name string, _ time.Duration) bool { return !k.isLeased(name) })
-	if err = k.tell(ctx); err == nil && !same { // the file last: a lease that it has lost could not be lifted
+
+	// The file comes last. If it lost a lease first and the daemon crashed, nothing would lift the deadlines of that lease's containers.
+	err := k.tellSupervisor(ctx)
+	if err == nil && !isSaved {
 		err = k.file.Save(&volumepb.LeaseList{Leases: leases})
 	}
-	if k.settled = err == nil; !k.settled && leases == nil { // or nothing would be tried again
+	k.settled = err == nil
+	// A node without leases asks nobody, so it would never try again.
+	if !k.settled && leases == nil {
 		k.leases = before
 	}
 	return err
@@ -263,8 +279,9 @@ func (k *Keeper) isLeased(volume string) bool {
 	return slices.ContainsFunc(k.leases, func(l *volumepb.Lease) bool { return l.Volume == volume })
 }
 
-// end returns when a container with some volumes must end, 0 if never. It is not known while one of their leases has not been renewed.
-func (k *Keeper) end(volumes []string) (end time.Duration, first string, known bool) {
+// deadline returns the uptime at which a container with some volumes must end, 0 if never, and the volume whose lease decides that.
+// It is not known while one of their leases has not been renewed since the daemon started.
+func (k *Keeper) deadline(volumes []string) (end time.Duration, volume string, known bool) {
 	for _, name := range volumes {
 		if !k.isLeased(name) {
 			continue
@@ -274,17 +291,22 @@ func (k *Keeper) end(volumes []string) (end time.Duration, first string, known b
 			return 0, name, false
 		}
 		if end == 0 || until < end {
-			end, first = until, name
+			end = until
+			volume = name
 		}
 	}
-	return end, first, true
+	return end, volume, true
 }
 
-// tell gives the supervisor the ends of the containers. The caller has the lock.
-func (k *Keeper) tell(ctx context.Context) (err error) {
+// tellSupervisor sets or lifts the deadlines of the containers. The caller has the lock.
+func (k *Keeper) tellSupervisor(ctx context.Context) (err error) {
 	for id, volumes := range k.machine.Writers() {
-		end, _, known := k.end(volumes)
-		if known && (end != 0 || slices.ContainsFunc(volumes, func(name string) bool { return k.lifted[name] })) {
+		end, _, known := k.deadline(volumes)
+		if !known {
+			continue // The container keeps the deadline that it got before the daemon restarted.
+		}
+		mayHaveDeadline := slices.ContainsFunc(volumes, func(name string) bool { return k.lifted[name] })
+		if end != 0 || mayHaveDeadline {
 			err = errors.Join(err, k.machine.EndAt(ctx, id, end))
 		}
 	}
@@ -303,8 +325,9 @@ func (k *Keeper) Check(volumes []string) error {
 }
 
 func (k *Keeper) check(volumes []string) (end time.Duration, _ error) {
-	end, name, known := k.end(volumes)
-	if !known || end != 0 && end <= k.machine.Uptime() {
+	end, name, known := k.deadline(volumes)
+	hasEnded := end != 0 && end <= k.machine.Uptime()
+	if !known || hasEnded {
 		return 0, errkind.Unavailable("the lease of volume %s has ended, and another node may take it over: this node must reach the managers first", name)
 	}
 	return end, nil

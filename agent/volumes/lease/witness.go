@@ -14,8 +14,8 @@ import (
 // maxFences bounds the leases that a witness remembers. Each failover adds one for each of its volumes.
 const maxFences = 1000
 
-// Server implements volumepb.NodeLeasesServer. As a witness it renews whatever it is asked for, but for what the leader has fenced: a node
-// asks only the witness that its lease names.
+// Server implements volumepb.NodeLeasesServer. As a witness it renews every lease that the leader has not fenced. It needs no list of
+// leases, because a node asks only the witness that its lease names.
 type Server struct {
 	volumepb.UnimplementedNodeLeasesServer
 	keeper  *Keeper
@@ -49,17 +49,20 @@ func (s *Server) Witness(_ context.Context, r *volumepb.LeaseList) (*volumepb.Le
 		return nil, api.ToGRPC(fmt.Errorf("it is not known which leases are fenced: %w", s.unread))
 	}
 	s.renewed[r.NodeId] = s.keeper.machine.Uptime()
-	return &volumepb.LeaseList{Leases: slices.DeleteFunc(slices.Clone(r.Leases), func(l *volumepb.Lease) bool { return has(s.fences, l.Id) })}, nil
+	isFenced := func(l *volumepb.Lease) bool { return has(s.fences, l.Id) }
+	return &volumepb.LeaseList{Leases: slices.DeleteFunc(slices.Clone(r.Leases), isFenced)}, nil
 }
 
 // Fence implements volumepb.NodeLeasesServer.
 func (s *Server) Fence(_ context.Context, r *volumepb.LeaseList) (*volumepb.Fenced, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The times of renewals are not stored, so any lease may have been renewed just before this daemon started.
 	last := s.started
 	for _, l := range r.Leases {
 		if !has(s.fences, l.Id) {
-			s.fences, s.fencedAt[l.Id] = append(s.fences, &volumepb.Lease{Id: l.Id}), s.renewed[r.NodeId]
+			s.fences = append(s.fences, &volumepb.Lease{Id: l.Id})
+			s.fencedAt[l.Id] = s.renewed[r.NodeId]
 		}
 		last = max(last, s.fencedAt[l.Id])
 	}
@@ -67,7 +70,8 @@ func (s *Server) Fence(_ context.Context, r *volumepb.LeaseList) (*volumepb.Fenc
 		delete(s.fencedAt, s.fences[0].Id)
 		s.fences = s.fences[1:]
 	}
-	if s.unread == nil { // else it renews none at all
+	// A file that could not be read is left alone. Saving would drop its fences, and such a witness renews no lease anyway.
+	if s.unread == nil {
 		if err := s.file.Save(&volumepb.LeaseList{Leases: s.fences}); err != nil {
 			return nil, api.ToGRPC(err)
 		}

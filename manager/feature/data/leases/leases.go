@@ -19,7 +19,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// leases are by "NODE/VOLUME". Who has asked for one removes it.
+// leases are named "NODE/VOLUME". The feature that has asked for a lease also removes it.
 const leases store.Collection[lease] = "volume-leases"
 
 type lease struct {
@@ -42,6 +42,8 @@ type Terms struct {
 
 func key(node, volume string) string { return node + "/" + volume }
 
+// isKept reports whether the node has confirmed that it enforces the lease. A confirmation from before a restore does not count, because
+// the node may have been released from the lease since that backup.
 func (l lease) isKept(tx store.ReadTx) bool {
 	return l.Kept != nil && *l.Kept == tx.Cluster().GetGeneration()
 }
@@ -51,7 +53,8 @@ func Set(tx store.ReadTx, node, volume string, terms Terms) []*api.Change {
 	doc := leases.Get(tx, key(node, volume))
 	generation := tx.Cluster().GetGeneration()
 	// A restored state may have a lease that was fenced after its backup. The witness would never renew that id again.
-	mayBeFenced := doc.Value.Revoked || doc.Version != 0 && doc.Value.Given != generation
+	isFromBackup := doc.Version != 0 && doc.Value.Given != generation
+	mayBeFenced := doc.Value.Revoked || isFromBackup
 	switch {
 	case doc.Value.Terms == terms && !mayBeFenced:
 		return nil
@@ -92,8 +95,12 @@ type Server struct {
 	// started is when this manager's daemon started.
 	started time.Time
 
-	mu      sync.Mutex // held from a look at a node's leases until their renewal is noted
-	elected time.Time  // zero while this manager does not lead. Another leader may have renewed any lease until then
+	// mu is held from reading a node's leases until their renewal is noted. So End, which revokes a lease and then takes the lock, sees
+	// every renewal that has not seen the revocation.
+	mu sync.Mutex
+	// elected is zero while this manager does not lead. Another leader may have renewed any lease until then.
+	elected time.Time
+	// renewed has the time of each lease's last renewal by this manager, by the id of the lease.
 	renewed map[string]time.Time
 }
 
@@ -157,7 +164,8 @@ func (s *Server) notify(ctx context.Context, node string, unconfirmed store.Docu
 
 // Renew implements volumepb.LeasesServer.
 func (s *Server) Renew(ctx context.Context, r *volumepb.LeaseList) (*volumepb.LeaseList, error) {
-	if err := s.env.Linearize(ctx); err != nil { // so the node has asked before another leader was elected
+	// This proves that the node has asked before another leader was elected, who counts all leases from its election.
+	if err := s.env.Linearize(ctx); err != nil {
 		return nil, err
 	}
 	answer, changes, err := s.renew(r)
@@ -184,7 +192,8 @@ func (s *Server) renew(r *volumepb.LeaseList) (answer *volumepb.LeaseList, chang
 			if !l.Revoked {
 				s.renewed[l.ID] = time.Now()
 			}
-			if !l.isKept(tx) && slices.ContainsFunc(r.Leases, func(kept *volumepb.Lease) bool { return kept.Id == l.ID }) {
+			isConfirmed := slices.ContainsFunc(r.Leases, func(kept *volumepb.Lease) bool { return kept.Id == l.ID })
+			if isConfirmed && !l.isKept(tx) {
 				l.Kept = new(tx.Cluster().GetGeneration())
 			}
 			if !slices.Contains(r.OnFailedDisk, volume) {
@@ -197,14 +206,15 @@ func (s *Server) renew(r *volumepb.LeaseList) (answer *volumepb.LeaseList, chang
 			}
 		}
 	})
-	if len(changes) > 0 { // there are new leases: forget those that are gone
-		s.forget()
+	// Each new lease causes a change, so cleaning up here is enough to bound the memory.
+	if len(changes) > 0 {
+		s.forgetRemovedLeases()
 	}
 	return answer, changes, err
 }
 
-// forget keeps the times of renewals for the leases that exist. The caller has the lock.
-func (s *Server) forget() {
+// forgetRemovedLeases keeps the times of renewals for the leases that exist. The caller has the lock.
+func (s *Server) forgetRemovedLeases() {
 	var all []store.Document[lease]
 	if err := s.env.Store.View(func(tx store.ReadTx) { all = leases.List(tx, "") }); err != nil {
 		// Any of the times may be that of the lease which does not decode, and without it End would wait too little.
@@ -229,7 +239,8 @@ func (s *Server) Unrenewed(node string, volumes []string) (at time.Time, _ error
 	err := s.env.Store.View(func(tx store.ReadTx) {
 		for _, name := range volumes {
 			l := leases.Get(tx, key(node, name)).Value
-			at = slices.MaxFunc([]time.Time{at, elected.Add(l.Duration), s.renewed[l.ID].Add(l.Duration)}, time.Time.Compare)
+			lastRenewal := later(elected, s.renewed[l.ID])
+			at = later(at, lastRenewal.Add(l.Duration))
 		}
 	})
 	return at, err
@@ -237,20 +248,9 @@ func (s *Server) Unrenewed(node string, volumes []string) (at time.Time, _ error
 
 // End revokes the leases that a node has for some volumes, and returns when they have certainly ended. They must be in force. The changes
 // remove them; they belong in the transaction that gives the volumes to another node, which they refuse if a lease was given anew.
-func (s *Server) End(ctx context.Context, node string, volumes []string) (changes []*api.Change, err error) {
-	var revoked []lease
-	_, err = s.env.Store.Update(ctx, func(tx store.WriteTx) error {
-		revoked = nil
-		for _, name := range volumes {
-			doc := leases.Get(tx, key(node, name))
-			if doc.Value.Revoked = true; !doc.Value.isKept(tx) {
-				return errkind.Precondition("volume %s has no lease in force", name)
-			}
-			revoked = append(revoked, doc.Value)
-			tx.Add(leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, doc.Value))
-		}
-		return nil
-	})
+func (s *Server) End(ctx context.Context, node string, volumes []string) ([]*api.Change, error) {
+	// Only a leader and the witness renew a lease. No leader does so once it is revoked.
+	revoked, err := s.revoke(ctx, node, volumes)
 	if err != nil {
 		return nil, err
 	}
@@ -258,20 +258,44 @@ func (s *Server) End(ctx context.Context, node string, volumes []string) (change
 	if err != nil {
 		return nil, err
 	}
+	// The witness does not read the store, so it must be told. As long as it has not answered, no wait is long enough.
 	for _, l := range revoked {
 		left, err := s.fence(ctx, node, l)
 		if err != nil {
 			return nil, errkind.Reword(err, "the lease of volume %s may still be renewed: %v", volumes[0], err)
 		}
-		end = slices.MaxFunc([]time.Time{end, time.Now().Add(left)}, time.Time.Compare)
+		end = later(end, time.Now().Add(left))
 	}
 	if err := backoff.Sleep(ctx, time.Until(end)); err != nil {
 		return nil, err
 	}
+	return s.removals(node, volumes, revoked)
+}
+
+// revoke marks the leases of all the volumes as revoked, or of none. It returns them in the order of the volumes.
+func (s *Server) revoke(ctx context.Context, node string, volumes []string) (revoked []lease, _ error) {
+	_, err := s.env.Store.Update(ctx, func(tx store.WriteTx) error {
+		for _, name := range volumes {
+			doc := leases.Get(tx, key(node, name))
+			// The end of a lease that the node has not confirmed would stop no writer.
+			if !doc.Value.isKept(tx) {
+				return errkind.Precondition("volume %s has no lease in force", name)
+			}
+			doc.Value.Revoked = true
+			revoked = append(revoked, doc.Value)
+			tx.Add(leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, doc.Value))
+		}
+		return nil
+	})
+	return revoked, err
+}
+
+// removals returns the changes that remove leases which have ended. It fails if the node has got another one, under which it may write again.
+func (s *Server) removals(node string, volumes []string, ended []lease) (changes []*api.Change, err error) {
 	undecodable := s.env.Store.View(func(tx store.ReadTx) {
 		for i, name := range volumes {
 			doc := leases.Get(tx, key(node, name))
-			if doc.Value.ID != revoked[i].ID {
+			if doc.Value.ID != ended[i].ID {
 				err = errkind.Precondition("volume %s has got a new lease meanwhile", name)
 			}
 			changes = append(changes, leases.Expect(doc.Name, doc.Version), leases.Delete(doc.Name))
@@ -283,7 +307,7 @@ func (s *Server) End(ctx context.Context, node string, volumes []string) (change
 	return changes, err
 }
 
-// fence returns for how long a lease may go on by what its witness has renewed.
+// fence tells the witness never to renew a lease again, and returns how much is left of the witness's last renewal.
 func (s *Server) fence(ctx context.Context, node string, l lease) (left time.Duration, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
 	defer cancel()
@@ -293,4 +317,11 @@ func (s *Server) fence(ctx context.Context, node string, l lease) (left time.Dur
 		return err
 	})
 	return left, err
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
