@@ -23,12 +23,13 @@ import (
 const (
 	// copies has a document for each volume on each node, so that a volume on a thousand nodes costs no more for each.
 	copies store.Collection[Copy] = "volumes"
-	// heard has one for each node that has reported its volumes, by its id.
-	heard store.Collection[hearing] = "volume-nodes"
+	// lastReports has a document for each node that has reported its volumes, by the node's id.
+	lastReports store.Collection[lastReport] = "volume-nodes"
 )
 
-// hearing says under which generation of the cluster a node last reported. A restored state is behind the nodes until they have again.
-type hearing struct{ Generation uint64 }
+// lastReport says in which generation of the cluster a node last reported. A restored state does not know a node's disk until the node
+// has reported again.
+type lastReport struct{ Generation uint64 }
 
 // Stamp is the identity that is stored with the data.
 type Stamp struct {
@@ -76,7 +77,8 @@ type Copy struct {
 
 // counts reports whether the copy is data that tasks must find. An empty volume that no task has had is not.
 func (c *Copy) counts() bool {
-	return c.State != volume.Spare && (c.State != volume.Ready || !c.Empty || len(c.Users) > 0)
+	isUnused := c.State == volume.Ready && c.Empty && len(c.Users) == 0
+	return c.State != volume.Spare && !isUnused
 }
 
 // present reports whether the node has data of the copy's name, as far as is known.
@@ -112,7 +114,7 @@ func Kept(tx store.ReadTx) bool { return tx.Cluster().GetFeatureLevel() >= api.L
 // Concerns reports whether a changed object is a record of this package.
 func Concerns(k store.Key) bool {
 	_, isCopy := copies.Name(k)
-	_, isNode := heard.Name(k)
+	_, isNode := lastReports.Name(k)
 	return isCopy || isNode
 }
 
@@ -191,7 +193,8 @@ func (c *Catalog) put(cp *Copy) {
 
 func (c *Catalog) drop(cp *Copy) {
 	key := prefixOf(cp.Name) + cp.Node
-	c.docs[key], c.changed[key] = nil, true
+	c.docs[key] = nil
+	c.changed[key] = true
 }
 
 // Changes returns what was changed, for one transaction. It is refused if one of the records has changed since the view.
@@ -232,8 +235,13 @@ func takesTasks(n *store.Node) bool {
 
 // isBehind reports whether a node may have data that this state does not know of, because the cluster was recovered since it last reported.
 func (c *Catalog) isBehind(node string) bool {
-	doc := heard.Get(c.tx, node)
+	doc := lastReports.Get(c.tx, node)
 	return doc.Version != 0 && doc.Value.Generation != c.tx.Cluster().GetGeneration()
+}
+
+// hasEverReported reports whether a node has reported its volumes in any generation of the cluster.
+func (c *Catalog) hasEverReported(node string) bool {
+	return c.tx.Document(lastReports.ID(node)) != nil
 }
 
 // newStamp returns an identity for a copy whose node has not given it one.

@@ -14,7 +14,7 @@ import (
 // Claim decides whether a task may use what its node has, and create what it has not. For a start it records the copies, so that the cluster
 // knows of data before any is written. A task on the wrong node is told to end.
 func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
-	answer := &volumepb.Answer{}
+	// What the node has just seen on its disk is newer than its last report.
 	c.forget(r.NodeId, r.Removed)
 	for _, f := range r.Found {
 		if !f.Absent {
@@ -23,70 +23,98 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 			c.observeAbsent(cp)
 		}
 	}
+
 	t := c.tx.Task(r.TaskId)
-	if t == nil || t.NodeID != r.NodeId || !t.Live() || t.Desired > api.TaskRunning || c.tx.Service(t.ServiceID) == nil {
-		answer.Wait = "the task is to end"
-		return answer
+	if !shouldRunOn(t, r.NodeId) || c.tx.Service(t.ServiceID) == nil {
+		return &volumepb.Answer{Wait: "the task is to end"}
 	}
-	if c.isBehind(r.NodeId) { // or a newer copy that shows up later would take this one for untouched
-		answer.Wait = "its node has not reported its volumes since the cluster was recovered"
-		return answer
+	// A recovered state lets a newer copy replace the copy on a node that has not reported yet, because no task can have written to that
+	// one. That holds only if no task starts there before the report.
+	if c.isBehind(r.NodeId) {
+		return &volumepb.Answer{Wait: "its node has not reported its volumes since the cluster was recovered"}
 	}
 	svc := c.tx.Service(t.ServiceID)
+	answer := &volumepb.Answer{}
 	if KeepsUnnamed(svc.Spec) {
 		answer.KeepUnnamed = []string{t.ID}
 	}
-	if answer.Wait = cmp.Or(c.misplaced(svc, t, r.Found), c.unusable(svc, t, r.Found)); answer.Wait != "" || !r.Start {
+	answer.Wait = cmp.Or(c.stopIfMisplaced(svc, t, r.Found), c.whyUnusable(svc, t, r.Found))
+	if answer.Wait != "" || !r.Start {
 		return answer
 	}
-	if answer.Wait = c.otherWriter(svc, t); answer.Wait != "" {
+	answer.Wait = c.awaitOtherWriter(svc, t)
+	if answer.Wait != "" {
 		return answer
 	}
 	for _, f := range r.Found {
 		if f.Absent {
-			continue // the node does not start the task then
+			continue // The node does not start a task whose volume has vanished.
 		}
 		cp := c.On(f.Name, r.NodeId)
-		if cp.State != volume.Ready { // spare, or missing for a service that roams: it is a volume of its own from here on
-			cp.State, cp.Other, cp.Unchecked = volume.Ready, false, false
-			cp.Stamp, cp.Before = c.newStamp(f.Name, r.NodeId), &Stamp{f.Id, f.Generation}
-		}
-		cp.Empty = false
-		c.noteStart(cp)
-		c.bind(cp, svc, t.Slot)
-		c.put(cp)
+		c.recordStart(cp, f, svc, t.Slot)
 		answer.Stamps = appendStamp(answer.Stamps, cp, f)
 	}
 	return answer
 }
 
-// misplaced ends a task whose data is elsewhere. Placement may have decided before the cluster knew.
-func (c *Catalog) misplaced(svc *store.Service, t *store.Task, found []*volumepb.Found) string {
+// shouldRunOn reports whether a task, which may be nil, is assigned to a node and has neither ended nor been told to.
+func shouldRunOn(t *store.Task, node string) bool {
+	if t == nil || t.NodeID != node {
+		return false
+	}
+	return t.Live() && t.Desired <= api.TaskRunning
+}
+
+// recordStart records that a slot of a service starts on the data that its node has found.
+func (c *Catalog) recordStart(cp *Copy, found *volumepb.Found, svc *store.Service, slot uint64) {
+	// The data is a spare, or stands where the copy of a service that runs anywhere is missing. The task's writes make it a volume of its
+	// own, so it gets a stamp that no other copy has.
+	if cp.State != volume.Ready {
+		cp.State = volume.Ready
+		cp.Other = false
+		cp.Unchecked = false
+		cp.Stamp = c.newStamp(cp.Name, cp.Node)
+		cp.Before = &Stamp{found.Id, found.Generation}
+	}
+	cp.Empty = false
+	c.noteStart(cp)
+	c.bind(cp, svc, slot)
+	c.put(cp)
+}
+
+// stopIfMisplaced ends a task whose data is on another node, because placement may have decided before the cluster knew of that data.
+// It returns why the task must not start here, "" if it may.
+func (c *Catalog) stopIfMisplaced(svc *store.Service, t *store.Task, found []*volumepb.Found) string {
 	if t.Slot == 0 || roams(svc) {
 		return ""
 	}
 	for _, n := range Needs(svc.Revs[t.Revision], svc.Id, t.Slot) {
 		claimed := slices.ContainsFunc(found, func(f *volumepb.Found) bool { return f.Name == n.Name })
 		here := c.On(n.Name, t.NodeID)
-		if !claimed || here != nil && slices.Contains(here.Users[svc.Name], t.Slot) {
+		hasStartedHere := here != nil && slices.Contains(here.Users[svc.Name], t.Slot)
+		if !claimed || hasStartedHere {
 			continue
 		}
 		o, wait := c.choose(svc, t, n)
-		switch {
-		case wait != "":
+		if wait != "" {
 			return wait
-		case len(o.copies) == 0 || slices.Contains(o.copies, here):
-		case !o.own && here != nil && len(here.Users[svc.Name]) > 0: // beside another replica, on that one's data
-		default:
-			c.stop(t.ID)
-			return fmt.Sprintf("volume %s is on %s", n.Name, c.hosts(o.copies))
 		}
+		if len(o.copies) == 0 || slices.Contains(o.copies, here) {
+			continue
+		}
+		// A slot that has no data yet may share that of another replica on this node.
+		besideReplica := here != nil && len(here.Users[svc.Name]) > 0
+		if besideReplica && !o.own {
+			continue
+		}
+		c.stop(t.ID)
+		return fmt.Sprintf("volume %s is on %s", n.Name, c.hosts(o.copies))
 	}
 	return ""
 }
 
-// unusable returns what is wrong with a copy on the task's node.
-func (c *Catalog) unusable(svc *store.Service, t *store.Task, found []*volumepb.Found) string {
+// whyUnusable returns what is wrong with one of the copies on the task's node, "" if the task may use them all.
+func (c *Catalog) whyUnusable(svc *store.Service, t *store.Task, found []*volumepb.Found) string {
 	for _, f := range found {
 		cp := c.On(f.Name, t.NodeID)
 		if cp == nil || cp.State == volume.Spare {
@@ -98,6 +126,7 @@ func (c *Catalog) unusable(svc *store.Service, t *store.Task, found []*volumepb.
 		if cp.State.Usable() {
 			continue
 		}
+		// A service that runs anywhere may start without the missing data, unless another service is waiting for that.
 		needed := slices.ContainsFunc(c.Users(cp), func(u *store.Service) bool { return !roams(u) })
 		if cp.State == volume.Conflict || needed || !roams(svc) {
 			return c.Why(cp)
@@ -106,9 +135,9 @@ func (c *Catalog) unusable(svc *store.Service, t *store.Task, found []*volumepb.
 	return ""
 }
 
-// otherWriter keeps a sole writer from starting beside another task of its slot, and ends the older one. The orchestrator does not let it come
-// to that, unless the service became a sole writer in the middle of an update.
-func (c *Catalog) otherWriter(svc *store.Service, t *store.Task) string {
+// awaitOtherWriter keeps a sole writer from starting beside another task of its slot, and ends the older one. It returns why the task must
+// wait, "" if it need not. The orchestrator starts two such tasks only if the service became a sole writer in the middle of an update.
+func (c *Catalog) awaitOtherWriter(svc *store.Service, t *store.Task) string {
 	name := c.SoleWriter(svc.Spec)
 	if name == "" {
 		return ""
@@ -119,7 +148,9 @@ func (c *Catalog) otherWriter(svc *store.Service, t *store.Task) string {
 	}
 	wait := ""
 	for _, other := range c.tx.TasksBySlot(svc.Id, t.Slot, node) {
-		if other.ID == t.ID || other.NodeID != t.NodeID || !other.Live() || other.Desired < api.TaskRunning {
+		isBeside := other.ID != t.ID && other.NodeID == t.NodeID
+		mayWrite := other.Live() && other.Desired >= api.TaskRunning
+		if !isBeside || !mayWrite {
 			continue
 		}
 		if other.Desired == api.TaskRunning && other.Generation < t.Generation {

@@ -12,8 +12,8 @@ import (
 
 // What people decide: that a volume is on another node, that it starts empty, that it is given up. None of it deletes data.
 
-// replaced returns the copies whose place one on a node takes. to may be "".
-func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
+// copiesToReplace returns the copies whose place a copy on the node "to" takes. That node is "" while it has not been chosen.
+func (c *Catalog) copiesToReplace(r volume.Request, to string) ([]*Copy, error) {
 	var old []*Copy
 	data := c.Data(r.Name)
 	used := c.inUse(data)
@@ -33,7 +33,9 @@ func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
 	case len(broken) == 1:
 		old = broken
 	case len(broken) == 0 && !r.Force:
+		// Healthy data is replaced only by force.
 	case len(used) > 1 && (len(broken) > 0 || !slices.Contains(used, here)):
+		// Replicas have different data under this name, and a guess could replace the wrong one's.
 		return nil, errkind.Invalid("volume %s is in use on %s: name the copy that is replaced with --from", r.Name, c.hosts(used))
 	default:
 		old = data
@@ -81,7 +83,7 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 			return volume.Outcome{}, err
 		}
 	}
-	old, err := c.replaced(r, to.GetId())
+	old, err := c.copiesToReplace(r, to.GetId())
 	if err != nil {
 		return volume.Outcome{}, err
 	}
@@ -122,19 +124,29 @@ func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Nod
 			}
 		}
 	}
-	wished = append(append(wished, nodesOf(old)...), r.Near)
+	wished = append(wished, nodesOf(old)...)
+	wished = append(wished, r.Near)
 	for _, n := range c.tx.Nodes() {
 		wished = append(wished, n.Id)
 	}
 	for _, id := range wished {
-		n, there := c.tx.Node(id), c.On(r.Name, id)
-		taken := there != nil && there.present() && !there.Empty && (empty || !r.Force || !slices.Contains(old, there))
-		if takesTasks(n) && !taken && !slices.ContainsFunc(services, func(svc *store.Service) bool { return !c.fits(svc.Spec, n) }) {
+		// A forced restore may put aside the copy that it replaces. All other data of this name is in the way.
+		there := c.On(r.Name, id)
+		mayPutAside := r.Force && !empty && slices.Contains(old, there)
+		if hasFiles(there) && !mayPutAside {
+			continue
+		}
+		n := c.tx.Node(id)
+		isExcluded := func(svc *store.Service) bool { return !c.fits(svc.Spec, n) }
+		if takesTasks(n) && !slices.ContainsFunc(services, isExcluded) {
 			return n
 		}
 	}
 	return nil
 }
+
+// hasFiles reports whether the node of a copy, which may be nil, has anything under the copy's name.
+func hasFiles(cp *Copy) bool { return cp != nil && cp.present() && !cp.Empty }
 
 // Adopt makes the data that a node has of a name the volume. Tasks that run on a former copy end, and start again on this one.
 func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
@@ -143,10 +155,12 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 		return volume.Outcome{}, err
 	}
 	here := c.On(r.Name, to.Id)
-	if reports := c.tx.Document(heard.ID(to.Id)) != nil; reports && (here == nil || !here.present()) {
+	// A node of an older version reports nothing, so there the person's word must do.
+	isAbsent := here == nil || !here.present()
+	if isAbsent && c.hasEverReported(to.Id) {
 		return volume.Outcome{}, errkind.NotFound("node %s has no volume %.200s: put the data there first, with \"skein volume restore\"", to.Hostname, r.Name)
 	}
-	old, err := c.replaced(r, to.Id)
+	old, err := c.copiesToReplace(r, to.Id)
 	if err != nil {
 		return volume.Outcome{}, err
 	}
@@ -166,21 +180,21 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 // Reset lets the tasks of a volume start with an empty one. What a node still has of it is kept as a spare copy.
 func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
 	r.Force = true
-	if len(c.Data(r.Name)) == 0 && c.unheard(r.Name) == "" {
+	if len(c.Data(r.Name)) == 0 && c.whyMayExist(r.Name) == "" {
 		return volume.Outcome{}, errkind.NotFound("no node of the cluster has had a volume %.200s: see \"skein volume ls --cluster\"", r.Name)
 	}
 	target, err := c.Target(r, true)
 	if err != nil {
 		return target, err
 	}
-	old, _ := c.replaced(r, target.NodeID) // Target has done the same
+	old, _ := c.copiesToReplace(r, target.NodeID) // Target has done the same
 	for _, cp := range old {
 		running := slices.ContainsFunc(c.tasksOn(cp), func(t *store.Task) bool { return t.State == api.TaskRunning })
 		if running && c.State(cp) == volume.Ready {
 			return target, errkind.Conflict("volume %s is healthy on node %s, and a task is using it: scale its service to 0 first", r.Name, c.nodeName(cp))
 		}
 	}
-	if there := c.On(r.Name, target.NodeID); there != nil && there.present() && !there.Empty {
+	if hasFiles(c.On(r.Name, target.NodeID)) {
 		return target, errkind.Conflict("node %s has data under the name %s: remove it, use it with \"skein volume adopt\", or name another node", target.Node, r.Name)
 	}
 	return c.replace(r.Name, old, c.tx.Node(target.NodeID), volume.New), nil

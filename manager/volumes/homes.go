@@ -21,7 +21,12 @@ import (
 func (c *Catalog) adoptHomes(svc *store.Service, slot uint64) (adopted bool) {
 	for _, n := range Needs(svc.Spec, svc.Id, slot) {
 		node := c.tx.VolumeHome(svc.Id, slot, n.source)
-		if node == "" || c.tx.Document(heard.ID(node)) != nil || strings.Contains(n.source, "{{") || roams(svc) || !c.hasRun(svc, slot) {
+		// A node that reports says by itself what it has.
+		if node == "" || c.hasEverReported(node) {
+			continue
+		}
+		isTemplate := strings.Contains(n.source, "{{")
+		if isTemplate || roams(svc) || !c.hasRun(svc, slot) {
 			continue
 		}
 		if slices.ContainsFunc(c.Data(n.Name), func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], slot) }) {
@@ -45,7 +50,7 @@ func (c *Catalog) hasRun(svc *store.Service, slot uint64) bool {
 	return len(tasks) == 0 || slices.ContainsFunc(tasks, func(t *store.Task) bool { return t.Started != 0 })
 }
 
-// adoptHomesOn does so for the homes on a node, or with "" on all, up to the bound of a transaction.
+// adoptHomesOn calls adoptHomes for the homes on a node, or with "" on all nodes, up to the bound of a transaction.
 func (c *Catalog) adoptHomesOn(node string) (adopted bool) {
 	for _, svc := range c.tx.Services() {
 		c.tx.EachVolumeHome(svc.Id, func(slot uint64, _, home string) {
@@ -80,14 +85,20 @@ var ErrTied = errors.New("where another replica has one of that name: remove the
 func FollowHomes(tx store.ReadTx, t *store.Task, node string) ([]*api.Change, error) {
 	move := &api.VolumeMove{ToNode: node}
 	for _, name := range store.HomeVolumes(tx.Service(t.ServiceID), t.Revision) {
-		if home := tx.VolumeHome(t.ServiceID, t.Slot, name); home != "" && home != node && (move.FromNode == "" || move.FromNode == home) {
-			move.FromNode, move.Volumes = home, append(move.Volumes, name)
+		home := tx.VolumeHome(t.ServiceID, t.Slot, name)
+		if home == "" || home == node {
+			continue
+		}
+		// A move has one source, which is the first home that is wrong.
+		if move.FromNode == "" || move.FromNode == home {
+			move.FromNode = home
+			move.Volumes = append(move.Volumes, name)
 		}
 	}
 	if move.FromNode == "" {
 		return nil, nil
 	}
-	services := widen(tx, move)
+	services := addTiedVolumes(tx, move)
 	changes := []*api.Change{{Kind: &api.Change_MoveVolumes{MoveVolumes: move}}}
 	there := tx.TasksByNode(move.FromNode)
 	if !isDown(tx.Node(move.FromNode)) {
@@ -100,18 +111,23 @@ func FollowHomes(tx store.ReadTx, t *store.Task, node string) ([]*api.Change, er
 		}
 		return changes, err
 	}
+	// The store refuses the move while a task may have the volumes, and a node that is down reports no end. So its tasks are given up first.
 	for _, old := range there {
-		if old.Live() && services[old.ServiceID] {
-			changes = slices.Insert(changes, 0, &api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{
-				TaskId: old.ID, NodeId: old.NodeID, State: uint32(api.TaskOrphaned), Message: "orphaned", Err: fmt.Sprintf("its node is down, and volume %s is on another", move.Volumes[0]),
-			}}})
+		if !old.Live() || !services[old.ServiceID] {
+			continue
 		}
+		report := &api.TaskReport{
+			TaskId: old.ID, NodeId: old.NodeID, State: uint32(api.TaskOrphaned), Message: "orphaned",
+			Err: fmt.Sprintf("its node is down, and volume %s is on another", move.Volumes[0]),
+		}
+		changes = slices.Insert(changes, 0, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
 	}
 	return changes, nil
 }
 
-// widen adds the volumes that the store does not let a move part from those in it. It returns the ids of the services concerned.
-func widen(tx store.ReadTx, move *api.VolumeMove) map[string]bool {
+// addTiedVolumes extends a move by the other volumes of the services that it concerns, since the store moves a service's homes only
+// together. It returns the ids of those services.
+func addTiedVolumes(tx store.ReadTx, move *api.VolumeMove) map[string]bool {
 	services := map[string]bool{}
 	for before := 0; before < len(move.Volumes); {
 		before = len(move.Volumes)
@@ -134,7 +150,10 @@ func widen(tx store.ReadTx, move *api.VolumeMove) map[string]bool {
 
 // Adopter is the controller that records the volumes on nodes of older versions, forgets removed nodes, and puts restored copies in the
 // place of theirs.
-type Adopter struct{ all bool }
+type Adopter struct {
+	// unfinished is set if the last step has stopped at the bound of a transaction.
+	unfinished bool
+}
 
 // Name implements loop.Controller.
 func (*Adopter) Name() string { return "volumes" }
@@ -149,8 +168,9 @@ func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Ch
 	if !Kept(tx) {
 		return nil, time.Time{}
 	}
-	c, gone := Open(tx, nil), map[string]bool{}
-	all := a.all || dirty.All
+	c := Open(tx, nil)
+	gone := map[string]bool{} // by node
+	all := a.unfinished || dirty.All
 	for _, k := range dirty.Keys {
 		switch k.Kind {
 		case store.KindCluster: // its level may have risen, or a transaction was refused
@@ -165,7 +185,7 @@ func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Ch
 	}
 	if all {
 		c.adoptHomesOn("")
-		for _, id := range heard.Names(tx, "") {
+		for _, id := range lastReports.Names(tx, "") {
 			gone[id] = tx.Node(id) == nil
 		}
 	}
@@ -180,7 +200,8 @@ func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Ch
 		c.useAllRestored()
 	}
 	var again time.Time
-	if a.all = len(c.changed) >= maxChanged; a.all {
+	a.unfinished = len(c.changed) >= maxChanged
+	if a.unfinished {
 		again = now
 	}
 	if changes := c.Changes(); changes != nil {
@@ -199,7 +220,7 @@ func (c *Catalog) forgetNode(id string) {
 			c.drop(cp)
 		}
 	}
-	if c.tx.Document(heard.ID(id)) != nil {
-		c.more = append(c.more, heard.Delete(id))
+	if c.hasEverReported(id) {
+		c.more = append(c.more, lastReports.Delete(id))
 	}
 }

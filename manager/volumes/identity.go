@@ -49,5 +49,5 @@ func (c *Catalog) InOrder(cp *Copy) bool {
 // HasReported reports whether a node has listed its volumes since the cluster was last recovered. The lost machines of a restored state
 // never do, although the state has them as ready at first.
 func (c *Catalog) HasReported(node string) bool {
-	return heard.Get(c.tx, node).Version != 0 && !c.isBehind(node)
+	return lastReports.Get(c.tx, node).Version != 0 && !c.isBehind(node)
 }

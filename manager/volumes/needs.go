@@ -138,11 +138,13 @@ func (c *Catalog) bind(cp *Copy, svc *store.Service, slot uint64) {
 		if other == cp || i < 0 {
 			continue
 		}
-		if other.Users[svc.Name] = slices.Delete(other.Users[svc.Name], i, i+1); len(other.Users[svc.Name]) == 0 {
+		other.Users[svc.Name] = slices.Delete(other.Users[svc.Name], i, i+1)
+		if len(other.Users[svc.Name]) == 0 {
 			delete(other.Users, svc.Name)
 		}
 		c.put(other)
-		if cp.Kind == volume.Unnamed { // nobody else has its name
+		// No other slot can use an anonymous volume, so the former copy is a spare from now on.
+		if cp.Kind == volume.Unnamed {
 			c.retire(other)
 		}
 	}

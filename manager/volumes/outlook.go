@@ -116,7 +116,8 @@ func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
 			continue // a record that does not decode stops only those who use its volume
 		}
 		had := slices.ContainsFunc(former, func(spec *swarm.ServiceSpec) bool { return spec != nil && len(cp.Users[spec.Name]) > 0 })
-		if !cp.counts() || !had && (stack == "" || cp.Stack != stack) || len(o.c.Users(cp)) > 0 {
+		isOfStack := had || stack != "" && cp.Stack == stack
+		if !isOfStack || !cp.counts() || len(o.c.Users(cp)) > 0 {
 			continue
 		}
 		if cp.Kind == volume.Unnamed && len(cp.Users) == 0 {

@@ -70,7 +70,8 @@ func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
 	}
 	nodes := nodesOf(options[0].copies)
 	for _, o := range options[1:] {
-		if nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(nodesOf(o.copies), node) }); len(nodes) == 0 {
+		nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(nodesOf(o.copies), node) })
+		if len(nodes) == 0 {
 			a, b := options[0].copies[0], o.copies[0]
 			p := Place{Volume: o.name, Wait: c.apart(a, b, grouped(svc))}
 			if grouped(svc) && c.State(a).Usable() && c.State(b).Usable() {
@@ -90,7 +91,8 @@ func (c *Catalog) pick(nodes []string, svc *store.Service, t *store.Task, option
 		nodes = slices.DeleteFunc(nodes, func(node string) bool { return cmp.Or(promised[node], t.Slot) != t.Slot })
 	}
 	if len(nodes) == 0 {
-		p.Later, p.Wait = true, fmt.Sprintf("another replica gets volume %s first", p.Volume)
+		p.Later = true
+		p.Wait = fmt.Sprintf("another replica gets volume %s first", p.Volume)
 		return p
 	}
 	broken := func(node string) *Copy {
@@ -104,7 +106,8 @@ func (c *Catalog) pick(nodes []string, svc *store.Service, t *store.Task, option
 	if i := slices.IndexFunc(nodes, func(node string) bool { return broken(node) == nil && takesTasks(c.tx.Node(node)) }); i >= 0 {
 		p.Node = nodes[i]
 	} else if cp := broken(nodes[0]); cp != nil {
-		p.Volume, p.Wait = cp.Name, c.Why(cp)
+		p.Volume = cp.Name
+		p.Wait = c.Why(cp)
 	} else {
 		p.Node = nodes[0] // the scheduler says what is wrong with the node
 	}
@@ -116,60 +119,80 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	all := c.Data(n.Name)
 	o.name = n.Name
 	if i := slices.IndexFunc(all, func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], t.Slot) }); i >= 0 {
-		return option{n.Name, all[i : i+1], true}, ""
+		return option{name: n.Name, copies: all[i : i+1], own: true}, ""
 	}
 	switch {
 	case len(all) == 0 && !isPerNode(n.source):
-		return o, c.unheard(n.Name)
+		return o, c.whyMayExist(n.Name)
 	case grouped(svc):
-		if o.copies, o.own = c.Shared(n.Name), true; len(o.copies) > 1 {
+		o.copies = c.Shared(n.Name)
+		o.own = true
+		if len(o.copies) > 1 {
 			return o, c.apart(o.copies[0], o.copies[1], true)
 		}
 		return o, ""
 	case svc.Job() && t.Slot > 1:
 		return o, ""
 	}
-	o.copies = c.free(svc, t, all)
-	unused := !slices.ContainsFunc(o.copies, func(cp *Copy) bool { return len(c.Users(cp)) > 0 })
-	if len(o.copies) > 1 && unused && n.Writes && isSingle(svc.Spec) {
+	o.copies = c.freeCopies(svc, t, all)
+	// A sole writer that started on the wrong one of several copies would continue outdated data, so a person chooses.
+	isAmbiguous := len(o.copies) > 1 && len(c.inUse(o.copies)) == 0
+	if isAmbiguous && n.Writes && isSingle(svc.Spec) {
 		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, c.hosts(o.copies), shell(n.Name))
 	}
 	return o, ""
 }
 
-// free returns the copies that a slot which has none must take before it creates one: the likeliest of those that no other slot of its
-// service has. As in Swarm, further replicas get copies of their own, and so does a service whose constraints keep it from another's.
-func (c *Catalog) free(svc *store.Service, t *store.Task, all []*Copy) []*Copy {
-	others := c.slotsOf(svc)
-	rank := func(cp *Copy) int {
-		for name, list := range cp.Users {
-			if slices.Contains(list, t.Slot) && c.tx.ServiceByName(name) == nil {
-				return 2 // the service was renamed
-			}
+// likelihood says how likely a copy is the data of a slot that has not started on any.
+type likelihood int
+
+const (
+	neverUsed likelihood = iota
+	usedBefore
+	// usedByRenamedService means that the same slot of a service which is gone has started on the copy.
+	usedByRenamedService
+)
+
+func (c *Catalog) likelihoodFor(cp *Copy, slot uint64) likelihood {
+	for service, slots := range cp.Users {
+		if slices.Contains(slots, slot) && c.tx.ServiceByName(service) == nil {
+			return usedByRenamedService
 		}
-		return min(1, len(cp.Users))
 	}
-	hasData := slices.ContainsFunc(all, func(cp *Copy) bool { return others.take(cp, t.Slot) })
+	if len(cp.Users) > 0 {
+		return usedBefore
+	}
+	return neverUsed
+}
+
+// freeCopies returns the copies that a slot which has none must take before it creates one: the likeliest of those that no other slot of
+// its service has. As in Swarm, further replicas get copies of their own, and so does a service whose constraints keep it from another's.
+func (c *Catalog) freeCopies(svc *store.Service, t *store.Task, all []*Copy) []*Copy {
+	replicas := c.slotsOf(svc)
+	serviceHasData := slices.ContainsFunc(all, func(cp *Copy) bool { return replicas.otherSlotHas(cp, t.Slot) })
 	var allowed, excluded []*Copy
 	for _, cp := range all {
+		ofOtherService := slices.ContainsFunc(c.Users(cp), func(u *store.Service) bool { return u.Id != svc.Id })
+		isTaken := replicas.otherSlotHas(cp, t.Slot) || ofOtherService && serviceHasData
+		if isTaken && c.likelihoodFor(cp, t.Slot) != usedByRenamedService {
+			continue
+		}
 		node := c.tx.Node(cp.Node)
-		used := slices.ContainsFunc(c.Users(cp), func(u *store.Service) bool { return u.Id != svc.Id })
-		switch {
-		case rank(cp) < 2 && (others.take(cp, t.Slot) || used && hasData):
-		case node == nil || c.fits(svc.Revs[t.Revision], node):
+		if node == nil || c.fits(svc.Revs[t.Revision], node) {
 			allowed = append(allowed, cp)
-		case !used && !hasData:
+		} else if !ofOtherService && !serviceHasData {
 			excluded = append(excluded, cp)
 		}
 	}
+	// If the service's constraints rule out its only data, the task waits for that instead of starting empty.
 	if allowed == nil {
 		allowed = excluded
 	}
-	best := 0
+	best := neverUsed
 	for _, cp := range allowed {
-		best = max(best, rank(cp))
+		best = max(best, c.likelihoodFor(cp, t.Slot))
 	}
-	return slices.DeleteFunc(allowed, func(cp *Copy) bool { return rank(cp) < best })
+	return slices.DeleteFunc(allowed, func(cp *Copy) bool { return c.likelihoodFor(cp, t.Slot) < best })
 }
 
 // unnamedWithinReach keeps a slot with its unnamed volumes as long as their node takes its tasks. Many images declare one that holds nothing
@@ -181,8 +204,9 @@ func (c *Catalog) unnamedWithinReach(svc *store.Service, t *store.Task, needs []
 		}
 		for _, cp := range c.Data(n.Name) {
 			node := c.tx.Node(cp.Node)
-			if takesTasks(node) && c.fits(svc.Revs[t.Revision], node) && (options == nil || options[0].copies[0].Node == cp.Node) {
-				options = append(options, option{n.Name, []*Copy{cp}, true})
+			isWithOthers := options == nil || options[0].copies[0].Node == cp.Node
+			if isWithOthers && takesTasks(node) && c.fits(svc.Revs[t.Revision], node) {
+				options = append(options, option{name: n.Name, copies: []*Copy{cp}, own: true})
 				break
 			}
 		}
@@ -190,8 +214,8 @@ func (c *Catalog) unnamedWithinReach(svc *store.Service, t *store.Task, needs []
 	return options
 }
 
-// unheard returns why a volume that is not known may exist all the same, "" if it cannot.
-func (c *Catalog) unheard(name string) string {
+// whyMayExist returns why a volume that is not known may exist all the same, "" if it cannot.
+func (c *Catalog) whyMayExist(name string) string {
 	if c.tx.Cluster().GetGeneration() == 0 {
 		return ""
 	}
@@ -231,8 +255,8 @@ func (c *Catalog) slotsOf(svc *store.Service) *slots {
 	return s
 }
 
-// take reports whether another slot than this one has a copy, or is about to start on it.
-func (s *slots) take(cp *Copy, slot uint64) bool {
+// otherSlotHas reports whether another slot than this one has a copy, or is about to start on it.
+func (s *slots) otherSlotHas(cp *Copy, slot uint64) bool {
 	other := func(o uint64) bool { return o != slot && s.exist[o] }
 	return slices.ContainsFunc(cp.Users[s.service], other) || slices.ContainsFunc(s.assigned[cp.Node], other)
 }
@@ -242,7 +266,10 @@ func (c *Catalog) Stays(svc *store.Service, t *store.Task) bool {
 	if t.Slot == 0 || roams(svc) {
 		return false
 	}
-	return grouped(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 || slices.ContainsFunc(Needs(svc.Revs[t.Revision], svc.Id, t.Slot), func(n Need) bool {
+	if grouped(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(Needs(svc.Revs[t.Revision], svc.Id, t.Slot), func(n Need) bool {
 		cp := c.On(n.Name, t.NodeID)
 		return cp != nil && slices.Contains(cp.Users[svc.Name], t.Slot)
 	})

@@ -14,7 +14,7 @@ import (
 // the state had for the volume, 0 if it had none.
 func (c *Catalog) presume(cp *Copy, lastKnown uint64) {
 	generation := c.tx.Cluster().GetGeneration()
-	firstReport := generation != 0 && heard.Get(c.tx, cp.Node).Value.Generation != generation
+	firstReport := generation != 0 && lastReports.Get(c.tx, cp.Node).Value.Generation != generation
 	if firstReport && cp.Stamp.Generation > max(1, lastKnown) {
 		cp.PresumedSince = max(1, lastKnown)
 	}

@@ -16,8 +16,9 @@ const maxChanged = 200
 // Report takes in all that a node has. Unless done, it has stopped at a bound: commit the changes and call it again on a new view.
 func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bool) {
 	answer := &volumepb.Answer{}
-	hearing := hearing{c.tx.Cluster().GetGeneration()}
-	before := heard.Get(c.tx, r.NodeId)
+	before := lastReports.Get(c.tx, r.NodeId)
+	// Until a node's first report, its homes are all that is known of its volumes. They become records first, so that the report can
+	// show one of them to be missing.
 	if before.Version == 0 && c.adoptHomesOn(r.NodeId) {
 		return nil, false
 	}
@@ -48,14 +49,25 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		answer.Again = answer.Again || cp.State == volume.Missing || c.twin(cp) != nil
 	}
 	for _, id := range r.Anonymous {
-		if t := c.tx.Task(id); t != nil && t.Desired == api.TaskRunning && c.tx.Service(t.ServiceID) != nil && KeepsUnnamed(c.tx.Service(t.ServiceID).Spec) {
+		if c.slotKeepsUnnamed(id) {
 			answer.KeepUnnamed = append(answer.KeepUnnamed, id)
 		}
 	}
-	if before.Version == 0 || before.Value != hearing {
-		c.more = append(c.more, heard.Put(r.NodeId, hearing))
+	current := lastReport{Generation: c.tx.Cluster().GetGeneration()}
+	if before.Version == 0 || before.Value != current {
+		c.more = append(c.more, lastReports.Put(r.NodeId, current))
 	}
 	return answer, true
+}
+
+// slotKeepsUnnamed reports whether a task is meant to run, and its slot keeps the task's anonymous volumes.
+func (c *Catalog) slotKeepsUnnamed(taskID string) bool {
+	t := c.tx.Task(taskID)
+	if t == nil || t.Desired != api.TaskRunning {
+		return false
+	}
+	svc := c.tx.Service(t.ServiceID)
+	return svc != nil && KeepsUnnamed(svc.Spec)
 }
 
 // mayStandIn reports whether a copy may be all that is left of a volume which services use and cannot reach.
@@ -75,7 +87,7 @@ func (c *Catalog) forget(node string, removed []*volumepb.Stamp) {
 
 // is reports whether data with a stamp is this copy.
 func (c *Copy) is(s Stamp) bool {
-	return c.Unchecked || s == c.Stamp || c.Before != nil && s == *c.Before
+	return c.Unchecked || s == c.Stamp || c.awaits(s)
 }
 
 // bindRunning adopts tasks that were started without a claim, by an older version or under a state that was replaced.
@@ -106,7 +118,8 @@ func appendStamp(stamps []*volumepb.Stamp, cp *Copy, f *volumepb.Found) []*volum
 func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	found := Stamp{f.Id, f.Generation}
 	cp := c.On(f.Name, node)
-	if cp != nil && !cp.counts() && !cp.is(found) { // it was replaced, and nobody needed it
+	// Other data has replaced a copy that nobody needed, so nothing is missing and the record begins anew.
+	if cp != nil && !cp.counts() && !cp.is(found) {
 		cp = nil
 	}
 	switch {
@@ -124,6 +137,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 		cp.Other = false
 		c.presume(cp, lastKnown)
 	default:
+		// The node has other data under this name. Tasks must not take that for theirs.
 		cp.State = volume.Missing
 		cp.Other = true
 		c.put(cp)

@@ -158,6 +158,11 @@ func (d *Disk) Nodes(tx store.ReadTx) (ids []string) {
 	return ids
 }
 
+// InUse reports whether the node has the volume or is about to get it. In all other states it is losing the volume.
+func (a *Attachment) InUse() bool {
+	return a.State == docker.StatePending || a.State == docker.StatePublished
+}
+
 // Live returns the tasks of an attachment that have not ended, by id.
 func (a *Attachment) Live(tx store.ReadTx) (list []*store.Task) {
 	for _, id := range slices.Sorted(maps.Keys(a.Tasks)) {
@@ -170,11 +175,18 @@ func (a *Attachment) Live(tx store.ReadTx) (list []*store.Task) {
 
 // Holds reports whether the node of an attachment runs a task with the volume, or is about to. What a silent node was told to stop does not count.
 func (d *Disk) Holds(tx store.ReadTx, a *Attachment) bool {
-	if slices.ContainsFunc(a.Live(tx), func(t *store.Task) bool { return t.Desired <= api.TaskRunning || isUp(tx.Node(a.Node)) }) {
-		return true
+	nodeIsUp := isUp(tx.Node(a.Node))
+	for _, t := range a.Live(tx) {
+		if nodeIsUp || t.Desired <= api.TaskRunning {
+			return true
+		}
 	}
-	return a.State == docker.StatePublished && isUp(tx.Node(a.Node)) && slices.ContainsFunc(tx.TasksByNode(a.Node), func(t *store.Task) bool {
-		return t.Live() && t.Desired <= api.TaskRunning && slices.ContainsFunc(Wants(tx, t), func(w Want) bool { return d.Serves(w) })
+	if !nodeIsUp || a.State != docker.StatePublished {
+		return false
+	}
+	// The volume stays attached for a task that is placed on the node and has not asked for it yet.
+	return slices.ContainsFunc(tx.TasksByNode(a.Node), func(t *store.Task) bool {
+		return t.Live() && t.Desired <= api.TaskRunning && slices.ContainsFunc(Wants(tx, t), d.Serves)
 	})
 }
 

@@ -52,7 +52,8 @@ func (d *Disk) Serves(w Want) bool {
 // find returns the volume of a mount, or why no task starts with it.
 func find(tx store.ReadTx, w Want) (doc store.Document[Disk], wait Wait) {
 	if w.Name != "" {
-		if doc = Disks.Get(tx, w.Name); doc.Version == 0 {
+		doc = Disks.Get(tx, w.Name)
+		if doc.Version == 0 {
 			return doc, Wait{Volume: w.Name, Why: fmt.Sprintf(`there is no cluster volume %s: create it with "skein volume create --driver DRIVER --type mount %[1]s"`, w.Name)}
 		}
 	} else {
@@ -153,9 +154,13 @@ func PlaceOf(tx store.ReadTx, t *store.Task) (p Place) {
 
 // keptOn returns the node that a volume for one node stays on, "" if it is free to go. One that takes no tasks will let go of it.
 func (d *Disk) keptOn(tx store.ReadTx) string {
+	if d.Access().Scope != docker.ScopeSingleNode {
+		return ""
+	}
 	for _, a := range d.Attachments {
 		n := tx.Node(a.Node)
-		if d.Access().Scope == docker.ScopeSingleNode && a.State != StateFenced && isUp(n) && n.Availability == "active" && len(a.Live(tx)) > 0 {
+		takesTasks := isUp(n) && n.Availability == "active"
+		if takesTasks && a.State != StateFenced && len(a.Live(tx)) > 0 {
 			return a.Node
 		}
 	}
@@ -166,23 +171,27 @@ func (d *Disk) keptOn(tx store.ReadTx) string {
 func (d *Disk) inTheWay(tx store.ReadTx, t *store.Task, writes bool) (*Attachment, *store.Task) {
 	sharing := d.Access().Sharing
 	clashes := func(otherWrites bool) bool {
-		return sharing == docker.SharingNone || sharing == docker.SharingOneWriter && writes && otherWrites
+		bothWrite := writes && otherWrites
+		return sharing == docker.SharingNone || sharing == docker.SharingOneWriter && bothWrite
 	}
 	for _, a := range d.Attachments {
 		if a.State == StateFenced {
-			continue
+			continue // Its node cannot write any more.
 		}
 		live := slices.DeleteFunc(a.Live(tx), func(o *store.Task) bool { return o.ID == t.ID })
 		if i := slices.IndexFunc(live, func(o *store.Task) bool { return clashes(a.Tasks[o.ID]) }); i >= 0 {
 			return a, live[i]
 		}
+		// Another node may write without a live task: until it has unmounted the volume, or with a task that the managers have given up
+		// while the node is silent.
+		mayStillWrite := len(live) == 0 || !isUp(tx.Node(a.Node)) && a.hadWriter()
 		switch {
 		case a.Node == t.NodeID:
 		case d.Access().Scope == docker.ScopeSingleNode && len(live) > 0:
 			return a, live[0]
 		case d.Access().Scope == docker.ScopeSingleNode:
 			return a, nil
-		case clashes(true) && (len(live) == 0 || !isUp(tx.Node(a.Node)) && a.hadWriter()): // the managers may have given up a task that still runs
+		case mayStillWrite && clashes(true):
 			return a, nil
 		}
 	}
@@ -217,14 +226,17 @@ func Use(tx store.ReadTx, t *store.Task, start bool, unmounted []string, held fu
 			return Decision{Wait: wait}
 		}
 		if docs[doc.Name] == nil {
-			docs[doc.Name], names = &doc, append(names, doc.Name)
+			docs[doc.Name] = &doc
+			names = append(names, doc.Name)
 		}
-		out.Disks, writes[doc.Name] = append(out.Disks, &docs[doc.Name].Value), writes[doc.Name] || w.Writes
+		out.Disks = append(out.Disks, &docs[doc.Name].Value)
+		writes[doc.Name] = writes[doc.Name] || w.Writes
 	}
 	if !start {
 		return out
 	}
-	for _, name := range names { // all or none, or two tasks could each hold what the other waits for
+	// A task gets all of its volumes or none. Otherwise two tasks could each hold what the other waits for.
+	for _, name := range names {
 		d := &docs[name].Value
 		if wait := held(d); wait != "" {
 			return Decision{Wait: d.blocked("cluster volume %s: %s", name, wait)}
@@ -245,17 +257,19 @@ func Use(tx store.ReadTx, t *store.Task, start bool, unmounted []string, held fu
 	return out
 }
 
+// refuse returns why a task cannot have the volume now. The zero value means that it can.
 func (d *Disk) refuse(tx store.ReadTx, t *store.Task, writes bool) (out Decision) {
 	a, other := d.inTheWay(tx, t, writes)
 	switch own := d.On(t.NodeID); {
-	case a == nil && own != nil && own.State != docker.StatePending && own.State != docker.StatePublished:
+	case a == nil && own != nil && !own.InUse():
 		out.Wait = d.busy("cluster volume %s is being unmounted on node %s", d.Name, hostname(tx, own.Node))
 	case a == nil:
 	case other == nil || other.Desired > api.TaskRunning:
 		out.Wait = d.busy("cluster volume %s is not detached from node %s yet", d.Name, hostname(tx, a.Node))
 	default:
 		out.Wait = d.blocked("task %s on node %s has cluster volume %s, whose scope is %s and whose sharing is %s", other.ID, hostname(tx, a.Node), d.Name, d.Access().Scope, d.Access().Sharing)
-		if t.Slot != 0 && a.Node != t.NodeID && d.keptOn(tx) == a.Node { // both were placed before either had it
+		// Both tasks were placed before either had the volume. The successor of this one will be placed beside the other.
+		if t.Slot != 0 && a.Node != t.NodeID && d.keptOn(tx) == a.Node {
 			out.Changes = Stop(t.ID)
 		}
 	}

@@ -42,6 +42,7 @@ func (h History) PlanRetention(k Keeping) Retention {
 		isCounted := k.countCovers(p, newer[line])
 		switch {
 		case k.ageCovers(p), isCounted && inUse[line]:
+			// It stays because the setting says so.
 		case isCounted, isNewest, isLastVerified:
 			plan.Spared = append(plan.Spared, p)
 		default:
@@ -62,7 +63,10 @@ func (h History) lineWith(p volume.Point) string {
 		return lineOf(p)
 	}
 	for _, whole := range h {
-		if whole.Missing == 0 && whole.Node == p.Node && whole.Has(p.Names()...) && !diverged(whole, p) {
+		if whole.Missing != 0 || whole.Node != p.Node {
+			continue
+		}
+		if whole.Has(p.Names()...) && !diverged(whole, p) {
 			return lineOf(whole)
 		}
 	}

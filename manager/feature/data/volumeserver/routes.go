@@ -60,7 +60,8 @@ func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*sto
 				return
 			}
 		}
-		name, stack, asked := r.Query.Get("name"), r.Query.Get("stack"), map[string]bool{}
+		name, stack := r.Query.Get("name"), r.Query.Get("stack")
+		asked := map[string]bool{}
 		list = []volume.Volume{}
 		all := c.List()
 		for _, describe := range s.Describe {
@@ -68,13 +69,17 @@ func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*sto
 		}
 		for _, v := range all {
 			v.Copies = slices.DeleteFunc(v.Copies, func(cp volume.Copy) bool { return only != nil && cp.NodeID != only.Id })
-			if name != "" && v.Name != name || stack != "" && v.Stack != stack || only != nil && (len(v.Copies) == 0 || v.Kind == volume.Cluster) {
+			otherName := name != "" && v.Name != name
+			otherStack := stack != "" && v.Stack != stack
+			otherNode := only != nil && (len(v.Copies) == 0 || v.Kind == volume.Cluster)
+			if otherName || otherStack || otherNode {
 				continue
 			}
 			list = append(list, v)
 			for _, cp := range v.Copies {
 				if n := tx.Node(cp.NodeID); !asked[cp.NodeID] && swarm.NodeState(n.GetStatus().GetState()) == swarm.NodeStateReady {
-					asked[cp.NodeID], nodes = true, append(nodes, n)
+					asked[cp.NodeID] = true
+					nodes = append(nodes, n)
 				}
 			}
 		}
@@ -211,8 +216,9 @@ func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outco
 			return err
 		}
 		out = volume.Outcome{Node: cp.Hostname, NodeID: cp.Node}
-		if node = c.Holder(cp); node != nil {
-			return nil
+		node = c.Holder(cp)
+		if node != nil {
+			return nil // The record goes when the node reports that it has deleted the data.
 		}
 		return c.Forget(cp, r.Force)
 	})
