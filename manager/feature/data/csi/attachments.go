@@ -16,36 +16,59 @@ import (
 	"skein/runtime/errkind"
 )
 
-// nextOf returns what is to be done for an attachment, if anything.
-func nextOf(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) (kind string, run func(*step, context.Context) error) {
-	n := tx.Node(a.Node)
-	up, inUse := feature.IsReady(n), a.State == docker.StatePending || a.State == docker.StatePublished
+// nextStep returns what is to be done for an attachment. run is nil if nothing is.
+func nextStep(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) (kind string, run func(*step, context.Context) error) {
 	switch {
 	case d.Info == nil:
-	case inUse && d.ClusterVolumeSpec.Availability == docker.AvailabilityDrain && running(tx, a) != nil:
+		return "", nil // The driver has not created the volume yet.
+	case a.InUse():
+		return nextStepInUse(tx, d, a)
+	}
+	return nextStepOfRelease(tx, a)
+}
+
+// nextStepInUse is nextStep for a node that has the volume, or is about to get it.
+func nextStepInUse(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) (kind string, run func(*step, context.Context) error) {
+	node := tx.Node(a.Node)
+	switch {
+	case d.ClusterVolumeSpec.Availability == docker.AvailabilityDrain && tasksToRun(tx, a) != nil:
 		return "drain", (*step).drain
-	case inUse && (n == nil || !d.Holds(tx, a)):
+	case node == nil || !d.Holds(tx, a):
 		return "release", (*step).release
-	case a.State == docker.StatePending && up:
+	case !feature.IsReady(node):
+		// A silent node keeps the volume until the orchestrator has given up its tasks.
+		return "", nil
+	case a.State == docker.StatePending:
 		return "attach", (*step).attach
-	case a.State == docker.StatePublished && up && leaseChanges(tx, d, a) != nil:
+	case leaseChanges(tx, d, a) != nil:
 		return "lease", (*step).updateLease
-	case a.State == docker.StatePublished && up && a.Grown < d.Grown:
+	case a.Grown < d.Grown:
 		return "grow", (*step).growOnNode
-	case inUse:
-	case a.State == disks.StateFenced && n == nil:
-		return "forget", (*step).forget
-	case a.State != docker.StatePendingUnpublish && up:
-		return "unmount", (*step).unmount
+	}
+	return "", nil
+}
+
+// nextStepOfRelease is nextStep for a node that is losing the volume.
+func nextStepOfRelease(tx store.ReadTx, a *disks.Attachment) (kind string, run func(*step, context.Context) error) {
+	node := tx.Node(a.Node)
+	isRemoved := node == nil
+	isDown := node.GetStatus().GetState() == "down"
+	switch {
 	case a.State == docker.StatePendingUnpublish:
+		// The node has unmounted the volume, so the detach is safe whatever has become of the node.
 		return "detach", (*step).detach
-	case a.State == docker.StatePendingNodeUnpublish && (n == nil || n.Status.GetState() == "down"):
+	case feature.IsReady(node):
+		return "unmount", (*step).unmount
+	case a.State == disks.StateFenced && isRemoved:
+		return "forget", (*step).forget
+	case a.State == docker.StatePendingNodeUnpublish && (isRemoved || isDown):
 		return "fence", (*step).fence
 	}
 	return "", nil
 }
 
-func running(tx store.ReadTx, a *disks.Attachment) (ids []string) {
+// tasksToRun returns the tasks of an attachment that have neither ended nor been told to.
+func tasksToRun(tx store.ReadTx, a *disks.Attachment) (ids []string) {
 	for _, t := range a.Live(tx) {
 		if t.Desired <= api.TaskRunning {
 			ids = append(ids, t.ID)
@@ -67,7 +90,7 @@ func (s *step) advance(ctx context.Context, f func(store.WriteTx, *disks.Disk, *
 
 func (s *step) drain(ctx context.Context) error {
 	return s.advance(ctx, func(tx store.WriteTx, _ *disks.Disk, a *disks.Attachment) error {
-		tx.Add(disks.Stop(running(tx, a)...)...)
+		tx.Add(disks.Stop(tasksToRun(tx, a)...)...)
 		return nil
 	})
 }
@@ -82,7 +105,7 @@ func (s *step) release(ctx context.Context) error {
 	})
 }
 
-// vacate unmounts whatever the node has of the volume, and returns its directories.
+// vacate unmounts whatever the node has of the volume, and returns its directories. What the driver does not know counts as unmounted.
 func (s *step) vacate(ctx context.Context) (paths *volumepb.Paths, _ error) {
 	node, can, err := s.nodeClient()
 	if err != nil {
@@ -92,18 +115,25 @@ func (s *step) vacate(ctx context.Context) (paths *volumepb.Paths, _ error) {
 		paths, err = c.Vacate(ctx, wire(s.disk))
 		return err
 	})
+	if err != nil || !paths.Mounted {
+		return paths, ignoreNotFound(err)
+	}
 	id := s.disk.Info.VolumeID
-	if err == nil && paths.Mounted {
-		if _, err = node.NodeUnpublishVolume(ctx, &spec.NodeUnpublishVolumeRequest{VolumeId: id, TargetPath: paths.Target}); can.Stages && (err == nil || refusedWith(err, codes.NotFound)) {
-			_, err = node.NodeUnstageVolume(ctx, &spec.NodeUnstageVolumeRequest{VolumeId: id, StagingTargetPath: paths.Staging})
-		}
+	_, err = node.NodeUnpublishVolume(ctx, &spec.NodeUnpublishVolumeRequest{VolumeId: id, TargetPath: paths.Target})
+	if ignoreNotFound(err) == nil && can.Stages {
+		_, err = node.NodeUnstageVolume(ctx, &spec.NodeUnstageVolumeRequest{VolumeId: id, StagingTargetPath: paths.Staging})
 	}
-	if refusedWith(err, codes.NotFound) {
-		err = nil
-	}
-	return paths, err
+	return paths, ignoreNotFound(err)
 }
 
+func ignoreNotFound(err error) error {
+	if refusedWith(err, codes.NotFound) {
+		return nil
+	}
+	return err
+}
+
+// attach has the driver attach the volume to the node and mount it there. Each call may be repeated.
 func (s *step) attach(ctx context.Context) error {
 	controller, can, err := s.controllerClient()
 	if err != nil {
@@ -114,20 +144,26 @@ func (s *step) attach(ctx context.Context) error {
 		return err
 	}
 	paths, err := s.vacate(ctx)
-	if err == nil {
-		err = s.advance(ctx, func(_ store.WriteTx, _ *disks.Disk, a *disks.Attachment) error {
-			a.PluginNode = onNode.ID
-			a.NeedsDetach = can.Attaches
-			return nil
-		})
-	}
-	info, published := s.disk.Info, &spec.ControllerPublishVolumeResponse{}
-	if err == nil && can.Attaches {
-		published, err = controller.ControllerPublishVolume(ctx, &spec.ControllerPublishVolumeRequest{VolumeId: info.VolumeID, NodeId: onNode.ID,
-			VolumeCapability: s.capability(), Secrets: s.secrets, VolumeContext: info.VolumeContext})
-	}
 	if err != nil {
 		return err
+	}
+	// This is recorded before the call. If the answer is lost, the volume may be attached all the same, and must be detached later.
+	err = s.advance(ctx, func(_ store.WriteTx, _ *disks.Disk, a *disks.Attachment) error {
+		a.PluginNode = onNode.ID
+		a.NeedsDetach = can.Attaches
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	info := s.disk.Info
+	published := &spec.ControllerPublishVolumeResponse{}
+	if can.Attaches {
+		published, err = controller.ControllerPublishVolume(ctx, &spec.ControllerPublishVolumeRequest{VolumeId: info.VolumeID, NodeId: onNode.ID,
+			VolumeCapability: s.capability(), Secrets: s.secrets, VolumeContext: info.VolumeContext})
+		if err != nil {
+			return err
+		}
 	}
 	r := &spec.NodePublishVolumeRequest{VolumeId: info.VolumeID, PublishContext: published.PublishContext, TargetPath: paths.Target, VolumeCapability: s.capability(),
 		Readonly: s.disk.Access().Sharing == docker.SharingReadOnly, Secrets: s.secrets, VolumeContext: info.VolumeContext}
@@ -143,7 +179,10 @@ func (s *step) attach(ctx context.Context) error {
 		return err
 	}
 	return s.advance(ctx, func(tx store.WriteTx, d *disks.Disk, a *disks.Attachment) error {
-		a.State, a.Context, a.Staging, a.Target = docker.StatePublished, r.PublishContext, r.StagingTargetPath, r.TargetPath
+		a.State = docker.StatePublished
+		a.Context = r.PublishContext
+		a.Staging = r.StagingTargetPath
+		a.Target = r.TargetPath
 		a.NeverPublished = false
 		tx.Add(leaseChanges(tx, d, a)...)
 		return nil
@@ -206,7 +245,7 @@ func (s *step) unpublish(ctx context.Context, reason spec.ControllerUnpublishVol
 // detach follows the node's unmount, so a volume or a node that the driver no longer knows is no obstacle.
 func (s *step) detach(ctx context.Context) error {
 	err := s.unpublish(ctx, spec.ControllerUnpublishVolumeRequest_NODE_CLEANUP_SUCCEEDED)
-	if err != nil && !refusedWith(err, codes.NotFound) {
+	if ignoreNotFound(err) != nil {
 		return err
 	}
 	return s.forget(ctx)

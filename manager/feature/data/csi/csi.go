@@ -57,7 +57,7 @@ func (s *Server) Feature() feature.Feature {
 }
 
 func (s *Server) plan(tx store.ReadTx) []feature.Job {
-	jobs := append(s.planPlugins(tx), s.planWishes(tx)...)
+	jobs := append(s.planPlugins(tx), s.planRequests(tx)...)
 	for _, name := range disks.Disks.Names(tx, "") {
 		_ = store.Try(func() { // one that does not decode must not stop the others; lists say so
 			d := disks.Disks.Get(tx, name).Value
@@ -77,7 +77,8 @@ func (s *Server) commit(ctx context.Context, f func(store.WriteTx) error) (err e
 			refused = f(tx)
 			return refused
 		})
-		if refused != nil || !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) {
+		lostRace := errdefs.IsConflict(err) || errdefs.IsAlreadyExists(err)
+		if refused != nil || !lostRace {
 			break
 		}
 	}
@@ -99,8 +100,8 @@ func (s *Server) update(ctx context.Context, name string, f func(store.WriteTx, 
 	})
 }
 
-// held returns why the attachments of a volume must stay as they are, "" if they need not.
-func held(tx store.ReadTx, d *disks.Disk) string {
+// whyHeld returns why the attachments of a volume must stay as they are, "" if they need not.
+func whyHeld(tx store.ReadTx, d *disks.Disk) string {
 	switch {
 	case feature.Held(tx, d.Generation):
 		return feature.HeldAdvice
@@ -121,7 +122,7 @@ func (s *Server) Use(ctx context.Context, r *volumepb.UseRequest) (answer *volum
 			answer = &volumepb.UseAnswer{Wait: "the task is to end"}
 			return nil
 		}
-		decision := disks.Use(tx, t, r.Start, r.Unmounted, func(d *disks.Disk) string { return held(tx, d) })
+		decision := disks.Use(tx, t, r.Start, r.Unmounted, func(d *disks.Disk) string { return whyHeld(tx, d) })
 		answer = &volumepb.UseAnswer{Wait: decision.Wait.Why}
 		for _, d := range decision.Disks {
 			answer.Disks = append(answer.Disks, wire(d))

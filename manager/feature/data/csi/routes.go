@@ -35,7 +35,7 @@ func describe(tx store.ReadTx, doc store.Document[disks.Disk]) docker.Volume {
 	return v
 }
 
-func problemOf(tx store.ReadTx, d *disks.Disk) string { return cmp.Or(held(tx, d), d.Error) }
+func problemOf(tx store.ReadTx, d *disks.Disk) string { return cmp.Or(whyHeld(tx, d), d.Error) }
 
 // find takes a name or an id.
 func find(tx store.ReadTx, ref string) (store.Document[disks.Disk], error) {
@@ -147,8 +147,8 @@ func (s *Server) remove(ctx context.Context, r feature.Request) (struct{}, error
 			return errkind.Conflict("remove %s: volume is in use by a task that has not ended yet", d.Name)
 		case r.Query.Get("force") == "1":
 			forget(tx, doc)
-		case held(tx, d) != "":
-			return errkind.Precondition("remove %s: %s", d.Name, held(tx, d))
+		case whyHeld(tx, d) != "":
+			return errkind.Precondition("remove %s: %s", d.Name, whyHeld(tx, d))
 		default:
 			d.Deleting, d.Error = true, ""
 			tx.Add(disks.Disks.Expect(doc.Name, doc.Version), disks.Disks.Put(doc.Name, *d))

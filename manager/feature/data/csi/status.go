@@ -67,7 +67,7 @@ func eachWait(tx store.ReadTx, f func(svc *store.Service, name, why string)) {
 			if t.NodeID == "" {
 				wait = placement.DiskPlace(tx, t).Wait
 			} else {
-				wait = disks.Use(tx, t, true, nil, func(d *disks.Disk) string { return held(tx, d) }).Wait
+				wait = disks.Use(tx, t, true, nil, func(d *disks.Disk) string { return whyHeld(tx, d) }).Wait
 			}
 			if wait.Why != "" && !wait.Passes {
 				f(svc, wait.Volume, wait.Why)

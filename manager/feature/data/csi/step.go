@@ -36,7 +36,9 @@ func (s *Server) planDisk(tx store.ReadTx, d *disks.Disk) (jobs []feature.Job) {
 			job.Nodes = []string{st.controller.Node}
 		}
 		if a != nil {
-			if job.Kind += " " + a.Node; feature.IsReady(tx.Node(a.Node)) {
+			job.Kind += " " + a.Node
+			// A job is cancelled when one of its nodes is not up, and a fence is for such a node.
+			if feature.IsReady(tx.Node(a.Node)) {
 				job.Nodes = append(job.Nodes, a.Node)
 			}
 		}
@@ -45,19 +47,21 @@ func (s *Server) planDisk(tx store.ReadTx, d *disks.Disk) (jobs []feature.Job) {
 	switch {
 	case feature.Held(tx, d.Generation):
 		return nil
-	case held(tx, d) != "":
+	case whyHeld(tx, d) != "":
 		add("search", nil, (*step).search)
 		return jobs
 	}
 	for _, a := range d.Attachments {
-		if kind, run := nextOf(tx, d, a); run != nil {
+		if kind, run := nextStep(tx, d, a); run != nil {
 			add(kind, a, run)
 		}
 	}
+	isAttached := slices.ContainsFunc(d.Attachments, func(a *disks.Attachment) bool { return a.State != disks.StateFenced })
 	switch {
-	case d.Deleting && !slices.ContainsFunc(d.Attachments, func(a *disks.Attachment) bool { return a.State != disks.StateFenced }):
+	case d.Deleting && !isAttached:
 		add("delete", nil, (*step).delete)
 	case d.Deleting:
+		// The nodes must give it up first.
 	case d.Info == nil:
 		add("create", nil, (*step).create)
 	case tooSmall(d):
@@ -69,7 +73,7 @@ func (s *Server) planDisk(tx store.ReadTx, d *disks.Disk) (jobs []feature.Job) {
 func (s *Server) newStep(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) *step {
 	st := &step{Server: s, disk: d, at: a}
 	for _, p := range disks.Running(tx, d.Driver, "") {
-		if p.Controller != nil && (st.controller == nil || suits(tx, d, p) > suits(tx, d, *st.controller)) {
+		if p.Controller != nil && (st.controller == nil || controllerRank(tx, d, p) > controllerRank(tx, d, *st.controller)) {
 			st.controller = &p
 		}
 		if p.OnNode != nil && a != nil && p.Node == a.Node {
@@ -81,13 +85,14 @@ func (s *Server) newStep(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) *s
 		if st.secrets == nil {
 			st.secrets = map[string]string{}
 		}
-		st.secrets[ref.Key], st.unready = string(secret.GetData()), cmp.Or(st.unready, err)
+		st.secrets[ref.Key] = string(secret.GetData())
+		st.unready = cmp.Or(st.unready, err)
 	}
 	return st
 }
 
-// suits ranks the controllers of a volume. A driver for the nodes' own disks has one on each node, and that knows only the volumes there.
-func suits(tx store.ReadTx, d *disks.Disk, p disks.Plugin) (rank int) {
+// controllerRank says how well a controller suits a volume. A driver for the nodes' own disks has one on each node, and that knows only the volumes there.
+func controllerRank(tx store.ReadTx, d *disks.Disk, p disks.Plugin) (rank int) {
 	if p.OnNode != nil && d.Reaches(p.OnNode.Topology) {
 		rank += 2
 	}

@@ -118,10 +118,14 @@ func (s *step) create(ctx context.Context) error {
 func (s *step) delete(ctx context.Context) (err error) {
 	d := s.disk
 	if d.Info == nil && d.Asked {
-		if d.Info, err = s.provide(ctx); err != nil && !refusedWith(err, codes.InvalidArgument, codes.OutOfRange, codes.ResourceExhausted) {
+		d.Info, err = s.provide(ctx)
+		// A driver that refuses the request now has not created the volume before either.
+		neverCreated := refusedWith(err, codes.InvalidArgument, codes.OutOfRange, codes.ResourceExhausted)
+		if err != nil && !neverCreated {
 			return err
 		}
 	}
+	// Storage that a person has brought along is only forgotten.
 	if d.Info != nil && existing(d) == "" {
 		client, _, err := s.controllerClient()
 		if err == nil {
@@ -166,7 +170,8 @@ func (s *step) grow(ctx context.Context) error {
 		return err
 	}
 	return s.update(ctx, s.disk.Name, func(_ store.WriteTx, d *disks.Disk) error {
-		if d.Info.CapacityBytes = max(grown.CapacityBytes, s.size().RequiredBytes); grown.NodeExpansionRequired {
+		d.Info.CapacityBytes = max(grown.CapacityBytes, s.size().RequiredBytes)
+		if grown.NodeExpansionRequired {
 			d.Grown = d.Info.CapacityBytes
 		}
 		return nil
@@ -177,7 +182,9 @@ func (s *step) grow(ctx context.Context) error {
 // so it is taken from each before a task gets it.
 func (s *step) search(ctx context.Context) error {
 	return s.update(ctx, s.disk.Name, func(tx store.WriteTx, d *disks.Disk) error {
-		d.Generation, d.Deleting = tx.Cluster().GetGeneration(), false // the name may have been given to new data since
+		d.Generation = tx.Cluster().GetGeneration()
+		// A deletion from before the backup is dropped, because the name may have been given to new data since.
+		d.Deleting = false
 		d.Asked = d.Asked || existing(d) == ""
 		plugins := disks.Plugins.List(tx, d.Driver+"/")
 		attaches := slices.ContainsFunc(plugins, func(p store.Document[disks.Plugin]) bool {

@@ -14,21 +14,22 @@ import (
 	"skein/manager/volumes/disks"
 )
 
-// planWishes carries out what services ask for: the volumes that they declare, and one of a group for each slot.
-func (s *Server) planWishes(tx store.ReadTx) []feature.Job {
-	if wishes(tx) == nil {
+// planRequests carries out what services ask for: the volumes that they declare, and one of a group for each slot.
+func (s *Server) planRequests(tx store.ReadTx) []feature.Job {
+	if firstOpenRequest(tx) == nil {
 		return nil
 	}
 	return []feature.Job{{Kind: "volumes of services", Names: []string{"/"}, Run: func(ctx context.Context) error {
 		return s.commit(ctx, func(tx store.WriteTx) error {
-			tx.Add(wishes(tx)...)
+			tx.Add(firstOpenRequest(tx)...)
 			return nil
 		})
 	}}}
 }
 
-// wishes returns the changes for the first wish that is open. Each depends on those before it.
-func wishes(tx store.ReadTx) []*api.Change {
+// firstOpenRequest returns the changes for the first volume that a service asks for and does not have. It takes one at a time, because
+// which volume of a group is free depends on the changes before.
+func firstOpenRequest(tx store.ReadTx) []*api.Change {
 	for _, svc := range tx.Services() {
 		if len(volume.ClusterMounts(svc.Spec.TaskTemplate.ContainerSpec)) == 0 {
 			continue
@@ -69,6 +70,7 @@ func newDisk(tx store.ReadTx, r docker.CreateRequest) disks.Disk {
 	return disks.Disk{ID: api.TaskID(tx.Cluster().GetId(), 0, r.Name, 0), CreateRequest: r, Created: time.Now().UTC()}
 }
 
+// reserve gives the slot of a task a volume of the first group from which it needs one. It returns nil if none is needed or free.
 func reserve(tx store.ReadTx, t *store.Task) []*api.Change {
 	for _, w := range disks.Wants(tx, t) {
 		if w.Name != "" {
@@ -80,7 +82,8 @@ func reserve(tx store.ReadTx, t *store.Task) []*api.Change {
 		}
 		if name := disks.Choose(tx, all, w); name != "" {
 			doc := disks.Disks.Get(tx, name)
-			doc.Value.Slots = append(slices.DeleteFunc(doc.Value.Slots, func(s disks.Slot) bool { return tx.ServiceByName(s.Service) == nil }), w.Slot)
+			doc.Value.Slots = slices.DeleteFunc(doc.Value.Slots, func(s disks.Slot) bool { return tx.ServiceByName(s.Service) == nil })
+			doc.Value.Slots = append(doc.Value.Slots, w.Slot)
 			return []*api.Change{disks.Disks.Expect(name, doc.Version), disks.Disks.Put(name, doc.Value)}
 		}
 	}
