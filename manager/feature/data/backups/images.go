@@ -109,14 +109,14 @@ func (b *Backups) restoreImages(ctx context.Context, sel backup.Selection) (outc
 	if err := b.Store.View(func(tx store.ReadTx) { needed = images.OwnInUse(tx) }); err != nil || len(needed) == 0 {
 		return nil, err
 	}
-	shelves, cluster, err := b.shelves(sel)
+	opened, cluster, err := b.openTargets(sel)
 	if err != nil {
 		return nil, err
 	}
 	for _, img := range needed {
 		name := imageName(img, cluster)
 		err := errors.New("there is no target")
-		for _, s := range shelves {
+		for _, s := range opened {
 			if err = b.loadImage(ctx, s, name, sel.Key); err == nil {
 				break
 			}
@@ -130,7 +130,7 @@ func (b *Backups) restoreImages(ctx context.Context, sel backup.Selection) (outc
 	return outcomes, nil
 }
 
-func (b *Backups) loadImage(ctx context.Context, s shelf, name backup.Name, key string) error {
+func (b *Backups) loadImage(ctx context.Context, s openTarget, name backup.Name, key string) error {
 	return s.get(ctx, name, key, func(content io.Reader) error {
 		return b.nodes.Call(ctx, b.NodeID, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			stream, err := c.LoadImage(ctx)

@@ -126,14 +126,19 @@ func jobsOfPolicy(tx store.ReadTx, svc *store.Service, p backup.Policy) []*job {
 
 // isSavedWith reports whether two jobs of one service make one snapshot.
 func (j *job) isSavedWith(other *job) bool {
+	if j.Dump != nil || other.Dump != nil {
+		return false
+	}
 	sameTimes := j.Schedule == other.Schedule && j.Timezone == other.Timezone
-	return j.Dump == nil && other.Dump == nil && j.To == other.To && j.slot == other.slot && sameTimes
+	return sameTimes && j.To == other.To && j.slot == other.slot
 }
 
 // add takes a further volume. The volumes are paused and verified together, so any may say how.
 func (j *job) add(p backup.Policy) {
 	j.policies = append(j.policies, p)
-	j.Freeze, j.CheckTimeout, j.Verify = max(j.Freeze, p.Freeze), max(j.CheckTimeout, p.CheckTimeout), cmp.Or(j.Verify, p.Verify)
+	j.Freeze = max(j.Freeze, p.Freeze)
+	j.CheckTimeout = max(j.CheckTimeout, p.CheckTimeout)
+	j.Verify = cmp.Or(j.Verify, p.Verify)
 	if j.Check == nil {
 		j.Check = p.Check
 	}

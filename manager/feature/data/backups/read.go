@@ -26,7 +26,7 @@ func (b *Backups) Read(ctx context.Context, r backup.Get, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	c := found.shelves[point.Target]
+	c := found.opened[point.Target]
 	member := slices.IndexFunc(point.Members, func(m volume.Member) bool { return m.Name == r.Volumes[0] })
 	name := nameOf(point.Members[member])
 	inside := path.Join(backup.DataDir, path.Clean("/"+r.Path))

@@ -121,7 +121,8 @@ func (b *Backups) destination(r restoration, from volume.Point) (to volume.Outco
 		node := r.Node
 		isHeld := slices.ContainsFunc(targets.List(tx, ""), func(t store.Document[target]) bool { return t.Value.held(tx) })
 		if isHeld && node == "" {
-			if node, err = b.survivor(tx, catalog, r, from.Names()); err != nil {
+			node, err = b.nodeAfterRecovery(tx, catalog, r, from.Names())
+			if err != nil {
 				return
 			}
 		}
@@ -138,9 +139,9 @@ func (b *Backups) destination(r restoration, from volume.Point) (to volume.Outco
 	return to, adoptions, cmp.Or(undecodable, err)
 }
 
-// survivor returns a node of a recovered cluster on which the service of some volumes may run, this one if it can. The other nodes that a
-// restored state knows are gone, or in a drill the original's, unless they have reported since.
-func (b *Backups) survivor(tx store.ReadTx, catalog *volumes.Catalog, r restoration, names []string) (string, error) {
+// nodeAfterRecovery returns a node of a recovered cluster on which the service of some volumes may run, this one if it can. Any other node
+// must have reported since the recovery. Otherwise it is gone, or in a drill it belongs to the original cluster.
+func (b *Backups) nodeAfterRecovery(tx store.ReadTx, catalog *volumes.Catalog, r restoration, names []string) (string, error) {
 	svc := r.serviceOf(names)
 	if svc == nil || r.As != "" {
 		return b.NodeID, nil
@@ -187,7 +188,7 @@ func takesTasks(n *store.Node) bool { return feature.IsReady(n) && n.Availabilit
 
 // send has a node make volumes of a backup. The request has one volume for each member, in their order.
 func (b *Backups) send(ctx context.Context, node string, found survey, from volume.Point, request *backuppb.RestoreRequest, key string) (answer *backuppb.Restored, err error) {
-	s := found.shelves[from.Target]
+	s := found.opened[from.Target]
 	b.countRestores(s.Name, 1)
 	defer b.countRestores(s.Name, -1)
 	request.Repository = s.repository()

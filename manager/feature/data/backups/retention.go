@@ -13,7 +13,8 @@ import (
 // pruneEvery is how often a repository of restic is made to free space, which reads all of its index.
 const pruneEvery = 24 * time.Hour
 
-// expire is called after a good run only, which began at since. It leaves alone what other clusters have put there.
+// expire removes the backups that retention no longer covers. It is called only after a good run, which began at since, so failures never
+// use up the last backups. It leaves alone what other clusters have put in the target.
 func (s *saver) expire(ctx context.Context, since time.Time) (spared backup.Spared, err error) {
 	var old []string
 	if s.job.isState() {
@@ -24,22 +25,30 @@ func (s *saver) expire(ctx context.Context, since time.Time) (spared backup.Spar
 	if err != nil {
 		return spared, err
 	}
-	if err := s.remove(ctx, old); err != nil || len(old) == 0 || s.restic == nil {
+	if err := s.remove(ctx, old); err != nil {
 		return spared, err
 	}
-	s.mu.Lock()
-	// A restore takes no lock in the repository, and would fail where a prune has moved its data.
-	due := time.Since(s.pruned[s.Name]) >= pruneEvery && s.restores[s.Name] == 0
-	if due {
-		s.pruned[s.Name] = time.Now()
+	// Removing a snapshot of restic frees no space until the repository is pruned.
+	needsPrune := s.restic != nil && len(old) > 0
+	if needsPrune && s.beginPrune() {
+		return spared, s.restic.Prune(ctx)
 	}
-	s.mu.Unlock()
-	if !due {
-		return spared, nil
-	}
-	return spared, s.restic.Prune(ctx)
+	return spared, nil
 }
 
+// beginPrune reports whether the target may be pruned now, and if so notes the time.
+func (s *saver) beginPrune() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// A restore takes no lock in the repository, and would fail where a prune has moved its data.
+	if s.restores[s.Name] != 0 || time.Since(s.pruned[s.Name]) < pruneEvery {
+		return false
+	}
+	s.pruned[s.Name] = time.Now()
+	return true
+}
+
+// expiredBackups returns the files to remove for the job's volumes, and sums up the backups that stay although they are too old.
 func (s *saver) expiredBackups(ctx context.Context, since time.Time) (old []string, spared backup.Spared, _ error) {
 	files, err := s.list(ctx, "")
 	if err != nil {
@@ -80,7 +89,9 @@ func (s *saver) expiredStates(ctx context.Context) (old []string, _ error) {
 	var oldestKept time.Time
 	for i, b := range slices.Backward(list) {
 		newer := len(list) - 1 - i
-		if newer < max(1, s.job.Keep.Count) || time.Since(b.Time) < s.job.Keep.Age {
+		countCovers := newer < max(1, s.job.Keep.Count) // The newest one stays under every setting.
+		ageCovers := time.Since(b.Time) < s.job.Keep.Age
+		if countCovers || ageCovers {
 			oldestKept = b.Time
 		} else {
 			old = append(old, b.File)
@@ -90,9 +101,9 @@ func (s *saver) expiredStates(ctx context.Context) (old []string, _ error) {
 	if err := s.Store.View(func(tx store.ReadTx) { st = states.Get(tx, s.job.keys()[0]).Value }); err != nil {
 		return nil, err
 	}
-	// An image is noted in the run of a state, shortly before that is saved.
-	for digest, needed := range st.Images {
-		if needed.Before(oldestKept.Add(-runLimit)) {
+	// The run that saves a state notes its images first, at most runLimit earlier. So no state that stays needs an image from before that.
+	for digest, lastNeeded := range st.Images {
+		if lastNeeded.Before(oldestKept.Add(-runLimit)) {
 			old = append(old, s.file(backup.Name{Kind: backup.Image, Subject: digest, Cluster: s.cluster}))
 		}
 	}

@@ -42,7 +42,8 @@ func (b *Backups) record(ctx context.Context, j *job, verify bool, f func(contex
 		run.Error = decision.OneLine(err.Error(), maxError)
 		b.Log.Warn("a backup has failed", "of", j.volumes(), "target", j.To, "verify", verify, "err", err)
 	}
-	run.Ended, run.Files = time.Now().UTC(), run.Files[:min(len(run.Files), maxFiles)]
+	run.Ended = time.Now().UTC()
+	run.Files = run.Files[:min(len(run.Files), maxFiles)]
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), recordLimit)
 	defer cancel()
 	return run, b.update(ctx, j, func(s *state) { s.end(run) })
@@ -51,7 +52,7 @@ func (b *Backups) record(ctx context.Context, j *job, verify bool, f func(contex
 // saver is one run of a job.
 type saver struct {
 	*Backups
-	shelf
+	openTarget
 	job       *job
 	run       *backup.Run
 	cluster   string
@@ -68,12 +69,14 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 	var refused error
 	err := b.Store.View(func(tx store.ReadTx) {
 		var t *target
-		if t, refused = findTarget(tx, j.To); refused == nil && t.held(tx) {
+		t, refused = findTarget(tx, j.To)
+		if refused == nil && t.held(tx) {
 			refused = errkind.Conflict("backups to %s are on hold: %s", j.To, feature.HeldAdvice)
 		} else if refused == nil {
-			s.shelf = b.open(t)
+			s.openTarget = b.open(t)
 		}
-		s.cluster, before = tx.Cluster().GetId(), states.Get(tx, j.keys()[0]).Value
+		s.cluster = tx.Cluster().GetId()
+		before = states.Get(tx, j.keys()[0]).Value
 		s.withFacts = recordsFacts(tx)
 	})
 	if err := cmp.Or(err, refused); err != nil {
@@ -100,7 +103,10 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 			unremoved = decision.OneLine("old backups were not removed: "+err.Error(), maxError)
 			run.Note = unremoved
 		}
-		return b.update(ctx, j, func(st *state) { st.Spared, st.Unremoved = spared, unremoved })
+		return b.update(ctx, j, func(st *state) {
+			st.Spared = spared
+			st.Unremoved = unremoved
+		})
 	})
 }
 
@@ -163,7 +169,8 @@ func (s *saver) places() (byNode map[string]*place, err error) {
 		}
 		for _, t := range tx.TasksByService(s.job.service.Id) {
 			runs := t.State == api.TaskRunning && t.Desired == api.TaskRunning
-			if p := byNode[t.NodeID]; p != nil && runs && (s.job.slot == 0 || t.Slot == s.job.slot) {
+			isOfJob := s.job.slot == 0 || t.Slot == s.job.slot
+			if p := byNode[t.NodeID]; p != nil && runs && isOfJob {
 				p.task = t.ID
 			}
 		}
@@ -198,7 +205,8 @@ func (s *saver) saveVolumes(ctx context.Context) error {
 			}
 			return s.saveSnapshot(ctx, c, byNode[node])
 		})
-		if err != nil { // a part of a snapshot does not fit the older backups of its other volumes
+		// What was saved of a failed snapshot is removed. It would not fit the older backups of the snapshot's other volumes.
+		if err != nil {
 			failed = errors.Join(failed, err, s.remove(ctx, s.run.Files[before:]))
 			s.run.Files = s.run.Files[:before]
 		}
@@ -212,7 +220,8 @@ func (s *saver) saveSnapshot(ctx context.Context, c backuppb.NodeBackupsClient, 
 		Volumes: p.volumes, Freeze: int64(s.job.Freeze), Time: asked.UnixNano(), Repository: s.repository(), Cluster: s.cluster, Host: p.host,
 	}
 	if s.withFacts {
-		request.Identities, request.Revision = p.identities, s.job.service.Revision
+		request.Identities = p.identities
+		request.Revision = s.job.service.Revision
 	}
 	stream, err := c.SaveVolumes(ctx, request)
 	if err != nil {
@@ -223,7 +232,8 @@ func (s *saver) saveSnapshot(ctx context.Context, c backuppb.NodeBackupsClient, 
 		return err
 	}
 	moment := time.Unix(0, first.Moment.GetTime())
-	if moment.Before(asked) || time.Until(moment) > time.Minute { // with a time far ahead it would stay the newest for ever
+	// A backup with a time far ahead would stay the newest for ever.
+	if moment.Before(asked) || time.Until(moment) > time.Minute {
 		return errkind.Invalid("it reports the snapshot time %s, which cannot be right", moment.UTC().Format(time.RFC3339))
 	}
 	s.run.Paused = max(s.run.Paused, time.Duration(first.Moment.GetPaused()))

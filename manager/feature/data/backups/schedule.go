@@ -35,6 +35,7 @@ func after(times, zone string, t time.Time) time.Time {
 	return s.Next(t)
 }
 
+// earliest returns the earlier of two times, of which a zero one means never.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -42,8 +43,8 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// due is when a backup is wanted. It follows from the last good one alone: so each time of the schedule gets one, whoever leads, and those
-// that were missed get one together.
+// due is when a backup is wanted, the zero time if never. It follows from the last good backup alone. So each scheduled backup runs once,
+// whichever manager leads, and after an outage one catch-up backup runs.
 func (j *job) due(tx store.ReadTx, s state) time.Time {
 	switch {
 	case j.Schedule == backup.Off || s.Since.IsZero():
@@ -54,15 +55,23 @@ func (j *job) due(tx store.ReadTx, s state) time.Time {
 		return earliest(after(j.Schedule, j.Timezone, s.Since), s.Since.Add(firstAfter))
 	}
 	due := after(j.Schedule, j.Timezone, s.Save.Good)
-	if j.service == nil { // the backup of a new volume is of little use without a state that has its service
-		for _, doc := range states.List(tx, j.To+"/") {
-			if doc.Value.Since.After(s.Save.Good) {
-				due = earliest(due, doc.Value.Since)
-			}
+	if j.service == nil {
+		return earliest(due, stateOutdatedAt(tx, j.To, s.Save.Good))
+	}
+	return due
+}
+
+// stateOutdatedAt returns when the cluster's state needs a backup outside its schedule, the zero time if it does not.
+func stateOutdatedAt(tx store.ReadTx, target string, lastSaved time.Time) (due time.Time) {
+	// The backup of a new volume is of little use without a state that has its service.
+	for _, doc := range states.List(tx, target+"/") {
+		if doc.Value.Since.After(lastSaved) {
+			due = earliest(due, doc.Value.Since)
 		}
-		if changed := lastDeploy(tx); changed.After(s.Save.Good) {
-			due = earliest(due, slices.MaxFunc([]time.Time{changed.Add(stateDelay), s.Save.Good.Add(stateSpacing)}, time.Time.Compare))
-		}
+	}
+	if changed := lastDeploy(tx); changed.After(lastSaved) {
+		afterDeploy := slices.MaxFunc([]time.Time{changed.Add(stateDelay), lastSaved.Add(stateSpacing)}, time.Time.Compare)
+		due = earliest(due, afterDeploy)
 	}
 	return due
 }
@@ -196,7 +205,8 @@ func (b *Backups) serveOne(ctx context.Context, name string) (again time.Time, g
 	var next step
 	_, err = b.Store.Update(ctx, func(tx store.WriteTx) error {
 		t, err := findTarget(tx, name)
-		if gone = err != nil; gone || t.held(tx) {
+		gone = err != nil
+		if gone || t.held(tx) {
 			return nil
 		}
 		all := jobs(tx)

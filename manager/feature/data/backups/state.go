@@ -53,7 +53,8 @@ func (s *state) interrupted() bool {
 func (s *state) begin(run backup.Run) {
 	for i, r := range s.Runs {
 		if r.Ended.IsZero() && r.Verify == run.Verify {
-			s.Runs[i].Ended, s.Runs[i].Error = run.Started, "it was interrupted, probably by a leader change"
+			s.Runs[i].Ended = run.Started
+			s.Runs[i].Error = "it was interrupted, probably by a leader change"
 		}
 	}
 	s.Runs = slices.Insert(s.Runs[:min(len(s.Runs), keptRuns-1)], 0, run)
@@ -67,10 +68,12 @@ func (s *state) end(run backup.Run) {
 		s.Runs[i] = run
 	}
 	t := s.track(run.Verify)
-	if t.Error = run.Error; run.Error != "" {
-		return
+	t.Error = run.Error
+	if run.Error != "" {
+		return // begin has counted the failure already.
 	}
-	t.Good, t.Failures = run.Started, 0
+	t.Good = run.Started
+	t.Failures = 0
 	if run.Verify {
 		s.Proven = run.Files
 	}
@@ -93,7 +96,8 @@ func (b *Backups) update(ctx context.Context, j *job, change func(*state)) error
 			}
 			return nil
 		})
-		if !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) || ctx.Err() != nil {
+		lostRace := errdefs.IsConflict(err) || errdefs.IsAlreadyExists(err)
+		if !lostRace || ctx.Err() != nil {
 			return err
 		}
 	}

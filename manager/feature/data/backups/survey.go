@@ -25,12 +25,12 @@ const glanceLimit = 5 * time.Second
 type survey struct {
 	history.History
 	cluster  string
-	shelves  map[string]shelf
+	opened   map[string]openTarget
 	unlisted map[string]error // by target
 }
 
-// shelves returns the targets that a request looks in, and the cluster whose backups count.
-func (b *Backups) shelves(sel backup.Selection) (list []shelf, cluster string, err error) {
+// openTargets returns the targets that a request looks in, and the cluster whose backups count.
+func (b *Backups) openTargets(sel backup.Selection) (list []openTarget, cluster string, err error) {
 	undecodable := b.Store.View(func(tx store.ReadTx) {
 		cluster = cmp.Or(sel.Cluster, tx.Cluster().GetId())
 		names := []string{sel.Target}
@@ -50,14 +50,14 @@ func (b *Backups) shelves(sel backup.Selection) (list []shelf, cluster string, e
 
 // survey lists the targets of a request side by side. It waits only briefly for those that are not needed.
 func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(target string) bool) (survey, error) {
-	shelves, cluster, err := b.shelves(sel)
+	opened, cluster, err := b.openTargets(sel)
 	if err != nil {
 		return survey{}, err
 	}
-	files := make([][]backup.Backup, len(shelves))
-	failures := make([]error, len(shelves))
+	files := make([][]backup.Backup, len(opened))
+	failures := make([]error, len(opened))
 	var listings sync.WaitGroup
-	for i, s := range shelves {
+	for i, s := range opened {
 		limit := glanceLimit
 		if needed(s.Name) {
 			limit = stallLimit
@@ -70,14 +70,14 @@ func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(
 	}
 	listings.Wait()
 
-	found := survey{cluster: cluster, shelves: map[string]shelf{}, unlisted: map[string]error{}}
+	found := survey{cluster: cluster, opened: map[string]openTarget{}, unlisted: map[string]error{}}
 	var proven map[string]bool
 	err = b.Store.View(func(tx store.ReadTx) {
 		found.History = pointsOnNodes(tx, time.Now())
 		proven = provenFiles(tx)
 	})
-	for i, s := range shelves {
-		found.shelves[s.Name] = s
+	for i, s := range opened {
+		found.opened[s.Name] = s
 		found.History = append(found.History, pointsInTarget(files[i], cluster, proven)...)
 		if failures[i] != nil {
 			found.unlisted[s.Name] = failures[i]
@@ -139,9 +139,9 @@ func (b *Backups) listBackups(ctx context.Context, r feature.Request) ([]backup.
 	if name := r.Query.Get("volume"); name != "" {
 		prefixes = []string{backup.Name{Kind: backup.Volume, Subject: name}.Prefix(), backup.Name{Kind: backup.Dump, Subject: name}.Prefix()}
 	}
-	shelves, _, err := b.shelves(backup.Selection{Target: r.Query.Get("target")})
+	opened, _, err := b.openTargets(backup.Selection{Target: r.Query.Get("target")})
 	all := []backup.Backup{}
-	for _, s := range shelves {
+	for _, s := range opened {
 		for _, prefix := range prefixes {
 			list, failed := s.list(ctx, prefix)
 			if failed != nil {

@@ -125,7 +125,7 @@ func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.
 		if r.Check != nil {
 			return proof{}, errkind.Invalid("it is a dump, which is not started, so no check can run")
 		}
-		err := found.shelves[point.Target].get(ctx, nameOf(point.Members[0]), r.Key, func(dump io.Reader) error { return copyFrom(dump)(io.Discard) })
+		err := found.opened[point.Target].get(ctx, nameOf(point.Members[0]), r.Key, func(dump io.Reader) error { return copyFrom(dump)(io.Discard) })
 		return proof{volume.ProofOpened, "the dump is readable and complete; it was not loaded into a database"}, err
 	}
 	var nodes []*store.Node
@@ -192,7 +192,7 @@ func (b *Backups) stages(tx store.ReadTx, j *job, named string) ([]*store.Node, 
 
 // markVerified notes a proof in the target, where it survives the service and the cluster. A drill writes nothing to the original's target.
 func (b *Backups) markVerified(ctx context.Context, found survey, point volume.Point, how volume.Proof) error {
-	s := found.shelves[point.Target]
+	s := found.opened[point.Target]
 	mayWrite := false
 	err := b.Store.View(func(tx store.ReadTx) {
 		mayWrite = recordsFacts(tx) && !s.held(tx) && found.cluster == tx.Cluster().GetId()

@@ -13,7 +13,7 @@ import (
 const versioningTimeout = 15 * time.Second
 
 // versioningWarning asks the target's bucket, if it has one, whether removing a backup frees its space.
-func (s shelf) versioningWarning(ctx context.Context) (string, error) {
+func (s openTarget) versioningWarning(ctx context.Context) (string, error) {
 	bucket, isBucket := s.Folder.(destination.Bucket)
 	if s.restic != nil {
 		bucket, isBucket = s.restic.Bucket()

@@ -17,34 +17,34 @@ import (
 	"skein/runtime/errkind"
 )
 
-// shelf is a target that is open: it names, encrypts, paces and lists what its folder holds.
-type shelf struct {
+// openTarget is a target that is ready for use. It names, encrypts, paces and lists what its folder holds.
+type openTarget struct {
 	*target
 	destination.Folder
 	restic *destination.Restic // the Folder, if it is one
 }
 
-func (b *Backups) open(t *target) shelf {
+func (b *Backups) open(t *target) openTarget {
 	if repository, ok := strings.CutPrefix(t.URL, destination.ResticScheme); ok {
 		r := &destination.Restic{Repository: repository, Env: t.Env, Limit: t.Limit, Dir: b.ResticDir}
-		return shelf{t, r, r}
+		return openTarget{target: t, Folder: r, restic: r}
 	}
 	if len(t.Nodes) > 0 {
-		return shelf{target: t, Folder: &directory{b: b, path: t.URL, nodes: t.Nodes}}
+		return openTarget{target: t, Folder: &directory{b: b, path: t.URL, nodes: t.Nodes}}
 	}
 	bucket, _, _ := destination.ParseBucket(t.URL) // checked when it was set
-	return shelf{target: t, Folder: bucket.With(t.Account)}
+	return openTarget{target: t, Folder: bucket.With(t.Account)}
 }
 
 // repository is what a node needs to reach the target by itself; nil for archives, whose credentials stay with the managers.
-func (s shelf) repository() *backuppb.Repository {
+func (s openTarget) repository() *backuppb.Repository {
 	if s.restic == nil {
 		return nil
 	}
 	return &backuppb.Repository{Url: s.restic.Repository, Env: s.Env, Limit: s.Limit}
 }
 
-func (s shelf) file(n backup.Name) string {
+func (s openTarget) file(n backup.Name) string {
 	if s.restic != nil {
 		return n.String()
 	}
@@ -52,10 +52,10 @@ func (s shelf) file(n backup.Name) string {
 }
 
 // sealed reports whether backups of a kind are encrypted by age. The state always is: nodes learn the password of a repository.
-func (s shelf) sealed(kind backup.Kind) bool { return s.restic == nil || kind == backup.Cluster }
+func (s openTarget) sealed(kind backup.Kind) bool { return s.restic == nil || kind == backup.Cluster }
 
 // put stores what write writes, and returns its size.
-func (s shelf) put(ctx context.Context, n backup.Name, write func(io.Writer) error) (int64, error) {
+func (s openTarget) put(ctx context.Context, n backup.Name, write func(io.Writer) error) (int64, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	content, w := io.Pipe()
@@ -79,7 +79,7 @@ func (s shelf) put(ctx context.Context, n backup.Name, write func(io.Writer) err
 }
 
 // send saves a file within the target's limit, and calls cancel if it stalls. It returns the bytes of content, and the size that the folder reports.
-func (s shelf) send(ctx context.Context, cancel context.CancelCauseFunc, file string, content io.Reader) (sent, size int64, err error) {
+func (s openTarget) send(ctx context.Context, cancel context.CancelCauseFunc, file string, content io.Reader) (sent, size int64, err error) {
 	patience := stallLimit
 	if s.restic != nil {
 		patience += resticBacklog(s.Limit)
@@ -99,7 +99,7 @@ func (s shelf) send(ctx context.Context, cancel context.CancelCauseFunc, file st
 	return counted.bytes.Load(), size, err
 }
 
-func (s shelf) encode(kind backup.Kind, w io.Writer, write func(io.Writer) error) error {
+func (s openTarget) encode(kind backup.Kind, w io.Writer, write func(io.Writer) error) error {
 	if !s.sealed(kind) {
 		return write(w)
 	}
@@ -134,7 +134,7 @@ func compress(w io.Writer, write func(io.Writer) error) error {
 }
 
 // get has read read what put has stored. key is the text of a recovery key, or empty.
-func (s shelf) get(ctx context.Context, n backup.Name, key string, read func(io.Reader) error) (err error) {
+func (s openTarget) get(ctx context.Context, n backup.Name, key string, read func(io.Reader) error) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer func() {
@@ -176,7 +176,7 @@ func decompress(r io.Reader, read func(io.Reader) error) error {
 }
 
 // list returns the backups whose names begin with prefix, the oldest first.
-func (s shelf) list(ctx context.Context, prefix string) (list []backup.Backup, _ error) {
+func (s openTarget) list(ctx context.Context, prefix string) (list []backup.Backup, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, stallLimit)
 	defer cancel()
 	files, err := s.List(ctx, prefix)
@@ -192,7 +192,7 @@ func (s shelf) list(ctx context.Context, prefix string) (list []backup.Backup, _
 	return list, nil
 }
 
-func (s shelf) remove(ctx context.Context, files []string) error {
+func (s openTarget) remove(ctx context.Context, files []string) error {
 	ctx, cancel := context.WithTimeout(ctx, stallLimit)
 	defer cancel()
 	if s.restic != nil && len(files) > 0 {
