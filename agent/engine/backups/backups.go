@@ -80,7 +80,8 @@ func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pi
 			s.Logger.Warn("remove a snapshot; it goes at the next start", "err", err)
 		}
 	}()
-	moment := time.Unix(0, r.Time).Add(snapshot.Taken.Sub(asked)) // one clock orders all backups
+	// The leader's clock orders all backups, so this node adds only how long it took.
+	moment := time.Unix(0, r.Time).Add(snapshot.Taken.Sub(asked))
 	taken := &backuppb.Moment{Time: moment.UnixNano(), Paused: int64(snapshot.Paused)}
 	if len(r.Identities) > 0 {
 		for _, volume := range r.Volumes {
@@ -100,7 +101,8 @@ func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pi
 		} else {
 			name := r.NameOf(i, taken)
 			end := &backuppb.Piece{End: true}
-			if end.Added, err = s.repository(r.Repository).SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir); err == nil {
+			end.Added, err = s.repository(r.Repository).SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir)
+			if err == nil {
 				err = to.Send(end)
 			}
 		}

@@ -99,7 +99,8 @@ func (s *Server) whileRoomLasts(ctx context.Context, dir string, write func(cont
 		case err := <-ended:
 			return cmp.Or(full, err)
 		case <-poll.C:
-			if full = snapshot.CheckRoom(dir, 0, s.Reserve); full != nil {
+			full = snapshot.CheckRoom(dir, 0, s.Reserve)
+			if full != nil {
 				poll.Stop()
 				cancel()
 			}

@@ -144,7 +144,8 @@ func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) er
 // takeAway is Store.Remove for a person who has asked for it: the cluster forgets the volume, and does not miss it.
 func (vs *Service) takeAway(name string) (deleteData func() error, err error) {
 	v, _ := vs.cfg.Store.Get(name) // Remove reports it
-	if deleteData, err = vs.cfg.Store.Remove(name); err == nil && v.ID != "" {
+	deleteData, err = vs.cfg.Store.Remove(name)
+	if err == nil && v.ID != "" {
 		vs.Sync.Removed(&volumepb.Stamp{Name: name, Id: v.ID, Generation: v.Generation})
 	}
 	return deleteData, err
@@ -208,10 +209,11 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 		}
 	}
 	for _, v := range vs.cfg.Store.List() {
-		if used[v.Name] > 0 || v.Driver != "" || !all && !v.Anonymous || p.Keeps(vs.apiVolume(v).Labels, time.Time{}) {
+		if used[v.Name] > 0 || v.Driver != "" || isRecoveryPoint(v) {
 			continue
 		}
-		if isRecoveryPoint(v) {
+		isSelected := (all || v.Anonymous) && !p.Keeps(vs.apiVolume(v).Labels, time.Time{})
+		if !isSelected {
 			continue
 		}
 		size := vs.cfg.Store.Size(v.Name)

@@ -66,7 +66,7 @@ func (vs *Service) restoreNew(name, stack string, unpack func(dir string) error)
 }
 
 func (vs *Service) restoreInPlaceOf(old volumes.Volume, unpack func(dir string) error) (aside string, err error) {
-	if err := vs.onlyTasksRun(old.Name); err != nil {
+	if err := vs.checkOnlyTasksRun(old.Name); err != nil {
 		return "", err
 	}
 	staged, err := vs.cfg.Store.Stage(volumes.Volume{Name: old.Name, Labels: old.Labels, Options: old.Options}, unpack)
@@ -103,8 +103,8 @@ func (vs *Service) restoreInto(name string, unpack func(dir string) error) error
 	return vs.cfg.Store.Restore(name, unpack)
 }
 
-// onlyTasksRun refuses a volume that a standalone container runs with: nothing would stop that.
-func (vs *Service) onlyTasksRun(name string) error {
+// checkOnlyTasksRun refuses a volume that a standalone container runs with: nothing would stop that.
+func (vs *Service) checkOnlyTasksRun(name string) error {
 	for _, c := range vs.cfg.Containers.All() {
 		if r := c.Record(); c.Mounts(name) && r.Task == "" {
 			return errkind.Conflict("restore volume %s: container %s runs with it: stop it first", name, r.Name)
@@ -114,7 +114,7 @@ func (vs *Service) onlyTasksRun(name string) error {
 }
 
 func (vs *Service) putAside(v volumes.Volume) (string, error) {
-	if err := vs.onlyTasksRun(v.Name); err != nil {
+	if err := vs.checkOnlyTasksRun(v.Name); err != nil {
 		return "", err
 	}
 	aside := vs.cfg.Store.AsideName(v.Name, time.Now())
@@ -147,12 +147,14 @@ func (vs *Service) RestoreTogether(list []Restoring, replace bool) (aside []stri
 			return nil, err
 		}
 		defer s.Discard() // else it goes at the next start
-		staged, locked = append(staged, s), append(locked, record.Volume{Name: want.Name})
+		staged = append(staged, s)
+		locked = append(locked, record.Volume{Name: want.Name})
 	}
 	defer vs.filling.lock(locked)()
 	vs.use.Lock()
 	defer vs.use.Unlock()
-	for _, r := range list { // a restore takes long
+	// Unpacking takes long, so a volume or a container may have got in the way. All are checked again before the first is touched.
+	for _, r := range list {
 		if _, err := vs.successor(r.Volume, replace); err != nil {
 			return nil, err
 		}
@@ -185,5 +187,5 @@ func (vs *Service) successor(want volumes.Volume, replace bool) (volumes.Volume,
 		return want, errkind.Conflict("there is a volume %s on this node already: choose another name", want.Name)
 	}
 	want.Labels, want.Options = old.Labels, old.Options
-	return want, errors.Join(ownData(old), vs.onlyTasksRun(old.Name))
+	return want, errors.Join(ownData(old), vs.checkOnlyTasksRun(old.Name))
 }

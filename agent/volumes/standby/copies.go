@@ -74,9 +74,9 @@ func write(path string, v any) error {
 	return atomicfile.Write(path, b)
 }
 
-// look returns the states of some copies, after it has applied what a crash has left of their journals.
-func (c copies) look(names []string) (list []state, _ error) {
-	if err := c.settle(names); err != nil {
+// readStates returns the states of some copies, after it has applied what a crash has left of their journals.
+func (c copies) readStates(names []string) (list []state, _ error) {
+	if err := c.applyLeftJournals(names); err != nil {
 		return nil, err
 	}
 	for _, name := range names {
@@ -92,7 +92,7 @@ func (c copies) look(names []string) (list []state, _ error) {
 	return list, nil
 }
 
-func (c copies) note(list []state) error {
+func (c copies) writeStates(list []state) error {
 	for _, s := range list {
 		s.Format = format
 		if err := write(filepath.Join(c.dir(s.Name), copyFile), s); err != nil {
@@ -102,13 +102,14 @@ func (c copies) note(list []state) error {
 	return nil
 }
 
-// spoil notes that copies are no snapshot, and that nobody knows their files.
-func (c copies) spoil(list []state) error {
+// markUnknown notes that copies are no snapshot, and that nobody knows their files.
+func (c copies) markUnknown(list []state) error {
 	list = slices.Clone(list)
 	for i := range list {
-		list[i].Round, list[i].Time = "", 0
+		list[i].Round = ""
+		list[i].Time = 0
 	}
-	return c.note(list)
+	return c.writeStates(list)
 }
 
 // journals calls f for each, with its copies if it is committed.
@@ -130,7 +131,7 @@ func concerns(list []state, names []string) bool {
 	return slices.ContainsFunc(list, func(s state) bool { return slices.Contains(names, s.Name) })
 }
 
-func (c copies) settle(names []string) error {
+func (c copies) applyLeftJournals(names []string) error {
 	return c.journals(func(dir string, list []state) error {
 		if !concerns(list, names) {
 			return nil
@@ -139,45 +140,58 @@ func (c copies) settle(names []string) error {
 	})
 }
 
-// receive applies a round. While copies are a snapshot they stay one: the changes are kept aside until all are on the disk. taken returns the
-// time of the snapshot once changes are read.
+// receive applies a round, after which the copies have the states of list. taken returns the time of the snapshot, and may be called only
+// once all changes are read.
 func (c copies) receive(had, list []state, rough bool, changes io.Reader, taken func() int64) error {
 	changes = io.TeeReader(changes, snapshot.RoomGuard(c.store.Standbys(), c.reserve))
-	date := func() {
+	setTimes := func() {
+		if rough {
+			return // The app was not paused for this round, so its result is no snapshot.
+		}
 		for i := range list {
-			if !rough {
-				list[i].Time = taken()
-			}
+			list[i].Time = taken()
 		}
 	}
-	if rough || !slices.ContainsFunc(had, func(s state) bool { return s.Time != 0 }) {
-		if err := c.spoil(list); err != nil {
+	hadSnapshot := slices.ContainsFunc(had, func(s state) bool { return s.Time != 0 })
+	if rough || !hadSnapshot {
+		// A first round has no snapshot to protect, and a rough one leaves none. So the changes go straight into the files, which are
+		// marked first in case of a crash.
+		if err := c.markUnknown(list); err != nil {
 			return err
 		}
 		if err := snapshot.Apply(c.trees(list), changes, snapshot.Applying{}); err != nil {
 			return err
 		}
-		date()
+		setTimes()
 		return c.finish(list)
 	}
+
+	// A failover may need the snapshot at any moment, so the files stay untouched until a journal has all changes and its commit.
 	dir, err := os.MkdirTemp(c.store.Standbys(), journalPrefix)
 	if err != nil {
 		return err
 	}
-	staged, size, err := atomicfile.Stage(dir, "", changes)
-	if err == nil {
-		err = snapshot.CheckRoom(dir, size, c.reserve) // applied, they may take as much again
+	if err := c.writeJournal(dir, changes); err != nil {
+		return errors.Join(err, removeJournal(dir))
 	}
-	if err == nil {
-		err = errors.Join(atomicfile.Commit(staged, filepath.Join(dir, changesFile)), atomicfile.SyncDir(c.store.Standbys()))
-	}
-	if date(); err == nil {
-		err = write(filepath.Join(dir, commitFile), commit{format, list})
-	}
-	if err != nil {
+	setTimes()
+	if err := write(filepath.Join(dir, commitFile), commit{format, list}); err != nil {
 		return errors.Join(err, removeJournal(dir))
 	}
 	return c.apply(dir, list, false)
+}
+
+// writeJournal stores the changes of a round durably.
+func (c copies) writeJournal(dir string, changes io.Reader) error {
+	staged, size, err := atomicfile.Stage(dir, "", changes)
+	if err != nil {
+		return err
+	}
+	// Applying the changes may take as much room again, and a committed journal cannot be given up.
+	if err := snapshot.CheckRoom(dir, size, c.reserve); err != nil {
+		return err
+	}
+	return errors.Join(atomicfile.Commit(staged, filepath.Join(dir, changesFile)), atomicfile.SyncDir(c.store.Standbys()))
 }
 
 // apply carries out a committed journal. After any other error than a copy that does not fit it, the journal stays for the next try.
@@ -195,7 +209,7 @@ func (c copies) apply(dir string, list []state, again bool) error {
 		return atomicfile.Write(filepath.Join(dir, linksFile), nil)
 	}})
 	if errdefs.IsDataLoss(err) {
-		if failed := c.spoil(list); failed != nil {
+		if failed := c.markUnknown(list); failed != nil {
 			return errors.Join(err, failed)
 		}
 		return errors.Join(err, removeJournal(dir))
@@ -213,7 +227,7 @@ func (c copies) finish(list []state) error {
 	if err := volumes.SyncFilesystem(c.store.Standbys()); err != nil {
 		return err
 	}
-	return c.note(list)
+	return c.writeStates(list)
 }
 
 // removeJournal takes the commit away first, and for good: applied after a later round, it would mix two snapshots.

@@ -36,7 +36,7 @@ func (s *Server) Receive(from grpc.BidiStreamingServer[volumepb.Part, volumepb.P
 }
 
 func (s *Server) receive(ctx context.Context, from stream, round *volumepb.Round, hello *volumepb.Part) error {
-	had, err := s.copies.look(namesOf(round))
+	had, err := s.copies.readStates(namesOf(round))
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,9 @@ func (s *Server) receive(ctx context.Context, from stream, round *volumepb.Round
 		if err := s.Store.MakeStandby(v); err != nil {
 			return err
 		}
-		if list = append(list, state{Volume: v, Round: round.Id}); had[i].Round != known {
+		list = append(list, state{Volume: v, Round: round.Id})
+		// What the sender remembers of these files holds only if all of them are from the round that it names.
+		if had[i].Round != known {
 			known = ""
 		}
 	}

@@ -40,7 +40,7 @@ func overwritesReplacedData(round *volumepb.Round, copies []state) bool {
 func (s *Server) Keep(ctx context.Context, r *volumepb.KeepRequest) (*volumepb.Names, error) {
 	spares := &volumepb.Names{}
 	err := s.with(ctx, r.Names, func(ctx context.Context) error {
-		list, err := s.copies.look(r.Names)
+		list, err := s.copies.readStates(r.Names)
 		if err != nil {
 			return err
 		}

@@ -146,7 +146,7 @@ func (s *Server) take(names []string, own *work) *work {
 // Expect implements volumepb.NodeStandbysServer.
 func (s *Server) Expect(ctx context.Context, r *volumepb.Round) (*volumepb.Done, error) {
 	return &volumepb.Done{}, api.ToGRPC(s.with(ctx, namesOf(r), func(context.Context) error {
-		had, err := s.copies.look(namesOf(r))
+		had, err := s.copies.readStates(namesOf(r))
 		if err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func (s *Server) Expect(ctx context.Context, r *volumepb.Round) (*volumepb.Done,
 func (s *Server) Seal(ctx context.Context, r *volumepb.Names) (*volumepb.Round, error) {
 	sealed := &volumepb.Round{}
 	return sealed, api.ToGRPC(s.with(ctx, r.Names, func(context.Context) error {
-		list, err := s.copies.look(r.Names)
+		list, err := s.copies.readStates(r.Names)
 		for _, c := range list {
 			if c.Time == 0 || c.Round != list[0].Round {
 				return errkind.Precondition("its copy of volume %s is not whole", c.Name)
@@ -191,7 +191,7 @@ func (s *Server) Seal(ctx context.Context, r *volumepb.Names) (*volumepb.Round, 
 // Promote implements volumepb.NodeStandbysServer. It may be repeated.
 func (s *Server) Promote(ctx context.Context, r *volumepb.Round) (*volumepb.Done, error) {
 	return &volumepb.Done{}, api.ToGRPC(s.with(ctx, namesOf(r), func(context.Context) error {
-		list, err := s.copies.look(namesOf(r))
+		list, err := s.copies.readStates(namesOf(r))
 		for i, c := range list {
 			want := r.Volumes[i]
 			if own, err := s.Store.Get(c.Name); err == nil && own.ID == want.Id && own.Generation >= want.Generation {

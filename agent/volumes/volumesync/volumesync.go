@@ -194,14 +194,16 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 	return s.ask(ctx, func(ctx context.Context, leader volumepb.VolumesClient, node string, removed []*volumepb.Stamp) (*volumepb.Answer, error) {
 		s.mu.Lock()
 		known := s.known
-		pending := &volumepb.ReportRequest{} // Connected takes it away
+		// Connected removes this placeholder. So if it is still there afterwards, the session that got the report has lasted.
+		pending := &volumepb.ReportRequest{}
 		s.known = pending
 		s.mu.Unlock()
 		found := s.disk.List(always || known == nil, false)
 		r := &volumepb.ReportRequest{NodeId: node, Found: found[:min(len(found), volumepb.MaxFound)], Removed: removed, Anonymous: s.disk.Anonymous()}
-		answer, err := &volumepb.Answer{}, error(nil)
+		answer := &volumepb.Answer{}
 		news := always || !proto.Equal(r, known)
 		if news {
+			var err error
 			if answer, err = leader.Report(ctx, r); err != nil {
 				return nil, err
 			}
@@ -262,16 +264,17 @@ func (s *Syncer) Prepare(ctx context.Context, id string, names []string) (keepsU
 
 // Start returns nil when a task may start: the cluster has a record of its data, and no task that was told to stop has any of it.
 func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
-	if err := s.vacated(id, names); err != nil {
+	if err := s.checkVacated(id, names); err != nil {
 		return err
 	}
 	if _, err := s.claim(ctx, id, names, true); err != nil {
 		return err
 	}
-	return s.vacated(id, names) // the answer may have taken long
+	return s.checkVacated(id, names) // the answer may have taken long
 }
 
-func (s *Syncer) vacated(id string, names []string) error {
+// checkVacated returns a task.Waiting if a lease of the volumes has ended, or another task that should not run still has one of them.
+func (s *Syncer) checkVacated(id string, names []string) error {
 	s.mu.Lock()
 	cluster := s.cluster
 	s.mu.Unlock()
@@ -284,8 +287,10 @@ func (s *Syncer) vacated(id string, names []string) error {
 	for _, name := range names {
 		holder := ""
 		for other, runs := range s.disk.Holders(name) {
-			if stopping, assigned := cluster.Stopping(other); other != id && (stopping || !assigned && runs) {
-				holder = max(holder, other)
+			stopping, assigned := cluster.Stopping(other)
+			isLeftOver := runs && !assigned
+			if other != id && (stopping || isLeftOver) {
+				holder = max(holder, other) // The message names the same one each time.
 			}
 		}
 		if holder != "" {
