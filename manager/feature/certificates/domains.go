@@ -27,6 +27,11 @@ const (
 // isNewDomain reports whether the host is a customer's domain without a valid certificate.
 func (h host) isNewDomain(now time.Time) bool { return h.Domain && now.After(h.Issued.NotAfter) }
 
+// isRationed reports whether the host's next order would be one that a stranger has caused, and that no admin has asked for.
+func (h host) isRationed(now time.Time) bool {
+	return h.isNewDomain(now) && h.Order == nil && !h.Requested
+}
+
 // noRoom says why no further domain is taken; nothing if one is.
 func noRoom(hosts []host, now time.Time) string {
 	switch {
@@ -82,7 +87,8 @@ func (k *keeper) admitDomain(ctx context.Context, name string) error {
 	err := k.Store.View(func(tx store.ReadTx) {
 		c := routestate.FindCatchAll(tx)
 		doc = records.Get(tx, name)
-		wanted = accounts.Get(tx, accountName).Value.Enabled && c.Asks() && c.Gets(name) && noRoom(readHosts(tx), time.Now()) == ""
+		isCaught := c.Asks() && c.Gets(name)
+		wanted = accounts.Get(tx, accountName).Value.Enabled && isCaught && noRoom(readHosts(tx), time.Now()) == ""
 	})
 	if !wanted {
 		return err

@@ -94,11 +94,13 @@ func (j *job) endOrder(ctx context.Context) *api.Change {
 func (j *job) fail(ctx context.Context, cause error) error {
 	var changes []*api.Change
 	if j.Order != nil {
-		if j.Order.Failures++; refused(cause) || errors.As(cause, &orderError{}) || j.Order.Failures >= maxOrderFailures {
+		j.Order.Failures++
+		if refused(cause) || errors.As(cause, &orderError{}) || j.Order.Failures >= maxOrderFailures {
 			changes = append(changes, j.endOrder(ctx))
 		}
 	}
-	now, count := time.Now().UTC(), j.Failure.under(j.settings).Count+1
+	now := time.Now().UTC()
+	count := j.Failure.under(j.settings).Count + 1
 	j.Failure = failure{
 		Count: count, Reason: explain(cause), AccountVersion: j.settings.Version,
 		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.refusedUntil),

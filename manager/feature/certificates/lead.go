@@ -89,13 +89,15 @@ func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time
 	err := k.Store.View(func(tx store.ReadTx) {
 		a, hosts := accounts.Get(tx, accountName), readHosts(tx)
 		full := isFull(hosts)
-		for _, domains := range []bool{false, true} { // they must not hold up the hosts of routes
+		// Customers' domains come second, so that they do not hold up the hosts of routes.
+		for _, domains := range []bool{false, true} {
 			for _, h := range hosts {
-				if h.Domain != domains || s.running[h.name] || full && h.version == 0 {
+				hasNoRoom := full && h.version == 0
+				if h.Domain != domains || s.running[h.name] || hasNoRoom {
 					continue
 				}
 				what, at := h.next(a, now)
-				rationed := what == obtain && h.Order == nil && h.isNewDomain(now) && !h.Requested
+				rationed := what == obtain && h.isRationed(now)
 				if rationed {
 					at = later(at, s.budget.from)
 				}
@@ -104,7 +106,8 @@ func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time
 				case at.After(now):
 					wake = earlier(wake, at)
 				case len(s.running) < maxOpen && s.places.take():
-					if s.running[h.name] = true; rationed {
+					s.running[h.name] = true
+					if rationed {
 						s.budget.spend(now)
 					}
 					due = append(due, &job{keeper: k, host: h, settings: a, action: what, places: s.places})

@@ -56,7 +56,8 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 		err := store.Try(func() { doc = records.Get(tx, name) })
 		h := host{name: name, service: services[name], page: name == page, own: own[name], version: doc.Version, record: doc.Value, undecodable: err}
 		above := route.Wildcard(name)
-		if h.wildcard = wildcards[above]; own[above].Value.NotAfter.After(h.own.Value.NotAfter) {
+		h.wildcard = wildcards[above]
+		if own[above].Value.NotAfter.After(h.own.Value.NotAfter) {
 			h.own = own[above]
 		}
 		switch {
@@ -110,22 +111,29 @@ const (
 func (h host) next(a store.Document[account], now time.Time) (action, time.Time) {
 	underWildcard := h.underWildcard(a, now)
 	wanted := a.Value.Enabled && h.wanted() && !underWildcard
+	hasRecord := h.version != 0
+	// The record of an admin's wildcard stays without its certificate, so then there is nothing left to discard.
+	replacedByOwn := h.covered(now) && (!h.Shared || h.hasCertificate())
+	replacedByWildcard := underWildcard && h.wildcard.current(a)
 	switch {
 	case h.undecodable != nil:
 		return nothing, now
 	case h.Order != nil && (!wanted || h.covered(now) || h.Order.Account != a.Value.Account):
 		return abandon, now
-	case h.version != 0 && h.covered(now) && (!h.Shared || h.hasCertificate()), h.version != 0 && underWildcard && h.wildcard.current(a):
+	case hasRecord && (replacedByOwn || replacedByWildcard):
 		return discard, now
-	case h.version != 0 && !h.wanted(): // a route that comes back finds its certificate, and its failures
+	case hasRecord && !h.wanted():
+		// Until then, a route that comes back finds its certificate and its failures.
 		return discard, later(h.Issued.NotAfter, h.Failure.RetryAt)
-	case h.isNewDomain(now) && h.Order == nil && h.Failure.Count >= maxDomainFailures && !h.Requested: // the next client begins anew
+	case h.isRationed(now) && h.Failure.Count >= maxDomainFailures:
+		// The next client of the domain begins anew.
 		return discard, h.Failure.RetryAt
 	case !wanted:
 		return nothing, time.Time{}
 	}
 	at := h.orderAt(a)
-	if h.hasCertificate() && h.Failure.under(a).Count == 0 && at.After(now) && h.Issued.CheckAt.Before(at) {
+	awaitsRenewal := h.hasCertificate() && h.Failure.under(a).Count == 0 && at.After(now)
+	if awaitsRenewal && h.Issued.CheckAt.Before(at) {
 		return checkWindow, h.Issued.CheckAt
 	}
 	return obtain, at

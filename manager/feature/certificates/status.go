@@ -89,7 +89,8 @@ func (h host) status(a store.Document[account], now time.Time) certificate.Statu
 	case !a.Value.Enabled:
 		s.Reason = "ACME is off: " + adviceEnable
 	case at.After(now):
-		if s.NextAttempt = at; s.Failures > 0 {
+		s.NextAttempt = at
+		if s.Failures > 0 {
 			s.State, s.Reason = certificate.Failed, h.Failure.Reason
 		}
 	case h.hasCertificate():
