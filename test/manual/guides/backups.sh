@@ -5,28 +5,29 @@ echo '  web: {image: app, volumes: ["uploads:/uploads"]}' >>compose.yaml
 yaml backup: >>compose.yaml
 echo '  uploads: {x-skein: {backup: {to: offsite, schedule: "off"}}}' >>compose.yaml
 @run target set
-@run backup status
-said 'shop_pg +offsite +0 \* '
-# No scheduled backup may save the damage that follows.
-skein service update -d --label-add skein.backup.shop_pg.schedule=off --label-rm skein.backup.shop_pg.verify shop_db
+@run skein deploy
 sql 'create table orders as select 42 n'
 skein exec shop_web -- sh -c 'mkdir /uploads/2026; echo logo >/uploads/2026/logo.png'
-@run backup ls
-said shop_pg
+@run backup run
+prints shop_pg skein backup ls shop_pg
 skein backup run shop_uploads
 
 @run backup verify
 said verified
 @run pg_amcheck
 said verified
+@run backup status
+said 'shop_pg +offsite +0 3 '
+# No scheduled backup may save the damage that follows.
+skein service update -d --label-add skein.backup.shop_pg.schedule=off --label-rm skein.backup.shop_pg.verify shop_db
+@run volume history
+said 'backup .* offsite +shop_pg .* full'
 
 restored() { await '^42$' sql 'table orders'; }
 sql 'delete from orders'
 @run backup restore shop_pg
 aside=$(skein volume ls -q --filter name=shop_pg.before)
 restored
-@run volume history
-said 'backup .* offsite +shop_pg .* full'
 fill shop_pg.before-TIME "$aside"
 @run shop_db=1
 await '^0$' sql 'select count(*) from orders'
@@ -42,16 +43,19 @@ skein exec shop_web -- rm -r /uploads/2026
 @run --stack
 restored
 await '^logo$' skein exec shop_web -- cat /uploads/2026/logo.png
+@run logo.png
+prints '^logo$' cat logo.png
 @run --as trial
 said 'as trial'
 prints PG_VERSION skein run --rm -v trial:/trial app ls /trial
-@run logo.png
-prints '^logo$' cat logo.png
 
 skein backup run --all
 dev down
 cluster 0
 skein swarm leave --force
+@skip machine restore # test/machines runs it over SSH; the next line is what it does on the new machine
+skein swarm restore --recovery-key recovery.key s3://backups/shop/
+@run restore --all
 @run backup resume
 restored
 

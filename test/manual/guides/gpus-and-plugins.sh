@@ -8,33 +8,40 @@ devices:
   - {name: "1", containerEdits: {deviceNodes: [{path: /dev/nvidia1, hostPath: /dev/zero}]}}
 END
 echo "$VOLUME_PLUGIN" >/etc/docker/plugins/folders.spec
-fill 'skein daemon' 'cluster 0'
-@run skein daemon
+mkdir -p /etc/skein
+awk -v RS='```' 'sub(/^json\n/, "")' "$PAGE" >/etc/skein/daemon.json
+cluster 0 --config=/etc/skein/daemon.json
+@run skein info
 
+# The commands without @run are those of docs/reference/devices-and-plugins.md.
 image app 'echo found /dev/nvidia* /data/* /tools/sh*'
-@run --gpus all
-said 'nvidia0 /dev/nvidia1'
-@run --device
-said 'nvidia0 /data'
+prints 'nvidia0 /dev/nvidia1' docker run --gpus all app
+prints 'nvidia0 /data' docker run --device nvidia.com/gpu=0 app
 
 busybox nc -ll -p 514 -e sh -c 'cat >>collected' &
 await :514 ss -ltn
-@run --log-driver
+docker run --log-driver syslog --log-opt syslog-address=tcp://logs.example.com:514 --log-opt 'tag={{.Name}}' app
 await "$(docker ps -l --format '{{.Names}}').*found" cat collected
 
 image tools:1
 @run type=image
 said '/tools/sh '
 
-fill NAME folders
-@run --volume-driver
-said /data/key
+docker volume create -d folders -o key=value data
+prints /data/key docker run --volume-driver folders -v data:/data app
 
 image app 'echo found /dev/nvidia* /data/*; sleep 1d'
-@run --generic-resource
-await 'found /dev/nvidia[01] /data' docker service logs "$(docker service ls -q)"
-docker service rm "$(docker service ls -q)"
-@run volume-driver=NAME
-await /data/key docker service logs "$(docker service ls -q)"
+yaml generic_resources >compose.yaml
+@run skein deploy
+await 'found /dev/nvidia0 /data' skein logs ai_model
+await 'found /dev/nvidia1 /data' skein logs ai_model
+
+yaml logging: >logging.yaml
+skein deploy -d -f logging.yaml logged
+yaml driver_opts | sed s/NAME/folders/ >plugin.yaml
+skein deploy -d -f plugin.yaml plugged
+await 'logged_web.*found' cat collected
+await found skein logs logged_web
+await /data/key skein logs plugged_web
 
 @skip --storage-opt # these need a kernel with project quotas: test/vm tries both options in one

@@ -37,6 +37,9 @@ for packets in 'ip protocol udp' ''; do
 	block 3 "$packets"
 	balances 'n1 n2'
 	prints 503 health 3
+	if [ -n "$packets" ]; then
+		@run 10.0.1.3/
+	fi
 	all_served 254
 	unblock 3
 	balances 'n1 n2 n3'

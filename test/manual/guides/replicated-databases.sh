@@ -24,8 +24,9 @@ power_cut() {
 
 @run skein deploy db
 whole db_etcd db_pg
+@run service ps
+await 'Sync Standby' skein exec db_pg -- patronictl -c /patroni.yaml list
 @run patronictl
-said Leader
 
 # A client on each node inserts rows, and notes outside the cluster those that were acknowledged.
 url=$(grep -o 'postgresql://[^`]*' "$PAGE")
@@ -100,12 +101,11 @@ survived 'a power cut of all nodes'
 
 skein node update --availability drain --wait "$CLUSTER-n3"
 refused 'set etcd is missing' skein machine reboot --yes "$CLUSTER-n2"
-fill worker1 "$CLUSTER-n2"
+fill ' n2' " $CLUSTER-n2"
 @run availability drain
 said 'the drain will wait'
 fill 'skein why db_etcd' 'skein why db_etcd || [ $? = 1 ]'
 @run skein why
-said 'keeps running while'
 await 'INSERT' query "insert into orders values (random())"
 prints '^2/3' replicas db_etcd
 @run --force
@@ -118,7 +118,6 @@ skein stack rm db
 @run cache.yaml
 whole cache_redis cache_sentinel
 @run get-master-addr
-said redis1
 on_primary() {
 	skein exec cache_sentinel -- sh -c 'printf "$0\n" | redis-cli -h "$(redis-cli -p 26379 sentinel get-master-addr-by-name main | head -n 1)"' "$1"
 }

@@ -1,16 +1,17 @@
 cluster 1
 postgres_image
 image busybox
-mkdir /mnt/backup /srv/media
+mkdir /srv/media
 skein swarm recovery-key recovery.key
 skein backup target set --recovery-key recovery.key offsite s3://backups/shop/
-yaml pg_isready | sed 's/to: offsite/&, schedule: "off"/' >compose.yaml # no backup at a random moment
+yaml pg_isready >compose.yaml
+echo '    x-skein: {backup: {to: offsite, schedule: "off"}}' >>compose.yaml # no backup at a random moment
+export DB_PASSWORD=old
 skein node update --availability pause "$CLUSTER-n2" # the data begins on the manager
-DB_PASSWORD=old skein deploy shop
+@run skein deploy shop
 skein node update --availability active "$CLUSTER-n2"
 sql 'create table orders as select 42'
-fill worker2 "$CLUSTER-n2"
-fill NODE "$CLUSTER-n2"
+fill ' n2' " $CLUSTER-n2"
 runs_on() {
 	await "$1" node_of shop_db
 	await '^42$' sql 'table orders'
@@ -18,26 +19,27 @@ runs_on() {
 
 @run volume ls
 said 'shop_pg .*n1 .*ready'
-@run volume inspect
-said shop_db
+prints shop_db skein volume inspect --cluster shop_pg
 @run pg_dumpall
 prints '^42$' cat shop.sql
-cp /mnt/backup/pg.tar.zst .
 
+# These forms of "volume restore" are in docs/reference/backups.md.
 remove() {
 	skein service scale -d shop_db=0
 	await shop_pg skein volume rm --node "$CLUSTER-n1" shop_pg
 }
 remove
-@run restore shop_pg pg.tar.zst
+skein volume restore shop_pg pg.tar.zst
 skein service scale -d shop_db=1
 runs_on n1
 sql 'delete from orders'
-@run --replace
+skein volume restore --replace shop_pg pg.tar.zst
 runs_on n1
 prints shop_pg.before- skein volume ls --cluster
-@run trial
+skein volume restore --node "$CLUSTER-n2" trial pg.tar.zst
 prints 'trial .*n2' skein volume ls --cluster
+skein volume rm --node "$CLUSTER-n2" trial
+skein volume rm --node "$CLUSTER-n1" "$(skein volume ls -q --filter name=shop_pg.before)"
 
 remove
 skein volume restore --node "$CLUSTER-n1" pg pg.tar.zst # as Docker would have it
@@ -45,20 +47,35 @@ local_ssh MANAGER
 @run ssh MANAGER
 skein service scale -d shop_db=1
 runs_on n1
+skein volume rm --node "$CLUSTER-n1" pg
+
+@run mv --live
+runs_on n2
+skein volume mv --live shop_pg "$CLUSTER-n1"
+runs_on n1
 
 sed -i 's/stop_grace_period: .*/stop_grace_period: 10s\n    stop_signal: HUP/' compose.yaml # slow to stop, for the move below
 @run DB_PASSWORD=NEW
 prints '^42$' skein exec shop_db -- sh -c 'PGPASSWORD=$POSTGRES_PASSWORD psql -h db -U postgres -Atc "table orders"'
 refused 'authentication failed' skein exec shop_db -- env PGPASSWORD=old psql -h db -U postgres
 
-@run shop_db=1
+# The move without --live, as docs/reference/volumes.md has it.
+skein service scale shop_db=0 >/dev/null
+while skein service ps shop_db | grep Running; do sleep 1; done
+skein volume mv shop_pg "$CLUSTER-n2"
+skein service scale shop_db=1 >/dev/null
 runs_on n2
 
 skein backup run shop_pg
 dev kill n2
 await 'shop_pg .*away' skein volume ls --cluster
+@run volume ls
+@run backup restore
 @run node rm
 runs_on n1
+
+@run stack rm
+refused 'no node of the cluster has' skein volume inspect --cluster shop_pg
 
 # Nothing is mounted before a container runs. test/vm has servers for NFS and CIFS.
 @run type=nfs
