@@ -13,5 +13,17 @@ prints edited skein run --rm shop
 prints '"2"' curl -fsS https://registry.example.com/v2/shop/tags/list
 @run --target test
 said '42 passed'
+
+printf '#!/bin/sh\ngrep -c sesame "$2" >/word\n' >download-dependencies
+chmod +x download-dependencies
+echo sesame >token.txt
+echo 'COPY download-dependencies /' >>Dockerfile
+grep '^RUN' "$PAGE" >>Dockerfile
+@run --secret
+prints '^1$' skein run --rm shop
+refused 'No such file' skein run --rm shop cat /run/secrets/token
+
 @run git archive
 prints committed skein run --rm shop
+@run system df
+@run builder prune

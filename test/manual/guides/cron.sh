@@ -1,17 +1,17 @@
 cluster 0
-image backup 'echo saved'
+image shop-report 'echo Sent the daily report.'
+yaml 'name: shop' >compose.yaml
 @run cron ls
-said 'backup +30 2 \* \* \*'
-for _ in 1 2 3 4 5 6 7; do await . skein cron run backup; done # refused while the run of 2:30 lasts
-@run cron history
-said '^7 .*succeeded'
-@run cron logs
-said saved
+await . skein cron run report # refused while the run of 2:30 lasts
 @run cron run
-prints '^8 .*succeeded' skein cron history backup
+@run cron history
+@run cron logs
+
 @run skein freeze
 prints frozen skein cron ls
+@run skein unfreeze
 
-yaml cron: >compose.yaml
-skein deploy shop
-prints 'shop_backup.*Europe/Berlin' skein cron ls
+yaml 'name: shop' | sed '/cron:/d' >compose.yaml
+yaml retries | sed 's/^/      /' >>compose.yaml
+skein deploy >/dev/null
+prints queue skein cron inspect report

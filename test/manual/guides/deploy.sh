@@ -1,31 +1,57 @@
 cluster 0
-skein swarm leave --force
 image busybox
-@run skein certificate ls
-await valid skein certificate ls
-await 200 status https://shop.example.com
-@run curl
-said Hello
+yaml 'name: shop' >compose.yaml
+grep -A2 "^FROM" "$PAGE" >Dockerfile
+echo Hello >index.html
+@run skein deploy
+prints '^Hello$' curl -fsS http://shop.example.com
+@run skein status
+@run New greeting
+prints 'Hello again' curl -fsS http://shop.example.com
 
-# Each further deploy changes a label, which replaces no task.
-release() { sed -i "s/deploy: .*/deploy: {replicas: 2, labels: {release: $1}}/" compose.yaml; }
+cp Dockerfile Dockerfile.good
+sed -i 's|^CMD.*|CMD ["sh", "-c", "echo cannot read /etc/shop.conf; exit 3"]|' Dockerfile
+@run exit code
+said 'cannot read /etc/shop.conf' '^exit code 2$'
+prints 'Hello again' curl -fsS http://shop.example.com
+mv Dockerfile.good Dockerfile
+
+@run skein rollback
+prints '^Hello$' curl -fsS http://shop.example.com
+echo Hello >index.html
+@run stack history
+
+sed -i 's/replicas: 2/replicas: 3/' compose.yaml
+@run skein plan
+prints 2/2 replicas shop_web
+@run skein apply
+prints 3/3 replicas shop_web
+
+@run stack lock
+refused 'Black Friday' skein deploy
+@run stack unlock
+
+# What follows has the commands for CI of docs/reference/deploy.md. Each deploy changes a label, which replaces no task.
+release() { sed -i "s/deploy: .*/deploy: {replicas: 3, labels: {release: $1}}/" compose.yaml; }
 released() { prints "^$1\$" skein service inspect -f '{{.Spec.Labels.release}}' shop_web; }
+yaml 'hook: before' >>compose.yaml
+release approved
+skein plan --format json shop >plan.json
+skein apply --plan "$(jq -r .Digest plan.json)" shop
+released approved
+prints 'run your migrations here' skein logs migrate
+
 release ci
-COMMIT=abc123
-@run --wait-turn
+skein deploy --strict --no-build --with-registry-auth --wait-turn 30m --timeout 10m -m abc123 shop
 released ci
 prints abc123 skein stack history shop
 
-release approved
-@run plan.json
-released ci
-@run apply --plan
-released approved
-
 # Docker's reader knows neither build nor routes.
 echo 'services: {web: {image: shop-web, deploy: {labels: {release: stock}}}}' >compose.yaml
-@run deploy attach
-said succeeded
+docker stack deploy -c compose.yaml shop
+prints succeeded skein deploy attach shop
 released stock
-@run service inspect
-said '^completed'
+prints '^completed' docker service inspect -f '{{.UpdateStatus.State}}: {{.UpdateStatus.Message}}' shop_web
+
+@run stack rm
+prints '^$' skein service ls -q

@@ -14,6 +14,7 @@ skein backup run shop_pg
 
 refused preview.domain skein deploy --preview pr-7 shop
 @run preview.domain
+@run --preview pr-7
 @run preview ls
 said 'shop--pr-7 .*awake'
 await '^app$' curl -fsS -H 'Host: shop-example-com--pr-7.preview.example.com' "$NODE_ADDRESS"
@@ -21,12 +22,14 @@ refused 'does not exist' sql 'table users' shop--pr-7_db
 @run rm shop pr-7
 
 cp production.env .env
-refused 'preview allow shop MAPS_KEY STRIPE_KEY$' skein deploy --preview pr-7 shop
+@run exit code
+said 'preview allow shop MAPS_KEY STRIPE_KEY$' '^exit code 1$'
 @run env set
 refused 'preview allow shop MAPS_KEY$' skein deploy --preview pr-7 shop
 @run allow shop MAPS_KEY
 skein plan --preview pr-7 shop
-@run --revoke
+prints MAPS_KEY skein preview allow shop
+skein preview allow --revoke shop MAPS_KEY
 refused 'preview allow shop MAPS_KEY$' skein deploy --preview pr-7 shop
 skein preview rm shop pr-7
 skein preview allow shop MAPS_KEY

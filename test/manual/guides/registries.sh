@@ -1,29 +1,30 @@
 cluster 0
 image shop
-refused certificate docker pull registry.example:5000/team/shop:2
+refused certificate skein pull registry.example:5000/team/shop:2
 echo "$REGISTRY_CA" >ca.crt
 @run cp ca.crt
 
 tags() { curl -fsS --cacert ca.crt -u ann:sesame https://registry.example:5000/v2/team/shop/tags/list; }
-docker tag shop registry.example:5000/team/shop:3
 answer ann sesame
-@run docker login
-@run docker push registry
+@run skein login
+@run skein push
 prints '\["2"\]' tags
-@run docker push -a
+docker tag shop registry.example:5000/team/shop:3
+docker push -a registry.example:5000/team/shop >/dev/null
 prints '"2","3"' tags
-@run docker logout
+@run image rm --cluster
+docker logout registry.example:5000
 docker rmi shop registry.example:5000/team/shop:{2,3}
 refused 'denied|log in' docker pull registry.example:5000/team/shop:2
 
 answer sesame
 @run -u deploy
 @run registry ls
-said 'registry.example:5000 +deploy'
-skein service create -d --name shop registry.example:5000/team/shop:2
-await 1/1 replicas shop
+yaml 'name: shop' >compose.yaml
+skein deploy --detach
+await 1/1 replicas shop_web
 @run registry logout
 prints '^$' skein registry ls -q
 
-@skip --cloud-identity # these need accounts at Amazon and Azure
-@skip systemctl restart # these need systemd and a person at an editor
+@skip AKIA # needs an account at Amazon
+@skip --cloud-identity # needs a machine at Azure

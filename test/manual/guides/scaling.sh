@@ -1,19 +1,36 @@
 cluster 0
-image shop/web
-skein service create -d --name web --replicas 2 -l skein.resources.mode=recommend shop/web
-@run service update
-skein service update -d --label-add skein.autoscale.cooldown=5s --label-add skein.autoscale.warmup=1s web
-await '^1/1' replicas web # it is idle
-await web skein decision ls
-@run autoscale ls
-said '^web +./1 +1 +20'
-@run autoscale resources
-said '^web +recommend'
-@run autoscale inspect
-said '"Max": 20'
-@run decision ls
-said web
+image shop-web
+yaml 'name: shop' | sed '/x-skein:/,$d' >compose.yaml
+skein deploy >/dev/null
+@run skein scale
+prints '^3/3' replicas shop_web
+skein scale shop_web=1 >/dev/null
 
-yaml timezone >compose.yaml
-skein deploy --detach shop
+# use gives the service these examples of the page.
+use() {
+	yaml 'name: shop' | sed '/autoscale:/d' >compose.yaml
+	for example; do yaml "$example" | sed 's/^/      /' >>compose.yaml; done
+}
+deploy() { skein deploy --detach --supersede >/dev/null; }
+
+yaml 'name: shop' >compose.yaml
+yaml 'mode: recommend' | sed 's/^/      /' >>compose.yaml
+deploy
+await '^shop_web +2/2 +2 +20 +cpu' skein autoscale ls
+@run autoscale ls
+prints '"Max": 20' skein autoscale inspect web
+@run autoscale resources
+
+use 'cooldown: 15m'
+sed -i 's/15m/5s/' compose.yaml
+deploy
+await '^0/0' replicas shop_web
+await shop_web skein decision ls
+prints '^shop-web$' curl -fsS http://shop.example.com
+
+use jobs_waiting
+prints jobs_waiting skein plan
+use timezone 'mode: auto'
+deploy
+await '^shop_web +auto' skein autoscale resources
 await '^(2/2|6/6)' replicas shop_web # by the time of day

@@ -1,13 +1,24 @@
 cluster 0
-image app 'trap "echo reloaded \$(cat /run/secrets/db-password)" HUP; echo ready; while :; do sleep 1d & wait; done'
-echo first >first.txt
-echo second >second.txt
-@run service create
-await ready skein service logs web
-prints first skein exec web -- cat /run/secrets/db-password
+image shop-web 'trap "echo reloaded \$(cat /run/secrets/api_key)" HUP; echo ready; while :; do sleep 1d & wait; done'
+yaml 'name: shop' | sed '/image:/a\    deploy: {update_config: {monitor: 1s}}' >compose.yaml
+echo first >api_key.txt
+echo second >new_key.txt
+key() { skein exec shop_web -- cat /run/secrets/api_key; }
+updated() { await completed skein service inspect -f '{{.UpdateStatus.State}}' shop_web; }
+@run secret ls
+prints first key
 @run secret update
-await 'reloaded second' skein service logs web
+await second key
+updated
+await '^1 .* ago *$' skein secret history shop_api_key
 @run secret history
-said '^2 .*web'
+@run skein deploy
+prints second key
 @run secret rollback
-await 'reloaded first' skein service logs web
+await first key
+updated
+
+yaml on-change >compose.override.yaml
+skein deploy >/dev/null
+echo third | skein secret update shop_api_key -
+await 'reloaded third' skein logs web
