@@ -23,10 +23,13 @@ import (
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes", databasesPage}
+var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes", databasesPage}
 
 // databasesPage needs images that only "test/run -long" makes, and restarts its cluster several times.
 const databasesPage = "guides/replicated-databases"
+
+// tutorialPage makes an image of Python from the Debian packages that test/run downloads.
+const tutorialPage = "start/tutorial"
 
 // pageEnv names the page in the process that runs it.
 const pageEnv = "MANUAL_PAGE"
@@ -120,6 +123,14 @@ func runApart(t *testing.T, name, tools string) {
 	cmd.Env = []string{pageEnv + "=" + name, "PAGE=" + page, "CLUSTER=" + cluster, "TOOLS=" + tools, "HOME=" + home, "TMPDIR=" + home,
 		"PATH=" + tools + ":" + os.Getenv("PATH"), "SKEIN_DEV_DIR=" + dev.Root(), "GORACE=" + os.Getenv("GORACE"), "REPLICATED_IMAGES=" + replicatedImages,
 		"DOCKER_HOST=unix://" + home + "/no-cluster-yet", "PLUGINS=" + os.Getenv("DOCKER_CONFIG"), fmt.Sprint("PATIENCE=", lab.Patience.Seconds())}
+	if name == tutorialPage {
+		for _, variable := range []string{"SKEIN_APPS_PACKAGES", "SKEIN_PYTHON_PACKAGES"} {
+			if os.Getenv(variable) == "" {
+				t.Skip("needs " + variable + ", which test/run sets")
+			}
+			cmd.Env = append(cmd.Env, variable+"="+os.Getenv(variable))
+		}
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
