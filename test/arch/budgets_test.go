@@ -16,9 +16,9 @@ import (
 )
 
 // Budgets of production code. They are smoke alarms: what grows past them may have more than one duty.
+// Lines have no budget, because it would count comments and reward dense code.
 const (
 	maxMethods = 60
-	maxLines   = 5000
 	maxFolders = 15
 )
 
@@ -42,16 +42,6 @@ var (
 		"runtime/image.store":                     78,  // the steps of pull, unpack and removal share the leases of one database
 		"runtime/supervisor.container":            67,  // one process from creation to removal, under one lock
 	}
-	lineExceptions = map[string]int{
-		"agent/api/dockerapi":    5320, // the routes
-		"cmd/cli/stack":          5600, // each key of a Compose file
-		"manager/control":        5660, // checks each field of Docker's specs
-		"manager/feature/deploy": 8850, // plan, verdict and history of a stack share one record
-		"manager/orchestrator":   5450, // every rule that stops or starts a task is part of one pass
-		"overlay":                5500, // the parts of one driver, which share its lock and its config
-		"runtime/image":          5241, // one store: pull, unpack and removal share its leases
-		"runtime/supervisor":     7160, // one protocol, both sides
-	}
 	folderExceptions = map[string]int{
 		"agent/engine":    32, // Docker's engine has that many parts, and none imports the engine
 		"cmd/cli":         16, // one for each group of verbs
@@ -62,7 +52,7 @@ var (
 )
 
 func TestBudgets(t *testing.T) {
-	methods, lines, folders := map[string]int{}, map[string]int{}, map[string]int{}
+	methods, folders := map[string]int{}, map[string]int{}
 	counted := map[string]bool{}
 	for _, p := range load(t) {
 		name := strings.TrimPrefix(p.ImportPath, "skein/")
@@ -73,21 +63,20 @@ func TestBudgets(t *testing.T) {
 			counted[dir] = true
 			folders[path.Dir(dir)]++
 		}
-		if err := measure(name, p.Dir, methods, lines); err != nil {
+		if err := countMethods(name, p.Dir, methods); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, why := range slices.Concat(
 		over("methods", methods, maxMethods, methodExceptions),
-		over("lines", lines, maxLines, lineExceptions),
 		over("folders", folders, maxFolders, folderExceptions),
 	) {
 		t.Error(why)
 	}
 }
 
-// measure counts the methods of each type and the lines of the package, without tests and generated code.
-func measure(name, dir string, methods, lines map[string]int) error {
+// countMethods counts the methods of each type of a package, without tests and generated code.
+func countMethods(name, dir string, methods map[string]int) error {
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return err
@@ -96,15 +85,13 @@ func measure(name, dir string, methods, lines map[string]int) error {
 		if strings.HasSuffix(f, "_test.go") {
 			continue
 		}
-		set := token.NewFileSet()
-		file, err := parser.ParseFile(set, f, nil, parser.ParseComments|parser.SkipObjectResolution)
+		file, err := parser.ParseFile(token.NewFileSet(), f, nil, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
 		if ast.IsGenerated(file) {
 			continue
 		}
-		lines[name] += set.File(file.Pos()).LineCount()
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && owner(f) != "" {
 				methods[name+"."+owner(f)]++
@@ -174,7 +161,7 @@ func TestDoubles(t *testing.T) {
 }
 
 func TestOver(t *testing.T) {
-	got := over("lines", map[string]int{"fits": 10, "large": 11, "known": 20, "grown": 21, "shrunk": 17, "small": 10}, 10,
+	got := over("methods", map[string]int{"fits": 10, "large": 11, "known": 20, "grown": 21, "shrunk": 17, "small": 10}, 10,
 		map[string]int{"known": 20, "grown": 20, "shrunk": 20, "small": 20})
 	want := []string{"grown has 21", "large has 11", "shrunk has 17", "small needs no"}
 	if !slices.EqualFunc(got, want, strings.HasPrefix) {
