@@ -15,6 +15,27 @@ import (
 	"skein/manager/api/project"
 )
 
+func TestWhichPlansNeedAnAnswer(t *testing.T) {
+	changing := func(c project.Change) project.Plan { return project.Plan{Changes: []project.Change{c}} }
+	unfit := []project.TaskChange{{Count: 1, Unfit: "no node"}}
+	for name, c := range map[string]struct {
+		plan project.Plan
+		want bool
+	}{
+		"an update":                      {changing(project.Change{Kind: "service", Action: project.Update}), false},
+		"a service is removed":           {changing(project.Change{Kind: "service", Action: project.Remove}), true},
+		"a file is removed":              {changing(project.Change{Kind: project.KindFile, Action: project.Remove}), false},
+		"a task does not fit":            {changing(project.Change{Kind: "service", Tasks: unfit}), true},
+		"a task did not fit before":      {changing(project.Change{Kind: "service", Tasks: unfit, AlreadyUnfit: 1}), false},
+		"a warning":                      {project.Plan{Notices: []project.PlanNotice{{Text: "a port is public"}}}, false},
+		"a notice that asks for consent": {project.Plan{Notices: []project.PlanNotice{{Text: "an old secret returns", NeedsConsent: true}}}, true},
+	} {
+		if got := isRisky(c.plan); got != c.want {
+			t.Errorf("%s: asks: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestOnlyStrictRefusesWithoutConsent(t *testing.T) {
 	plan := project.Plan{Notices: []project.PlanNotice{{Text: "an old secret returns", NeedsConsent: true}}}
 	var none daemon.Client

@@ -57,13 +57,14 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	if err != nil {
 		return p, err
 	}
-	if !yes && docker.In().IsTerminal() {
+	mayAsk := !yes && docker.In().IsTerminal()
+	if mayAsk {
 		r.noteHosts()
 	}
 	options := r.startOptions()
-	removes := slices.ContainsFunc(plan.Changes, removesService)
-	asks := !yes && docker.In().IsTerminal() && (removes || len(misfits(plan)) > 0 || needsConsent(plan) != "")
+	asks := mayAsk && isRisky(plan)
 	if asks {
+		// Whoever is asked must see the plan, even with --quiet or with the output redirected.
 		r.printPlan(r.cmd.ErrOrStderr(), plan)
 	} else {
 		r.printPlan(r.log(), plan)
@@ -72,9 +73,10 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 		return p, err
 	}
 	if asks {
-		if err := confirm(r.cmd, removes); err != nil {
+		if err := confirm(r.cmd, removesServices(plan)); err != nil {
 			return p, err
 		}
+		// The user has agreed to this very plan. With its digest, the managers refuse the deploy if the cluster has changed since.
 		options.Plan = plan.Digest
 	}
 	fmt.Fprintln(r.log())
@@ -82,7 +84,14 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	return p, nil
 }
 
-func removesService(c project.Change) bool { return c.Kind == "service" && c.Action == project.Remove }
+// isRisky reports whether a person at a terminal is asked before a plan is deployed.
+func isRisky(plan project.Plan) bool {
+	return removesServices(plan) || len(misfits(plan)) > 0 || needsConsent(plan) != ""
+}
+
+func removesServices(plan project.Plan) bool {
+	return slices.ContainsFunc(plan.Changes, func(c project.Change) bool { return c.Kind == "service" && c.Action == project.Remove })
+}
 
 func confirm(cmd *cobra.Command, removes bool) error {
 	question, declined := "\nDeploy anyway?", "nothing was changed"

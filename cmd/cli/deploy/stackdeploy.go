@@ -57,7 +57,8 @@ func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 		f.Prune, _ = fs.GetBool("prune")
 		f.Detach, _ = fs.GetBool("detach")
 		f.Quiet, _ = fs.GetBool("quiet")
-		if f.Name = args[0]; *build {
+		f.Name = args[0]
+		if *build {
 			f.Build = stack.BuildAll
 		} else if fs.Changed("build") {
 			f.Build = stack.BuildNone
@@ -107,10 +108,13 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err := r.checkFitsIfStrict(o, p); err != nil {
 		return err
 	}
-	plain := r.options == project.Options{} && !o.Strict && !d.HasSettings()
+	// A stack that is sent piece by piece would silently lose Skein's own options and settings.
+	needsOnlyDocker := r.options == project.Options{} && !o.Strict && !d.HasSettings()
 	p.Options = r.startOptions()
-	p.Supersede, p.RunJobs = true, true
-	if plain && tooLarge(p) {
+	// Docker's stack deploy never waits for an earlier one, so scripts expect it to take over.
+	p.Supersede = true
+	p.RunJobs = true
+	if needsOnlyDocker && tooLarge(p) {
 		fmt.Fprintln(r.cmd.ErrOrStderr(), "warning: the stack is too large for one deploy, so it is sent piece by piece, and depends_on is ignored")
 		return d.Apply(ctx)
 	}
@@ -145,6 +149,12 @@ func onlyFoundBroken(d project.Deploy) (found bool) {
 	return found && d.State == project.Failed
 }
 
+// hasWrittenAll reports whether a running deploy has no change left that waits for another service.
+func hasWrittenAll(d project.Deploy) bool {
+	unwritten := func(p project.Progress) bool { return p.State == project.Waiting && p.Action != "" }
+	return d.State == project.Running && !slices.ContainsFunc(d.Services, unwritten)
+}
+
 // followAsDocker stays, even when it is to detach, until all services are written: the next line of a script may name one.
 func (r *run) followAsDocker(d project.Deploy, o stack.Options) error {
 	v := &view{events: r.log(), progress: r.log(), warn: r.warn}
@@ -156,10 +166,9 @@ func (r *run) followAsDocker(d project.Deploy, o stack.Options) error {
 		defer cancel()
 		r.cmd.SetContext(ctx)
 	}
-	d, err := r.follow(d, v, func(d project.Deploy) bool {
-		return o.Detach && d.State == project.Running && !slices.ContainsFunc(d.Services, func(p project.Progress) bool { return p.State == project.Waiting && p.Action != "" })
-	})
-	if o.Detach && onlyFoundBroken(d) { // such a verdict takes no time: the exit code must not depend on whether it overtook the answer
+	d, err := r.follow(d, v, func(d project.Deploy) bool { return o.Detach && hasWrittenAll(d) })
+	// Such a verdict takes no time. The exit code must not depend on whether it arrived before the command would have detached.
+	if o.Detach && onlyFoundBroken(d) {
 		r.warn([]string{"warning: " + d.Cause.Message})
 		return nil
 	}

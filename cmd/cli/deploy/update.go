@@ -25,21 +25,23 @@ var errEnough = errors.New("the update is over")
 
 // ExtendServiceUpdate gives Docker's service update the exit codes of a deploy, and --plan.
 func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) {
-	u, dockers := &updater{run: newRun(c, cmd).withCredentialsFlag()}, cmd.RunE
+	u := &updater{run: newRun(c, cmd).withCredentialsFlag()}
+	dockerUpdate := cmd.RunE
 	cmd.Flags().BoolVar(&u.planOnly, "plan", false, "Show what would be done, and do nothing")
 	cmd.MarkFlagsMutuallyExclusive("plan", "rollback")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if u.run.credentials && !u.planOnly {
 			return errors.New("--show-credentials needs --plan")
 		}
-		if rollback, _ := cmd.Flags().GetBool("rollback"); rollback { // that it is rolled back is its success
-			return dockers(cmd, args)
+		// A rollback that the user asks for is a success, so it must not get the exit code of a deploy that was rolled back.
+		if rollback, _ := cmd.Flags().GetBool("rollback"); rollback {
+			return dockerUpdate(cmd, args)
 		}
 		u.APIClient = docker.Client()
 		if err := command.WithAPIClient(u)(docker); err != nil {
 			return err
 		}
-		err := dockers(cmd, args)
+		err := dockerUpdate(cmd, args)
 		if u.planOnly && errors.Is(err, errEnough) {
 			return u.run.showPlan(u.plan)
 		}
@@ -85,12 +87,18 @@ func (u *updater) verdictPath() string {
 // ServiceInspect ends Docker's progress bars after a rollback, before they say "converged".
 func (u *updater) ServiceInspect(ctx context.Context, id string, o client.ServiceInspectOptions) (client.ServiceInspectResult, error) {
 	r, err := u.APIClient.ServiceInspect(ctx, id, o)
-	if status := r.Service.UpdateStatus; !u.sent {
+	if !u.sent {
 		u.before = r.Service
-	} else if status != nil && status.State == swarm.UpdateStateRollbackCompleted {
-		if u.run.Get(u.run.cmd, u.verdictPath(), &u.verdict) == nil && u.verdict.State == project.RolledBack {
-			return r, errEnough
-		}
+		return r, err
+	}
+	status := r.Service.UpdateStatus
+	if status == nil || status.State != swarm.UpdateStateRollbackCompleted {
+		return r, err
+	}
+	// The status may be left from an earlier update. Only the verdict tells whether this one was rolled back.
+	verdictErr := u.run.Get(u.run.cmd, u.verdictPath(), &u.verdict)
+	if verdictErr == nil && u.verdict.State == project.RolledBack {
+		return r, errEnough
 	}
 	return r, err
 }
@@ -113,19 +121,21 @@ func (u *updater) ServiceUpdate(ctx context.Context, id string, o client.Service
 }
 
 // conclude waits for the verdict. Where the cluster has none, the result of Docker's command stands.
-func (u *updater) conclude(dockers error) error {
+func (u *updater) conclude(dockerErr error) error {
 	for !u.verdict.State.Done() {
-		if err := u.run.persist(http.MethodGet, u.verdictPath()+"&wait=1", nil, &u.verdict); tooOld(err) || errdefs.IsPermissionDenied(err) {
-			return dockers
-		} else if err != nil {
+		err := u.run.persist(http.MethodGet, u.verdictPath()+"&wait=1", nil, &u.verdict)
+		if tooOld(err) || errdefs.IsPermissionDenied(err) {
+			return dockerErr
+		}
+		if err != nil {
 			return err
 		}
 	}
 	if u.verdict.State == project.Succeeded {
 		return nil
 	}
-	if errors.Is(dockers, errEnough) {
-		dockers = nil
+	if errors.Is(dockerErr, errEnough) {
+		dockerErr = nil
 	}
-	return errors.Join(dockers, failure(fmt.Sprintf("Update of service %s %s", u.before.Spec.Name, u.verdict.State), u.verdict))
+	return errors.Join(dockerErr, failure(fmt.Sprintf("Update of service %s %s", u.before.Spec.Name, u.verdict.State), u.verdict))
 }
