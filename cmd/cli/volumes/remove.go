@@ -94,9 +94,10 @@ func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 	update := cmd.RunE
 	moves := cmd.Flags().Bool("move-volumes", false, "With --availability drain: first move the volumes that services use to other nodes, while their tasks run")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if availability, _ := cmd.Flags().GetString("availability"); availability != "drain" && *moves {
-			return errkind.Invalid("--move-volumes needs --availability drain")
-		} else if availability != "drain" {
+		if availability, _ := cmd.Flags().GetString("availability"); availability != "drain" {
+			if *moves {
+				return errkind.Invalid("--move-volumes needs --availability drain")
+			}
 			return update(cmd, args)
 		}
 		if *moves {
@@ -138,33 +139,40 @@ func moveAway(c daemon.Client, cmd *cobra.Command, node string) error {
 // containersGone bounds the wait for nodes to remove the containers of tasks that have ended.
 const containersGone = time.Minute
 
-// announce says what becomes of the data of a stack, and returns the copies to delete.
-func announce(c daemon.Client, cmd *cobra.Command, stack string, services []string, deletes bool) (doomed []volume.Request, _ error) {
+// announceStackVolumes tells the user what becomes of each copy of a stack's volumes, and returns the copies to delete. services are the
+// names of the stack's own services. Without deletes it returns none.
+func announceStackVolumes(c daemon.Client, cmd *cobra.Command, stack string, services []string, deletes bool) (toDelete []volume.Request, _ error) {
 	query := url.Values{"stack": {stack}}
 	if deletes {
 		query.Set("measure", "1")
 	}
 	all, err := list(c, cmd, query)
 	for _, v := range all {
-		if v.Kind == volume.Cluster && len(v.Copies) > 0 { // it is one, wherever it is attached
+		if v.Kind == volume.Cluster && len(v.Copies) > 0 {
+			// A cluster volume is listed once for each node that it is attached to, but is deleted once, and on no node.
 			v.Copies = v.Copies[:1]
 			v.Copies[0].NodeID = ""
 		}
 		for _, cp := range v.Copies {
+			usedByOthers := slices.ContainsFunc(cp.Users, func(name string) bool { return !slices.Contains(services, name) })
+			// A bind is a path of the machine, which may hold anything.
+			belongsToStack := !usedByOthers && v.Kind != volume.Bind
 			verb := "Keeping"
-			shared := slices.ContainsFunc(cp.Users, func(name string) bool { return !slices.Contains(services, name) })
-			if deletes && !shared && v.Kind != volume.Bind {
-				verb, doomed = "Deleting", append(doomed, volume.Request{Name: v.Name, Node: cp.NodeID})
+			if deletes && belongsToStack {
+				verb = "Deleting"
+				toDelete = append(toDelete, volume.Request{Name: v.Name, Node: cp.NodeID})
 			}
-			if !shared {
-				cp.Users = nil
+			if !usedByOthers {
+				cp.Users = nil // The stack's own services are about to go, so naming them would mislead.
 			}
 			fmt.Fprintln(cmd.ErrOrStderr(), verb, "volume", describe(v, cp))
 		}
 	}
-	return doomed, err
+	return toDelete, err
 }
 
+// removeWhenFree deletes one copy of a volume, or a cluster volume if the request names no node. It never forces: a volume that is in
+// use is refused, so it retries until the containers of the removed tasks are gone.
 func removeWhenFree(c daemon.Client, cmd *cobra.Command, r volume.Request) error {
 	for end := time.Now().Add(containersGone); ; {
 		var err error

@@ -35,7 +35,8 @@ func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
 			}
 		}
 		if *withVolumes {
-			_ = cmd.Flags().Set("detach", "false") // it has the flag
+			// The tasks have to end before their volumes can go. Docker's command has this flag, so setting it cannot fail.
+			_ = cmd.Flags().Set("detach", "false")
 		}
 		// All stacks are looked at first. A volume that two of them share then stays, whatever their order.
 		var removals []*stackRemoval
@@ -55,11 +56,12 @@ func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
 		for _, removal := range removals {
 			errs = append(errs, removal.removeObjects())
 		}
+		// No data is deleted unless every stack is gone.
 		if err := errors.Join(errs...); err != nil {
 			return err
 		}
 		for _, removal := range removals {
-			for _, r := range removal.doomed {
+			for _, r := range removal.volumesToDelete {
 				errs = append(errs, removeWhenFree(c, cmd, r))
 			}
 		}
@@ -72,8 +74,8 @@ type stackRemoval struct {
 	cmd   *cobra.Command
 	stack string
 	// oneByOne is Docker's stack rm, for managers that lack the route.
-	oneByOne func(*cobra.Command, []string) error
-	doomed   []volume.Request
+	oneByOne        func(*cobra.Command, []string) error
+	volumesToDelete []volume.Request
 }
 
 func (r *stackRemoval) path() string { return "/skein/stacks/" + url.PathEscape(r.stack) }
@@ -112,7 +114,7 @@ func (r *stackRemoval) announceVolumes(deletes bool) error {
 	for _, s := range services {
 		names = append(names, s.Spec.Name)
 	}
-	r.doomed, err = announce(r.Client, r.cmd, r.stack, names, deletes)
+	r.volumesToDelete, err = announceStackVolumes(r.Client, r.cmd, r.stack, names, deletes)
 	if !deletes {
 		return nil // The volumes stay, whether or not they could be listed.
 	}
@@ -141,7 +143,7 @@ func (r *stackRemoval) removeObjects() error {
 		return err
 	case len(outcome.Left) > 0:
 		return errors.New("failed to remove some resources from stack: " + r.stack)
-	case len(outcome.Removed) == 0 && len(r.doomed) == 0:
+	case len(outcome.Removed) == 0 && len(r.volumesToDelete) == 0:
 		fmt.Fprintln(r.cmd.ErrOrStderr(), "Nothing found in stack:", r.stack)
 	case !detach:
 		return r.awaitTasks(outcome.Removed)
