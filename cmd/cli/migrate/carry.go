@@ -36,12 +36,12 @@ type carrier struct {
 	copies  []*copying
 }
 
-// copying is a volume on its way.
+// copying is a volume on its way. It is copied in rounds, each of which sends what has changed since the one before.
 type copying struct {
 	*volume
 	ask      io.Writer // a byte starts a round
 	done     io.Reader // a byte ends it
-	receiver string
+	receiver string    // ID of the helper container in the cluster
 }
 
 func (c *carrier) say(format string, args ...any) {
@@ -79,13 +79,15 @@ func (c *carrier) volumes() (all []*volume) {
 
 // check refuses what would overwrite a volume, or copy one that somebody goes on writing to. taken are the volumes of all nodes.
 func (c *carrier) check(ctx context.Context, taken []string) error {
-	partial, err := c.to.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", labelHelper)})
+	leftHelpers, err := c.to.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", labelHelper)})
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, v := range c.volumes() {
-		if slices.Contains(taken, v.to) && !slices.ContainsFunc(partial.Items, func(h container.Summary) bool { return h.Labels[labelHelper] == v.to }) {
+		// A volume that still has its helper is the unfinished copy of a run that was killed. carry deletes it and starts again.
+		unfinished := slices.ContainsFunc(leftHelpers.Items, func(h container.Summary) bool { return h.Labels[labelHelper] == v.to })
+		if slices.Contains(taken, v.to) && !unfinished {
 			errs = append(errs, fmt.Errorf(`the cluster has a volume %s already: choose the other stacks with --stack, or remove it to copy it again`, v.to))
 		}
 		writers, err := v.writers(ctx)
@@ -101,19 +103,15 @@ func (c *carrier) check(ctx context.Context, taken []string) error {
 
 // carry leaves the source as it was, unless all volumes have arrived: then their stacks stay stopped.
 func (c *carrier) carry(ctx context.Context) (err error) {
-	clean := func(ctx context.Context) error {
-		errs := []error{c.to.removeHelpers(ctx, true)}
-		for _, h := range c.src.hosts {
-			errs = append(errs, h.removeHelpers(ctx, false))
-		}
-		return errors.Join(errs...)
-	}
-	if err := clean(ctx); err != nil {
+	if err := c.removeAllHelpers(ctx); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, clean(context.WithoutCancel(ctx))) }()
+	// Cleaning up and restarting the source must also happen after Ctrl-C.
+	uninterruptible := context.WithoutCancel(ctx)
+	defer func() { err = errors.Join(err, c.removeAllHelpers(uninterruptible)) }()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	if err := c.carryObjects(ctx); err != nil {
 		return err
 	}
@@ -123,21 +121,45 @@ func (c *carrier) carry(ctx context.Context) (err error) {
 			return fmt.Errorf("volume %s: %w", v.from, err)
 		}
 	}
-	if err := c.round(); err != nil || len(c.copies) == 0 {
+	if len(c.copies) == 0 {
+		return nil
+	}
+	// The first round may have taken long. Catching up while the apps still run keeps their downtime short.
+	if err := c.round(); err != nil {
 		return err
 	}
-	if err = c.stop(ctx); err == nil {
-		c.say("Copying the rest")
-		err = c.round()
+	if err := c.stopAndCopyRest(ctx); err != nil {
+		return errors.Join(err, c.restart(uninterruptible))
 	}
-	if err != nil {
-		return errors.Join(err, c.restart(context.WithoutCancel(ctx)))
+	return c.markComplete(uninterruptible)
+}
+
+// stopAndCopyRest makes the copies consistent: nothing writes to the volumes during their last round.
+func (c *carrier) stopAndCopyRest(ctx context.Context) error {
+	if err := c.stop(ctx); err != nil {
+		return err
 	}
+	c.say("Copying the rest")
+	return c.round()
+}
+
+// markComplete removes the receivers. A volume without its helper counts as complete, so removeAllHelpers keeps it.
+func (c *carrier) markComplete(ctx context.Context) error {
+	var errs []error
 	for _, cp := range c.copies {
-		_, e := c.to.ContainerRemove(context.WithoutCancel(ctx), cp.receiver, client.ContainerRemoveOptions{Force: true})
-		err = errors.Join(err, e)
+		_, err := c.to.ContainerRemove(ctx, cp.receiver, client.ContainerRemoveOptions{Force: true})
+		errs = append(errs, err)
 	}
-	return err
+	return errors.Join(errs...)
+}
+
+// removeAllHelpers cleans up both sides. It deletes unfinished copies in the cluster, and never a volume of the source.
+func (c *carrier) removeAllHelpers(ctx context.Context) error {
+	errs := []error{c.to.removeHelpers(ctx, deleteVolumes)}
+	for _, h := range c.src.hosts {
+		errs = append(errs, h.removeHelpers(ctx, keepVolumes))
+	}
+	return errors.Join(errs...)
 }
 
 func (c *carrier) needHelper(ctx context.Context, h *host) error {
@@ -192,7 +214,9 @@ func (c *carrier) open(ctx context.Context, v *volume) (err error) {
 	done, end := io.Pipe() // ends with the error of the side that fails first
 	go func() { _, err := io.Copy(apply, changes); end.CloseWithError(err) }()
 	go func() { _, err := io.Copy(end, applied); end.CloseWithError(err) }()
-	cp.ask, cp.done, c.copies = ask, done, append(c.copies, cp)
+	cp.ask = ask
+	cp.done = done
+	c.copies = append(c.copies, cp)
 	return cp.round()
 }
 

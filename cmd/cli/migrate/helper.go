@@ -89,12 +89,22 @@ func (h *host) exec(ctx context.Context, container string, args ...string) (in i
 	return attached.Conn, r, nil
 }
 
-// removeHelpers removes all helpers, also those of a run that was killed. With partial it removes the volumes that they were filling too, which
-// are known by nothing else: a helper goes as soon as its volume is whole.
-func (h *host) removeHelpers(ctx context.Context, partial bool) error {
+// helperVolumes says what becomes of the volumes that helpers have mounted when those are removed.
+type helperVolumes int
+
+const (
+	// keepVolumes is for the source, where helpers read the user's own data.
+	keepVolumes helperVolumes = iota
+	// deleteVolumes is for the cluster. A helper goes as soon as its volume is complete, so one that is left marks an unfinished copy.
+	deleteVolumes
+)
+
+// removeHelpers removes all helpers and their image, also those of a run that was killed.
+func (h *host) removeHelpers(ctx context.Context, volumes helperVolumes) error {
 	marked := client.Filters{}.Add("label", labelHelper)
 	var errs []error
-	if h.info.Swarm.ControlAvailable && !partial {
+	// Only the source has a helper service.
+	if h.info.Swarm.ControlAvailable && volumes == keepVolumes {
 		services, err := h.ServiceList(ctx, client.ServiceListOptions{Filters: marked})
 		errs = append(errs, err)
 		for _, s := range services.Items {
@@ -102,26 +112,34 @@ func (h *host) removeHelpers(ctx context.Context, partial bool) error {
 			errs = append(errs, err)
 		}
 	}
-	errs = append(errs, await(ctx, stopLimit, func() error { // Swarm may be removing its own
+	// Swarm may be removing that service's containers at the same time, so this is retried.
+	containersErr := await(ctx, stopLimit, func() error {
 		containers, err := h.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: marked})
 		for _, c := range containers.Items {
-			_, e := h.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})
-			if e == nil && partial {
-				if _, kept := h.VolumeRemove(ctx, c.Labels[labelHelper], client.VolumeRemoveOptions{}); kept != nil {
-					errs = append(errs, fmt.Errorf("volume %s is not whole, so remove it: %w", c.Labels[labelHelper], kept))
-				}
+			_, removeErr := h.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})
+			if removeErr == nil && volumes == deleteVolumes {
+				// The helper is gone, so a retry would not find this volume again. The user has to be told.
+				errs = append(errs, h.removeUnfinishedCopy(ctx, c.Labels[labelHelper]))
 			}
-			if !errdefs.IsNotFound(e) {
-				err = errors.Join(err, e)
+			if !errdefs.IsNotFound(removeErr) {
+				err = errors.Join(err, removeErr)
 			}
 		}
 		return err
-	}))
+	})
+	errs = append(errs, containersErr)
 	if _, err := h.ImageRemove(ctx, helperImage, client.ImageRemoveOptions{Force: true, PruneChildren: true}); !errdefs.IsNotFound(err) {
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("remove the helpers from %s: %w", h.address, err)
+	}
+	return nil
+}
+
+func (h *host) removeUnfinishedCopy(ctx context.Context, volume string) error {
+	if _, err := h.VolumeRemove(ctx, volume, client.VolumeRemoveOptions{}); err != nil {
+		return fmt.Errorf("volume %s is not whole, so remove it: %w", volume, err)
 	}
 	return nil
 }
