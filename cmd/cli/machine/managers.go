@@ -86,7 +86,7 @@ func (p *planner) planRoles(staying []swarm.Node, named []*host, requested int) 
 			candidates = slices.DeleteFunc(candidates, func(other *host) bool { return other == h })
 		case isManager(n):
 			changes.dead++
-		case h != nil && !isNamed && isReady(n) && !isJoining(n):
+		case h != nil && !isNamed && isPromotable(n):
 			candidates = append(candidates, h)
 		}
 	}
@@ -95,7 +95,7 @@ func (p *planner) planRoles(staying []swarm.Node, named []*host, requested int) 
 	candidates = slices.DeleteFunc(candidates, func(h *host) bool { return p.behindNAT(h, addresses) })
 
 	for _, n := range staying {
-		if p.hosts[n.ID] != nil || isManager(n) || !isReady(n) || isJoining(n) {
+		if p.hosts[n.ID] != nil || !isPromotable(n) {
 			continue
 		}
 		if !p.behindNAT(&host{identity: identity{nodeID: n.ID, address: addressOf(n)}}, addresses) {
@@ -118,7 +118,12 @@ func (p *planner) planRoles(staying []swarm.Node, named []*host, requested int) 
 	return changes
 }
 
-// demotionCost keeps the managers that this computer reaches.
+// isPromotable reports whether a node is a worker that is up and has passed its connectivity test. Any other could cost the quorum.
+func isPromotable(n swarm.Node) bool {
+	return !isManager(n) && isReady(n) && !isJoining(n)
+}
+
+// demotionCost is highest for the managers that this computer reaches, so that those are demoted last.
 func (p *planner) demotionCost(n swarm.Node) int {
 	switch {
 	case n.ID == p.via.nodeID:

@@ -39,12 +39,15 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	}
 	r := &removal{planner: p, force: v.force, leaving: n}
 	pl := &plan{}
-	if r.host, err = r.findMachine(ctx); err == nil {
+	var loginErr error
+	r.host, loginErr = r.findMachine(ctx)
+	if loginErr == nil {
 		pl.describe("Machine %s (%s) is drained and leaves the cluster. Its volumes move to other nodes, its standalone containers stop, and Skein is uninstalled.", nameOf(n), r.host)
-		if err := r.checkBackupTargets(ctx, pl); err != nil {
-			return nil, err
-		}
-	} else if err := r.planForDead(ctx, pl, err); err != nil {
+		err = r.checkBackupTargets(ctx, pl)
+	} else {
+		err = r.planForDead(ctx, pl, loginErr)
+	}
+	if err != nil {
 		return nil, err
 	}
 	p.reachNodes(ctx)
@@ -52,6 +55,7 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	if r.roles.living == 0 {
 		return nil, fmt.Errorf(`no other working machine that SSH and all nodes reach can manage the cluster: add one first. To end the cluster, run "skein swarm leave --force" on %s`, nameOf(n))
 	}
+	// Dead managers keep their vote until they are removed, so the living ones must outnumber them.
 	if r.roles.living <= r.roles.dead {
 		return nil, fmt.Errorf(`without %s the managers would lose their quorum: first replace or remove those that "skein machine ls" shows as down`, nameOf(n))
 	}
@@ -82,7 +86,11 @@ func (r *removal) findMachine(ctx context.Context) (*host, error) {
 	}
 	login, _ := r.loginOf(r.leaving)
 	h = r.hostAt(login)
-	if h.readIdentity(ctx) != nil || h.machineID != machineID || h.nodeID != "" {
+	if h.readIdentity(ctx) != nil {
+		return nil, err
+	}
+	// Skein is about to be uninstalled there, so it must be the very machine that left, and must not have joined a cluster since.
+	if h.machineID != machineID || h.nodeID != "" {
 		return nil, err
 	}
 	return h, nil
@@ -107,6 +115,8 @@ func (r *removal) checkBackupTargets(ctx context.Context, pl *plan) error {
 	return errors.Join(refusals...)
 }
 
+// planForDead plans the removal of a node that SSH does not reach. A failed login proves nothing, so the cluster must see the node as
+// down too, and the user must confirm that the machine is off.
 func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) error {
 	name := nameOf(r.leaving)
 	if errors.Is(loginErr, errDaemonSilent) {
@@ -140,6 +150,7 @@ func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) err
 	return nil
 }
 
+// promoteHeirs makes sure that the cluster has its new managers, and is reached through one that stays, before the node is touched.
 func (r *removal) promoteHeirs(ctx context.Context) error {
 	if err := r.rememberManagers(ctx, r.roles); err != nil {
 		return err
@@ -237,7 +248,9 @@ func (r *removal) closeFirewalls(ctx context.Context) error {
 
 func (r *removal) demoteSurplus(ctx context.Context) error {
 	// A dead manager gives up its vote first, so that those who stay keep their quorum.
-	if n, _ := r.node(r.leaving.ID); len(r.roles.demote) > 0 && (isManager(n) || n.ManagerStatus != nil) {
+	n, _ := r.node(r.leaving.ID)
+	stillVotes := isManager(n) || n.ManagerStatus != nil
+	if len(r.roles.demote) > 0 && stillVotes {
 		if err := r.updateNode(ctx, n.ID, func(s *swarm.NodeSpec) { s.Role = swarm.NodeRoleWorker }); err != nil {
 			return fmt.Errorf("make node %s a worker: %w", nameOf(n), err)
 		}
@@ -255,7 +268,9 @@ func (r *removal) demoteSurplus(ctx context.Context) error {
 }
 
 func (r *removal) removeRecord(ctx context.Context) error {
-	if err := r.removeNode(ctx, r.leaving, r.force || r.host == nil); err != nil {
+	// Without force, the cluster refuses to remove a node that has data. For a dead machine, planForDead has checked that already.
+	force := r.force || r.host == nil
+	if err := r.removeNode(ctx, r.leaving, force); err != nil {
 		return err
 	}
 	r.say(nameOf(r.leaving), "removed")

@@ -143,8 +143,10 @@ func (r *restoration) surveyFormerNodes(ctx context.Context, pl *plan) error {
 	for _, n := range r.formerNodes() {
 		login, known := r.loginOf(n)
 		current, listed := r.node(n.ID)
+		// The context knows the nodes that were promoted after the backup.
+		managerInContext := known && slices.Contains(r.context.managers, login)
 		// A manager of the recovered cluster is never a lost one, even while it is unreachable.
-		wasManager := !isManager(current) && (isManager(n) || known && slices.Contains(r.context.managers, login))
+		wasManager := !isManager(current) && (isManager(n) || managerInContext)
 		removedBefore := r.isRestored() && r.isSaved(n.ID) && !listed
 		h, err := r.hostOf(ctx, n)
 		if ctx.Err() != nil {
@@ -205,7 +207,9 @@ func (r *restoration) refuseOldManager(ctx context.Context, h *host, wasManager 
 	}
 	current, _ := r.node(found.nodeID)
 	unrelated := found.clusterID != "" && found.clusterID != r.saved.id && r.context.clusterID != ""
-	if err != nil || !found.manages || unrelated || isManager(current) {
+	managesRecovered := isManager(current)
+	managesOld := err == nil && found.manages && !unrelated && !managesRecovered
+	if !managesOld {
 		return nil
 	}
 	return fmt.Errorf(`%w: its manager %s still answers. Replace dead machines with "skein machine replace". `+
