@@ -38,7 +38,11 @@ func TestBadVersionRollsTheStackBack(t *testing.T) {
 					}
 					d = c.await(d, project.RolledBack, append(texts, `"Service":"shop_web"`)...)
 					c.is(good)
-					if st := c.service("web").UpdateStatus; st.State != "rollback_completed" || !strings.Contains(st.Message, d.Cause.Task) && image != "hang" {
+					cause := d.Cause.Message
+					if action == "rollback" {
+						cause = d.Cause.Task // The service has rolled back by itself, and the orchestrator's message names the task.
+					}
+					if st := c.service("web").UpdateStatus; st.State != "rollback_completed" || !strings.Contains(st.Message, cause) && image != "hang" {
 						c.Errorf("the status has lost the cause: %v", st)
 					}
 					c.store.View(func(tx store.ReadTx) {
