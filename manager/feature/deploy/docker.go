@@ -40,7 +40,8 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 			}
 		}
 		now := time.Now().UTC()
-		if rec.Sending = now.Add(afterEnd); n.Pending {
+		rec.Sending = now.Add(afterEnd)
+		if n.Pending {
 			rec.Sending = now.Add(afterBegin)
 		}
 		if svc := tx.Service(n.Service); svc != nil {
@@ -52,7 +53,9 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 				st.Footing = footingOf(tx, tx.ServiceByName(n.Service))
 			}
 			st.Mentions = n.Mentions
-			if st.Written, st.FailureAction = now, n.FailureAction; n.Removes {
+			st.Written = now
+			st.FailureAction = n.FailureAction
+			if n.Removes {
 				st.Action = project.Remove
 				rec.logStep(st, "")
 			}

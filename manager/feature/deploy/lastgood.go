@@ -29,6 +29,8 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	for _, rec := range history(tx, name) {
 		entries = append(entries, entry{rec, revisions.Get(tx, rec.ID).Value})
 	}
+	// The loop walks back in time. It starts with the settings in force, and undoes only what each revision has changed itself. So what
+	// people have scaled or rotated by hand stays in every point.
 	settings := capture(tx, name).settings()
 	for service := range settings.Services {
 		settings.Services[service] = orchestrator.WorkingSettings(tx, tx.ServiceByName(service))
@@ -86,8 +88,12 @@ func previousGood(points []returnPoint, current revision) uint64 {
 		}
 		// A deploy that has only changed the policies of volumes is a step too. Skipping it would bring back an older version unasked.
 		differs := !alike(point.content, *inForce) || fields(policyLabels(point.content), policyLabels(*inForce)) != nil
-		if point.State == project.Succeeded && differs && !abandoned.has(point.content) && !abandoned.has(point.content.withGatesOf(current)) {
-			return point.Revision
+		if point.State == project.Succeeded && differs {
+			// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
+			wasAbandoned := abandoned.has(point.content) || abandoned.has(point.content.withGatesOf(current))
+			if !wasAbandoned {
+				return point.Revision
+			}
 		}
 		leftByRollback = point.Source == project.FromRollback
 		if leftByRollback {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxStall is how long a deploy without a timeout may stand still, beyond the delays and periods in its specs.
+	// maxStall is how long a deploy without a timeout may make no progress, beyond the delays and periods in its specs.
 	maxStall = 10 * time.Minute
 	// startPoll is for the condition service_started, which no change of the store announces.
 	startPoll = 250 * time.Millisecond
@@ -33,12 +33,16 @@ type pass struct {
 
 	listener *listener
 
-	starting          []string // tasks whose start a step waits for
-	wake              time.Time
-	changed, newCause bool
+	starting []string  // tasks whose start a step waits for
+	wake     time.Time // when the next pass is due, even if the store does not change
+	changed  bool      // the record has to be saved
+	newCause bool      // this pass has found the deploy's failure, so the task's log is still to be read
 }
 
-// decide returns nil for a deploy that is over. target is a cache. refusals are the store's answers to the passes just before.
+// decide makes one pass over a deploy, and returns nil if the deploy is over. It commits nothing itself.
+//
+// target caches the deploy's revision from pass to pass. refusals are the errors with which the store has rejected the writes of the
+// passes just before this one: see run.
 func decide(tx store.ReadTx, id string, target *store.Document[revision], heard *listener, started map[string]bool, refusals []error) *pass {
 	rec := load(tx, id)
 	if rec == nil || rec.State.Done() {
@@ -49,11 +53,13 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], heard 
 	}
 	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]updateStatus{}, started: started}
 	p.listener = heard
-	was, cause := encode(rec), rec.Cause
+	recordBefore := encode(rec)
+	hadCause := rec.Cause != nil
 	switch {
 	case p.State == project.RollingBack:
 		p.watchRollback()
 	case p.Sending.After(p.now) && p.Cancelled == "":
+		// "docker stack deploy" may send more requests, and half a stack must not be judged.
 		p.wakeAt(p.Sending)
 	case !p.Sending.IsZero() && refusals == nil:
 		p.closeSending()
@@ -63,7 +69,8 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], heard 
 		p.run(refusals)
 		p.pauseRegressed()
 	}
-	p.changed, p.newCause = !bytes.Equal(encode(rec), was), cause == nil && rec.Cause != nil
+	p.changed = !bytes.Equal(encode(rec), recordBefore)
+	p.newCause = !hadCause && rec.Cause != nil
 	return p
 }
 
@@ -73,41 +80,51 @@ func (p *pass) wakeAt(t time.Time) {
 	}
 }
 
-// failure is a cause, and why the stack is not rolled back for it; empty if it is.
+// failure is why a deploy cannot succeed.
 type failure struct {
 	cause *project.Cause
-	stays string
+	// whyNoRollback tells the user why the stack is left as it is. It is empty if the failure calls for a rollback.
+	whyNoRollback string
 }
 
-func failuref(stays, format string, args ...any) *failure {
-	return &failure{&project.Cause{Message: fmt.Sprintf(format, args...)}, stays}
+func (f *failure) rollsBack() bool { return f != nil && f.whyNoRollback == "" }
+
+func causef(format string, args ...any) *project.Cause {
+	return &project.Cause{Message: fmt.Sprintf(format, args...)}
 }
 
+// run takes a running deploy one step further: it starts the steps that are due, begins the rollback, or ends the deploy.
+//
+// The first of refusals becomes the deploy's failure, unless there is a better cause. A further one means that the store has rejected
+// the rollback too. The deploy then ends as failed, because every later pass would be rejected in the same way.
 func (p *pass) run(refusals []error) {
 	f := p.judge()
 	switch {
 	case p.Cancelled != "":
-		f = failuref("", "cancelled by %s", p.Cancelled)
-	case f != nil && f.stays == "":
+		f = &failure{cause: causef("cancelled by %s", p.Cancelled)}
+	case f.rollsBack():
+		// No further step starts, because it would only have to be undone.
 	case refusals != nil:
-		f, refusals = failuref("", "%v", refusals[0]), refusals[1:]
+		f = &failure{cause: causef("%v", refusals[0])}
+		refusals = refusals[1:]
 	default:
-		// A failure that rolls nothing back lets the other services finish.
-		if p.startSteps(); f == nil || p.any(project.Running) {
+		p.startSteps()
+		// A failure that rolls nothing back lets the other services finish. A later pass finds it again.
+		if f == nil || p.hasStep(project.Running) {
 			f = p.overdue()
 		}
 	}
 	switch {
 	case f != nil && len(refusals) > 0:
-		p.fail(failure{f.cause, refusals[0].Error()})
+		p.fail(failure{cause: f.cause, whyNoRollback: refusals[0].Error()})
 	case f != nil:
 		p.fail(*f)
-	case !p.any(project.Running) && !p.any(project.Waiting):
+	case !p.hasStep(project.Running) && !p.hasStep(project.Waiting):
 		p.end(p.tx, project.Succeeded, nil)
 	}
 }
 
-func (p *pass) any(state project.State) bool {
+func (p *pass) hasStep(state project.State) bool {
 	return slices.ContainsFunc(p.Steps, func(st *step) bool { return st.State == state })
 }
 
@@ -119,77 +136,118 @@ func (p *pass) service(name string) *store.Service {
 	return nil
 }
 
-// judge brings the states of the steps up to date, and returns the failure that counts.
-func (p *pass) judge() (first *failure) {
+// judge brings the states of the steps up to date. It returns the first failure that calls for a rollback, or else the first of any kind.
+func (p *pass) judge() (worst *failure) {
 	for _, st := range p.Steps {
-		if f := p.judgeStep(st); f != nil {
-			if st.State = project.Failed; first == nil || first.stays != "" && f.stays == "" {
-				first = f
-			}
+		f := p.judgeStep(st)
+		if f == nil {
+			continue
+		}
+		st.State = project.Failed
+		if worst == nil || f.rollsBack() && !worst.rollsBack() {
+			worst = f
 		}
 	}
-	return first
+	return worst
 }
 
+// changedByOthers is the failure of a step whose service somebody else has changed. A rollback would overwrite their work.
+func changedByOthers(format, service string) *failure {
+	return &failure{cause: causef(format, service), whyNoRollback: "somebody else has changed the stack"}
+}
+
+// judgeStep updates the state of one step, and returns its failure if it has one.
 func (p *pass) judgeStep(st *step) *failure {
-	svc, want := p.service(st.Name), p.target.Services[st.Name].Spec
-	const byOthers = "somebody else has changed the stack"
-	switch {
-	case st.Written.IsZero():
-		var have *swarm.ServiceSpec
-		if svc = p.tx.ServiceByName(st.Name); svc != nil {
-			have = svc.Spec
-		}
-		if st.Footing == nil && st.changes() {
-			st.Footing = footingOf(p.tx, svc)
-		}
-		if st.State = project.Waiting; st.Action != "" && !p.stillAsPlanned(st, have) {
-			return failuref(byOthers, "service %s has changed since the plan was made", st.Name)
-		}
-		return nil
-	case want == nil && (st.Action == project.Remove || st.Inherited):
+	if st.Written.IsZero() {
+		return p.judgeWaitingStep(st)
+	}
+	svc := p.service(st.Name)
+	want := p.target.Services[st.Name].Spec
+	meantToBeGone := want == nil && (st.Action == project.Remove || st.Inherited)
+	if meantToBeGone {
 		st.State = project.Succeeded
 		return nil
-	case svc == nil || want == nil:
-		return failuref(byOthers, "service %s was removed during the deploy", st.Name)
 	}
+	if svc == nil || want == nil {
+		return changedByOthers("service %s was removed during the deploy", st.Name)
+	}
+
 	since := st.Written
-	if st.Action == "" { // what the deploy changes may be what it lacked
+	if st.Action == "" {
+		// An unchanged service may have crashed for lack of what the deploy brings, so only crashes since the last progress count.
 		since = p.Progress
 	}
 	status := p.observe(st, svc, since)
-	if st.State = project.Running; status.Done {
+	st.State = project.Running
+	if status.Done {
 		st.State = project.Succeeded
 	}
 	replaced := st.Action != "" && fields(svc.Spec.TaskTemplate, want.TaskTemplate) != nil
+	return st.failureOf(status, replaced)
+}
+
+// judgeWaitingStep fails a step that has not begun if its service is no longer the one that the plan was made for.
+func (p *pass) judgeWaitingStep(st *step) *failure {
+	// This also finds a service of that name that somebody has created outside the stack.
+	svc := p.tx.ServiceByName(st.Name)
+	var have *swarm.ServiceSpec
+	if svc != nil {
+		have = svc.Spec
+	}
+	if st.Footing == nil && st.changes() {
+		st.Footing = footingOf(p.tx, svc)
+	}
+	st.State = project.Waiting
+	if st.Action != "" && !p.stillAsPlanned(st, have) {
+		return changedByOthers("service %s has changed since the plan was made", st.Name)
+	}
+	return nil
+}
+
+// failureOf says what the status of its service means for a step that has begun. replaced says that the service no longer has the
+// task template that the deploy wrote.
+func (st *step) failureOf(status updateStatus, replaced bool) *failure {
+	ownerDeclinesRollback := st.FailureAction != "" && st.FailureAction != string(swarm.UpdateFailureActionRollback)
 	switch {
 	case status.Returned != nil && st.Action != "":
+		// The service has rolled back by itself, which also replaces its template. The rest of the stack follows it.
 		return &failure{cause: status.Returned}
 	case replaced:
-		return failuref(byOthers, "service %s was changed during the deploy", st.Name)
+		return changedByOthers("service %s was changed during the deploy", st.Name)
 	case status.Failure == nil:
 		return nil
 	case !st.changes():
-		return &failure{status.Failure, "the deploy has not changed " + st.Name}
-	case st.FailureAction != "" && st.FailureAction != string(swarm.UpdateFailureActionRollback):
-		return &failure{status.Failure, st.Name + " has failure_action: " + st.FailureAction}
+		return &failure{cause: status.Failure, whyNoRollback: "the deploy has not changed " + st.Name}
+	case ownerDeclinesRollback:
+		return &failure{cause: status.Failure, whyNoRollback: st.Name + " has failure_action: " + st.FailureAction}
 	}
 	return &failure{cause: status.Failure}
 }
 
+// observe reads the status of a step's service, and copies its progress into the step. Crashes before since do not count.
 func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStatus {
 	status := readStatus(p.tx, svc, since, p.now)
 	if p.excusesShortage(st, svc, status) {
-		status.excuse(st.changes() && p.State != project.RollingBack && !p.givesUpOn(svc))
+		// A new version has to run somewhere before it counts as good. The version that a rollback returns to has done so before.
+		needsProof := st.changes() && p.State != project.RollingBack && !p.givesUpOn(svc)
+		status.excuse(needsProof)
 	}
 	p.explainHold(svc, &status)
 	p.judgeAnswers(st, svc, &status)
 	p.status[st.Name] = status
 	p.wakeAt(status.Wake)
-	if status.Ready > st.Most || st.Patient && !status.Patient {
-		st.Most, p.Progress = max(st.Most, status.Ready), p.now
+
+	// Only a new record of ready tasks is progress. Otherwise a task that keeps crashing and restarting would put the deadline off for ever.
+	moreReadyThanEver := status.Ready > st.Most
+	unlimitedWaitEnded := st.Patient && !status.Patient
+	if moreReadyThanEver || unlimitedWaitEnded {
+		st.Most = max(st.Most, status.Ready)
+		p.Progress = p.now
 	}
-	st.Ready, st.Wanted, st.Detail, st.Patient = status.Ready, status.Wanted, status.Detail, status.Patient
+	st.Ready = status.Ready
+	st.Wanted = status.Wanted
+	st.Detail = status.Detail
+	st.Patient = status.Patient
 	return status
 }
 
@@ -199,10 +257,13 @@ func (p *pass) startSteps() {
 		if st.State != project.Waiting {
 			continue
 		}
-		if st.Detail = p.awaited(st); st.Detail != "" {
+		st.Detail = p.awaited(st)
+		if st.Detail != "" {
 			continue
 		}
-		st.State, st.Written, p.Progress = project.Running, p.now, p.now
+		st.State = project.Running
+		st.Written = p.now
+		p.Progress = p.now
 		p.wakeAt(p.now)
 		p.wakeService(st)
 		if p.Options.Force {
@@ -215,36 +276,53 @@ func (p *pass) startSteps() {
 	}
 }
 
-// awaited says what a step waits for; empty for nothing.
+// awaited tells the user what a step waits for. It is empty if the step can start.
 func (p *pass) awaited(st *step) string {
 	for _, other := range p.Steps {
-		condition, status := st.After[other.Name], p.status[other.Name]
-		_, observed := p.status[other.Name]
-		var met bool
-		switch {
-		case other.Phase < st.Phase && (other.Phase != phaseBefore || hookOf(p.target.Services[other.Name].Spec) != ""):
-			met = other.State == project.Succeeded
-		case condition == "":
-			continue
-		case condition == written:
-			met = !other.Written.IsZero()
-		case condition != project.Completed && p.repairsMember(st):
-			continue
-		case !observed || other.State == project.Failed:
-		case condition == project.Completed:
-			met = status.Completed >= status.Wanted || status.Excused > 0 && status.Done && !st.changes()
-		default:
-			needed := status.awaitedSlots(st)
-			done := status.Done && (status.Excused == 0 || status.Ready > 0)
-			met = done || status.Ready >= needed && !status.Patient || condition == project.Started && p.haveStarted(status, needed)
-		}
-		if !met {
-			return strings.TrimSuffix("waits for "+other.Name+": "+condition, ": ")
+		if !p.mayStartAfter(st, other) {
+			return strings.TrimSuffix("waits for "+other.Name+": "+st.After[other.Name], ": ")
 		}
 	}
 	return ""
 }
 
+// mayStartAfter reports whether the step other has come far enough for st to start.
+func (p *pass) mayStartAfter(st, other *step) bool {
+	// The first phase also has the services that its hooks depend on. Later phases wait for the hooks, but not for those.
+	onlyServesHook := other.Phase == phaseBefore && hookOf(p.target.Services[other.Name].Spec) == ""
+	if other.Phase < st.Phase && !onlyServesHook {
+		return other.State == project.Succeeded
+	}
+
+	condition := st.After[other.Name]
+	status, observed := p.status[other.Name]
+	switch {
+	case condition == "":
+		return true
+	case condition == written:
+		return !other.Written.IsZero()
+	case condition != project.Completed && p.repairsMember(st):
+		return true
+	case !observed || other.State == project.Failed:
+		return false
+	case condition == project.Completed:
+		// A service that the deploy changes needs all of that work done. An unchanged one does not wait for a node that is missing.
+		restIsExcused := status.Excused > 0 && status.Done && !st.changes()
+		return status.Completed >= status.Wanted || restIsExcused
+	}
+
+	needed := status.awaitedSlots(st)
+	// A service whose slots are all excused is done, but has no task that could serve.
+	done := status.Done && (status.Excused == 0 || status.Ready > 0)
+	enoughReady := status.Ready >= needed && !status.Patient
+	if done || enoughReady {
+		return true
+	}
+	return condition == project.Started && p.haveStarted(status, needed)
+}
+
+// haveStarted reports whether the needed number of tasks run, healthy or not. Only the dispatcher knows that of a task that is not yet
+// healthy, so the pass lists such tasks, and advance repeats it with the answer.
 func (p *pass) haveStarted(status updateStatus, needed int) bool {
 	if status.Ready+len(status.Assigned) < needed {
 		return false
@@ -254,44 +332,71 @@ func (p *pass) haveStarted(status updateStatus, needed int) bool {
 	return !slices.ContainsFunc(status.Assigned, func(id string) bool { return !p.started[id] })
 }
 
-// overdue returns the failure of a deploy or rollback whose time is up.
+// overdue returns the failure of a deploy or rollback whose time is up. Until then it schedules a pass for the deadline.
 func (p *pass) overdue() *failure {
-	var late *step
-	var grace time.Duration
-	patient := false
-	changeIsLate := false
-	for _, st := range p.Steps {
-		if st.State == p.State || st.State == project.Waiting && p.State == project.Running {
-			late, patient, grace = cmp.Or(late, st), patient || st.Patient, max(grace, pauses(p.service(st.Name)))
-			changeIsLate = changeIsLate || st.changes()
-		}
-	}
-	deadline, what := p.Progress.Add(maxStall+grace), fmt.Sprint("no progress for ", maxStall+grace)
-	if t := p.Options.Timeout; t > 0 && p.State == project.Running {
-		deadline, what, patient = p.Started.Add(t), fmt.Sprint("timed out after ", t), false
-	}
-	if late == nil || patient || len(p.tx.changes) > 0 { // what this pass writes is not in its view, so it could not be rolled back
+	unfinished := p.unfinishedSteps()
+	// What this pass writes is not in its view, so it could not be rolled back. The next pass looks at the deadline again.
+	if len(unfinished) == 0 || len(p.tx.changes) > 0 {
 		return nil
 	}
-	if p.wakeAt(deadline); deadline.After(p.now) {
+	deadline, missed, limited := p.deadline(unfinished)
+	if !limited {
 		return nil
 	}
-	f := failuref("", "%s: service %s has %d of %d tasks ready%s", what, late.Name, late.Ready, late.Wanted, strings.TrimSuffix(": "+late.Detail, ": "))
-	if f.cause.Service = late.Name; len(p.status[late.Name].Assigned) > 0 {
-		t := p.tx.Task(p.status[late.Name].Assigned[0])
-		f.cause.Task, f.cause.Node = t.ID, p.tx.Node(t.NodeID).GetHostname()
+	p.wakeAt(deadline)
+	if deadline.After(p.now) {
+		return nil
 	}
-	if !changeIsLate {
-		f.stays = "the deploy has not changed " + late.Name
+
+	late := unfinished[0]
+	cause := causef("%s: service %s has %d of %d tasks ready%s", missed, late.Name, late.Ready, late.Wanted, strings.TrimSuffix(": "+late.Detail, ": "))
+	cause.Service = late.Name
+	if starting := p.status[late.Name].Assigned; len(starting) > 0 {
+		t := p.tx.Task(starting[0])
+		cause.Task = t.ID
+		cause.Node = p.tx.Node(t.NodeID).GetHostname()
 	}
-	if p.Options.Supersede && p.Options.Timeout == 0 {
-		f.stays = "the tasks of a stack deploy may wait for their nodes without limit"
+	switch {
+	case p.Options.Supersede && p.Options.Timeout == 0:
+		// "stack deploy" always supersedes, and Docker leaves its tasks pending for as long as it takes.
+		return &failure{cause: cause, whyNoRollback: "the tasks of a stack deploy may wait for their nodes without limit"}
+	case !slices.ContainsFunc(unfinished, (*step).changes):
+		return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name}
 	}
-	return f
+	return &failure{cause: cause}
 }
 
-// pauses is how long a service may stand still by its own spec.
-func pauses(svc *store.Service) (sum time.Duration) {
+// unfinishedSteps returns the steps that the deploy, or its rollback, still waits for.
+func (p *pass) unfinishedSteps() (unfinished []*step) {
+	for _, st := range p.Steps {
+		underWay := st.State == p.State
+		toCome := st.State == project.Waiting && p.State == project.Running
+		if underWay || toCome {
+			unfinished = append(unfinished, st)
+		}
+	}
+	return unfinished
+}
+
+// deadline returns when the unfinished steps are late, and how to tell the user so. limited is false while they may take any time.
+func (p *pass) deadline(unfinished []*step) (deadline time.Time, missed string, limited bool) {
+	// The user's timeout also ends a job or a canary. It does not apply to the rollback, which would have no time left.
+	if timeout := p.Options.Timeout; timeout > 0 && p.State == project.Running {
+		return p.Started.Add(timeout), fmt.Sprint("timed out after ", timeout), true
+	}
+	var longestPause time.Duration
+	for _, st := range unfinished {
+		if st.Patient {
+			return time.Time{}, "", false
+		}
+		longestPause = max(longestPause, allowedPause(p.service(st.Name)))
+	}
+	limit := maxStall + longestPause
+	return p.Progress.Add(limit), fmt.Sprint("no progress for ", limit), true
+}
+
+// allowedPause is how long a service may make no progress because of the delays and periods in its own spec.
+func allowedPause(svc *store.Service) (sum time.Duration) {
 	if svc == nil {
 		return 0
 	}

@@ -70,7 +70,7 @@ type step struct {
 	Revision uint64            `json:",omitempty"` // of the service before docker stack deploy wrote it
 	Written  time.Time         `json:",omitzero"`
 	Most     int               `json:",omitempty"` // the highest Ready so far
-	Patient  bool              `json:",omitempty"` // see verdict.Status
+	Patient  bool              `json:",omitempty"` // see updateStatus.Patient
 	// Footing is how the service stood before the deploy. It is nil if an older leader has written the service.
 	Footing *footing `json:",omitempty"`
 	// Answers is nil for a service whose answers are not compared.

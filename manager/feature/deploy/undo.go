@@ -21,21 +21,25 @@ import (
 func (p *pass) fail(f failure) {
 	explainEnd(f.cause, p.service(f.cause.Service))
 	fallback := fallbacks.Get(p.tx, p.Stack).Value
-	stays := cmp.Or(f.stays, p.noRollback(fallback, f.cause))
-	if stays == "" {
+	whyNoRollback := cmp.Or(f.whyNoRollback, p.noRollback(fallback, f.cause))
+	if whyNoRollback == "" {
 		if err := p.returnData(fallback); err != nil {
-			p.tx.changes, stays = nil, err.Error()
+			// Either all secrets and configs return or none does, so the writes so far are dropped.
+			p.tx.changes = nil
+			whyNoRollback = err.Error()
 		}
 	}
-	if stays != "" {
-		p.log("Not rolling back: %s", stays)
+	if whyNoRollback != "" {
+		p.log("Not rolling back: %s", whyNoRollback)
 		for _, st := range p.Steps {
 			p.stopHook(st)
 		}
 		p.end(p.tx, project.Failed, f.cause)
 		return
 	}
-	p.State, p.Cause, p.Progress = project.RollingBack, f.cause, p.now
+	p.State = project.RollingBack
+	p.Cause = f.cause
+	p.Progress = p.now
 	p.log("Rolling back: %s", f.cause.Message)
 	p.dropPlan(p.tx)
 	p.undoSteps(fallback)
@@ -43,10 +47,12 @@ func (p *pass) fail(f failure) {
 	if p.Cancelled == "" {
 		p.tx.Add(decision.Record(api.Decision{Time: p.now, Action: "rollback", Object: p.ID, Stack: p.Stack, Reason: f.cause.Message}))
 	}
+	// The cancellation has done its work. If it stayed, watchRollback would take it for a second one, which ends the rollback.
 	p.Cancelled = ""
 	p.wakeAt(p.now)
 }
 
+// noRollback says why the stack cannot be rolled back, whatever has failed. It is empty if it can.
 func (p *pass) noRollback(fallback revision, cause *project.Cause) string {
 	switch {
 	case p.Options.NoRollback:
@@ -54,6 +60,7 @@ func (p *pass) noRollback(fallback revision, cause *project.Cause) string {
 	case len(fallback.Services) == 0:
 		return "the stack has no good revision yet"
 	case p.Cancelled == "" && decision.Frozen(p.tx, p.service(cause.Service)):
+		// A freeze stops what Skein does by itself. A cancellation is a person's order.
 		return "the cluster or the service is frozen"
 	}
 	return ""
@@ -62,7 +69,9 @@ func (p *pass) noRollback(fallback revision, cause *project.Cause) string {
 // stopHook removes a hook that has not ended: it must not run when its deploy is over. It reports whether it did.
 func (p *pass) stopHook(st *step) bool {
 	svc := p.service(st.Name)
-	if svc == nil || hookOf(svc.Spec) == "" || st.State != project.Running || st.Action == "" {
+	isHook := svc != nil && hookOf(svc.Spec) != ""
+	startedByDeploy := st.State == project.Running && st.Action != ""
+	if !isHook || !startedByDeploy {
 		return false
 	}
 	remove(p.tx, svc)
@@ -74,11 +83,17 @@ func (p *pass) stopHook(st *step) bool {
 // returnData takes back the versions of secrets and configs that the deploy made current.
 func (p *pass) returnData(fallback revision) error {
 	for _, id := range keys(fallback.Data) {
-		was, is := fallback.Data[id].Version, p.target.Data[id].Version
-		if was == is || protected(p.Options, id) || p.tx.Dependency(id) == nil || versions.Current(p.tx, id) != is {
+		before := fallback.Data[id].Version
+		deployed := p.target.Data[id].Version
+		if before == deployed || protected(p.Options, id) {
 			continue
 		}
-		if err := versions.Return(p.tx, id, was); err != nil {
+		// If somebody has rotated a secret during the deploy, its earlier content may have leaked and must not come back.
+		untouchedSince := p.tx.Dependency(id) != nil && versions.Current(p.tx, id) == deployed
+		if !untouchedSince {
+			continue
+		}
+		if err := versions.Return(p.tx, id, before); err != nil {
 			return err
 		}
 	}
@@ -95,7 +110,8 @@ func (p *pass) undoSteps(fallback revision) {
 			returning[st.Name] = nil
 			continue
 		}
-		if !st.Inherited && (st.Action == "" || st.Written.IsZero()) {
+		wasWritten := st.Action != "" && !st.Written.IsZero()
+		if !wasWritten && !st.Inherited {
 			continue
 		}
 		if spec, returns := p.returnOf(st, fallback.Services[st.Name], data); returns {
@@ -153,13 +169,17 @@ func (p *pass) undo(st *step, was service) {
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
 		rec := put(p.tx, have, was, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
-		rec.Author, rec.Note, rec.ForgetPrevious = orchestrator.AuthorSkein, "rollback of deploy "+p.ID, true
+		rec.Author = orchestrator.AuthorSkein
+		rec.Note = "rollback of deploy " + p.ID
+		rec.ForgetPrevious = true
 		if have != nil {
 			orchestrator.NoteRollback(p.tx, have, rec, 0)
 		}
 		p.logRoutine("Rolling back service %s", st.Name)
 	}
-	st.State, st.Written, st.Most = project.RollingBack, p.now, 0
+	st.State = project.RollingBack
+	st.Written = p.now
+	st.Most = 0
 }
 
 // watchRollback ends the deploy when the services are back. A rollback is never rolled back.
@@ -169,19 +189,27 @@ func (p *pass) watchRollback() {
 		if st.State != project.RollingBack {
 			continue
 		}
-		if svc := p.service(st.Name); svc == nil {
-			st.State, st.Ready, st.Wanted, st.Detail = project.RolledBack, 0, 0, ""
-		} else if status := p.observe(st, svc, st.Written); status.Done || status.OnlyUnhealthy {
+		svc := p.service(st.Name)
+		if svc == nil {
+			st.State = project.RolledBack
+			st.Ready, st.Wanted = 0, 0
+			st.Detail = ""
+			continue
+		}
+		status := p.observe(st, svc, st.Written)
+		switch {
+		case status.Done || status.OnlyUnhealthy:
 			// A rollback cannot cure what the old tasks depend on, and to wait for that would keep out the deploy that does.
 			st.State = project.RolledBack
-		} else if status.Failure != nil {
-			st.State, cause = project.Failed, status.Failure
+		case status.Failure != nil:
+			st.State = project.Failed
+			cause = status.Failure
 		}
 	}
 	switch late := p.overdue(); {
 	case cause != nil:
 		p.end(p.tx, project.Failed, cause)
-	case !p.any(project.RollingBack):
+	case !p.hasStep(project.RollingBack):
 		p.end(p.tx, project.RolledBack, nil)
 	case p.Cancelled != "":
 		p.end(p.tx, project.Failed, &project.Cause{Message: "cancelled by " + p.Cancelled})

@@ -80,30 +80,40 @@ func readStatus(tx store.ReadTx, svc *store.Service, since, now time.Time) updat
 			r.readSlot(tasks)
 		}
 	}
-	if updating := r.readUpdate(); updating || r.Failure != nil {
+	updating := r.readUpdate()
+	if updating || r.Failure != nil {
 		// An update does not end while no slot has a node, but there is nothing left to watch.
 		r.Settled = r.Failure == nil && r.NoNode == r.Wanted
 		return r.updateStatus
 	}
-	var ratio float32
-	if u := svc.Spec.UpdateConfig; u != nil {
-		ratio = u.MaxFailureRatio
+	r.judgeSlots()
+	return r.updateStatus
+}
+
+// judgeSlots draws the conclusion from the counted slots of a service that no rolling update watches.
+func (r *reading) judgeSlots() {
+	var toleratedRatio float32
+	if u := r.svc.Spec.UpdateConfig; u != nil {
+		toleratedRatio = u.MaxFailureRatio
 	}
-	if float32(len(r.broken)) > ratio*float32(r.Wanted) {
+	if float32(len(r.broken)) > toleratedRatio*float32(r.Wanted) {
+		// The first crash is most likely the real cause, and later ones may only follow from it.
 		r.Failure = r.cause(cmp.Or(r.firstFailed, r.broken[0]))
-		return r.updateStatus
+		return
 	}
 	lacking := r.NoNode + r.Abandoned
-	r.Settled = r.Passed+len(r.broken)+lacking == r.Wanted && r.Ready <= r.Wanted
-	r.OnlyUnhealthy = r.Unhealthy > 0 && r.Passed+len(r.broken)+lacking+r.Unhealthy == r.Wanted
+	decided := r.Passed + len(r.broken) + lacking
+	// More ready tasks than wanted mean that a scale-down is still under way.
+	r.Settled = decided == r.Wanted && r.Ready <= r.Wanted
+	r.OnlyUnhealthy = r.Unhealthy > 0 && decided+r.Unhealthy == r.Wanted
 	r.Done = r.Settled && lacking == 0
 	if r.Done {
 		r.Detail = ""
 	}
-	if r.Settled && r.Abandoned > 0 { // waiting would not bring it back
+	// Waiting would not bring an abandoned slot back.
+	if r.Settled && r.Abandoned > 0 {
 		r.Failure = r.cause(r.abandoned)
 	}
-	return r.updateStatus
 }
 
 // slotsOf returns the tasks that are part of a service, by slot (for a global service by node), the oldest first.
@@ -113,15 +123,21 @@ func slotsOf(tx store.ReadTx, serviceID string) (slots [][]*store.Task) {
 		if t.Desired >= api.TaskRemove {
 			continue
 		}
-		if last == nil || last.Slot != t.Slot || t.Slot == 0 && last.NodeID != t.NodeID {
+		if last == nil || !sameSlot(last, t) {
 			slots = append(slots, nil)
 		}
-		slots[len(slots)-1], last = append(slots[len(slots)-1], t), t
+		slots[len(slots)-1] = append(slots[len(slots)-1], t)
+		last = t
 	}
 	return slots
 }
 
-// countWanted returns the nodes that count for a global service, nil for another.
+// sameSlot compares two tasks of one service. Those of a global service all have slot 0, and their node stands for it.
+func sameSlot(a, b *store.Task) bool {
+	return a.Slot == b.Slot && (a.Slot != 0 || a.NodeID == b.NodeID)
+}
+
+// countWanted sets Wanted. For a global service it returns the nodes that should run a task, and for any other nil.
 func (r *reading) countWanted() (nodes map[string]bool) {
 	switch mode := r.svc.Spec.Mode; {
 	case mode.ReplicatedJob != nil:
@@ -153,6 +169,7 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 	return nodes
 }
 
+// readSlot counts one slot, given its tasks with the oldest first.
 func (r *reading) readSlot(tasks []*store.Task) {
 	newest := tasks[len(tasks)-1]
 	if lacksNode(r.tx, tasks, orchestrator.OnDownNode) {
@@ -164,19 +181,13 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		return
 	}
 	makesRoom := slices.ContainsFunc(tasks, func(t *store.Task) bool { return t.Live() && t.Desired > api.TaskRunning })
-	// While the slot awaits its update, what became of the same spec in an earlier revision says nothing.
-	outdated := slices.ContainsFunc(tasks, func(t *store.Task) bool { return (t == newest || t.Desired <= api.TaskRunning) && !r.upToDate(t) })
-	tasks = slices.DeleteFunc(tasks, func(t *store.Task) bool {
-		return !r.upToDate(t) || outdated && t.Revision < orchestrator.UpdateRevision(r.svc) && t.Desired > api.TaskRunning
-	})
+	tasks = r.tasksOfCurrentSpec(tasks)
 	if len(tasks) == 0 {
 		return
 	}
-	for _, t := range tasks {
-		if r.failed(t) && r.recent(t.Updated) && (r.firstFailed == nil || t.Updated < r.firstFailed.Updated) {
-			r.firstFailed = t
-		}
-	}
+	r.noteFirstFailure(tasks)
+
+	// The task that runs speaks for the slot. If none does, the newest one tells why.
 	t := tasks[len(tasks)-1]
 	if i := slices.IndexFunc(tasks, r.runs); i >= 0 {
 		t = tasks[i]
@@ -212,6 +223,34 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	}
 }
 
+// tasksOfCurrentSpec drops the tasks of a slot that say nothing about the current spec. It overwrites its argument.
+func (r *reading) tasksOfCurrentSpec(tasks []*store.Task) []*store.Task {
+	newest := tasks[len(tasks)-1]
+	awaitsUpdate := slices.ContainsFunc(tasks, func(t *store.Task) bool {
+		holdsSlot := t == newest || t.Desired <= api.TaskRunning
+		return holdsSlot && !r.upToDate(t)
+	})
+	return slices.DeleteFunc(tasks, func(t *store.Task) bool {
+		if !r.upToDate(t) {
+			return true
+		}
+		// An earlier revision may have had the same spec. While the slot awaits its update, what became of the spec then says nothing.
+		return awaitsUpdate && t.Revision < orchestrator.UpdateRevision(r.svc) && t.Desired > api.TaskRunning
+	})
+}
+
+// noteFirstFailure keeps the service's earliest crash that counts, whose log a failed deploy shows.
+func (r *reading) noteFirstFailure(tasks []*store.Task) {
+	for _, t := range tasks {
+		if !r.failed(t) || !r.recent(t.Updated) {
+			continue
+		}
+		if r.firstFailed == nil || t.Updated < r.firstFailed.Updated {
+			r.firstFailed = t
+		}
+	}
+}
+
 // runs reports whether a task runs, is meant to, and is on a node that is up.
 func (r *reading) runs(t *store.Task) bool {
 	return t.State == api.TaskRunning && t.Desired == api.TaskRunning && !orchestrator.OnDownNode(r.tx, t)
@@ -230,14 +269,25 @@ func (r *reading) isAbandoned(t *store.Task) bool {
 	return t.Started != 0 && policy != nil && policy.Condition == swarm.RestartPolicyConditionNone
 }
 
+// recent reports whether something happened late enough to count for the verdict.
 func (r *reading) recent(unixNano int64) bool { return !time.Unix(0, unixNano).Before(r.since) }
 
-func (r *reading) monitor(t *store.Task) {
-	period := defaultMonitor
-	if u := r.svc.Spec.UpdateConfig; u != nil && u.Monitor > 0 && (u.Monitor < period || r.recent(t.Created)) {
-		period = u.Monitor
+// monitorPeriod returns for how long a task has to run before it counts as good.
+func (r *reading) monitorPeriod(t *store.Task) time.Duration {
+	u := r.svc.Spec.UpdateConfig
+	if u == nil || u.Monitor <= 0 {
+		return defaultMonitor
 	}
-	passed, lookAgain := orchestrator.PassedMonitor(r.tx, t, int64(period), r.now.UnixNano())
+	// A long period is meant for the tasks of this change. One that was there before must not hold up the verdict for that long.
+	if !r.recent(t.Created) {
+		return min(u.Monitor, defaultMonitor)
+	}
+	return u.Monitor
+}
+
+// monitor counts a running task as ready, and as passed or broken once its monitor period is over.
+func (r *reading) monitor(t *store.Task) {
+	passed, lookAgain := orchestrator.PassedMonitor(r.tx, t, int64(r.monitorPeriod(t)), r.now.UnixNano())
 	over := r.routesJudged(t)
 	if due := time.Unix(0, lookAgain); due.After(over) {
 		over = due
@@ -279,13 +329,23 @@ func (r *reading) givenUp(t *store.Task) bool {
 	if t.State.Terminal() {
 		return t.Desired > api.TaskRunning && t.State != api.TaskShutdown // a successor would have come with the desired state
 	}
-	p := r.svc.Spec.TaskTemplate.RestartPolicy
-	limited := p != nil && p.MaxAttempts != nil && *p.MaxAttempts > 0 && (p.Window == nil || *p.Window == 0)
+	if limitsAttempts(r.svc.Spec.TaskTemplate.RestartPolicy) {
+		return false // The owner has chosen the number of attempts, and the orchestrator gives the slot up after them.
+	}
 	crashes := uint64(t.Restarts.GetCrashes())
 	if r.svc.Job() {
 		crashes = t.Restarts.GetAttempts()
 	}
-	return !limited && crashes >= maxCrashes && r.recent(t.Created)
+	return crashes >= maxCrashes && r.recent(t.Created)
+}
+
+// limitsAttempts reports whether a restart policy is sure to stop restarting a slot that keeps crashing. With a window it may not,
+// because attempts outside the window are forgotten.
+func limitsAttempts(p *swarm.RestartPolicy) bool {
+	if p == nil || p.MaxAttempts == nil || *p.MaxAttempts == 0 {
+		return false
+	}
+	return p.Window == nil || *p.Window == 0
 }
 
 // readUpdate takes over the orchestrator's judgement, and reports whether that is still to come.
@@ -293,15 +353,19 @@ func (r *reading) readUpdate() (updating bool) {
 	st := r.svc.UpdateStatus
 	why := st.Why()
 	cause := &project.Cause{Service: r.svc.Name, Message: "service " + r.svc.Name + ": " + strings.TrimPrefix(st.GetMessage(), "rollback completed: ")}
-	var t *store.Task
+	var culprit *store.Task
 	if why.Code == reason.TaskFailed {
-		if t = cmp.Or(r.tx.Task(why.Name), r.firstFailed); t != nil && t.ServiceID == r.svc.Id { // a slot keeps only a few ended tasks
-			cause = r.cause(t)
-		}
+		// A slot keeps only a few ended tasks, so the one that the status names may be gone.
+		culprit = cmp.Or(r.tx.Task(why.Name), r.firstFailed)
+	}
+	if culprit != nil && culprit.ServiceID == r.svc.Id {
+		cause = r.cause(culprit)
 	}
 	switch state := swarm.UpdateState(st.GetState()); state {
 	case swarm.UpdateStatePaused, swarm.UpdateStateRollbackPaused:
-		if r.Completed < r.Wanted || r.Wanted == 0 && t != nil && r.failed(t) { // an update also pauses for a task that was meant to end
+		// An update also pauses for a task that was meant to end. That is no failure if all slots have completed.
+		crashedWithoutSlots := r.Wanted == 0 && culprit != nil && r.failed(culprit)
+		if r.Completed < r.Wanted || crashedWithoutSlots {
 			r.Failure = cause
 		}
 	case swarm.UpdateStateRollbackStarted, swarm.UpdateStateRollbackCompleted:
@@ -311,13 +375,15 @@ func (r *reading) readUpdate() (updating bool) {
 		return state == swarm.UpdateStateRollbackStarted
 	case swarm.UpdateStateUpdating:
 		if why.Code == reason.Canary && r.Ready > 0 {
-			r.Patient, r.Detail = true, cmp.Or(r.Detail, st.Message)
+			r.Patient = true
+			r.Detail = cmp.Or(r.Detail, st.Message)
 		}
 		return true
 	}
 	return false
 }
 
+// cause explains to the user how a task has failed.
 func (r *reading) cause(t *store.Task) *project.Cause {
 	if t.State == api.TaskRunning && unreachable(t) {
 		return &project.Cause{Service: r.svc.Name, Task: t.ID, Node: r.tx.Node(t.NodeID).GetHostname(), Message: fmt.Sprintf("service %s: %.500s", r.svc.Name, t.Status.Err)}
@@ -330,8 +396,12 @@ func (r *reading) cause(t *store.Task) *project.Cause {
 	if !t.State.Terminal() {
 		why = "it has lost its node, and may or may not have done its work"
 	}
-	if code := int(t.Status.GetExitCode()); t.State != api.TaskRejected && (code != 0 || t.State == api.TaskComplete) {
-		c.ExitCode, why = &code, cmp.Or(t.Status.GetErr(), fmt.Sprint("it ended with exit code ", code))
+	// A status without an exit code reads as 0 too, so 0 is only believed of a task that has completed.
+	code := int(t.Status.GetExitCode())
+	hasExitCode := t.State != api.TaskRejected && (code != 0 || t.State == api.TaskComplete)
+	if hasExitCode {
+		c.ExitCode = &code
+		why = cmp.Or(t.Status.GetErr(), fmt.Sprint("it ended with exit code ", code))
 	}
 	c.Message = fmt.Sprintf("service %s failed on node %s: %.500s", c.Service, c.Node, strings.TrimPrefix(why, "task: "))
 	return c

@@ -116,7 +116,9 @@ func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause
 	if r.Cause != nil && cause != nil {
 		r.Cause.Message += "; the rollback did not finish: " + cause.Message
 	}
-	r.State, r.Cause, r.Ended = state, cmp.Or(r.Cause, cause), time.Now().UTC()
+	r.State = state
+	r.Cause = cmp.Or(r.Cause, cause)
+	r.Ended = time.Now().UTC()
 	if !r.Sending.IsZero() {
 		if target := capture(tx, r.Stack); len(encode(target)) <= store.MaxDocumentBytes {
 			tx.Add(revisions.Put(r.ID, target))
@@ -135,7 +137,10 @@ func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause
 // summary is the deploy without its details. Logs may hold anything, and are for those who ask.
 func (r *record) summary() project.Deploy {
 	d := r.Deploy
-	if d.Events, d.Warnings, d.Cause = nil, nil, clone(d.Cause); d.Cause != nil {
+	d.Events = nil
+	d.Warnings = nil
+	d.Cause = clone(d.Cause)
+	if d.Cause != nil {
 		d.Cause.Logs = nil
 	}
 	return d
@@ -146,7 +151,8 @@ func (r *record) notify(tx store.WriteTx, urls []string) {
 		Text string `json:"text"` // what chat services show
 		project.Deploy
 	}{"deploy " + r.ID + " by " + r.Author + ": " + string(r.State), r.summary()}
-	if body.Version = 0; r.Cause != nil {
+	body.Version = 0
+	if r.Cause != nil {
 		body.Text += ": " + r.Cause.Message
 	}
 	for _, u := range urls {

@@ -1,0 +1,196 @@
+package deploy
+
+import (
+	"cmp"
+	"testing"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// The tests of this file state single rules of a deploy. The other files run whole deploys against a simulated cluster.
+
+func TestWhichFailuresRollTheStackBack(t *testing.T) {
+	const (
+		goesOn    = "goes on"
+		rollsBack = "rolls back"
+		stops     = "fails without a rollback"
+	)
+	updated := project.Progress{Action: project.Update}
+	crashed := updateStatus{Failure: &project.Cause{}}
+	returned := updateStatus{Returned: &project.Cause{}}
+	for name, c := range map[string]struct {
+		step     step
+		status   updateStatus
+		replaced bool
+		want     string
+	}{
+		"an updated service works":                  {step: step{Progress: updated}, want: goesOn},
+		"an updated service crashes":                {step: step{Progress: updated}, status: crashed, want: rollsBack},
+		"it crashes with failure_action rollback":   {step: step{Progress: updated, FailureAction: "rollback"}, status: crashed, want: rollsBack},
+		"it crashes with failure_action pause":      {step: step{Progress: updated, FailureAction: "pause"}, status: crashed, want: stops},
+		"it has rolled back by itself":              {step: step{Progress: updated}, status: returned, replaced: true, want: rollsBack},
+		"somebody else has replaced it":             {step: step{Progress: updated}, replaced: true, want: stops},
+		"somebody else's version crashes":           {step: step{Progress: updated}, status: crashed, replaced: true, want: stops},
+		"an unchanged service crashes":              {status: crashed, want: stops},
+		"an unchanged service has rolled back":      {status: returned, want: goesOn},
+		"what a failed deploy has left crashes now": {step: step{Inherited: true}, status: crashed, want: rollsBack},
+	} {
+		f := c.step.failureOf(c.status, c.replaced)
+		got := goesOn
+		if f.rollsBack() {
+			got = rollsBack
+		} else if f != nil {
+			got = stops
+		}
+		if got != c.want {
+			t.Errorf("%s: the deploy %s, want: %s", name, got, c.want)
+		}
+	}
+}
+
+func TestWhenADependentServiceMayStart(t *testing.T) {
+	began := time.Now()
+	for name, c := range map[string]struct {
+		condition string
+		db        step
+		status    *updateStatus // nil: this pass has not observed db
+		unchanged bool          // the deploy does not change the dependent service
+		want      bool
+	}{
+		"no dependency":                         {want: true},
+		"a port is not yet given up":            {condition: written},
+		"a port is given up":                    {condition: written, db: step{Written: began}, want: true},
+		"not yet observed":                      {condition: project.Healthy},
+		"some are ready":                        {condition: project.Healthy, status: &updateStatus{Wanted: 2, Ready: 1}},
+		"all are ready":                         {condition: project.Healthy, status: &updateStatus{Wanted: 2, Ready: 2}, want: true},
+		"all are ready, but it has failed":      {condition: project.Healthy, db: step{Progress: project.Progress{State: project.Failed}}, status: &updateStatus{Wanted: 1, Ready: 1}},
+		"a canary waits":                        {condition: project.Healthy, status: &updateStatus{Wanted: 1, Ready: 1, Patient: true}},
+		"the rest has no node":                  {condition: project.Healthy, status: &updateStatus{Wanted: 2, Ready: 1, Excused: 1}, want: true},
+		"none has a node":                       {condition: project.Healthy, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}},
+		"none has a node, dependent unchanged":  {condition: project.Healthy, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}, unchanged: true, want: true},
+		"a task runs, and has to be healthy":    {condition: project.Healthy, status: &updateStatus{Wanted: 1, Assigned: []string{"runs"}}},
+		"a task runs, and only has to start":    {condition: project.Started, status: &updateStatus{Wanted: 1, Assigned: []string{"runs"}}, want: true},
+		"a task still pulls its image":          {condition: project.Started, status: &updateStatus{Wanted: 1, Assigned: []string{"pulls"}}},
+		"a job is running":                      {condition: project.Completed, status: &updateStatus{Wanted: 1, Patient: true}},
+		"a job has completed":                   {condition: project.Completed, status: &updateStatus{Wanted: 1, Completed: 1}, want: true},
+		"a job has no node":                     {condition: project.Completed, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}},
+		"a job has no node, dependent the same": {condition: project.Completed, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}, unchanged: true, want: true},
+	} {
+		db := c.db
+		db.Name = "db"
+		db.Phase = phaseMain
+		web := &step{Phase: phaseMain, After: map[string]string{"db": c.condition}}
+		if !c.unchanged {
+			web.Action = project.Update
+		}
+		inEmptyPass(t, func(p *pass) {
+			p.started = map[string]bool{"runs": true}
+			if c.status != nil {
+				p.status["db"] = *c.status
+			}
+			if got := p.mayStartAfter(web, &db); got != c.want {
+				t.Errorf("%s: may start: %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestWhenADeployIsOverdue(t *testing.T) {
+	const long = maxStall + time.Second
+	for name, c := range map[string]struct {
+		state           project.State // of the deploy and its only step; Running if empty
+		options         project.Options
+		age, stalled    time.Duration // since the start, and since the last progress
+		patient         bool
+		unchanged       bool
+		late, rollsBack bool
+	}{
+		"slow, but making progress":        {age: 2 * long, stalled: time.Minute},
+		"stalled":                          {age: long, stalled: long, late: true, rollsBack: true},
+		"an unchanged service has stalled": {age: long, stalled: long, unchanged: true, late: true},
+		"stack deploy has stalled":         {options: project.Options{Supersede: true}, age: long, stalled: long, late: true},
+		"a job may take any time":          {age: long, stalled: long, patient: true},
+		"a timeout ends a job":             {options: project.Options{Timeout: time.Minute}, age: long, patient: true, late: true, rollsBack: true},
+		"a timeout allows a longer stall":  {options: project.Options{Timeout: 2 * long}, age: long, stalled: long},
+		"a timeout spares the rollback":    {state: project.RollingBack, options: project.Options{Timeout: time.Minute}, age: long},
+	} {
+		inEmptyPass(t, func(p *pass) {
+			p.State = cmp.Or(c.state, project.Running)
+			p.Options = c.options
+			p.Started = p.now.Add(-c.age)
+			p.Progress = p.now.Add(-c.stalled)
+			web := p.include("web")
+			web.State = p.State
+			web.Patient = c.patient
+			if !c.unchanged {
+				web.Action = project.Update
+			}
+			f := p.overdue()
+			if late := f != nil; late != c.late || f.rollsBack() != c.rollsBack {
+				t.Errorf("%s: late: %v, rolls back: %v; want %v and %v", name, late, f.rollsBack(), c.late, c.rollsBack)
+			}
+		})
+	}
+}
+
+func TestWhenACrashingSlotIsGivenUp(t *testing.T) {
+	began := time.Now()
+	for name, c := range map[string]struct {
+		policy  *swarm.RestartPolicy
+		crashes uint32
+		created time.Time
+		want    bool
+	}{
+		"it may be waiting for its database": {crashes: maxCrashes - 1, created: began},
+		"a crash loop":                       {crashes: maxCrashes, created: began, want: true},
+		"a crash loop before the deploy":     {crashes: maxCrashes, created: began.Add(-time.Second)},
+		"its owner allows more attempts":     {policy: &swarm.RestartPolicy{MaxAttempts: new(uint64(20))}, crashes: maxCrashes, created: began},
+		"a limit of 0 is no limit":           {policy: &swarm.RestartPolicy{MaxAttempts: new(uint64(0))}, crashes: maxCrashes, created: began, want: true},
+		"a limit with a window may not end":  {policy: &swarm.RestartPolicy{MaxAttempts: new(uint64(20)), Window: new(time.Minute)}, crashes: maxCrashes, created: began, want: true},
+	} {
+		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{RestartPolicy: c.policy}}
+		r := &reading{svc: &store.Service{Spec: spec}, since: began}
+		replacement := &store.Task{Slot: 1, Desired: api.TaskRunning, Created: c.created.UnixNano(), Restarts: &api.Restarts{Crashes: c.crashes}}
+		if got := r.givenUp(replacement); got != c.want {
+			t.Errorf("%s: given up: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestMonitorPeriod(t *testing.T) {
+	began := time.Now()
+	earlier := began.Add(-time.Second)
+	for name, c := range map[string]struct {
+		monitor time.Duration
+		created time.Time
+		want    time.Duration
+	}{
+		"not set":                 {0, began, defaultMonitor},
+		"short":                   {time.Second, began, time.Second},
+		"long":                    {time.Hour, began, time.Hour},
+		"short, of an older task": {time.Second, earlier, time.Second},
+		"long, of an older task":  {time.Hour, earlier, defaultMonitor},
+	} {
+		spec := &swarm.ServiceSpec{UpdateConfig: &swarm.UpdateConfig{Monitor: c.monitor}}
+		r := &reading{svc: &store.Service{Spec: spec}, since: began}
+		if got := r.monitorPeriod(&store.Task{Created: c.created.UnixNano()}); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// inEmptyPass calls test with a pass over a deploy without steps, in a cluster without services.
+func inEmptyPass(t *testing.T, test func(*pass)) {
+	t.Helper()
+	err := store.New(nil).View(func(tx store.ReadTx) {
+		test(&pass{record: &record{}, tx: &collector{ReadTx: tx}, now: time.Now(), status: map[string]updateStatus{}})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
