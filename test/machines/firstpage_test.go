@@ -1,19 +1,24 @@
 package machines
 
 import (
+	"os"
 	"os/exec"
-	"regexp"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// block returns the first block of code in a language on the manual's first page.
-func (r *rig) block(language string) string {
-	found := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(r.read("../../docs/start/getting-started.md"))
-	if found == nil {
-		r.Fatalf("the page has no block of %s", language)
+const firstPageFile = "getting-started.md"
+
+// ownAppFile returns the Compose file that the manual's first page proposes for the reader's own app.
+func (r *rig) ownAppFile() string {
+	for _, block := range r.blocksOf(firstPageFile) {
+		if block.language == "yaml" {
+			return block.text
+		}
 	}
-	return found[1]
+	r.Fatal("the page has no Compose file")
+	return ""
 }
 
 // writeApp gives ann the page's Compose file, and an app that needs no registry.
@@ -21,36 +26,61 @@ func (r *rig) writeApp() {
 	busybox, err := exec.LookPath("busybox")
 	r.check(err)
 	r.laptop.put(busybox, "/tmp/busybox")
-	r.ann(`mkdir -p shop/bin && cd shop && cp /tmp/busybox bin/ && echo Hello >index.html && printf %s `+quote(r.block("yaml"))+` >compose.yaml
+	r.ann(`mkdir -p shop/bin && cd shop && cp /tmp/busybox bin/ && echo Hello >index.html && printf %s `+quote(r.ownAppFile())+` >compose.yaml
 		printf 'FROM scratch\nCOPY . /\nRUN ["/bin/busybox", "--install", "-s", "/bin"]\nSTOPSIGNAL KILL\nCMD ["httpd", "-f", "-p", "8080"]\n' >Dockerfile`, true)
 }
 
-// firstPage types the page's commands at a terminal, and answers each question with yes.
-// It returns what they have printed.
-func (r *rig) firstPage() string {
-	r.writeApp()
-	commands, dir := strings.Split(strings.TrimSpace(r.block("sh")), "\n"), "."
-	if len(commands) > 5 {
-		r.Errorf("the page has %d commands", len(commands))
+// copyExample puts docs/example into ann's home, which thus serves as the page's clone.
+func (r *rig) copyExample() {
+	const example = "../../docs/example"
+	files, err := os.ReadDir(example)
+	r.check(err)
+	for _, file := range files {
+		r.laptop.put(filepath.Join(example, file.Name()), "/home/ann/docs/example/"+file.Name())
 	}
+}
+
+// atTerminal returns a command that runs the given one at a terminal, and answers its question with yes.
+func atTerminal(command string) string {
+	return "echo y | script -qec " + quote("stty rows 50 cols 200; "+command) + " /dev/null"
+}
+
+// firstPage types the page's commands, compares their output with the page's, and returns what they have printed.
+func (r *rig) firstPage() string {
+	r.copyExample()
+	onLaptop := func(script string) (string, bool) { return r.laptop.try(asAnn(script)) }
 	var said string
-	for _, line := range commands {
-		if to, ok := strings.CutPrefix(line, "cd "); ok {
-			dir = to
+	var skeinCommands int
+	for _, step := range r.stepsOf(firstPageFile) {
+		if step.command == "go run ./cmd/install" {
+			// The laptop has no Go. It gets the client of the release that is being tested.
+			r.ann("curl -fsSL "+releaseURL+"/install.sh | sh -s "+releaseURL, true)
 			continue
 		}
-		if strings.HasPrefix(line, "skein ") {
-			line = "echo y | script -qec " + quote(line) + " /dev/null"
+		if strings.HasPrefix(step.command, "skein ") {
+			skeinCommands++
+			if !step.onlyLooks() {
+				step.command = atTerminal(step.command)
+			}
 		}
-		said += r.ann("cd "+dir+"; "+line, true) + "\n"
+		said += r.follow(step, onLaptop) + "\n"
+	}
+	if skeinCommands > 3 {
+		r.Errorf("the page has %d commands of skein, want only machine add, deploy and status", skeinCommands)
 	}
 	if !strings.Contains(said, "https://letsencrypt.org/repository/") {
 		r.Error("the CA's terms were not shown")
 	}
-	if !strings.Contains(said, "Hello\n") {
-		r.Fatal("the last command has not fetched the app's page")
-	}
+	r.ann("curl -fsS https://shop.example.com/orders -d item=wool", true, `{"id":1,"item":"wool"}`)
 	return said
+}
+
+// deployOwnApp puts the app of writeApp in the place of the example. The other steps need its tools and its constant answer.
+func (r *rig) deployOwnApp() {
+	r.ann("rm -r shop; "+atTerminal("skein stack rm --volumes shop"), true)
+	r.writeApp()
+	r.ann("cd shop; skein deploy", true)
+	r.annAwaits("curl -fsS -m 5 https://shop.example.com | grep -x Hello")
 }
 
 // healthy waits until doctor is quiet and each node serves the app from all tasks.
@@ -73,6 +103,7 @@ func TestMachines(t *testing.T) {
 	t.Run("cluster", cluster)
 	t.Run("bad", badMachines)
 	if *long {
+		t.Run("tutorial", tutorial)
 		t.Run("private", privateNetwork)
 		t.Run("limit", limitedLogins)
 		t.Run("twins", sameAddressInTwoClusters)
@@ -85,8 +116,13 @@ func TestMachines(t *testing.T) {
 
 func cluster(t *testing.T) {
 	r := newRig(t)
+	r.serveDockerHub()
 	a, b, c := r.three()
+	for _, m := range []*machine{a, b, c} {
+		m.findDockerHub()
+	}
 	said := r.firstPage()
+	r.deployOwnApp()
 	id := a.standing().cluster
 	r.requireManagers(r.requireOneCluster(id, a, b, c), 3)
 	r.healthy()

@@ -1,1 +1,5 @@
-@skip curl https://shop.example.com # TestMachines reads this block from the page and runs it
+@skip go run ./cmd/install # it compiles Skein; TestMachines installs the client of its release instead
+@skip skein machine add # TestMachines reads this command and the following ones from the page, and compares their output
+@skip skein deploy # TestMachines
+@skip curl # TestMachines
+@skip skein status # TestMachines
