@@ -15,7 +15,8 @@ func searchLogs(q *request) error {
 	query := q.http.URL.Query()
 	if !query.Has("stack") {
 		for _, role := range q.user.Roles {
-			if _, stack, ok := strings.Cut(role, ":"); ok {
+			// A role for previews also names a stack, but does not let the user read it.
+			if _, stack, ok := strings.Cut(role, ":"); ok && q.user.MayRead(stack) {
 				query.Add("stack", stack)
 			}
 		}

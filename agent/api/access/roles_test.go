@@ -42,6 +42,8 @@ func TestLogSearchesAreConfinedToStacks(t *testing.T) {
 		{"read", "pattern=x", "pattern=x"},
 		{"read:shop deploy:bank", "pattern=x", "pattern=x&stack=shop&stack=bank"},
 		{"read:shop deploy:bank", "stack=bank", "stack=bank"},
+		{"read:shop preview:bank", "pattern=x", "pattern=x&stack=shop"},
+		{"preview:bank", "pattern=x", refused},
 		{"read:shop", "stack=bank", refused},
 		{"read:shop", "stack=shop&stack=bank", refused},
 		{"read:shop", "stack=", refused},
