@@ -24,8 +24,8 @@ import (
 // Command returns `skein ui`.
 func Command(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ui [OPTIONS]", Short: "Serve the web page, and print an address that logs in once", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		Long:    "Serve the web page until interrupted, and print an address that logs in once. The page has the rights of this command line.",
+		Use: "ui [OPTIONS]", Short: "Serve the web UI, and print an address that logs in once", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Long:    "Serve the web UI until interrupted, and print an address that logs in once. It has the rights of this command line.",
 		Example: "  skein ui\n  skein --context prod ui\n  skein ui --listen :8443 --tls-cert cert.pem --tls-key key.pem",
 	}
 	addr := cmd.Flags().String("listen", "127.0.0.1:0", "Address of the page; port 0 is any free one. Other than loopback it needs TLS")

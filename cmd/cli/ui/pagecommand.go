@@ -21,8 +21,8 @@ const pagePath = "/skein/page"
 // PageCommand returns `skein page`.
 func PageCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "page", Short: "Have the managers serve the web page to the team",
-		Long: "Have the managers serve the web page to the team. Links and sessions are tokens: see \"skein token ls\" and \"skein token rm\".",
+		Use: "page", Short: "Have the managers serve the web UI to the team",
+		Long: "Have the managers serve the web UI to the team. Links and sessions are tokens: see \"skein token ls\" and \"skein token rm\".",
 	}
 	cmd.AddCommand(enableCommand(c), linkCommand(c), statusCommand(c), &cobra.Command{
 		Use: "disable", Short: "Stop serving the page, and end all sessions", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,

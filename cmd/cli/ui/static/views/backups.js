@@ -37,7 +37,7 @@ export const backUp = v => dialog(`Back up ${v.Name}`, async () => {
   return {
     body: [
       v.Copies.filter(c => ['ready', 'spare', 'conflict'].includes(c.State)).map(offer),
-      muted('A download is not encrypted. For a database, pause: its containers then stand still, so that all files are of one moment.'),
+      muted('A download is not encrypted. For a database, choose to pause its containers, which makes the copy crash-consistent.'),
     ],
     verb: target && `Save to ${target}`,
     submit: async () => outcomes(await post('/api/skein/backups/run', {Volumes: [v.Name]})),
@@ -63,7 +63,7 @@ export const restore = v => dialog(`Restore ${v.Name}`, async () => {
       saved.length > 0 && field('Backup', 'backup', {options: [['', 'The file below'], ...saved.map((b, i) => [i, `${new Date(b.Time).toLocaleString()}, of ${b.Host}, in ${b.Target}`])]}),
       field('File', 'file', {type: 'file', hint: 'A tar archive, plain or in gzip or zstd.'}),
       inUse.length > 1 && field('Copy that the file replaces', 'from', {options: inUse.map(c => [c.NodeID, c.Node])}),
-      note('warn', 'The tasks of the volume start again on the restored data. What it has now is kept aside.'),
+      note('warn', 'The tasks of the volume start again on the restored data. Its present data is kept as a spare.'),
     ],
     verb: 'Restore',
     danger: true,
@@ -89,7 +89,7 @@ async function fromFile({Name, Stack = ''}, file, From) {
   const done = await post(url`/api/skein/volumes/${Name}/restore?node=${to.NodeID}&replace=1&stack=${Stack}`, file);
   if (to.Replaces) {
     await post('/api/skein/clustervolumes/adopt', {Name, From, Node: to.NodeID, Force: true}).catch(error => {
-      throw new Error(`the volume is restored on ${to.Node}, but its services do not know: ${error.message}: run "skein volume adopt ${Name} ${to.Node}"`);
+      throw new Error(`the volume is restored on ${to.Node}, but its services do not use it yet: ${error.message}: run "skein volume adopt ${Name} ${to.Node}"`);
     });
   }
   return {body: note('good', `${Name} is restored on ${to.Node}.`, done?.Aside && ` The former data is kept as volume ${done.Aside}.`)};
