@@ -23,7 +23,7 @@ import (
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes", databasesPage}
+var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes", databasesPage}
 
 // databasesPage needs images that only "test/run -long" makes, and restarts its cluster several times.
 const databasesPage = "guides/replicated-databases"
