@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -38,6 +39,22 @@ func TestOtherPlatforms(t *testing.T) {
 				t.Errorf("%s was not checked", platform.mustHave)
 			}
 		})
+	}
+}
+
+// TestTheInstallerIsSmall guards the first command of a new user. Whatever it imports is compiled once for it, and again for Skein itself.
+func TestTheInstallerIsSmall(t *testing.T) {
+	allowed := []string{
+		"skein/cmd/install", "skein/cmd/release/packaging", "skein/cmd/cli/upgrade/manifest", "github.com/spf13/cobra", "github.com/spf13/pflag",
+	}
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", "skein/cmd/install").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, imported := range strings.Fields(string(out)) {
+		if !slices.Contains(allowed, imported) {
+			t.Errorf("cmd/install imports %s: it may have only the standard library and %v", imported, allowed)
+		}
 	}
 }
 

@@ -12,10 +12,12 @@ import (
 	"time"
 )
 
-var historySeed = flag.Uint64("history", 0, "with -long: run nothing but the random history with this seed")
+var (
+	historySeed  = flag.Uint64("history", 0, "with -long: run nothing but the random history with this seed")
+	historyCount = flag.Int("histories", 20, "with -long: how many random histories")
+)
 
 const (
-	historyCount     = 20
 	historiesAtOnce  = 4 // They wait for much of their time.
 	eventsPerHistory = 3
 )
@@ -25,7 +27,7 @@ func histories(t *testing.T) {
 	release := needRelease(t)
 	var all sync.WaitGroup
 	slots := make(chan struct{}, historiesAtOnce)
-	for seed := 1; seed <= historyCount; seed++ {
+	for seed := 1; seed <= *historyCount; seed++ {
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -113,7 +114,7 @@ func (r *rig) underTraffic(a, b, c *machine) {
 }
 
 func (r *rig) deb() string {
-	found, _ := filepath.Glob(filepath.Join(r.release, "dist/*.deb")) // the pattern is well formed
+	found, _ := filepath.Glob(filepath.Join(r.release, "dist/*_"+runtime.GOARCH+".deb")) // the pattern is well formed
 	return filepath.Base(found[0])
 }
 

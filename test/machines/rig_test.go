@@ -4,7 +4,6 @@ package machines
 
 import (
 	"cmp"
-	"context"
 	"flag"
 	"fmt"
 	"net"
@@ -17,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"skein/test/images"
 	"skein/test/lab"
 	_ "skein/test/programs"
 )
@@ -49,7 +47,7 @@ const (
 `
 )
 
-// TestMain makes a release, which needs the network, and runs the tests again without one.
+// TestMain makes a release or takes the given one, which needs the network, and runs the tests again without one.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if os.Getenv(releaseEnv) != "" || os.Geteuid() != 0 || testing.Short() || os.Getenv("SKEIN_MACHINE_TREE") == "" {
@@ -67,13 +65,10 @@ func runApart() error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := images.Build(context.Background(), filepath.Join(dir, "skein"), "skein/cmd/skein"); err != nil {
-		return err
-	}
 	if err := exec.Command("ssh-keygen", "-qt", "ed25519", "-N", "", "-f", filepath.Join(dir, "key")).Run(); err != nil {
 		return fmt.Errorf("make a key: %w", err)
 	}
-	if err := makeRelease(dir, "skein", "dist"); err != nil {
+	if err := provideRelease(dir); err != nil {
 		return err
 	}
 	if *long {

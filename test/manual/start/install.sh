@@ -1,5 +1,5 @@
-@skip go run ./cmd/release # compiles for six systems: test/machines makes a release for one
-@skip sh install.sh # TestMachines installs that release
+@skip go run ./cmd/install # compiles for minutes: the step "clone" of test/release runs it
+@skip sh install.sh # TestMachines installs a release with it
 
 cluster 0
 image app

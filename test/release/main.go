@@ -1,0 +1,119 @@
+// Command release builds dist/ and runs the long tests against those very files. It needs root, and runs in the root of a clone.
+//
+//	go run ./test/release [-arch amd64] [-clients ""] [-scale 10] [-only STEP,...] [-list]
+//
+// It remembers the steps that have passed, so the same command resumes. The exit code is 0 only if all steps have passed;
+// it is 1 if one has failed, 3 if some are missing, and 2 if the run itself failed. See docs/contributing/releasing.md.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"skein/cmd/release/packaging"
+)
+
+type options struct {
+	version, archs, clients string
+	dir                     string
+	scale                   scale
+	only                    map[string]bool
+}
+
+var exitCodes = map[verdict]int{passed: 0, failed: 1, incomplete: 3}
+
+func main() {
+	var o options
+	flag.StringVar(&o.version, "version", "", "version of the release (default: that in cmd/skein/main.go)")
+	flag.StringVar(&o.archs, "arch", "amd64,arm64", "architectures to build; that of this machine is tested")
+	flag.StringVar(&o.clients, "clients", "darwin,windows", "other systems that get the client")
+	flag.StringVar(&o.dir, "o", "dist", "directory of the release, the report and the logs")
+	flag.Float64Var((*float64)(&o.scale), "scale", 1, fmt.Sprintf("multiplies seeds, minutes and rounds; %d or more also adds the slow cases", thoroughScale))
+	only := flag.String("only", "", "run these steps and no others, even if they have passed; separate them by commas")
+	list := flag.Bool("list", false, "print the steps and their commands, and end")
+	flag.Parse()
+	if flag.NArg() > 0 {
+		flag.Usage()
+		os.Exit(2)
+	}
+	r, err := newRun(o, *only)
+	if err != nil {
+		fail(err)
+	}
+	if *list {
+		for _, st := range r.steps {
+			fmt.Printf("%s: %s\n    %s\n", st.name, st.about, st.command)
+		}
+		return
+	}
+	if os.Geteuid() != 0 && len(r.only) == 0 {
+		fail(errors.New(`most steps start clusters, which needs root: run it with sudo env "PATH=$PATH"`))
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	err = r.all(ctx)
+	stop()
+	if err != nil {
+		fail(err)
+	}
+	summary, err := r.writeReport()
+	if err != nil {
+		fail(err)
+	}
+	fmt.Printf("\n%s\nThe whole report is in %s.\n", summary, filepath.Join(o.dir, reportName))
+	os.Exit(exitCodes[r.verdict()])
+}
+
+func fail(err error) {
+	fmt.Fprintln(os.Stderr, "release:", err)
+	os.Exit(2)
+}
+
+func newRun(o options, only string) (*run, error) {
+	if o.scale <= 0 {
+		return nil, fmt.Errorf("-scale %v: want a number above 0", o.scale)
+	}
+	constants, err := packaging.ReadSource(".")
+	if err != nil {
+		return nil, err
+	}
+	o.version = cmp.Or(o.version, constants.Version)
+	o.dir, err = filepath.Abs(o.dir)
+	if err != nil {
+		return nil, err
+	}
+	steps := allSteps(o)
+	o.only, err = chooseSteps(steps, only)
+	if err != nil {
+		return nil, err
+	}
+	src, err := readSource(steps)
+	if err != nil {
+		return nil, err
+	}
+	return &run{options: o, steps: steps, source: src, progress: os.Stdout}, nil
+}
+
+// chooseSteps reads the value of -only.
+func chooseSteps(steps []step, list string) (map[string]bool, error) {
+	chosen := map[string]bool{}
+	if list == "" {
+		return chosen, nil
+	}
+	for name := range strings.SplitSeq(list, ",") {
+		if !slices.ContainsFunc(steps, func(st step) bool { return st.name == name }) {
+			return nil, fmt.Errorf("there is no step %q: see -list", name)
+		}
+		chosen[name] = true
+	}
+	return chosen, nil
+}

@@ -1,0 +1,195 @@
+package main
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestOverallVerdict(t *testing.T) {
+	for _, c := range []struct {
+		steps []verdict
+		want  verdict
+	}{
+		{[]verdict{passed, passed}, passed},
+		{[]verdict{passed, notRun}, incomplete},
+		{[]verdict{notRun, passed}, incomplete},
+		{[]verdict{passed, failed}, failed},
+		{[]verdict{failed, notRun}, failed},
+		{[]verdict{notRun, failed}, failed},
+		{[]verdict{passed, "from a later version"}, incomplete},
+		{nil, incomplete},
+	} {
+		if got := overallVerdict(c.steps); got != c.want {
+			t.Errorf("%q: got %q, want %q", c.steps, got, c.want)
+		}
+	}
+}
+
+// fakeBuild writes a release whose binary has the text of $CODE, and whose package has that of $DOCS.
+const fakeBuild = `cd "$SKEIN_TEST_RELEASE"; echo $CODE >skein; echo $DOCS >skein.deb
+printf '{"Version":"1.0.0","Files":[{"Name":"skein","Arch":"` + runtime.GOARCH + `","Format":"binary","SHA256":"%s"}]}' $(sha256sum <skein | cut -c-64) >release.json
+sha256sum skein skein.deb release.json >SHA256SUMS`
+
+// attempt is one call of the program, on a release with the steps build, chaos and machines.
+// Its fields say how source and flags differ from the first commit's.
+type attempt struct {
+	code, docs, packaging string
+	chaosFlag             string
+	only                  string
+	failing               string // the name of a step
+	damagesPackage        bool   // before the run
+
+	wantRan string
+	want    verdict
+}
+
+func (a attempt) check(t *testing.T, dir string) (report string) {
+	t.Helper()
+	trace := filepath.Join(t.TempDir(), "trace")
+	for name, value := range map[string]string{"CODE": a.code, "DOCS": a.docs, "FAILING": a.failing, "TRACE": trace} {
+		t.Setenv(name, value)
+	}
+	steps := []step{
+		{name: buildStep, command: fakeBuild},
+		{name: "chaos", command: "true " + a.chaosFlag},
+		{name: "machines", command: `test -f "$SKEIN_TEST_BINARY"`, lane: laneMachines, inputs: []string{"packaging"}},
+	}
+	for i, st := range steps {
+		steps[i].command = `echo ` + st.name + ` >>"$TRACE"; [ "$FAILING" != ` + st.name + ` ]; ` + st.command
+	}
+	only, err := chooseSteps(steps, a.only)
+	must(t, err)
+	if a.damagesPackage {
+		must(t, os.WriteFile(filepath.Join(dir, "skein.deb"), []byte("damaged"), 0o600))
+	}
+	src := source{digest: a.code + a.docs + a.packaging, inputDigests: map[string]string{"packaging": a.packaging}}
+	r := &run{options: options{dir: dir, scale: 1, only: only}, steps: steps, source: src, progress: io.Discard}
+	must(t, r.all(t.Context()))
+	report, err = r.writeReport()
+	must(t, err)
+
+	ran, _ := os.ReadFile(trace) // It is missing if nothing ran.
+	if got := strings.Join(strings.Fields(string(ran)), " "); got != a.wantRan {
+		t.Errorf("ran %q, want %q", got, a.wantRan)
+	}
+	if title := ": " + string(a.want) + " at scale 1\n"; r.verdict() != a.want || !strings.Contains(report, title) {
+		t.Errorf("want the verdict %q, got %q and the report\n%s", a.want, r.verdict(), report)
+	}
+	return report
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestResume(t *testing.T) {
+	const all = "build chaos machines"
+	good := attempt{wantRan: all, want: passed}
+	for name, attempts := range map[string][]attempt{
+		"nothing has changed":              {good, {want: passed}},
+		"a commit to the docs":             {good, {docs: "2", wantRan: "build", want: passed}},
+		"another binary":                   {good, {code: "2", wantRan: all, want: passed}},
+		"other arguments":                  {good, {chaosFlag: "-minutes 9", wantRan: "chaos", want: passed}},
+		"another input":                    {good, {packaging: "2", wantRan: "build machines", want: passed}},
+		"a package was changed":            {good, {damagesPackage: true, wantRan: "build", want: passed}},
+		"a failure stops no other step":    {{failing: "chaos", wantRan: all, want: failed}, {wantRan: "chaos", want: passed}},
+		"a failed build tests nothing":     {good, {code: "2", failing: "build", wantRan: "build", want: failed}},
+		"chosen steps are not all":         {{only: "build,chaos", wantRan: "build chaos", want: incomplete}, {wantRan: "machines", want: passed}},
+		"a chosen step runs again":         {good, {only: "chaos", failing: "chaos", wantRan: "chaos", want: failed}},
+		"chosen steps on a stale release":  {good, {code: "2", only: "chaos", wantRan: "chaos", want: incomplete}},
+		"a new binary voids other results": {good, {code: "2", only: "build,chaos", wantRan: "build chaos", want: incomplete}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			for _, a := range attempts {
+				a.check(t, dir)
+			}
+		})
+	}
+}
+
+func TestASecondTryDoesNotHideAFailure(t *testing.T) {
+	dir := t.TempDir()
+	attempt{failing: "chaos", wantRan: "build chaos machines", want: failed}.check(t, dir)
+	report := attempt{wantRan: "chaos", want: passed}.check(t, dir)
+	if !strings.Contains(report, "| chaos | passed, but failed before (1×) |") {
+		t.Errorf("the report is\n%s", report)
+	}
+	_, err := os.Stat(filepath.Join(dir, logsDir, "chaos.failure-1.log"))
+	must(t, err)
+}
+
+func TestAStepNeedsItsEvidence(t *testing.T) {
+	for _, c := range []struct {
+		command    string
+		wantPassed bool
+	}{
+		{"echo '--- PASS: TestA (1s)'", true},
+		{"echo '--- PASS: TestA (1s)'; exit 1", false},
+		{"echo '--- PASS: TestAB (1s)'", false},
+		{"echo 'no tests to run' # --- PASS: TestA (1s)", false},
+	} {
+		err := execute(t.Context(), step{command: c.command, evidence: goTests("TestA")}, nil, filepath.Join(t.TempDir(), "log"))
+		if (err == nil) != c.wantPassed {
+			t.Errorf("%s: got %v", c.command, err)
+		}
+	}
+}
+
+func TestAnInterruptedStepHasNotPassed(t *testing.T) {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+	defer stop()
+	// As the programs of test/soak do, this step exits with 0 when it is told to end.
+	polite := step{name: "chaos", command: `trap 'exit 0' TERM; kill -USR1 $PPID; while :; do sleep 0.01 || :; done`}
+	t.Setenv("CODE", "1")
+	t.Setenv("DOCS", "1")
+	r := &run{options: options{dir: t.TempDir(), scale: 1}, steps: []step{{name: buildStep, command: fakeBuild}, polite}, progress: io.Discard}
+	must(t, r.all(ctx))
+	if got := r.verdict(); got != incomplete {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestStepsNameWhatExists(t *testing.T) {
+	seen := map[string]bool{}
+	for _, st := range allSteps(options{scale: thoroughScale}) {
+		if seen[st.name] {
+			t.Errorf("two steps are called %s", st.name)
+		}
+		seen[st.name] = true
+		for _, input := range st.inputs {
+			if _, err := os.Stat(filepath.Join("../..", input)); err != nil {
+				t.Errorf("step %s: %v", st.name, err)
+			}
+		}
+	}
+}
+
+func TestCoverage(t *testing.T) {
+	packages, err := readCoverage(strings.NewReader(`mode: set
+skein/agent/volumes/a.go:1.1,2.2 3 1
+skein/agent/volumes/a.go:3.1,4.2 5 0
+skein/agent/volumes/lease/b.go:1.1,2.2 2 0
+skein/manager/orchestrator/c.go:1.1,2.2 7 0
+skein/agent/volumes/a.go:1.1,2.2 3 0
+skein/agent/volumes/lease/b.go:1.1,2.2 2 1
+`))
+	must(t, err)
+	if want := []statements{{"agent/volumes", 3, 8}, {"agent/volumes/lease", 2, 2}, {"manager/orchestrator", 0, 7}}; !slices.Equal(packages, want) {
+		t.Errorf("got the packages %v, want %v", packages, want)
+	}
+	if got, want := sumAreas(packages), []statements{{"data", 5, 10}, {"deploy", 0, 7}}; !slices.Equal(got, want) {
+		t.Errorf("got the areas %v, want %v", got, want)
+	}
+}

@@ -1,0 +1,165 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"skein/cmd/release/packaging"
+)
+
+// What a run writes into the release's directory.
+const (
+	reportName  = "test-report.md"
+	resultsName = "test-results.json"
+	logsDir     = "test-logs"
+)
+
+// run is one call of this program.
+type run struct {
+	options
+	steps    []step // the build is the first
+	source   source
+	progress io.Writer
+
+	// built does not change while lanes run.
+	built artifacts
+
+	mu      sync.Mutex
+	results results
+}
+
+// all does the steps that are due. A failed step is a result and no error: the others go on.
+func (r *run) all(ctx context.Context) error {
+	var err error
+	r.results, err = loadResults(filepath.Join(r.dir, resultsName))
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(r.dir, logsDir), 0o755); err != nil {
+		return err
+	}
+	// If this run is killed, the verdict of an earlier one must not stand beside new packages.
+	if err := os.RemoveAll(filepath.Join(r.dir, reportName)); err != nil {
+		return err
+	}
+	r.built, _ = readArtifacts(r.dir) // Without a sound release, the build is due.
+	build := r.steps[0]
+	if err := r.doIfDue(ctx, build); err != nil {
+		return err
+	}
+	if r.resultOf(build).Verdict == failed {
+		return nil // Whatever lies in the directory is not this source's release.
+	}
+	r.built, err = readArtifacts(r.dir)
+	if err != nil {
+		return fmt.Errorf("found no release to test: %w: run the step %q", err, buildStep)
+	}
+
+	if err := r.doLane(ctx, laneAlone); err != nil {
+		return err
+	}
+	var lanes sync.WaitGroup
+	var clustersErr, machinesErr error
+	lanes.Go(func() { clustersErr = r.doLane(ctx, laneClusters) })
+	lanes.Go(func() { machinesErr = r.doLane(ctx, laneMachines) })
+	lanes.Wait()
+
+	// The report is about the files that lie there now. If they have changed meanwhile, no result holds for them.
+	r.built, err = readArtifacts(r.dir)
+	return errors.Join(clustersErr, machinesErr, err)
+}
+
+func (r *run) doLane(ctx context.Context, l lane) error {
+	for _, st := range r.steps[1:] {
+		if st.lane != l {
+			continue
+		}
+		if err := r.doIfDue(ctx, st); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) resultOf(st step) result {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.results.current(st.name, fingerprint(st, r.source, r.built))
+}
+
+func (r *run) doIfDue(ctx context.Context, st step) error {
+	last := r.resultOf(st)
+	if ctx.Err() != nil || !isDue(st.name, last.Verdict, r.only) {
+		return nil
+	}
+	logPath := filepath.Join(r.dir, logsDir, st.name+".log")
+	if last.Verdict == failed {
+		kept := filepath.Join(r.dir, logsDir, fmt.Sprintf("%s.failure-%d.log", st.name, last.Failures))
+		_ = os.Rename(logPath, kept) // The log may have been removed.
+	}
+	r.say("%s: %s", st.name, st.about)
+
+	limit := time.Duration(r.scale.of(30)+30) * time.Minute
+	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it did not end within %v", limit))
+	defer cancel()
+	env := []string{"CGO_ENABLED=0", "SKEIN_TEST_RELEASE=" + r.dir, "SKEIN_TEST_BINARY=" + r.built.binary}
+	began := time.Now()
+	failure := execute(limited, st, env, logPath)
+	if ctx.Err() != nil {
+		r.say("%s was interrupted", st.name)
+		return nil
+	}
+	if st.name == buildStep {
+		var unreadable error
+		r.built, unreadable = readArtifacts(r.dir)
+		failure = cmp.Or(failure, unreadable)
+	}
+
+	latest := result{
+		Fingerprint: fingerprint(st, r.source, r.built),
+		Verdict:     passed,
+		Commit:      r.source.commit,
+		Duration:    time.Since(began).Round(time.Second),
+	}
+	if failure != nil {
+		latest.Verdict = failed
+		latest.Reason = failure.Error()
+		r.say("%s FAILED after %v: %v: see %s", st.name, latest.Duration, failure, logPath)
+	} else {
+		r.say("%s is done after %v", st.name, latest.Duration)
+	}
+	return r.save(st.name, latest)
+}
+
+// save writes after each step, so that a run that is killed loses only the steps in progress.
+func (r *run) save(name string, latest result) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.results.record(name, latest)
+	path := filepath.Join(r.dir, resultsName)
+	if err := packaging.WriteJSON(path+".new", r.results); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+func (r *run) say(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintln(r.progress, time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+}
+
+func (r *run) verdict() verdict {
+	var verdicts []verdict
+	for _, st := range r.steps {
+		verdicts = append(verdicts, r.resultOf(st).Verdict)
+	}
+	return overallVerdict(verdicts)
+}
