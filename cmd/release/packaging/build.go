@@ -81,15 +81,13 @@ func Begin(options Options) (*Build, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(b.Dir, 0o755); err != nil {
-		return nil, err
-	}
 	// Publish renames the files, so they must be on the same file system.
-	b.work, err = os.MkdirTemp(b.Dir, ".build")
-	if err != nil {
+	b.work = filepath.Join(b.Dir, ".build")
+	// A build that was interrupted has left its files there.
+	if err := b.Close(); err != nil {
 		return nil, err
 	}
-	return b, os.Mkdir(b.Path(""), 0o755)
+	return b, os.MkdirAll(b.Path(""), 0o755)
 }
 
 // Close removes all that was not published.
