@@ -40,7 +40,8 @@ func replaceVolume(v volume.Volume) Fix {
 	if hasStandby(v) {
 		return run("skein volume failover {}", v.Name)
 	}
-	return run("skein volume restore {} {}", v.Name, need("BACKUP"))
+	fromFile := run("skein volume restore {} {}", v.Name, need("BACKUP"))
+	return fromFile.WithNote("BACKUP is a file. If the volume has scheduled backups, run this instead: skein backup restore %s.", quote(v.Name))
 }
 
 // checkData finds the volumes that a service waits for and that only a person can replace. A node that is down or drained is another cause.

@@ -319,7 +319,7 @@ func replacements(name string) string {
 	if kindOf(name) == volume.Bind {
 		return ways
 	}
-	return fmt.Sprintf(`restore it ("skein volume restore %s FILE"), %s`, name, ways)
+	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, name, ways)
 }
 
 // apart says that two copies which a task needs are on different nodes.
