@@ -12,10 +12,13 @@ import (
 
 // describe says what will happen to each machine, and what the owner should know first.
 func (a *addition) describe(pl *plan) {
-	if a.founder == nil {
-		pl.describe("The cluster of %s has %d nodes.\n", a.via, len(a.nodes))
-	} else {
+	switch {
+	case a.founder != nil:
 		pl.describe("This creates a new cluster, and saves it as the context %s.\n", a.context.name)
+	case len(a.nodes) == 1:
+		pl.describe("The cluster of %s has 1 node.\n", a.via)
+	default:
+		pl.describe("The cluster of %s has %d nodes.\n", a.via, len(a.nodes))
 	}
 	pl.describe("%s", a.table())
 	a.roles.describeDemotions(pl)
