@@ -39,7 +39,7 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 	o.makesContext = true
 	o.offFlag(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.release, "release", "", "Directory of the release to install (default: the one that install.sh has installed)")
+	f.StringVar(&o.release, "release", "", "Directory of the release to install (default: the one that was installed with this client)")
 	f.StringVar(&o.contextName, "name", "", `Context of the cluster (default: the current context, or "skein")`)
 	keyFile := f.String("recovery-key", "", "File of the recovery key")
 	address := f.String("address", "", "Where other nodes reach the new machine (default: on a shared private network, or where ssh does)")

@@ -44,7 +44,7 @@ func Command(d daemon.Client) *cobra.Command {
 	f.StringArrayVar(&o.nodes, "node", nil, "Docker of another node of the Swarm, for its volumes and images")
 	f.BoolVar(&o.carry, "carry", false, "Copy the data to this cluster, and stop the stacks that have volumes")
 	f.BoolVarP(&o.yes, "yes", "y", false, "With --carry: do not ask")
-	f.StringVar(&o.release, "release", "", "Directory of a release, whose skein for Linux copies the data (default: this one, or that of install.sh)")
+	f.StringVar(&o.release, "release", "", "Directory of a release, whose skein for Linux copies the data (default: this one, or the one that was installed with this client)")
 	return cmd
 }
 
