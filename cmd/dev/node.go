@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -62,6 +63,8 @@ func (c *Cluster) Start(ctx context.Context, n *Node) error {
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Dir = "/"
 	cmd.Env = append(cmd.Environ(), "SKEIN_ACME_PRIVATE_ONLY=true") // not the flag, which older binaries refuse
+	// A login session names a directory below /run here. The node has a /run of its own, so its builds would fail to find that.
+	cmd.Env = slices.DeleteFunc(cmd.Env, func(variable string) bool { return strings.HasPrefix(variable, "XDG_RUNTIME_DIR=") })
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start node %s: %w", n.Name, err)
