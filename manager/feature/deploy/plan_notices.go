@@ -61,8 +61,10 @@ func (p *planner) rankNotices() {
 // withoutOwnOrigin drops the warning on where an image is from if it is named as a deploy names its builds. Nobody expects those from a registry.
 func withoutOwnOrigin(tx store.ReadTx, spec *swarm.ServiceSpec, warnings []string) []string {
 	image, stack := spec.TaskTemplate.ContainerSpec.Image, spec.Labels[api.StackLabel]
-	built := stack + "-" + strings.TrimPrefix(spec.Name, stack+"_")
-	if name, _, _ := strings.Cut(image, ":"); name != built && name != spec.Name {
+	name, _, _ := strings.Cut(image, ":")
+	// A service may also run the build of another one, as a migration does.
+	isBuildOfStack := strings.HasPrefix(name, stack+"-") && !strings.Contains(name, "/")
+	if !isBuildOfStack && name != spec.Name {
 		return warnings
 	}
 	_, origin := images.Pin(tx, image)

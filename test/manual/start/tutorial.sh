@@ -4,6 +4,7 @@ fill c1-n1 "$CLUSTER-n1"
 shop() { curl -fsS -m 20 -H Host:shop.test "http://$NODE_ADDRESS$1"; }
 running() { skein service ps --filter desired-state=running --format '{{.Node}} {{.CurrentState}}' "$1" | grep Running; }
 readonly both_orders='^\[\{"id":2,"item":"needles"\},\{"id":1,"item":"wool"\}\]$'
+export XDG_RUNTIME_DIR=/run/user/0 # A login by SSH sets it, and the nodes have no such directory.
 @run .env
 
 # A node stands in for this machine's own daemon, and has the images that the page gets from Docker Hub.
@@ -20,6 +21,7 @@ skein cluster set node.down-grace=1h # a busy machine can silence a node
 await '^3$' eval "skein node ls | grep -c Ready"
 @run skein node ls
 @run skein deploy
+! grep 'registry was not asked' ~/said || fail "the deploy warns about its own image"
 prints 3/3 replicas shop_web
 @run item=needles
 @run /orders
