@@ -42,7 +42,11 @@ func (p *planner) dataOn(ctx context.Context, n swarm.Node) ([]volume.Volume, er
 
 // describeLoss names data of a dead machine, and the way to get it back.
 func describeLoss(v volume.Volume, machine string) string {
+	original, _, isSpare := volume.ParseKeptName(v.Name)
 	switch {
+	case isSpare:
+		// A spare has no backups, so there is no command to advise.
+		return fmt.Sprintf("%s, a spare of volume %s, was only on %s", v.Name, original, machine)
 	case v.Kind != volume.Named:
 		return fmt.Sprintf("the data in %s was only on %s", v.Name, machine)
 	case v.Standby != nil && v.Standby.Node != "":

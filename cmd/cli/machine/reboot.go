@@ -54,7 +54,7 @@ func (v *rebootVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		return pl, nil
 	}
 	pl.describe("These machines are drained and rebooted, one at a time: %s", strings.Join(names, ", "))
-	pl.describe(`Tasks do not move back by themselves: run "skein rebalance" afterwards.`)
+	pl.describe(`Tasks do not move back by themselves: run "skein rebalance --apply" afterwards.`)
 	if slices.ContainsFunc(order, isManager) && p.workingManagers() < usualManagers {
 		pl.describe("WARNING: with fewer than three managers there is no quorum while one reboots. Apps keep running, but nothing is deployed or rescheduled.")
 	}
