@@ -8,7 +8,7 @@
 // With --arch arm64, DIR has the arm64 packages of a kernel and of busybox-static, and the host has qemu-system-arm. The checks that need the
 // host's programs (CIFS, size limits) cannot pass then: add --run '^plain (exit|init|bridge)|^cluster' --timeout 20m.
 //
-// CI has no time for the checks of NFS, CIFS, ipvlan and size limits: run them with --run '^drivers '.
+// The release command leaves out the checks of NFS, CIFS, ipvlan and size limits: run them with --run '^drivers '.
 //
 // The kernel and its modules are used from DIR. So are qemu and its libraries when their packages were extracted there; otherwise the host's
 // is used. A busybox that is linked statically comes from the host. An initramfs is made of this program (init), the skein binary, busybox and the modules; the checks of checks.go run inside
