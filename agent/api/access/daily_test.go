@@ -23,6 +23,7 @@ var leaderLists = map[string]string{
 	"GET /skein/backups/status": `[{"Name":"shop_pg","Stack":"shop"},{"Name":"uploads","Stack":"shop"},{"Name":"shop_eu_pg","Stack":"shop_eu"},{"Name":"state"}]`,
 	"GET /skein/alerts":         `[{"Object":"shop.test","Stack":"shop"},{"Object":"bank.test","Stack":"bank"},{"Object":"node1"}]`,
 	"GET /skein/silences":       `[{"ID":"own","Stack":"shop"},{"ID":"banks","Stack":"bank"},{"ID":"admins","Object":"shop"}]`,
+	"GET /skein/previews":       `[]`,
 }
 
 func TestDailyWorkOfADeployer(t *testing.T) {
