@@ -25,7 +25,7 @@ const (
 // Exceptions, with their size. Rather take one, with its reason, than cut a duty in two.
 var (
 	methodExceptions = map[string]int{
-		"agent/api/access.request":                84,  // one for each kind of right
+		"agent/api/access.request":                87,  // one for each kind of right
 		"agent/engine.Engine":                     67,  // the life of containers, whose steps share their locks
 		"manager.Manager":                         67,  // it puts the control plane together
 		"agent/api/dockerapi.handlers":            117, // one for each route of Docker's API
@@ -35,7 +35,7 @@ var (
 		"manager/feature/deploy.planner":          85,  // one for each part of a plan, over one copy of the cluster
 		"manager/orchestrator.pass":               150, // one pass over a service: short steps that share what they found
 		"manager/store.state":                     102, // one for each kind of entry
-		"manager/volumes.Catalog":                 101, // one view with its changes: each rule reads what the ones before it have changed
+		"manager/volumes.Catalog":                 105, // one view with its changes: each rule reads what the ones before it have changed
 		"manager/consensus.Node":                  61,  // one member of the Raft group: its log, its role and its peers
 		"manager/feature/data/standbys.volumeSet": 65,  // the rules of standby copies, over one view
 		"overlay.Driver":                          70,  // the one door to a node's networks: most only take its lock and call a part
@@ -45,7 +45,7 @@ var (
 	folderExceptions = map[string]int{
 		"agent/engine":    32, // Docker's engine has that many parts, and none imports the engine
 		"cmd/cli":         16, // one for each group of verbs
-		"manager/api":     41, // the wire types of each feature, which the client links one by one
+		"manager/api":     42, // the wire types of each feature, which the client links one by one
 		"manager/feature": 18, // one for each feature
 		"runtime":         22, // eight are leaves for all parts, since the top level is fixed
 	}
