@@ -234,6 +234,40 @@ func TestLockCancelTimeout(t *testing.T) {
 	})
 }
 
+func TestStalledDeployThatSupersedes(t *testing.T) {
+	for name, c := range map[string]struct {
+		stackDeploy bool
+		want        project.State
+	}{
+		"deploy --supersede is rolled back":  {want: project.RolledBack},
+		"stack deploy leaves its tasks open": {stackDeploy: true, want: project.Failed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(cl *cluster) {
+				cl.deploy(shop(app("web", "v1")), project.Succeeded)
+				tooLarge := shop(app("web", "v2", memory(5000)))
+				tooLarge.Supersede = true
+				tooLarge.RunJobs = c.stackDeploy
+				cl.deploy(tooLarge, c.want, "no progress for")
+			})
+		})
+	}
+}
+
+func TestSupersedingDeployPrunesLast(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(shop(app("web", "v1"), app("worker", "v1")), project.Succeeded)
+		worker := c.service("worker").Id
+		broken := shop(app("web", "crash"))
+		broken.Supersede = true
+		broken.Prune = true
+		c.deploy(broken, project.RolledBack)
+		if now := c.service("worker"); now == nil || now.Id != worker {
+			t.Error("a deploy that failed has removed the worker")
+		}
+	})
+}
+
 func TestHistory(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		rollBack := func(to uint64) {

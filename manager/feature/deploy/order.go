@@ -110,7 +110,7 @@ func setPhases(rec *record, target revision) {
 			st.Phase = phaseBefore
 		case hook == project.HookAfter:
 			st.Phase = phaseAfter
-		case st.Action == project.Remove && !rec.Options.Supersede: // scripts expect stack deploy --prune to have removed it on return
+		case st.Action == project.Remove && !rec.isStackDeploy(): // scripts expect stack deploy --prune to have removed it on return
 			st.Phase = phasePrune
 		default:
 			st.Phase = phaseMain

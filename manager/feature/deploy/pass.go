@@ -357,8 +357,8 @@ func (p *pass) overdue() *failure {
 		cause.Node = p.tx.Node(t.NodeID).GetHostname()
 	}
 	switch {
-	case p.Options.Supersede && p.Options.Timeout == 0:
-		// "stack deploy" always supersedes, and Docker leaves its tasks pending for as long as it takes.
+	case p.isStackDeploy() && p.Options.Timeout == 0:
+		// Docker leaves the tasks of a stack deploy pending for as long as it takes.
 		return &failure{cause: cause, whyNoRollback: "the tasks of a stack deploy may wait for their nodes without limit"}
 	case !slices.ContainsFunc(unfinished, (*step).changes):
 		return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name}

@@ -122,6 +122,8 @@ func (p *planner) run(ctx context.Context) error {
 		return errChanged(req.stack)
 	}
 	p.rec = &record{Deploy: project.Deploy{Stack: req.stack, Source: project.FromProject, Author: req.author.String()}, Options: req.Options}
+	// Of the commands that supersede, only "stack deploy" sets RunJobs.
+	p.rec.SupersedeAsked = req.Supersede && !req.RunJobs
 	if req.earlier != nil {
 		p.rec.Source = project.FromRollback
 	}

@@ -47,6 +47,9 @@ type record struct {
 	Progress time.Time // when a service last got further
 	// Sending is until when more requests of docker stack deploy are expected.
 	Sending time.Time `json:",omitzero"`
+	// SupersedeAsked is set if Options.Supersede comes from the flag --supersede, and not from "stack deploy", which always sets it.
+	// Older managers did not write it, and took all that supersedes for a stack deploy.
+	SupersedeAsked bool `json:",omitempty"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
 	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. Older managers wrote neither.
@@ -82,6 +85,9 @@ type step struct {
 	// Mentions is project.Notice.Mentions.
 	Mentions []string `json:",omitempty"`
 }
+
+// isStackDeploy reports whether "stack deploy", Docker's or ours, has started the deploy. Scripts expect Docker's behaviour of it.
+func (r *record) isStackDeploy() bool { return r.Options.Supersede && !r.SupersedeAsked }
 
 func (r *record) step(name string) *step {
 	if i := slices.IndexFunc(r.Steps, func(s *step) bool { return s.Name == name }); i >= 0 {
