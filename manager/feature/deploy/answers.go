@@ -211,6 +211,8 @@ func (p *pass) closeComparison(st *step, found result) {
 	case found.Finding == answers.NoWorse && !failsSinceDeploy:
 	case found.Finding == answers.Suspect, found.Finding == answers.NoWorse:
 		p.log("Could not tell whether %s fails more requests than before: %s. Check it with: skein why %s", st.Name, found, st.Name)
+	case st.Action == project.Create:
+		// A new service has no earlier version, so nobody expects a comparison.
 	case found.Old.Requests == 0 && len(c.Tests) == 0:
 		p.log("Did not compare the error rate of %s: there are no responses of an earlier version", st.Name)
 	default:
