@@ -19,10 +19,10 @@ func WaysAround(spec *swarm.ServiceSpec) (warnings []string) {
 		}
 		leadsThere := func(p swarm.PortConfig) bool { return p.TargetPort == uint32(gate.Port) && p.Protocol != "udp" }
 		if e := spec.EndpointSpec; e != nil && slices.ContainsFunc(e.Ports, leadsThere) {
-			warnings = append(warnings, fmt.Sprintf("route %s has a gate, but service %s also publishes its port %d, which has none", gate, spec.Name, gate.Port))
+			warnings = append(warnings, fmt.Sprintf("route %s has basic auth or an IP allowlist, but service %s also publishes its port %d, which has neither", gate, spec.Name, gate.Port))
 		}
 		if address := otherAddress(gate, routes); address != "" {
-			warnings = append(warnings, fmt.Sprintf("route %s has a gate, but %s leads to the same pages: give that a route with the gate too", gate, address))
+			warnings = append(warnings, fmt.Sprintf("route %s has basic auth or an IP allowlist, but %s leads to the same pages: add a route for it with the same protection", gate, address))
 		}
 	}
 	return warnings[:min(len(warnings), maxNamed)]

@@ -32,7 +32,7 @@ func showGates(tx store.ReadTx, list []route.Status) {
 		guards := route.GuardsOf(s.Path, byHost[s.Host], byHost[route.Wildcard(s.Host)])
 		s.PasswordOf, s.AllowOf = namesOf(guards.Password), namesOf(guards.Allow)
 		if older != "" && slices.ContainsFunc(byService[s.ServiceID], func(r route.Route) bool { return r.Same(s.Route) && r.ClosedOnOlderNodes }) {
-			s.Problems = append(s.Problems, older+": an older version knows no gates, redirects or identity headers, and answers 503")
+			s.Problems = append(s.Problems, older+": an older version knows no basic auth, IP allowlists, redirects or identity headers, and answers 503")
 		}
 		for name := range s.Users {
 			s.Users[name] = redact.Hidden
