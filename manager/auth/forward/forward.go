@@ -146,7 +146,7 @@ func (f *Forwarder) route(ctx context.Context, m method, req any, name string, h
 			deadline = time.Now().Add(f.cfg.Wait)
 		}
 		if err := pause(ctx, deadline, changed, addr != ""); err != nil {
-			return nil, f.noLeader(ctx, name, last)
+			return nil, f.noLeader(ctx, last)
 		}
 	}
 }
@@ -168,15 +168,15 @@ func pause(ctx context.Context, deadline time.Time, changed <-chan struct{}, hav
 	return ctx.Err()
 }
 
-func (f *Forwarder) noLeader(ctx context.Context, name string, last error) error {
+func (f *Forwarder) noLeader(ctx context.Context, last error) error {
 	wait := f.cfg.Wait
 	if err := ctx.Err(); err != nil {
 		return err // the caller gave up
 	}
 	if last != nil {
-		return errkind.Unavailable("%s: the leader could not be reached for %s: %s; more than half of the managers must run and reach each other%s", name, wait, status.Convert(last).Message(), f.cfg.Advice())
+		return errkind.Unavailable("the leader could not be reached for %s: %s; more than half of the managers must run and reach each other%s", wait, status.Convert(last).Message(), f.cfg.Advice())
 	}
-	err := errkind.Unavailable("%s: no leader elected for %s: too few managers are running or can reach each other; more than half of them must; see \"docker node ls\" on the others%s", name, wait, f.cfg.Advice())
+	err := errkind.Unavailable("no leader elected for %s: too few managers are running or can reach each other; more than half of them must; see \"docker node ls\" on the others%s", wait, f.cfg.Advice())
 	return reason.NoLeader.Mark(err)
 }
 
