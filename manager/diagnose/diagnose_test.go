@@ -127,6 +127,17 @@ func TestWhyNamesAPausedTask(t *testing.T) {
 	}
 }
 
+func TestWhyCountsNoTaskOfADownNode(t *testing.T) {
+	for state, want := range map[swarm.NodeState]string{swarm.NodeStateReady: "1 of 1", swarm.NodeStateDown: "0 of 1"} {
+		w := newWorld()
+		w.nodes[0].Status.State = state
+		a, err := Why(t.Context(), w.get, nil, "web")
+		if err != nil || !strings.HasPrefix(a.State, want) {
+			t.Errorf("node is %s: %q, %v; want %s", state, a.State, err, want)
+		}
+	}
+}
+
 func TestDoctor(t *testing.T) {
 	reports := func(text string) func(*world) { return func(w *world) { set(w.reports["c"], text) } }
 	answers := func(path string, answer any) func(*world) { return func(w *world) { w.paths[path] = answer } }

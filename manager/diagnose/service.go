@@ -107,9 +107,11 @@ func (s *service) update(flags string, args ...any) Fix {
 }
 
 func (s *service) state() string {
-	state := fmt.Sprintf("tasks running: %d", len(s.running))
+	// A task on a node that is down keeps its last state, which may be long out of date.
+	running := where(s.running, func(t api.Task) bool { return s.byID[t.NodeID].Status.State != swarm.NodeStateDown })
+	state := fmt.Sprintf("tasks running: %d", len(running))
 	if r := s.Spec.Mode.Replicated; r != nil {
-		state = fmt.Sprintf("%d of %d replicas running", len(s.running), orZero(r.Replicas))
+		state = fmt.Sprintf("%d of %d replicas running", len(running), orZero(r.Replicas))
 	}
 	if h := s.health().State; h == health.Degraded || h == health.Down {
 		state += "; " + string(h)
