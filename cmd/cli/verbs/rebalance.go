@@ -40,7 +40,13 @@ func RebalanceCommand(d daemon.Client) *cobra.Command {
 				fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the nodes are level, or what runs is about to change anyway.")
 				return nil
 			}
-			return moveTable.Print(cmd.OutOrStdout(), o, rows)
+			if err := moveTable.Print(cmd.OutOrStdout(), o, rows); err != nil {
+				return err
+			}
+			if !apply && o.IsTable() {
+				fmt.Fprintln(cmd.ErrOrStderr(), "Nothing was moved. To move these tasks, add --apply.")
+			}
+			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "move them: each task runs until its successor does, as many at once as the service's updates allow")
