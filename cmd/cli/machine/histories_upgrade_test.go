@@ -12,14 +12,15 @@ import (
 	"skein/cmd/cli/output"
 	"skein/cmd/cli/remote"
 	"skein/cmd/cli/upgrade"
+	"skein/cmd/cli/upgrade/manifest"
 	"skein/manager/api/memberset"
 )
 
 // emptyRelease returns a release whose binary has no bytes.
 func emptyRelease(t *testing.T) upgrade.Release {
-	const manifest = `{"Version": "1.0.0", "FeatureLevel": 1, "Files": [{"Name": "skein", "Arch": "amd64", "Format": "binary", "SHA256": "%x"}]}`
+	const description = `{"Version": "1.0.0", "FeatureLevel": 1, "Files": [{"Name": "skein", "Arch": "amd64", "Format": "binary", "SHA256": "%x"}]}`
 	dir := t.TempDir()
-	for name, content := range map[string][]byte{"skein": nil, upgrade.ManifestFile: fmt.Appendf(nil, manifest, sha256.Sum256(nil))} {
+	for name, content := range map[string][]byte{"skein": nil, manifest.Name: fmt.Appendf(nil, description, sha256.Sum256(nil))} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -37,8 +37,8 @@ func isURL(place string) bool {
 // fetchManifest makes a directory stand for the release at a URL, as install.sh does.
 func fetchManifest(ctx context.Context, url, dir string) error {
 	url = strings.TrimSuffix(url, "/")
-	if err := fetch(ctx, url+"/"+ManifestFile, filepath.Join(dir, ManifestFile)); err != nil {
-		return fmt.Errorf("get %s/%s: %w: name the URL that install.sh takes", url, ManifestFile, err)
+	if err := fetch(ctx, url+"/"+manifest.Name, filepath.Join(dir, manifest.Name)); err != nil {
+		return fmt.Errorf("get %s/%s: %w: name the URL that install.sh takes", url, manifest.Name, err)
 	}
 	return os.WriteFile(filepath.Join(dir, manifest.PlaceName), []byte(url), 0o600)
 }

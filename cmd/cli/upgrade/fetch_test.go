@@ -41,7 +41,7 @@ func TestSourceOfRelease(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			config.SetDir(t.TempDir())
 			if c.noted {
-				note := fstest.MapFS{ManifestFile: {Data: content}, manifest.PlaceName: {Data: []byte(server.URL + "/good\n")}}
+				note := fstest.MapFS{manifest.Name: {Data: content}, manifest.PlaceName: {Data: []byte(server.URL + "/good\n")}}
 				if err := os.CopyFS(filepath.Join(daemon.ConfigDir(), "release"), note); err != nil {
 					t.Fatal(err)
 				}

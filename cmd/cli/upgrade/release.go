@@ -15,9 +15,6 @@ import (
 	"skein/manager/api"
 )
 
-// ManifestFile is the name of the manifest in a release's directory.
-const ManifestFile = manifest.Name
-
 // Release is a manifest, and the directory that has its files or gets them.
 type Release struct {
 	manifest.Manifest
@@ -38,7 +35,7 @@ func OpenRelease(ctx context.Context, path string) (*Release, error) {
 	if !info.IsDir() {
 		return openBinary(ctx, path)
 	}
-	manifestPath := filepath.Join(path, ManifestFile)
+	manifestPath := filepath.Join(path, manifest.Name)
 	b, err := os.ReadFile(manifestPath)
 	if err != nil {
 		return nil, fmt.Errorf("%w: name the directory of a release, or a skein binary", err)
