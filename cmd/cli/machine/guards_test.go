@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/volume"
 )
 
 // fixedShell is a machine that always gives the same answers.
@@ -50,6 +51,28 @@ func TestIsOnlyNodeOfTarget(t *testing.T) {
 	for nodes, want := range map[string]bool{"": false, "a": false, "a b": false, "b": true, "b removed": true} {
 		if got := p.isOnlyNodeOf(backup.Target{Nodes: strings.Fields(nodes)}, p.nodes[1]); got != want {
 			t.Errorf("target on %q: got %v", nodes, got)
+		}
+	}
+}
+
+func TestRebootNamesWhatGoesDown(t *testing.T) {
+	bound := func(node string, users ...string) volume.Copy {
+		return volume.Copy{NodeID: node, Users: users, Bound: true}
+	}
+	for name, c := range map[string]struct {
+		copies []volume.Copy
+		want   string
+	}{
+		"a database":                  {[]volume.Copy{bound("b", "db")}, "tasks of db have their data on b"},
+		"two volumes of two services": {[]volume.Copy{bound("b", "db", "cache"), bound("b", "db")}, "tasks of cache, db have"},
+		"data on another machine":     {[]volume.Copy{bound("a", "db")}, ""},
+		"a service that can move":     {[]volume.Copy{{NodeID: "b", Users: []string{"web"}}}, ""},
+	} {
+		var pl plan
+		warnOfOutages(&pl, plannerOf("A b").nodes[1:], []volume.Volume{{Copies: c.copies}})
+		got := strings.Join(pl.summary, "\n")
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }

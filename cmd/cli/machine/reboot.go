@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api/memberset"
 	"skein/manager/api/printable"
+	"skein/manager/api/volume"
 )
 
 // rebootVerb is "machine reboot".
@@ -54,11 +55,37 @@ func (v *rebootVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		return pl, nil
 	}
 	pl.describe("These machines are drained and rebooted, one at a time: %s", strings.Join(names, ", "))
+	volumes, err := p.cluster().volumes(ctx, "")
+	if err != nil {
+		// A cluster of an older version keeps no such list, and must be able to reboot all the same.
+		pl.describe("WARNING: could not find out which services have their data on these machines: %v", err)
+	}
+	warnOfOutages(pl, order, volumes)
 	pl.describe(`Tasks do not move back by themselves: run "skein rebalance --apply" afterwards.`)
 	if slices.ContainsFunc(order, isManager) && p.workingManagers() < usualManagers {
 		pl.describe("WARNING: with fewer than three managers there is no quorum while one reboots. Apps keep running, but nothing is deployed or rescheduled.")
 	}
 	return pl, nil
+}
+
+// warnOfOutages names the services whose tasks cannot move away, because their data is on a machine that reboots.
+func warnOfOutages(pl *plan, order []swarm.Node, volumes []volume.Volume) {
+	servicesByNode := map[string][]string{}
+	for _, v := range volumes {
+		for _, c := range v.Copies {
+			if c.Bound {
+				servicesByNode[c.NodeID] = append(servicesByNode[c.NodeID], c.Users...)
+			}
+		}
+	}
+	for _, n := range order {
+		services := servicesByNode[n.ID]
+		if len(services) == 0 {
+			continue
+		}
+		slices.Sort(services)
+		pl.describe("WARNING: tasks of %s have their data on %s, so they are down until it is back.", strings.Join(slices.Compact(services), ", "), nameOf(n))
+	}
 }
 
 // rebootOrder puts a machine first whose reboot was cut off, and the leader last.

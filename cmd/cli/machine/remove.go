@@ -129,7 +129,7 @@ func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) err
 	if err != nil {
 		return err
 	}
-	pl.describe("%v\nNode %s is down. It is taken out of the cluster and the firewalls, and nothing is uninstalled.", loginErr, name)
+	pl.describe("Node %s is down. It is taken out of the cluster and the firewalls, and nothing is uninstalled.\nThe login failed too: %v", name, loginErr)
 	var losses []string
 	for _, lost := range data {
 		losses = append(losses, lost.Name)

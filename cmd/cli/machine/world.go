@@ -115,7 +115,7 @@ type daemonAPI interface {
 	runningTasks(ctx context.Context, nodeID string) (int, error)
 	// drainObstacles says which missing members of sets a drain would wait for.
 	drainObstacles(ctx context.Context, nodeID string) ([]string, error)
-	// volumes returns the volumes that have a copy on a node.
+	// volumes returns the volumes that have a copy on a node, or all of them if nodeID is empty.
 	volumes(ctx context.Context, nodeID string) ([]volume.Volume, error)
 	// backupTargets names the nodes of each target by host name, and removed ones by ID.
 	backupTargets(ctx context.Context) ([]backup.Target, error)
