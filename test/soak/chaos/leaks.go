@@ -29,7 +29,15 @@ func (w *world) holdings() map[string]int {
 		if list, err := os.ReadDir(filepath.Join(filepath.Dir(n.Socket), "netns")); err == nil {
 			add("netns", len(list))
 		}
+		// The logs of ended tasks are kept on purpose, within limits of their own. Their folder appears with the first of them.
+		keptLogs := filepath.Join(n.StateDir, "cluster", "logs")
 		countDirs(n.StateDir, 3, func(dir string, entries int) {
+			if strings.HasPrefix(dir, keptLogs) {
+				return
+			}
+			if _, err := os.Stat(keptLogs); err == nil && dir == filepath.Dir(keptLogs) {
+				entries--
+			}
 			if strings.HasSuffix(dir, "/engine") || strings.Contains(dir, "blobs") || strings.Contains(dir, "raft") || strings.Contains(dir, "content") {
 				return
 			}
