@@ -47,19 +47,25 @@ func TestUpgrade(t *testing.T) {
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
 	s.Lab = lab.New(t, "pu", 1, 2)
 	current := s.Binary
+	var archive string
+	if *isFirstRelease {
+		archive = s.savedImage()
+	}
 	s.must(dev.Down(s.Name)) // the lab has made it with this version
 	var err error
 	s.Cluster, err = dev.Up(t.Context(), dev.Options{Name: s.Name, Managers: 1, Workers: 2, Binary: *former})
 	s.must(err)
 	s.Binary = *former
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "base:1")
+	if *isFirstRelease {
+		s.upgradeFirstRelease(current, archive)
+		return
+	}
+	s.importBase()
 	if *adopt {
 		s.adoptStacks(current)
 		return
 	}
-	s.must(os.WriteFile(filepath.Join(s.dir, "Dockerfile"), []byte("FROM base:1\nVOLUME /own\n"), 0o600))
-	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, formerStack, t.TempDir()), 0o600))
-	s.do(manager, "", "build", "-q", "-t", "app:built", ".")
+	s.buildApp()
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	data := s.firsts("/data/first", "/own/first")
 
@@ -87,6 +93,19 @@ func TestUpgrade(t *testing.T) {
 	s.redeploy("3", data, "/data/first")
 	s.switchTo(current)
 	s.redeploy("4", data, "/data/first")
+}
+
+func (s *shop) importBase() {
+	s.t.Helper()
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(s.t, s.programs), "base:1")
+}
+
+// buildApp writes the files of formerStack, and builds its image.
+func (s *shop) buildApp() {
+	s.t.Helper()
+	s.must(os.WriteFile(filepath.Join(s.dir, "Dockerfile"), []byte("FROM base:1\nVOLUME /own\n"), 0o600))
+	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, formerStack, s.t.TempDir()), 0o600))
+	s.do(manager, "", "build", "-q", "-t", "app:built", ".")
 }
 
 // switchTo restarts the daemons with another binary, the manager's last. No container may notice.

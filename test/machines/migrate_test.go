@@ -99,7 +99,12 @@ func (r *rig) oldHost() *machine {
 // withDocker boots a machine that has Debian's Docker, and busybox in /tmp/bb.
 func (r *rig) withDocker(name, address string) *machine {
 	old := r.boot(name, address)
-	debs, _ := filepath.Glob(r.release + "/*.deb") // the pattern is well formed
+	packages := os.Getenv("SKEIN_SWARM_PACKAGES")
+	if packages == "" {
+		r.Fatal("needs SKEIN_SWARM_PACKAGES, which test/run makes with -long")
+	}
+	debs, err := filepath.Glob(filepath.Join(packages, "*.deb"))
+	r.check(err)
 	for _, deb := range debs {
 		old.put(deb, "/tmp/debs/"+filepath.Base(deb))
 	}

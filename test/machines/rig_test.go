@@ -81,11 +81,6 @@ func runApart() error {
 		if err := packageFormer(dir); err != nil {
 			return err
 		}
-		docker := exec.Command("apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", "docker.io", "containerd", "runc", "tini")
-		docker.Dir, docker.Stderr = dir, os.Stderr
-		if err := docker.Run(); err != nil {
-			return fmt.Errorf("download Docker: %w", err)
-		}
 	}
 	tests := testsApart(dir, os.Args[1:]...)
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr

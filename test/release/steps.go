@@ -38,7 +38,9 @@ const (
 )
 
 // formerReleases are the commits that count as released. The script "provide" builds each.
-var formerReleases = []string{"822ae58", "02e4915", "76719064"}
+var formerReleases = []string{firstRelease, "02e4915", "76719064"}
+
+const firstRelease = "822ae58"
 
 // thoroughScale is the scale from which the tests that have no size are run in full.
 const thoroughScale = 4
@@ -58,7 +60,7 @@ func allSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: fmt.Sprintf(`for what in %s kernel; do test/release/provide $what; done`, strings.Join(formerReleases, " ")),
+		command: fmt.Sprintf(`for what in %s kernel swarm; do test/release/provide $what; done`, strings.Join(formerReleases, " ")),
 	}
 	return slices.Concat([]step{build, prepare}, sourceSteps(o.scale), []step{kernelStep(o.scale)}, clusterSteps(o.scale), machineSteps(o.scale))
 }
@@ -127,10 +129,14 @@ func clusterSteps(s scale) []step {
 	var binaries []string
 	for _, commit := range formerReleases {
 		binaries = append(binaries, formerBinary(commit))
+		command := upgradeTest + " -former " + formerBinary(commit)
+		if commit == firstRelease {
+			command += " -first"
+		}
 		steps = append(steps, step{
 			name:     "upgrade-" + commit,
 			about:    "a cluster of that release, with volumes, is upgraded and goes back",
-			command:  upgradeTest + " -former " + formerBinary(commit),
+			command:  command,
 			evidence: goTests("TestUpgrade"),
 		})
 	}
@@ -155,7 +161,7 @@ var tutorialInputs = []string{"docs/start/tutorial.md", "docs/example", "test/ma
 func machineSteps(s scale) []step {
 	// To test/setup, a plain -long would also ask for the images of replicated databases, which no case here needs.
 	long := func(st step) step {
-		st.command = "SKEIN_RELEASE_TO_UPGRADE=$(test/release/provide 76719064) " + st.command + " -long=true"
+		st.command = "SKEIN_RELEASE_TO_UPGRADE=$(test/release/provide 76719064) SKEIN_SWARM_PACKAGES=$(test/release/provide swarm) " + st.command + " -long=true"
 		return st
 	}
 	firstPage := machineCases("machines", "the first page of the manual on three machines with firewalls, and bad machines", "cluster", "bad")
