@@ -101,7 +101,7 @@ func (p *pass) fillNodes() {
 		if p.full() {
 			return
 		}
-		p.create(s, 0, nil)
+		p.create(s, p.delayedUntil(s), nil)
 		p.out.cut()
 	}
 }

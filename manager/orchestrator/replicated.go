@@ -17,7 +17,7 @@ func (p *pass) fill() {
 		if p.full() {
 			return
 		}
-		p.create(s, 0, p.inherit(p.replaced(s)))
+		p.create(s, p.delayedUntil(s), p.inherit(p.replaced(s)))
 		p.out.cut()
 	}
 }

@@ -54,6 +54,20 @@ func (p *pass) replaceLost() {
 	}
 }
 
+// delayedUntil returns when the restart delay ends for a slot of a global service that has no task, or 0 if there is none to wait for.
+// A task that failed on a paused node is retired without a successor if the node is then drained, and its delay holds all the same.
+func (p *pass) delayedUntil(s *slot) int64 {
+	last := s.newest()
+	if last == nil || last.Revision != p.svc.Revision || !p.ownEnd(last) {
+		return 0
+	}
+	until := last.Updated + int64(p.policy(last).delay)
+	if until <= p.now {
+		return 0
+	}
+	return until
+}
+
 // A slot whose tasks end by themselves within ShortLife, again and again, is slowed down even if the policy's delay is shorter: after
 // CrashLoopLength of them pauses double from firstCrashPause. Deploys and the judge of health call that a crash loop too.
 const (

@@ -14,7 +14,7 @@ var (
 )
 
 // past are seeds that found defects; each was mended with a test of its own in the package concerned.
-var past = []uint64{8, 11, 13, 103, 230, 406, 1075, 1080, 200381}
+var past = []uint64{8, 11, 13, 103, 230, 281, 406, 1075, 1080, 200381}
 
 func play(t *testing.T, cfg Config) Result {
 	t.Helper()
