@@ -139,13 +139,15 @@ func parseFlow(b []byte) (f Flow, del link.Message) {
 	for typ, v := range link.Parse(b[4:]) {
 		switch typ {
 		case ctaTupleOrig:
-			id.Bytes(ctaTupleOrig|unix.NLA_F_NESTED, v)
 			f.Client, f.Server, f.Protocol = tuple(v)
 		case ctaProtoinfo:
 			f.Open = isOpen(v)
 		case ctaZone:
 			id.Bytes(ctaZone, v)
 		case ctaTupleReply:
+			// The entry is named by its reply, which has the backend. By the time of the deletion, the client may have opened
+			// a new connection from the same port, and only the backend tells that one from this.
+			id.Bytes(ctaTupleReply|unix.NLA_F_NESTED, v)
 			answers, _, _ := tuple(v)
 			f.Backend, f.BackendPort = answers.Addr(), answers.Port()
 		}

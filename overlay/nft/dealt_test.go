@@ -166,3 +166,34 @@ func TestLoadKeepsElementsOfATableWithOtherRules(t *testing.T) {
 		t.Errorf("the rules were not replaced: %v", err)
 	}
 }
+
+// A busy client uses its ports again. Its new flow has the same source and destination as the old one, and another backend.
+func TestEndingSparesANewFlowFromTheSamePort(t *testing.T) {
+	node := newDealingNode(t)
+	kernel, err := NewSyncer(node.ns)
+	node.must(err)
+	defer kernel.Close()
+	node.socket(unix.SOCK_DGRAM, 80)
+	client := node.socket(unix.SOCK_DGRAM, 2000)
+	node.must(unix.Connect(client, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: 1}))
+	node.must(unix.Send(client, []byte("old"), 0))
+	for slot := range 64 {
+		node.table.Set("slots").Put(SlotKey(PortKey(unix.IPPROTO_UDP, 1), slot), AddrPort(testBackend(2), 80))
+	}
+	node.sync()
+
+	_, err = node.EndAnyFlows(func(f Flow) bool {
+		if f.Backend != testBackend(1) {
+			return false
+		}
+		// The search has found the old flow. Before it deletes that, the flow ends and the port is used again.
+		_, err := kernel.ForgetFlows(0, testBackend(1))
+		node.must(err)
+		node.must(unix.Send(client, []byte("new"), 0))
+		return true
+	})
+	node.must(err)
+	if left, _ := node.end(AllFlows, 2); left != 1 {
+		t.Errorf("the other backend has %d flows, want the new one", left)
+	}
+}
