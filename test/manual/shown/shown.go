@@ -1,6 +1,6 @@
 // Package shown compares the output that the manual shows with what a command has really printed.
 //
-// A page may leave lines out. What differs from run to run is compared only by its kind: numbers, durations, sizes, dates and IDs.
+// A page may leave lines out. What differs from run to run is compared only by its kind: numbers, durations, sizes, dates, versions and IDs.
 package shown
 
 import (
@@ -18,6 +18,8 @@ const (
 	duration = `(?:` + number + `(?:ns|µs|ms|s|m|h|d))+\b` +
 		`|` + number + ` (?:µs|ms|s|min|h|(?:second|minute|hour|day|week|month)s?)\b` +
 		`|(?i:less than a second|about a minute|about an hour)`
+	// A build from a clone has the time of its commit after the version.
+	version = `\d+\.\d+\.\d+(?:-dev\.\d+)?\b`
 	size    = number + ` ?(?:[kKMGT]i?B|B|bytes)\b`
 	weekday = `\b(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)\b`
 	month   = `\b(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b`
@@ -33,7 +35,9 @@ var kinds = []struct {
 	{atStart(size), size},
 	{atStart(weekday), weekday},
 	{atStart(month), month},
-	{atStart(number), number},
+	{atStart(version), version},
+	// In the name of a task, the digits after the slot's number begin an ID and are no fraction.
+	{atStart(`\d+(?:\.\d+\b)?`), number},
 }
 
 var (

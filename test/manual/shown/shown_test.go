@@ -21,6 +21,8 @@ func TestCheck(t *testing.T) {
 		{"sizes", "Backed up 3.5 MB.", "Backed up 512 kB.", true},
 		{"dates", "Tue Dec 29 21:00", "Fri Jan 1 03:10", true},
 		{"an ID without digits", "task 3f9a1c0b77de runs", "task abcdefabcdef runs", true},
+		{"a version from a clone", "n1 Ready 0.9.0", "n1 Ready 0.9.0-dev.20261230011333", true},
+		{"a task whose ID begins with digits", "web.2.13g6kq0x7z runs", "web.1.kq0x7zg6ab runs", true},
 		{"a long word is no ID", "deploy succeeded", "deploy cancelled", false},
 		{"a terminal's codes", "✔ ready (yes)", "waiting\r\x1b[2K\x1b[32m✔\x1b[0m ready (yes)\r\n", true},
 	} {
