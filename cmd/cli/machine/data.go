@@ -55,8 +55,8 @@ func describeLoss(v volume.Volume, machine string) string {
 	return fmt.Sprintf(`volume %s was only on %s. Tasks that need it wait for "skein backup restore %[1]s"`, v.Name, machine)
 }
 
-// targetsOnlyOn returns the directory backup targets that have no other node in the cluster.
-func (p *planner) targetsOnlyOn(ctx context.Context, n swarm.Node) ([]backup.Target, error) {
+// targetsOn returns the directory backup targets that a node belongs to.
+func (p *planner) targetsOn(ctx context.Context, n swarm.Node) ([]backup.Target, error) {
 	var all []backup.Target
 	err := await(ctx, electionLimit, func(ctx context.Context) (err error) {
 		// Another cluster would answer with its own targets.
@@ -69,7 +69,7 @@ func (p *planner) targetsOnlyOn(ctx context.Context, n swarm.Node) ([]backup.Tar
 	if err != nil {
 		return nil, fmt.Errorf("list the backup targets: %w", err)
 	}
-	return slices.DeleteFunc(all, func(t backup.Target) bool { return !p.isOnlyNodeOf(t, n) }), nil
+	return slices.DeleteFunc(all, func(t backup.Target) bool { return !slices.Contains(t.Nodes, nameOf(n)) }), nil
 }
 
 func (p *planner) isOnlyNodeOf(t backup.Target, n swarm.Node) bool {
@@ -80,6 +80,10 @@ func (p *planner) isOnlyNodeOf(t backup.Target, n swarm.Node) bool {
 }
 
 // describeTargetLoss names backups that leave the cluster with a machine.
-func describeTargetLoss(t backup.Target, machine string) string {
+func (p *planner) describeTargetLoss(t backup.Target, n swarm.Node) string {
+	machine := nameOf(n)
+	if !p.isOnlyNodeOf(t, n) {
+		return fmt.Sprintf(`some backups of target %s may be only on %s, in %s. Afterwards, set the target again with "skein backup target set --node NODE", and run "skein backup run --all"`, t.Name, machine, t.URL)
+	}
 	return fmt.Sprintf(`the backups of target %s were only on %s, in %s. No backup goes there until you set it again with "skein backup target set --node NODE"`, t.Name, machine, t.URL)
 }

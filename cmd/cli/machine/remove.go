@@ -96,14 +96,18 @@ func (r *removal) findMachine(ctx context.Context) (*host, error) {
 	return h, nil
 }
 
-// checkBackupTargets refuses to take a target's backups out of the cluster without --force.
+// checkBackupTargets refuses to take all of a target's backups out of the cluster without --force. If the target has other nodes, it only warns.
 func (r *removal) checkBackupTargets(ctx context.Context, pl *plan) error {
-	targets, err := r.targetsOnlyOn(ctx, r.leaving)
+	targets, err := r.targetsOn(ctx, r.leaving)
 	if err != nil {
 		return err
 	}
 	var refusals []error
 	for _, t := range targets {
+		if !r.isOnlyNodeOf(t, r.leaving) {
+			pl.describe("WARNING: %s", r.describeTargetLoss(t, r.leaving))
+			continue
+		}
 		problem := fmt.Sprintf(`machine %s is the only node of backup target %s, whose backups are not moved. `+
 			`Copy %s to another node, and set the target again with "skein backup target set --node NODE"`, nameOf(r.leaving), t.Name, t.URL)
 		if r.force {
@@ -135,13 +139,15 @@ func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) err
 		losses = append(losses, lost.Name)
 		pl.describe("WARNING: %s", describeLoss(lost, name))
 	}
-	targets, err := r.targetsOnlyOn(ctx, r.leaving)
+	targets, err := r.targetsOn(ctx, r.leaving)
 	if err != nil {
 		return err
 	}
 	for _, t := range targets {
-		losses = append(losses, "the backups of target "+t.Name)
-		pl.describe("WARNING: %s", describeTargetLoss(t, name))
+		if r.isOnlyNodeOf(t, r.leaving) {
+			losses = append(losses, "the backups of target "+t.Name)
+		}
+		pl.describe("WARNING: %s", r.describeTargetLoss(t, r.leaving))
 	}
 	if len(losses) > 0 && !r.force {
 		return fmt.Errorf("machine %s is down, and has data that cannot be moved: %s. Bring it back, or give the data up with --force", name, strings.Join(losses, ", "))

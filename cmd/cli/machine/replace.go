@@ -87,12 +87,12 @@ func (v *replaceVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		targets, err := p.targetsOnlyOn(ctx, n)
+		targets, err := p.targetsOn(ctx, n)
 		if err != nil {
 			return nil, err
 		}
 		for _, t := range targets {
-			old.Losses = append(old.Losses, describeTargetLoss(t, old.Name))
+			old.Losses = append(old.Losses, p.describeTargetLoss(t, n))
 		}
 		for _, lost := range data {
 			old.Losses = append(old.Losses, describeLoss(lost, old.Name))

@@ -6,6 +6,9 @@ import (
 	"testing/synctest"
 
 	"github.com/containerd/errdefs"
+
+	"skein/manager/feature"
+	"skein/manager/store"
 )
 
 func TestDirectoryOfRemovedNode(t *testing.T) {
@@ -19,4 +22,25 @@ func TestDirectoryOfRemovedNode(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestStatusNamesARemovedNodeOfTheTarget(t *testing.T) {
+	for nodes, wantProblem := range map[string]bool{"n": false, "gone n": true, "gone": true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.play("lead keep=1 10m stop")
+			_, err := w.Store.Update(t.Context(), func(tx store.WriteTx) error {
+				nas := targets.Get(tx, "nas").Value
+				nas.Nodes = strings.Fields(nodes)
+				tx.Add(targets.Put("nas", nas))
+				return nil
+			})
+			w.must(err)
+			statuses, err := w.status(t.Context(), feature.Request{})
+			w.must(err)
+			if got := statuses[0]; got.Last.IsZero() || (got.Problem != "") != wantProblem {
+				t.Errorf("target on %q: last backup %v, problem %q; want a problem: %v", nodes, got.Last, got.Problem, wantProblem)
+			}
+		})
+	}
 }

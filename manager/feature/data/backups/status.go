@@ -55,6 +55,10 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 		s.Problem = "the last backup has failed: " + st.Save.Error
 	case !due.IsZero() && now.After(due.Add(minOverdue)) && now.After(after(j.Schedule, j.Timezone, due)):
 		s.Problem = fmt.Sprintf("the backup that was due at %s is overdue: backups to %s are too slow or stuck, so check that target and its --limit", due.UTC().Format(time.RFC3339), j.To)
+	case t.hasRemovedNode(tx):
+		// The last good backup may have been on that node, so its time alone would give a false sense of safety.
+		s.Problem = fmt.Sprintf(`a node of target %s has left the cluster, with the backups on its disk: `+
+			`name the target's nodes again with "skein backup target set --node NODE", and then run "skein backup run --all"`, j.To)
 	case st.Verify.Error != "":
 		s.Problem = "the last verification has failed: " + st.Verify.Error
 	case st.Unremoved != "":

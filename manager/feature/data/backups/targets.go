@@ -40,6 +40,11 @@ type target struct {
 
 func (t *target) held(tx store.ReadTx) bool { return feature.Held(tx, t.Generation) }
 
+// hasRemovedNode reports whether the target is a directory on a node that is no longer in the cluster.
+func (t *target) hasRemovedNode(tx store.ReadTx) bool {
+	return slices.ContainsFunc(t.Nodes, func(id string) bool { return tx.Node(id) == nil })
+}
+
 func findTarget(tx store.ReadTx, name string) (*target, error) {
 	doc := targets.Get(tx, name)
 	if doc.Version == 0 {
