@@ -15,7 +15,7 @@ import (
 
 // checkBackups finds backups and standby copies that fail, and data in use that has none.
 func (c *cluster) checkBackups() (found []Finding) {
-	statuses := list[backup.Status](c, endpoint.GetBackupStatus.Path)
+	statuses := c.backups()
 	if statuses == nil { // an older cluster makes none
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/manager/api/certificate"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
@@ -79,6 +80,7 @@ type cluster struct {
 	labels       func() map[string]string
 	memberSets   func() []memberset.Set
 	allServices  func() []swarm.Service
+	backups      func() []backup.Status
 
 	mu      sync.Mutex
 	reports map[string]func() report // by node id
@@ -91,6 +93,7 @@ func newCluster(ctx context.Context, src Source) *cluster {
 	c.apps, c.allServices = lazy[health.App](c, endpoint.ListApps.Path), lazy[swarm.Service](c, "/services")
 	c.judged = sync.OnceValue(func() map[string]health.Service { return byService(c.apps()) })
 	c.decisions, c.labels = lazy[api.Decision](c, "/skein/decisions"), sync.OnceValue(c.readLabels)
+	c.backups = lazy[backup.Status](c, endpoint.GetBackupStatus.Path)
 	c.memberSets = lazy[memberset.Set](c, endpoint.ListMemberSets.Path)
 	c.volumes = lazy[volume.Volume](c, volume.Path)
 	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")

@@ -111,7 +111,8 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 		f.Fix = f.Fix.WithNote("If it does not come back soon, start the tasks on their standby copy: skein volume failover %s.", quote(name))
 		waiting = "Services with volumes there that have no standby copy"
 	}
-	f.Fix = f.Fix.WithNote("If it is lost for good: skein node rm --force %s. %s then wait for \"skein backup restore\".", quote(c.ref(n)), waiting)
+	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s. "+
+		"%[2]s then wait for \"skein backup restore\".", quote(c.ref(n)), waiting)
 	return f.With(r.err.Error())
 }
 

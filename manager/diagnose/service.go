@@ -106,9 +106,13 @@ func (s *service) update(flags string, args ...any) Fix {
 	return fix
 }
 
+// isOnDownNode reports whether the state of a task is only the last that its node has reported, and may be long out of date.
+func (s *service) isOnDownNode(t api.Task) bool {
+	return s.byID[t.NodeID].Status.State == swarm.NodeStateDown
+}
+
 func (s *service) state() string {
-	// A task on a node that is down keeps its last state, which may be long out of date.
-	running := where(s.running, func(t api.Task) bool { return s.byID[t.NodeID].Status.State != swarm.NodeStateDown })
+	running := where(s.running, func(t api.Task) bool { return !s.isOnDownNode(t) })
 	state := fmt.Sprintf("tasks running: %d", len(running))
 	if r := s.Spec.Mode.Replicated; r != nil {
 		state = fmt.Sprintf("%d of %d replicas running", len(running), orZero(r.Replicas))
@@ -201,7 +205,11 @@ func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
 	for _, t := range samples[:min(len(samples), maxCauses)] {
 		names := alike[key(t)]
 		f := s.explain(t, len(names))
-		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), t.Status.State, t.Status.Err), ": "))
+		state := string(t.Status.State)
+		if s.isOnDownNode(t) && !ended(t) {
+			state += " when its node last reported"
+		}
+		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), state, t.Status.Err), ": "))
 		if u := orZero(s.UpdateStatus); u.State == swarm.UpdateStatePaused && s.PreviousSpec != nil && (len(f.Fix.Needs) > 0 || f.Fix.Command == "" && f.Severity == checkup.Problem) {
 			f.Cause += "; the update is paused"
 			forward := f.Fix.Command
@@ -299,7 +307,7 @@ func (s *service) checkSpec() (found []Finding) {
 	var c container.InspectResponse // the image may have a check
 	if test := orZero(orZero(s.Spec.TaskTemplate.ContainerSpec).Healthcheck).Test; len(test) < 2 && !s.isJob() && len(s.running) > 0 &&
 		s.src.get(s.ctx, extraWait, "/containers/"+orZero(s.running[0].Status.ContainerStatus).ContainerID+"/json", &c) == nil && orZero(c.State).Health == nil {
-		found = append(found, advice("no-health-check", s.update("--health-cmd {}", need("COMMAND")), "no health check: a task that hangs keeps getting requests"))
+		found = append(found, advice("no-health-check", s.update("--health-cmd {}", need("COMMAND")), "no health check: a task that hangs is not replaced"))
 	}
 	return about("service "+s.Spec.Name, found...)
 }

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"slices"
 
+	"skein/manager/api/backup"
 	"skein/manager/api/volume"
 )
 
@@ -15,7 +16,7 @@ func (c *cluster) checkVolumes() (found []Finding) {
 				nodes = append(nodes, cp.Node)
 			}
 			if gone := slices.Contains([]volume.State{volume.Missing, volume.Lost, volume.Conflict}, cp.State); gone && v.Waiting == "" {
-				f := advice("volume", replaceVolume(v).WithNote("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, quote(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
+				f := advice("volume", c.replaceVolume(v).WithNote("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, quote(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
 				found = append(found, about("volume "+v.Name, f)...)
 			}
 		}
@@ -30,7 +31,7 @@ func (c *cluster) checkVolumes() (found []Finding) {
 	return append(found, c.checkStandbys()...)
 }
 
-func replaceVolume(v volume.Volume) Fix {
+func (c *cluster) replaceVolume(v volume.Volume) Fix {
 	if v.Kind == volume.Cluster { // Skein has no backups of it.
 		return run("skein volume inspect {}", v.Name)
 	}
@@ -40,8 +41,16 @@ func replaceVolume(v volume.Volume) Fix {
 	if hasStandby(v) {
 		return run("skein volume failover {}", v.Name)
 	}
+	isBackedUp := func(s backup.Status) bool { return s.Kind != backup.Cluster && s.Name == v.Name && !s.Last.IsZero() }
+	if slices.ContainsFunc(c.backups(), isBackedUp) {
+		return run("skein backup restore {}", v.Name)
+	}
 	fromFile := run("skein volume restore {} {}", v.Name, need("BACKUP"))
-	return fromFile.WithNote("BACKUP is a file. If the volume has scheduled backups, run this instead: skein backup restore %s.", quote(v.Name))
+	if _, _, isSpare := volume.ParseKeptName(v.Name); isSpare {
+		return fromFile.WithNote("BACKUP is a file.")
+	}
+	// The target may have backups that the cluster has no record of, as after a restore of its state.
+	return fromFile.WithNote("BACKUP is a file. If the volume once had scheduled backups, run this instead: skein backup restore %s.", quote(v.Name))
 }
 
 // checkData finds the volumes that a service waits for and that only a person can replace. A node that is down or drained is another cause.
@@ -54,7 +63,7 @@ func (s *service) checkData() (found []Finding) {
 			return !cp.State.Usable() && cp.State != volume.Spare && cp.State != volume.Away
 		})
 		if slices.Contains(v.Waiters, s.Spec.Name) && (broken || !there) {
-			found = append(found, problem("volume", replaceVolume(v), "%s", v.Waiting))
+			found = append(found, problem("volume", s.replaceVolume(v), "%s", v.Waiting))
 		}
 	}
 	return found

@@ -1,0 +1,26 @@
+package diagnose
+
+import (
+	"testing"
+	"time"
+
+	"skein/manager/api/backup"
+	"skein/manager/api/volume"
+)
+
+func TestFixForALostVolume(t *testing.T) {
+	const fromFile = `skein volume restore pg "${BACKUP:?}"`
+	for name, c := range map[string]struct {
+		status backup.Status
+		want   string
+	}{
+		"it has a backup":          {backup.Status{Name: "pg", Last: time.Now()}, "skein backup restore pg"},
+		"its first is yet to come": {backup.Status{Name: "pg"}, fromFile},
+		"another volume has one":   {backup.Status{Name: "uploads", Last: time.Now()}, fromFile},
+	} {
+		known := &cluster{backups: func() []backup.Status { return []backup.Status{c.status} }}
+		if got := known.replaceVolume(volume.Volume{Name: "pg", Kind: volume.Named}).Command; got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
