@@ -31,5 +31,5 @@ func TestGatesAreChecked(t *testing.T) {
 	create("a", gate+`,"skein.routes":"a.test,other.a.test:81","skein.routes.1":"www.a.test","skein.routes.1.redirect":"a.test"`, "", "[] <nil>")
 	create("b", gate+`,"skein.routes":"www.b.test"`, "", "www.b.test/admin leads to the same pages")
 	create("c", gate+`,"skein.routes.1":"c.test/v1","skein.routes.1.strip-path":"on"`, "", "c.test/v1/admin leads to the same pages")
-	create("d", gate, `,"EndpointSpec":{"Ports":[{"PublishedPort":8080,"TargetPort":81}]}`, "also publishes its port 81")
+	create("d", gate, `,"EndpointSpec":{"Ports":[{"PublishedPort":8080,"TargetPort":81}]}`, "also publishes its port 81 as 8080")
 }

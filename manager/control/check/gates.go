@@ -18,14 +18,32 @@ func WaysAround(spec *swarm.ServiceSpec) (warnings []string) {
 			continue
 		}
 		leadsThere := func(p swarm.PortConfig) bool { return p.TargetPort == uint32(gate.Port) && p.Protocol != "udp" }
-		if e := spec.EndpointSpec; e != nil && slices.ContainsFunc(e.Ports, leadsThere) {
-			warnings = append(warnings, fmt.Sprintf("route %s has basic auth or an IP allowlist, but service %s also publishes its port %d, which has neither", gate, spec.Name, gate.Port))
+		if e := spec.EndpointSpec; e != nil {
+			if i := slices.IndexFunc(e.Ports, leadsThere); i >= 0 {
+				warnings = append(warnings, fmt.Sprintf("route %s has %s, but service %s also publishes its port %s, which is open to everyone: remove that port",
+					gate, protectionOf(gate), spec.Name, describePort(e.Ports[i])))
+			}
 		}
 		if address := otherAddress(gate, routes); address != "" {
-			warnings = append(warnings, fmt.Sprintf("route %s has basic auth or an IP allowlist, but %s leads to the same pages: add a route for it with the same protection", gate, address))
+			warnings = append(warnings, fmt.Sprintf("route %s has %s, but %s leads to the same pages: add a route for it with the same protection", gate, protectionOf(gate), address))
 		}
 	}
 	return warnings[:min(len(warnings), maxNamed)]
+}
+
+func protectionOf(r route.Route) string {
+	if len(r.Users) > 0 {
+		return "basic auth"
+	}
+	return "an IP allowlist"
+}
+
+// describePort leaves out a published port that the cluster has yet to choose.
+func describePort(p swarm.PortConfig) string {
+	if p.PublishedPort == 0 {
+		return fmt.Sprint(p.TargetPort)
+	}
+	return fmt.Sprintf("%d as %d", p.TargetPort, p.PublishedPort)
 }
 
 // otherAddress returns an address without a gate under which tasks get the path of a route that has one. A gate on a whole host is not
