@@ -25,7 +25,7 @@ func (m *Manager) advice() string {
 	if !e.Newest.IsZero() {
 		age = fmt.Sprintf("made %v ago", time.Since(e.Newest).Round(time.Second))
 	}
-	return fmt.Sprintf("; if the other managers are lost for good, \"docker swarm init --force-new-cluster\" here makes a cluster of this manager's state "+
-		"(its newest change was %s, what other managers did later is lost; %d entries are not known to be committed and would be kept): "+
-		"see \"A cluster that lost its quorum\" in docs/operate/recovery.md", age, e.Last-min(e.Last, e.Committed))
+	return fmt.Sprintf(". If the other managers are lost for good, run \"docker swarm init --force-new-cluster\" on the one that has answered. "+
+		"That makes a cluster of its state (its newest change was %s; later changes are lost, and %d entries that may not be committed are kept). "+
+		"See \"A cluster that lost its quorum\" in docs/operate/recovery.md", age, e.Last-min(e.Last, e.Committed))
 }

@@ -43,7 +43,11 @@ func RebalanceCommand(d daemon.Client) *cobra.Command {
 			if err := moveTable.Print(cmd.OutOrStdout(), o, rows); err != nil {
 				return err
 			}
-			if !apply && o.IsTable() {
+			switch {
+			case !o.IsTable():
+			case apply:
+				fmt.Fprintln(cmd.ErrOrStderr(), `These tasks are being moved. Follow them with "skein service ps SERVICE".`)
+			default:
 				fmt.Fprintln(cmd.ErrOrStderr(), "Nothing was moved. To move these tasks, add --apply.")
 			}
 			return nil

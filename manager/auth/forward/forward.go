@@ -176,7 +176,7 @@ func (f *Forwarder) noLeader(ctx context.Context, last error) error {
 	if last != nil {
 		return errkind.Unavailable("the leader could not be reached for %s: %s; more than half of the managers must run and reach each other%s", wait, status.Convert(last).Message(), f.cfg.Advice())
 	}
-	err := errkind.Unavailable("no leader elected for %s: too few managers are running or can reach each other; more than half of them must; see \"docker node ls\" on the others%s", wait, f.cfg.Advice())
+	err := errkind.Unavailable("no leader elected within %s: more than half of the managers must run and reach each other. Start those that are down, which \"skein doctor\" names%s", wait, f.cfg.Advice())
 	return reason.NoLeader.Mark(err)
 }
 

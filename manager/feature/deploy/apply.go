@@ -189,7 +189,7 @@ func admit(tx store.ReadTx, name string, supersede bool) error {
 		return errLocked(name, l)
 	}
 	if last := loadLatest(tx, name); last != nil && !last.State.Done() && !supersede {
-		return errkind.Conflict("stack %s is being deployed by %s (deploy %s): queue behind it with --wait-turn 30m, or cancel it with \"skein deploy cancel %[1]s\"", name, last.Author, last.ID)
+		return errkind.Conflict("stack %s is being deployed by %s (deploy %s): queue behind it with --wait-turn 30m, take over with --supersede, or cancel it with \"skein deploy cancel %[1]s\"", name, last.Author, last.ID)
 	}
 	return nil
 }

@@ -179,7 +179,7 @@ func (h History) lossOfRestore(from volume.Point) string {
 		missed = "the current data, which was recreated or reset since,"
 	}
 	if live[0].State == volume.Ready {
-		return missed + " is not in the backup; it is kept as a spare"
+		return missed + " is not in the backup, but stays in a spare volume"
 	}
 	return fmt.Sprintf("%s is not in the backup, and %s is %s", missed, live[0], live[0].State)
 }
