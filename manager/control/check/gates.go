@@ -20,7 +20,7 @@ func WaysAround(spec *swarm.ServiceSpec) (warnings []string) {
 		leadsThere := func(p swarm.PortConfig) bool { return p.TargetPort == uint32(gate.Port) && p.Protocol != "udp" }
 		if e := spec.EndpointSpec; e != nil {
 			if i := slices.IndexFunc(e.Ports, leadsThere); i >= 0 {
-				warnings = append(warnings, fmt.Sprintf("route %s has %s, but service %s also publishes its port %s, which is open to everyone: remove that port",
+				warnings = append(warnings, fmt.Sprintf("route %s has %s, but service %s also publishes its port %s, which has no such protection: remove that port",
 					gate, protectionOf(gate), spec.Name, describePort(e.Ports[i])))
 			}
 		}
