@@ -35,7 +35,7 @@ func Control(ctx context.Context, s Swarm) (api.ControlClient, error) {
 	info := s.SwarmInfo(ctx)
 	switch {
 	case info.ControlAvailable:
-	case info.LocalNodeState == "" || info.LocalNodeState == swarm.LocalNodeStateInactive:
+	case info.LocalNodeState == "" || info.LocalNodeState == swarm.LocalNodeStateInactive || info.LocalNodeState == swarm.LocalNodeStatePending:
 		return nil, ErrNoSwarm
 	case info.LocalNodeState == swarm.LocalNodeStateActive:
 		return nil, ErrNotManager

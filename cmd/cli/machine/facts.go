@@ -58,7 +58,7 @@ func (f facts) lacks() (problems []string) {
 	free, dir, _ := strings.Cut(f.get("free"), " ")
 	kib, _ := strconv.Atoi(free)
 	note(kib < minFreeKiB, "the disk of %s is full: it has %d MiB free, and needs %d; delete something, or enlarge it", dir, kib>>10, minFreeKiB>>10)
-	note(f.is("port2377"), "its port 2377 is in use by another program: if that is Docker Swarm, run \"docker swarm leave\" there first")
+	note(f.is("port2377"), "its port 2377 is in use by another program: if that is Docker Swarm, have Docker leave its swarm first")
 	return problems
 }
 

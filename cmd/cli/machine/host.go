@@ -57,7 +57,14 @@ func (p *planner) survey(ctx context.Context, login remote.Machine) (*host, erro
 	if err := h.readFacts(ctx); err != nil {
 		return nil, err
 	}
-	return h, h.readIdentity(ctx)
+	if err := h.readIdentity(ctx); err != nil {
+		return nil, err
+	}
+	if h.nodeID == "" && h.facts.is("port2377") {
+		// The port may have been that of an interrupted join, which has been given up while readIdentity waited for it.
+		return h, h.readFacts(ctx)
+	}
+	return h, nil
 }
 
 func (h *host) readFacts(ctx context.Context) (err error) {

@@ -65,7 +65,7 @@ func (d httpDaemon) get(ctx context.Context, path string, into any) error {
 	return d.ask(ctx, http.MethodGet, path, into)
 }
 
-// identify waits for a join that an earlier run has left under way.
+// identify waits for an init or a join that an earlier run has left under way.
 func (d httpDaemon) identify(ctx context.Context) (identity, error) {
 	var info struct{ Swarm swarm.Info }
 	err := d.get(ctx, "/info", &info)

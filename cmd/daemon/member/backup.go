@@ -55,6 +55,8 @@ func (m *Member) SwarmRestore(ctx context.Context, content io.Reader, req swarm.
 	if identity.Exists(m.dir) {
 		return newest, errkind.Unavailable("%s", textAlready)
 	}
+	m.entering.Store(true)
+	defer m.entering.Store(false)
 	s, err := m.settingsFor(req.ListenAddr, req.AdvertiseAddr, req.DataPathAddr)
 	if err == nil {
 		err = m.prepare(s)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -27,6 +28,8 @@ var (
 type Cluster struct {
 	dir    string
 	images imagesConn
+	// entering is set while the node founds, joins or restores a cluster.
+	entering atomic.Bool
 
 	mu           sync.RWMutex
 	state        state
@@ -74,10 +77,14 @@ func (c *Cluster) Address() netip.Addr {
 
 // SwarmInfo is the Swarm part of docker info.
 func (c *Cluster) SwarmInfo(context.Context) swarm.Info {
+	// In this order, an operation that ends in between cannot make the node look inactive.
+	entering := c.entering.Load()
 	s := c.get()
 	switch {
 	case s.running != nil:
 		return s.running.info()
+	case entering:
+		return swarm.Info{LocalNodeState: swarm.LocalNodeStatePending}
 	case s.err == errLocked:
 		return swarm.Info{LocalNodeState: swarm.LocalNodeStateLocked, Error: s.err.Error()}
 	case s.err != nil:

@@ -250,6 +250,8 @@ func (m *Member) SwarmInit(ctx context.Context, req swarm.InitRequest) (string, 
 	if identity.Exists(m.dir) {
 		return "", errkind.Unavailable("%s", textAlready)
 	}
+	m.entering.Store(true)
+	defer m.entering.Store(false)
 	if req.AutoLockManagers { // where clients of old put it
 		req.Spec.EncryptionConfig.AutoLockManagers = true
 	}
@@ -295,6 +297,8 @@ func (m *Member) SwarmJoin(ctx context.Context, req swarm.JoinRequest) error {
 	if identity.Exists(m.dir) {
 		return errkind.Unavailable("%s", textAlready)
 	}
+	m.entering.Store(true)
+	defer m.entering.Store(false)
 	if len(req.RemoteAddrs) == 0 {
 		return errkind.Invalid("at least one RemoteAddr is required to join: name a manager's address")
 	}

@@ -66,6 +66,33 @@ func TestFoundRestartLeave(t *testing.T) {
 	}
 }
 
+func TestANodeIsPendingWhileItEnters(t *testing.T) {
+	t.Parallel()
+	first := founded(t, swarm.InitRequest{})
+	for name, enter := range map[string]func(*machine) error{
+		"init": func(m *machine) error {
+			_, err := m.SwarmInit(t.Context(), swarm.InitRequest{})
+			return err
+		},
+		"join": func(m *machine) error { return m.SwarmJoin(t.Context(), first.invitation(api.RoleWorker)) },
+	} {
+		m := newMachine(t)
+		var seen swarm.LocalNodeState
+		m.atSteps(func(step string) error {
+			if step == stepStart {
+				seen = m.info().LocalNodeState
+			}
+			return nil
+		})
+		m.ok(enter(m))
+		m.atSteps(nil)
+		if seen != swarm.LocalNodeStatePending {
+			t.Errorf("during %s the node is %s, want pending", name, seen)
+		}
+		m.wantState(active)
+	}
+}
+
 func TestJoinRestartLeave(t *testing.T) {
 	t.Parallel()
 	first := founded(t, swarm.InitRequest{})
