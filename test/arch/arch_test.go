@@ -143,6 +143,17 @@ func TestImports(t *testing.T) {
 	}
 }
 
+// TestDoubles keeps test doubles, whose packages end in "test", out of the product.
+func TestDoubles(t *testing.T) {
+	for _, p := range load(t) {
+		for _, imp := range p.Imports {
+			if strings.HasPrefix(imp, "skein/") && strings.HasSuffix(imp, "test") && !strings.HasPrefix(p.ImportPath, "skein/test/") && !strings.HasSuffix(p.ImportPath, "test") {
+				t.Errorf("%s imports the test double %s", p.ImportPath, imp)
+			}
+		}
+	}
+}
+
 func TestOneFileComposesFeatures(t *testing.T) {
 	files, err := filepath.Glob("../../manager/*.go")
 	if err != nil {
