@@ -117,3 +117,18 @@ func TestInstallByCommand(t *testing.T) {
 		}
 	}
 }
+
+// As text, 0.10.0 sorts before 0.9.0.
+func TestDevelopmentBuildsSortBetweenReleases(t *testing.T) {
+	ascending := []string{"0.1.0-dev", "0.9.0", "0.10.0-dev.20300102030405", "0.10.0-dev.20300102030406", "0.10.0"}
+	for i, running := range ascending {
+		for j, offered := range ascending {
+			cluster := state{nodes: []node{{ID: "a", Name: "a", Arch: "amd64", Version: running}}}
+			release := &Release{Manifest: manifest.Manifest{Version: offered, Files: []manifest.File{{Name: "skein", Arch: "amd64", Format: "binary"}}}}
+			_, err := plan(cluster, release, selection{forwardOnly: true})
+			if isDowngrade := j < i; (err != nil) != isDowngrade {
+				t.Errorf("from %s to %s: got %v, want only a downgrade refused", running, offered, err)
+			}
+		}
+	}
+}
