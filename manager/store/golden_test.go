@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -18,10 +19,13 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/storetest"
+	"skein/runtime/reason"
 )
 
 // The files under testdata/vN are written by the release that introduced that level and must be read for ever. Never write them anew:
-// -record only makes those of a level that has none.
+// -record only makes those of a level that has none. Those under testdata/release-VERSION were written by the code of that release, and
+// nothing in this tree writes them.
 var record = flag.Bool("record", false, "write the golden log and snapshot of the present feature level, if there are none")
 
 func TestGolden(t *testing.T) {
@@ -29,8 +33,12 @@ func TestGolden(t *testing.T) {
 	if *record {
 		writeGolden(t, dir)
 	}
+	var levels []string
 	for level := 1; level <= api.FeatureLevel; level++ {
-		dir := filepath.Join("testdata", fmt.Sprint("v", level))
+		levels = append(levels, fmt.Sprint("v", level))
+	}
+	for _, name := range slices.Concat(levels, storetest.GoldenReleases) {
+		dir := filepath.Join("testdata", name)
 		log, err := os.ReadFile(filepath.Join(dir, "log"))
 		if err != nil {
 			t.Fatal(err)
@@ -54,18 +62,31 @@ func TestGolden(t *testing.T) {
 			log = log[4+n:]
 		}
 		if err := restored.Restore(bytes.NewReader(snapshot)); err != nil {
-			t.Fatalf("level %d: %v", level, err)
+			t.Fatalf("%s: %v", name, err)
 		}
 		if got := dump(replayed); got != string(want) {
-			t.Errorf("level %d: the log gives another state than it did then:\n%s", level, got)
+			t.Errorf("%s: the log gives another state than it did then:\n%s", name, got)
 		}
 		if got := dump(restored); got != string(want) {
-			t.Errorf("level %d: the snapshot gives another state than it did then:\n%s", level, got)
+			t.Errorf("%s: the snapshot gives another state than it did then:\n%s", name, got)
 		}
 		if replayed.Hash() != restored.Hash() {
-			t.Errorf("level %d: log and snapshot give different states", level)
+			t.Errorf("%s: log and snapshot give different states", name)
 		}
+		checkReasons(t, name, restored)
 	}
+}
+
+// checkReasons decodes the reasons of tasks, which are plain strings to the store and to dump.
+func checkReasons(t *testing.T, name string, s *store.Store) {
+	s.View(func(tx store.ReadTx) {
+		for _, task := range tx.Tasks() {
+			recorded := task.Status.GetReason()
+			if got := reason.Decode(recorded).Encode(); got != recorded {
+				t.Errorf("%s: the reason %s is read as %s", name, recorded, got)
+			}
+		}
+	})
 }
 
 // dump renders all records; fields that a later level adds and an old log does not set stay invisible.

@@ -1,0 +1,12 @@
+package backups
+
+import (
+	"testing"
+
+	"skein/manager/store/storetest"
+)
+
+func TestGoldenDocuments(t *testing.T) {
+	storetest.CheckGolden(t, states)
+	storetest.CheckGolden(t, targets)
+}

@@ -1,0 +1,18 @@
+package deploy
+
+import (
+	"testing"
+
+	"skein/manager/store/storetest"
+)
+
+func TestGoldenDocuments(t *testing.T) {
+	storetest.CheckGolden(t, exposed)
+	storetest.CheckGolden(t, pageFiles)
+	storetest.CheckGolden(t, stacks)
+	storetest.CheckGolden(t, fallbacks)
+	storetest.CheckGolden(t, records)
+	storetest.CheckGolden(t, revisions)
+	storetest.CheckGolden(t, active)
+	storetest.CheckGolden(t, sources)
+}

@@ -1,0 +1,12 @@
+package volumes
+
+import (
+	"testing"
+
+	"skein/manager/store/storetest"
+)
+
+func TestGoldenDocuments(t *testing.T) {
+	storetest.CheckGolden(t, copies)
+	storetest.CheckGolden(t, lastReports)
+}
