@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,46 +18,76 @@ import (
 	"skein/manager/api"
 	"skein/manager/feature"
 	"skein/manager/store/storetest"
+	"skein/test/unpacked"
 )
 
 const patience = 2 * time.Minute
 
 // postfix is an instance with the files that Debian installs. It has an address and directories of its own, and delivers only to the files of
 // ann and bob at mail.test.
-type postfix struct{ dir, addr string }
+type postfix struct{ tree, dir, addr string }
+
+// postinstall does what Debian's install scripts do, but to the directory system-etc: it adds users and the self-signed certificate.
+const postinstall = `
+	umask 022
+	mkdir -p system-etc/postfix system-etc/ssl/certs system-etc/ssl/private
+	printf '%s\n' root:x:0:0::/:/bin/sh postfix:x:60025:60025::/:/bin/false nobody:x:65534:65534::/:/bin/false >system-etc/passwd
+	printf '%s\n' root:x:0: postfix:x:60025: postdrop:x:60026: nogroup:x:65534: >system-etc/group
+	touch system-etc/postfix/dynamicmaps.cf
+	sed 's/@HostName@/mail.test/; s/@SubjectAltName@/DNS:mail.test/' "$TREE/usr/share/ssl-cert/ssleay.cnf" >ssleay.cnf
+	openssl req -config ssleay.cnf -new -x509 -nodes -sha256 -out ` + snakeoilFile + ` -keyout system-etc/ssl/private/ssl-cert-snakeoil.key
+`
+
+const snakeoilFile = "system-etc/ssl/certs/ssl-cert-snakeoil.pem"
+
+// mountPostfix puts Postfix at the paths that are compiled into it, where its own user can read it too. Both overlays are read-only.
+const mountPostfix = `
+	mount -t overlay overlay -o "ro,lowerdir=$TREE/usr:/usr" /usr
+	mount -t overlay overlay -o "ro,lowerdir=$PWD/system-etc:$TREE/etc:/etc" /etc
+`
+
+// shell returns a command that runs a script in the instance's directory, and in a mount namespace of its own.
+func (p postfix) shell(script string, args ...string) *exec.Cmd {
+	cmd := exec.Command("sh", append([]string{"-ec", script}, args...)...)
+	cmd.Dir = p.dir
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:" + os.Getenv("PATH"), "TREE=" + p.tree}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	return cmd
+}
 
 func startPostfix(t *testing.T, settings ...string) postfix {
 	const shared = "/usr/share/postfix/"
-	if _, err := os.Stat(shared + "main.cf.debian"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root and Debian's package postfix")
+	tree := unpacked.Tree(t, unpacked.Postfix)
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
 	}
 	dir, err := os.MkdirTemp("", "postfix") // unlike t.TempDir, open to Postfix's user, and short enough for its sockets
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	p := postfix{dir, fmt.Sprintf("127.25.%d.%d:2525", rand.N(256), 1+rand.N(254))}
+	p := postfix{tree, dir, fmt.Sprintf("127.25.%d.%d:2525", rand.N(256), 1+rand.N(254))}
 	own := []string{"queue_directory=" + dir + "/queue", "data_directory=" + dir + "/data", "maillog_file=/dev/stdout", "inet_protocols=ipv4",
 		"myhostname=mail.test", "mydestination=mail.test", "alias_maps=inline:{ann=" + dir + "/mail/ann,bob=" + dir + "/mail/bob}", "local_recipient_maps=$alias_maps",
 		"default_transport=error", "relay_transport=error", "smtpd_peername_lookup=no"}
-	setUp := exec.Command("sh", append([]string{"-ec", `
+	setUp := p.shell(postinstall+mountPostfix+`
 		chmod 755 .; mkdir -m 777 mail; mkdir etc queue
-		cat ` + shared + `main.cf.debian ` + shared + `main.cf.tls >etc/main.cf
-		cp ` + shared + `master.cf.dist etc/master.cf
+		cat `+shared+`main.cf.debian `+shared+`main.cf.tls >etc/main.cf
+		cp `+shared+`master.cf.dist etc/master.cf
 		postconf -c etc -MX smtp/inet
 		postconf -c etc -M "$0/inet=$0 inet n - n - - smtpd"
 		postconf -c etc -F '*/*/chroot=n'
 		postconf -c etc "$@"
 		touch -d '1 minute ago' etc/*.cf # Postfix waits for new files to settle
 		mkdir data; chown postfix data
-		postfix -c "$PWD/etc" post-install create-missing`, p.addr}, append(own, settings...)...)...)
-	setUp.Dir = dir
+		postfix -c "$PWD/etc" post-install create-missing`, slices.Concat([]string{p.addr}, own, settings)...)
 	if out, err := setUp.CombinedOutput(); err != nil {
 		t.Fatalf("set up Postfix: %v: %s", err, out)
 	}
-	master := exec.Command("/usr/lib/postfix/sbin/master", "-c", dir+"/etc", "-d")
+	master := p.shell(mountPostfix + `exec /usr/lib/postfix/sbin/master -c "$PWD/etc" -d`)
 	master.Stdout, master.Stderr, master.WaitDelay = t.Output(), t.Output(), time.Second
-	master.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL} // its children end with it
+	master.SysProcAttr.Cloneflags = syscall.CLONE_NEWPID // its children end with it
+	master.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	if err := master.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +142,7 @@ func TestPostfixAsInstalled(t *testing.T) {
 
 func TestPostfixThatWantsFullNamesAndTLS(t *testing.T) {
 	p := startPostfix(t, "smtpd_helo_restrictions=reject_non_fqdn_helo_hostname,reject_invalid_helo_hostname", "smtpd_tls_security_level=encrypt")
-	snakeoil, err := os.ReadFile("/etc/ssl/certs/ssl-cert-snakeoil.pem")
+	snakeoil, err := os.ReadFile(filepath.Join(p.dir, snakeoilFile))
 	if err != nil {
 		t.Fatal(err)
 	}
