@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"skein/manager/api/route"
+	"skein/test/unpacked"
 )
 
 func proxyLine(client string) string { return "PROXY TCP4 " + client + " 192.0.2.200 4711 80\r\n" }
@@ -62,10 +63,7 @@ func TestClientOfALoadBalancerGetsOnlyItsShare(t *testing.T) {
 
 // TestBehindHAProxy has a listener for each port and version of the PROXY protocol, whose checks name no host.
 func TestBehindHAProxy(t *testing.T) {
-	program, err := exec.LookPath("haproxy")
-	if err != nil {
-		t.Skip("needs haproxy")
-	}
+	program := unpacked.Program(unpacked.Tree(t, unpacked.Balancers), "haproxy")
 	r := newRig(t)
 	r.echoing("web", "shop.test https=optional allow=127.0.0.9", "127.0.0.1")
 	r.certificate(route.CertificateCollection, "own", "shop.test", time.Hour)
