@@ -2,21 +2,19 @@ package data
 
 import (
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"skein/test/images"
+	"skein/test/unpacked"
 )
 
-// programs returns the directory of PostgreSQL's programs.
+// programs returns the unpacked tree with PostgreSQL's programs.
 func programs(t *testing.T) string {
 	t.Helper()
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/pg_amcheck") // the pattern is well formed
-	if _, err := exec.LookPath("busybox"); err == nil && len(found) > 0 {
-		return filepath.Dir(found[len(found)-1])
+	if _, err := exec.LookPath("busybox"); err != nil {
+		t.Skip("needs Debian's package busybox-static")
 	}
-	t.Skip("needs Debian's packages postgresql and busybox-static")
-	return ""
+	return unpacked.Tree(t, unpacked.PostgreSQL)
 }
 
 // image returns a tar archive for "docker import".

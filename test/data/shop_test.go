@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"skein/test/lab"
+	"skein/test/unpacked"
 )
 
 const (
@@ -95,7 +96,7 @@ func (s *shop) deploy(want string) string {
 
 // client runs a program of PostgreSQL against the published port.
 func (s *shop) client(ctx context.Context, program string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, filepath.Join(s.programs, program), args...)
+	cmd := exec.CommandContext(ctx, unpacked.Program(s.programs, program), args...)
 	cmd.Env = []string{"PGHOST=" + s.Nodes[s.entry].Address, "PGUSER=postgres", "PGCONNECT_TIMEOUT=3"}
 	out, err := cmd.CombinedOutput()
 	return string(out), err

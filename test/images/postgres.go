@@ -19,22 +19,40 @@ chown postgres /data/pg
 exec start-stop-daemon -S -n none -c postgres -x /pg/postgres -- -D /data/pg -h '*' -k /tmp -c jit=off
 `
 
-// assemble makes a root file system in $1 of the server in $2, its libraries and busybox.
+// assemble makes a root file system in $1 of the server in the unpacked tree $2, its libraries and busybox.
 const assemble = `set -e
-cd "$1"
+root=$1 tree=$2
+cd "$root"
 mkdir -p bin etc tmp && chmod 1777 tmp && chmod 755 .
 cp "$(command -v busybox)" bin/ && for a in $(busybox --list); do [ "$a" = busybox ] || ln -s busybox "bin/$a"; done
-files="/usr/bin/flock $2/postgres $2/initdb $2/pg_isready $2/psql $2/pg_dump $2/pg_amcheck $(cd "$2/../lib" && ls "$PWD"/plpgsql.so "$PWD"/amcheck.so "$PWD"/dict_snowball.so)"
-cp -L --parents $files $(ldd $files | grep -o '/[^ :]* (' | tr -d '(' | sort -u) .
-cp -rL --parents /usr/share/postgresql /usr/share/zoneinfo/UTC /usr/share/zoneinfo/Etc .
-ln -s "$2" pg
+
+# copy puts files of the tree, or of this machine, where an installed system has them.
+copy() {
+	for file; do
+		target=$root${file#"$tree"}
+		mkdir -p "${target%/*}"
+		cp -rL "$file" "$target"
+	done
+}
+server=$(echo "$tree"/usr/lib/postgresql/*)
+copy /usr/bin/flock "$tree/usr/share/postgresql" "$tree/usr/share/zoneinfo/UTC" "$tree/usr/share/zoneinfo/Etc"
+for program in postgres initdb pg_isready psql pg_dump pg_dumpall pg_amcheck; do
+	copy "$server/bin/$program"
+done
+copy "$server/lib/plpgsql.so" "$server/lib/amcheck.so" "$server/lib/dict_snowball.so"
+needed=$(LD_LIBRARY_PATH=$(echo "$tree"/usr/lib/*-linux-gnu*) ldd usr/bin/flock usr/lib/postgresql/*/*/*)
+echo "$needed" | sed -n 's|^[^/]*\(/.*\) (0x.*|\1|p' | sort -u | while read -r library; do
+	copy "$library"
+done
+ln -s "${server#"$tree"}/bin" pg
 printf 'root:x:0:0::/:/bin/sh\npostgres:x:70:70::/tmp:/bin/sh\n' >etc/passwd
 printf 'root:x:0:\npostgres:x:70:\n' >etc/group
 tar -cf ../image.tar .
 `
 
-// PostgreSQL writes, below dir, an archive for "docker import" of the server among the programs. Its command is /serve, and its volume /data.
-func PostgreSQL(ctx context.Context, dir, programs string) (archive string, _ error) {
+// PostgreSQL writes, below dir, an archive for "docker import" of the server in a tree that test/unpack has filled.
+// Its command is /serve, and its volume /data.
+func PostgreSQL(ctx context.Context, dir, tree string) (archive string, _ error) {
 	root := filepath.Join(dir, "root")
 	if err := os.Mkdir(root, 0o755); err != nil {
 		return "", err
@@ -42,7 +60,7 @@ func PostgreSQL(ctx context.Context, dir, programs string) (archive string, _ er
 	if err := os.WriteFile(filepath.Join(root, "serve"), []byte(serve), 0o755); err != nil {
 		return "", err
 	}
-	if out, err := exec.CommandContext(ctx, "sh", "-c", assemble, "sh", root, programs).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "sh", "-c", assemble, "sh", root, filepath.Clean(tree)).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("assemble the image: %w\n%s", err, out)
 	}
 	return filepath.Join(dir, "image.tar"), nil

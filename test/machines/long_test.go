@@ -17,6 +17,7 @@ import (
 	"github.com/miekg/dns"
 
 	"skein/test/images"
+	"skein/test/unpacked"
 )
 
 // traffic asks each node that is not down for the app, by its route and by a published port, each time on a new connection.
@@ -56,11 +57,7 @@ func (r *rig) traffic(down *atomic.Int32) (stop func()) {
 
 // postgres returns an archive of the image.
 func (r *rig) postgres() string {
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/pg_amcheck") // the pattern is well formed
-	if len(found) == 0 {
-		r.Fatal("needs Debian's package postgresql")
-	}
-	archive, err := images.PostgreSQL(r.Context(), r.TempDir(), filepath.Dir(found[0]))
+	archive, err := images.PostgreSQL(r.Context(), r.TempDir(), unpacked.Tree(r.T, unpacked.PostgreSQL))
 	r.check(err)
 	return archive
 }

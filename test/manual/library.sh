@@ -122,7 +122,7 @@ postgres_image() {
 		fi
 		exec start-stop-daemon -S -n none -c postgres -x /pg/postgres -- -h '*' -c jit=off -c fsync=off
 	END
-	tar -c -C "$TOOLS/root" . -C ~ start -C / ".$(readlink "$TOOLS/root/pg")/pg_dumpall" |
+	tar -c -C "$TOOLS/root" . -C ~ start |
 		skein import -c 'ENV PATH=/bin:/pg PGDATA=/var/lib/postgresql/data' -c 'STOPSIGNAL INT' -c 'CMD ["sh", "/start"]' - postgres:17 >/dev/null
 }
 

@@ -18,15 +18,19 @@ import (
 	"skein/test/images"
 	"skein/test/lab"
 	"skein/test/manual/shown"
+	"skein/test/unpacked"
 )
 
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes", databasesPage}
+var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", balancersPage, "guides/previews", "guides/standby", "guides/volumes", databasesPage}
 
 // databasesPage needs images that only "test/run -long" makes, and restarts its cluster several times.
 const databasesPage = "guides/replicated-databases"
+
+// balancersPage runs HAProxy and keepalived.
+const balancersPage = "guides/high-availability"
 
 // tutorialPage makes an image of Python from the Debian packages that test/run downloads.
 const tutorialPage = "start/tutorial"
@@ -85,12 +89,8 @@ func makeTools(t *testing.T) string {
 			t.Skip("needs the program " + name)
 		}
 	}
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/pg_amcheck") // the pattern is well formed
-	if len(found) == 0 {
-		t.Skip("needs Debian's package postgresql")
-	}
 	dir := t.TempDir()
-	_, err := images.PostgreSQL(t.Context(), dir, filepath.Dir(found[len(found)-1]))
+	_, err := images.PostgreSQL(t.Context(), dir, unpacked.Tree(t, unpacked.PostgreSQL))
 	check(t, err)
 	check(t, lab.BuildSkein(filepath.Join(dir, "skein")))
 	if *long {
@@ -112,6 +112,10 @@ func runApart(t *testing.T, name, tools string) {
 		}
 		limit *= 3
 	}
+	path := tools + ":" + os.Getenv("PATH")
+	if name == balancersPage {
+		path = unpacked.Launchers(unpacked.Tree(t, unpacked.Balancers)) + ":" + path
+	}
 	page, err := filepath.Abs("../../docs/" + name + ".md")
 	check(t, err)
 	cluster := fmt.Sprintf("m%05x", crc32.ChecksumIEEE([]byte(page))>>12) // checkouts can test at once
@@ -121,7 +125,7 @@ func runApart(t *testing.T, name, tools string) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestPages$")
 	cmd.Env = []string{pageEnv + "=" + name, "PAGE=" + page, "CLUSTER=" + cluster, "TOOLS=" + tools, "HOME=" + home, "TMPDIR=" + home,
-		"PATH=" + tools + ":" + os.Getenv("PATH"), "SKEIN_DEV_DIR=" + dev.Root(), "GORACE=" + os.Getenv("GORACE"), "REPLICATED_IMAGES=" + replicatedImages,
+		"PATH=" + path, "SKEIN_DEV_DIR=" + dev.Root(), "GORACE=" + os.Getenv("GORACE"), "REPLICATED_IMAGES=" + replicatedImages,
 		"DOCKER_HOST=unix://" + home + "/no-cluster-yet", "PLUGINS=" + os.Getenv("DOCKER_CONFIG"), fmt.Sprint("PATIENCE=", lab.Patience.Seconds())}
 	if name == tutorialPage {
 		for _, variable := range []string{"SKEIN_APPS_PACKAGES", "SKEIN_PYTHON_PACKAGES"} {

@@ -12,6 +12,9 @@ block() {
 }
 unblock() { inside "$1" nft delete table ip fault; }
 
+# Installing the packages would make these. This /etc is the page's own overlay.
+mkdir -p /etc/haproxy /etc/keepalived
+
 image app
 skein service create -d --name web --constraint node.role==manager --route shop.example.com:8080,https=off app
 for n in 1 2 3; do await 200 site $n; done
