@@ -14,20 +14,22 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/scheduler"
+	"skein/test/seeds"
 )
 
-var seeds = flag.Uint64("seeds", 250, "random histories to simulate")
+var (
+	seedCount = flag.Uint64("seeds", 250, "random histories to simulate")
+	firstSeed = flag.Uint64("from", 0, "the first seed")
+)
 
 // TestSimulation drives the controllers through random histories on a virtual clock, with agents that are slow, fail and disappear,
 // checks after every step what must always hold, and at the end what must hold once everything is quiet.
 func TestSimulation(t *testing.T) {
-	n := *seeds
+	n := *seedCount
 	if testing.Short() {
 		n = min(n, 60)
 	}
-	for seed := range n {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { simulate(t, seed) })
-	}
+	seeds.Orchestrator.Play(t, *firstSeed, n, simulate)
 }
 
 type sim struct {

@@ -13,25 +13,26 @@ import (
 
 	"skein/cmd/cli/remote"
 	"skein/cmd/cli/upgrade"
+	"skein/test/seeds"
 )
 
 var (
-	seeds     = flag.Int("seeds", 100, "how many random histories to run")
-	firstSeed = flag.Int("seed", 1, "the seed of the first history")
+	seedCount = flag.Uint64("seeds", 100, "how many random histories to run")
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first history")
 )
 
 // TestHistories has an owner run random commands while machines fail. A history that breaks a rule is printed.
 func TestHistories(t *testing.T) {
 	release := emptyRelease(t)
 	outcomes := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	seeds.Machines.Play(t, *firstSeed, *seedCount, func(t *testing.T, seed uint64) {
 		if h := runHistory(t, release, seed, "", outcomes); h.broken != "" {
 			t.Errorf("-seed %d -seeds 1 breaks the rule %q:\n%s", seed, h.broken, &h.log)
 		}
-	}
+	})
 	t.Log(outcomes)
 	for _, verb := range []string{"add", "replace", "rm", "reboot", "upgrade", "restore"} {
-		if outcomes[verb+" succeeded"] < *seeds/20 {
+		if outcomes[verb+" succeeded"] < int(*seedCount/20) {
 			t.Errorf("%s succeeds too seldom for the histories to say much about it", verb)
 		}
 	}
@@ -68,7 +69,7 @@ func TestHistoriesFindPlantedDefects(t *testing.T) {
 		refusesEverything:    worksWhenPossible,
 	} {
 		t.Run(string(planted), func(t *testing.T) {
-			for seed := range 1000 {
+			for seed := range uint64(1000) {
 				if runHistory(t, release, seed, planted, map[string]int{}).broken == want {
 					t.Logf("found with seed %d", seed)
 					return
@@ -97,10 +98,10 @@ type history struct {
 
 const historyLength = 14
 
-func runHistory(t *testing.T, release upgrade.Release, seed int, planted defect, outcomes map[string]int) *history {
+func runHistory(t *testing.T, release upgrade.Release, seed uint64, planted defect, outcomes map[string]int) *history {
 	h := &history{
 		simWorld: &simWorld{defect: planted, release: release, context: contextRecord{name: "skein"}},
-		random:   rand.New(rand.NewPCG(uint64(seed), 0)),
+		random:   rand.New(rand.NewPCG(seed, 0)),
 		outcomes: outcomes,
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -13,9 +13,13 @@ import (
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/runtime/reason"
+	"skein/test/seeds"
 )
 
-var memberSeeds = flag.Uint64("member-seeds", 20, "histories of TestMembersUnderRandomHistories")
+var (
+	memberSeeds     = flag.Uint64("member-seeds", 20, "histories of TestMembersUnderRandomHistories")
+	firstMemberSeed = flag.Uint64("from", 0, "the seed of the first of them")
+)
 
 // stopWatcher fails the test when a serving task is told to stop, and too few others serve then.
 type stopWatcher struct {
@@ -44,15 +48,13 @@ func (w *stopWatcher) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (loop.Ch
 
 // Whatever happens, no serving member is stopped unless both others serve. Once the faults are over, a deploy gets all three to run apart.
 func TestMembersUnderRandomHistories(t *testing.T) {
-	seeds := *memberSeeds
+	count := *memberSeeds
 	if testing.Short() {
-		seeds = min(seeds, 2)
+		count = min(count, 2)
 	}
-	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inCluster(t, func(c *cluster) { runMemberHistory(c, rand.New(rand.NewPCG(seed, 0))) })
-		})
-	}
+	seeds.Members.Play(t, *firstMemberSeed, count, func(t *testing.T, seed uint64) {
+		inCluster(t, func(c *cluster) { runMemberHistory(c, rand.New(rand.NewPCG(seed, 0))) })
+	})
 }
 
 func runMemberHistory(c *cluster, random *rand.Rand) {

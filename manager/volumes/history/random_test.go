@@ -11,9 +11,13 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
+	"skein/test/seeds"
 )
 
-var histories = flag.Uint64("histories", 1000, "how many TestRandomHistories plays")
+var (
+	histories = flag.Uint64("histories", 1000, "how many TestRandomHistories plays")
+	firstSeed = flag.Uint64("from", 0, "the seed of the first of them")
+)
 
 // defect is a way in which the planner is told less than the truth, as it was before backups carried facts.
 type defect func(*volume.Point)
@@ -21,11 +25,11 @@ type defect func(*volume.Point)
 // TestRandomHistories mixes backups, verifications, interrupted runs, new data under old names, changes of "keep" and restores. It judges
 // by what really happened, which the planner does not see.
 func TestRandomHistories(t *testing.T) {
-	for seed := range *histories {
+	seeds.Backups.Play(t, *firstSeed, *histories, func(t *testing.T, seed uint64) {
 		if err := playHistory(seed, func(*volume.Point) {}); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatal(err)
 		}
-	}
+	})
 }
 
 func TestPlantedDefectsAreFound(t *testing.T) {

@@ -15,22 +15,23 @@ import (
 	"time"
 
 	"skein/test/inproc/sim/world"
+	"skein/test/seeds"
 )
 
 func main() {
-	seeds := flag.Uint64("seeds", 100, "how many histories")
+	count := flag.Uint64("seeds", 100, "how many histories")
 	from := flag.Uint64("from", 1, "the first seed")
 	busy := flag.Duration("busy", 60*time.Second, "virtual time for which users and faults go on")
 	workers := flag.Int("workers", runtime.NumCPU(), "histories at the same time")
 	trace := flag.Bool("trace", false, "tell the whole history of a failure, not only its end")
 	keep := flag.Int("failures", 3, "stop after so many failures")
 	flag.Parse()
-	if !play(*from, *seeds, *busy, *workers, *keep, *trace) {
+	if !play(*from, *count, *busy, *workers, *keep, *trace) {
 		os.Exit(1)
 	}
 }
 
-func play(from, seeds uint64, busy time.Duration, workers, keep int, trace bool) bool {
+func play(from, count uint64, busy time.Duration, workers, keep int, trace bool) bool {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // then it tells how far it got
 	defer stop()
 	began := time.Now()
@@ -43,7 +44,7 @@ func play(from, seeds uint64, busy time.Duration, workers, keep int, trace bool)
 			for {
 				i := next.Add(1) - 1
 				mu.Lock()
-				over := i >= seeds || failures >= keep || ctx.Err() != nil
+				over := i >= count || failures >= keep || ctx.Err() != nil
 				mu.Unlock()
 				if over {
 					return
@@ -58,6 +59,7 @@ func play(from, seeds uint64, busy time.Duration, workers, keep int, trace bool)
 					mu.Lock()
 					failures++
 					fmt.Printf("%s\nseed %d: %v\nagain: go run ./test/inproc/sim --seeds 1 --from %d --busy %v --trace\n", r.Trace, r.Seed, r.Err, r.Seed, busy)
+					fmt.Println(seeds.Control.Failure(r.Seed))
 					mu.Unlock()
 				}
 			}

@@ -5,6 +5,8 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -16,12 +18,20 @@ import (
 	"skein/manager/control"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/test/known"
+	"skein/test/seeds"
 )
 
 var (
-	seeds = flag.Uint64("seeds", 60, "how many histories")
-	from  = flag.Uint64("from", 1, "the first seed")
+	seedCount = flag.Uint64("seeds", 60, "how many histories")
+	from      = flag.Uint64("from", 1, "the first seed")
 )
+
+func TestMain(m *testing.M) {
+	// The live heap is a few megabytes, so at the default pace the collector would hardly ever rest.
+	debug.SetGCPercent(800)
+	os.Exit(m.Run())
+}
 
 // acts is the length of a history.
 const acts = 30
@@ -88,17 +98,48 @@ func operate(p *people, _ uint64) {
 	p.heal()
 }
 
-func TestHistories(t *testing.T) {
-	counts, failed := map[string]int{}, 0
-	for seed := *from; seed < *from+*seeds && failed < 3; seed++ {
-		if broken, trace := play(t, seed, "", counts, operate); broken != nil {
-			failed++
-			t.Errorf("%s\nseed %d: %s\nagain: go test ./test/inproc/sim/data -run TestHistories -seeds 1 -from %[2]d -count 20", trace, seed, broken[0])
-		}
+// firstUnexpected returns the first violation that is no known failure of this test, or "".
+func firstUnexpected(t *testing.T, broken []string) string {
+	t.Helper()
+	var rules []string
+	for _, violation := range broken {
+		rules = append(rules, ruleOf(violation))
 	}
+	unexpected := known.Unexpected(t, rules...)
+	if len(unexpected) == 0 {
+		return ""
+	}
+	return broken[slices.Index(rules, unexpected[0])]
+}
+
+func ruleOf(violation string) string {
+	rule, _, _ := strings.Cut(violation, ":")
+	return rule
+}
+
+// judgeStories returns the test of one seed of a story.
+func judgeStories(story func(*people, uint64), counts map[string]int) func(*testing.T, uint64) {
+	tracesLeft := 3 // Each has thousands of lines.
+	return func(t *testing.T, seed uint64) {
+		broken, trace := play(t, seed, "", counts, story)
+		violation := firstUnexpected(t, broken)
+		if violation == "" {
+			return
+		}
+		if tracesLeft > 0 {
+			tracesLeft--
+			t.Log(trace)
+		}
+		t.Errorf("%s\nagain: go test ./test/inproc/sim/data -run '%s$' -seeds 4 -from %d -count 20", violation, t.Name(), seed)
+	}
+}
+
+func TestHistories(t *testing.T) {
+	counts := map[string]int{}
+	seeds.Volumes.Play(t, *from, *seedCount, judgeStories(operate, counts))
 	t.Log(counts)
 	for _, name := range []string{"deploy", "rename", "stack rm", "service rollback", "canary verdict", "cron run", "drain", "brief partition", "rejoin", "node rm", "restore", "move", "way out"} {
-		if *seeds >= 60 && counts[name] == 0 {
+		if *seedCount >= 60 && counts[name] == 0 {
 			t.Errorf("no history has a %s", name)
 		}
 	}

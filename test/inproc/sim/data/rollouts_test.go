@@ -4,7 +4,6 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/test/seeds"
 )
 
 var (
@@ -55,42 +55,42 @@ func (s script) shrinkFor(t *testing.T, planted defect, rule string) script {
 	})
 }
 
-func TestRollouts(t *testing.T) {
-	// The live heap is a few megabytes, so at the default pace the collector would hardly ever rest.
-	defer debug.SetGCPercent(debug.SetGCPercent(800))
-	counts := map[string]int{}
+// judgeScripts returns the test of the script that a seed makes.
+func judgeScripts(generate func(seed uint64) script, counts map[string]int) func(*testing.T, uint64) {
 	shrunk := map[string]int{}
-	failures := map[string]int{}
-	for seed := *from; seed < *from+*seeds; seed++ {
-		s := generateScript(seed)
-		if *partial && !s.hasPartialFaults() {
-			continue
-		}
+	return func(t *testing.T, seed uint64) {
+		s := generate(seed)
 		broken, trace := s.play(t, "", counts)
-		if broken == nil {
-			continue
+		violation := firstUnexpected(t, broken)
+		if violation == "" {
+			return
 		}
-		rule, _, _ := strings.Cut(broken[0], ":")
-		for _, each := range []string{keepsServing, lastGood, ownFaults, hasEvidence, keepsSpread, staysProtected, avoidsUnfit, staysOnUnfit, comesBack} {
-			if hasRule(broken, each) {
-				failures[each]++
-			}
-		}
+		rule := ruleOf(violation)
 		if shrunk[rule] < *shrinks {
 			shrunk[rule]++
 			s = s.shrinkFor(t, "", rule)
 		}
-		t.Errorf("this script fails; replay it with -run RolloutScripts -scripts FILE\n# %s\n%v", broken[0], s)
+		t.Errorf("this script fails; save it as testdata/NAME.script, and replay it with -run RolloutScripts/NAME\n# %s\n%v", violation, s)
 		if testing.Verbose() {
 			t.Log(trace)
 		}
 	}
-	t.Logf("took place: %v\nfailed histories by rule: %v", counts, failures)
+}
+
+func TestRollouts(t *testing.T) {
+	counts := map[string]int{}
+	history := judgeScripts(generateScript, counts)
+	for _, seed := range seeds.Rollouts.Seeds(*from, *seedCount) {
+		if !*partial || generateScript(seed).hasPartialFaults() {
+			seeds.Rollouts.PlayOne(t, seed, history)
+		}
+	}
+	t.Logf("took place: %v", counts)
 	for _, name := range []string{
 		"deploy", "update", "scale", "stack-rollback", "service-rollback", "rotated", "autoscaled", "drain", "reboot", "cut", "leader",
 		"stops judged", "good succeeded", "crashes rolled back", "policies kept", "succeeded beside an unfit node",
 	} {
-		if *seeds >= 60 && counts[name] == 0 {
+		if *seedCount >= 60 && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
 		}
 	}
@@ -112,8 +112,9 @@ func TestRolloutScripts(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range replays {
-				if broken, trace := s.play(t, "", map[string]int{}); broken != nil {
-					t.Fatalf("%s\n%s", trace, broken[0])
+				broken, trace := s.play(t, "", map[string]int{})
+				if violation := firstUnexpected(t, broken); violation != "" {
+					t.Fatalf("%s\n%s", trace, violation)
 				}
 			}
 		})

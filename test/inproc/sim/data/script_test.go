@@ -155,7 +155,8 @@ func (s script) simplifications() (list []script) {
 			c.steps = slices.Delete(c.steps, i, i+1)
 		})
 	}
-	if s.variant != "plain" {
+	// The steps of a team mean nothing in another variant.
+	if s.variant != "plain" && s.variant != teamVariant {
 		add(func(c *script) { c.variant = "plain" })
 	}
 	namesLastNode := func(next step) bool { return next.target == fmt.Sprint("n", s.nodes-1) }

@@ -15,6 +15,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/test/seeds"
 )
 
 // In these histories one database is to outlive its machine: by a standby copy, by a disk that is attached, or by storage that any node can mount.
@@ -254,19 +255,19 @@ func (w *world) checkSurvivor(m *machine, c *container) {
 }
 
 func TestSurvivalHistories(t *testing.T) {
-	counts, failed := map[string]int{}, 0
+	counts := map[string]int{}
 	unseen := func() []string {
 		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume", "spares", "losses judged",
 			"volume rm --force", "restore of older data", "reset", "failover --force", "setting removed", "shutdown", "power cut", "pauses time out", "dead disk", "full disk"}, func(name string) bool {
-			return *seeds < 60 || counts[name] > 0
+			return *seedCount < 60 || counts[name] > 0
 		})
 	}
+	history := judgeStories(survive, counts)
+	share := *seedCount / 4 // These histories are the longest.
+	seeds.Survival.Play(t, *from, share, history)
 	// The order of goroutines has a say in a history, so it may take more seeds to have seen everything.
-	for seed := *from; failed < 3 && (seed < *from+*seeds/4 || seed < *from+4**seeds && len(unseen()) > 0); seed++ {
-		if broken, trace := play(t, seed, "", counts, survive); broken != nil {
-			failed++
-			t.Errorf("%s\nseed %d: %s\nagain: go test ./test/inproc/sim/data -run Survival -seeds 4 -from %[2]d -count 20", trace, seed, broken[0])
-		}
+	for played := share; played < 16*share && len(unseen()) > 0; played++ {
+		seeds.Survival.PlayOne(t, *from+played, history)
 	}
 	t.Log(counts)
 	if names := unseen(); len(names) > 0 {

@@ -4,9 +4,10 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
 	"testing"
 	"time"
+
+	"skein/test/seeds"
 )
 
 const defaultTeams = 20
@@ -51,22 +52,9 @@ func generateTeamScript(seed uint64) script {
 }
 
 func TestTeamHistories(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // as in TestRollouts
 	counts := map[string]int{}
-	failures := 0
-	for seed := *from; seed < *from+*teams; seed++ {
-		s := generateTeamScript(seed)
-		broken, _ := s.play(t, "", counts)
-		if broken == nil {
-			continue
-		}
-		if failures < *shrinks {
-			s = s.shrinkFor(t, "", onlyWhenAsked)
-		}
-		failures++
-		t.Errorf("this script fails; replay it with -run RolloutScripts -scripts FILE\n# %s\n%v", broken[0], s)
-	}
-	t.Logf("%d histories failed; took place: %v", failures, counts)
+	seeds.Teams.Play(t, *from, *teams, judgeScripts(generateTeamScript, counts))
+	t.Logf("took place: %v", counts)
 	for _, name := range []string{"deploy", "env-set", "env-unset", "rotate", "password", "stack-rollback", "preview", "stack-rm", "variable taken back"} {
 		if *teams >= defaultTeams && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
@@ -84,7 +72,6 @@ const (
 )
 
 func TestPlantedDefectsOfTeams(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	for _, planted := range []defect{blanksVariables, folderWins, restoresSecret, dropsPassword, masksProduction, sharesVariables} {
 		t.Run(string(planted), func(t *testing.T) {
 			const most = 200

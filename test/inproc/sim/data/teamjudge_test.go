@@ -16,6 +16,13 @@ import (
 
 const onlyWhenAsked = "production changes only when asked"
 
+// A rotated secret must never come back. Two ways in which it does have names of their own, so that test/known can mark
+// them without hiding any other.
+const (
+	outlastsCrash    = "a rotation outlasts a crashing version"
+	outlastsRollback = "a rotation outlasts a rollback by hand"
+)
+
 // The settings of production. The first three are variables.
 const (
 	region        = "REGION" // is only ever in .env
@@ -73,7 +80,7 @@ func passwordOf(spec *swarm.ServiceSpec) string {
 // judgeEntry runs after each entry of the log: a moment is enough to expose a route, or to start a task with a leaked key.
 func (t *team) judgeEntry(tx store.ReadTx) {
 	t.settled = false
-	if t.broken != nil {
+	if hasRule(t.broken, onlyWhenAsked) {
 		return
 	}
 	if stackService(tx, "mask") != nil {
@@ -84,7 +91,7 @@ func (t *team) judgeEntry(tx store.ReadTx) {
 		settings[routePassword] = passwordOf(svc.Spec)
 		for setting, value := range settings {
 			if t.findWish(setting, value) < 0 {
-				t.violate(onlyWhenAsked, "%s becomes %q, and %q was asked for", setting, value, t.lastWish(setting).value)
+				t.wrongValue("web is stored", setting, value)
 			}
 		}
 	}
@@ -112,7 +119,7 @@ func (t *team) judgeAtRest() {
 	t.inspect(func(tx store.ReadTx) {
 		t.busy = slices.ContainsFunc(deploys, func(d project.Deploy) bool { return !d.State.Done() })
 		t.settled = !t.busy && t.isSteady(tx)
-		if !t.settled || t.broken != nil {
+		if !t.settled || hasRule(t.broken, onlyWhenAsked) {
 			return
 		}
 		t.applyVerdicts(deploys)
@@ -126,28 +133,40 @@ func (t *team) judgeAtRest() {
 
 func (t *team) judgeSetting(setting, value string) {
 	last := t.lastWish(setting)
-	hasNoVerdict := setting == secretContent || last.superseded
 	switch {
 	case value == last.value:
 		t.wishes[setting] = []*wish{{value: value}}
 		delete(t.metCrash, setting)
-	case hasNoVerdict && t.metCrash[setting] && t.findWish(setting, value) >= 0:
-		// A value that was rolled out together with a crashing version may be the cause. It goes back with that, until the next deploy.
 		if setting == secretContent {
-			t.revertedSecret = value
+			t.secretsAtRollbacks = nil
 		}
+	case last.superseded && t.metCrash[setting] && t.findWish(setting, value) >= 0:
+		// A variable that was rolled out together with a crashing version may be the cause. It goes back with that, until the next deploy.
 	default:
-		t.violate(onlyWhenAsked, "web runs with %s %q, and %q was asked for", setting, value, last.value)
+		t.wrongValue("web runs", setting, value)
 	}
 }
 
-// allowRevertedSecret is called before a rollback. If a rotation went back and a later deploy rolled it out, that deploy has changed the
-// secret, and its rollback undoes that.
-func (t *team) allowRevertedSecret() {
+// wrongValue notes the first violation of each rule by a value that nobody wants any more.
+func (t *team) wrongValue(where, setting, value string) {
+	rule := onlyWhenAsked
+	switch {
+	case setting != secretContent:
+	case t.metCrash[setting] && t.findWish(setting, value) >= 0:
+		rule = outlastsCrash
+		t.revertedSecret = value
+	case slices.Contains(t.secretsAtRollbacks, value):
+		rule = outlastsRollback
+	}
+	if !hasRule(t.broken, rule) {
+		t.violate(rule, "%s with %s %q, and %q was asked for", where, setting, value, t.lastWish(setting).value)
+	}
+}
+
+// noteRollback is called before a rollback by hand. That may undo the deploy which has rolled out a reverted rotation at last.
+func (t *team) noteRollback() {
 	if t.revertedSecret != "" {
-		t.wishes[secretContent] = slices.Insert(t.wishes[secretContent], 0, &wish{value: t.revertedSecret})
-		t.metCrash[secretContent] = true
-		t.counts["rollbacks that may undo a rotation"]++
+		t.secretsAtRollbacks = append(t.secretsAtRollbacks, t.revertedSecret)
 	}
 }
 

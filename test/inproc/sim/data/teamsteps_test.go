@@ -45,10 +45,11 @@ type team struct {
 	passwords     []*wish // all that the route has had
 	lastStep      time.Time
 
-	wishes         map[string][]*wish // by setting: the value that it last had at rest, and those that were asked for since
-	metCrash       map[string]bool    // by setting: something that crashes was rolled out in that time
-	revertedSecret string             // the content that a failed rotation has gone back to
-	busy, settled  bool
+	wishes             map[string][]*wish // by setting: the value that it last had at rest, and those that were asked for since
+	metCrash           map[string]bool    // by setting: something that crashes was rolled out in that time
+	revertedSecret     string             // the content that a failed rotation has gone back to
+	secretsAtRollbacks []string           // what that was at each rollback by hand, since the secret was last right
+	busy, settled      bool
 }
 
 func newTeam(r *rollouts) *team {
@@ -108,7 +109,7 @@ func (t *team) perform(s step) error {
 	case "password":
 		return t.setPassword()
 	case "stack-rollback":
-		t.locked(t.allowRevertedSecret)
+		t.locked(t.noteRollback)
 		return t.call("POST /skein/stacks/{id}/rollback", "shop", project.Rollback{Options: t.options()}, nil)
 	case "preview":
 		return t.deployPreview(value)
