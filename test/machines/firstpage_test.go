@@ -110,6 +110,7 @@ func TestMachines(t *testing.T) {
 		t.Run("histories", histories)
 		t.Run("migration", migration)
 		t.Run("upgrade", upgradeFromFormer)
+		t.Run("slow-upgrade", slowUpgrade)
 		t.Run("restore", restoreFromLaptop)
 	}
 }

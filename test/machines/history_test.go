@@ -10,11 +10,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"skein/test/seeds"
 )
 
 var (
 	historySeed  = flag.Uint64("history", 0, "with -long: run nothing but the random history with this seed")
-	historyCount = flag.Int("histories", 20, "with -long: how many random histories")
+	firstHistory = flag.Uint64("from", 1, "with -long: the seed of the first random history")
+	historyCount = flag.Uint64("histories", 20, "with -long: how many random histories")
 )
 
 const (
@@ -27,11 +30,11 @@ func histories(t *testing.T) {
 	release := needRelease(t)
 	var all sync.WaitGroup
 	slots := make(chan struct{}, historiesAtOnce)
-	for seed := 1; seed <= *historyCount; seed++ {
+	for _, seed := range seeds.RealMachines.Seeds(*firstHistory, *historyCount) {
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			seeds.RealMachines.PlayOne(t, seed, func(t *testing.T, seed uint64) {
 				out, err := testsApart(release, "-test.run=^TestMachines$", "-test.v", "-test.timeout=15m", fmt.Sprint("-history=", seed)).CombinedOutput()
 				t.Logf("%s", out)
 				if err != nil {

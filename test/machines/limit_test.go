@@ -22,7 +22,7 @@ func limitedLogins(t *testing.T) {
 			t.Errorf("%s logged in %d times, want once", command, logins)
 		}
 	}
-	a.must("skein info --format '{{.ServerVersion}}' | grep -v " + formerVersion)
+	a.must("skein info --format '{{.ServerVersion}}' | grep -vF " + r.formerVersion())
 
 	const startOfInit = "cut -d' ' -f22 /proc/1/stat"
 	started := a.must(startOfInit)

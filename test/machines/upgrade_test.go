@@ -1,23 +1,25 @@
 package machines
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+
+	"skein/test/known"
 )
 
-const (
-	formerURL     = releaseURL + "/former"
-	formerVersion = "0.1.0-dev"
-)
+const formerURL = releaseURL + "/former"
 
-// packageFormer makes a release of the binary of commit 76719064.
+var former = flag.String("former", filepath.Join(os.Getenv("SKEIN_FORMER_RELEASE"), "skein"), "with -long: the binary of the release to upgrade from")
+
+// packageFormer makes a release of that binary.
 func packageFormer(dir string) error {
-	program, err := os.ReadFile(filepath.Join(os.Getenv("SKEIN_RELEASE_TO_UPGRADE"), "skein"))
+	program, err := os.ReadFile(*former)
 	if err != nil {
-		return fmt.Errorf("needs SKEIN_RELEASE_TO_UPGRADE, which test/run makes with -long: %w", err)
+		return fmt.Errorf("needs -former, or SKEIN_FORMER_RELEASE, which test/run sets with -long: %w", err)
 	}
 	binary := filepath.Join(dir, "skein-former")
 	if err := os.WriteFile(binary, program, 0o755); err != nil {
@@ -26,17 +28,24 @@ func packageFormer(dir string) error {
 	return makeRelease(dir, "skein-former", "dist/former")
 }
 
+func (r *rig) formerVersion() string {
+	version, err := versionOfBinary(*former)
+	r.check(err)
+	return version
+}
+
 // upgradeFromFormer has the former release make an encrypted cluster and its context, and upgrades both under traffic.
 func upgradeFromFormer(t *testing.T) {
 	r := newRig(t)
 	a, b, c := r.three()
 	r.writeApp()
-	r.ann("curl -fsS "+formerURL+"/install.sh | sh -s "+formerURL+"; skein --version", true, formerVersion)
+	r.ann("curl -fsS "+formerURL+"/install.sh | sh -s "+formerURL+"; skein --version", true, r.formerVersion())
 	r.ann("skein machine add -y root@a root@b root@c", true)
 	r.ann("cd shop; echo y | script -qec 'skein deploy' /dev/null; skein service update -q --publish-add 8080:8080 shop_web", true)
 	r.healthy()
 	r.requireEncryptedRequests("a")
 	nodes := []*machine{a, b, c}
+	requireSameContainers := r.noteContainers(nodes...)
 	stopTraffic := r.traffic(new(atomic.Int32))
 	r.install()
 
@@ -44,7 +53,7 @@ func upgradeFromFormer(t *testing.T) {
 	r.ann(`printf 'Host b\nHostName 203.0.113.1\n' >.ssh/config; skein upgrade`, false, "node b")
 	r.ann(`rm .ssh/config; skein upgrade --ssh 'ssh -l root -o HostName=203.0.113.1'`, false, "node b")
 	for _, m := range nodes {
-		m.must("skein --version | grep " + formerVersion)
+		m.must("skein --version | grep -F " + r.formerVersion())
 	}
 
 	r.interrupt("skein upgrade", "2 of 3")
@@ -57,11 +66,51 @@ func upgradeFromFormer(t *testing.T) {
 		}
 	}
 	r.requireEncryptedRequests("a")
+	requireSameContainers()
 
 	// The way back also works for a manager whose daemon does not run.
 	b.must("systemctl stop skein")
 	r.ann("skein upgrade --monitor 2s --node b "+formerURL, true)
-	b.must("skein info --format '{{.ServerVersion}}' | grep " + formerVersion)
+	b.must("skein info --format '{{.ServerVersion}}' | grep -F " + r.formerVersion())
+}
+
+// slowUpgrade has a machine whose daemon needs 20 s to start, as a small or busy one may.
+func slowUpgrade(t *testing.T) {
+	r := newRig(t)
+	a, b, c := r.three()
+	r.writeApp()
+	r.install()
+	r.ann("skein machine add -y root@a root@b root@c; cd shop; "+atTerminal("skein deploy"), true)
+	r.healthy()
+	c.must(`printf '[Service]\nExecStartPre=/bin/sleep 20\n' | install -D -m 644 /dev/stdin /etc/systemd/system/skein.service.d/slow.conf
+		systemctl daemon-reload`)
+	requireSameContainers := r.noteContainers(a, b, c)
+	r.ann("skein upgrade --monitor 2s "+nextReleaseURL, true)
+	r.healthy()
+	requireSameContainers()
+}
+
+// noteContainers returns a check that each machine still runs the containers that it runs now, and no others.
+func (r *rig) noteContainers(machines ...*machine) (requireSame func()) {
+	r.Helper()
+	const listContainers = "skein ps -q | sort"
+	before := map[*machine]string{}
+	for _, m := range machines {
+		before[m] = m.must(listContainers + " | grep .")
+	}
+	return func() {
+		r.Helper()
+		var broken []string
+		for _, m := range machines {
+			if now := m.must(listContainers); now != before[m] {
+				r.Logf("%s had the containers %q, and has %q", m.name, before[m], now)
+				broken = append(broken, "containers survive an upgrade")
+			}
+		}
+		if len(known.Unexpected(r.T, broken...)) > 0 {
+			r.Error("the upgrade has replaced containers")
+		}
+	}
 }
 
 // interrupt kills a command on the laptop as soon as it has printed a text.
