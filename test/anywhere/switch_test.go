@@ -13,13 +13,13 @@ import (
 	"skein/test/lab"
 )
 
-// A cluster of the last release, with an encrypted network, is upgraded node by node, and switches encryption on, off and on.
+// A cluster of the last release that cannot encrypt all traffic, with an encrypted network, is upgraded node by node, and switches encryption on, off and on.
 func TestSwitch(t *testing.T) {
 	t.Parallel()
-	if lab.NeedRoot(t); os.Getenv("SKEIN_FORMER_RELEASE") == "" {
+	if lab.NeedRoot(t); os.Getenv("SKEIN_RELEASE_02e4915f") == "" {
 		t.Skip("needs the binary of a release: use test/run, which builds it")
 	}
-	r, former := &rig{lab.New(t, "as", 1, 0), t}, filepath.Join(os.Getenv("SKEIN_FORMER_RELEASE"), "skein")
+	r, former := &rig{lab.New(t, "as", 1, 0), t}, filepath.Join(os.Getenv("SKEIN_RELEASE_02e4915f"), "skein")
 	r.must(dev.Down(r.Name)) // the lab has made it with this version
 	var err error
 	r.Cluster, err = dev.Up(t.Context(), dev.Options{Name: r.Name, Managers: 1, Workers: 2, Binary: former})

@@ -1,6 +1,6 @@
 // Command release builds dist/ and runs the long tests against those very files. It needs root, and runs in the root of a clone.
 //
-//	go run ./test/release [-arch amd64] [-clients ""] [-scale 10] [-only STEP,...] [-list]
+//	go run ./test/release [-arch amd64] [-clients ""] [-scale 10] [-seed N] [-only STEP,...] [-list]
 //
 // It remembers the steps that have passed, so the same command resumes. The exit code is 0 only if all steps have passed;
 // it is 1 if one has failed, 3 if some are missing, and 2 if the run itself failed. See docs/contributing/releasing.md.
@@ -20,12 +20,14 @@ import (
 	"syscall"
 
 	"skein/cmd/release/packaging"
+	"skein/test/seeds"
 )
 
 type options struct {
 	version, archs, clients string
 	dir                     string
 	scale                   scale
+	firstSeed               uint64
 	only                    map[string]bool
 }
 
@@ -38,6 +40,7 @@ func main() {
 	flag.StringVar(&o.clients, "clients", "darwin,windows", "other systems that get the client")
 	flag.StringVar(&o.dir, "o", "dist", "directory of the release, the report and the logs")
 	flag.Float64Var((*float64)(&o.scale), "scale", 1, fmt.Sprintf("multiplies seeds, minutes and rounds; %d or more also adds the slow cases", thoroughScale))
+	flag.Uint64Var(&o.firstSeed, "seed", 0, "the first seed of all random steps (default: derived from the version)")
 	only := flag.String("only", "", "run these steps and no others, even if they have passed; separate them by commas")
 	list := flag.Bool("list", false, "print the steps and their commands, and end")
 	flag.Parse()
@@ -49,6 +52,7 @@ func main() {
 	if err != nil {
 		fail(err)
 	}
+	fmt.Printf("Version %s, with seeds from %d on and those in %s.\n", r.version, r.firstSeed, r.seedList)
 	if *list {
 		for _, st := range r.steps {
 			fmt.Printf("%s: %s\n    %s\n", st.name, st.about, st.command)
@@ -87,6 +91,7 @@ func newRun(o options, only string) (*run, error) {
 		return nil, err
 	}
 	o.version = cmp.Or(o.version, constants.Version)
+	o.firstSeed = cmp.Or(o.firstSeed, firstSeedOf(o.version))
 	o.dir, err = filepath.Abs(o.dir)
 	if err != nil {
 		return nil, err
@@ -100,7 +105,7 @@ func newRun(o options, only string) (*run, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &run{options: o, steps: steps, source: src, progress: os.Stdout}, nil
+	return &run{options: o, steps: steps, source: src, seedList: seeds.ListPath, progress: os.Stdout}, nil
 }
 
 // chooseSteps reads the value of -only.

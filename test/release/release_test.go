@@ -71,7 +71,7 @@ func (a attempt) check(t *testing.T, dir string) (report string) {
 		must(t, os.WriteFile(filepath.Join(dir, "skein.deb"), []byte("damaged"), 0o600))
 	}
 	src := source{digest: a.code + a.docs + a.packaging, inputDigests: map[string]string{"packaging": a.packaging}}
-	r := &run{options: options{dir: dir, scale: 1, only: only}, steps: steps, source: src, progress: io.Discard}
+	r := &run{options: options{dir: dir, scale: 1, only: only}, steps: steps, source: src, seedList: os.DevNull, progress: io.Discard}
 	must(t, r.all(t.Context()))
 	report, err = r.writeReport()
 	must(t, err)

@@ -26,6 +26,7 @@ type run struct {
 	options
 	steps    []step // the build is the first
 	source   source
+	seedList string // the file of the seeds that have ever failed
 	progress io.Writer
 
 	// built does not change while lanes run.
@@ -135,7 +136,17 @@ func (r *run) doIfDue(ctx context.Context, st step) error {
 	} else {
 		r.say("%s is done after %v", st.name, latest.Duration)
 	}
-	return r.save(st.name, latest)
+	if err := r.save(st.name, latest); err != nil {
+		return err
+	}
+	if failure == nil {
+		return nil
+	}
+	added, err := r.keepFailedSeeds(logPath)
+	if added {
+		r.say("%s has added its failed seeds to %s: commit that file first", st.name, r.seedList)
+	}
+	return err
 }
 
 // save writes after each step, so that a run that is killed loses only the steps in progress.

@@ -1,10 +1,13 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
+
+	"skein/test/seeds"
 )
 
 // A step is one command of bash, which runs in the root of the repository.
@@ -37,10 +40,24 @@ const (
 	coverageStep = "coverage"
 )
 
-// formerReleases are the commits that count as released. The script "provide" builds each.
-var formerReleases = []string{firstRelease, "02e4915", "76719064"}
+// releasedCommits has a line for each release, the oldest first. test/setup builds them.
+//
+//go:embed commits.txt
+var releasedCommits string
 
-const firstRelease = "822ae58"
+// formerReleases returns the commits by the short names that test/setup knows.
+func formerReleases() (commits []string) {
+	for commit := range strings.FieldsSeq(releasedCommits) {
+		commits = append(commits, commit[:8])
+	}
+	return commits
+}
+
+const (
+	firstRelease = "822ae58a"
+	// firstMachineRelease is the first that has "skein machine", and the last in which apps have no record.
+	firstMachineRelease = "76719064"
+)
 
 // thoroughScale is the scale from which the tests that have no size are run in full.
 const thoroughScale = 4
@@ -60,9 +77,14 @@ func allSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: fmt.Sprintf(`for what in %s kernel swarm; do test/release/provide $what; done`, strings.Join(formerReleases, " ")),
+		command: ". test/setup base kernel machines swarm postgresql " + strings.Join(formerReleases(), " "),
 	}
-	return slices.Concat([]step{build, prepare}, sourceSteps(o.scale), []step{kernelStep(o.scale)}, clusterSteps(o.scale), machineSteps(o.scale))
+	suites := step{
+		name:    "suites",
+		about:   "the tests that CI leaves to the release, apart from those of machines",
+		command: "test/run -tier=release -count=1 -skip='^TestMachines$'",
+	}
+	return slices.Concat([]step{build, prepare}, sourceSteps(o), []step{suites, kernelStep(o.scale)}, clusterSteps(o), machineSteps(o))
 }
 
 func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
@@ -76,26 +98,37 @@ func goTests(names ...string) (evidence []string) {
 }
 
 // sourceSteps cannot use the binary: a simulation links the code that it tests, to give it a virtual clock.
-func sourceSteps(s scale) []step {
-	const goTest = "go test -v -count=1 -timeout 0"
-	controlSeeds, dataSeeds, teams, machineSeeds := s.of(300), s.of(100), s.of(30), s.of(500)
-	dataTests := []string{"TestHistories", "TestSurvivalHistories", "TestRollouts", "TestTeamHistories"}
-	return []step{{
-		name:     "simulation",
-		about:    fmt.Sprintf("%d histories of the control plane; from the source", controlSeeds),
-		command:  fmt.Sprintf("go run ./test/inproc/sim -seeds %d", controlSeeds),
-		evidence: []string{fmt.Sprintf("%d histories from seed 1: 0 failed", controlSeeds)},
-	}, {
-		name:     "simulation-data",
-		about:    fmt.Sprintf("%d seeds each for volumes and rollouts, and %d teams; from the source", dataSeeds, teams),
-		command:  fmt.Sprintf("%s ./test/inproc/sim/data -run '^(%s)$' -seeds %d -teams %d", goTest, strings.Join(dataTests, "|"), dataSeeds, teams),
-		evidence: goTests(dataTests...),
-	}, {
-		name:     "simulation-machines",
-		about:    fmt.Sprintf("%d histories of machine commands; from the source", machineSeeds),
-		command:  fmt.Sprintf("%s ./cmd/cli/machine -run '^TestHistories$' -seeds %d", goTest, machineSeeds),
-		evidence: goTests("TestHistories"),
-	}, measureCoverage()}
+func sourceSteps(o options) []step {
+	controlSeeds := o.scale.of(300)
+	control := simulation("simulation", "the control plane", "./test/inproc/sim/world -seeds 0", "TestSeeds")
+	// The test replays the seeds that have failed. The program plays the new ones on all processors.
+	control.command += fmt.Sprintf("; go run ./test/inproc/sim -seeds %d -from %d", controlSeeds, o.firstSeed)
+	control.evidence = append(control.evidence, fmt.Sprintf("%d histories from seed %d: 0 failed", controlSeeds, o.firstSeed))
+	return []step{
+		control,
+		simulation("simulation-data", "volumes, standby copies, rollouts and teams",
+			fmt.Sprintf("./test/inproc/sim/data -seeds %d -teams %d -from %d", o.scale.of(100), o.scale.of(30), o.firstSeed),
+			"TestHistories", "TestSurvivalHistories", "TestRollouts", "TestTeamHistories", "TestRolloutScripts"),
+		simulation("simulation-machines", "machine commands",
+			fmt.Sprintf("./cmd/cli/machine -seeds %d -seed %d", o.scale.of(500), o.firstSeed), "TestHistories"),
+		simulation("simulation-orchestrator", "the orchestrator",
+			fmt.Sprintf("./manager/orchestrator -seeds %d -from %d", o.scale.of(250), o.firstSeed), "TestSimulation"),
+		simulation("simulation-members", "member sets",
+			fmt.Sprintf("./manager/feature/deploy -member-seeds %d -from %d", o.scale.of(50), o.firstSeed), "TestMembersUnderRandomHistories"),
+		simulation("simulation-backups", "the retention of backups",
+			fmt.Sprintf("./manager/volumes/history -histories %d -from %d", o.scale.of(1000), o.firstSeed), "TestRandomHistories"),
+		measureCoverage(),
+	}
+}
+
+func simulation(name, subject, packageAndFlags string, tests ...string) step {
+	return step{
+		name:     name,
+		about:    "seeded histories of " + subject + "; from the source",
+		command:  fmt.Sprintf("test/run %s -v -count=1 -timeout 0 -run '^(%s)$'", packageAndFlags, strings.Join(tests, "|")),
+		inputs:   []string{seeds.ListPath, "test/known", "test/inproc/sim/data/testdata"},
+		evidence: goTests(tests...),
+	}
 }
 
 func kernelStep(s scale) step {
@@ -104,32 +137,35 @@ func kernelStep(s scale) step {
 		about, checks = "all checks but those of storage drivers", `^(layers |plain |cluster |WireGuard|delegated |partly )`
 	}
 	return step{
-		name:  "old-kernel",
-		about: "Debian 12's kernel in QEMU: " + about,
-		command: `kernel=$(test/release/provide kernel); PATH=$PATH:$kernel/apparmor/sbin ` +
-			`go run ./test/vm -root "$kernel" -skein "$SKEIN_TEST_BINARY" -timeout 20m -run ` + quote(checks),
+		name:     "old-kernel",
+		about:    "Debian 12's kernel in QEMU: " + about,
+		command:  `. test/setup base kernel; go run ./test/vm -skein "$SKEIN_TEST_BINARY" -timeout 20m -run ` + quote(checks),
 		evidence: []string{"PASS plain bridge network", "PASS layers 30 run", "PASS cluster service"},
 	}
 }
 
-func formerBinary(commit string) string { return `"$(test/release/provide ` + commit + `)/skein"` }
+// formerBinary is valid after ". test/setup COMMIT".
+func formerBinary(commit string) string { return `"$SKEIN_RELEASE_` + commit + `/skein"` }
 
-func clusterSteps(s scale) []step {
-	minutes, cuts, damages := s.of(3), s.of(10), s.of(3)
+func upgradeTest(commit string) string {
+	return ". test/setup " + commit + "; test/run ./test/data -v -count=1 -run '^TestUpgrade$' -former " + formerBinary(commit)
+}
+
+func clusterSteps(o options) []step {
+	minutes, cuts, damages := o.scale.of(3), o.scale.of(10), o.scale.of(3)
 	steps := []step{{
 		name:    "chaos",
 		about:   fmt.Sprintf("%d min of random faults on five nodes under traffic", minutes),
-		command: fmt.Sprintf(`go run ./test/soak chaos -name relc -binary "$SKEIN_TEST_BINARY" -seed 1 -minutes %d`, minutes),
+		command: soakSeeds(seeds.Chaos, o.firstSeed, fmt.Sprintf(`go run ./test/soak chaos -name relc -binary "$SKEIN_TEST_BINARY" -minutes %d`, minutes)),
 	}, {
 		name:    "power",
 		about:   fmt.Sprintf("%d power cuts of all managers, and %d damaged files", cuts, damages),
-		command: fmt.Sprintf(`go run ./test/soak power -name relp -binary "$SKEIN_TEST_BINARY" -seed 1 -rounds %d -rot %d`, cuts, damages),
+		command: soakSeeds(seeds.Power, o.firstSeed, fmt.Sprintf(`go run ./test/soak power -name relp -binary "$SKEIN_TEST_BINARY" -rounds %d -rot %d`, cuts, damages)),
 	}}
-	const upgradeTest = "test/run ./test/data -v -count=1 -run '^TestUpgrade$'"
 	var binaries []string
-	for _, commit := range formerReleases {
+	for _, commit := range formerReleases() {
 		binaries = append(binaries, formerBinary(commit))
-		command := upgradeTest + " -former " + formerBinary(commit)
+		command := upgradeTest(commit)
 		if commit == firstRelease {
 			command += " -first"
 		}
@@ -143,12 +179,13 @@ func clusterSteps(s scale) []step {
 	steps = append(steps, step{
 		name:     "upgrade-apps",
 		about:    "an app and a preview of release 76719064 keep their containers through an upgrade",
-		command:  upgradeTest + " -adopt -former " + formerBinary("76719064"),
+		command:  upgradeTest(firstMachineRelease) + " -adopt",
 		evidence: goTests("TestUpgrade"),
 	}, step{
-		name:    "downgrade",
-		about:   "each former release takes its cluster back after a crash of this one",
-		command: `go run ./test/soak chaos back -name relb -binary "$SKEIN_TEST_BINARY" ` + strings.Join(binaries, " "),
+		name:  "downgrade",
+		about: "each former release takes its cluster back after a crash of this one",
+		command: ". test/setup " + strings.Join(formerReleases(), " ") +
+			`; go run ./test/soak chaos back -name relb -binary "$SKEIN_TEST_BINARY" ` + strings.Join(binaries, " "),
 	})
 	return inLane(laneClusters, steps)
 }
@@ -158,23 +195,23 @@ var packagingInputs = []string{"cmd/release"}
 
 var tutorialInputs = []string{"docs/start/tutorial.md", "docs/example", "test/manual/start/tutorial.sh"}
 
-func machineSteps(s scale) []step {
-	// To test/setup, a plain -long would also ask for the images of replicated databases, which no case here needs.
+func machineSteps(o options) []step {
 	long := func(st step) step {
-		st.command = "SKEIN_RELEASE_TO_UPGRADE=$(test/release/provide 76719064) SKEIN_SWARM_PACKAGES=$(test/release/provide swarm) " + st.command + " -long=true"
+		st.command += " -long"
 		return st
 	}
 	firstPage := machineCases("machines", "the first page of the manual on three machines with firewalls, and bad machines", "cluster", "bad")
 	firstPage.inputs = append(firstPage.inputs, "docs/start/getting-started.md", "docs/example")
 	tutorial := long(machineCases("machines-tutorial", "the tutorial on a clean machine", "tutorial"))
 	tutorial.inputs = append(tutorial.inputs, tutorialInputs...)
-	historyCount := s.of(1)
+	historyCount := o.scale.of(1)
 	histories := long(machineCases("machines-histories", fmt.Sprintf("random lives of a cluster, with interrupted commands: %d", historyCount), "histories"))
-	histories.command += fmt.Sprintf(" -histories %d", historyCount)
+	histories.command += fmt.Sprintf(" -histories %d -from %d", historyCount, o.firstSeed)
+	histories.inputs = append(histories.inputs, seeds.ListPath)
 	steps := []step{
 		firstPage,
 		tutorial,
-		long(machineCases("machines-upgrade", "three machines of release 76719064 are upgraded under traffic", "upgrade")),
+		long(machineCases("machines-slow-upgrade", "an upgrade in which a daemon takes long to start", "slow-upgrade")),
 		histories,
 		{
 			name:     "clone",
@@ -184,11 +221,20 @@ func machineSteps(s scale) []step {
 			evidence: goTests("TestPages/tutorial", "TestInstalledFromClone"),
 		},
 	}
-	if s >= thoroughScale {
+	if o.scale >= thoroughScale {
 		steps = append(steps, long(machineCases("machines-long", "reboots under traffic, killed commands, a move from Swarm, a restore",
 			"cluster", "bad", "private", "limit", "twins", "migration", "restore")))
 	}
-	return inLane(laneMachines, steps)
+	steps = inLane(laneMachines, steps)
+
+	// These run alone. Beside a busy cluster any daemon may start slowly, which is the case of machines-slow-upgrade.
+	releases := formerReleases()
+	for _, commit := range releases[slices.Index(releases, firstMachineRelease):] {
+		upgrade := long(machineCases("machines-upgrade-"+commit, "three machines of that release are upgraded under traffic, and keep their containers", "upgrade"))
+		upgrade.command = ". test/setup " + commit + "; " + upgrade.command + " -former " + formerBinary(commit)
+		steps = append(steps, upgrade)
+	}
+	return steps
 }
 
 // machineCases returns a step of test/machines, which installs the .deb of the release.

@@ -1,46 +1,91 @@
-// Command report runs go test with its arguments, prints what go test would, and accounts for the tests that skip. test/run calls it.
+// Command report runs one tier of the tests, prints what go test would, and accounts for the tests that skip. test/run calls it.
+// With -needs it only prints the arguments for test/setup.
 package main
 
 import (
 	"errors"
 	"fmt"
-	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"time"
 )
 
 func main() {
-	args := os.Args[1:]
-	has := func(flag string) bool {
-		return slices.ContainsFunc(args, func(a string) bool {
-			name, value, _ := strings.Cut(strings.TrimLeft(a, "-"), "=")
-			return strings.HasPrefix(a, "-") && name == flag && value != "false"
-		})
-	}
-	if !slices.ContainsFunc(args, func(a string) bool { return a == "." || strings.HasPrefix(a, "./") || strings.HasPrefix(a, "skein/") }) {
-		args = append([]string{"./..."}, args...)
-	}
-	cmd := exec.Command("go", append([]string{"test", "-json", "-timeout=30m"}, args...)...)
-	if has("race") {
-		// The detector needs C. By default it makes each program sleep for a second at its end.
-		known, err := filepath.Abs("test/report/races.txt")
-		if err != nil {
-			log.Fatal(err)
-		}
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=1", fmt.Sprintf("GORACE=atexit_sleep_ms=0 suppressions=%q %s", known, os.Getenv("GORACE")))
-	}
-	r := &report{out: os.Stdout, strict: os.Geteuid() == 0 && !has("short"), verbose: has("v") || has("bench") || has("list")}
-	if err := r.run(cmd); err != nil {
+	if err := runRequest(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)
 		os.Exit(1)
 	}
 }
 
-// run reports on a go test -json.
-func (r *report) run(cmd *exec.Cmd) error {
+func runRequest(args []string) error {
+	asked, err := parseRequest(args)
+	if err != nil {
+		return err
+	}
+	packages, err := asked.packages()
+	if err != nil {
+		return err
+	}
+	batches := batchesOf(asked.tier, packages)
+	if len(batches) == 0 {
+		return fmt.Errorf("%s has no tests in the tier %q: see test/README.md", strings.Join(asked.patterns, " "), asked.tier)
+	}
+	if asked.has("needs") {
+		fmt.Println(strings.Join(needsOf(asked.tier, packages, asked.has("long")), " "))
+		return nil
+	}
+	env, err := environment(asked)
+	if err != nil {
+		return err
+	}
+	r := &report{
+		out:      os.Stdout,
+		strict:   os.Geteuid() == 0 && !asked.has("short"),
+		verbose:  asked.has("v") || asked.has("bench") || asked.has("list"),
+		failFast: asked.has("failfast"),
+	}
+	// Many tests mostly wait, so one more package than processors keeps those busy.
+	goTest := []string{"test", "-json", "-timeout=30m", fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}
+	var commands []*exec.Cmd
+	for _, b := range batches {
+		cmd := exec.Command("go", slices.Concat(goTest, b.arguments(), asked.flags)...)
+		cmd.Env = env
+		commands = append(commands, cmd)
+		r.progress.total += len(b.packages)
+	}
+	stop := r.progress.printEvery(os.Stderr, 30*time.Second)
+	err = r.run(commands...)
+	stop()
+	fmt.Print(laterTiers(asked.tier))
+	return err
+}
+
+func environment(asked request) ([]string, error) {
+	if !asked.has("race") {
+		return os.Environ(), nil
+	}
+	// The detector needs C. By default it makes each program sleep for a second at its end.
+	suppressions, err := filepath.Abs("test/report/races.txt")
+	options := fmt.Sprintf("GORACE=atexit_sleep_ms=0 suppressions=%q %s", suppressions, os.Getenv("GORACE"))
+	return append(os.Environ(), "CGO_ENABLED=1", options), err
+}
+
+// run reports on calls of go test -json, one after the other.
+func (r *report) run(commands ...*exec.Cmd) (err error) {
+	for _, cmd := range commands {
+		err = errors.Join(err, r.follow(cmd))
+		if err != nil && r.failFast {
+			break
+		}
+	}
+	return errors.Join(err, r.summarize())
+}
+
+func (r *report) follow(cmd *exec.Cmd) error {
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -54,5 +99,5 @@ func (r *report) run(cmd *exec.Cmd) error {
 	if failed := cmd.Wait(); failed != nil {
 		err = errors.Join(err, fmt.Errorf("go test: %w", failed))
 	}
-	return errors.Join(err, r.summarize())
+	return err
 }

@@ -11,11 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"skein/test/known"
 	"skein/test/skip"
 )
 
 // event is a line of go test -json: see go doc test2json.
-type event struct{ Action, Package, Test, Output, Key string }
+type event struct{ Action, Package, Test, Output, Key, Value string }
 
 // omission is a test that did not run.
 type omission struct {
@@ -24,10 +25,14 @@ type omission struct {
 }
 
 type report struct {
-	out     io.Writer
-	strict  bool // a skip that setup can avoid is a failure
-	verbose bool
-	omitted []omission
+	out      io.Writer
+	strict   bool // a skip that setup can avoid is a failure
+	verbose  bool
+	failFast bool
+
+	progress      progress
+	omitted       []omission
+	knownFailures []string
 }
 
 // read prints the result of each package when that ends.
@@ -43,6 +48,10 @@ func (r *report) read(events io.Reader) error {
 		if r.verbose || e.Package == "" { // the compiler's messages have no package
 			fmt.Fprint(r.out, e.Output)
 		}
+		r.progress.note(e)
+		if e.Action == "attr" && e.Key == known.Attribute && !slices.Contains(r.knownFailures, e.Value) {
+			r.knownFailures = append(r.knownFailures, e.Value)
+		}
 		running[e.Package] = append(running[e.Package], e)
 		if e.Test == "" && (e.Action == "pass" || e.Action == "fail" || e.Action == "skip") {
 			r.end(e, running[e.Package])
@@ -55,7 +64,8 @@ func (r *report) read(events io.Reader) error {
 func (r *report) end(last event, events []event) {
 	omitted := omissions(last, events)
 	r.omitted = append(r.omitted, omitted...)
-	if r.verbose {
+	hasNoTests := last.Action == "skip"
+	if r.verbose || hasNoTests {
 		return
 	}
 	fine := map[string]bool{}
@@ -117,12 +127,15 @@ func (r *report) refuses(o omission) bool { return r.strict && !o.lacking }
 
 // summarize lists what was left out, and fails if any of it should have run.
 func (r *report) summarize() error {
+	if len(r.knownFailures) > 0 {
+		fmt.Fprintf(r.out, "\nKnown failures, described in docs/reference/limits.md:\n  %s\n", strings.Join(r.knownFailures, "\n  "))
+	}
 	r.list("Left out:", func(o omission) bool { return !r.refuses(o) })
 	if !slices.ContainsFunc(r.omitted, r.refuses) {
 		return nil
 	}
 	r.list("Skipped, but must run as root:", r.refuses)
-	return errors.New("tests skipped: add what they need to test/setup, or call skip.Lacking if it cannot be installed")
+	return errors.New("tests skipped: add what they need to test/setup and test/report/tiers.go, or call skip.Lacking if it cannot be installed")
 }
 
 // maxNames keeps the list short without root, when hundreds of tests skip.
