@@ -47,6 +47,17 @@ func (p *pass) noteEvidence(s *slot, fresh []*store.Task, sh *share) {
 	sh.watched = wanted && sh.failed == ""
 }
 
+// awaitsAnotherTry reports whether a new task of the slot was given up, with its node for example, and no other serves yet.
+// That task may still report that it ran, but it has replaced nothing.
+func (p *pass) awaitsAnotherTry(s *slot, fresh []*store.Task) bool {
+	wasGivenUp := func(t *store.Task) bool { return t.Desired > api.TaskRunning && !p.ownEnd(t) }
+	hasTakenOver := func(t *store.Task) bool { return p.clean(t) && p.serves(t) }
+	if s.paused || s.suspended {
+		return false // nothing comes up there
+	}
+	return slices.ContainsFunc(fresh, wasGivenUp) && !slices.ContainsFunc(s.tasks, hasTakenOver)
+}
+
 // stranded reports whether a slot has no node through no fault of the update. Such a slot takes no turn from the others.
 func (p *pass) stranded(s *slot) bool {
 	if !p.marksPredecessors || len(s.leave) > 0 || len(s.wanted) != 1 || p.leaving(s) {

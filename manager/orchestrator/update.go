@@ -145,6 +145,9 @@ func (p *pass) shareOf(s *slot) share {
 		sh.coming = true // replaced in this pass
 	}
 	p.noteServing(s, &sh)
+	if sh.servingOld && sh.failed == "" && p.awaitsAnotherTry(s, fresh) {
+		sh.coming = true
+	}
 	return sh
 }
 
