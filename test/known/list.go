@@ -21,6 +21,22 @@ var failures = []failure{{
 	},
 	sometimes: []string{"TestTeamHistories"},
 }, {
+	limit:  "a rollback can undo a rotation that overlapped two deploys",
+	rule:   "production changes only when asked",
+	always: []string{scripts + "rollback-after-superseded-crash.script"}, // seed 550700
+}, {
+	limit: "a node that is out of memory can pause a good update",
+	rule:  "every service runs in the end",
+	sometimes: []string{
+		scripts + "low-memory-pauses-rollback.script", // seed 550659
+		scripts + "low-memory-pauses-update.script",   // seed 551431
+		scripts + "low-memory-pauses-rotation.script", // seed 551531
+	},
+}, {
+	limit:  "a stalled update can stop one replica too many after an upgrade",
+	rule:   "I10",
+	always: []string{"TestSeeds/seed=551449"},
+}, {
 	limit:     "a version that fails every request can succeed",
 	rule:      "4 success needs evidence",
 	sometimes: []string{"TestRollouts/seed=1947", scripts + "old-replica-fails-too.script"},

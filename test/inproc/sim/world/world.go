@@ -119,13 +119,20 @@ func Run(cfg Config) (res Result) {
 }
 
 func (w *World) fail(format string, args ...any) {
-	panic(failure{fmt.Errorf("at %v: %s", w.now, fmt.Sprintf(format, args...))})
+	panic(failure{fmt.Errorf("at %v: %w", w.now, fmt.Errorf(format, args...))})
 }
 
 func (w *World) failed(vs []check.Violation) {
 	if len(vs) == 0 {
 		return
 	}
+	w.fail("%w", violations(vs))
+}
+
+// violations is the error of a history that has broken invariants.
+type violations []check.Violation
+
+func (vs violations) Error() string {
 	var b strings.Builder
 	for i, v := range vs {
 		if i == 10 {
@@ -134,7 +141,7 @@ func (w *World) failed(vs []check.Violation) {
 		}
 		fmt.Fprintf(&b, "\n  %s", v)
 	}
-	w.fail("%d invariants do not hold:%s", len(vs), b.String())
+	return fmt.Sprintf("%d invariants do not hold:%s", len(vs), b.String())
 }
 
 // time is true time; managers and agents have clocks of their own.

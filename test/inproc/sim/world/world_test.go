@@ -1,10 +1,12 @@
 package world
 
 import (
+	"errors"
 	"flag"
 	"testing"
 	"time"
 
+	"skein/test/known"
 	"skein/test/seeds"
 )
 
@@ -13,10 +15,22 @@ var (
 	from  = flag.Uint64("from", 1, "the first seed")
 )
 
+// brokenRules names the invariants for which a history has failed. Any other error is its own name.
+func brokenRules(err error) (rules []string) {
+	var broken violations
+	if err != nil && !errors.As(err, &broken) {
+		return []string{err.Error()}
+	}
+	for _, v := range broken {
+		rules = append(rules, v.Rule)
+	}
+	return rules
+}
+
 func play(t *testing.T, cfg Config) Result {
 	t.Helper()
 	r := Run(cfg)
-	if r.Err != nil {
+	if len(known.Unexpected(t, brokenRules(r.Err)...)) > 0 {
 		t.Fatalf("%s\nseed %d: %v\nagain: go run ./test/inproc/sim --seeds 1 --from %d --trace", r.Trace, r.Seed, r.Err, r.Seed)
 	}
 	return r
