@@ -47,7 +47,7 @@ func (b *bench) tryReported(ctx context.Context, file string, chosen []string) (
 		return 0, err
 	}
 	for _, image := range []string{"python", "node", "postgres"} {
-		if _, err := b.sh(ctx, image, `skein import -c 'ENV PATH=/usr/bin:/bin:/usr/sbin:/usr/lib/postgresql/15/bin' "${SKEIN_APPS_PACKAGES:?run test/setup}/$S.tar" $S`); err != nil {
+		if _, err := b.sh(ctx, image, `skein import -c 'ENV PATH=/usr/bin:/bin:/usr/sbin:/usr/lib/postgresql/15/bin' "${SKEIN_APPS_PACKAGES:?run . test/setup apps}/$S.tar" $S`); err != nil {
 			return 0, err
 		}
 	}
