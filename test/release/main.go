@@ -40,7 +40,7 @@ func main() {
 	flag.StringVar(&o.clients, "clients", "darwin,windows", "other systems that get the client")
 	flag.StringVar(&o.dir, "o", "dist", "directory of the release, the report and the logs")
 	flag.Float64Var((*float64)(&o.scale), "scale", 1, fmt.Sprintf("multiplies seeds, minutes and rounds; %d or more also adds the slow cases", thoroughScale))
-	flag.Uint64Var(&o.firstSeed, "seed", 0, "the first seed of all random steps (default: derived from the version)")
+	flag.Uint64Var(&o.firstSeed, "seed", 0, "the first seed of all random steps; 0 derives it from the version")
 	only := flag.String("only", "", "run these steps and no others, even if they have passed; separate them by commas")
 	list := flag.Bool("list", false, "print the steps and their commands, and end")
 	flag.Parse()

@@ -32,7 +32,7 @@ func runRequest(args []string) error {
 	}
 	batches := batchesOf(asked.tier, packages)
 	if len(batches) == 0 {
-		return fmt.Errorf("%s has no tests in the tier %q: see test/README.md", strings.Join(asked.patterns, " "), asked.tier)
+		return fmt.Errorf("%s has no tests in the tier %q: check the name, or leave out -tier to run all of its tests", strings.Join(asked.patterns, " "), asked.tier)
 	}
 	if asked.has("needs") {
 		fmt.Println(strings.Join(needsOf(asked.tier, packages, asked.has("long")), " "))

@@ -48,7 +48,7 @@ var suites = []suite{
 	{folder: "test/anywhere", tier: ci},
 	{folder: "test/soak", tier: ci},
 	{folder: "test/attack", tier: ci},
-	{folder: "test/registries", tier: ci},
+	{folder: "test/registries", tier: ci, needs: "plugins"},
 	{folder: "test/walkthrough", tier: ci, needs: "python plugins"},
 	{folder: "test/bench", tier: ci},
 	{folder: "test/machines", tier: ci},

@@ -15,7 +15,7 @@ func TestParse(t *testing.T) {
 		"teams -7":                      false,
 	} {
 		if _, err := parse(text); (err == nil) != isValid {
-			t.Errorf("%q: got %v", text, err)
+			t.Errorf("%.30q: got %v", text, err)
 		}
 	}
 }
