@@ -242,9 +242,20 @@ func TestCacheLimit(t *testing.T) {
 		n.must(t, files{"Dockerfile": "FROM base\nRUN yes | head -c 3000000 >/big" + strconv.Itoa(i)}, client.Options{Outputs: []string{"type=cacheonly"}})
 	}
 	n.close(t)
+	if found := countBigFiles(dir); found != 3 {
+		t.Fatalf("the cache has %d of the 3 files that were built", found)
+	}
 	n = newNodeWith(t, dir, build.Config{MaxCacheBytes: limit})
 	defer n.close(t)
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+	if _, err := n.Usage(t.Context()); err != nil { // opens the cache
+		t.Fatal(err)
+	}
+	// BuildKit cleans up once after that, and stops short if the cache is listed meanwhile. So wait for it on the disk.
+	deadline := time.Now().Add(30 * time.Second)
+	for countBigFiles(dir) > 1 && time.Now().Before(deadline) {
+		time.Sleep(50 * time.Millisecond)
+	}
+	for ; ; time.Sleep(50 * time.Millisecond) {
 		list, err := n.Usage(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -260,6 +271,17 @@ func TestCacheLimit(t *testing.T) {
 			t.Fatalf("%d bytes in %d records stay", size, len(list))
 		}
 	}
+}
+
+// countBigFiles counts what the builds of TestCacheLimit have left. Folders may vanish during the walk, so it ignores errors.
+func countBigFiles(dir string) (count int) {
+	_ = filepath.WalkDir(dir, func(path string, _ os.DirEntry, _ error) error {
+		if strings.HasPrefix(filepath.Base(path), "big") {
+			count++
+		}
+		return nil
+	})
+	return count
 }
 
 // TestAttestations: they are attached when somebody asks, and the image runs all the same.
