@@ -283,15 +283,6 @@ func (s *Store) Populate(name string, src *os.File) error {
 	return nil
 }
 
-// Restore fills an empty volume: extract is given a directory and makes the data directory in it. All or nothing appears; nobody may have the volume
-// mounted.
-func (s *Store) Restore(name string, extract func(dir string) error) error {
-	if err := fill(filepath.Join(s.dir, name), extracted(extract)); err != nil {
-		return fmt.Errorf("restore volume %s: %w", name, err)
-	}
-	return s.markRestored(name)
-}
-
 // extracted makes an argument of fill.
 func extracted(extract func(dir string) error) func(string) (string, error) {
 	return func(tmp string) (string, error) {

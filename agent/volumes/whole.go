@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/manager/api"
+	"skein/manager/api/volume"
 	"skein/runtime/atomicfile"
 )
 
@@ -22,14 +23,14 @@ type Staged struct {
 	v     Volume
 }
 
-// Stage makes a volume of what extract writes, as for Restore. The caller calls Discard in the end.
+// Stage makes a volume of what extract writes: it is given a directory, and makes the data directory in it. The caller calls Discard in the end.
 func (s *Store) Stage(want Volume, extract func(dir string) error) (*Staged, error) {
 	if err := errors.Join(CheckName(want.Name), api.CheckVolumeOptions(want.Options)); err != nil {
 		return nil, err
 	}
 	want.Created = time.Now().UTC()
 	want = want.identified()
-	dir, err := s.prepare(want)
+	dir, err := s.stagingDir(want)
 	if err == nil {
 		if err = fill(dir, extracted(extract)); err != nil {
 			err = errors.Join(err, os.RemoveAll(dir))
@@ -41,12 +42,32 @@ func (s *Store) Stage(want Volume, extract func(dir string) error) (*Staged, err
 	return &Staged{s, dir, want}, nil
 }
 
+// stagingDir makes the directory of a Staged. For a volume that exists it lies within that, which may have a size limit or a disk of its own.
+func (s *Store) stagingDir(want Volume) (string, error) {
+	if !s.Has(want.Name) {
+		return s.prepare(want)
+	}
+	dir := filepath.Join(s.dir, want.Name, newDir)
+	if err := os.RemoveAll(dir); err != nil {
+		return "", err
+	}
+	return dir, os.Mkdir(dir, 0o700)
+}
+
 // Discard deletes the volume unless it was published.
 func (st *Staged) Discard() error { return os.RemoveAll(st.dir) }
 
-// MoveData is an argument of Store.Restore that takes the data, for a volume of the name that was made meanwhile.
-func (st *Staged) MoveData(dir string) error {
-	return unix.Rename(filepath.Join(st.dir, dataDir), filepath.Join(dir, dataDir))
+// PublishOverEmpty is Publish for a name that may be that of an empty volume, which nobody may have mounted. That one keeps its record.
+func (st *Staged) PublishOverEmpty() error {
+	s := st.store
+	v, err := s.Get(st.v.Name)
+	if err != nil {
+		return st.Publish()
+	}
+	if err := unix.Rename(DataIn(st.dir), s.Path(v.Name)); err != nil {
+		return fmt.Errorf("restore volume %s: %w", v.Name, err)
+	}
+	return errors.Join(atomicfile.SyncDir(filepath.Join(s.dir, v.Name)), s.markRestored(v.Name))
 }
 
 // Publish gives the volume its name, which must be free.
@@ -87,16 +108,32 @@ func (s *Store) Rename(name string, to Volume) error {
 	return errors.Join(writeRecord(dir, v), atomicfile.SyncDir(s.dir))
 }
 
+// PromoteSpare makes a spare the volume v, whose name must be free. The record is written first, so the volume never appears without its
+// identity. If the daemon dies before the rename, its next start adopts the directory as the spare again.
+func (s *Store) PromoteSpare(spare string, v Volume) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	dir := filepath.Join(s.dir, spare)
+	if err := writeRecord(dir, v); err != nil {
+		return fmt.Errorf("volume %s: %w", spare, err)
+	}
+	if err := s.publish(dir, v.Name); err != nil {
+		return fmt.Errorf("rename volume %s to %s: %w", spare, v.Name, err)
+	}
+	delete(s.m, spare)
+	s.m[v.Name] = v
+	return nil
+}
+
 // AsideName returns the name under which a volume that is replaced is kept. Further ones of the same second are numbered.
 func (s *Store) AsideName(name string, now time.Time) string {
-	stamp := now.UTC().Format(".before-20060102-150405")
-	for n, suffix := 2, stamp; ; n++ {
-		aside := name[:min(len(name), maxName-len(suffix))] + suffix
-		if _, err := s.Get(aside); err != nil {
-			return aside
-		}
-		suffix = fmt.Sprintf("%s-%d", stamp, n)
-	}
+	return volume.FreeName(volume.AsideName, name, now, s.Has)
+}
+
+// Has reports whether there is a volume of a name.
+func (s *Store) Has(name string) bool {
+	_, err := s.Get(name)
+	return err == nil
 }
 
 // Dir returns the directory of all volumes. Free space is measured there: in a volume with a size, the kernel reports what is left of that.

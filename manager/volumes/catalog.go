@@ -71,6 +71,8 @@ type Copy struct {
 	Standby string `json:",omitempty"`
 	// Leaving is the host name of the node to which it is being moved. No task starts on it.
 	Leaving string `json:",omitempty"`
+	// Switch is set until the node has put a spare in this copy's place.
+	Switch *Switch `json:",omitempty"`
 	// Users are the slots that have started on it, by the name of their service. They stay when the service goes.
 	Users map[string][]uint64 `json:",omitempty"`
 }
@@ -217,8 +219,10 @@ func (c *Catalog) State(cp *Copy) volume.State {
 	case cp.State == volume.Spare:
 	case n == nil:
 		return volume.Lost
-	case cp.State.Usable() && isDown(n):
+	case (cp.State.Usable() || cp.Switch != nil) && isDown(n):
 		return volume.Away
+	case cp.Switch != nil:
+		return volume.Switching
 	}
 	return cp.State
 }

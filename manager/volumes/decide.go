@@ -3,6 +3,7 @@ package volumes
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
@@ -130,9 +131,10 @@ func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Nod
 		wished = append(wished, n.Id)
 	}
 	for _, id := range wished {
-		// A forced restore may put aside the copy that it replaces. All other data of this name is in the way.
+		// The copy that is replaced by force is put aside, which a node of an older version does only for a restore. All other data of this
+		// name is in the way.
 		there := c.On(r.Name, id)
-		mayPutAside := r.Force && !empty && slices.Contains(old, there)
+		mayPutAside := r.Force && (!empty || c.canSwitch(r.Name, id)) && slices.Contains(old, there)
 		if hasFiles(there) && !mayPutAside {
 			continue
 		}
@@ -148,11 +150,15 @@ func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Nod
 // hasFiles reports whether the node of a copy, which may be nil, has anything under the copy's name.
 func hasFiles(cp *Copy) bool { return cp != nil && cp.present() && !cp.Empty }
 
-// Adopt makes the data that a node has of a name the volume. Tasks that run on a former copy end, and start again on this one.
-func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
+// Adopt makes data that a node has the volume: the spare that the request names, or else what is there under the volume's name. Tasks that
+// run on a former copy end, and start again on this one.
+func (c *Catalog) Adopt(r volume.Request, now time.Time) (volume.Outcome, error) {
 	to, err := c.tx.FindNode(r.Node)
 	if err != nil {
 		return volume.Outcome{}, err
+	}
+	if r.Spare != "" {
+		return c.adoptSpare(r, to, now)
 	}
 	here := c.On(r.Name, to.Id)
 	// A node of an older version reports nothing, so there the person's word must do.
@@ -170,15 +176,12 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 	out := c.replace(r.Name, old, to, volume.Ready)
 	adopted := c.On(r.Name, to.Id)
 	adopted.Unstarted = out.Replaces
-	if r.Identity != "" {
-		adopted.Inherited = Inherited{Identity: r.Identity, InPlaceOf: adopted.ownIdentity()}
-	}
-	c.put(adopted)
+	c.inherit(adopted, r.Identity)
 	return out, nil
 }
 
 // Reset lets the tasks of a volume start with an empty one. What a node still has of it is kept as a spare copy.
-func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
+func (c *Catalog) Reset(r volume.Request, now time.Time) (volume.Outcome, error) {
 	r.Force = true
 	if len(c.Data(r.Name)) == 0 && c.whyMayExist(r.Name) == "" {
 		return volume.Outcome{}, errkind.NotFound("no node of the cluster has had a volume %.200s: see \"skein volume ls --cluster\"", r.Name)
@@ -194,10 +197,11 @@ func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
 			return target, errkind.Conflict("volume %s is healthy on node %s, and a task is using it: scale its service to 0 first", r.Name, c.nodeName(cp))
 		}
 	}
-	if hasFiles(c.On(r.Name, target.NodeID)) {
-		return target, errkind.Conflict("node %s has data under the name %s: remove it, use it with \"skein volume adopt\", or name another node", target.Node, r.Name)
+	to := c.tx.Node(target.NodeID)
+	if !hasFiles(c.On(r.Name, to.Id)) {
+		return c.replace(r.Name, old, to, volume.New), nil
 	}
-	return c.replace(r.Name, old, c.tx.Node(target.NodeID), volume.New), nil
+	return c.switchIn(r.Name, old, to, Switch{}, now)
 }
 
 // replace puts a copy on a node in the place of others. It has their identity in a new generation, so that one of them that returns is known
@@ -224,6 +228,7 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 	next.Empty = false
 	// This is a decision, so nothing about the copy is open any more.
 	next.PresumedSince = 0
+	next.Switch = nil
 	next.Unstarted = false
 	if next.Restore == RestoreWaiting {
 		next.Restore = RestorePassedOver

@@ -2,6 +2,7 @@ package volumes_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -25,7 +26,7 @@ func TestARestoredBackupBringsItsIdentityUntilAReset(t *testing.T) {
 		return identity
 	}
 	restored := identityAfter(func(k *volumes.Catalog) error {
-		_, err := k.Adopt(volume.Request{Name: "data", Node: "a", Force: true, Identity: "0a1b2c3d"})
+		_, err := k.Adopt(volume.Request{Name: "data", Node: "a", Force: true, Identity: "0a1b2c3d"}, time.Now())
 		return err
 	})
 	moved := identityAfter(func(k *volumes.Catalog) error {
@@ -37,7 +38,7 @@ func TestARestoredBackupBringsItsIdentityUntilAReset(t *testing.T) {
 		if err := k.Forget(k.On("data", "a"), true); err != nil {
 			return err
 		}
-		_, err := k.Reset(volume.Request{Name: "data", Node: "a"})
+		_, err := k.Reset(volume.Request{Name: "data", Node: "a"}, time.Now())
 		return err
 	})
 	if restored != "0a1b2c3d" || moved != restored || reset == restored {

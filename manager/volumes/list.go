@@ -20,7 +20,7 @@ func (c *Catalog) List() []volume.Volume {
 	of := func(name string) *volume.Volume {
 		if _, known := at[name]; !known {
 			at[name] = len(list)
-			list = append(list, volume.Volume{Name: name, Kind: kindOf(name), Copies: []volume.Copy{}, Split: len(c.Split(name)) > 0})
+			list = append(list, volume.Volume{Name: name, Kind: kindOf(name), Copies: []volume.Copy{}, Folder: c.IsFolder(name), Split: len(c.Split(name)) > 0})
 		}
 		return &list[at[name]]
 	}

@@ -283,7 +283,7 @@ func (c *Catalog) HasData(svc *store.Service) bool {
 // Why says why no task starts on a copy, and what a person can do.
 func (c *Catalog) Why(cp *Copy) string {
 	state := c.State(cp)
-	if wait := c.heldBack(cp); wait != "" && state.Usable() {
+	if wait := c.heldBack(cp); wait != "" && (state.Usable() || state == volume.Switching) {
 		return wait
 	}
 	if n := c.tx.Node(cp.Standby); n != nil && !state.Usable() && state != volume.Conflict {

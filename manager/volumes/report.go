@@ -23,12 +23,12 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		return nil, false
 	}
 	c.forget(r.NodeId, r.Removed)
-	listed := map[string]bool{}
+	listed := map[string]*volumepb.Found{}
 	for _, f := range r.Found {
 		if len(c.changed) >= maxChanged {
 			return nil, false
 		}
-		listed[f.Name] = true
+		listed[f.Name] = f
 		cp := c.observe(r.NodeId, f)
 		c.bindRunning(cp, f.Tasks)
 		if cp.Restore == RestoreWaiting {
@@ -43,7 +43,16 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		if len(c.changed) >= maxChanged {
 			return nil, false
 		}
-		if !listed[cp.Name] {
+		if c.On(cp.Name, cp.Node) == nil {
+			continue // It was a spare, and has just been switched in.
+		}
+		if cp.Switch != nil {
+			c.followSwitch(cp, listed, r.SwitchProblems[cp.Name])
+		}
+		if cp.Switch != nil {
+			answer.Switches = append(answer.Switches, c.switchOrder(cp))
+		}
+		if listed[cp.Name] == nil {
 			c.observeAbsent(cp)
 		}
 		answer.Again = answer.Again || cp.State == volume.Missing || c.twin(cp) != nil
@@ -118,6 +127,9 @@ func appendStamp(stamps []*volumepb.Stamp, cp *Copy, f *volumepb.Found) []*volum
 func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	found := Stamp{f.Id, f.Generation}
 	cp := c.On(f.Name, node)
+	if cp != nil && cp.Switch != nil {
+		return cp // Only a whole report shows how far the switch has got: see followSwitch.
+	}
 	// Other data has replaced a copy that nobody needed, so nothing is missing and the record begins anew.
 	if cp != nil && !cp.counts() && !cp.is(found) {
 		cp = nil
@@ -259,7 +271,7 @@ func (c *Catalog) twin(cp *Copy) *Copy {
 
 func (c *Catalog) observeAbsent(cp *Copy) {
 	switch {
-	case cp.State == volume.New:
+	case cp.State == volume.New, cp.Switch != nil:
 	case !cp.counts():
 		c.drop(cp)
 	default:
@@ -329,6 +341,7 @@ func (c *Catalog) retire(cp *Copy) {
 	cp.Users = nil
 	cp.Standby = ""
 	cp.Leaving = ""
+	cp.Switch = nil
 	cp.PresumedSince = 0
 	// With generation 0 on its disk, no state from a backup takes it for the real one.
 	cp.Stamp.Generation = 0

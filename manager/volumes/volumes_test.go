@@ -120,7 +120,7 @@ func (c *cluster) play(script string) {
 	for step := range strings.SplitSeq(script, ";") {
 		switch w := strings.Fields(step); w[0] {
 		case "join": // ID HOSTNAME
-			c.commit(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: w[1], Hostname: w[2], Availability: "active", Status: &api.NodeStatus{State: "ready"}}}})
+			c.commit(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: w[1], Hostname: w[2], Availability: "active", FeatureLevel: api.FeatureLevel, Status: &api.NodeStatus{State: "ready"}}}})
 		case "down":
 			c.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: w[1], State: "down"}}})
 		case "node-rm":
@@ -165,7 +165,8 @@ func (c *cluster) play(script string) {
 			})
 		case "adopt", "reset": // NODE
 			c.change(func(k *volumes.Catalog) error {
-				_, err := map[string]func(volume.Request) (volume.Outcome, error){"adopt": k.Adopt, "reset": k.Reset}[w[0]](volume.Request{Name: "data", Node: w[1], Force: true})
+				decide := map[string]func(volume.Request, time.Time) (volume.Outcome, error){"adopt": k.Adopt, "reset": k.Reset}[w[0]]
+				_, err := decide(volume.Request{Name: "data", Node: w[1], Force: true}, c.now)
 				return err
 			})
 		default:

@@ -59,7 +59,7 @@ func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r
 		scratch[v.Volume.Name] = record.NewID()
 		list[i].Volume = volumes.Volume{Name: scratch[v.Volume.Name], Anonymous: true, Labels: map[string]string{scratchLabel: id}}
 	}
-	if _, err := s.Volumes.RestoreTogether(list, false); err != nil {
+	if err := s.Volumes.Restore(list...); err != nil {
 		return "", err
 	}
 	if restored == 0 { // A database would set itself up anew, and pass every check.

@@ -38,34 +38,22 @@ func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backupp
 			}
 			return s.whileRoomLasts(ctx, disk, func(ctx context.Context) error { return s.repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir) })
 		}
-		list = append(list, volumeservice.Restoring{Volume: volumes.Volume{Name: v.Name, Labels: labelsOf(v)}, Unpack: unpack})
+		list = append(list, volumeservice.Restoring{Volume: volumes.Volume{Name: v.Name, Labels: volumeservice.LabelsOfRestored(v.Name, v.Stack)}, Unpack: unpack})
 	}
 	answer := &backuppb.Restored{}
 	if r.GetRehearsal() != nil {
 		var proof volume.Proof
 		proof, err = s.rehearse(ctx, list, r.Rehearsal)
 		answer.How, answer.Proof = string(proof), proofInWords[proof]
+	} else if r.GetReplace() { // Only a leader of an older version asks for this.
+		answer.Aside, err = s.Volumes.Replace(ctx, list...)
 	} else {
-		answer.Aside, err = s.Volumes.RestoreTogether(list, r.GetReplace())
+		err = s.Volumes.Restore(list...)
 	}
 	if err != nil {
 		return api.ToGRPC(err)
 	}
 	return from.SendAndClose(answer)
-}
-
-func labelsOf(v *backuppb.RestoredVolume) map[string]string {
-	labels := map[string]string{}
-	if v.Stack != "" {
-		labels[api.StackLabel] = v.Stack
-	}
-	if volume.IsUnnamedName(v.Name) {
-		labels[volume.LabelUnnamed] = volume.UnknownPath
-	}
-	if len(labels) == 0 {
-		return nil
-	}
-	return labels
 }
 
 // unpack reads an archive to its very end: only there does the sender vouch for it.

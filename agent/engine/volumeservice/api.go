@@ -156,9 +156,12 @@ func (vs *Service) takeAway(name string) (deleteData func() error, err error) {
 func (vs *Service) unused(name string) error {
 	v, _ := vs.cfg.Store.Get(name) // The removal reports a volume that does not exist.
 	var ids []string
+	for _, r := range vs.mountedBy(name) {
+		ids = append(ids, r.ID)
+	}
 	for _, r := range vs.Users(name) {
 		isEndedTask := r.Task != "" && r.State.Status == container.StateExited
-		if isSpareCopy(v) && isEndedTask {
+		if isSpareCopy(v) && isEndedTask || slices.Contains(ids, r.ID) {
 			continue
 		}
 		ids = append(ids, r.ID)

@@ -61,10 +61,8 @@ func (vs *Service) removeSent(name string) error {
 // Movable fails if a container runs with one of the volumes, or a standalone one has it.
 func (vs *Service) Movable(names ...string) error {
 	for _, volume := range names {
-		for _, c := range vs.cfg.Containers.All() {
-			if c.Mounts(volume) {
-				return errkind.Conflict("volume %s: container %s runs with it: stop it first", volume, c.Record().Name)
-			}
+		if err := vs.checkNotMounted(volume); err != nil {
+			return err
 		}
 		for _, r := range vs.Users(volume) {
 			if _, task := r.Config.Labels["com.docker.swarm.task.id"]; !task {

@@ -22,8 +22,8 @@ func (vs *Service) Promote(v volumes.Volume) error {
 	if err := vs.cfg.Store.Reload(v.Name); err != nil {
 		return err
 	}
-	if old, err := vs.cfg.Store.Get(v.Name); err == nil {
-		if _, err := vs.putAside(old); err != nil {
+	if vs.cfg.Store.Has(v.Name) {
+		if _, err := vs.putAside(v.Name, ""); err != nil {
 			return err
 		}
 	}

@@ -40,6 +40,11 @@ type Disk interface {
 	Find(name string) (*volumepb.Found, error)
 	// Stamp stores an identity durably.
 	Stamp(*volumepb.Stamp) error
+	// Switch puts a spare in the place of a volume, and returns the name under which it has kept the former data, if it had to. It refuses
+	// data that is mounted. A call that was cut short anywhere is finished by the next.
+	Switch(*volumepb.Switch) (aside string, _ error)
+	// CheckSwitch returns what would still be in the way of a switch when the tasks have ended.
+	CheckSwitch(*volumepb.Switch) error
 	// Remove deletes a volume that no container has, or forgets a bind.
 	Remove(ctx context.Context, name string) error
 	// Holders returns the tasks whose containers have it and have not ended, and whether each runs.
@@ -70,12 +75,14 @@ type Syncer struct {
 	changed chan struct{} // capacity 1
 	// turn is held from a look at the disk until the answer is stored, so that the leader hears of changes in their order.
 	turn chan struct{}
+	// switchProblems, by volume, go into the next report. turn guards them.
+	switchProblems map[string]string
 
 	mu      sync.Mutex
 	cluster *Cluster                // nil: none
 	removed []*volumepb.Stamp       // that the leader has not heard of
 	known   *volumepb.ReportRequest // what the leader has; nil: that is not known
-	again   bool                    // it wants another report in a while
+	again   time.Duration           // after which it wants another report; 0: it does not
 }
 
 // New returns a Syncer that is in no cluster until Run.
@@ -127,8 +134,8 @@ func (s *Syncer) Run(ctx context.Context, c Cluster) error {
 			gap = time.After(retryGap)
 		}
 		s.mu.Lock()
-		if s.again {
-			again = time.After(lookAgain)
+		if s.again > 0 {
+			again = time.After(s.again)
 		}
 		s.mu.Unlock()
 		select {
@@ -200,19 +207,20 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 		s.mu.Unlock()
 		found := s.disk.List(always || known == nil, false)
 		r := &volumepb.ReportRequest{NodeId: node, Found: found[:min(len(found), volumepb.MaxFound)], Removed: removed, Anonymous: s.disk.Anonymous()}
+		r.SwitchProblems = s.switchProblems
 		answer := &volumepb.Answer{}
-		news := always || !proto.Equal(r, known)
-		if news {
+		if always || !proto.Equal(r, known) {
 			var err error
 			if answer, err = leader.Report(ctx, r); err != nil {
 				return nil, err
 			}
+			s.carryOut(answer.Switches)
+			s.scheduleNextReport(answer)
 		}
 		s.mu.Lock()
 		if s.known == pending {
 			s.known = r
 		}
-		s.again = answer.Again || !news && s.again
 		s.mu.Unlock()
 		for _, id := range answer.KeepUnnamed {
 			if err := s.disk.KeepUnnamed(id); err != nil {
@@ -221,6 +229,25 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 		}
 		return answer, nil
 	})
+}
+
+// scheduleNextReport has Run report again, without news, if an answer leaves something open.
+func (s *Syncer) scheduleNextReport(answer *volumepb.Answer) {
+	var again time.Duration
+	switch {
+	case len(s.switchProblems) > 0:
+		again = retryGap
+	case len(answer.Switches) > 0:
+		again = reportGap // The app is down until the switch is done.
+	case answer.Again:
+		again = lookAgain
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if again != s.again {
+		s.again = again
+		s.Changed() // Run may be waiting with the former time.
+	}
 }
 
 // InUse returns the volumes of this node on which services start their tasks.
@@ -236,6 +263,11 @@ func (s *Syncer) InUse(ctx context.Context) ([]string, error) {
 func (s *Syncer) Refresh(ctx context.Context, r *volumepb.RefreshRequest) (*volumepb.Done, error) {
 	if r.Name != "" {
 		if _, err := s.disk.Find(r.Name); err != nil {
+			return nil, api.ToGRPC(err)
+		}
+	}
+	if r.Check != nil {
+		if err := s.disk.CheckSwitch(r.Check); err != nil {
 			return nil, api.ToGRPC(err)
 		}
 	}
@@ -275,29 +307,40 @@ func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
 
 // checkVacated returns a task.Waiting if a lease of the volumes has ended, or another task that should not run still has one of them.
 func (s *Syncer) checkVacated(id string, names []string) error {
-	s.mu.Lock()
-	cluster := s.cluster
-	s.mu.Unlock()
-	if cluster == nil {
+	if s.currentCluster() == nil {
 		return task.Waiting(api.ErrNoCluster.Error())
 	}
 	if err := s.leases.Check(names); err != nil {
 		return task.Waiting(err.Error())
 	}
 	for _, name := range names {
-		holder := ""
-		for other, runs := range s.disk.Holders(name) {
-			stopping, assigned := cluster.Stopping(other)
-			isLeftOver := runs && !assigned
-			if other != id && (stopping || isLeftOver) {
-				holder = max(holder, other) // The message names the same one each time.
-			}
-		}
-		if holder != "" {
+		if holder := s.endingHolder(id, name); holder != "" {
 			return task.Waiting(fmt.Sprintf("task %s still has volume %s", holder, name))
 		}
 	}
 	return nil
+}
+
+// endingHolder returns another task than id that should not run and still has a volume, "" if there is none.
+func (s *Syncer) endingHolder(id, name string) (holder string) {
+	cluster := s.currentCluster()
+	if cluster == nil {
+		return ""
+	}
+	for other, runs := range s.disk.Holders(name) {
+		stopping, assigned := cluster.Stopping(other)
+		isLeftOver := runs && !assigned
+		if other != id && (stopping || isLeftOver) {
+			holder = max(holder, other) // A message names the same one each time.
+		}
+	}
+	return holder
+}
+
+func (s *Syncer) currentCluster() *Cluster {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cluster
 }
 
 func (s *Syncer) claim(ctx context.Context, id string, names []string, start bool) (*volumepb.Answer, error) {

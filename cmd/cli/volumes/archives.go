@@ -102,7 +102,7 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	if err != nil {
 		return err
 	}
-	answer, err := r.Request(cmd, http.MethodPost, archivePath(name, "restore", query), nil, archive)
+	answer, err := r.Request(cmd, http.MethodPost, archivePath(cmp.Or(to.Spare, name), "restore", query), nil, archive)
 	if err != nil {
 		return err
 	}
@@ -114,8 +114,9 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	var out volume.Outcome
 	if to.Replaces {
 		r.request.Node = to.NodeID
+		r.request.Spare = to.Spare
 		if err := r.Ask(cmd, http.MethodPost, volume.Path+"/adopt", r.request, &out); err != nil {
-			return fmt.Errorf("volume %s is restored on %s, but its services were not switched to it: %w: run \"skein volume adopt %[1]s %[2]s\"", name, to.Node, err)
+			return fmt.Errorf("the archive is restored on %s as %s, but its services may not use it yet: %w", to.Node, cmp.Or(to.Spare, name), err)
 		}
 	}
 	if out.Replaces || len(out.Users) > 0 { // not if the former copy has come back meanwhile
@@ -165,7 +166,10 @@ func (r *restorer) target(cmd *cobra.Command) (to volume.Outcome, query url.Valu
 		return to, nil, err
 	}
 	query.Set("node", to.NodeID)
-	if !to.Replaces {
+	if to.Spare != "" {
+		query.Del("replace")
+	}
+	if !to.Replaces || to.Spare != "" {
 		return to, query, nil
 	}
 	if v, err := find(r.Client, cmd, r.request.Name, false); err == nil {

@@ -22,22 +22,32 @@ func Commands(c daemon.Client) []*cobra.Command {
 	}
 	r := volume.Request{Force: true}
 	adopt := &cobra.Command{
-		Use: "adopt [--from NODE] VOLUME NODE", Short: "Use the copy of a volume that is on a given node", Args: cobra.ExactArgs(2), ValidArgsFunction: complete,
-		Long: `Switch services to the data that NODE has under the volume's name, or at the path of a bind mount. Tasks that run on another copy
-restart on this one. The other copy is kept as a spare; nothing is deleted.`,
+		Use: "adopt [OPTIONS] VOLUME [NODE]", Short: "Use a spare, or the copy of a volume that is on a given node", ValidArgsFunction: complete,
+		Long: `Switch services to the data that NODE has under the volume's name, or at the path of a bind mount. With --spare, switch them to
+that volume instead, as when you undo a restore. Their tasks restart. The former data is kept as a spare; nothing is deleted.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if r.Spare != "" {
+				return cobra.RangeArgs(1, 2)(cmd, args)
+			}
+			return cobra.ExactArgs(2)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r.Name, r.Node = args[0], args[1]
+			r.Name = args[0]
+			if len(args) > 1 {
+				r.Node = args[1]
+			}
 			return decide(c, cmd, "adopt", r, "is")
 		},
 	}
 	reset := &cobra.Command{
-		Use: "reset [OPTIONS] VOLUME", Short: "Give up a lost volume, and start its tasks with an empty one", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
-		Long: "Give up a volume that tasks wait for, and let them start with an empty one. What a node still has of it is kept as a spare; nothing is deleted.",
+		Use: "reset [OPTIONS] VOLUME", Short: "Start the tasks of a volume with an empty one", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+		Long: "Give up a volume that no task runs on, and let its tasks start with an empty one. What a node still has of it is kept as a spare; nothing is deleted.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]
 			return decide(c, cmd, "reset", r, "starts empty")
 		},
 	}
+	adopt.Flags().StringVar(&r.Spare, "spare", "", "Volume to switch in, such as the VOLUME.before-TIME that a restore has kept")
 	reset.Flags().StringVar(&r.Node, "node", "", "Node for the empty volume (default: one that its services may run on)")
 	for _, cmd := range []*cobra.Command{adopt, reset} {
 		cmd.Flags().StringVar(&r.From, "from", "", fromUsage)
@@ -60,6 +70,12 @@ func outcome(name, what string, out volume.Outcome) string {
 	text := fmt.Sprintf("Volume %s %s on %s.", name, what, out.Node)
 	if len(out.Users) > 0 {
 		text += fmt.Sprintf(" Tasks of %s start there.", strings.Join(out.Users, ", "))
+	}
+	if len(out.Together) > 0 {
+		text += fmt.Sprintf(" Switched with it: %s.", strings.Join(out.Together, ", "))
+	}
+	if out.Aside != "" {
+		text += fmt.Sprintf(" The former data is kept as volume %s.", out.Aside)
 	}
 	if len(out.Kept) > 0 {
 		text += fmt.Sprintf(" The copy on %s is kept as a spare.", strings.Join(out.Kept, ", "))

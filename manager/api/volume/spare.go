@@ -2,7 +2,9 @@ package volume
 
 import (
 	"fmt"
+	"path"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -14,17 +16,43 @@ const (
 )
 
 var (
-	spareName = regexp.MustCompile(`^(.+)\.standby-(\d{8}-\d{6})(-\d+)?$`)
-	asideName = regexp.MustCompile(`^(.+)\.before-(\d{8}-\d{6})(-\d+)?$`)
+	spareName    = regexp.MustCompile(`^(.+)\.standby-(\d{8}-\d{6})(-\d+)?$`)
+	asideName    = regexp.MustCompile(`^(.+)\.before-(\d{8}-\d{6})(-\d+)?$`)
+	restoredName = regexp.MustCompile(`^(.+)\.restored-(\d{8}-\d{6})(-\d+)?$`)
 )
 
 // SpareName returns the name under which a standby copy is kept as a volume. A number above 1 tells apart those of the same second.
 func SpareName(name string, snapshot time.Time, number int) string {
-	suffix := ".standby-" + snapshot.UTC().Format(nameTimeLayout)
+	return keptName(name, ".standby-", snapshot, number)
+}
+
+// AsideName returns the name under which a volume is kept when another takes its place.
+func AsideName(name string, replaced time.Time, number int) string {
+	return keptName(name, ".before-", replaced, number)
+}
+
+// RestoredName returns the name that restored data has until it is switched in.
+func RestoredName(name string, restored time.Time, number int) string {
+	return keptName(name, ".restored-", restored, number)
+}
+
+func keptName(name, word string, at time.Time, number int) string {
+	suffix := word + at.UTC().Format(nameTimeLayout)
 	if number > 1 {
 		suffix += fmt.Sprint("-", number)
 	}
-	return name[:min(len(name), maxNameLength-len(suffix))] + suffix
+	// A folder's spare lies beside it, so only the last part of its path may be shortened.
+	dir, base := path.Split(name)
+	return dir + strings.ToValidUTF8(base[:min(len(base), maxNameLength-len(suffix))], "") + suffix
+}
+
+// FreeName returns the first name of a kind, such as AsideName, that is not taken.
+func FreeName(kind func(string, time.Time, int) string, name string, at time.Time, isTaken func(string) bool) string {
+	number := 1
+	for isTaken(kind(name, at, number)) {
+		number++
+	}
+	return kind(name, at, number)
 }
 
 // ParseSpareName returns the volume and the moment of which a former standby copy is.
@@ -37,12 +65,14 @@ func ParseAsideName(name string) (of string, renamed time.Time, ok bool) {
 	return parseKeptName(asideName, name)
 }
 
-// ParseKeptName is ParseSpareName or ParseAsideName, whichever fits.
+// ParseKeptName returns the volume and the time in the name of a spare of any kind.
 func ParseKeptName(name string) (of string, at time.Time, ok bool) {
-	if of, at, ok = ParseSpareName(name); ok {
-		return of, at, true
+	for _, pattern := range []*regexp.Regexp{spareName, asideName, restoredName} {
+		if of, at, ok = parseKeptName(pattern, name); ok {
+			break
+		}
 	}
-	return ParseAsideName(name)
+	return of, at, ok
 }
 
 func parseKeptName(pattern *regexp.Regexp, name string) (string, time.Time, bool) {

@@ -38,6 +38,9 @@ const (
 	Away     State = "away"     // its node is down
 	Lost     State = "lost"     // its node was removed
 
+	// Switching is a copy whose node is about to put a spare in its place. It is stored as Missing.
+	Switching State = "switching"
+
 	// StandingBy is what lists call a standby copy, which is not among the Copies.
 	StandingBy State = "standby"
 
@@ -56,6 +59,8 @@ type Volume struct {
 	Kind   Kind
 	Stack  string `json:",omitempty"`
 	Copies []Copy
+	// Folder is set for a bind that is a writable folder of its stack's project.
+	Folder bool `json:",omitempty"`
 	// Split: replicas or services that write to it have different copies.
 	Split bool `json:",omitempty"`
 	// Waiting says why a task cannot start on it, and names the ways out.
@@ -92,6 +97,10 @@ type Request struct {
 	Near string `json:",omitempty"`
 	// Force lets place and adopt replace a copy that is usable, and remove forget one that cannot be reached or that a service waits for.
 	Force bool `json:",omitempty"`
+	// Spare has adopt switch in the volume of this name. Node may then be left out.
+	Spare string `json:",omitempty"`
+	// Stack is the one that a restored volume belongs to, if the cluster has no record of that. Only the leader itself sets it.
+	Stack string `json:"-"`
 	// Identity is that of the backup of which the adopted copy was made. Only the leader itself knows it.
 	Identity string `json:"-"`
 }
@@ -104,6 +113,12 @@ type Outcome struct {
 	Users    []string `json:",omitempty"`
 	// Kept lists the host names of the nodes whose copies have become spare.
 	Kept []string `json:",omitempty"`
+	// Spare, in the answer of place, is the name to restore under before adopt switches it in. It is empty for a node of an older version.
+	Spare string `json:",omitempty"`
+	// Aside is the name under which the node keeps the data that a spare has replaced.
+	Aside string `json:",omitempty"`
+	// Together lists the volumes that were switched with this one, because they had been replaced with it.
+	Together []string `json:",omitempty"`
 }
 
 // Planned is what a deploy or a drain means for one volume.

@@ -34,8 +34,9 @@ type Found struct {
 	Empty         bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`
 	Size          int64                  `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"` // bytes; -1: not measured
 	Stack         string                 `protobuf:"bytes,8,opt,name=stack,proto3" json:"stack,omitempty"`
-	Tasks         []string               `protobuf:"bytes,9,rep,name=tasks,proto3" json:"tasks,omitempty"`         // that run with it; only in a report
-	Restored      bool                   `protobuf:"varint,10,opt,name=restored,proto3" json:"restored,omitempty"` // a person has made it of an archive, and the cluster has given it no stamp since
+	Tasks         []string               `protobuf:"bytes,9,rep,name=tasks,proto3" json:"tasks,omitempty"`           // that run with it; only in a report
+	Restored      bool                   `protobuf:"varint,10,opt,name=restored,proto3" json:"restored,omitempty"`   // a person has made it of an archive, and the cluster has given it no stamp since
+	Unwritten     bool                   `protobuf:"varint,11,opt,name=unwritten,proto3" json:"unwritten,omitempty"` // it has only what the node copied there from an image or a project; false also if that is not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +141,13 @@ func (x *Found) GetRestored() bool {
 	return false
 }
 
+func (x *Found) GetUnwritten() bool {
+	if x != nil {
+		return x.Unwritten
+	}
+	return false
+}
+
 // Stamp is the identity of a copy.
 type Stamp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -202,13 +210,14 @@ func (x *Stamp) GetGeneration() uint64 {
 }
 
 type ReportRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Found         []*Found               `protobuf:"bytes,2,rep,name=found,proto3" json:"found,omitempty"`
-	Removed       []*Stamp               `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"`     // by a person, since the last answer
-	Anonymous     []string               `protobuf:"bytes,4,rep,name=anonymous,proto3" json:"anonymous,omitempty"` // tasks that run with unnamed volumes which would go with them
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	NodeId         string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Found          []*Found               `protobuf:"bytes,2,rep,name=found,proto3" json:"found,omitempty"`
+	Removed        []*Stamp               `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"`                                                                                                               // by a person, since the last answer
+	Anonymous      []string               `protobuf:"bytes,4,rep,name=anonymous,proto3" json:"anonymous,omitempty"`                                                                                                           // tasks that run with unnamed volumes which would go with them
+	SwitchProblems map[string]string      `protobuf:"bytes,5,rep,name=switch_problems,json=switchProblems,proto3" json:"switch_problems,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by volume: why the switch of the last answer has failed
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReportRequest) Reset() {
@@ -265,6 +274,13 @@ func (x *ReportRequest) GetRemoved() []*Stamp {
 func (x *ReportRequest) GetAnonymous() []string {
 	if x != nil {
 		return x.Anonymous
+	}
+	return nil
+}
+
+func (x *ReportRequest) GetSwitchProblems() map[string]string {
+	if x != nil {
+		return x.SwitchProblems
 	}
 	return nil
 }
@@ -352,6 +368,7 @@ type Answer struct {
 	InUse         []string               `protobuf:"bytes,3,rep,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`                   // of a report: the volumes here that services start tasks on
 	Again         bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`                               // of a report: the cluster keeps no volumes yet, or misses one here
 	KeepUnnamed   []string               `protobuf:"bytes,5,rep,name=keep_unnamed,json=keepUnnamed,proto3" json:"keep_unnamed,omitempty"` // the tasks asked about whose slots keep their unnamed volumes
+	Switches      []*Switch              `protobuf:"bytes,6,rep,name=switches,proto3" json:"switches,omitempty"`                          // of a report: those that are decided for this node and not done
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -421,17 +438,215 @@ func (x *Answer) GetKeepUnnamed() []string {
 	return nil
 }
 
+func (x *Answer) GetSwitches() []*Switch {
+	if x != nil {
+		return x.Switches
+	}
+	return nil
+}
+
+// Switch puts a spare in the place of a volume. It is done when the volume has the stamp.
+type Switch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stamp         *Stamp                 `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"` // with the volume's name
+	Spare         string                 `protobuf:"bytes,2,opt,name=spare,proto3" json:"spare,omitempty"` // empty: the node makes an empty one
+	Aside         string                 `protobuf:"bytes,3,opt,name=aside,proto3" json:"aside,omitempty"` // the name under which the former data is kept
+	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`
+	TooEarly      bool                   `protobuf:"varint,5,opt,name=too_early,json=tooEarly,proto3" json:"too_early,omitempty"` // a task that has the volume has not ended yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Switch) Reset() {
+	*x = Switch{}
+	mi := &file_volumes_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Switch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Switch) ProtoMessage() {}
+
+func (x *Switch) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Switch.ProtoReflect.Descriptor instead.
+func (*Switch) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Switch) GetStamp() *Stamp {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *Switch) GetSpare() string {
+	if x != nil {
+		return x.Spare
+	}
+	return ""
+}
+
+func (x *Switch) GetAside() string {
+	if x != nil {
+		return x.Aside
+	}
+	return ""
+}
+
+func (x *Switch) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *Switch) GetTooEarly() bool {
+	if x != nil {
+		return x.TooEarly
+	}
+	return false
+}
+
+type ReplaceRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Spare         string                 `protobuf:"bytes,3,opt,name=spare,proto3" json:"spare,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceRequest) Reset() {
+	*x = ReplaceRequest{}
+	mi := &file_volumes_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceRequest) ProtoMessage() {}
+
+func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
+func (*ReplaceRequest) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReplaceRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *ReplaceRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReplaceRequest) GetSpare() string {
+	if x != nil {
+		return x.Spare
+	}
+	return ""
+}
+
+type Replaced struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Aside         string                 `protobuf:"bytes,1,opt,name=aside,proto3" json:"aside,omitempty"`
+	Unused        bool                   `protobuf:"varint,2,opt,name=unused,proto3" json:"unused,omitempty"` // no task starts on the node's copy, so there was nothing to decide, and the node may switch by itself
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replaced) Reset() {
+	*x = Replaced{}
+	mi := &file_volumes_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replaced) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replaced) ProtoMessage() {}
+
+func (x *Replaced) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
+func (*Replaced) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Replaced) GetAside() string {
+	if x != nil {
+		return x.Aside
+	}
+	return ""
+}
+
+func (x *Replaced) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
+}
+
 type RefreshRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Measure       bool                   `protobuf:"varint,1,opt,name=measure,proto3" json:"measure,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // of a volume or bind that may have been put there by hand
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                    // of a volume or bind that may have been put there by hand
+	Check         *Switch                `protobuf:"bytes,3,opt,name=check,proto3" json:"check,omitempty"`                  // the call fails if the node could not do this switch
+	OnRoot        bool                   `protobuf:"varint,4,opt,name=on_root,json=onRoot,proto3" json:"on_root,omitempty"` // a person says that the bind of this name is meant to be on the root file system
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +658,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +671,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{5}
+	return file_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RefreshRequest) GetMeasure() bool {
@@ -473,6 +688,20 @@ func (x *RefreshRequest) GetName() string {
 	return ""
 }
 
+func (x *RefreshRequest) GetCheck() *Switch {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
+func (x *RefreshRequest) GetOnRoot() bool {
+	if x != nil {
+		return x.OnRoot
+	}
+	return false
+}
+
 type RemoveRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -482,7 +711,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -494,7 +723,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -507,7 +736,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{6}
+	return file_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveRequest) GetName() string {
@@ -525,7 +754,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +766,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,14 +779,14 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{7}
+	return file_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 var File_volumes_proto protoreflect.FileDescriptor
 
 const file_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\rvolumes.proto\x12\x10skein.volumes.v1\"\xe9\x01\n" +
+	"\rvolumes.proto\x12\x10skein.volumes.v1\"\x87\x02\n" +
 	"\x05Found\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -571,39 +800,61 @@ const file_volumes_proto_rawDesc = "" +
 	"\x05stack\x18\b \x01(\tR\x05stack\x12\x14\n" +
 	"\x05tasks\x18\t \x03(\tR\x05tasks\x12\x1a\n" +
 	"\brestored\x18\n" +
-	" \x01(\bR\brestored\"K\n" +
+	" \x01(\bR\brestored\x12\x1c\n" +
+	"\tunwritten\x18\v \x01(\bR\tunwritten\"K\n" +
 	"\x05Stamp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generation\"\xa8\x01\n" +
+	"generation\"\xc9\x02\n" +
 	"\rReportRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
 	"\x05found\x18\x02 \x03(\v2\x17.skein.volumes.v1.FoundR\x05found\x121\n" +
 	"\aremoved\x18\x03 \x03(\v2\x17.skein.volumes.v1.StampR\aremoved\x12\x1c\n" +
-	"\tanonymous\x18\x04 \x03(\tR\tanonymous\"\xb8\x01\n" +
+	"\tanonymous\x18\x04 \x03(\tR\tanonymous\x12\\\n" +
+	"\x0fswitch_problems\x18\x05 \x03(\v23.skein.volumes.v1.ReportRequest.SwitchProblemsEntryR\x0eswitchProblems\x1aA\n" +
+	"\x13SwitchProblemsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb8\x01\n" +
 	"\fClaimRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12-\n" +
 	"\x05found\x18\x03 \x03(\v2\x17.skein.volumes.v1.FoundR\x05found\x121\n" +
 	"\aremoved\x18\x04 \x03(\v2\x17.skein.volumes.v1.StampR\aremoved\x12\x14\n" +
-	"\x05start\x18\x05 \x01(\bR\x05start\"\x9d\x01\n" +
+	"\x05start\x18\x05 \x01(\bR\x05start\"\xd3\x01\n" +
 	"\x06Answer\x12/\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x17.skein.volumes.v1.StampR\x06stamps\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\tR\x04wait\x12\x15\n" +
 	"\x06in_use\x18\x03 \x03(\tR\x05inUse\x12\x14\n" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12!\n" +
-	"\fkeep_unnamed\x18\x05 \x03(\tR\vkeepUnnamed\">\n" +
+	"\fkeep_unnamed\x18\x05 \x03(\tR\vkeepUnnamed\x124\n" +
+	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\"\x96\x01\n" +
+	"\x06Switch\x12-\n" +
+	"\x05stamp\x18\x01 \x01(\v2\x17.skein.volumes.v1.StampR\x05stamp\x12\x14\n" +
+	"\x05spare\x18\x02 \x01(\tR\x05spare\x12\x14\n" +
+	"\x05aside\x18\x03 \x01(\tR\x05aside\x12\x14\n" +
+	"\x05stack\x18\x04 \x01(\tR\x05stack\x12\x1b\n" +
+	"\ttoo_early\x18\x05 \x01(\bR\btooEarly\"S\n" +
+	"\x0eReplaceRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05spare\x18\x03 \x01(\tR\x05spare\"8\n" +
+	"\bReplaced\x12\x14\n" +
+	"\x05aside\x18\x01 \x01(\tR\x05aside\x12\x16\n" +
+	"\x06unused\x18\x02 \x01(\bR\x06unused\"\x87\x01\n" +
 	"\x0eRefreshRequest\x12\x18\n" +
 	"\ameasure\x18\x01 \x01(\bR\ameasure\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"#\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12.\n" +
+	"\x05check\x18\x03 \x01(\v2\x18.skein.volumes.v1.SwitchR\x05check\x12\x17\n" +
+	"\aon_root\x18\x04 \x01(\bR\x06onRoot\"#\n" +
 	"\rRemoveRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x06\n" +
-	"\x04Done2\x91\x01\n" +
+	"\x04Done2\xda\x01\n" +
 	"\aVolumes\x12C\n" +
 	"\x06Report\x12\x1f.skein.volumes.v1.ReportRequest\x1a\x18.skein.volumes.v1.Answer\x12A\n" +
-	"\x05Claim\x12\x1e.skein.volumes.v1.ClaimRequest\x1a\x18.skein.volumes.v1.Answer2\x95\x01\n" +
+	"\x05Claim\x12\x1e.skein.volumes.v1.ClaimRequest\x1a\x18.skein.volumes.v1.Answer\x12G\n" +
+	"\aReplace\x12 .skein.volumes.v1.ReplaceRequest\x1a\x1a.skein.volumes.v1.Replaced2\x95\x01\n" +
 	"\vNodeVolumes\x12C\n" +
 	"\aRefresh\x12 .skein.volumes.v1.RefreshRequest\x1a\x16.skein.volumes.v1.Done\x12A\n" +
 	"\x06Remove\x12\x1f.skein.volumes.v1.RemoveRequest\x1a\x16.skein.volumes.v1.DoneB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
@@ -620,36 +871,46 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_volumes_proto_goTypes = []any{
 	(*Found)(nil),          // 0: skein.volumes.v1.Found
 	(*Stamp)(nil),          // 1: skein.volumes.v1.Stamp
 	(*ReportRequest)(nil),  // 2: skein.volumes.v1.ReportRequest
 	(*ClaimRequest)(nil),   // 3: skein.volumes.v1.ClaimRequest
 	(*Answer)(nil),         // 4: skein.volumes.v1.Answer
-	(*RefreshRequest)(nil), // 5: skein.volumes.v1.RefreshRequest
-	(*RemoveRequest)(nil),  // 6: skein.volumes.v1.RemoveRequest
-	(*Done)(nil),           // 7: skein.volumes.v1.Done
+	(*Switch)(nil),         // 5: skein.volumes.v1.Switch
+	(*ReplaceRequest)(nil), // 6: skein.volumes.v1.ReplaceRequest
+	(*Replaced)(nil),       // 7: skein.volumes.v1.Replaced
+	(*RefreshRequest)(nil), // 8: skein.volumes.v1.RefreshRequest
+	(*RemoveRequest)(nil),  // 9: skein.volumes.v1.RemoveRequest
+	(*Done)(nil),           // 10: skein.volumes.v1.Done
+	nil,                    // 11: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
-	0, // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
-	1, // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
-	0, // 2: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
-	1, // 3: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
-	1, // 4: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
-	2, // 5: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	3, // 6: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	5, // 7: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	6, // 8: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	4, // 9: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	4, // 10: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	7, // 11: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	7, // 12: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	9, // [9:13] is the sub-list for method output_type
-	5, // [5:9] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
+	1,  // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
+	11, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	0,  // 3: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
+	1,  // 4: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
+	1,  // 5: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
+	5,  // 6: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
+	1,  // 7: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
+	5,  // 8: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 9: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	3,  // 10: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	6,  // 11: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	8,  // 12: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	9,  // 13: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	4,  // 14: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	4,  // 15: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	7,  // 16: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	10, // 17: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	10, // 18: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	14, // [14:19] is the sub-list for method output_type
+	9,  // [9:14] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
@@ -663,7 +924,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -21,8 +21,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Volumes_Report_FullMethodName = "/skein.volumes.v1.Volumes/Report"
-	Volumes_Claim_FullMethodName  = "/skein.volumes.v1.Volumes/Claim"
+	Volumes_Report_FullMethodName  = "/skein.volumes.v1.Volumes/Report"
+	Volumes_Claim_FullMethodName   = "/skein.volumes.v1.Volumes/Claim"
+	Volumes_Replace_FullMethodName = "/skein.volumes.v1.Volumes/Replace"
 )
 
 // VolumesClient is the client API for Volumes service.
@@ -35,6 +36,8 @@ type VolumesClient interface {
 	Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*Answer, error)
 	// Claim asks whether a task may use its volumes on this node: once before its container is made, and once before it starts.
 	Claim(ctx context.Context, in *ClaimRequest, opts ...grpc.CallOption) (*Answer, error)
+	// Replace has a spare switched in for the node's own copy, and returns when that is done.
+	Replace(ctx context.Context, in *ReplaceRequest, opts ...grpc.CallOption) (*Replaced, error)
 }
 
 type volumesClient struct {
@@ -65,6 +68,16 @@ func (c *volumesClient) Claim(ctx context.Context, in *ClaimRequest, opts ...grp
 	return out, nil
 }
 
+func (c *volumesClient) Replace(ctx context.Context, in *ReplaceRequest, opts ...grpc.CallOption) (*Replaced, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Replaced)
+	err := c.cc.Invoke(ctx, Volumes_Replace_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // VolumesServer is the server API for Volumes service.
 // All implementations must embed UnimplementedVolumesServer
 // for forward compatibility.
@@ -75,6 +88,8 @@ type VolumesServer interface {
 	Report(context.Context, *ReportRequest) (*Answer, error)
 	// Claim asks whether a task may use its volumes on this node: once before its container is made, and once before it starts.
 	Claim(context.Context, *ClaimRequest) (*Answer, error)
+	// Replace has a spare switched in for the node's own copy, and returns when that is done.
+	Replace(context.Context, *ReplaceRequest) (*Replaced, error)
 	mustEmbedUnimplementedVolumesServer()
 }
 
@@ -90,6 +105,9 @@ func (UnimplementedVolumesServer) Report(context.Context, *ReportRequest) (*Answ
 }
 func (UnimplementedVolumesServer) Claim(context.Context, *ClaimRequest) (*Answer, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Claim not implemented")
+}
+func (UnimplementedVolumesServer) Replace(context.Context, *ReplaceRequest) (*Replaced, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Replace not implemented")
 }
 func (UnimplementedVolumesServer) mustEmbedUnimplementedVolumesServer() {}
 func (UnimplementedVolumesServer) testEmbeddedByValue()                 {}
@@ -148,6 +166,24 @@ func _Volumes_Claim_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Volumes_Replace_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplaceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(VolumesServer).Replace(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Volumes_Replace_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(VolumesServer).Replace(ctx, req.(*ReplaceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Volumes_ServiceDesc is the grpc.ServiceDesc for Volumes service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -162,6 +198,10 @@ var Volumes_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Claim",
 			Handler:    _Volumes_Claim_Handler,
+		},
+		{
+			MethodName: "Replace",
+			Handler:    _Volumes_Replace_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -63,6 +63,7 @@ func rules() map[string]rule {
 
 		// A node says which data it has, and asks for its own tasks.
 		volumepb.Volumes_Report_FullMethodName:      {who: nodes, speaksFor: nodeOf},
+		volumepb.Volumes_Replace_FullMethodName:     {who: nodes, speaksFor: nodeOf},
 		volumepb.Volumes_Claim_FullMethodName:       {who: nodes, speaksFor: nodeOf},
 		volumepb.NodeVolumes_Refresh_FullMethodName: {who: managers},
 		volumepb.NodeVolumes_Remove_FullMethodName:  {who: managers},

@@ -68,6 +68,7 @@ func methods() map[string]method {
 		api.Control_ListRevisions_FullMethodName: read[api.Objects](),
 
 		volumepb.Volumes_Report_FullMethodName:     idempotent[volumepb.Answer](),
+		volumepb.Volumes_Replace_FullMethodName:    write[volumepb.Replaced](),
 		volumepb.Volumes_Claim_FullMethodName:      idempotent[volumepb.Answer](),
 		volumepb.ClusterVolumes_Use_FullMethodName: idempotent[volumepb.UseAnswer](),
 		volumepb.Standbys_Flush_FullMethodName:     idempotent[volumepb.Done](),

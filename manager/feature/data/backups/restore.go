@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
@@ -52,11 +53,16 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	if svc := r.serviceOf(plan.Volumes); svc != nil {
 		stack = svc.Spec.Labels[api.StackLabel]
 	}
-	request := &backuppb.RestoreRequest{Replace: r.As == ""}
+	request := &backuppb.RestoreRequest{}
 	for _, name := range plan.Volumes {
-		restored := &backuppb.RestoredVolume{Name: name, Stack: stack}
-		if r.As != "" {
-			restored = &backuppb.RestoredVolume{Name: r.As}
+		restored := &backuppb.RestoredVolume{Name: r.As}
+		if i := slices.IndexFunc(adoptions, func(a volume.Request) bool { return a.Name == name }); i >= 0 {
+			adoptions[i].Stack = stack
+			restored.Name = adoptions[i].Spare
+		}
+		if restored.Name == "" { // A node of an older version switches no spare in, and replaces the volume by itself.
+			restored = &backuppb.RestoredVolume{Name: name, Stack: stack}
+			request.Replace = true
 		}
 		request.Volumes = append(request.Volumes, restored)
 	}
@@ -68,12 +74,18 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	if r.As != "" {
 		done += ", as " + r.As
 	}
-	if len(answer.Aside) > 0 {
-		done += "; the former data is kept as " + strings.Join(answer.Aside, ", ")
-	}
 	adopted, err := b.Adopt(context.WithoutCancel(ctx), adoptions...)
 	if err != nil {
-		return "", fmt.Errorf(`%s, but its services were not switched to it: %w: run "skein volume adopt VOLUME %s"`, done, err, to.Node)
+		return "", fmt.Errorf("%s, but its services do not use it yet: %w", done, err)
+	}
+	aside := answer.Aside
+	for _, out := range adopted {
+		if out.Aside != "" {
+			aside = append(aside, out.Aside)
+		}
+	}
+	if len(aside) > 0 {
+		done += "; the former data is kept as " + strings.Join(aside, ", ")
 	}
 	if len(adopted) > 0 && len(adopted[0].Kept) > 0 {
 		done += "; the copy on " + strings.Join(adopted[0].Kept, ", ") + " is kept as a spare"
@@ -164,6 +176,7 @@ func (b *Backups) replacements(catalog *volumes.Catalog, saved volume.Point, nod
 	isAnonymous := func(m volume.Member) bool { return volume.IsUnnamedName(m.Name) }
 	named := slices.DeleteFunc(slices.Clone(saved.Members), isAnonymous)
 	anonymous := slices.DeleteFunc(slices.Clone(saved.Members), func(m volume.Member) bool { return !isAnonymous(m) })
+	now := time.Now()
 	for _, m := range slices.Concat(named, anonymous) {
 		name := m.Name
 		request := volume.Request{Name: name, Node: cmp.Or(to.NodeID, node), Near: b.NodeID, Force: true, Identity: m.Identity}
@@ -176,10 +189,9 @@ func (b *Backups) replacements(catalog *volumes.Catalog, saved volume.Point, nod
 		if to, err = catalog.Target(request, false); err != nil {
 			return to, nil, err
 		}
-		if to.Replaces || m.Identity != "" {
-			request.Node = to.NodeID
-			adoptions = append(adoptions, request)
-		}
+		request.Node = to.NodeID
+		request.Spare = catalog.SpareName(name, to.NodeID, now)
+		adoptions = append(adoptions, request)
 	}
 	return to, adoptions, nil
 }

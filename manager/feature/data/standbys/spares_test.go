@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -35,7 +36,7 @@ func (c *cluster) deleteOnNode(name string) {
 func (c *cluster) restoreOn(node string) {
 	c.put(node, "data", "restored", 1)
 	c.decide(func(k *volumes.Catalog) error {
-		_, err := k.Adopt(volume.Request{Name: "data", Node: node, Force: true})
+		_, err := k.Adopt(volume.Request{Name: "data", Node: node, Force: true}, time.Now())
 		return err
 	})
 }
@@ -94,7 +95,7 @@ func TestFateOfStandbyCopy(t *testing.T) {
 		{"restored on the standby's node", func(c *cluster) { c.restoreOn("b") }, "spare"},
 		{"reset", func(c *cluster) {
 			c.decide(func(k *volumes.Catalog) error {
-				_, err := k.Reset(volume.Request{Name: "data", Node: "c"})
+				_, err := k.Reset(volume.Request{Name: "data", Node: "c"}, time.Now())
 				return err
 			})
 		}, "spare"},

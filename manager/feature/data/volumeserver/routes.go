@@ -101,6 +101,8 @@ func (s *Server) call(n *store.Node, f func(volumepb.NodeVolumesClient) error) e
 }
 
 func (s *Server) refresh(ctx context.Context, n *store.Node, r *volumepb.RefreshRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
 	return s.call(n, func(c volumepb.NodeVolumesClient) error {
 		_, err := c.Refresh(ctx, r)
 		return err
@@ -120,53 +122,6 @@ func (s *Server) handle(f verb) func(context.Context, feature.Request, volume.Re
 }
 
 type verb func(context.Context, volume.Request) (volume.Outcome, error)
-
-func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome, err error) {
-	undecodable := s.view(func(_ store.ReadTx, c *volumes.Catalog) { out, err = c.Target(r, false) })
-	return out, cmp.Or(undecodable, err)
-}
-
-func (s *Server) adopt(ctx context.Context, r volume.Request) (volume.Outcome, error) {
-	out, err := s.Adopt(ctx, r)
-	if err != nil {
-		return volume.Outcome{}, err
-	}
-	return out[0], nil
-}
-
-// Adopt makes what nodes have of some names the data of those volumes, all or none.
-func (s *Server) Adopt(ctx context.Context, requests ...volume.Request) (outcomes []volume.Outcome, err error) {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout*time.Duration(max(1, len(requests))))
-	defer cancel()
-	for _, r := range requests {
-		var node *store.Node
-		s.env.Store.View(func(tx store.ReadTx) { node, err = tx.FindNode(r.Node) })
-		if err != nil {
-			return nil, err
-		}
-		if err := s.refresh(ctx, node, &volumepb.RefreshRequest{Name: r.Name}); err != nil && !errdefs.IsNotImplemented(err) { // the person's word must do for an older node
-			return nil, fmt.Errorf("look for volume %s: %w", r.Name, err)
-		}
-	}
-	err = s.decide(ctx, func(c *volumes.Catalog) error {
-		for _, r := range requests {
-			out, err := c.Adopt(r)
-			if err != nil {
-				return err
-			}
-			outcomes = append(outcomes, out)
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	for i, r := range requests {
-		s.env.Log.Info("volume adopted", "volume", r.Name, "node", outcomes[i].Node, "spare", outcomes[i].Kept, "author", api.AuthorFrom(ctx).String())
-		s.restamp(ctx, r.Name)
-	}
-	return outcomes, nil
-}
 
 // restamp has the nodes of a volume store the identities that a decision has given their copies. One that is away does so when it is back.
 func (s *Server) restamp(ctx context.Context, name string) {
@@ -190,18 +145,6 @@ func (s *Server) refreshAll(ctx context.Context, nodes []*store.Node, r *volumep
 	_ = g.Wait() // errors are in the log
 }
 
-func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
-	err = s.decide(ctx, func(c *volumes.Catalog) (err error) {
-		out, err = c.Reset(r)
-		return err
-	})
-	if err == nil {
-		s.env.Log.Info("volume starts empty", "volume", r.Name, "node", out.Node, "spare", out.Kept, "author", api.AuthorFrom(ctx).String())
-		s.restamp(ctx, r.Name)
-	}
-	return out, err
-}
-
 // Remove has the node delete its copy, or forgets one that no node can be asked for.
 func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
 	if s.BeforeRemove != nil {
@@ -213,6 +156,9 @@ func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outco
 	err = s.decide(ctx, func(c *volumes.Catalog) error {
 		cp, err := c.Find(r.Name, r.Node)
 		if err != nil {
+			return err
+		}
+		if err := c.CheckNotSwitching(cp); err != nil {
 			return err
 		}
 		out = volume.Outcome{Node: cp.Hostname, NodeID: cp.Node}

@@ -273,6 +273,14 @@ func (l toLeader) Claim(ctx context.Context, r *volumepb.ClaimRequest, _ ...grpc
 	})
 }
 
+func (l toLeader) Replace(ctx context.Context, r *volumepb.ReplaceRequest, _ ...grpc.CallOption) (replaced *volumepb.Replaced, err error) {
+	_, err = l.send(ctx, func(t *term) (_ *volumepb.Answer, err error) {
+		replaced, err = t.volumes.Replace(ctx, r)
+		return nil, err
+	})
+	return replaced, err
+}
+
 // toNode carries a manager's requests.
 type toNode struct {
 	w  *world
@@ -360,6 +368,25 @@ func (d disk) Stamp(stamp *volumepb.Stamp) (err error) {
 		}
 	})
 	return err
+}
+
+func (disk) CheckSwitch(*volumepb.Switch) error { return nil }
+
+func (d disk) Switch(order *volumepb.Switch) (aside string, _ error) {
+	d.w.locked(func() {
+		name := order.Stamp.Name
+		if former := d.disk[name]; former != nil {
+			aside = order.Aside
+			d.put(aside, 1, false).files = former.files
+		}
+		next := d.put(name, order.Stamp.Generation, false)
+		next.id = order.Stamp.Id
+		if spare := d.disk[order.Spare]; spare != nil {
+			next.files = spare.files
+			delete(d.disk, order.Spare)
+		}
+	})
+	return aside, nil
 }
 
 func (d disk) Remove(_ context.Context, name string) (err error) {
