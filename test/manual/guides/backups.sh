@@ -29,7 +29,7 @@ sql 'delete from orders'
 aside=$(skein volume ls -q --filter name=shop_pg.before)
 restored
 fill shop_pg.before-TIME "$aside"
-@run shop_db=1
+@run adopt --spare
 await '^0$' sql 'select count(*) from orders'
 skein backup restore shop_pg
 restored
