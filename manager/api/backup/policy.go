@@ -34,6 +34,7 @@ type Policy struct {
 	Keep     Keep
 	Freeze   time.Duration
 	Dump     []string // is run in place of a snapshot
+	Load     []string // reads what Dump has printed
 	// Verify is a schedule, or empty. Check is run in the restored service, which has CheckTimeout to pass.
 	Verify       string
 	Check        []string
@@ -60,6 +61,7 @@ func policyOf(labels map[string]string, volume string) Policy {
 		Keep:         Keep(setting.BackupKeep.GetFor(labels, volume)),
 		Freeze:       setting.BackupFreeze.GetFor(labels, volume),
 		Dump:         setting.BackupDump.GetFor(labels, volume),
+		Load:         setting.BackupLoad.GetFor(labels, volume),
 		Verify:       setting.BackupVerify.GetFor(labels, volume),
 		Check:        setting.BackupCheck.GetFor(labels, volume),
 		CheckTimeout: setting.BackupCheckTimeout.GetFor(labels, volume),
@@ -115,8 +117,10 @@ func (p Policy) check(labels map[string]string) (err error) {
 	switch {
 	case p.To == "":
 		return setting.Errorf(Label+"."+p.Volume, `it names no target: add "to" with one of skein backup target ls`)
-	case p.Dump != nil && p.Check != nil:
-		return setting.Errorf(Label+"."+p.Volume, `a dump is not started, so "check" would never run: take one of the two out`)
+	case p.Load != nil && p.Dump == nil:
+		return setting.Errorf(Label+"."+p.Volume, `"load" reads a dump, and none is made: add "dump", or take "load" out`)
+	case p.Dump != nil && p.Load == nil && p.Check != nil:
+		return setting.Errorf(Label+"."+p.Volume, `a dump is not started without "load", so "check" would never run: add "load", or take "check" out`)
 	}
 	if p.Schedule != Off {
 		_, err = setting.Times(labels, p.Volume, setting.BackupSchedule, setting.BackupZone)

@@ -93,6 +93,8 @@ type Restore struct {
 	Node string `json:",omitempty"`
 	// As is the name of a new volume. Without it a restore takes the volume's place, and keeps what was there aside.
 	As string `json:",omitempty"`
+	// Into is another volume that exists. The backup takes its place, and the volume that was backed up stays as it is.
+	Into string `json:",omitempty"`
 	// Check is run by a verification in place of the policy's.
 	Check []string `json:",omitempty"`
 	// Together also restores the volumes that were saved with a named one, and Only leaves them as they are. Without either, naming some of
@@ -113,4 +115,6 @@ type Outcome struct {
 	Subjects []string
 	Message  string
 	Failed   bool `json:",omitempty"`
+	// Undo has the commands that bring back the data which a restore has replaced.
+	Undo []string `json:",omitempty"`
 }

@@ -504,7 +504,8 @@ type RestoredVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Stack         string                 `protobuf:"bytes,2,opt,name=stack,proto3" json:"stack,omitempty"`
-	Snapshot      string                 `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"` // its name in the repository
+	Snapshot      string                 `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`           // its name in the repository
+	KeepAs        string                 `protobuf:"bytes,4,opt,name=keep_as,json=keepAs,proto3" json:"keep_as,omitempty"` // with a load command: the volume that is made of the scratch one; "": none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -560,12 +561,20 @@ func (x *RestoredVolume) GetSnapshot() string {
 	return ""
 }
 
+func (x *RestoredVolume) GetKeepAs() string {
+	if x != nil {
+		return x.KeepAs
+	}
+	return ""
+}
+
 type Rehearsal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Assignment    []byte                 `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"`     // skein.api.v1.Assignment, with spec_json
 	Dependencies  [][]byte               `protobuf:"bytes,2,rep,name=dependencies,proto3" json:"dependencies,omitempty"` // skein.api.v1.DependencyRecord
 	Check         []string               `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
 	Timeout       int64                  `protobuf:"varint,4,opt,name=timeout,proto3" json:"timeout,omitempty"` // nanoseconds
+	Load          []string               `protobuf:"bytes,5,rep,name=load,proto3" json:"load,omitempty"`        // reads a dump into the service, which starts on empty volumes; only for nodes of level LevelData
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -626,6 +635,13 @@ func (x *Rehearsal) GetTimeout() int64 {
 		return x.Timeout
 	}
 	return 0
+}
+
+func (x *Rehearsal) GetLoad() []string {
+	if x != nil {
+		return x.Load
+	}
+	return nil
 }
 
 type Restored struct {
@@ -874,18 +890,20 @@ const file_backups_proto_rawDesc = "" +
 	"repository\x18\x03 \x01(\v2\x1c.skein.backups.v1.RepositoryR\n" +
 	"repository\x129\n" +
 	"\trehearsal\x18\x04 \x01(\v2\x1b.skein.backups.v1.RehearsalR\trehearsal\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"V\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"o\n" +
 	"\x0eRestoredVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x1a\n" +
-	"\bsnapshot\x18\x03 \x01(\tR\bsnapshot\"\x7f\n" +
+	"\bsnapshot\x18\x03 \x01(\tR\bsnapshot\x12\x17\n" +
+	"\akeep_as\x18\x04 \x01(\tR\x06keepAs\"\x93\x01\n" +
 	"\tRehearsal\x12\x1e\n" +
 	"\n" +
 	"assignment\x18\x01 \x01(\fR\n" +
 	"assignment\x12\"\n" +
 	"\fdependencies\x18\x02 \x03(\fR\fdependencies\x12\x14\n" +
 	"\x05check\x18\x03 \x03(\tR\x05check\x12\x18\n" +
-	"\atimeout\x18\x04 \x01(\x03R\atimeout\"H\n" +
+	"\atimeout\x18\x04 \x01(\x03R\atimeout\x12\x12\n" +
+	"\x04load\x18\x05 \x03(\tR\x04load\"H\n" +
 	"\bRestored\x12\x14\n" +
 	"\x05aside\x18\x01 \x03(\tR\x05aside\x12\x14\n" +
 	"\x05proof\x18\x02 \x01(\tR\x05proof\x12\x10\n" +

@@ -45,7 +45,8 @@ type NodeBackupsClient interface {
 	// SaveDump sends what a command prints in the container of a task.
 	SaveDump(ctx context.Context, in *DumpRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
 	SaveImage(ctx context.Context, in *ImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
-	// Restore takes a piece with the request, and then an archive for each volume unless the request has a repository.
+	// Restore takes a piece with the request, and then an archive for each volume unless the request has a repository. If it has a
+	// load command, one dump follows instead.
 	Restore(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[Piece, Restored], error)
 	LoadImage(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[Piece, Done], error)
 	// The files of a directory that is a target. PutFile takes a piece with the file, and then its content.
@@ -221,7 +222,8 @@ type NodeBackupsServer interface {
 	// SaveDump sends what a command prints in the container of a task.
 	SaveDump(*DumpRequest, grpc.ServerStreamingServer[Piece]) error
 	SaveImage(*ImageRequest, grpc.ServerStreamingServer[Piece]) error
-	// Restore takes a piece with the request, and then an archive for each volume unless the request has a repository.
+	// Restore takes a piece with the request, and then an archive for each volume unless the request has a repository. If it has a
+	// load command, one dump follows instead.
 	Restore(grpc.ClientStreamingServer[Piece, Restored]) error
 	LoadImage(grpc.ClientStreamingServer[Piece, Done]) error
 	// The files of a directory that is a target. PutFile takes a piece with the file, and then its content.

@@ -214,6 +214,9 @@ var (
 	BackupDump = add(backups, "VOLUME.dump", command(), Setting{
 		Title: "dump command", NeedsGrant: true,
 		Help: "Its output is saved in place of a snapshot. It runs in the service's container."})
+	BackupLoad = add(backups, "VOLUME.load", command(), Setting{
+		Title: "load command", Level: 10, NeedsGrant: true,
+		Help: "Reads a dump from standard input, to restore or verify it. It runs in a copy of the service that has started on empty volumes."})
 	BackupVerify = add(backups, "VOLUME.verify", cronSchedule().orOff(off), Setting{
 		Title: "verification schedule", NeedsGrant: true,
 		Help: "When a backup is restored as a test."})

@@ -25,6 +25,7 @@ type Proof string
 const (
 	ProofOpened  Proof = "opened"  // a dump was read to its end
 	ProofStarted Proof = "started" // the service ran on it
+	ProofLoaded  Proof = "loaded"  // the service loaded a dump
 	ProofHealthy Proof = "healthy" // the service passed its health check
 	ProofChecked Proof = "checked" // a command of the user passed
 
@@ -33,7 +34,7 @@ const (
 
 // StrongerProof returns the one of two proofs that says more. Either may be empty.
 func StrongerProof(a, b Proof) Proof {
-	order := []Proof{ProofOpened, ProofStarted, ProofHealthy, ProofChecked, ProofHealthyAndChecked}
+	order := []Proof{ProofOpened, ProofStarted, ProofLoaded, ProofHealthy, ProofChecked, ProofHealthyAndChecked}
 	if a == "" || slices.Index(order, b) > slices.Index(order, a) {
 		return b
 	}
@@ -55,6 +56,8 @@ type Point struct {
 	State    State  `json:",omitempty"` // of a live copy
 	Revision uint64 `json:",omitempty"` // of the service; 0: not known
 	Verified Proof  `json:",omitempty"`
+	// Cluster is the ID of the cluster that made a backup, if that is another one.
+	Cluster string `json:",omitempty"`
 	// Loss is, for a standby copy, the most that a failover to it would lose now.
 	Loss time.Duration `json:",omitempty"`
 	// Risk says why that failover needs --force.
@@ -121,18 +124,20 @@ func (p Point) total(sizeOf func(Member) int64) int64 {
 	return total
 }
 
+// ExactTime is how the time of a backup is printed. It is the value of --at that selects the backup: a rounded one would select the one before.
+func ExactTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
 // String names a point for people.
 func (p Point) String() string {
-	at := p.Time.UTC().Format(time.RFC3339)
 	switch p.Kind {
 	case LivePoint:
 		return "the live copy on node " + p.Node
 	case SparePoint:
 		return fmt.Sprintf("the spare %s on node %s", p.Members[0].Name, p.Node)
 	case StandbyPoint:
-		return fmt.Sprintf("the standby copy of %s on node %s", at, p.Node)
+		return fmt.Sprintf("the standby copy of %s on node %s", p.Time.UTC().Format(time.RFC3339), p.Node)
 	}
-	return fmt.Sprintf("the %s of %s in %s", p.Kind, at, p.Target)
+	return fmt.Sprintf("the %s of %s in %s", p.Kind, ExactTime(p.Time), p.Target)
 }
 
 // Action is something that replaces or removes a recovery point.
@@ -157,6 +162,8 @@ type PlanRequest struct {
 type Plan struct {
 	Action  Action
 	Volumes []string
+	// Source is the volume whose backup is restored, if that is another one than is replaced.
+	Source string `json:",omitempty"`
 	// Point is what tasks would start on, or what would be removed. It is nil if there is none.
 	Point *Point `json:",omitempty"`
 	// Refusal says why the action is not carried out, and Skipped why it need not be.
