@@ -167,6 +167,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	e.work.Go(func() { _ = e.Attachments.Run(e.background, e.Networks.Readdress) })
 	e.work.Go(func() { e.volumes.DeleteLeft(e.background) })
 	e.work.Go(func() { e.backlog.run(e.background) })
+	go e.Volumes.WatchMounts(e.background) // Nobody waits for it, since a disk may hang.
 	go e.Leases.WatchDisks(e.background, e.volumes.DiskFailed)
 	e.resume()
 	for ev := range ch {

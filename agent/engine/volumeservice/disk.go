@@ -57,7 +57,8 @@ func (d *disk) List(rescan, measure bool) (list []*volumepb.Found) {
 	}
 	names := d.vs.cfg.Binds.Paths()
 	for name := range tasks {
-		if path.IsAbs(name) && !slices.Contains(names, name) { // of a task that an older version started
+		// An older version may have started the task. Shares are not reported, so a report need not wait for their servers.
+		if path.IsAbs(name) && !slices.Contains(names, name) && !d.vs.cfg.Binds.IsShare(name) {
 			names = append(names, name)
 		}
 	}
@@ -67,6 +68,9 @@ func (d *disk) List(rescan, measure bool) (list []*volumepb.Found) {
 	slices.Sort(names)
 	for _, name := range names {
 		f, err := d.look(name, measure)
+		if isOutOfReach(err) {
+			continue // Its tasks say so.
+		}
 		if err != nil {
 			d.vs.cfg.Logger.Warn("look at a volume", "volume", name, "err", err)
 		} else if f != nil && !f.Absent {
@@ -130,7 +134,7 @@ func (d *disk) lookAtVolume(name string) (*volumepb.Found, error) {
 }
 
 func (d *disk) lookAtBind(source string) (*volumepb.Found, error) {
-	b, err := d.vs.cfg.Binds.Look(source)
+	b, err := d.vs.reachBind(source)
 	if err != nil || b.State == binds.NoData {
 		return nil, err
 	}

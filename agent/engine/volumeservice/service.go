@@ -34,6 +34,7 @@ type Config struct {
 	Events     *eventbus.Bus
 	Lifecycle  Lifecycle
 	Node       func() spec.Node
+	Hostname   string
 	Logger     *slog.Logger
 	Store      *volumes.Store
 	Binds      *binds.Table

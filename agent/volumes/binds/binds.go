@@ -7,15 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"sync"
-
-	"golang.org/x/sys/unix"
 
 	"skein/agent/statefile"
 )
@@ -35,12 +31,14 @@ const (
 type Bind struct {
 	record
 	State State
+	// Unmounted says that it is Absent because its disk or share is not mounted. It must be neither used nor created.
+	Unmounted bool
 }
 
 type record struct {
 	ID         string
 	Generation uint64
-	// OwnDisk: it was on another file system than the root's. An empty directory on the root's is then the place where that is mounted.
+	// OwnDisk: it was last seen on another file system than the root's. An empty directory on the root's is then the place where that is mounted.
 	OwnDisk bool `json:",omitempty"`
 }
 
@@ -49,14 +47,21 @@ const format = 1
 type file struct {
 	Format int
 	Binds  map[string]record
+	// Shares are the paths that were last seen on a share. They have no identity, which older versions expect of all Binds.
+	Shares map[string]bool `json:",omitempty"`
 }
 
 // Table is the binds of one node. Its methods are safe for concurrent use.
 type Table struct {
-	file string
+	file    string
+	log     *slog.Logger
+	inspect func(path string) (sight, error)
 
-	mu    sync.Mutex
-	paths map[string]record
+	mu      sync.Mutex
+	paths   map[string]record
+	shares  map[string]bool
+	unsaved bool                     // the file lacks a change of medium
+	hung    map[string]chan struct{} // looks that have timed out; each is closed when its system call returns
 }
 
 // Open reads the table. Without its file the cluster misses the binds that it knows here, and asks a person.
@@ -69,7 +74,8 @@ func Open(path string, log *slog.Logger) *Table {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("read the list of binds", "path", path, "err", err)
 	}
-	t := &Table{file: path, paths: map[string]record{}}
+	t := &Table{file: path, log: log, inspect: inspect, paths: map[string]record{}, shares: map[string]bool{}, hung: map[string]chan struct{}{}}
+	maps.Copy(t.shares, f.Shares)
 	maps.Copy(t.paths, f.Binds)
 	return t
 }
@@ -81,63 +87,33 @@ func (t *Table) Paths() []string {
 	return slices.Sorted(maps.Keys(t.paths))
 }
 
-// shared are the file systems whose files are not one node's, or are the kernel's. FUSE stands for GlusterFS, S3 and the like.
-var shared = []uint32{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,
-	unix.V9FS_MAGIC, unix.AFS_SUPER_MAGIC, unix.AFS_FS_MAGIC, unix.OCFS2_SUPER_MAGIC, gfs2Magic, lustreMagic, gpfsMagic,
-	unix.PROC_SUPER_MAGIC, unix.SYSFS_MAGIC, unix.CGROUP_SUPER_MAGIC, unix.CGROUP2_SUPER_MAGIC}
-
-const (
-	gfs2Magic   = 0x01161970
-	lustreMagic = 0x0bd00bd0
-	gpfsMagic   = 0x47504653
-)
-
-// inspect returns what is at a path, and whether that is on another file system than the root's.
-func inspect(path string) (_ State, ownDisk bool, _ error) {
-	var st, root unix.Stat_t
-	var where unix.Statfs_t
-	err := errors.Join(unix.Stat(path, &st), unix.Statfs(path, &where), unix.Stat("/", &root))
-	switch kind := st.Mode & unix.S_IFMT; {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR):
-		return Absent, false, nil
-	case err != nil:
-		return Absent, false, err
-	case slices.Contains(shared, uint32(where.Type)), kind != unix.S_IFDIR && kind != unix.S_IFREG:
-		return NoData, false, nil
-	case kind == unix.S_IFREG:
-		return Filled, st.Dev != root.Dev, nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return Absent, false, err
-	}
-	defer dir.Close()
-	if _, err = dir.Readdirnames(1); errors.Is(err, io.EOF) {
-		return Empty, st.Dev != root.Dev, nil
-	}
-	return Filled, st.Dev != root.Dev, err
-}
-
-// Look returns what is at a path. Data that is seen for the first time gets an identity.
+// Look returns what is at a path, and notes which kind of file system that is on. Data that is seen for the first time gets an identity.
 func (t *Table) Look(path string) (Bind, error) {
-	state, ownDisk, err := inspect(path)
+	seen, err := t.inspectInTime(path)
 	if err != nil {
 		return Bind{}, fmt.Errorf("bind %s: %w", path, err)
 	}
-	if state == Absent || state == NoData {
-		return Bind{State: state}, nil
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r, known := t.paths[path]
-	switch {
-	case !known:
-		r = record{ID: rand.Text(), Generation: 1, OwnDisk: ownDisk}
-		err = t.set(path, &r)
-	case r.OwnDisk && !ownDisk && state == Empty:
+	if t.isUnmounted(path, seen) {
+		return Bind{State: Absent, Unmounted: true}, nil
+	}
+	if seen.state == Absent {
 		return Bind{State: Absent}, nil
 	}
-	return Bind{r, state}, err
+	// A full disk must not take the data out of use. The next look tries again.
+	if err := t.noteMedium(path, seen.medium); err != nil {
+		t.log.Warn("note the file system of a bind", "path", path, "err", err)
+	}
+	if seen.state == NoData {
+		return Bind{State: NoData}, nil
+	}
+	r, known := t.paths[path]
+	if !known {
+		r = record{ID: rand.Text(), Generation: 1, OwnDisk: seen.medium != rootDisk}
+		err = t.set(path, &r)
+	}
+	return Bind{record: r, State: seen.state}, err
 }
 
 // Stamp gives a bind another identity.
@@ -162,13 +138,22 @@ func (t *Table) set(path string, r *record) error {
 	} else {
 		next[path] = *r
 	}
-	b, err := json.Marshal(file{format, next})
-	if err == nil {
-		err = statefile.Write(t.file, b)
-	}
-	if err != nil {
+	if err := t.save(next); err != nil {
 		return fmt.Errorf("remember bind %s: %w", path, err)
 	}
-	t.paths = next
+	return nil
+}
+
+// save makes these the records, if they can be stored.
+func (t *Table) save(paths map[string]record) error {
+	b, err := json.Marshal(file{Format: format, Binds: paths, Shares: t.shares})
+	if err != nil {
+		return err
+	}
+	if err := statefile.Write(t.file, b); err != nil {
+		return err
+	}
+	t.paths = paths
+	t.unsaved = false
 	return nil
 }

@@ -48,7 +48,7 @@ func TestIdentityOutlivesTheDaemon(t *testing.T) {
 
 func TestMountPointIsNotTheData(t *testing.T) {
 	data := t.TempDir()
-	if _, ownDisk, err := inspect(data); err != nil || ownDisk {
+	if seen, err := inspect(data); err != nil || seen.medium != rootDisk {
 		skip.Lacking(t, "a TMPDIR on the root file system")
 	}
 	if err := unix.Mount("disk", data, "tmpfs", 0, ""); err != nil {

@@ -37,6 +37,7 @@ type Disk interface {
 	// not known. With measure it takes their sizes, which later calls repeat.
 	List(rescan, measure bool) []*volumepb.Found
 	// Find looks at one on the disk. It returns nil for what is no data of this node, such as a directory on a file server.
+	// Its error is a task.Waiting for a path that is out of reach for now.
 	Find(name string) (*volumepb.Found, error)
 	// Stamp stores an identity durably.
 	Stamp(*volumepb.Stamp) error
@@ -262,7 +263,7 @@ func (s *Syncer) InUse(ctx context.Context) ([]string, error) {
 // Refresh implements volumepb.NodeVolumesServer.
 func (s *Syncer) Refresh(ctx context.Context, r *volumepb.RefreshRequest) (*volumepb.Done, error) {
 	if r.Name != "" {
-		if _, err := s.disk.Find(r.Name); err != nil {
+		if err := s.lookFor(r); err != nil {
 			return nil, api.ToGRPC(err)
 		}
 	}
@@ -357,6 +358,9 @@ func (s *Syncer) claim(ctx context.Context, id string, names []string, start boo
 		return found, nil
 	}
 	found, err := look()
+	if errors.As(err, new(Unmounted)) {
+		s.Changed() // The cluster may still take the data for present.
+	}
 	if err != nil || len(found) == 0 { // such a task needs no leader
 		return nil, err
 	}

@@ -88,6 +88,9 @@ func (s *Server) lookFor(ctx context.Context, r volume.Request) (err error) {
 	}
 	name := cmp.Or(r.Spare, r.Name)
 	err = s.refresh(ctx, node, &volumepb.RefreshRequest{Name: name})
+	if isUnmounted(name, err) && r.Spare == "" {
+		return s.adoptMountPoint(ctx, r, node)
+	}
 	if err != nil && !errdefs.IsNotImplemented(err) { // The person's word must do for an older node.
 		return fmt.Errorf("look for volume %s: %w", name, err)
 	}
@@ -101,6 +104,10 @@ func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcom
 	})
 	if err == nil {
 		s.env.Log.Info("volume starts empty", "volume", r.Name, "node", out.Node, "spare", out.Kept, "author", api.AuthorFrom(ctx).String())
+		// The reset stands even if the node is away. Should it then lack a file system, its task names the command that is still needed.
+		if err := s.acceptRoot(ctx, r.Name, out.NodeID); err != nil {
+			s.env.Log.Warn("tell a node of a reset", "volume", r.Name, "err", err)
+		}
 		s.restamp(ctx, r.Name)
 	}
 	return out, err
