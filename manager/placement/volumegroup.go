@@ -62,6 +62,9 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 			home = h.byVolumes(members, nil, dataBinds)
 		}
 		if home == (groupHome{}) {
+			home = h.byVolumes(members, nil, h.holdingAnonymous)
+		}
+		if home == (groupHome{}) {
 			home.node = h.byTasks(members)
 		}
 		h.known[g] = home
@@ -89,7 +92,7 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service, volumesOf func(*
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		for _, cp := range h.catalog.Shared(name) {
+		for _, cp := range slices.DeleteFunc(h.catalog.Shared(name), h.catalog.IsUnwritten) {
 			if h.view.Node(cp.Node) == nil {
 				return groupHome{err: errors.New(h.catalog.Why(cp))}
 			}
@@ -116,6 +119,15 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service, volumesOf func(*
 	return home
 }
 
+func (h *groupHomes) holdingAnonymous(spec *swarm.ServiceSpec) []string {
+	return h.catalog.HoldingAnonymous(h.view.ServiceByName(spec.Name))
+}
+
+// isVacated reports whether the tasks of a node are replaced on other nodes.
+func isVacated(n *store.Node) bool {
+	return n.GetStatus().GetState() == string(swarm.NodeStateDown) || n.Availability == string(swarm.NodeAvailabilityDrain)
+}
+
 // dataBinds are the paths of the node that a service writes data to.
 func dataBinds(spec *swarm.ServiceSpec) (paths []string) {
 	for _, n := range volumes.Needs(spec, "", 1) {
@@ -130,6 +142,7 @@ func dataBinds(spec *swarm.ServiceSpec) (paths []string) {
 // Tasks that have ended count only where the constraints still allow: that is how a group of jobs moves.
 func (h *groupHomes) byTasks(members []*store.Service) (node string) {
 	var newest int64
+	mayLeave := len(members) > 0 && h.catalog.GroupMayLeave(members[0])
 	for _, svc := range members {
 		req, err := requirementsToStart(svc.Spec)
 		if err == nil {
@@ -139,6 +152,9 @@ func (h *groupHomes) byTasks(members []*store.Service) (node string) {
 		h.view.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
 			n := h.view.Node(t.NodeID())
 			if n == nil || t.Created() < newest || t.State() == api.TaskRejected {
+				return true
+			}
+			if mayLeave && isVacated(n) {
 				return true
 			}
 			if _, known := allowed[n.Id]; !known {

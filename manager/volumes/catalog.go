@@ -60,6 +60,14 @@ type Copy struct {
 	Other bool `json:",omitempty"`
 	Empty bool `json:",omitempty"`
 	Size  int64
+	// Unwritten is what its node last reported: see IsUnwritten. Once Written is set, no report sets Unwritten again.
+	Unwritten bool `json:",omitempty"`
+	Written   bool `json:",omitempty"`
+	// WrittenLate marks a spare that a task left as unwritten, and whose node then reported a write.
+	WrittenLate bool `json:",omitempty"`
+	// Target and LastUse are those of an anonymous volume, if they are known: where tasks mount it, and which did last.
+	Target  string `json:",omitempty"`
+	LastUse Use    `json:",omitzero"`
 	// PresumedSince is set while only its stamp makes a copy the newest: a recovered state has learned of it, and no task has started on it.
 	// It is the oldest generation that can dispute that.
 	PresumedSince uint64 `json:",omitempty"`
@@ -77,9 +85,9 @@ type Copy struct {
 	Users map[string][]uint64 `json:",omitempty"`
 }
 
-// counts reports whether the copy is data that tasks must find. An empty volume that no task has had is not.
+// counts reports whether the copy is data that tasks must find. An empty or unwritten volume that no task has had is not.
 func (c *Copy) counts() bool {
-	isUnused := c.State == volume.Ready && c.Empty && len(c.Users) == 0
+	isUnused := c.State == volume.Ready && (c.Empty || c.Unwritten) && len(c.Users) == 0
 	return c.State != volume.Spare && !isUnused
 }
 

@@ -51,7 +51,7 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 			continue // The node does not start a task whose volume has vanished.
 		}
 		cp := c.On(f.Name, r.NodeId)
-		c.recordStart(cp, f, svc, t.Slot)
+		c.recordStart(cp, f, svc, t)
 		answer.Stamps = appendStamp(answer.Stamps, cp, f)
 	}
 	return answer
@@ -66,19 +66,20 @@ func shouldRunOn(t *store.Task, node string) bool {
 }
 
 // recordStart records that a slot of a service starts on the data that its node has found.
-func (c *Catalog) recordStart(cp *Copy, found *volumepb.Found, svc *store.Service, slot uint64) {
+func (c *Catalog) recordStart(cp *Copy, found *volumepb.Found, svc *store.Service, t *store.Task) {
 	// The data is a spare, or stands where the copy of a service that runs anywhere is missing. The task's writes make it a volume of its
 	// own, so it gets a stamp that no other copy has.
 	if cp.State != volume.Ready {
 		cp.State = volume.Ready
 		cp.Other = false
 		cp.Unchecked = false
+		cp.WrittenLate = false
 		cp.Stamp = c.newStamp(cp.Name, cp.Node)
 		cp.Before = &Stamp{found.Id, found.Generation}
 	}
 	cp.Empty = false
 	c.noteStart(cp)
-	c.bind(cp, svc, slot)
+	c.bind(cp, svc, t)
 	c.put(cp)
 }
 
@@ -88,7 +89,7 @@ func (c *Catalog) stopIfMisplaced(svc *store.Service, t *store.Task, found []*vo
 	if t.Slot == 0 || roams(svc) {
 		return ""
 	}
-	for _, n := range Needs(svc.Revs[t.Revision], svc.Id, t.Slot) {
+	for _, n := range c.needsOf(svc, svc.Revs[t.Revision], t.Slot) {
 		claimed := slices.ContainsFunc(found, func(f *volumepb.Found) bool { return f.Name == n.Name })
 		here := c.On(n.Name, t.NodeID)
 		hasStartedHere := here != nil && slices.Contains(here.Users[svc.Name], t.Slot)
@@ -99,7 +100,7 @@ func (c *Catalog) stopIfMisplaced(svc *store.Service, t *store.Task, found []*vo
 		if wait != "" {
 			return wait
 		}
-		if len(o.copies) == 0 || slices.Contains(o.copies, here) {
+		if !o.holds || slices.Contains(o.copies, here) {
 			continue
 		}
 		// A slot that has no data yet may share that of another replica on this node.
@@ -117,7 +118,13 @@ func (c *Catalog) stopIfMisplaced(svc *store.Service, t *store.Task, found []*vo
 func (c *Catalog) whyUnusable(svc *store.Service, t *store.Task, found []*volumepb.Found) string {
 	for _, f := range found {
 		cp := c.On(f.Name, t.NodeID)
-		if cp == nil || cp.State == volume.Spare {
+		if cp == nil {
+			continue
+		}
+		if cp.State == volume.Spare {
+			if wait := c.whyNotOnSpare(svc, t.Slot, cp); wait != "" {
+				return wait
+			}
 			continue
 		}
 		if wait := c.heldBack(cp); wait != "" {

@@ -226,6 +226,9 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 	next.Unchecked = true
 	next.Other = false
 	next.Empty = false
+	next.Unwritten = false
+	next.Written = false
+	next.WrittenLate = false
 	// This is a decision, so nothing about the copy is open any more.
 	next.PresumedSince = 0
 	next.Switch = nil

@@ -28,8 +28,8 @@ func (c *Catalog) List() []volume.Volume {
 		v := of(cp.Name)
 		v.Kind, v.Stack = cp.Kind, cmp.Or(v.Stack, cp.Stack)
 		v.Copies = append(v.Copies, volume.Copy{Node: cp.Hostname, NodeID: cp.Node, ID: cp.Stamp.ID, Generation: cp.Stamp.Generation, State: c.State(cp),
-			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp)),
-			Bound: slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return !isGlobal(svc.Spec) && !roams(svc) })})
+			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp)), Unwritten: c.IsUnwritten(cp), WrittenLate: cp.WrittenLate,
+			Bound: slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return c.holdsDuringReboot(svc, cp) })})
 	}
 	for _, w := range c.Waiting() {
 		v := of(w.Volume)
@@ -46,8 +46,12 @@ func (c *Catalog) List() []volume.Volume {
 
 // Split returns the host names of the nodes on which services have different copies of a volume without having asked for that; nil if they do not.
 func (c *Catalog) Split(name string) (nodes []string) {
+	shared := c.Shared(name)
+	if !slices.ContainsFunc(shared, func(cp *Copy) bool { return !c.IsUnwritten(cp) }) {
+		return nil // They all have the same files.
+	}
 	written := false
-	for _, cp := range c.Shared(name) {
+	for _, cp := range shared {
 		users := c.Users(cp)
 		if len(users) == 0 || c.tx.Node(cp.Node) == nil {
 			continue
@@ -76,7 +80,7 @@ func (w Wait) String() string { return "service " + w.Service.Name + " waits: " 
 // Waiting returns one Wait for each service and volume.
 func (c *Catalog) Waiting() (waits []Wait) {
 	for _, svc := range c.tx.Services() {
-		if len(Needs(svc.Spec, svc.Id, 1))+len(c.Unnamed(svc.Spec)) == 0 {
+		if len(c.needsOf(svc, svc.Spec, 1))+len(c.Unnamed(svc.Spec)) == 0 {
 			continue
 		}
 		for _, t := range c.tx.TasksByService(svc.Id) {
@@ -108,11 +112,16 @@ func (c *Catalog) waitOf(svc *store.Service, t *store.Task) Wait {
 	}
 	for _, n := range c.needsOf(svc, svc.Revs[t.Revision], t.Slot) {
 		cp := c.On(n.Name, t.NodeID)
+		if cp != nil && cp.State == volume.Spare && t.State < api.TaskRunning {
+			if why := c.whyNotOnSpare(svc, t.Slot, cp); why != "" {
+				return Wait{svc, n.Name, why}
+			}
+		}
 		if cp == nil || !cp.counts() {
 			continue
 		}
 		switch state := c.State(cp); {
-		case state == volume.Conflict, state == volume.Missing && t.State < api.TaskRunning, state == volume.Away && c.Stays(svc, t):
+		case state == volume.Conflict, state == volume.Missing && t.State < api.TaskRunning, state == volume.Away && c.holds(svc, cp) && c.Stays(svc, t):
 			return Wait{svc, n.Name, c.Why(cp)}
 		}
 	}
@@ -124,7 +133,7 @@ const maxNamed = 20
 
 // Stranded names the data that would be out of reach without a node, with sizes and users; "" if there is none.
 func (c *Catalog) Stranded(node string) string {
-	list := slices.DeleteFunc(c.OfNode(node), func(cp *Copy) bool { return !cp.counts() || cp.State == volume.New }) // a missing one may be on a disk that is not mounted
+	list := slices.DeleteFunc(c.OfNode(node), func(cp *Copy) bool { return !cp.counts() || cp.State == volume.New || c.IsUnwritten(cp) }) // a missing one may be on a disk that is not mounted
 	var parts []string
 	for _, cp := range list[:min(len(list), maxNamed)] {
 		var facts []string

@@ -51,10 +51,17 @@ func Needs(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []Need
 	return needs
 }
 
-// needsOf adds the unnamed volumes that the slot has had.
+// needsOf adds the anonymous volumes that the slot has had, or that were restored for it.
 func (c *Catalog) needsOf(svc *store.Service, spec *swarm.ServiceSpec, slot uint64) []Need {
 	needs := Needs(spec, svc.Id, slot)
-	for _, cp := range c.unnamed(spec, volume.UnnamedPrefix(svc.Name, slot)) {
+	if !KeepsUnnamed(spec) {
+		return needs
+	}
+	for _, cp := range c.loadAll(copies.Names(c.tx, volume.UnnamedPrefix(svc.Name, slot))) {
+		isOfSlot := cp.Kind == volume.Unnamed && (len(cp.Users[svc.Name]) > 0 || volume.IsUnnamedName(cp.Name))
+		if !isOfSlot || !cp.counts() || isCovered(spec, cp.Name) {
+			continue
+		}
 		if !slices.ContainsFunc(needs, func(n Need) bool { return n.Name == cp.Name }) {
 			needs = append(needs, Need{Name: cp.Name, Kind: volume.Unnamed, Writes: true})
 		}
@@ -68,13 +75,11 @@ func KeepsUnnamed(spec *swarm.ServiceSpec) bool {
 }
 
 // Unnamed returns the unnamed volumes that the slots of a service keep.
-func (c *Catalog) Unnamed(spec *swarm.ServiceSpec) []*Copy { return c.unnamed(spec, spec.Name+".") }
-
-func (c *Catalog) unnamed(spec *swarm.ServiceSpec, prefix string) []*Copy {
+func (c *Catalog) Unnamed(spec *swarm.ServiceSpec) []*Copy {
 	if !KeepsUnnamed(spec) {
 		return nil
 	}
-	return slices.DeleteFunc(c.loadAll(copies.Names(c.tx, prefix)), func(cp *Copy) bool {
+	return slices.DeleteFunc(c.loadAll(copies.Names(c.tx, spec.Name+".")), func(cp *Copy) bool {
 		return cp.Kind != volume.Unnamed || !cp.counts() || len(cp.Users[spec.Name]) == 0
 	})
 }
@@ -92,7 +97,7 @@ func (c *Catalog) Users(cp *Copy) (users []*store.Service) {
 // mounts reports whether the slots of a service that have had a copy still mount its volume.
 func (c *Catalog) mounts(svc *store.Service, cp *Copy) bool {
 	if cp.Kind == volume.Unnamed {
-		return KeepsUnnamed(svc.Spec)
+		return KeepsUnnamed(svc.Spec) && !isCovered(svc.Spec, cp.Name)
 	}
 	return slices.ContainsFunc(cp.Users[svc.Name], func(slot uint64) bool {
 		return slices.ContainsFunc(Needs(svc.Spec, svc.Id, slot), func(n Need) bool { return n.Name == cp.Name || isPerNode(n.source) })
@@ -116,7 +121,11 @@ func (c *Catalog) tasksOn(cp *Copy) (tasks []*store.Task) {
 }
 
 // bind notes that a slot starts on a copy, and on no other of its volume. Of a job only the first slot counts: it may have millions.
-func (c *Catalog) bind(cp *Copy, svc *store.Service, slot uint64) {
+func (c *Catalog) bind(cp *Copy, svc *store.Service, t *store.Task) {
+	slot := t.Slot
+	if cp.Kind == volume.Unnamed {
+		cp.noteUse(Use{Created: t.Created, Revision: t.Revision})
+	}
 	if svc.Job() && slot > 1 {
 		if len(cp.Users[svc.Name]) == 0 {
 			c.addUser(cp, svc.Name, slot)
@@ -143,10 +152,7 @@ func (c *Catalog) bind(cp *Copy, svc *store.Service, slot uint64) {
 			delete(other.Users, svc.Name)
 		}
 		c.put(other)
-		// No other slot can use an anonymous volume, so the former copy is a spare from now on.
-		if cp.Kind == volume.Unnamed {
-			c.retire(other)
-		}
+		c.leave(other, cp, svc)
 	}
 }
 

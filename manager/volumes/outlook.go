@@ -178,7 +178,7 @@ func (p *prospect) note(name string, severalNodes bool) (_ string, always bool) 
 func (c *Catalog) Drained(n *store.Node) (list []volume.Planned) {
 	for _, cp := range c.OfNode(n.Id) {
 		users := c.Users(cp)
-		if !cp.counts() || len(users) == 0 {
+		if !cp.counts() || len(users) == 0 || c.IsUnwritten(cp) {
 			continue
 		}
 		who := strings.Join(names(users), ", ")
@@ -186,7 +186,7 @@ func (c *Catalog) Drained(n *store.Node) (list []volume.Planned) {
 		switch {
 		case !slices.ContainsFunc(users, func(svc *store.Service) bool { return !isGlobal(svc.Spec) }):
 			note = who + " stops here"
-		case cp.Kind == volume.Unnamed || !slices.ContainsFunc(users, func(svc *store.Service) bool { return !roams(svc) }):
+		case !slices.ContainsFunc(users, func(svc *store.Service) bool { return c.holds(svc, cp) }):
 			note = who + " starts on another node without it"
 		}
 		list = append(list, volume.Planned{Name: cp.Name, Kind: cp.Kind, Effect: volume.Stranded, Nodes: []string{cmp.Or(n.Hostname, n.Id)}, Note: note})

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
@@ -46,24 +48,24 @@ type option struct {
 	name   string
 	copies []*Copy
 	own    bool // the slot has started on it before, or shares it with its group
+	holds  bool // the task waits for them; otherwise it only prefers them
 }
 
 func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
-	var options []option
+	var options, preferred []option
 	for _, n := range needs {
-		if n.Kind == volume.Unnamed {
-			continue
-		}
 		o, wait := c.choose(svc, t, n)
 		if wait != "" {
 			return Place{Volume: n.Name, Wait: wait}
 		}
-		if len(o.copies) > 0 {
+		if o.holds {
 			options = append(options, o)
+		} else {
+			preferred = append(preferred, o)
 		}
 	}
-	if len(options) == 0 {
-		options = c.unnamedWithinReach(svc, t, needs)
+	if len(options) == 0 && !grouped(svc) { // A member goes where its group is.
+		options = c.withinReach(svc.Revs[t.Revision], preferred)
 	}
 	if len(options) == 0 {
 		return Place{}
@@ -119,13 +121,17 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	all := c.Data(n.Name)
 	o.name = n.Name
 	if i := slices.IndexFunc(all, func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], t.Slot) }); i >= 0 {
-		return option{name: n.Name, copies: all[i : i+1], own: true}, ""
+		own := option{name: n.Name, copies: all[i : i+1], own: true, holds: c.holds(svc, all[i])}
+		if own.holds || !grouped(svc) {
+			return own, ""
+		}
 	}
 	switch {
 	case len(all) == 0 && !isPerNode(n.source):
 		return o, c.whyMayExist(n.Name)
 	case grouped(svc):
-		o.copies = c.Shared(n.Name)
+		o.copies = c.holding(svc, c.Shared(n.Name))
+		o.holds = len(o.copies) > 0
 		o.own = true
 		if len(o.copies) > 1 {
 			return o, c.apart(o.copies[0], o.copies[1], true)
@@ -134,7 +140,12 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	case svc.Job() && t.Slot > 1:
 		return o, ""
 	}
-	o.copies = c.freeCopies(svc, t, all)
+	o.copies = c.freeCopies(svc, t, c.holding(svc, all))
+	o.holds = len(o.copies) > 0
+	if !o.holds {
+		o.copies = c.freeCopies(svc, t, all)
+		return o, ""
+	}
 	// A sole writer that started on the wrong one of several copies would continue outdated data, so a person chooses.
 	isAmbiguous := len(o.copies) > 1 && len(c.inUse(o.copies)) == 0
 	if isAmbiguous && n.Writes && isSingle(svc.Spec) {
@@ -195,18 +206,15 @@ func (c *Catalog) freeCopies(svc *store.Service, t *store.Task, all []*Copy) []*
 	return slices.DeleteFunc(allowed, func(cp *Copy) bool { return c.likelihoodFor(cp, t.Slot) < best })
 }
 
-// unnamedWithinReach keeps a slot with its unnamed volumes as long as their node takes its tasks. Many images declare one that holds nothing
-// of worth, so they are no reason to wait for a node.
-func (c *Catalog) unnamedWithinReach(svc *store.Service, t *store.Task, needs []Need) (options []option) {
-	for _, n := range needs {
-		if n.Kind != volume.Unnamed || grouped(svc) {
-			continue
-		}
-		for _, cp := range c.Data(n.Name) {
+// withinReach narrows the copies that a task prefers to those of one node that takes it.
+func (c *Catalog) withinReach(spec *swarm.ServiceSpec, preferred []option) (options []option) {
+	for _, o := range preferred {
+		for _, cp := range o.copies {
 			node := c.tx.Node(cp.Node)
 			isWithOthers := options == nil || options[0].copies[0].Node == cp.Node
-			if isWithOthers && takesTasks(node) && c.fits(svc.Revs[t.Revision], node) {
-				options = append(options, option{name: n.Name, copies: []*Copy{cp}, own: true})
+			if isWithOthers && takesTasks(node) && c.fits(spec, node) {
+				o.copies = []*Copy{cp}
+				options = append(options, o)
 				break
 			}
 		}
@@ -266,12 +274,12 @@ func (c *Catalog) Stays(svc *store.Service, t *store.Task) bool {
 	if t.Slot == 0 || roams(svc) {
 		return false
 	}
-	if grouped(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 {
+	if grouped(svc) && !c.GroupMayLeave(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 {
 		return true
 	}
-	return slices.ContainsFunc(Needs(svc.Revs[t.Revision], svc.Id, t.Slot), func(n Need) bool {
+	return slices.ContainsFunc(c.needsOf(svc, svc.Revs[t.Revision], t.Slot), func(n Need) bool {
 		cp := c.On(n.Name, t.NodeID)
-		return cp != nil && slices.Contains(cp.Users[svc.Name], t.Slot)
+		return cp != nil && slices.Contains(cp.Users[svc.Name], t.Slot) && c.holds(svc, cp)
 	})
 }
 

@@ -107,7 +107,7 @@ func (c *Catalog) bindRunning(cp *Copy, tasks []string) {
 			continue
 		}
 		if svc := c.tx.Service(t.ServiceID); svc != nil {
-			c.bind(cp, svc, t.Slot)
+			c.bind(cp, svc, t)
 			cp.PresumedSince = 0
 			cp.Unstarted = false
 			c.put(cp)
@@ -165,6 +165,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	cp.Kind = volume.Kind(f.Kind)
 	cp.Stack = cmp.Or(f.Stack, cp.Stack)
 	cp.Empty = f.Empty && len(cp.Users) == 0
+	cp.observeWrites(f)
 	if f.Size >= 0 {
 		cp.Size = f.Size
 	}
@@ -306,6 +307,8 @@ func (c *Catalog) succeed(next, old *Copy) {
 		}
 	}
 	next.Stack = cmp.Or(next.Stack, old.Stack)
+	next.noteUse(old.LastUse)
+	next.Target = cmp.Or(next.Target, old.Target)
 	// The data keeps its identity. A reset that came after the successor's generation did not empty that one.
 	if next.Stamp.ID == old.Stamp.ID && old.Origin <= next.Stamp.Generation {
 		next.Origin = max(next.Origin, old.Origin)

@@ -42,8 +42,10 @@ func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
 			return n.source
 		}
 	}
-	if own := c.Unnamed(spec); len(own) > 0 {
-		return own[0].Name
+	for _, cp := range c.Unnamed(spec) {
+		if !c.IsUnwritten(cp) && !isCache(spec, cp) {
+			return cp.Name
+		}
 	}
 	for _, m := range volume.ClusterMounts(spec.TaskTemplate.ContainerSpec) {
 		if alone || strings.HasPrefix(m.Source, volume.GroupPrefix) || strings.Contains(m.Source, ".Task.Slot") {

@@ -85,6 +85,10 @@ type Copy struct {
 	Empty      bool     `json:",omitempty"` // it has no files, and no task has had it
 	Users      []string `json:",omitempty"` // services that exist and start tasks on it
 	Bound      bool     `json:",omitempty"` // one of them runs nowhere without it
+	// Unwritten: it has only what its node copied there from an image or a project, so no task waits for it.
+	Unwritten bool `json:",omitempty"`
+	// WrittenLate: it is a spare with writes that its node reported after the task had moved on.
+	WrittenLate bool `json:",omitempty"`
 }
 
 // Request names a volume, and nodes by id or host name.

@@ -129,7 +129,7 @@ func (p *planner) run(ctx context.Context) error {
 	}
 	parts := []func(context.Context) error{
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
-		p.planBinds, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
+		p.planBinds, p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planVolumes,
 		p.warnOfSockets, p.warnOfOpenRoutes, p.describeExposure,
 	}

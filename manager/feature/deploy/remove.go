@@ -15,6 +15,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/versions"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
@@ -115,7 +116,7 @@ type removalStep struct {
 // steps begins with one for all services. Each other object has its own, so that one which others use keeps no other from going.
 func (r Removal) steps(tx store.ReadTx) []removalStep {
 	unchanged := ExpectNone(tx, r.Stack)
-	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), []*api.Change{unchanged})}}
+	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), volumes.ForgetDeploy(tx, r.Stack), []*api.Change{unchanged})}}
 	for _, o := range r.Objects(tx) {
 		if o.Kind != kindService {
 			steps = append(steps, removalStep{changes: []*api.Change{unchanged}})

@@ -1,0 +1,186 @@
+package volumes
+
+import (
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// The rule: a task waits for what it has written, and for its named volumes. It waits for nothing else.
+
+// holds reports whether the task of a service runs only on the node of a copy, and so waits for that node.
+func (c *Catalog) holds(svc *store.Service, cp *Copy) bool {
+	if !c.holdsDuringReboot(svc, cp) {
+		return false
+	}
+	// An upgrade alone must not end the failover of a running service, but a node that reboots is about to return.
+	isRebooting := c.tx.Node(cp.Node).GetLabels()[route.LabelRebooting] != ""
+	return cp.Kind != volume.Unnamed || isRebooting || c.deployOf(svc) != nil
+}
+
+// holdsDuringReboot is holds without its exception for stacks that were last deployed under an older version.
+func (c *Catalog) holdsDuringReboot(svc *store.Service, cp *Copy) bool {
+	switch {
+	case roams(svc), isGlobal(svc.Spec), c.IsUnwritten(cp):
+		return false
+	case cp.Kind == volume.Unnamed:
+		return isSingle(svc.Spec) && !isCache(svc.Spec, cp) && !c.isAbandoned(svc, cp)
+	}
+	return true
+}
+
+// holding returns those of some copies that hold the task of a service.
+func (c *Catalog) holding(svc *store.Service, list []*Copy) []*Copy {
+	return slices.DeleteFunc(slices.Clone(list), func(cp *Copy) bool { return !c.holds(svc, cp) })
+}
+
+// deployedStacks has a document for each stack whose file was deployed at api.LevelData. A label would make an unchanged file a change.
+const deployedStacks store.Collection[struct{}] = "volume-stacks"
+
+// RecordDeploy returns the change from which on the anonymous volumes of a stack hold its tasks.
+func RecordDeploy(stack string) *api.Change { return deployedStacks.Put(stack, struct{}{}) }
+
+// ForgetDeploy returns the changes that undo RecordDeploy for a stack that is removed.
+func ForgetDeploy(tx store.ReadTx, stack string) []*api.Change {
+	if tx.Document(deployedStacks.ID(stack)) == nil {
+		return nil
+	}
+	return []*api.Change{deployedStacks.Delete(stack)}
+}
+
+// deployOf returns the document of RecordDeploy for the stack of a service, nil if there is none.
+func (c *Catalog) deployOf(svc *store.Service) *api.Document {
+	return c.tx.Document(deployedStacks.ID(svc.Spec.Labels[api.StackLabel]))
+}
+
+// The anonymous volumes of these images, and those at or below these paths, are caches.
+var (
+	cacheImages = []string{"redis", "valkey"}
+	cachePaths  = []string{"/tmp", "/run", "/var/tmp", "/var/cache", "/var/log"}
+)
+
+// isCache reports whether an anonymous volume of a service is a cache.
+func isCache(spec *swarm.ServiceSpec, cp *Copy) bool {
+	image, _, _ := strings.Cut(containerOf(spec).Image, "@")
+	repository, _, _ := strings.Cut(path.Base(image), ":")
+	if slices.Contains(cacheImages, repository) {
+		return true
+	}
+	target := cp.target()
+	return slices.ContainsFunc(cachePaths, func(dir string) bool { return project.Within(target, dir) })
+}
+
+// target returns the path at which tasks mount an anonymous volume, "" if that is not known.
+func (c *Copy) target() string {
+	if c.Target != "" {
+		return c.Target
+	}
+	// A restored volume has only its name, which spells a plain path and ends in a hash that proves the reading.
+	words := strings.Split(strings.TrimPrefix(path.Ext(c.Name), "."), "-")
+	if spelled := "/" + path.Join(words[:len(words)-1]...); volume.IsUnnamedAt(c.Name, spelled) {
+		return spelled
+	}
+	return ""
+}
+
+// containerOf returns an empty container for a spec that has none, or is nil.
+func containerOf(spec *swarm.ServiceSpec) *swarm.ContainerSpec {
+	if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
+		return &swarm.ContainerSpec{}
+	}
+	return spec.TaskTemplate.ContainerSpec
+}
+
+// isCovered reports whether a spec mounts something else in the place of an anonymous volume.
+func isCovered(spec *swarm.ServiceSpec, anonymous string) bool {
+	return slices.ContainsFunc(containerOf(spec).Mounts, func(m mount.Mount) bool {
+		return !isAnonymous(m) && volume.IsUnnamedAt(anonymous, m.Target)
+	})
+}
+
+// isAnonymous reports whether a mount asks for an anonymous volume that its slot can keep.
+func isAnonymous(m mount.Mount) bool { return m.Source == "" && !m.ReadOnly && volume.IsLocal(m) }
+
+// Use describes the newest task that has started on an anonymous volume.
+type Use struct {
+	Created  int64
+	Revision uint64
+}
+
+func (c *Copy) noteUse(u Use) {
+	if u.Created > c.LastUse.Created {
+		c.LastUse = u
+	}
+}
+
+// isAbandoned reports whether the present version of a service no longer mounts an anonymous volume. Managers do not know what an image
+// declares, so the proof is a task of that version which has run without claiming the volume.
+func (c *Catalog) isAbandoned(svc *store.Service, cp *Copy) bool {
+	if isCovered(svc.Spec, cp.Name) {
+		return true
+	}
+	deploy := c.deployOf(svc)
+	if deploy == nil {
+		return false
+	}
+	// Before that deploy, a leader of an older version may have answered a claim without noting the use.
+	since := max(cp.LastUse.Created, deploy.GetMeta().GetCreated())
+	present := containerOf(svc.Spec)
+	for _, slot := range cp.Users[svc.Name] {
+		for _, t := range c.tx.TasksBySlot(svc.Id, slot, "") {
+			ranWithout := t.Started != 0 && t.Created > since && t.Revision != cp.LastUse.Revision
+			its := containerOf(svc.Revs[t.Revision])
+			if ranWithout && its.Image == present.Image && reflect.DeepEqual(its.Mounts, present.Mounts) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// HoldingAnonymous returns the names of the anonymous volumes that hold the task of a service.
+func (c *Catalog) HoldingAnonymous(svc *store.Service) (names []string) {
+	for _, cp := range c.holding(svc, c.Unnamed(svc.Spec)) {
+		names = append(names, cp.Name)
+	}
+	return names
+}
+
+// GroupMayLeave reports whether the volume group of a service shares only folders that nobody has written to, and nothing holds a member.
+// Any other group stays on its node, because a job may have left data there of which there is no record.
+func (c *Catalog) GroupMayLeave(svc *store.Service) bool {
+	hasFolder := false
+	for _, member := range c.stackOf(svc) {
+		if member.Spec.Labels[store.LabelVolumeGroup] != svc.Spec.Labels[store.LabelVolumeGroup] {
+			continue
+		}
+		if len(c.HoldingAnonymous(member)) > 0 {
+			return false
+		}
+		for _, n := range Needs(member.Spec, member.Id, 1) {
+			shared := c.Shared(n.Name)
+			if len(shared) == 0 || len(c.holding(member, shared)) > 0 {
+				return false
+			}
+			hasFolder = true
+		}
+	}
+	return hasFolder
+}
+
+// stackOf returns the services of a service's stack, itself included.
+func (c *Catalog) stackOf(svc *store.Service) []*store.Service {
+	return slices.DeleteFunc(slices.Clone(c.tx.Services()), func(other *store.Service) bool {
+		return other.Spec.Labels[api.StackLabel] != svc.Spec.Labels[api.StackLabel]
+	})
+}
