@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skein/manager/api/volume"
 )
 
 func TestPutAsideThriceInASecond(t *testing.T) {
@@ -13,7 +15,7 @@ func TestPutAsideThriceInASecond(t *testing.T) {
 			if _, _, err := s.Create(Volume{Name: name}); err != nil {
 				t.Fatal(err)
 			}
-			if err := s.Rename(name, Volume{Name: s.AsideName(name, now)}); err != nil {
+			if err := s.Rename(name, Volume{Name: volume.FreeName(volume.AsideName, name, now, s.Has)}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -142,7 +142,7 @@ func (s *Store) DeleteLeft(ctx context.Context) {
 			return
 		}
 		path := filepath.Join(s.dir, name)
-		if err := deleteTree(path); err != nil {
+		if err := deleteMarked(path); err != nil {
 			s.log.Error("delete the rest of a removed volume", "path", path, "err", err)
 			continue
 		}

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/manager/api"
-	"skein/manager/api/volume"
 	"skein/runtime/atomicfile"
 )
 
@@ -123,11 +122,6 @@ func (s *Store) PromoteSpare(spare string, v Volume) error {
 	delete(s.m, spare)
 	s.m[v.Name] = v
 	return nil
-}
-
-// AsideName returns the name under which a volume that is replaced is kept. Further ones of the same second are numbered.
-func (s *Store) AsideName(name string, now time.Time) string {
-	return volume.FreeName(volume.AsideName, name, now, s.Has)
 }
 
 // Has reports whether there is a volume of a name.

@@ -123,6 +123,8 @@ func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node) err
 		return errkind.Conflict("%s", c.whySwitching(here))
 	case len(c.Users(here)) > 0 && !slices.Contains(old, here):
 		return errkind.Conflict("another replica has its own volume %s on node %s: name another node", name, to.Hostname)
+	case isForeignFolder(here, old):
+		return foreignFolderError(here)
 	}
 	return nil
 }
@@ -181,6 +183,9 @@ func (c *Catalog) followSwitch(cp *Copy, listed map[string]*volumepb.Found, prob
 	found := listed[cp.Name]
 	isDone := found != nil && cp.Stamp == Stamp{found.Id, found.Generation}
 	spareIsGone := s.Spare != "" && listed[s.Spare] == nil
+	if s.Spare != "" && !spareIsGone && found.GetEmpty() {
+		isDone = false // The node died before it renamed a folder, and a container has made the path anew.
+	}
 	// After the backup that a recovered state is from, a person may have called the switch off, and the app have written on.
 	isOutdated := s.ClusterGeneration != c.tx.Cluster().GetGeneration()
 	if !isDone && !spareIsGone && !isOutdated {
@@ -208,6 +213,7 @@ func (c *Catalog) finishSwitch(cp *Copy, s *Switch) {
 		c.drop(spare)
 	}
 	c.inherit(cp, s.Identity)
+	c.restartReaders(cp)
 	if aside := c.On(s.Aside, cp.Node); aside != nil {
 		c.inherit(aside, s.FormerIdentity)
 	}

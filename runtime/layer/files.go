@@ -10,8 +10,9 @@ import (
 )
 
 // PackFiles is Pack for a directory that is no layer, such as a volume: its files may have the names of whiteouts. Options.Files reads it.
-func PackFiles(ctx context.Context, w io.Writer, dir string, skip func(name string) bool) error {
-	return pack(w, dir, &packer{ctx: ctx, skip: skip, files: true})
+// The archive has the directory itself, under the name top.
+func PackFiles(ctx context.Context, w io.Writer, dir, top string) error {
+	return pack(w, dir, &packer{ctx: ctx, top: top, files: true})
 }
 
 // isMarker reports whether an entry is one that Pack writes for a whiteout or an opaque directory, as a volume with an overlay's layers has

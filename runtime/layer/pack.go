@@ -32,7 +32,12 @@ func pack(w io.Writer, upper string, p *packer) error {
 	}
 	defer root.Close()
 	p.tw, p.links = tar.NewWriter(w), map[inode]string{}
-	if err := p.directory(root, "", 0); err != nil {
+	if p.files {
+		err = p.opened(root, p.top, 0)
+	} else {
+		err = p.directory(root, "", 0)
+	}
+	if err != nil {
 		return err
 	}
 	return p.tw.Close()
@@ -47,6 +52,7 @@ type packer struct {
 	skip  func(string) bool
 	links map[inode]string // first name of files that have several
 	files bool             // see PackFiles
+	top   string           // see PackFiles
 }
 
 func (p *packer) directory(dir *os.File, name string, depth int) error {

@@ -177,6 +177,13 @@ func (c *Entry) Mounts(volume string) bool {
 	return (c.mounting || c.rec.State.Active()) && slices.ContainsFunc(c.rec.Volumes, func(v record.Volume) bool { return v.Name == volume })
 }
 
+// HasMounts is Mounts for whatever the container mounts.
+func (c *Entry) HasMounts() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mounting || c.rec.State.Active()
+}
+
 // SetMounting marks a start that has filled its volumes but is not recorded as running yet.
 func (c *Entry) SetMounting(on bool) {
 	c.mu.Lock()

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -39,28 +37,24 @@ func (vs *Service) SavePaused(ctx context.Context, name string, limit time.Durat
 
 // save has around call the function that reads the files. The archive gets its end only if around succeeds.
 func (vs *Service) save(name string, w io.Writer, around func(pack func(context.Context) error) error) error {
-	v, err := vs.cfg.Store.Get(name)
+	_, dir, err := vs.storageOf(name).locate(name)
 	if err != nil {
-		return errkind.NotFound("get %s: no such volume", name)
-	}
-	if err := ownData(v); err != nil {
 		return err
 	}
-	if err := writeArchive(w, filepath.Dir(vs.cfg.Store.Path(name)), around); err != nil {
+	if err := writeArchive(w, dir, around); err != nil {
 		return fmt.Errorf("back up volume %s: %w", name, err)
 	}
 	return nil
 }
 
-// writeArchive packs the directory volumeData in dir.
+// writeArchive packs dir under the name volumeData.
 func writeArchive(w io.Writer, dir string, around func(pack func(context.Context) error) error) error {
 	z, err := zstd.NewWriter(w)
 	if err != nil {
 		return err
 	}
-	others := func(path string) bool { return path != volumeData && !strings.HasPrefix(path, volumeData+"/") }
 	err = around(func(ctx context.Context) error {
-		return layer.PackFiles(ctx, z, dir, others)
+		return layer.PackFiles(ctx, z, dir, volumeData)
 	})
 	if err != nil {
 		z.Reset(nil) // waits for a write that is under way: w is not ours after the return

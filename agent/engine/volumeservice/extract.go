@@ -40,7 +40,7 @@ const (
 // Input that is empty, cut short or no such archive is an error of the kind "invalid". After an error the caller removes what is in dir.
 // It stops with reason.DiskFull before it takes the node's reserve, or the space that running programs need.
 func (vs *Service) Extract(ctx context.Context, dir string, r io.Reader) error {
-	return extract(ctx, dir, r, snapshot.RoomGuard(vs.cfg.Store.Dir(), vs.cfg.Reserve))
+	return extract(ctx, dir, r, snapshot.RoomGuard(vs.DiskOf(dir)))
 }
 
 // extract tells guard of all that it is about to write, and stops when that fails.

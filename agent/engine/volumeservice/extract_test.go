@@ -135,7 +135,7 @@ func TestExtractRefuses(t *testing.T) {
 func TestNamesOfWhiteoutsAreBackedUp(t *testing.T) {
 	dir := t.TempDir()
 	var again bytes.Buffer
-	if err := errors.Join(extract(t.Context(), dir, bytes.NewReader(archive(t, "tar c data")), io.Discard), layer.PackFiles(t.Context(), &again, dir, nil)); err != nil {
+	if err := errors.Join(extract(t.Context(), dir, bytes.NewReader(archive(t, "tar c data")), io.Discard), layer.PackFiles(t.Context(), &again, filepath.Join(dir, volumeData), volumeData)); err != nil {
 		t.Fatal(err)
 	}
 	got, err := restored(t, again.Bytes())

@@ -18,10 +18,11 @@ import (
 // that start together the first one fills it, the others wait. Containers with other volumes do not.
 func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount) error {
 	r := c.Record()
-	if len(r.Volumes) == 0 {
+	data := dataOf(r)
+	if len(data) == 0 {
 		return nil
 	}
-	defer vs.filling.lock(r.Volumes)()
+	defer vs.filling.lock(named(data...))() // Folders too: one may be being restored or moved.
 	var root *os.File
 	for _, v := range r.Volumes {
 		if err := vs.cfg.Store.Mount(ctx, v.Name); err != nil {

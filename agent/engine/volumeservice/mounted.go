@@ -15,8 +15,10 @@ import (
 
 // checkNotMounted is asked before the files of a volume are renamed or deleted.
 func (vs *Service) checkNotMounted(name string) error {
-	if users := vs.mountedBy(name); len(users) > 0 {
-		return errkind.Conflict("volume %s: container %s runs with it: stop it first", name, users[0].Name)
+	for _, r := range vs.mountedBy(name) {
+		if !onlyReadsFolder(r, name) {
+			return errkind.Conflict("volume %s: container %s runs with it: stop it first", name, r.Name)
+		}
 	}
 	return nil
 }
@@ -25,13 +27,14 @@ func (vs *Service) checkNotMounted(name string) error {
 // has only the name that the files had at its start.
 func (vs *Service) mountedBy(name string) (users []record.Container) {
 	var files subtree
-	if v, err := vs.cfg.Store.Get(name); err == nil && !v.Mounted() { // A file server may hang.
-		files = subtreeAt(vs.cfg.Store.Path(name))
+	if _, dir, err := vs.storageOf(name).locate(name); err == nil { // It refuses the volume of a file server, which may hang.
+		files = subtreeAt(dir)
 	}
 	for _, c := range vs.cfg.Containers.All() {
 		r := c.Record()
 		hasMounts := len(r.Volumes)+len(r.HostConfig.Mounts)+len(r.HostConfig.Binds) > 0
-		if c.Mounts(name) || r.State.Active() && hasMounts && files.isMountedBy(r.State.Pid) {
+		mountsByName := c.HasMounts() && len(usesOf(r, name)) > 0
+		if mountsByName || r.State.Active() && hasMounts && files.isMountedBy(r.State.Pid) {
 			users = append(users, r)
 		}
 	}
@@ -61,6 +64,10 @@ func subtreeAt(dir string) subtree {
 	}
 	root := filepath.Join(innermost.Root, strings.TrimPrefix(dir, innermost.Mountpoint))
 	return subtree{major: innermost.Major, minor: innermost.Minor, root: root}
+}
+
+func (s subtree) isOnDiskOf(other subtree) bool {
+	return s.major == other.major && s.minor == other.minor
 }
 
 // isMountedBy reports whether a process has the directory or a part of it mounted. One above it does not count: monitors mount the whole host.

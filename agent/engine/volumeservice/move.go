@@ -22,11 +22,12 @@ const sizeLabel = "skein.volume.size"
 // meanwhile, and none may run with it. When send says so, the volume is deleted. Containers of ended tasks are not in the way: they never start again.
 func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels map[string]string, save func(io.Writer) error) (remove bool, err error)) error {
 	defer vs.filling.lock([]record.Volume{{Name: name}})()
-	v, err := vs.cfg.Store.Get(name)
+	store := vs.storageOf(name)
+	v, _, err := store.locate(name)
 	if err != nil {
-		return errkind.NotFound("get %s: no such volume", name)
+		return err
 	}
-	if err := errors.Join(ownData(v), vs.Movable(name)); err != nil {
+	if err := errors.Join(store.checkMovable(name), vs.Movable(name)); err != nil {
 		return err
 	}
 	labels := v.Labels
@@ -41,13 +42,13 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	return vs.removeSent(name)
 }
 
-// removeSent deletes a volume that another node has now.
+// removeSent deletes a volume that another node has now. A folder stays, as a spare.
 func (vs *Service) removeSent(name string) error {
 	vs.use.Lock()
 	err := vs.Movable(name)
 	var del func() error
 	if err == nil {
-		del, err = vs.cfg.Store.Remove(name)
+		del, err = vs.storageOf(name).giveUp(name)
 	}
 	vs.use.Unlock()
 	if err != nil {
@@ -81,22 +82,42 @@ func (vs *Service) ReceiveVolume(ctx context.Context, name string, labels map[st
 		want.Options = map[string]string{api.VolumeSize: size}
 		delete(want.Labels, sizeLabel)
 	}
-	if _, err := vs.cfg.Store.Get(name); err == nil {
-		return errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, name)
+	store := vs.storageOf(name)
+	if _, err := store.checkArrival(name); err != nil {
+		return err
 	}
-	staged, err := vs.cfg.Store.Stage(want, func(dir string) error { return vs.Extract(ctx, dir, content) })
+	received, err := store.stage(want, func(dir string) error { return vs.Extract(ctx, dir, content) })
 	if err != nil {
 		return err
 	}
-	if err := staged.Publish(); err != nil {
-		return errors.Join(err, staged.Discard())
+	defer vs.Sync.Changed()
+	return errors.Join(vs.publishReceived(name, received), received.Discard())
+}
+
+func (vs *Service) publishReceived(name string, received staged) error {
+	defer vs.filling.lock(named(name))()
+	vs.use.Lock()
+	defer vs.use.Unlock()
+	putAside, err := vs.storageOf(name).checkArrival(name) // The transfer takes long.
+	if err := errors.Join(err, vs.checkNotMounted(name)); err != nil {
+		return err
+	}
+	if putAside {
+		if _, err := vs.putAside(name, ""); err != nil {
+			return err
+		}
+	}
+	if err := received.Publish(); err != nil {
+		return err
 	}
 	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionCreate)
-	vs.Sync.Changed()
 	return nil
 }
 
-// RemoveVolume deletes a volume that no container uses (agent.VolumeMover).
+// RemoveVolume deletes a volume that a failed move has brought, unless a container uses it (agent.VolumeMover).
 func (vs *Service) RemoveVolume(ctx context.Context, name string) error {
+	if isFolder(name) {
+		return nil // It has arrived as a spare, and stays one.
+	}
 	return vs.VolumeRemove(ctx, name, false)
 }

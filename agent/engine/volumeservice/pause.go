@@ -60,9 +60,8 @@ func (vs *Service) WhilePaused(ctx context.Context, volumes []string, limit time
 
 // stoodStill fails if a container that may write to a volume runs, or has started since a time.
 func (vs *Service) stoodStill(volumes []string, since time.Time) error {
-	writes := func(v record.Volume) bool { return slices.Contains(volumes, v.Name) && !v.ReadOnly }
 	for _, r := range vs.Users(volumes...) {
-		if slices.ContainsFunc(r.Volumes, writes) && (r.State.Status == container.StateRunning || r.State.StartedAt.After(since)) {
+		if writesTo(r, volumes...) && (r.State.Status == container.StateRunning || r.State.StartedAt.After(since)) {
 			return errkind.Conflict("container %s ran meanwhile, so the copy is not crash-consistent: try again", r.Name)
 		}
 	}

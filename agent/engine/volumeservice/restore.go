@@ -51,14 +51,14 @@ func (vs *Service) Restore(list ...Restoring) error {
 		names = append(names, r.Volume.Name)
 	}
 	defer vs.filling.lock(named(names...))() // A container that is made with a name meanwhile must not start before the data is there.
-	var staged []*volumes.Staged
+	var staged []staged
 	for _, r := range list {
 		if err := vs.checkVacant(r.Volume.Name); err != nil {
 			return err
 		}
 		want := r.Volume
 		want.Options = vs.optionsFor(want.Name)
-		s, err := vs.cfg.Store.Stage(want, r.Unpack)
+		s, err := vs.storageOf(want.Name).stage(want, r.Unpack)
 		if err != nil {
 			return err
 		}
@@ -81,19 +81,23 @@ func (vs *Service) Restore(list ...Restoring) error {
 
 // checkVacant refuses a name unless it is free, or that of an empty volume which no container runs with.
 func (vs *Service) checkVacant(name string) error {
-	if err := vs.cfg.Store.Reload(name); err != nil {
+	store := vs.storageOf(name)
+	if err := store.Reload(name); err != nil {
 		return err
 	}
-	v, err := vs.cfg.Store.Get(name)
+	v, err := store.Get(name)
 	if err != nil {
 		return nil
 	}
 	if err := ownData(v); err != nil {
 		return err
 	}
-	empty, err := vs.cfg.Store.Empty(name)
+	empty, err := store.Empty(name)
 	if err != nil {
 		return err
+	}
+	if !empty && isFolder(name) && v.ID == "" {
+		return foreignFilesError(name)
 	}
 	if !empty || len(vs.mountedBy(name)) > 0 {
 		return errkind.Conflict("restore volume %s: it is not empty, or a container runs with it: restore into a new volume, or add --replace to put this one aside", name)
@@ -121,7 +125,8 @@ func (vs *Service) Replace(ctx context.Context, list ...Restoring) (aside []stri
 		if err := vs.checkSwitchable(r.Volume.Name); err != nil {
 			return nil, err
 		}
-		if vs.cfg.Store.Has(r.Volume.Name) {
+		// Only the managers know whether a folder is this volume, and they name its spare themselves. So here it must be vacant.
+		if !isFolder(r.Volume.Name) && vs.cfg.Store.Has(r.Volume.Name) {
 			spares[i].Volume = volumes.Volume{Name: volume.FreeName(volume.RestoredName, r.Volume.Name, now, vs.cfg.Store.Has)}
 		}
 	}

@@ -143,12 +143,12 @@ func (vs *Service) removeAnonymousLocked(r record.Container) (removed []func() e
 	return removed
 }
 
-// Users are the containers that have one of the volumes, running or not.
+// Users are the containers that have one of the volumes or folders, running or not.
 func (vs *Service) Users(names ...string) []record.Container {
 	var out []record.Container
 	for _, c := range vs.cfg.Containers.All() {
 		r := c.Record()
-		if slices.ContainsFunc(r.Volumes, func(v record.Volume) bool { return slices.Contains(names, v.Name) }) {
+		if len(usesOf(r, names...)) > 0 {
 			out = append(out, r)
 		}
 	}

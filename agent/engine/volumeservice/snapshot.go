@@ -2,6 +2,7 @@ package volumeservice
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -38,15 +39,18 @@ func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Dura
 	var sources []snapshot.Source
 	var before []volumes.Volume
 	for _, name := range names {
-		v, err := vs.cfg.Store.Identify(name)
-		if err == nil {
-			err = errors.Join(ownData(v), os.Mkdir(s.Dir(name), 0o700))
+		if _, err := vs.storageOf(name).Identify(name); err != nil {
+			return nil, err
 		}
+		v, dir, err := vs.storageOf(name).locate(name)
 		if err != nil {
 			return nil, err
 		}
+		if err := os.Mkdir(s.Dir(name), 0o700); err != nil {
+			return nil, err
+		}
 		before = append(before, v)
-		sources = append(sources, snapshot.Source{From: vs.cfg.Store.Path(name), To: filepath.Join(s.Dir(name), volumeData)})
+		sources = append(sources, snapshot.Source{From: dir, To: filepath.Join(s.Dir(name), volumeData)})
 	}
 	const advice = `raise the backup's "freeze", give it a "dump" command, or keep the volumes on XFS or btrfs`
 	still := func(ctx context.Context, read func(context.Context) error) error {
@@ -59,7 +63,7 @@ func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Dura
 		return nil, err
 	}
 	for _, v := range before {
-		if now, err := vs.cfg.Store.Get(v.Name); err != nil || now.ID != v.ID {
+		if now, err := vs.storageOf(v.Name).Get(v.Name); err != nil || now.ID != v.ID {
 			return nil, errkind.Conflict("volume %s was removed or replaced meanwhile: try again", v.Name)
 		}
 	}
@@ -67,11 +71,16 @@ func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Dura
 }
 
 // Dir has the files of a volume, in its directory "_data".
-func (s *Snapshot) Dir(name string) string { return filepath.Join(s.dir, "volume-"+name) }
+func (s *Snapshot) Dir(name string) string {
+	if isFolder(name) { // A path has slashes, and may be too long for a file name.
+		return filepath.Join(s.dir, fmt.Sprintf("folder-%x", sha256.Sum256([]byte(name))))
+	}
+	return filepath.Join(s.dir, "volume-"+name)
+}
 
 // Save writes a volume's files as SaveVolume does.
 func (s *Snapshot) Save(ctx context.Context, name string, w io.Writer) error {
-	return writeArchive(w, s.Dir(name), func(pack func(context.Context) error) error { return pack(ctx) })
+	return writeArchive(w, volumes.DataIn(s.Dir(name)), func(pack func(context.Context) error) error { return pack(ctx) })
 }
 
 // Remove deletes the copy.

@@ -1,13 +1,12 @@
 package volumeservice
 
 import (
+	"cmp"
 	"errors"
 	"maps"
-	"path/filepath"
 	"time"
 
 	"github.com/moby/moby/api/types/events"
-	"github.com/moby/sys/mountinfo"
 
 	"skein/agent/volumes"
 	"skein/manager/api"
@@ -18,8 +17,9 @@ import (
 
 // Switch implements volumesync.Disk. It is two renames. Between them the volume is absent, and its tasks wait for data with the new stamp.
 func (d *disk) Switch(order *volumepb.Switch) (aside string, err error) {
-	vs, store := d.vs, d.vs.cfg.Store
+	vs := d.vs
 	name := order.GetStamp().GetName()
+	store := vs.storageOf(name)
 	// Reports and claims wait for this call, so it must not wait for a transfer.
 	unlock, isFree := vs.filling.tryLock(named(name, order.Spare))
 	if !isFree {
@@ -28,7 +28,7 @@ func (d *disk) Switch(order *volumepb.Switch) (aside string, err error) {
 	defer unlock()
 	vs.use.Lock()
 	defer vs.use.Unlock()
-	if v, _ := store.Get(name); v.ID == order.Stamp.GetId() && v.Generation == order.Stamp.GetGeneration() {
+	if isSwitched(store, order) {
 		return "", nil
 	}
 	if err := errors.Join(d.CheckSwitch(order), vs.checkNotMounted(order.Spare)); err != nil {
@@ -41,7 +41,7 @@ func (d *disk) Switch(order *volumepb.Switch) (aside string, err error) {
 		}
 	}
 	if order.Spare == "" {
-		_, _, err = store.Create(next)
+		err = store.createEmpty(next, cmp.Or(aside, order.Aside))
 	} else {
 		err = store.PromoteSpare(order.Spare, next)
 	}
@@ -53,6 +53,17 @@ func (d *disk) Switch(order *volumepb.Switch) (aside string, err error) {
 	return aside, nil
 }
 
+// isSwitched reports whether an order has been carried out.
+func isSwitched(store storage, order *volumepb.Switch) bool {
+	v, _ := store.Get(order.Stamp.GetName()) // There may be none.
+	if v.ID != order.Stamp.GetId() || v.Generation != order.Stamp.GetGeneration() {
+		return false
+	}
+	// A folder gets its identity before the rename. After a crash in between, any container that binds the path makes it anew.
+	empty, _ := store.Empty(v.Name)
+	return !empty || !store.Has(order.Spare)
+}
+
 // CheckSwitch implements volumesync.Disk.
 func (d *disk) CheckSwitch(order *volumepb.Switch) error {
 	if err := d.vs.checkSwitchable(order.GetStamp().GetName()); err != nil || order.Spare == "" {
@@ -61,25 +72,21 @@ func (d *disk) CheckSwitch(order *volumepb.Switch) error {
 	if err := d.vs.checkSwitchable(order.Spare); err != nil {
 		return err
 	}
-	_, err := d.vs.cfg.Store.Get(order.Spare)
+	_, err := d.vs.storageOf(order.Stamp.GetName()).Get(order.Spare)
 	return err
 }
 
 // checkSwitchable refuses a volume that could not be renamed even when its tasks have ended.
 func (vs *Service) checkSwitchable(name string) error {
-	if err := vs.cfg.Store.Reload(name); err != nil {
+	store := vs.storageOf(name)
+	if err := store.Reload(name); err != nil {
 		return err
 	}
-	v, err := vs.cfg.Store.Get(name)
-	if err != nil {
+	if !store.Has(name) {
 		return nil // Nothing is in the way.
 	}
-	if err := ownData(v); err != nil {
+	if err := store.checkRenamable(name); err != nil {
 		return err
-	}
-	dir := filepath.Dir(vs.cfg.Store.Path(name))
-	if isMountPoint, _ := mountinfo.Mounted(dir); isMountPoint { // If that is unknown, the rename finds out.
-		return errkind.Conflict("volume %s cannot be put aside, because %s is a mount point: restore under another name", name, dir)
 	}
 	for _, r := range vs.mountedBy(name) {
 		if r.Task == "" { // The cluster stops only tasks.
@@ -92,7 +99,7 @@ func (vs *Service) checkSwitchable(name string) error {
 // successor returns the record that a volume has after a switch.
 func (vs *Service) successor(order *volumepb.Switch) volumes.Volume {
 	name := order.Stamp.Name
-	former, _ := vs.cfg.Store.Get(name) // There may be none.
+	former, _ := vs.storageOf(name).Get(name) // There may be none.
 	next := volumes.Volume{
 		Name: name, ID: order.Stamp.Id, Generation: order.Stamp.Generation,
 		Created: time.Now().UTC(), Labels: LabelsOfRestored(name, order.Stack), Options: former.Options,
@@ -100,7 +107,7 @@ func (vs *Service) successor(order *volumepb.Switch) volumes.Volume {
 	if former.Labels != nil {
 		next.Labels = maps.Clone(former.Labels)
 	}
-	if spare, err := vs.cfg.Store.Get(order.Spare); err == nil {
+	if spare, err := vs.storageOf(name).Get(order.Spare); err == nil {
 		next.Options = spare.Options // A size limit belongs to the directory.
 	}
 	return next
@@ -126,11 +133,12 @@ func (vs *Service) putAside(name, wished string) (string, error) {
 	if err := vs.checkNotMounted(name); err != nil {
 		return "", err
 	}
+	store := vs.storageOf(name)
 	aside := wished
-	if aside == "" || vs.cfg.Store.Has(aside) {
-		aside = vs.cfg.Store.AsideName(name, time.Now())
+	if aside == "" || store.Has(aside) {
+		aside = volume.FreeName(volume.AsideName, name, time.Now(), store.Has)
 	}
-	if err := vs.cfg.Store.Rename(name, volumes.Volume{Name: aside}); err != nil { // without labels: it is no part of a stack
+	if err := store.Rename(name, volumes.Volume{Name: aside}); err != nil { // without labels: it is no part of a stack
 		return "", err
 	}
 	vs.cfg.Events.EmitVolume(aside, volumes.Local, events.ActionCreate)
