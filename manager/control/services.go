@@ -218,6 +218,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			}
 		}
 		tx.Add(api.Expecting("service", old.Id, r.Version))
+		tx.Add(volumes.ForgetReplacedSettings(tx, old.Spec.Labels)...)
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 		return nil
 	})
@@ -277,6 +278,7 @@ func (s *Server) RemoveService(ctx context.Context, r *api.RemoveRequest) (*api.
 			return err
 		}
 		name = svc.Name
+		tx.Add(volumes.LeaveSettings(tx, svc)...)
 		tx.Add(&api.Change{Kind: &api.Change_DeleteService{DeleteService: svc.Id}})
 		return nil
 	})

@@ -217,7 +217,7 @@ func (c *Catalog) Changes() (changes []*api.Change) {
 			changes = append(changes, copies.Delete(key))
 		}
 	}
-	return append(changes, c.more...)
+	return slices.Concat(changes, c.forgetSettingsOfDeleted(), c.more)
 }
 
 // State is that of a copy with its node's taken into account.

@@ -47,13 +47,23 @@ func runBackups(q *request) error {
 // checkBackups wants a grant for each backup setting that a change adds, and for each that it takes away. decision is what the leader
 // will make of the new specs; the zero value leaves them as they are. Standby settings never need a grant.
 func (q *request) checkBackups(change protection.Change, decision protection.Decision) error {
-	before := backupPolicies(change.Before)
+	replaced, err := q.replacedSettings(change)
+	if err != nil {
+		return err
+	}
+	before := backupPolicies(slices.Concat(change.Before, replaced))
 	remaining := slices.Clone(change.Untouched)
 	for _, spec := range change.After {
 		remaining = append(remaining, decision.ApplyTo(spec))
 	}
-	after := backupPolicies(remaining)
+	if err := q.needBackupGrants(before, backupPolicies(remaining)); err != nil {
+		return err
+	}
+	q.backupsChecked = true
+	return nil
+}
 
+func (q *request) needBackupGrants(before, after policiesByVolume) error {
 	var refusals []error
 	added := before.lacks(after)
 	for _, setting := range added {
@@ -67,11 +77,7 @@ func (q *request) checkBackups(change protection.Change, decision protection.Dec
 			refusals = append(refusals, fmt.Errorf("this would remove a backup setting: %w", err))
 		}
 	}
-	if refusals != nil {
-		return errors.Join(refusals[:min(len(refusals), maxRefusals)]...)
-	}
-	q.backupsChecked = true
-	return nil
+	return errors.Join(refusals[:min(len(refusals), maxRefusals)]...)
 }
 
 // policiesByVolume has the labels of backup policies by volume, and then by the service that carries them.
@@ -128,6 +134,9 @@ func (p policiesByVolume) hasExactly(volumeName string, policy map[string]string
 }
 
 func (q *request) checkBackupsOfProject(stored project.Stored, p *project.Project) error {
+	if err := q.checkStackBackups(stored, p); err != nil {
+		return err
+	}
 	var specs []swarm.ServiceSpec
 	for _, s := range p.Services {
 		specs = append(specs, s.Spec)

@@ -43,6 +43,9 @@ func createService(q *request) error {
 		if err := q.checkNew("service", s.Name, s.Labels); err != nil {
 			return err
 		}
+		if err := q.checkBackups(protection.Change{After: []*swarm.ServiceSpec{s}}, protection.Decision{}); err != nil {
+			return err
+		}
 		return q.checkSpec(s, s.Labels[api.StackLabel])
 	})
 }

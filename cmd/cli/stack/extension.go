@@ -176,6 +176,10 @@ func (s *Stack) addStackSettings(settings any) {
 		if key == bindsKey {
 			continue
 		}
+		if key == backupKey {
+			s.addStackBackup(value)
+			continue
+		}
 		if key != "notify" {
 			s.refuse(setting.Explain(setting.File, setting.Prefix+key), extension, key)
 			continue

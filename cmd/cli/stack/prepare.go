@@ -128,5 +128,5 @@ func (d *Deployment) Before() map[string]swarm.Service { return d.deployed(d.Nam
 
 // HasSettings reports whether the files use x-skein or routes, or have files that travel, which only managers can carry out.
 func (d *Deployment) HasSettings() bool {
-	return len(d.stack.settings)+len(d.stack.notify)+len(d.stack.binds) > 0
+	return len(d.stack.settings)+len(d.stack.notify)+len(d.stack.backup)+len(d.stack.binds) > 0
 }

@@ -84,6 +84,9 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		routes.PortChooser{Daemon: d.APIClient, Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, have)
 		p.Services = append(p.Services, service)
 	}
+	if d.Preview == nil {
+		p.Backup = s.backup
+	}
 	p.RestoreSecrets = d.RestoreSecrets
 	d.addSource(&p)
 	return p, nil

@@ -34,8 +34,9 @@ type Stack struct {
 	notBuilt  map[string]string // by image: services with a build that no profile enables
 	settings  map[string][]labelOrigin
 	notify    []string
-	unpaced   []string // start-first services for which the files name neither parallelism nor delay
-	unordered []string // start-first services for which the files name no order
+	backup    map[string]string // see project.Project.Backup
+	unpaced   []string          // start-first services for which the files name neither parallelism nor delay
+	unordered []string          // start-first services for which the files name no order
 
 	maskingHooks []string // also those that are not enabled
 

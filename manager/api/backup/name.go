@@ -101,7 +101,7 @@ func (n Name) Prefix() string {
 	case Image:
 		return "image-" + n.Subject
 	}
-	return fmt.Sprintf("%s-%s@", n.Kind, n.Subject)
+	return fmt.Sprintf("%s-%s@", n.Kind, EscapeSubject(n.Subject))
 }
 
 // String is the name in a repository of restic.
@@ -139,10 +139,10 @@ func ParseName(text string) (n Name, ok bool) {
 	if m := clusterNames.FindStringSubmatch(text); m != nil {
 		n, at = Name{Kind: Cluster, Cluster: m[2]}, m[1]
 	} else if m := volumeNames.FindStringSubmatch(text); m != nil {
-		n, at = Name{Kind: Kind(m[1]), Subject: m[2], Host: m[3], Cluster: m[5]}, m[4]
+		n, at = Name{Kind: Kind(m[1]), Subject: unescapeSubject(m[2]), Host: m[3], Cluster: m[5]}, m[4]
 		n.Facts = parseFacts(m[6], m[7], m[8], m[9])
 	} else if m := markNames.FindStringSubmatch(text); m != nil {
-		n, at = Name{Kind: Verified, Subject: m[1], Host: m[2], Cluster: m[4], Proof: volume.Proof(m[5])}, m[3]
+		n, at = Name{Kind: Verified, Subject: unescapeSubject(m[1]), Host: m[2], Cluster: m[4], Proof: volume.Proof(m[5])}, m[3]
 	} else if m := imageNames.FindStringSubmatch(text); m != nil {
 		return Name{Kind: Image, Subject: m[1], Cluster: m[2]}, true
 	}

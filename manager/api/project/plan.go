@@ -29,7 +29,7 @@ type Plan struct {
 
 // Change is what happens to one object.
 type Change struct {
-	Kind   string // network, secret, config, file or service
+	Kind   string // network, secret, config, file, service, or backups for the settings of the whole stack
 	Name   string
 	Action string
 	Fields []Field      `json:",omitempty"` // of an update

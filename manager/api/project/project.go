@@ -48,6 +48,9 @@ type Project struct {
 	StrictBinds bool `json:",omitempty"`
 	// Notify lists URLs to which the start and the verdict of the stack's deploys are posted. They are never shown.
 	Notify []string `json:",omitempty"`
+	// Backup has the keys of x-skein.backup at the top of the files, as backup.Settings. Without any, the stack's settings stay.
+	// It is nil if the files do not mention them.
+	Backup map[string]string `json:",omitzero"`
 	// MaskingHooks has the keys of the files' services that may run only in previews, whether or not they are among Services.
 	// It is nil if the client does not say, and only for managers that take it (Stack.TakesMaskingHooks).
 	MaskingHooks []string `json:",omitzero"`
@@ -150,6 +153,9 @@ type Stored struct {
 	Return Return `json:",omitzero"`
 	// KeepsPolicies says that deploys and rollbacks carry backup policies over, by the rules of package protection.
 	KeepsPolicies bool `json:",omitempty"`
+	// Backup has the backup settings of the whole stack, and LeftBackups those that removed services have left, by volume.
+	Backup      map[string]string            `json:",omitempty"`
+	LeftBackups map[string]map[string]string `json:",omitempty"`
 }
 
 // Return is what comes back when a deploy is cancelled or a canary is aborted.

@@ -272,6 +272,7 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 		}
 		out.Digest = checked(current, req)
 		out.KeepsPolicies = keepsUnmentionedPolicies(tx)
+		describeBackups(tx, r.Ref, &out)
 	})
 	if req != nil {
 		out.Target = &req.Project

@@ -116,7 +116,7 @@ type removalStep struct {
 // steps begins with one for all services. Each other object has its own, so that one which others use keeps no other from going.
 func (r Removal) steps(tx store.ReadTx) []removalStep {
 	unchanged := ExpectNone(tx, r.Stack)
-	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), volumes.ForgetDeploy(tx, r.Stack), []*api.Change{unchanged})}}
+	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), r.keepBackups(tx), volumes.ForgetDeploy(tx, r.Stack), []*api.Change{unchanged})}}
 	for _, o := range r.Objects(tx) {
 		if o.Kind != kindService {
 			steps = append(steps, removalStep{changes: []*api.Change{unchanged}})
@@ -153,6 +153,14 @@ func (r Removal) keepGates(tx store.ReadTx) []*api.Change {
 		}
 	})
 	return writes.changes
+}
+
+// keepBackups leaves the backup settings with the volumes, which stay.
+func (r Removal) keepBackups(tx store.ReadTx) []*api.Change {
+	if r.Stack == "" {
+		return nil
+	}
+	return volumes.LeaveSettings(tx, servicesOf(tx, r.Stack)...)
 }
 
 func deletionOf(tx store.ReadTx, o endpoint.StackObject) []*api.Change {

@@ -2,15 +2,12 @@ package backups
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
-	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 	"skein/manager/store"
-	"skein/manager/volumes"
 )
 
 // job is what is saved in one run: volumes of a service that have the same target and times, one dump, or the cluster's state.
@@ -19,6 +16,8 @@ type job struct {
 	policies      []backup.Policy // of all
 	service       *store.Service  // nil for the state
 	slot          uint64          // for which the names of the volumes were filled in; 0: they are no templates
+	// takesAnonymous is set if a volume has settings of its own. Its snapshots then include all anonymous volumes of its tasks.
+	takesAnonymous bool
 }
 
 // stateSubject stands for the cluster's state where volumes are named.
@@ -54,35 +53,14 @@ func (j *job) keys() (keys []string) {
 		return []string{j.To + "/"}
 	}
 	for _, name := range j.volumes() {
-		keys = append(keys, j.To+"/"+name)
+		keys = append(keys, j.To+"/"+backup.EscapeSubject(name))
 	}
 	return keys
 }
 
-// jobs lists those of volumes, and then those of the state. Where services disagree about a volume, the oldest counts.
-func jobs(tx store.ReadTx) (list []*job) {
-	services := slices.DeleteFunc(slices.Clone(tx.Services()), func(s *store.Service) bool { return !setting.HasGroup(s.Spec.Labels, backup.Label) })
-	slices.SortFunc(services, func(a, b *store.Service) int {
-		return cmp.Or(cmp.Compare(a.Meta.GetCreated(), b.Meta.GetCreated()), cmp.Compare(a.Id, b.Id))
-	})
-	taken := map[string]bool{}
-	for _, svc := range services {
-		policies, _ := backup.Policies(svc.Spec.Labels) // checked when they were set
-		first := len(list)
-		for _, p := range policies {
-			for _, own := range jobsOfPolicy(tx, svc, p) {
-				if taken[own.Volume] {
-					continue
-				}
-				taken[own.Volume] = true
-				if i := slices.IndexFunc(list[first:], own.isSavedWith); i >= 0 {
-					list[first+i].add(own.Policy)
-				} else {
-					list = append(list, own)
-				}
-			}
-		}
-	}
+// jobs lists those of volumes, and then those of the state.
+func jobs(tx store.ReadTx) []*job {
+	list := readPolicies(tx).jobs().list
 	for _, t := range targets.List(tx, "") {
 		keep, _ := backup.ParseKeep(t.Value.Keep)
 		p := backup.Policy{Volume: stateSubject, To: t.Name, Schedule: t.Value.Schedule, Keep: keep}
@@ -91,37 +69,49 @@ func jobs(tx store.ReadTx) (list []*job) {
 	return list
 }
 
-// jobsOfPolicy returns the job for the volume of a policy, or one for each slot if its name is a template.
-func jobsOfPolicy(tx store.ReadTx, svc *store.Service, p backup.Policy) []*job {
-	if !volume.IsTemplate(p.Volume) {
-		return []*job{{Policy: p, policies: []backup.Policy{p}, service: svc}}
+// jobList gathers volumes into jobs.
+type jobList struct {
+	list      []*job
+	byService map[string][]*job // by id
+	saved     map[string]bool   // by volume
+}
+
+// jobs returns those of volumes. Data that no service uses has none: it does not change, so its backups stay as they are.
+func (ps *policies) jobs() *jobList {
+	candidates := ps.labelled
+	if len(ps.left) > 0 || len(StackDefaults.Names(ps.tx, "")) > 0 {
+		candidates = slices.Concat(candidates, ps.dataInUse())
 	}
-	nameFor := func(slot uint64) string {
-		task := api.TemplateTask{Slot: slot, ServiceID: svc.Id, ServiceName: svc.Name, ServiceLabels: svc.Spec.Labels}
-		name, _ := api.ExpandTemplate(p.Volume, task.Values(), nil) // The node reports a bad template.
-		return name
-	}
-	slots := map[uint64]bool{}
-	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-		slots[t.Slot()] = true
-		return true
-	})
-	// A slot that was scaled away still has its data. A name that repeats ends the search, which a template could make endless.
-	catalog := volumes.Open(tx, nil)
-	seen := map[string]bool{}
-	for slot := uint64(1); !seen[nameFor(slot)] && len(catalog.Data(nameFor(slot))) > 0; slot++ {
-		seen[nameFor(slot)] = true
-		slots[slot] = true
-	}
-	var list []*job
-	for _, slot := range slices.Sorted(maps.Keys(slots)) {
-		own := p
-		own.Volume = nameFor(slot)
-		if own.Volume != "" {
-			list = append(list, &job{Policy: own, policies: []backup.Policy{own}, service: svc, slot: slot})
+	l := &jobList{byService: map[string][]*job{}, saved: map[string]bool{}}
+	for _, m := range candidates {
+		if p, from := ps.of(m); p.To != "" && !l.saves(m) {
+			l.add(m, p, from)
 		}
 	}
-	return list
+	return l
+}
+
+// saves reports whether a job backs a volume up.
+func (l *jobList) saves(m mounted) bool {
+	takesAlong := func(j *job) bool { return j.takesAnonymous && (j.slot == 0 || j.slot == m.slot) }
+	return l.saved[m.name] || m.kind == volume.Unnamed && slices.ContainsFunc(l.byService[m.service.Id], takesAlong)
+}
+
+func (l *jobList) add(m mounted, p backup.Policy, from origin) {
+	l.saved[m.name] = true
+	own := &job{Policy: p, policies: []backup.Policy{p}, service: m.service, slot: m.slot, takesAnonymous: from != fromStack && p.Dump == nil}
+	others := l.byService[m.service.Id]
+	// The first slot's anonymous volumes go with the volumes that all slots share, unless it has named ones of its own.
+	if m.kind == volume.Unnamed && m.slot == 1 && !slices.ContainsFunc(others, own.isSavedWith) {
+		own.slot = 0
+	}
+	if i := slices.IndexFunc(others, own.isSavedWith); i >= 0 {
+		others[i].add(p)
+		others[i].takesAnonymous = others[i].takesAnonymous || own.takesAnonymous
+		return
+	}
+	l.list = append(l.list, own)
+	l.byService[m.service.Id] = append(others, own)
 }
 
 // isSavedWith reports whether two jobs of one service make one snapshot.

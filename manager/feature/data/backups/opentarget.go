@@ -14,6 +14,8 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
+	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
@@ -22,18 +24,30 @@ type openTarget struct {
 	*target
 	destination.Folder
 	restic *destination.Restic // the Folder, if it is one
+	// knownPaths returns the paths that the cluster has data at, by their text in the names of backups.
+	knownPaths func() (map[string]string, error)
 }
 
 func (b *Backups) open(t *target) openTarget {
 	if repository, ok := strings.CutPrefix(t.URL, destination.ResticScheme); ok {
 		r := &destination.Restic{Repository: repository, Env: t.Env, Limit: t.Limit, Dir: b.ResticDir}
-		return openTarget{target: t, Folder: r, restic: r}
+		return openTarget{target: t, Folder: r, restic: r, knownPaths: b.knownPaths}
 	}
 	if len(t.Nodes) > 0 {
-		return openTarget{target: t, Folder: &directory{b: b, path: t.URL, nodes: t.Nodes}}
+		return openTarget{target: t, Folder: &directory{b: b, path: t.URL, nodes: t.Nodes}, knownPaths: b.knownPaths}
 	}
 	bucket, _, _ := destination.ParseBucket(t.URL) // checked when it was set
-	return openTarget{target: t, Folder: bucket.With(t.Account)}
+	return openTarget{target: t, Folder: bucket.With(t.Account), knownPaths: b.knownPaths}
+}
+
+func (b *Backups) knownPaths() (map[string]string, error) {
+	paths := map[string]string{}
+	err := b.Store.View(func(tx store.ReadTx) {
+		for _, cp := range volumes.Open(tx, nil).All() {
+			paths[backup.EscapeSubject(cp.Name)] = cp.Name
+		}
+	})
+	return paths, err
 }
 
 // repository is what a node needs to reach the target by itself; nil for archives, whose credentials stay with the managers.
@@ -186,6 +200,15 @@ func (s openTarget) list(ctx context.Context, prefix string) (list []backup.Back
 	for _, f := range files {
 		if n, ok := backup.ParseName(f.Name); ok && s.file(n) == f.Name {
 			list = append(list, backup.Backup{Name: n, Target: s.Name, File: f.Name, Size: f.Size})
+		}
+	}
+	if slices.ContainsFunc(list, func(b backup.Backup) bool { return backup.IsAbbreviated(b.Subject) }) {
+		paths, err := s.knownPaths()
+		if err != nil {
+			return nil, err
+		}
+		for i, b := range list {
+			list[i].Subject = cmp.Or(paths[b.Subject], b.Subject)
 		}
 	}
 	slices.SortFunc(list, func(a, b backup.Backup) int { return backup.Compare(a.Name, b.Name) })

@@ -158,6 +158,10 @@ func (s *saver) places() (byNode map[string]*place, err error) {
 					err = errors.Join(err, errkind.Unavailable(`volume %s on node %s is %s: see "skein volume ls --cluster"`, name, cp.Hostname, state))
 					continue
 				}
+				if cp.Kind == volume.Bind && tx.Node(cp.Node).GetFeatureLevel() < api.LevelData {
+					err = errors.Join(err, errkind.Conflict("node %s runs a version that cannot back up the folder %s: upgrade it", cp.Hostname, name))
+					continue
+				}
 				byNode[cp.Node] = cmp.Or(byNode[cp.Node], &place{host: cp.Hostname})
 				byNode[cp.Node].add(cp)
 			}
@@ -181,7 +185,7 @@ func (s *saver) places() (byNode map[string]*place, err error) {
 // anonymousVolumes returns those that the job's tasks have. Where a named volume is mounted just above a VOLUME of the image, the data is
 // in one of these.
 func (s *saver) anonymousVolumes(c *volumes.Catalog) []*volumes.Copy {
-	if !s.withFacts || s.job.Dump != nil {
+	if !s.withFacts || !s.job.takesAnonymous {
 		return nil
 	}
 	svc := s.job.service
