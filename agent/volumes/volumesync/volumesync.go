@@ -190,6 +190,7 @@ func (s *Syncer) ask(ctx context.Context, f func(context.Context, volumepb.Volum
 	s.mu.Unlock()
 	for _, stamp := range answer.Stamps {
 		if err := s.disk.Stamp(stamp); err != nil {
+			s.Connected() // The disk has no news, and only another report brings the stamp again.
 			return nil, fmt.Errorf("store the identity of volume %s: %w", stamp.Name, err)
 		}
 		s.Changed()
