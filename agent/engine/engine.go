@@ -151,6 +151,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	var cancel context.CancelFunc
 	e.background, cancel = context.WithCancel(ctx)
 	defer cancel()
+	defer e.Volumes.Close()
 	e.work.Go(func() { _ = e.logWatcher.Run(e.background) })
 	if err := e.reconcile(ctx); err != nil {
 		return fmt.Errorf("reconcile containers: %w", err)

@@ -454,7 +454,7 @@ func (b *bench) up() {
 
 // tasks is what runs the cluster's tasks on the engine.
 func (b *bench) tasks() *tasks.Executor {
-	return tasks.New(tasks.Config{Engine: b.e.API(), Hostname: "node1", Images: b.e.cfg.Images, Network: b.net, Secrets: b.secrets, Logger: b.e.log})
+	return tasks.New(tasks.Config{Engine: b.e.API(), Writes: b.e.Volumes, Hostname: "node1", Images: b.e.cfg.Images, Network: b.net, Secrets: b.secrets, Logger: b.e.log})
 }
 
 // restart ends the engine and starts another, as after a crash of the daemon.

@@ -179,7 +179,7 @@ func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
 	return tasks.New(tasks.Config{
 		Hostname: d.cfg.Hostname, Engine: d.engine.API(), Images: d.store, Network: d.network.Driver, Secrets: secrets,
 		Data: d.engine.Volumes.Sync, ClusterVolumes: d.csi, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
-		Seeds: seeds.New(filepath.Join(d.cfg.StateDir, "engine", "seeds")), VolumePath: d.engine.API().VolumePath,
+		Seeds: seeds.New(filepath.Join(d.cfg.StateDir, "engine", "seeds")), VolumePath: d.engine.API().VolumePath, Writes: d.engine.Volumes,
 		KeepLog: func(task string) { d.logs.Keep(d.engine.API().TaskLog(task)) },
 	})
 }

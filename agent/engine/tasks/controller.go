@@ -82,6 +82,7 @@ func (t *controller) Prepare(ctx context.Context) error {
 	if err != nil {
 		return task.Fatal{Err: err}
 	}
+	t.announceSeeds(req.HostConfig.Mounts)
 	if err := t.claimData(ctx, req.HostConfig, img); err != nil {
 		return err
 	}

@@ -75,6 +75,7 @@ type Config struct {
 	Seeds          *seeds.Store
 	VolumePath     func(name string) string // the folder of a local volume
 	Data           Data
+	Writes         Writes
 	ClusterVolumes ClusterVolumes
 	// Auth asks the cluster for its credential for the registry of a task's image; nil: there is none. May be nil itself.
 	Auth   func(ctx context.Context, image string) (*image.Auth, error)

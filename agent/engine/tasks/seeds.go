@@ -14,6 +14,37 @@ import (
 	"skein/manager/api/volume"
 )
 
+// Writes tells the project's files from what tasks write; agent/engine/volumeservice implements it.
+type Writes interface {
+	// ExpectSeeds says that a folder is going to get files of the project.
+	ExpectSeeds(folder string)
+	// CopySeeds runs fill, which puts these files there.
+	CopySeeds(folder string, files map[string][]byte, fill func() error) error
+	// MarkWritten says that a folder is one for data, whatever it has.
+	MarkWritten(folder string)
+}
+
+// announceSeeds says which of the task's folders get files of the project, before the cluster hears of them.
+func (t *controller) announceSeeds(mounts []mount.Mount) {
+	seeded := map[string]bool{}
+	for _, f := range t.referencedFiles() {
+		if target, _, isSeed := project.ParseSeedTarget(f.Target); isSeed {
+			seeded[target] = true
+		}
+	}
+	for _, m := range mounts {
+		folder := volume.DataBind(m)
+		if folder == "" {
+			continue
+		}
+		if seeded[path.Clean(m.Target)] {
+			t.Writes.ExpectSeeds(folder)
+		} else {
+			t.Writes.MarkWritten(folder)
+		}
+	}
+}
+
 // copySeeds copies the project's files into the task's writable mounts. It runs just before the start: while the task is prepared, its
 // predecessor still reads the old ones.
 func (t *controller) copySeeds(mounts []mount.Mount) error {
@@ -29,7 +60,7 @@ func (t *controller) copySeeds(mounts []mount.Mount) error {
 		if folder == "" {
 			continue
 		}
-		withheld, err := t.Seeds.Sync(folder, files)
+		withheld, err := t.syncSeeds(folder, files)
 		if err != nil {
 			return fmt.Errorf("copy the project's files to %s: %w", folder, err)
 		}
@@ -39,6 +70,18 @@ func (t *controller) copySeeds(mounts []mount.Mount) error {
 		}
 	}
 	return nil
+}
+
+func (t *controller) syncSeeds(folder string, files map[string]seeds.File) (withheld []string, err error) {
+	contents := map[string][]byte{}
+	for name, file := range files {
+		contents[name] = file.Content
+	}
+	err = t.Writes.CopySeeds(folder, contents, func() (err error) {
+		withheld, err = t.Seeds.Sync(folder, files)
+		return err
+	})
+	return withheld, err
 }
 
 // writableFolder is empty for a mount that the task could not write to itself. Its user may have no right to.

@@ -102,6 +102,7 @@ func (d *disk) look(name string, measure bool) (f *volumepb.Found, err error) {
 		d.sizes.Delete(name)
 		return f, err
 	}
+	f.Unwritten = d.vs.unwritten.Has(dir)
 	if measure {
 		d.sizes.Store(name, volumes.SizeOf(dir))
 	}

@@ -18,6 +18,7 @@ import (
 // that start together the first one fills it, the others wait. Containers with other volumes do not.
 func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount) error {
 	r := c.Record()
+	defer vs.allowMountPoints(r) // The image may bring some of them.
 	data := dataOf(r)
 	if len(data) == 0 {
 		return nil
@@ -67,12 +68,13 @@ func (vs *Service) populate(v record.Volume, root *os.File) error {
 	if v.Subpath != "" {
 		return vs.cfg.Store.PopulateSubpath(v.Name, v.Subpath, src)
 	}
-	return vs.cfg.Store.Populate(v.Name, src)
+	return vs.unwritten.CopyImage(vs.cfg.Store.Path(v.Name), func() error { return vs.cfg.Store.Populate(v.Name, src) })
 }
 
 // Release is called when a start of the container, or a run, is over. It unmounts the volumes with options that no container runs with.
 func (vs *Service) Release(c *containers.Entry) {
 	c.SetMounting(false)
+	vs.recheckAfterEnd(c.Record())
 	if slices.ContainsFunc(c.Record().Volumes, func(v record.Volume) bool { return !v.Anonymous }) {
 		vs.Sync.Changed() // one may be new, or have its first files
 	}

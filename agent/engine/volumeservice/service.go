@@ -20,6 +20,7 @@ import (
 	"skein/agent/volumes"
 	"skein/agent/volumes/binds"
 	"skein/agent/volumes/lease"
+	"skein/agent/volumes/unwritten"
 	"skein/agent/volumes/volumesync"
 )
 
@@ -39,6 +40,8 @@ type Config struct {
 	Store      *volumes.Store
 	Binds      *binds.Table
 	Leases     *lease.Keeper
+	// BaselineDir is the state of package unwritten.
+	BaselineDir string
 	// Reserve is the free space in bytes that a manager on this node needs.
 	Reserve int64
 }
@@ -53,12 +56,15 @@ type Service struct {
 	filling volumeLocks
 	pausing volumeLocks
 	naming  volumeLocks // as use, for the calls to plugins; taken before the other two
+
+	unwritten *unwritten.Tracker
 }
 
 // New returns the Service of one engine.
 func New(cfg Config) *Service {
 	vs := &Service{cfg: cfg}
 	vs.Sync = volumesync.New(&disk{vs: vs}, cfg.Leases, cfg.Logger)
+	vs.unwritten = unwritten.Open(cfg.BaselineDir, vs.Sync.Changed, cfg.Logger)
 	return vs
 }
 
@@ -95,6 +101,7 @@ func (vs *Service) register(r record.Container) (*containers.Entry, error) {
 		if err != nil {
 			return nil, err
 		}
+		vs.expectVolume(r, want)
 		made, created, err := vs.cfg.Store.Create(want)
 		if err != nil {
 			return nil, err
