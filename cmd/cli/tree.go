@@ -21,11 +21,13 @@ import (
 
 // ownCommands are the verbs below the root that docker does not have.
 func ownCommands(d daemon.Client) []*cobra.Command {
+	backups := volumes.BackupsCommand(d)
+	volumes.AcceptRelativeFolders(d, backups)
 	return slices.Concat(verbs.ClusterCommands(d), deploy.Commands(d), []*cobra.Command{
 		verbs.AlertCommand(d),
 		verbs.AuditCommand(d),
 		verbs.AutoscaleCommand(d),
-		volumes.BackupsCommand(d),
+		backups,
 		verbs.CertificateCommand(d),
 		verbs.CronCommand(d),
 		doctor.Command(d),
@@ -126,6 +128,7 @@ func extendVolumes(root *cobra.Command, d daemon.Client) {
 	volumes.ExtendInspect(d, child(group, "inspect"))
 	volumes.ExtendRemove(d, child(group, "rm"))
 	volumes.ExtendPrune(d, child(group, "prune"))
+	volumes.AcceptRelativeFolders(d, group)
 	volumes.ExtendNodeRemove(d, child(child(root, "node"), "rm"))
 	deploy.ExtendNodeUpdate(d, child(child(root, "node"), "update")) // innermost: what a drain stops depends on where the volumes are by then
 	volumes.ExtendNodeUpdate(d, child(child(root, "node"), "update"))

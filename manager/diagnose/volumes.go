@@ -35,7 +35,7 @@ func (c *cluster) replaceVolume(v volume.Volume) Fix {
 	if v.Kind == volume.Cluster { // Skein has no backups of it.
 		return run("skein volume inspect {}", v.Name)
 	}
-	if v.Kind == volume.Bind || slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.State == volume.Conflict }) {
+	if v.Kind == volume.Bind && !v.Folder || slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.State == volume.Conflict }) {
 		return run("skein volume adopt {} {}", v.Name, need("NODE"))
 	}
 	if hasStandby(v) {

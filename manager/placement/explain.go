@@ -58,7 +58,7 @@ func (g *group) why(view store.ReadTx, r explanation) explanation {
 	bound := "its volume group " + g.shares.name + " runs on node " + why.Node
 	if g.home != "" {
 		bound = "volume " + g.home + " of this task lives on node " + why.Node + " and would be empty elsewhere: " +
-			volumes.WaysOut(g.home, n.GetStatus().GetState() == "down")
+			volumes.Open(view, nil).WaysOut(g.home, n.GetStatus().GetState() == "down")
 	}
 	return explanation{strings.TrimSuffix(r.text, ")") + "; " + bound + ")", why.Encode()}
 }

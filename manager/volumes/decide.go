@@ -103,6 +103,9 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 	if to == nil {
 		return volume.Outcome{}, errkind.Conflict("no node that its services may run on is free for volume %s: name one with --node", r.Name)
 	}
+	if err := c.CheckFolderNode(r.Name, to.Id); err != nil && !empty { // Any node can make an empty one.
+		return volume.Outcome{}, err
+	}
 	return volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}, nil
 }
 
@@ -164,6 +167,9 @@ func (c *Catalog) Adopt(r volume.Request, now time.Time) (volume.Outcome, error)
 	// A node of an older version reports nothing, so there the person's word must do.
 	isAbsent := here == nil || !here.present()
 	if isAbsent && c.hasEverReported(to.Id) {
+		if c.isOutsideProject(r.Name) {
+			return volume.Outcome{}, errkind.NotFound("node %s has nothing at %.200s: copy the files there first", to.Hostname, r.Name)
+		}
 		return volume.Outcome{}, errkind.NotFound("node %s has no volume %.200s: put the data there first, with \"skein volume restore\"", to.Hostname, r.Name)
 	}
 	old, err := c.copiesToReplace(r, to.Id)

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -26,6 +27,52 @@ func RecordFolder(stack, path string) *api.Change {
 // IsFolder reports whether a name is the path of a project folder. Any other bind is its owner's business.
 func (c *Catalog) IsFolder(name string) bool {
 	return c.tx.Document(folders.ID(prefixOf(name))) != nil
+}
+
+// isOutsideProject reports whether a name is a path that no deploy has recorded as a project folder.
+func (c *Catalog) isOutsideProject(name string) bool {
+	return kindOf(name) == volume.Bind && !c.IsFolder(name)
+}
+
+// CheckInProject refuses a path that Skein neither copies nor replaces.
+func (c *Catalog) CheckInProject(name string) error {
+	if c.isOutsideProject(name) {
+		return errkind.Invalid(`%.200s is not recorded as a project folder: if it is one, deploy its stack again; else copy it yourself, and run "skein volume adopt %.200s NODE"`, name, shell(name))
+	}
+	return nil
+}
+
+// CheckFolderNode refuses a node that is too old to send or take a name, if that is a folder.
+func (c *Catalog) CheckFolderNode(name, node string) error {
+	if n := c.tx.Node(node); kindOf(name) == volume.Bind && n.GetFeatureLevel() < api.LevelData {
+		return errkind.Conflict("node %s is of an older version, and cannot copy folder %s: upgrade it", n.GetHostname(), name)
+	}
+	return nil
+}
+
+// CheckFoldersMove refuses a move for what the records say of its folders. Their nodes know more reasons.
+func (c *Catalog) CheckFoldersMove(m *api.VolumeMove) error {
+	for _, name := range m.Volumes {
+		if kindOf(name) != volume.Bind {
+			continue
+		}
+		err := cmp.Or(c.CheckInProject(name), c.CheckFolderNode(name, m.FromNode), c.CheckFolderNode(name, m.ToNode))
+		if err != nil {
+			return err
+		}
+		if there := c.On(name, m.ToNode); isForeignFolder(there, nil) {
+			return foreignFolderError(there)
+		}
+		c.eachReplicaMoved(&api.VolumeMove{Volumes: []string{name}, FromNode: m.FromNode}, func(service string, slot uint64) {
+			if stays := c.namedLeftBehind(m, service, slot); stays != "" {
+				err = errkind.Conflict("%s.%d has %s beside %s there: move them with one command", service, slot, stays, name)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isForeignFolder reports whether a node has files at a folder's path that are neither one of some copies nor a spare.
@@ -58,8 +105,11 @@ func (c *Catalog) readersOf(cp *Copy) (readers []*store.Task) {
 	return readers
 }
 
-// restartReaders follows a rename at a folder's path: a mount stays with the directory that was there before.
+// restartReaders is for a folder whose data is now in another directory, or on another node. A mount stays with the former one.
 func (c *Catalog) restartReaders(cp *Copy) {
+	if !c.IsFolder(cp.Name) {
+		return
+	}
 	for _, t := range c.readersOf(cp) {
 		c.stop(t.ID)
 	}

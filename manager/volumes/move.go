@@ -89,7 +89,7 @@ func (c *Catalog) checkAnonymousStayWithReplica(m *api.VolumeMove) error {
 	return err
 }
 
-// namedLeftBehind returns a named volume of a replica that a move leaves on its node, "" if there is none.
+// namedLeftBehind returns a named volume or a written folder of a replica that a move leaves on its node, "" if there is none.
 func (c *Catalog) namedLeftBehind(m *api.VolumeMove, service string, slot uint64) string {
 	svc := c.tx.ServiceByName(service)
 	if svc == nil {
@@ -97,7 +97,10 @@ func (c *Catalog) namedLeftBehind(m *api.VolumeMove, service string, slot uint64
 	}
 	for _, need := range Needs(svc.Spec, svc.Id, slot) {
 		cp := c.On(need.Name, m.FromNode)
-		if need.Kind == volume.Named && cp != nil && cp.counts() && !slices.Contains(m.Volumes, need.Name) {
+		if cp == nil || !cp.counts() || slices.Contains(m.Volumes, need.Name) {
+			continue
+		}
+		if need.Kind == volume.Named || c.IsFolder(need.Name) && !c.IsUnwritten(cp) {
 			return need.Name
 		}
 	}
@@ -107,6 +110,9 @@ func (c *Catalog) namedLeftBehind(m *api.VolumeMove, service string, slot uint64
 // Move records that the caller has copied volumes to another node. It is refused while a task has one of them.
 func (c *Catalog) Move(m *api.VolumeMove) error {
 	if err := c.tx.CheckVolumeMove(m); err != nil {
+		return err
+	}
+	if err := c.CheckFoldersMove(m); err != nil {
 		return err
 	}
 	if err := c.checkAnonymousStayWithReplica(m); err != nil {

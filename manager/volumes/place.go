@@ -299,35 +299,35 @@ func (c *Catalog) Why(cp *Copy) string {
 	}
 	switch state {
 	case volume.Lost:
-		return fmt.Sprintf("volume %s was on node %s, which was removed: %s", cp.Name, c.nodeName(cp), replacements(cp.Name))
+		return fmt.Sprintf("volume %s was on node %s, which was removed: %s", cp.Name, c.nodeName(cp), c.replacements(cp.Name))
 	case volume.Missing:
-		return fmt.Sprintf("volume %s is missing on node %s: %s", cp.Name, c.nodeName(cp), replacements(cp.Name))
+		return fmt.Sprintf("volume %s is missing on node %s: %s", cp.Name, c.nodeName(cp), c.replacements(cp.Name))
 	case volume.Away:
-		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), WaysOut(cp.Name, true))
+		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, true))
 	case volume.Conflict:
 		rivals := slices.DeleteFunc(c.Copies(cp.Name), func(o *Copy) bool { return o.Stamp.ID != cp.Stamp.ID || o.State != volume.Conflict })
 		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, c.hosts(rivals), shell(cp.Name))
 	}
-	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, c.nodeName(cp), WaysOut(cp.Name, false))
+	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, false))
 }
 
 // WaysOut says what a person can do for a task that cannot run on the node of its volume.
-func WaysOut(name string, nodeDown bool) string {
+func (c *Catalog) WaysOut(name string, nodeDown bool) string {
 	switch {
 	case nodeDown:
-		return "if that machine is lost for good, " + replacements(name)
-	case kindOf(name) == volume.Bind:
+		return "if that machine is lost for good, " + c.replacements(name)
+	case c.isOutsideProject(name):
 		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, shell(name))
 	}
-	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, name)
+	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, shell(name))
 }
 
-func replacements(name string) string {
+func (c *Catalog) replacements(name string) string {
 	ways := fmt.Sprintf(`say where it is ("skein volume adopt %[1]s NODE") or start empty ("skein volume reset %[1]s")`, shell(name))
-	if kindOf(name) == volume.Bind {
+	if c.isOutsideProject(name) {
 		return ways
 	}
-	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, name, ways)
+	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, shell(name), ways)
 }
 
 // apart says that two copies which a task needs are on different nodes.

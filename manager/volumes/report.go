@@ -301,6 +301,7 @@ func (c *Catalog) settleRivals(gone *Copy) {
 // succeed has a copy take the place of another, whose tasks end.
 func (c *Catalog) succeed(next, old *Copy) {
 	c.stopTasksOn(old)
+	c.restartReaders(old)
 	for name, list := range old.Users {
 		for _, slot := range list {
 			c.addUser(next, name, slot)

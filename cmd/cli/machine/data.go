@@ -16,9 +16,12 @@ func holdsData(v volume.Volume, nodeID string) bool {
 	if v.Kind == volume.Cluster {
 		return false
 	}
+	// What a restore has put aside is the way to undo it, so it leaves the machine with the volumes in use.
+	_, _, isKept := volume.ParseKeptName(v.Name)
+	isUndo := isKept && v.SpareOf == "" && v.Kind != volume.Bind
 	return slices.ContainsFunc(v.Copies, func(c volume.Copy) bool {
 		used := !c.Empty || len(c.Users) > 0
-		dispensable := c.State == volume.New || c.State == volume.Spare || c.State == volume.StandingBy
+		dispensable := c.State == volume.New || c.State == volume.Spare && !isUndo || c.State == volume.StandingBy
 		return c.NodeID == nodeID && used && !dispensable
 	})
 }
@@ -47,7 +50,7 @@ func describeLoss(v volume.Volume, machine string) string {
 	case isSpare:
 		// A spare has no backups, so there is no command to advise.
 		return fmt.Sprintf("%s, a spare of volume %s, was only on %s", v.Name, original, machine)
-	case v.Kind != volume.Named:
+	case v.Kind != volume.Named && !v.Folder:
 		return fmt.Sprintf("the data in %s was only on %s", v.Name, machine)
 	case v.Standby != nil && v.Standby.Node != "":
 		return fmt.Sprintf(`the latest writes to volume %s were only on %s. To switch to its standby copy, run "skein volume failover %[1]s"`, v.Name, machine)

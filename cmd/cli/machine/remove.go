@@ -204,8 +204,8 @@ func (r *removal) moveRest(ctx context.Context) error {
 	}
 	var refusals []error
 	for _, v := range data {
-		err := errors.New("only named volumes are moved")
-		if v.Kind == volume.Named {
+		err := errors.New("only named volumes and project folders are moved")
+		if v.Kind == volume.Named || v.Folder {
 			r.say(nameOf(r.leaving), "moving volume %s", v.Name)
 			err = r.cluster().moveVolume(ctx, v.Name, r.leaving.ID, r.via.nodeID)
 		}

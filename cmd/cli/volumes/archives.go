@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -64,8 +65,8 @@ func sourceQuery(c daemon.Client, cmd *cobra.Command, name, node string) (url.Va
 		return url.Values{}, nil
 	case len(copies) > 1:
 		return nil, fmt.Errorf("volume %s is on the nodes %s: name one with --node", name, hosts(copies))
-	case v.Kind == volume.Bind:
-		return nil, fmt.Errorf("%s is a path of node %s, not a volume: copy it there", name, copies[0].Node)
+	case v.Kind == volume.Bind && !isProjectFolder(v):
+		return nil, fmt.Errorf("%s is a path of node %s, not a volume: copy it there, or if it is a project folder, deploy its stack again", name, copies[0].Node)
 	case node == "" && !slices.Contains([]volume.State{volume.Ready, volume.Spare}, copies[0].State):
 		return nil, fmt.Errorf("volume %s on node %s is %s: see \"skein volume ls --cluster\", and name a copy with --node", name, copies[0].Node, copies[0].State)
 	}
@@ -154,6 +155,7 @@ func (r *restorer) target(cmd *cobra.Command) (to volume.Outcome, query url.Valu
 	}
 	own, err := membership(r.Client, cmd)
 	asksCluster := cmp.Or(r.request.Node, r.request.From) != "" || r.request.Force && own.NodeID != ""
+	asksCluster = asksCluster || path.IsAbs(r.request.Name) // Only the managers know which paths are project folders.
 	if err != nil || !own.ControlAvailable && !asksCluster {
 		return to, query, err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,8 @@ func moveCommand(d daemon.Client) *cobra.Command {
 		ValidArgsFunction: completeVolume(d, completeNodes(d)),
 		Long: `Move local volumes to another node of the cluster. Run this against a manager. The services that use the volumes follow them.
 Stop those services first, or use --live: it copies the volumes while the tasks run, and stops the tasks only to copy the
-last changes. With --live, all volumes of those tasks move together.`,
+last changes. With --live, all volumes of those tasks move together. If one is a project folder, the tasks are stopped for the
+whole copy. A folder also stays on its former node, as a spare.`,
 		Example: `  skein volume mv --live shop_pg worker2`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			move.Volumes, move.To = args[:len(args)-1], args[len(args)-1]
@@ -35,6 +37,7 @@ last changes. With --live, all volumes of those tasks move together.`,
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: from %s to %s\n", strings.Join(move.Volumes, ", "), move.From, move.To)
+			noteFoldersLeft(cmd.OutOrStdout(), move.Volumes, move.From)
 			return err
 		},
 	}
@@ -100,6 +103,9 @@ func printHandover(w io.Writer, h volume.Handover) {
 	default:
 		lines = append(lines, fmt.Sprintf("Nothing is lost. The tasks were stopped for %v.", stopped))
 	}
+	if slices.ContainsFunc(h.Volumes, path.IsAbs) {
+		lines = append(lines, "That is the time of the whole copy, because a project folder is not copied ahead.")
+	}
 	if h.LeftBehind != "" {
 		lines = append(lines, fmt.Sprintf("WARNING: %s.", h.LeftBehind))
 	}
@@ -115,4 +121,5 @@ func printHandover(w io.Writer, h volume.Handover) {
 	for _, line := range lines {
 		fmt.Fprintln(w, printable.Line(line))
 	}
+	noteFoldersLeft(w, h.Volumes, h.From)
 }

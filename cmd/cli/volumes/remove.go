@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -42,6 +43,9 @@ func ExtendRemove(c daemon.Client, cmd *cobra.Command) {
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), name)
 			}
+			if err == nil && path.IsAbs(name) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "The cluster has forgotten %s. Its files stay on %s: Skein deletes no folder.\n", name, *node)
+			}
 			errs = append(errs, err)
 		}
 		return errors.Join(errs...)
@@ -64,7 +68,7 @@ func ExtendPrune(c daemon.Client, cmd *cobra.Command) {
 		if names := would.Report.VolumesDeleted; len(names) > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "This deletes %s in:\n  %s\n", printable.Bytes(int64(would.Report.SpaceReclaimed)), printable.Text(strings.Join(names, "\n  ")))
 		} else if err == nil && all {
-			fmt.Fprintln(cmd.ErrOrStderr(), `There is nothing to delete. Prune keeps spares and the volumes of services: delete those with "skein volume rm".`)
+			fmt.Fprintln(cmd.ErrOrStderr(), `There is nothing to delete. Prune keeps spares and the volumes of services: delete those with "skein volume rm". No command deletes a project folder.`)
 		}
 		return prune(cmd, args)
 	}
@@ -128,12 +132,38 @@ func moveAway(c daemon.Client, cmd *cobra.Command, node string) error {
 			names = append(names, v.Name)
 		}
 	}
-	if len(names) > 0 {
+	if len(names) > 0 || slices.ContainsFunc(all, isBoundFolder) {
 		if err := checkMembers(c, cmd, all[0].Copies[0].NodeID); err != nil {
 			return err
 		}
 	}
-	return moveRunning(c, cmd, names, "")
+	if err := moveRunning(c, cmd, names, ""); err != nil {
+		return err
+	}
+	return moveFoldersAway(c, cmd, node, all)
+}
+
+func isBoundFolder(v volume.Volume) bool { return v.Folder && v.Copies[0].Bound }
+
+// moveFoldersAway moves the project folders that no volume has taken along. One that cannot move, such as a checkout, stays as any other
+// bind does, and the drain names the services that wait for it.
+func moveFoldersAway(c daemon.Client, cmd *cobra.Command, node string, all []volume.Volume) error {
+	for _, v := range all {
+		if !isBoundFolder(v) {
+			continue
+		}
+		current, err := list(c, cmd, url.Values{"node": {node}, "name": {v.Name}})
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(current, isBoundFolder) {
+			continue
+		}
+		if err := moveRunning(c, cmd, []string{v.Name}, ""); err != nil {
+			fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line(err.Error()))
+		}
+	}
+	return cmd.Context().Err()
 }
 
 // containersGone bounds the wait for nodes to remove the containers of tasks that have ended.
@@ -165,7 +195,11 @@ func announceStackVolumes(c daemon.Client, cmd *cobra.Command, stack string, ser
 			if !usedByOthers {
 				cp.Users = nil // The stack's own services are about to go, so naming them would mislead.
 			}
-			fmt.Fprintln(cmd.ErrOrStderr(), verb, "volume", describe(v, cp))
+			text := describe(v, cp)
+			if deletes && v.Folder {
+				text += ": Skein deletes no folder"
+			}
+			fmt.Fprintln(cmd.ErrOrStderr(), verb, "volume", text)
 		}
 	}
 	return toDelete, err

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"skein/agent/volumes/volumemove"
 	"skein/manager/api/endpoint"
+	"skein/manager/volumes/volumemove"
 )
 
 // leaderOf connects for one question. They are few, and a connection that stays is pinged.

@@ -25,7 +25,7 @@ const (
 
 func (s *Server) handleMove(ctx context.Context, _ feature.Request, r volume.Request) (out volume.Handover, err error) {
 	err = s.runExclusively(ctx, r.Name, func(ctx context.Context) (err error) {
-		out, err = s.move(ctx, r.Name, r.Node)
+		out, err = s.moveAnyKind(ctx, r.Name, r.Node)
 		return err
 	})
 	if err != nil {

@@ -126,9 +126,11 @@ func declaredTies(svc *store.Service, number uint64) (ties []tie) {
 }
 
 // setOf returns the set that a volume is in.
-func (index slotIndex) setOf(name string) *volumeSet {
+func (index slotIndex) setOf(name string) *volumeSet { return index.setTiedTo(tie{volumeTie, name}) }
+
+func (index slotIndex) setTiedTo(first tie) *volumeSet {
 	set := &volumeSet{tx: index.tx, catalog: volumes.Open(index.tx, placement.Fits), records: map[string]*record{}}
-	queue := []tie{{volumeTie, name}}
+	queue := []tie{first}
 	seenTies := map[tie]bool{queue[0]: true}
 	seenSlots := map[*slot]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {

@@ -130,13 +130,14 @@ func (s *Server) tidy(ctx context.Context, name string) error {
 
 // runExclusively runs what a person or a node has asked for, while no other job works on the set of a volume.
 func (s *Server) runExclusively(ctx context.Context, name string, run func(context.Context) error) error {
-	if name == "" || isBindPath(name) {
-		return errkind.Invalid("name a volume: binds are not copied")
+	if name == "" {
+		return errkind.Invalid("name a volume")
 	}
 	job := feature.Job{Run: run}
 	var level uint32
 	err := s.env.Store.View(func(tx store.ReadTx) {
-		job.Names = indexSlots(tx).setOf(name).names
+		set := indexSlots(tx).setToMove(name)
+		job.Names = slices.Concat(set.names, set.binds)
 		level = tx.Cluster().GetFeatureLevel()
 	})
 	if err != nil {
@@ -150,21 +151,31 @@ func (s *Server) runExclusively(ctx context.Context, name string, run func(conte
 
 // withVolumeSet calls read with the set of a volume that exists, and the copies that its tasks start on.
 func (s *Server) withVolumeSet(name string, read func(*volumeSet, primary) error) (err error) {
+	if isBindPath(name) {
+		return errkind.Invalid("name a volume: binds have no standby copies")
+	}
 	undecodable := s.env.Store.View(func(tx store.ReadTx) {
 		set := indexSlots(tx).setOf(name)
 		var source primary
-		source, err = set.primary()
-		switch {
-		case err != nil:
-		case !slices.Contains(source.names(), name):
-			err = errkind.NotFound(`no node of the cluster has it: see "skein volume ls --cluster"`)
-		case set.isHandingOver():
-			err = errkind.Conflict("it is being handed over to node %s", source.hostname())
-		default:
+		if source, err = set.settledPrimary(name); err == nil {
 			err = read(set, source)
 		}
 	})
 	return cmp.Or(undecodable, err)
+}
+
+// settledPrimary is primary for a request that names a volume of the set.
+func (s *volumeSet) settledPrimary(name string) (primary, error) {
+	source, err := s.primary()
+	switch {
+	case err != nil:
+		return nil, err
+	case !slices.Contains(source.names(), name):
+		return nil, errkind.NotFound(`no node of the cluster has it: see "skein volume ls --cluster"`)
+	case s.isHandingOver():
+		return nil, errkind.Conflict("it is being handed over to node %s", source.hostname())
+	}
+	return source, nil
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -163,7 +163,7 @@ func (s *volumeSet) copyProblem(source primary, now time.Time) string {
 	return ""
 }
 
-// Describe adds their standby copies to a list of volumes that is sorted by name, and marks the spares that were standby copies.
+// Describe adds their standby copies to a list of volumes that is sorted by name, and marks the spares that have names of their own.
 func Describe(tx store.ReadTx, list []volume.Volume) []volume.Volume {
 	for _, s := range Statuses(tx, time.Now()) {
 		i, found := slices.BinarySearchFunc(list, s.Volume, func(v volume.Volume, name string) int { return strings.Compare(v.Name, name) })
@@ -182,12 +182,12 @@ func Describe(tx store.ReadTx, list []volume.Volume) []volume.Volume {
 }
 
 func markSpare(v *volume.Volume) {
-	of, _, isSpare := volume.ParseSpareName(v.Name)
+	_, _, isSpare := volume.ParseKeptName(v.Name)
 	isUsed := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return len(cp.Users) > 0 })
 	if !isSpare || isUsed {
 		return
 	}
-	v.SpareOf = of
+	v.SpareOf, _, _ = volume.ParseSpareName(v.Name) // Only a former standby copy has this.
 	for i, cp := range v.Copies {
 		if cp.State == volume.Ready {
 			v.Copies[i].State = volume.Spare

@@ -25,6 +25,9 @@ const notifyGap = time.Second
 
 func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome, err error) {
 	undecodable := s.view(func(_ store.ReadTx, c *volumes.Catalog) {
+		if err = c.CheckInProject(r.Name); err != nil {
+			return
+		}
 		out, err = c.Target(r, false)
 		if out.Replaces {
 			out.Spare = c.SpareName(r.Name, out.NodeID, time.Now())

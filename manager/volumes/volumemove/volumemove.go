@@ -1,5 +1,5 @@
 // Package volumemove carries volumes from one node to another. The files go through the manager that was asked, since nodes take volumes from
-// managers only. Who uses it: cmd/daemon/member.
+// managers only. Who uses it: cmd/daemon/member, and package standbys for a running service with a project folder.
 package volumemove
 
 import (
@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -35,6 +36,9 @@ func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.Volu
 	req.Volumes = r.Volumes
 	req.From, req.To = plan.FromNode, plan.ToNode
 	r.From, r.To = plan.FromHostname, plan.ToHostname
+	if err := m.CheckFolders(ctx, plan, r.Volumes); err != nil {
+		return r, err
+	}
 	source, err := m.DialNode(plan.FromNode, plan.FromAddr)
 	if err != nil {
 		return r, err
@@ -75,6 +79,34 @@ func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.Volu
 		}
 	}
 	return r, nil
+}
+
+// CheckFolders asks both nodes whether the folders among some names can move. Tasks may still run with them.
+func (m Manager) CheckFolders(ctx context.Context, plan *api.VolumeMovePlan, names []string) error {
+	for _, name := range names {
+		if !path.IsAbs(name) {
+			continue
+		}
+		if err := m.checkFolder(ctx, plan.FromNode, plan.FromAddr, name); err != nil {
+			return fmt.Errorf("node %s: %w", plan.FromHostname, err)
+		}
+		if err := m.checkFolder(ctx, plan.ToNode, plan.ToAddr, name); err != nil {
+			return fmt.Errorf("node %s: %w", plan.ToHostname, err)
+		}
+	}
+	return nil
+}
+
+// checkFolder uses the check of a switch: the folders that cannot move are those that cannot be put aside.
+func (m Manager) checkFolder(ctx context.Context, node, addr, name string) error {
+	conn, err := m.DialNode(node, addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	check := &volumepb.Switch{Stamp: &volumepb.Stamp{Name: name}}
+	_, err = volumepb.NewNodeVolumesClient(conn).Refresh(ctx, &volumepb.RefreshRequest{Check: check})
+	return api.FromGRPC(err)
 }
 
 type volumeStream = grpc.BidiStreamingClient[api.VolumePart, api.VolumePart]
