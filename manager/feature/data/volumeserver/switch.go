@@ -37,9 +37,8 @@ func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome,
 }
 
 func (s *Server) adopt(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
-	var requests []volume.Request
-	undecodable := s.view(func(_ store.ReadTx, c *volumes.Catalog) { requests, err = c.WithCompanions(r) })
-	if err := cmp.Or(undecodable, err); err != nil {
+	requests, err := s.withCompanions(ctx, r)
+	if err != nil {
 		return out, err
 	}
 	outcomes, err := s.Adopt(ctx, requests...)
@@ -51,6 +50,23 @@ func (s *Server) adopt(ctx context.Context, r volume.Request) (out volume.Outcom
 		out.Together = append(out.Together, companion.Name)
 	}
 	return out, nil
+}
+
+// withCompanions completes a request by what the spare's node has now. After an interrupted command or a recovery the records may lack a
+// companion, and one volume would be switched without the other.
+func (s *Server) withCompanions(ctx context.Context, r volume.Request) ([]volume.Request, error) {
+	byRecords := func() (requests []volume.Request, err error) {
+		undecodable := s.view(func(_ store.ReadTx, c *volumes.Catalog) { requests, err = c.WithCompanions(r) })
+		return requests, cmp.Or(undecodable, err)
+	}
+	requests, err := byRecords()
+	if err != nil || r.Spare == "" {
+		return requests, err
+	}
+	if err := s.lookFor(ctx, requests[0]); err != nil {
+		return nil, err
+	}
+	return byRecords()
 }
 
 // Adopt makes data that nodes have the data of some volumes, all or none. It returns when spares are switched in.
