@@ -108,7 +108,7 @@ func sourceSteps(o options) []step {
 		control,
 		simulation("simulation-data", "volumes, standby copies, rollouts and teams",
 			fmt.Sprintf("./test/inproc/sim/data -seeds %d -teams %d -from %d", o.scale.of(100), o.scale.of(30), o.firstSeed),
-			"TestHistories", "TestSurvivalHistories", "TestRollouts", "TestTeamHistories", "TestRolloutScripts"),
+			"TestHistories", "TestSurvivalHistories", "TestStorageHistories", "TestRollouts", "TestTeamHistories", "TestRolloutScripts"),
 		simulation("simulation-machines", "machine commands",
 			fmt.Sprintf("./cmd/cli/machine -seeds %d -seed %d", o.scale.of(500), o.firstSeed), "TestHistories"),
 		simulation("simulation-orchestrator", "the orchestrator",

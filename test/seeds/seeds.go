@@ -19,6 +19,7 @@ const (
 	Control      Simulator = "control"
 	Volumes      Simulator = "volumes"
 	Survival     Simulator = "survival"
+	Storage      Simulator = "storage"
 	Rollouts     Simulator = "rollouts"
 	Teams        Simulator = "teams"
 	Machines     Simulator = "machines"
@@ -34,7 +35,7 @@ const (
 	RealMachines Simulator = "real-machines"
 )
 
-var simulators = []Simulator{Control, Volumes, Survival, Rollouts, Teams, Machines, Orchestrator, Members, Backups, Chaos, Power, RealMachines}
+var simulators = []Simulator{Control, Volumes, Survival, Storage, Rollouts, Teams, Machines, Orchestrator, Members, Backups, Chaos, Power, RealMachines}
 
 // ListPath is where the list lies, from the root of the repository.
 const ListPath = "test/seeds/failed.txt"

@@ -172,7 +172,7 @@ func TestPlantedDefects(t *testing.T) {
 }
 
 func (d defect) stopping(real func(string) (bool, bool)) func(string) (bool, bool) {
-	if d == hasty {
+	if d == hasty || d == eager {
 		return func(string) (bool, bool) { return false, true }
 	}
 	return real
@@ -185,6 +185,10 @@ func (d defect) answer(a *volumepb.Answer) *volumepb.Answer {
 		a.Wait = ""
 	case d == careless:
 		a.InUse = nil
+	case d == eager:
+		for _, order := range a.Switches {
+			order.TooEarly = false
+		}
 	}
 	return a
 }

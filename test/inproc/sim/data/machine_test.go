@@ -65,6 +65,8 @@ type container struct {
 	job            bool
 	unheard        []*machine // when the leader last answered its claim
 	told           []string   // the nodes that the leader then knew to have a copy or a standby copy
+	claimed        time.Time  // when the leader last got its claim
+	mayMissWrite   bool       // no leader had heard of its service's first write by then
 	onDisk         bool
 	endAt          time.Duration
 	endedAt        time.Time
@@ -72,6 +74,7 @@ type container struct {
 }
 
 type daemon struct {
+	life    context.Context
 	tasks   *task.Manager
 	syncer  *volumesync.Syncer
 	keeper  *lease.Keeper
@@ -98,7 +101,7 @@ func (m *machine) start() {
 	m.leases.on = m
 	m.fences.on = m
 	keeper := lease.NewKeeper(supervisor{m}, &m.leases, quiet)
-	d := &daemon{syncer: volumesync.New(disk{m}, keeper, quiet), keeper: keeper, witness: lease.NewServer(keeper, &m.fences), stop: func() { cancel(); parts.Wait() }}
+	d := &daemon{life: ctx, syncer: volumesync.New(disk{m, ctx}, keeper, quiet), keeper: keeper, witness: lease.NewServer(keeper, &m.fences), stop: func() { cancel(); parts.Wait() }}
 	d.tasks = task.New(task.Config{Executor: executor{m, d.syncer, keeper}, Report: func(r *api.TaskReport) {
 		m.w.locked(func() { m.reports[r.TaskId] = m.w.defect.report(r) })
 		select {
@@ -249,13 +252,19 @@ func (l toLeader) send(ctx context.Context, f func(*term) (*volumepb.Answer, err
 func (l toLeader) Report(ctx context.Context, r *volumepb.ReportRequest, _ ...grpc.CallOption) (*volumepb.Answer, error) {
 	return l.send(ctx, func(t *term) (*volumepb.Answer, error) {
 		answer, err := t.volumes.Report(ctx, r)
-		l.m.w.locked(func() { l.m.unheard = l.m.unheard && (err != nil || t != l.m.w.term) })
+		l.m.w.locked(func() {
+			if err == nil && t == l.m.w.term {
+				l.m.unheard = false
+				l.m.noteReported(r.Found)
+			}
+		})
 		return l.m.w.defect.answer(answer), err
 	})
 }
 
 func (l toLeader) Claim(ctx context.Context, r *volumepb.ClaimRequest, _ ...grpc.CallOption) (*volumepb.Answer, error) {
 	return l.send(ctx, func(t *term) (*volumepb.Answer, error) {
+		l.m.w.locked(func() { l.m.noteClaim(r.TaskId) })
 		answer, err := t.volumes.Claim(ctx, r)
 		var told []string
 		t.store.View(func(tx store.ReadTx) {
@@ -274,9 +283,11 @@ func (l toLeader) Claim(ctx context.Context, r *volumepb.ClaimRequest, _ ...grpc
 }
 
 func (l toLeader) Replace(ctx context.Context, r *volumepb.ReplaceRequest, _ ...grpc.CallOption) (replaced *volumepb.Replaced, err error) {
-	_, err = l.send(ctx, func(t *term) (_ *volumepb.Answer, err error) {
-		replaced, err = t.volumes.Replace(ctx, r)
-		return nil, err
+	_, err = l.send(ctx, func(*term) (*volumepb.Answer, error) {
+		return nil, l.m.w.atLeader(ctx, func(ctx context.Context, t *term) (err error) {
+			replaced, err = t.volumes.Replace(ctx, r)
+			return err
+		})
 	})
 	return replaced, err
 }
@@ -299,14 +310,18 @@ func (n toNode) syncer() (s *volumesync.Syncer, err error) {
 }
 
 func (n toNode) Refresh(ctx context.Context, r *volumepb.RefreshRequest, _ ...grpc.CallOption) (*volumepb.Done, error) {
+	before, after := stagesAround(r)
+	n.w.reach(before)
 	s, err := n.syncer()
 	if err != nil {
 		return nil, err
 	}
+	defer n.w.reach(after)
 	return s.Refresh(ctx, r)
 }
 
 func (n toNode) Remove(ctx context.Context, r *volumepb.RemoveRequest, _ ...grpc.CallOption) (*volumepb.Done, error) {
+	n.w.reach(decided)
 	s, err := n.syncer()
 	if err != nil {
 		return nil, err
@@ -323,15 +338,21 @@ func (w *world) machine(id string) *machine {
 }
 
 // disk is volumesync.Disk.
-type disk struct{ *machine }
+type disk struct {
+	*machine
+	life context.Context // of the daemon
+}
 
 func (d disk) found(name string) *volumepb.Found {
 	f := &volumepb.Found{Name: name, Kind: string(volume.Named), Absent: true, Size: -1}
 	if strings.HasPrefix(name, "/") {
 		f.Kind = string(volume.Bind)
+	} else if volume.IsUnnamedName(name) && d.hasVolume(name) {
+		f.Kind = string(volume.Unnamed)
 	}
 	if s := d.disk[name]; s != nil {
 		f.Absent, f.Id, f.Generation, f.Empty = false, s.id, s.generation, !s.files.written
+		f.Unwritten = d.w.defect.isUnwritten(name, s.files)
 	}
 	return f
 }
@@ -370,39 +391,24 @@ func (d disk) Stamp(stamp *volumepb.Stamp) (err error) {
 	return err
 }
 
-func (disk) CheckSwitch(*volumepb.Switch) error { return nil }
-
-func (d disk) Switch(order *volumepb.Switch) (aside string, _ error) {
-	d.w.locked(func() {
-		name := order.Stamp.Name
-		if former := d.disk[name]; former != nil {
-			aside = order.Aside
-			d.put(aside, 1, false).files = former.files
-		}
-		next := d.put(name, order.Stamp.Generation, false)
-		next.id = order.Stamp.Id
-		if spare := d.disk[order.Spare]; spare != nil {
-			next.files = spare.files
-			delete(d.disk, order.Spare)
-		}
-	})
-	return aside, nil
-}
-
 func (d disk) Remove(_ context.Context, name string) (err error) {
 	d.w.locked(func() { err = d.remove(name) })
+	d.w.reach(deleted)
 	return err
 }
 
 // remove deletes a volume for a person. The caller has the lock.
 func (m *machine) remove(name string) error {
 	s := m.disk[name]
-	if s == nil || m.holds(name) || m.daemon == nil {
+	if s == nil || m.holds(name) || m.isMounted(name) || m.daemon == nil {
 		return errors.New("no such volume, or it is in use")
 	}
 	m.w.truth.deleted(name, s.files)
 	m.w.note("%s: %s is deleted", m.host, name)
-	delete(m.disk, name)
+	m.unlink(name)
+	if m.w.ledger != nil {
+		m.w.judgeRemoval(name, s.files.content)
+	}
 	m.daemon.syncer.Removed(&volumepb.Stamp{Name: name, Id: s.id, Generation: s.generation})
 	return nil
 }
@@ -462,7 +468,8 @@ func (x executor) Controller(a *api.Assignment, _ map[string]*api.NetworkRecord,
 		return nil, task.Fatal{Err: errors.New("its service is gone")}
 	}
 	for _, m := range c.spec.TaskTemplate.ContainerSpec.Mounts {
-		c.names, c.onDisk = append(c.names, m.Source), m.Type == mount.TypeCluster
+		c.names = append(c.names, nameOf(m, c.spec.Name, a.Slot))
+		c.onDisk = m.Type == mount.TypeCluster
 	}
 	if x.w.rollouts != nil {
 		return appController{c}, nil
@@ -518,7 +525,7 @@ func (c *controller) Prepare(ctx context.Context) error {
 	c.w.locked(func() {
 		for _, name := range c.names {
 			if c.disk[name] == nil && !c.onDisk {
-				c.put(name, 1, false)
+				c.create(name)
 			}
 		}
 		c.containers[c.a.TaskId] = &container{service: c.spec.Name, slot: c.a.Slot, names: c.names, onDisk: c.onDisk, job: c.spec.Mode.ReplicatedJob != nil, exit: make(chan struct{})}

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -500,13 +501,15 @@ func (p *people) restoreVolume(r volume.Request) error {
 	if err := p.call("POST "+volume.Path+"/place", "", r, &to); err != nil || !to.Replaces {
 		return errors.Join(err, errNothing)
 	}
+	r.Spare = to.Spare
+	restored := cmp.Or(r.Spare, r.Name)
 	var m *machine
 	p.locked(func() {
-		if m = p.machine(to.NodeID); m == nil || !m.reaches() || m.disk[r.Name] != nil {
+		if m = p.machine(to.NodeID); m == nil || !m.reaches() || m.disk[restored] != nil {
 			m = nil
 			return
 		}
-		p.note("%s: %s is restored as #%d", m.host, r.Name, m.put(r.Name, 1, true).files.serial)
+		p.note("%s: %s is restored as #%d", m.host, restored, m.put(restored, 1, true).files.serial)
 	})
 	if m == nil {
 		return errAway

@@ -23,6 +23,11 @@ type files struct {
 	serial  int
 	written bool
 	starts  int
+
+	// The rest is for storage histories.
+	content    *content
+	pristine   bool // they are what the node has copied from an image or the project
+	unreported bool // they were, and no leader has heard of the first write
 }
 
 // truth is what the people of a history may expect. It knows nothing of the cluster's records.
@@ -83,6 +88,10 @@ func (w *world) holder(name string, f *files) *machine {
 // starts checks the rules for a container that starts now. The caller has the lock.
 func (w *world) starts(m *machine, id string, c *container) {
 	w.counts["starts"]++
+	if w.ledger != nil {
+		w.startsWithLedger(m, id, c)
+		return
+	}
 	if w.survives {
 		if c.running = true; c.service == "solo" {
 			w.note("%s: task %.5s starts", m.host, id)

@@ -17,6 +17,7 @@ type standby struct {
 	round   string
 	time    int64 // 0: it is no snapshot
 	of      *files
+	content *content
 	taken   time.Time // when the files were really read
 	starts  int       // of those files by then
 	written bool      // meanwhile
@@ -61,6 +62,7 @@ func (n toNode) Send(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOptio
 			return errors.New("it has other data")
 		}
 		next = standby{stamp: want, round: r.Id, time: r.Time, of: own.files, taken: time.Now(), starts: own.files.starts, written: m.runsWith(want.Name), stopped: r.Stopped}
+		next.content = own.files.content
 		if r.Stopped && next.written {
 			return errors.New("a container runs with it")
 		}
@@ -131,7 +133,14 @@ func (n toNode) Promote(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOp
 		if n.w.moving && s.stopped && (s.written || s.starts != s.of.starts) {
 			n.w.violate(movesAll, "%s has moved to %s without its last writes", want.Name, m.host)
 		}
+		if n.w.ledger != nil {
+			if _, err := m.putAside(want.Name, ""); err != nil {
+				return err
+			}
+			n.w.judgeTakeover(s.content)
+		}
 		made := m.put(want.Name, want.Generation, true)
+		made.files.content = s.content
 		made.id, m.standby, n.w.truth.real[want.Name] = want.Id, nil, made.files
 		n.w.writes.continues(made.files, s)
 		n.w.note("%s: its copy of #%d is %s #%d, generation %d", m.host, s.of.serial, want.Name, made.files.serial, want.Generation)

@@ -69,6 +69,9 @@ type world struct {
 	trace    []string
 	broken   []string // violations
 	counts   map[string]int
+
+	ledger     *ledger // nil unless it is a storage history
+	breakpoint *breakpoint
 }
 
 // term is what a leader runs.
