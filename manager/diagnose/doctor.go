@@ -71,7 +71,7 @@ func (e *examination) examine(offline bool) []Finding {
 	slices.SortFunc(e.services, func(a, b swarm.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 	checks := []func() []Finding{
 		func() []Finding { return e.checkLocal(e.info.Swarm.NodeID) }, e.checkNodes, e.checkQuorum, e.checkNetworks, e.checkServices, e.checkVolumes,
-		func() []Finding { return each(e.certificates(), checkCertificate) }, e.checkDeploys, e.checkTokens, e.checkBackups, e.checkCoverage,
+		func() []Finding { return each(e.certificates(), checkCertificate) }, e.checkDeploys, e.checkTokens, e.checkBackups, e.checkBackupRoom, e.checkCoverage,
 	}
 	if !offline {
 		checks = append(checks, e.checkImages)
