@@ -15,6 +15,7 @@ import (
 	"skein/manager/api"
 
 	"github.com/containerd/errdefs"
+	"github.com/moby/sys/mount"
 )
 
 const (
@@ -135,6 +136,21 @@ func dockerOptions(file string) (map[string]string, error) {
 	return opts, nil
 }
 
+// deleteLeftover also unmounts the overlays of a snapshot that read files in place.
+func deleteLeftover(path string) error {
+	info, err := os.Lstat(path) // A link is not followed: what is mounted where it leads is not ours.
+	if err == nil && info.IsDir() && strings.HasPrefix(info.Name(), mark+"scratch-") {
+		resolved, err := filepath.EvalSymlinks(path) // as the kernel lists mounts
+		if err != nil {
+			return err
+		}
+		if err := mount.RecursiveUnmount(resolved); err != nil {
+			return err
+		}
+	}
+	return deleteMarked(path)
+}
+
 // DeleteLeft deletes what creations and removals that a crash cut short have left: directories with a mark of ours that New found.
 func (s *Store) DeleteLeft(ctx context.Context) {
 	for _, name := range s.left {
@@ -142,7 +158,7 @@ func (s *Store) DeleteLeft(ctx context.Context) {
 			return
 		}
 		path := filepath.Join(s.dir, name)
-		if err := deleteMarked(path); err != nil {
+		if err := deleteLeftover(path); err != nil {
 			s.log.Error("delete the rest of a removed volume", "path", path, "err", err)
 			continue
 		}

@@ -68,8 +68,12 @@ func (*bench) snapshots(ctx context.Context) error {
 	}
 	for range snapshotRounds {
 		spool, err := os.MkdirTemp("", "bench-snapshot-")
+		var copied *snapshot.Copy
 		if err == nil {
-			err = snapshot.Take(ctx, []snapshot.Source{{From: dir, To: spool + "/copy"}}, snapshot.Options{Still: still, Spool: spool})
+			copied, err = snapshot.Take(ctx, []snapshot.Source{{From: dir, To: spool + "/copy"}}, snapshot.Options{Still: still, Spool: spool})
+		}
+		if err == nil {
+			err = copied.Close()
 		}
 		if err := errors.Join(err, os.RemoveAll(spool), timeRead(&all, files), timeRead(&changed, files[:writtenFiles])); err != nil {
 			return err

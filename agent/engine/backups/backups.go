@@ -3,6 +3,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,7 +88,7 @@ func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pi
 		for _, volume := range r.Volumes {
 			size, err := unpackedSize(snapshot.Dir(volume))
 			if err != nil {
-				return fmt.Errorf("volume %s: %w", volume, err)
+				return fmt.Errorf("volume %s: %w", volume, cmp.Or(snapshot.Verify(ctx, volume), err))
 			}
 			taken.Sizes = append(taken.Sizes, size)
 		}
@@ -101,7 +102,7 @@ func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pi
 		} else {
 			name := r.NameOf(i, taken)
 			end := &backuppb.Piece{End: true}
-			end.Added, err = s.repository(r.Repository).SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir)
+			end.Added, err = saveTree(ctx, s.repository(r.Repository), name, snapshot, volume)
 			if err == nil {
 				err = to.Send(end)
 			}
@@ -111,6 +112,15 @@ func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pi
 		}
 	}
 	return nil
+}
+
+// saveTree has restic store a volume of a snapshot, and returns how many bytes that has added.
+func saveTree(ctx context.Context, to *destination.Restic, name backup.Name, snapshot *volumeservice.Snapshot, volume string) (int64, error) {
+	if !snapshot.ReadsInPlace(volume) {
+		return to.SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir)
+	}
+	series := fmt.Sprintln(name.Cluster, name.Host, volume)
+	return to.SaveTreeIf(ctx, name.String(), snapshot.Dir(volume), backup.DataDir, series, func() error { return snapshot.Verify(ctx, volume) })
 }
 
 // SaveDump implements backuppb.NodeBackupsServer.

@@ -1,6 +1,7 @@
 package volumeservice
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -23,6 +24,7 @@ type Snapshot struct {
 	Taken  time.Time
 	Paused time.Duration
 	dir    string
+	copied *snapshot.Copy
 }
 
 // Snapshot copies volumes. Their containers stand still for at most limit at a time. reserve is free space that is left alone.
@@ -50,7 +52,7 @@ func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Dura
 			return nil, err
 		}
 		before = append(before, v)
-		sources = append(sources, snapshot.Source{From: dir, To: filepath.Join(s.Dir(name), volumeData)})
+		sources = append(sources, snapshot.Source{From: dir, To: volumes.DataIn(s.Dir(name))})
 	}
 	const advice = `raise the backup's "freeze", give it a "dump" command, or keep the volumes on XFS or btrfs`
 	still := func(ctx context.Context, read func(context.Context) error) error {
@@ -59,7 +61,8 @@ func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Dura
 		s.Taken, s.Paused = time.Now(), time.Since(began)
 		return err
 	}
-	if err := snapshot.Take(ctx, sources, snapshot.Options{Still: still, Spool: s.dir, Reserve: reserve}); err != nil {
+	s.copied, err = snapshot.Take(ctx, sources, snapshot.Options{Still: still, Spool: s.dir, Reserve: reserve})
+	if err != nil {
 		return nil, err
 	}
 	for _, v := range before {
@@ -78,13 +81,33 @@ func (s *Snapshot) Dir(name string) string {
 	return filepath.Join(s.dir, "volume-"+name)
 }
 
-// Save writes a volume's files as SaveVolume does.
+// Save writes a volume's files as SaveVolume does. The archive gets its end only if Verify passes.
 func (s *Snapshot) Save(ctx context.Context, name string, w io.Writer) error {
-	return writeArchive(w, volumes.DataIn(s.Dir(name)), func(pack func(context.Context) error) error { return pack(ctx) })
+	return writeArchive(w, volumes.DataIn(s.Dir(name)), func(pack func(context.Context) error) error {
+		err := pack(ctx)
+		return cmp.Or(s.Verify(ctx, name), err) // A change is also the better explanation of a file that could not be read.
+	})
+}
+
+// ReadsInPlace reports whether the copy of a volume did not fit, so that what is read from Dir counts only after Verify.
+func (s *Snapshot) ReadsInPlace(name string) bool {
+	return s.copied.ReadsInPlace(volumes.DataIn(s.Dir(name)))
+}
+
+// Verify fails if a file of a volume that is read in place has changed since the snapshot.
+func (s *Snapshot) Verify(ctx context.Context, name string) error {
+	return s.copied.Verify(ctx, volumes.DataIn(s.Dir(name)))
 }
 
 // Remove deletes the copy.
-func (s *Snapshot) Remove() error { return os.RemoveAll(s.dir) }
+func (s *Snapshot) Remove() error {
+	if s.copied != nil {
+		if err := s.copied.Close(); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(s.dir)
+}
 
 // RemoveScratch removes the unnamed volumes with a label, or with LABEL=VALUE.
 func (vs *Service) RemoveScratch(ctx context.Context, label string) (err error) {

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -15,9 +16,16 @@ type localCopy struct {
 	applier applier
 	spool   string
 	reserve int64
+	// inPlaceAge is for how long a file must have been unchanged to get a stub; 0: none does.
+	inPlaceAge time.Duration
 }
 
-func (l *localCopy) emit(at place, c *volumepb.Change) error { return l.applier.apply(at.set(c)) }
+func (l *localCopy) emit(at place, c *volumepb.Change) error {
+	if isOverlayMark(c) {
+		l.trees[at.tree].hasLayers = true
+	}
+	return l.applier.apply(at.set(c))
+}
 
 func (l *localCopy) putFile(ctx context.Context, f changedFile) error {
 	to, err := l.applier.regular(f.at.set(&volumepb.Change{}))
@@ -26,6 +34,7 @@ func (l *localCopy) putFile(ctx context.Context, f changedFile) error {
 	}
 	// A file that has hashes is kept up to date by them. Any other begins empty, whatever an earlier pass has cloned.
 	if f.size == 0 {
+		f.isStub = false
 		if err := empty(to); err != nil {
 			return err
 		}
@@ -35,6 +44,9 @@ func (l *localCopy) putFile(ctx context.Context, f changedFile) error {
 		}
 		if cloned {
 			return f.finish(l)
+		}
+		if l.staysInPlace(f) {
+			return l.putStub(to, f)
 		}
 	}
 	if err := l.checkRoom(to, f); err != nil {

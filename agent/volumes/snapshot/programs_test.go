@@ -25,7 +25,7 @@ type still = func(context.Context, func(context.Context) error) error
 func eachSnapshot(t *testing.T, r *remote, acknowledged *atomic.Int64, pause still, check func(dir string, least int64)) {
 	for range *snapshots {
 		spool, least := must(os.MkdirTemp(r.dir, "")), acknowledged.Load()
-		must(0, Take(t.Context(), []Source{{r.source, spool + "/copy"}}, Options{Spool: spool, Still: pause}))
+		must(Take(t.Context(), []Source{{r.source, spool + "/copy"}}, Options{Spool: spool, Still: pause}))
 		check(spool+"/copy", least)
 
 		var changes bytes.Buffer

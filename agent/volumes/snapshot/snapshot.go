@@ -4,7 +4,6 @@ package snapshot
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
+	"skein/manager/api/backup"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -20,7 +20,7 @@ import (
 // tries is how often the writers are asked to stand still.
 const tries = 3
 
-// Source is a directory and the place of its copy, whose parent must exist.
+// Source is a directory and the place of its copy, whose parent must exist and must not contain the directory.
 type Source struct{ From, To string }
 
 // Options of a snapshot.
@@ -33,46 +33,67 @@ type Options struct {
 	Reserve int64
 }
 
-// Take copies the sources. After an error the caller removes the copies and the spool.
-func Take(ctx context.Context, sources []Source, o Options) (err error) {
+// Take copies the sources. If they do not fit, the copy reads settled files in place. The caller closes the Copy, and removes the copies and
+// the spool, those also after an error.
+func Take(ctx context.Context, sources []Source, o Options) (*Copy, error) {
 	var from, to []string
 	for _, s := range sources {
 		if err := os.Mkdir(s.To, 0o700); err != nil {
-			return err
+			return nil, err
 		}
 		from = append(from, s.From)
 		to = append(to, s.To)
 	}
-	spool, err := os.MkdirTemp(o.Spool, "sums-")
+	needed, err := measure(ctx, from, o.Spool)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	w, err := newWalker(from, spool)
+	free, kept, err := freeSpace(o.Spool, o.Reserve)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer func() { err = errors.Join(err, w.close()) }()
-	local := &localCopy{walker: w, applier: applier{dirs: to}, spool: o.Spool, reserve: o.Reserve}
+	w, err := newWalkerIn(from, o.Spool)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = w.close() }() // What it cannot remove goes with the spool.
+	local := &localCopy{walker: w, applier: applier{dirs: to}, spool: o.Spool, reserve: o.Reserve, inPlaceAge: needed.inPlaceAge(free - kept)}
 	defer local.applier.forget()
 
 	// This pass copies nearly everything. The next one takes what has changed meanwhile, so that it is not left for the pause.
 	if err := w.newWalk(local).run(ctx); err != nil {
-		return err
+		return nil, err
 	}
-	return w.snapshot(ctx, local, func(paused *walk) error { return o.Still(ctx, paused.run) })
+	if err := w.snapshot(ctx, local, func(paused *walk) error { return o.Still(ctx, paused.run) }); err != nil {
+		return nil, err
+	}
+	return local.mountOverlays()
 }
 
-// maxMargin bounds what CheckRoom leaves to running programs: a twentieth of the disk.
-const maxMargin = 2 << 30
+// newWalkerIn returns a walker whose spool is a new directory in parent.
+func newWalkerIn(dirs []string, parent string) (*walker, error) {
+	spool, err := os.MkdirTemp(parent, "sums-")
+	if err != nil {
+		return nil, err
+	}
+	return newWalker(dirs, spool)
+}
+
+// freeSpace returns the free bytes of a directory's disk, and how many of them must stay free.
+func freeSpace(dir string, reserve int64) (free, kept int64, _ error) {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return 0, 0, fmt.Errorf("free space of %s: %w", dir, err)
+	}
+	return int64(fs.Bavail) * fs.Bsize, backup.KeptFree(int64(fs.Blocks)*fs.Bsize, reserve), nil
+}
 
 // CheckRoom fails if writing size bytes into dir would take the reserve, or the space that running programs need.
 func CheckRoom(dir string, size, reserve int64) error {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
-		return fmt.Errorf("free space of %s: %w", dir, err)
+	free, kept, err := freeSpace(dir, reserve)
+	if err != nil {
+		return err
 	}
-	free := int64(fs.Bavail) * fs.Bsize
-	kept := reserve + min(int64(fs.Blocks)*fs.Bsize/20, maxMargin)
 	if free-size >= kept {
 		return nil
 	}

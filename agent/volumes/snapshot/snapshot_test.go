@@ -98,7 +98,7 @@ func (a *app) snapshot(t *testing.T, before func() error) (copied string) {
 	spool := must(os.MkdirTemp(a.dir, ""))
 	copied = spool + "/copy"
 	var want []string
-	err := Take(t.Context(), []Source{{a.source, copied}}, Options{Spool: spool, Still: func(ctx context.Context, read func(context.Context) error) error {
+	_, err := Take(t.Context(), []Source{{a.source, copied}}, Options{Spool: spool, Still: func(ctx context.Context, read func(context.Context) error) error {
 		refused := before()
 		a.frozen.Lock()
 		defer a.frozen.Unlock()
@@ -251,7 +251,7 @@ func TestGivesUp(t *testing.T) {
 		pauses++
 		return errkind.Conflict("too slow")
 	}}
-	if err := Take(t.Context(), []Source{{a.source, a.dir + "/copy"}}, o); !errdefs.IsConflict(err) || pauses != tries {
+	if _, err := Take(t.Context(), []Source{{a.source, a.dir + "/copy"}}, o); !errdefs.IsConflict(err) || pauses != tries {
 		t.Errorf("after %d pauses: %v", pauses, err)
 	}
 	if err := CheckRoom(a.dir, 1, 1<<60); !reason.Is(err, reason.DiskFull) {

@@ -27,6 +27,8 @@ type tree struct {
 	dir    string
 	root   *known
 	clones bool // its file system has reflinks, as far as is known
+	// hasLayers is set once a local copy has got something that an overlay would misread.
+	hasLayers bool
 }
 
 // noteClone takes the result of an attempt to clone a file, and reports whether the file was cloned.
@@ -44,6 +46,7 @@ func (t *tree) noteClone(err error) (bool, error) {
 // known is a name in the copy.
 type known struct {
 	kind     uint32
+	isStub   bool // its content is read in place
 	inode    inode
 	version  version
 	round    int               // in which the source had it last
