@@ -4,12 +4,14 @@ package images
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 
+	"skein/manager/api/volume"
 	"skein/runtime/image"
 )
 
@@ -57,5 +59,22 @@ func (b *Backend) Distribution(ctx context.Context, ref string, auth *registry.A
 	if err != nil {
 		return registry.DistributionInspect{}, err
 	}
+	// Registries count requests. So only a question by digest, as a plan asks it of a service that changes, costs further ones.
+	if strings.Contains(ref, "@") {
+		d.Annotations = b.volumeAnnotations(ctx, ref, auth)
+	}
 	return registry.DistributionInspect{Descriptor: d, Platforms: platforms}, nil
+}
+
+// volumeAnnotations says which volumes an image declares that this node does not have.
+func (b *Backend) volumeAnnotations(ctx context.Context, ref string, auth *registry.AuthConfig) map[string]string {
+	if _, err := b.Store.Get(ctx, ref); err == nil {
+		return nil
+	}
+	config, err := b.Store.RemoteConfig(ctx, ref, storeAuth(auth))
+	if err != nil || len(config.Volumes) == 0 {
+		return nil // The digest is right all the same, and a pull reports what is wrong with the image.
+	}
+	text, _ := json.Marshal(config.Volumes) // It is a set of strings.
+	return map[string]string{volume.AnnotationVolumes: string(text)}
 }

@@ -15,7 +15,11 @@ func (c *cluster) checkVolumes() (found []Finding) {
 			if len(cp.Users) > 0 {
 				nodes = append(nodes, cp.Node)
 			}
-			if gone := slices.Contains([]volume.State{volume.Missing, volume.Lost, volume.Conflict}, cp.State); gone && v.Waiting == "" {
+			if cp.WrittenLate {
+				fix := run("skein volume adopt {} {}", v.Name, cp.Node).WithNote("Tasks then use that copy, and the present one is kept. If nothing needs it: skein volume rm --node %s %s", cp.NodeID, quote(v.Name))
+				found = append(found, about("volume "+v.Name, advice("volume", fix, "its spare on node %s has writes that were reported after its task had moved on", cp.Node))...)
+			}
+			if gone := slices.Contains([]volume.State{volume.Missing, volume.Lost, volume.Conflict}, cp.State); gone && !cp.Unwritten && v.Waiting == "" {
 				f := advice("volume", c.replaceVolume(v).WithNote("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, quote(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
 				found = append(found, about("volume "+v.Name, f)...)
 			}

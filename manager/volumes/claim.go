@@ -39,6 +39,10 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 		answer.KeepUnnamed = []string{t.ID}
 	}
 	answer.Wait = cmp.Or(c.stopIfMisplaced(svc, t, r.Found), c.whyUnusable(svc, t, r.Found))
+	if answer.Wait == "" {
+		answer.Wait = c.renameFor(svc, t, r.Found)
+		answer.Again = len(c.Switches()) > 0 // A node learns of a switch from the answer to a report.
+	}
 	if answer.Wait != "" || !r.Start {
 		return answer
 	}
@@ -100,7 +104,7 @@ func (c *Catalog) stopIfMisplaced(svc *store.Service, t *store.Task, found []*vo
 		if wait != "" {
 			return wait
 		}
-		if !o.holds || slices.Contains(o.copies, here) {
+		if !o.holds || slices.Contains(nodesOf(o.copies), t.NodeID) {
 			continue
 		}
 		// A slot that has no data yet may share that of another replica on this node.
@@ -129,6 +133,9 @@ func (c *Catalog) whyUnusable(svc *store.Service, t *store.Task, found []*volume
 		}
 		if wait := c.heldBack(cp); wait != "" {
 			return wait
+		}
+		if err := c.CheckNotSwitching(cp); err != nil {
+			return err.Error()
 		}
 		if cp.State.Usable() {
 			continue

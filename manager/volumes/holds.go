@@ -10,7 +10,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
 	"skein/manager/store"
@@ -34,9 +33,14 @@ func (c *Catalog) holdsDuringReboot(svc *store.Service, cp *Copy) bool {
 	case roams(svc), isGlobal(svc.Spec), c.IsUnwritten(cp):
 		return false
 	case cp.Kind == volume.Unnamed:
-		return isSingle(svc.Spec) && !isCache(svc.Spec, cp) && !c.isAbandoned(svc, cp)
+		return WaitsForAnonymous(svc.Spec) && !isCache(svc.Spec, cp) && !c.isAbandoned(svc, cp)
 	}
 	return true
+}
+
+// WaitsForAnonymous reports whether a service is of the kind that its anonymous volumes can hold.
+func WaitsForAnonymous(spec *swarm.ServiceSpec) bool {
+	return KeepsUnnamed(spec) && isSingle(spec) && spec.Labels[store.LabelVolumeHome] != "off"
 }
 
 // holding returns those of some copies that hold the task of a service.
@@ -45,14 +49,32 @@ func (c *Catalog) holding(svc *store.Service, list []*Copy) []*Copy {
 }
 
 // deployedStacks has a document for each stack whose file was deployed at api.LevelData. A label would make an unchanged file a change.
-const deployedStacks store.Collection[struct{}] = "volume-stacks"
+const deployedStacks store.Collection[deployedStack] = "volume-stacks"
+
+type deployedStack struct {
+	Namings []naming `json:",omitempty"`
+}
 
 // RecordDeploy returns the change from which on the anonymous volumes of a stack hold its tasks.
-func RecordDeploy(stack string) *api.Change { return deployedStacks.Put(stack, struct{}{}) }
+func RecordDeploy(stack string) *api.Change { return deployedStacks.Put(stack, deployedStack{}) }
+
+// RecordFile is RecordDeploy with the names that the services of the file give to anonymous volumes.
+func (c *Catalog) RecordFile(stack string, specs []*swarm.ServiceSpec) *api.Change {
+	var deployed deployedStack
+	for _, spec := range specs {
+		deployed.Namings = append(deployed.Namings, c.namingsOf(spec)...)
+	}
+	return deployedStacks.Put(stack, deployed)
+}
+
+// IsDeployRecorded reports whether a stack has the record of RecordDeploy.
+func IsDeployRecorded(tx store.ReadTx, stack string) bool {
+	return tx.Document(deployedStacks.ID(stack)) != nil
+}
 
 // ForgetDeploy returns the changes that undo RecordDeploy for a stack that is removed.
 func ForgetDeploy(tx store.ReadTx, stack string) []*api.Change {
-	if tx.Document(deployedStacks.ID(stack)) == nil {
+	if !IsDeployRecorded(tx, stack) {
 		return nil
 	}
 	return []*api.Change{deployedStacks.Delete(stack)}
@@ -63,21 +85,9 @@ func (c *Catalog) deployOf(svc *store.Service) *api.Document {
 	return c.tx.Document(deployedStacks.ID(svc.Spec.Labels[api.StackLabel]))
 }
 
-// The anonymous volumes of these images, and those at or below these paths, are caches.
-var (
-	cacheImages = []string{"redis", "valkey"}
-	cachePaths  = []string{"/tmp", "/run", "/var/tmp", "/var/cache", "/var/log"}
-)
-
 // isCache reports whether an anonymous volume of a service is a cache.
 func isCache(spec *swarm.ServiceSpec, cp *Copy) bool {
-	image, _, _ := strings.Cut(containerOf(spec).Image, "@")
-	repository, _, _ := strings.Cut(path.Base(image), ":")
-	if slices.Contains(cacheImages, repository) {
-		return true
-	}
-	target := cp.target()
-	return slices.ContainsFunc(cachePaths, func(dir string) bool { return project.Within(target, dir) })
+	return volume.IsCache(containerOf(spec).Image, cp.target())
 }
 
 // target returns the path at which tasks mount an anonymous volume, "" if that is not known.
@@ -134,24 +144,30 @@ func (c *Catalog) isAbandoned(svc *store.Service, cp *Copy) bool {
 		return false
 	}
 	// Before that deploy, a leader of an older version may have answered a claim without noting the use.
-	since := max(cp.LastUse.Created, deploy.GetMeta().GetCreated())
+	since := cp.LastUse
+	since.Created = max(since.Created, deploy.GetMeta().GetCreated())
+	return slices.ContainsFunc(cp.Users[svc.Name], func(slot uint64) bool { return c.hasRunSince(svc, slot, since) })
+}
+
+// hasRunSince reports whether a slot has run its service's present image and mounts, in a later task and another revision than a use.
+func (c *Catalog) hasRunSince(svc *store.Service, slot uint64, since Use) bool {
 	present := containerOf(svc.Spec)
-	for _, slot := range cp.Users[svc.Name] {
-		for _, t := range c.tx.TasksBySlot(svc.Id, slot, "") {
-			ranWithout := t.Started != 0 && t.Created > since && t.Revision != cp.LastUse.Revision
-			its := containerOf(svc.Revs[t.Revision])
-			if ranWithout && its.Image == present.Image && reflect.DeepEqual(its.Mounts, present.Mounts) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.tx.TasksBySlot(svc.Id, slot, ""), func(t *store.Task) bool {
+		ranLater := t.Started != 0 && t.Created > since.Created && t.Revision != since.Revision
+		its := containerOf(svc.Revs[t.Revision])
+		return ranLater && its.Image == present.Image && reflect.DeepEqual(its.Mounts, present.Mounts)
+	})
 }
 
 // HoldingAnonymous returns the names of the anonymous volumes that hold the task of a service.
 func (c *Catalog) HoldingAnonymous(svc *store.Service) (names []string) {
 	for _, cp := range c.holding(svc, c.Unnamed(svc.Spec)) {
 		names = append(names, cp.Name)
+	}
+	for _, n := range Needs(svc.Spec, svc.Id, 1) {
+		if r := c.renamingTo(svc, svc.Spec, n.Name); r != nil {
+			names = append(names, r.from.Name)
+		}
 	}
 	return names
 }

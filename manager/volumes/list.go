@@ -111,6 +111,9 @@ func (c *Catalog) waitOf(svc *store.Service, t *store.Task) Wait {
 		}
 	}
 	for _, n := range c.needsOf(svc, svc.Revs[t.Revision], t.Slot) {
+		if r := c.renamingTo(svc, svc.Revs[t.Revision], n.Name); r != nil && r.Service != svc.Name {
+			return Wait{svc, n.Name, r.whyOthersWait()}
+		}
 		cp := c.On(n.Name, t.NodeID)
 		if cp != nil && cp.State == volume.Spare && t.State < api.TaskRunning {
 			if why := c.whyNotOnSpare(svc, t.Slot, cp); why != "" {

@@ -66,6 +66,11 @@ func (c *Catalog) needsOf(svc *store.Service, spec *swarm.ServiceSpec, slot uint
 			needs = append(needs, Need{Name: cp.Name, Kind: volume.Unnamed, Writes: true})
 		}
 	}
+	for _, name := range givenNames.Names(c.tx, volume.UnnamedPrefix(svc.Name, slot)) {
+		if c.renamingTo(svc, spec, name) != nil {
+			needs = append(needs, Need{Name: name, Kind: volume.Unnamed, Writes: true})
+		}
+	}
 	return needs
 }
 

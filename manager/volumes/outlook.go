@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -20,20 +19,25 @@ import (
 type Outlook struct {
 	c       *Catalog
 	volumes map[string]*prospect
+	renamed []*Copy // whose data goes on under another name
+	// BeginsHolding is set if this deploy is the first after which the anonymous volumes of the stack hold its tasks.
+	BeginsHolding bool
 }
 
 // prospect is what is ahead for one volume.
 type prospect struct {
-	kind    volume.Kind
-	nodes   map[volume.Effect][]string
-	users   []*store.Service
-	changes bool // one of them does
-	writes  bool
-	wait    string
+	kind       volume.Kind
+	nodes      map[volume.Effect][]string
+	users      []*store.Service
+	changes    bool // one of them does
+	writes     bool
+	wait       string
+	holds      bool   // it is anonymous, and its task waits for it once it is written
+	formerName string // under which it has its data so far
 }
 
 // Outlook returns one that is empty.
-func (c *Catalog) Outlook() *Outlook { return &Outlook{c, map[string]*prospect{}} }
+func (c *Catalog) Outlook() *Outlook { return &Outlook{c: c, volumes: map[string]*prospect{}} }
 
 func (o *Outlook) of(name string, kind volume.Kind) *prospect {
 	if o.volumes[name] == nil {
@@ -64,6 +68,15 @@ func (o *Outlook) Add(svc *store.Service, changes bool) {
 			if !slices.Contains(p.users, svc) {
 				p.users = append(p.users, svc)
 			}
+			if n.Kind == volume.Unnamed {
+				p.holds = o.willHold(svc, n.Name)
+				p.changes = p.changes || p.holds && o.BeginsHolding
+			}
+			if r := o.c.renamingTo(svc, svc.Spec, n.Name); r != nil {
+				o.renamed = append(o.renamed, r.from)
+				p.formerName = r.from.Name
+				n.Name = r.from.Name
+			}
 			if at.Volume == n.Name && at.Wait != "" && !at.Later {
 				p.wait = at.Wait
 				p.add(volume.Unavailable)
@@ -72,6 +85,20 @@ func (o *Outlook) Add(svc *store.Service, changes bool) {
 			}
 		}
 	}
+}
+
+// willHold reports whether an anonymous volume, which may not exist yet, holds the task of a service once that has written to it.
+func (o *Outlook) willHold(svc *store.Service, name string) bool {
+	written := &Copy{Name: name, Kind: volume.Unnamed, State: volume.Ready}
+	for _, cp := range o.c.Data(name) {
+		written.Target = cp.Target
+	}
+	for _, m := range containerOf(svc.Spec).Mounts {
+		if volume.IsUnnamedAt(name, m.Target) {
+			written.Target = m.Target
+		}
+	}
+	return o.c.holds(svc, written)
 }
 
 // addUse notes that a task has a volume on a node; "": on one that is not known yet.
@@ -101,7 +128,7 @@ func (o *Outlook) unnamedMounts(svc *store.Service, slot uint64) (needs []Need) 
 		return nil
 	}
 	for _, m := range svc.Spec.TaskTemplate.ContainerSpec.Mounts {
-		if m.Type == mount.TypeVolume && m.Source == "" && !m.ReadOnly && volume.IsLocal(m) {
+		if isAnonymous(m) {
 			needs = append(needs, Need{Name: volume.UnnamedName(svc.Name, slot, m.Target), Kind: volume.Unnamed, Writes: true})
 		}
 	}
@@ -118,6 +145,9 @@ func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
 		had := slices.ContainsFunc(former, func(spec *swarm.ServiceSpec) bool { return spec != nil && len(cp.Users[spec.Name]) > 0 })
 		isOfStack := had || stack != "" && cp.Stack == stack
 		if !isOfStack || !cp.counts() || len(o.c.Users(cp)) > 0 {
+			continue
+		}
+		if slices.Contains(o.renamed, cp) {
 			continue
 		}
 		if cp.Kind == volume.Unnamed && len(cp.Users) == 0 {
@@ -159,8 +189,10 @@ func (p *prospect) note(name string, severalNodes bool) (_ string, always bool) 
 	sharing := slices.DeleteFunc(slices.Clone(p.users), func(svc *store.Service) bool { return KeepsOwnCopies(svc.Spec) })
 	several := func(svc *store.Service) bool { return !isSingle(svc.Spec) || svc.Job() || cronjob.Is(svc.Spec) }
 	switch {
+	case p.formerName != "":
+		return "it is volume " + p.formerName + " under a new name", false
 	case p.kind == volume.Unnamed:
-		return volume.NoteUnnamed, false
+		return volume.NoteOnAnonymous(p.holds), false
 	case len(sharing) == 0 || !p.writes:
 	case len(slices.Compact(nodes)) > 1:
 		return fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, shell(name), store.LabelVolumeHome), true

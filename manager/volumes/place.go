@@ -118,6 +118,9 @@ func (c *Catalog) pick(nodes []string, svc *store.Service, t *store.Task, option
 
 // choose returns the copies of a volume on which a task may start; none: it may create one.
 func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, wait string) {
+	if r := c.renamingTo(svc, svc.Revs[t.Revision], n.Name); r != nil {
+		return c.optionOf(svc, r), ""
+	}
 	all := c.Data(n.Name)
 	o.name = n.Name
 	if i := slices.IndexFunc(all, func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], t.Slot) }); i >= 0 {

@@ -165,6 +165,9 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	cp.Kind = volume.Kind(f.Kind)
 	cp.Stack = cmp.Or(f.Stack, cp.Stack)
 	cp.Empty = f.Empty && len(cp.Users) == 0
+	if volume.IsUnnamedAt(f.Name, f.Target) {
+		cp.Target = f.Target
+	}
 	cp.observeWrites(f)
 	if f.Size >= 0 {
 		cp.Size = f.Size

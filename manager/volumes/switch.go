@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -28,6 +29,8 @@ type Switch struct {
 	// Identity is that of the spare's data, if it is known, and FormerIdentity that of the data which is put aside.
 	Identity       string `json:",omitempty"`
 	FormerIdentity string `json:",omitempty"`
+	// Labels are those of a volume that the switch creates.
+	Labels map[string]string `json:",omitempty"`
 	// ClusterGeneration is the one in which the switch was decided.
 	ClusterGeneration uint64 `json:",omitempty"`
 	// Problem is why the node's last attempt has failed. It keeps trying.
@@ -84,6 +87,15 @@ func (c *Catalog) adoptSpare(r volume.Request, to *store.Node, now time.Time) (v
 
 // switchIn decides that a spare on a node takes the place of some copies, and ends their tasks.
 func (c *Catalog) switchIn(name string, old []*Copy, to *store.Node, s Switch, now time.Time) (volume.Outcome, error) {
+	out, err := c.recordSwitch(name, old, to, s, now)
+	if err == nil {
+		c.stopTasksOn(c.On(name, to.Id))
+	}
+	return out, err
+}
+
+// recordSwitch is switchIn for a volume on which no task of that node can have started.
+func (c *Catalog) recordSwitch(name string, old []*Copy, to *store.Node, s Switch, now time.Time) (volume.Outcome, error) {
 	here := c.On(name, to.Id)
 	if err := c.checkReplaceable(name, old, to); err != nil {
 		return volume.Outcome{}, err
@@ -102,7 +114,6 @@ func (c *Catalog) switchIn(name string, old []*Copy, to *store.Node, s Switch, n
 	next.Unstarted = out.Replaces
 	next.Leaving = ""
 	c.put(next)
-	c.stopTasksOn(next)
 	if putsAside {
 		out.Aside = s.Aside
 	}
@@ -131,7 +142,11 @@ func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node) err
 
 // CheckNotSwitching refuses to touch a copy that a switch is about to rename.
 func (c *Catalog) CheckNotSwitching(cp *Copy) error {
-	for _, other := range c.OfNode(cp.Node) {
+	for _, key := range copies.Names(c.tx, "") {
+		var other *Copy
+		if !strings.HasSuffix(key, "/"+cp.Node) || store.Try(func() { other = c.load(key) }) != nil || other == nil {
+			continue // Each claim asks, and a record that does not decode must stop only those who use its volume.
+		}
 		if c.State(other) == volume.Switching && (other == cp || other.Switch.Spare == cp.Name) {
 			return errkind.Conflict("%s", c.whySwitching(other))
 		}
@@ -168,12 +183,17 @@ func (c *Catalog) Switches() (list []Decided) {
 func (c *Catalog) switchOrder(cp *Copy) *volumepb.Switch {
 	// Each task that may have been allowed to start was told to end with the decision. Later ones wait for the switch.
 	isEnding := func(t *store.Task) bool { return t.Desired > api.TaskRunning }
+	tasks := c.tasksOn(cp)
+	if spare := c.On(cp.Switch.Spare, cp.Node); spare != nil {
+		tasks = append(tasks, c.tasksOn(spare)...)
+	}
 	return &volumepb.Switch{
 		Stamp:    &volumepb.Stamp{Name: cp.Name, Id: cp.Stamp.ID, Generation: cp.Stamp.Generation},
 		Spare:    cp.Switch.Spare,
 		Aside:    cp.Switch.Aside,
 		Stack:    cp.Stack,
-		TooEarly: slices.ContainsFunc(c.tasksOn(cp), isEnding),
+		Labels:   cp.Switch.Labels,
+		TooEarly: slices.ContainsFunc(tasks, isEnding),
 	}
 }
 

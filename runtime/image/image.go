@@ -68,6 +68,8 @@ type Store interface {
 	Pull(ctx context.Context, ref string, o PullOptions) (Image, error)
 	// Resolve asks the registry for ref's descriptor without fetching, and the platforms it serves.
 	Resolve(ctx context.Context, ref string, auth *Auth) (ocispec.Descriptor, []ocispec.Platform, error)
+	// RemoteConfig asks the registry for the configuration of ref's first variant for Linux. It stores nothing.
+	RemoteConfig(ctx context.Context, ref string, auth *Auth) (ocispec.ImageConfig, error)
 	// Get finds a local image by reference, ID, unique ID prefix, or name@digest.
 	Get(ctx context.Context, ref string) (Image, error)
 	List(ctx context.Context) ([]Image, error)

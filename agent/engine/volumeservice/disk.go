@@ -128,6 +128,7 @@ func (d *disk) lookAtVolume(name string) (*volumepb.Found, error) {
 	}
 	if v.Labels[volume.LabelUnnamed] != "" {
 		f.Kind = string(volume.Unnamed)
+		f.Target = v.Labels[volume.LabelUnnamed]
 	}
 	f.Id, f.Generation, f.Stack = v.ID, v.Generation, v.Labels[api.StackLabel]
 	f.Restored = v.Restored

@@ -106,6 +106,8 @@ func (vs *Service) successor(order *volumepb.Switch) volumes.Volume {
 	}
 	if former.Labels != nil {
 		next.Labels = maps.Clone(former.Labels)
+	} else if order.Labels != nil {
+		next.Labels = order.Labels
 	}
 	if spare, err := vs.storageOf(name).Get(order.Spare); err == nil {
 		next.Options = spare.Options // A size limit belongs to the directory.

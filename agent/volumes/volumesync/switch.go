@@ -19,7 +19,7 @@ func (s *Syncer) carryOut(switches []*volumepb.Switch) {
 	problems := map[string]string{}
 	for _, order := range switches {
 		name := order.GetStamp().GetName()
-		if order.TooEarly || s.endingHolder("", name) != "" {
+		if order.TooEarly || s.endingHolder("", name) != "" || s.endingHolder("", order.Spare) != "" {
 			continue
 		}
 		aside, err := s.disk.Switch(order)

@@ -377,6 +377,9 @@ func (s *Syncer) claim(ctx context.Context, id string, names []string, start boo
 	case err != nil:
 		return nil, task.Waiting(fmt.Sprintf("the managers have not confirmed volume %s: %v", names[0], err))
 	case answer.Wait != "":
+		if answer.Again {
+			s.Connected() // The next report is sent even though it has no news.
+		}
 		s.Changed()
 		return nil, task.Waiting(answer.Wait)
 	}

@@ -1,19 +1,23 @@
 package deploy
 
 import (
+	"context"
+	"encoding/json"
 	"maps"
 	"net/http"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/client"
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 )
 
 // plan asks the managers for the plan of a project. They know the volumes that an image declares only once a task has run, so it adds those
-// of the images that the daemon has.
+// of the services that change.
 func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error) {
 	docker, err := r.Docker(r.cmd)
 	if err != nil {
@@ -29,21 +33,33 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 		if !changes || job || c == nil || !project.ReadAsCompose(spec.Labels) {
 			continue
 		}
-		img, err := docker.Client().ImageInspect(r.cmd.Context(), c.Image)
-		if err != nil || img.Config == nil {
-			continue
-		}
 		slot := uint64(1)
 		if spec.Mode.Global != nil {
 			slot = 0
 		}
-		for _, target := range slices.Sorted(maps.Keys(img.Config.Volumes)) {
+		for _, target := range slices.Sorted(maps.Keys(declaredVolumes(r.cmd.Context(), docker.Client(), c.Image, s.RegistryAuth))) {
 			name := volume.UnnamedName(spec.Name, slot, target)
 			mounted := slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
 			if !mounted && !slices.ContainsFunc(plan.Volumes, func(v volume.Planned) bool { return v.Name == name }) {
-				plan.Volumes = append(plan.Volumes, volume.Planned{Name: name, Kind: volume.Unnamed, Effect: volume.CreatedEmpty, Note: volume.NoteUnnamed})
+				holds := slices.Contains(plan.WaitForAnonymous, spec.Name) && !volume.IsCache(c.Image, target)
+				plan.Volumes = append(plan.Volumes, volume.Planned{Name: name, Kind: volume.Unnamed, Effect: volume.CreatedEmpty, Note: volume.NoteOnAnonymous(holds)})
 			}
 		}
 	}
 	return plan, nil
+}
+
+// declaredVolumes returns the paths of an image's volumes, as the daemon or else the registry has it. It returns none if neither answers.
+func declaredVolumes(ctx context.Context, docker client.APIClient, image, auth string) (targets map[string]struct{}) {
+	if local, err := docker.ImageInspect(ctx, image); err == nil && local.Config != nil {
+		return local.Config.Volumes
+	}
+	if !strings.Contains(image, "@") {
+		return nil // Its registry has not answered a moment ago, or is not to be asked.
+	}
+	remote, err := docker.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
+	if err != nil || json.Unmarshal([]byte(remote.Descriptor.Annotations[volume.AnnotationVolumes]), &targets) != nil {
+		return nil
+	}
+	return targets
 }

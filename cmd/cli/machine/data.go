@@ -22,7 +22,7 @@ func holdsData(v volume.Volume, nodeID string) bool {
 	return slices.ContainsFunc(v.Copies, func(c volume.Copy) bool {
 		used := !c.Empty || len(c.Users) > 0
 		dispensable := c.State == volume.New || c.State == volume.Spare && !isUndo || c.State == volume.StandingBy
-		return c.NodeID == nodeID && used && !dispensable
+		return c.NodeID == nodeID && used && !dispensable && !c.Unwritten
 	})
 }
 

@@ -113,6 +113,11 @@ func warn(w io.Writer, v volume.Volume) {
 		problems = append(problems, v.Standby.Problem, v.Standby.NoQuorum, v.Standby.PendingSpare, v.Standby.FailedOver)
 		problems = append(problems, v.Standby.FailedOverBefore...)
 	}
+	for _, cp := range v.Copies {
+		if cp.WrittenLate {
+			problems = append(problems, fmt.Sprintf(`its spare on node %s has writes that were reported after its task had moved on: see "skein doctor"`, cp.Node))
+		}
+	}
 	for _, text := range problems {
 		if text != "" {
 			fmt.Fprintln(w, "WARNING:", printable.Line("volume "+v.Name+": "+text))

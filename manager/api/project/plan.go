@@ -25,6 +25,8 @@ type Plan struct {
 	Volumes []volume.Planned `json:",omitempty"`
 	// Held says, in the plan of a drain, why members of sets would stay on the node unless it is forced. Warnings has these too.
 	Held []string `json:",omitempty"`
+	// WaitForAnonymous lists the services whose tasks wait for what they write to anonymous volumes, other than caches.
+	WaitForAnonymous []string `json:",omitempty"`
 }
 
 // Change is what happens to one object.

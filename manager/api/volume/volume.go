@@ -151,6 +151,3 @@ const (
 	Unavailable  Effect = "not available"
 	LeftUnused   Effect = "left unused"
 )
-
-// NoteUnnamed is what a plan says of an unnamed volume.
-const NoteUnnamed = "it has no name in the file: its replica keeps it across deploys, but it does not survive its node. Name it if it holds data"

@@ -37,6 +37,7 @@ type Found struct {
 	Tasks         []string               `protobuf:"bytes,9,rep,name=tasks,proto3" json:"tasks,omitempty"`           // that run with it; only in a report
 	Restored      bool                   `protobuf:"varint,10,opt,name=restored,proto3" json:"restored,omitempty"`   // a person has made it of an archive, and the cluster has given it no stamp since
 	Unwritten     bool                   `protobuf:"varint,11,opt,name=unwritten,proto3" json:"unwritten,omitempty"` // it has only what the node copied there from an image or a project; false also if that is not known
+	Target        string                 `protobuf:"bytes,12,opt,name=target,proto3" json:"target,omitempty"`        // where tasks mount an anonymous volume, if that is known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +147,13 @@ func (x *Found) GetUnwritten() bool {
 		return x.Unwritten
 	}
 	return false
+}
+
+func (x *Found) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
 }
 
 // Stamp is the identity of a copy.
@@ -366,7 +374,7 @@ type Answer struct {
 	Stamps        []*Stamp               `protobuf:"bytes,1,rep,name=stamps,proto3" json:"stamps,omitempty"`                              // to be stored with the data
 	Wait          string                 `protobuf:"bytes,2,opt,name=wait,proto3" json:"wait,omitempty"`                                  // of a claim: why the task may not go on
 	InUse         []string               `protobuf:"bytes,3,rep,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`                   // of a report: the volumes here that services start tasks on
-	Again         bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`                               // of a report: the cluster keeps no volumes yet, or misses one here
+	Again         bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`                               // of a report: the cluster keeps no volumes yet, or misses one here; of a claim: report now
 	KeepUnnamed   []string               `protobuf:"bytes,5,rep,name=keep_unnamed,json=keepUnnamed,proto3" json:"keep_unnamed,omitempty"` // the tasks asked about whose slots keep their unnamed volumes
 	Switches      []*Switch              `protobuf:"bytes,6,rep,name=switches,proto3" json:"switches,omitempty"`                          // of a report: those that are decided for this node and not done
 	unknownFields protoimpl.UnknownFields
@@ -452,7 +460,8 @@ type Switch struct {
 	Spare         string                 `protobuf:"bytes,2,opt,name=spare,proto3" json:"spare,omitempty"` // empty: the node makes an empty one
 	Aside         string                 `protobuf:"bytes,3,opt,name=aside,proto3" json:"aside,omitempty"` // the name under which the former data is kept
 	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`
-	TooEarly      bool                   `protobuf:"varint,5,opt,name=too_early,json=tooEarly,proto3" json:"too_early,omitempty"` // a task that has the volume has not ended yet
+	TooEarly      bool                   `protobuf:"varint,5,opt,name=too_early,json=tooEarly,proto3" json:"too_early,omitempty"`                                                      // a task that has the volume has not ended yet
+	Labels        map[string]string      `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the volume, if the node has none of its name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -520,6 +529,13 @@ func (x *Switch) GetTooEarly() bool {
 		return x.TooEarly
 	}
 	return false
+}
+
+func (x *Switch) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
 }
 
 type ReplaceRequest struct {
@@ -786,7 +802,7 @@ var File_volumes_proto protoreflect.FileDescriptor
 
 const file_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\rvolumes.proto\x12\x10skein.volumes.v1\"\x87\x02\n" +
+	"\rvolumes.proto\x12\x10skein.volumes.v1\"\x9f\x02\n" +
 	"\x05Found\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -801,7 +817,8 @@ const file_volumes_proto_rawDesc = "" +
 	"\x05tasks\x18\t \x03(\tR\x05tasks\x12\x1a\n" +
 	"\brestored\x18\n" +
 	" \x01(\bR\brestored\x12\x1c\n" +
-	"\tunwritten\x18\v \x01(\bR\tunwritten\"K\n" +
+	"\tunwritten\x18\v \x01(\bR\tunwritten\x12\x16\n" +
+	"\x06target\x18\f \x01(\tR\x06target\"K\n" +
 	"\x05Stamp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +
@@ -829,13 +846,17 @@ const file_volumes_proto_rawDesc = "" +
 	"\x06in_use\x18\x03 \x03(\tR\x05inUse\x12\x14\n" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12!\n" +
 	"\fkeep_unnamed\x18\x05 \x03(\tR\vkeepUnnamed\x124\n" +
-	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\"\x96\x01\n" +
+	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\"\x8f\x02\n" +
 	"\x06Switch\x12-\n" +
 	"\x05stamp\x18\x01 \x01(\v2\x17.skein.volumes.v1.StampR\x05stamp\x12\x14\n" +
 	"\x05spare\x18\x02 \x01(\tR\x05spare\x12\x14\n" +
 	"\x05aside\x18\x03 \x01(\tR\x05aside\x12\x14\n" +
 	"\x05stack\x18\x04 \x01(\tR\x05stack\x12\x1b\n" +
-	"\ttoo_early\x18\x05 \x01(\bR\btooEarly\"S\n" +
+	"\ttoo_early\x18\x05 \x01(\bR\btooEarly\x12<\n" +
+	"\x06labels\x18\x06 \x03(\v2$.skein.volumes.v1.Switch.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
 	"\x0eReplaceRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -871,7 +892,7 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_volumes_proto_goTypes = []any{
 	(*Found)(nil),          // 0: skein.volumes.v1.Found
 	(*Stamp)(nil),          // 1: skein.volumes.v1.Stamp
@@ -885,6 +906,7 @@ var file_volumes_proto_goTypes = []any{
 	(*RemoveRequest)(nil),  // 9: skein.volumes.v1.RemoveRequest
 	(*Done)(nil),           // 10: skein.volumes.v1.Done
 	nil,                    // 11: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	nil,                    // 12: skein.volumes.v1.Switch.LabelsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
 	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
@@ -895,22 +917,23 @@ var file_volumes_proto_depIdxs = []int32{
 	1,  // 5: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
 	5,  // 6: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
 	1,  // 7: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	5,  // 8: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 9: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	3,  // 10: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	6,  // 11: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	8,  // 12: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	9,  // 13: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	4,  // 14: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	4,  // 15: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	7,  // 16: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	10, // 17: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	10, // 18: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	14, // [14:19] is the sub-list for method output_type
-	9,  // [9:14] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	12, // 8: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	5,  // 9: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 10: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	3,  // 11: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	6,  // 12: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	8,  // 13: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	9,  // 14: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	4,  // 15: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	4,  // 16: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	7,  // 17: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	10, // 18: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	10, // 19: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	15, // [15:20] is the sub-list for method output_type
+	10, // [10:15] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
@@ -924,7 +947,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -54,6 +54,7 @@ type planner struct {
 	prepare        []*api.Change // of networks, secrets and configs
 	fields         map[string][]project.Field
 	ofProject      map[string]bool // paths of the nodes that the files bind by a relative path
+	beginsHolding  bool            // see volumes.Outlook
 
 	variablesVersion uint64 // of the variables in force, as the plan saw them
 }

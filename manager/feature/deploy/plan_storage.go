@@ -3,8 +3,12 @@ package deploy
 import (
 	"context"
 	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
@@ -14,19 +18,25 @@ import (
 // recordStorage makes the anonymous volumes and the writable folders of a project volumes of its stack. The rest of the plan sees the
 // records, and the deploy stores them even if it changes nothing else.
 func (p *planner) recordStorage(ctx context.Context) error {
-	if p.single || p.earlier != nil { // Stored specs do not say what belongs to the project.
+	if p.single || p.earlier != nil || p.change != nil { // Stored specs do not say what belongs to the project.
 		return nil
 	}
+	var specs []*swarm.ServiceSpec
+	for _, s := range p.Services {
+		specs = append(specs, &s.Spec)
+	}
+	folders := p.writableFolders(p.pastRevisions())
 	var changes []*api.Change
 	p.view(func(tx store.ReadTx) {
 		if tx.Cluster().GetFeatureLevel() < api.LevelData {
 			return
 		}
-		changes = append(changes, volumes.RecordDeploy(p.stack))
+		p.beginsHolding = !volumes.IsDeployRecorded(tx, p.stack)
+		changes = append(changes, volumes.Open(tx, nil).RecordFile(p.stack, specs))
 		if _, isPreview := previewstate.Get(tx, p.stack); isPreview {
 			return // A path that it binds is another stack's.
 		}
-		for _, path := range p.writableFolders() {
+		for _, path := range folders {
 			changes = append(changes, volumes.RecordFolder(p.stack, path))
 		}
 	})
@@ -39,14 +49,23 @@ func (p *planner) recordStorage(ctx context.Context) error {
 
 // writableFolders returns the paths of the project that services write to. It reads the mounts as planBinds has left them: those are the
 // paths that the user's grants cover, and where the data is if the project has moved to another directory.
-func (p *planner) writableFolders() (paths []string) {
+func (p *planner) writableFolders(past []revision) (paths []string) {
 	for _, s := range p.Services {
 		for _, m := range bindsOf(&s.Spec) {
 			path := volume.DataBind(m)
-			if _, isOfProject := p.ofProject[path]; isOfProject && path != "" && !slices.Contains(paths, path) {
+			if path != "" && p.isInProject(path, past) && !slices.Contains(paths, path) {
 				paths = append(paths, path)
 			}
 		}
 	}
 	return paths
+}
+
+// isInProject reports whether a bound path of the nodes is in the project's directory. Clients also list some that are not, such as ../shared.
+func (p *planner) isInProject(path string, past []revision) bool {
+	_, isListed := p.ofProject[path]
+	return isListed && !slices.ContainsFunc(p.Binds, func(b project.Bind) bool {
+		isOutside := isPath(b.Path) || strings.HasPrefix(b.Path+"/", "../")
+		return isOutside && (b.Source == path || p.formerBind(b, past).Source == path)
+	})
 }

@@ -50,10 +50,14 @@ func (p *planner) groupVolumes() []project.Service {
 func (p *planner) planVolumes(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		outlook := volumes.Open(tx, placement.Fits).Outlook()
+		outlook.BeginsHolding = p.beginsHolding
 		var services []*store.Service
 		for _, name := range keys(p.target.Services) {
 			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {
 				outlook.Add(svc, st.Action != "")
+				if volumes.IsDeployRecorded(tx, p.stack) && volumes.WaitsForAnonymous(svc.Spec) {
+					p.plan.WaitForAnonymous = append(p.plan.WaitForAnonymous, name)
+				}
 				if st.Action != "" {
 					services = append(services, svc)
 				}

@@ -130,7 +130,7 @@ func (s *Server) admit(ctx context.Context, found []*volumepb.Found, others int)
 	seen := map[string]bool{}
 	for _, f := range found {
 		known := slices.Contains([]volume.Kind{volume.Named, volume.Unnamed, volume.Bind}, volume.Kind(f.Kind))
-		if !known || f.Name == "" || seen[f.Name] || len(f.Name) > maxName || len(f.Id) > maxWord || len(f.Stack) > maxWord {
+		if !known || f.Name == "" || seen[f.Name] || max(len(f.Name), len(f.Target)) > maxName || len(f.Id) > maxWord || len(f.Stack) > maxWord {
 			return errkind.Invalid("volume %.100q: want a known kind, and a name of at most %d bytes that is listed once", f.Name, maxName)
 		}
 		seen[f.Name] = true
