@@ -60,6 +60,8 @@ type Copy struct {
 	Other bool `json:",omitempty"`
 	Empty bool `json:",omitempty"`
 	Size  int64
+	// SingleFile marks a bind that is a file, and no folder.
+	SingleFile bool `json:",omitempty"`
 	// Unwritten is what its node last reported: see IsUnwritten. Once Written is set, no report sets Unwritten again.
 	Unwritten bool `json:",omitempty"`
 	Written   bool `json:",omitempty"`

@@ -163,6 +163,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 		cp.Restore = RestoreWaiting
 	}
 	cp.Kind = volume.Kind(f.Kind)
+	cp.SingleFile = f.SingleFile
 	cp.Stack = cmp.Or(f.Stack, cp.Stack)
 	cp.Empty = f.Empty && len(cp.Users) == 0
 	if volume.IsUnnamedAt(f.Name, f.Target) {

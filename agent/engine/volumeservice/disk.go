@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -140,7 +141,13 @@ func (d *disk) lookAtBind(source string) (*volumepb.Found, error) {
 	if err != nil || b.State == binds.NoData {
 		return nil, err
 	}
-	return &volumepb.Found{Name: source, Kind: string(volume.Bind), Absent: b.State == binds.Absent, Id: b.ID, Generation: b.Generation, Empty: b.State == binds.Empty}, nil
+	return &volumepb.Found{Name: source, Kind: string(volume.Bind), SingleFile: isSingleFile(source),
+		Absent: b.State == binds.Absent, Id: b.ID, Generation: b.Generation, Empty: b.State == binds.Empty}, nil
+}
+
+func isSingleFile(path string) bool {
+	st, err := os.Stat(path)
+	return err == nil && st.Mode().IsRegular()
 }
 
 func (d *disk) Stamp(s *volumepb.Stamp) error {

@@ -34,10 +34,11 @@ type Found struct {
 	Empty         bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`
 	Size          int64                  `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"` // bytes; -1: not measured
 	Stack         string                 `protobuf:"bytes,8,opt,name=stack,proto3" json:"stack,omitempty"`
-	Tasks         []string               `protobuf:"bytes,9,rep,name=tasks,proto3" json:"tasks,omitempty"`           // that run with it; only in a report
-	Restored      bool                   `protobuf:"varint,10,opt,name=restored,proto3" json:"restored,omitempty"`   // a person has made it of an archive, and the cluster has given it no stamp since
-	Unwritten     bool                   `protobuf:"varint,11,opt,name=unwritten,proto3" json:"unwritten,omitempty"` // it has only what the node copied there from an image or a project; false also if that is not known
-	Target        string                 `protobuf:"bytes,12,opt,name=target,proto3" json:"target,omitempty"`        // where tasks mount an anonymous volume, if that is known
+	Tasks         []string               `protobuf:"bytes,9,rep,name=tasks,proto3" json:"tasks,omitempty"`                               // that run with it; only in a report
+	Restored      bool                   `protobuf:"varint,10,opt,name=restored,proto3" json:"restored,omitempty"`                       // a person has made it of an archive, and the cluster has given it no stamp since
+	Unwritten     bool                   `protobuf:"varint,11,opt,name=unwritten,proto3" json:"unwritten,omitempty"`                     // it has only what the node copied there from an image or a project; false also if that is not known
+	Target        string                 `protobuf:"bytes,12,opt,name=target,proto3" json:"target,omitempty"`                            // where tasks mount an anonymous volume, if that is known
+	SingleFile    bool                   `protobuf:"varint,13,opt,name=single_file,json=singleFile,proto3" json:"single_file,omitempty"` // a bind of a file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +155,13 @@ func (x *Found) GetTarget() string {
 		return x.Target
 	}
 	return ""
+}
+
+func (x *Found) GetSingleFile() bool {
+	if x != nil {
+		return x.SingleFile
+	}
+	return false
 }
 
 // Stamp is the identity of a copy.
@@ -802,7 +810,7 @@ var File_volumes_proto protoreflect.FileDescriptor
 
 const file_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\rvolumes.proto\x12\x10skein.volumes.v1\"\x9f\x02\n" +
+	"\rvolumes.proto\x12\x10skein.volumes.v1\"\xc0\x02\n" +
 	"\x05Found\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -818,7 +826,9 @@ const file_volumes_proto_rawDesc = "" +
 	"\brestored\x18\n" +
 	" \x01(\bR\brestored\x12\x1c\n" +
 	"\tunwritten\x18\v \x01(\bR\tunwritten\x12\x16\n" +
-	"\x06target\x18\f \x01(\tR\x06target\"K\n" +
+	"\x06target\x18\f \x01(\tR\x06target\x12\x1f\n" +
+	"\vsingle_file\x18\r \x01(\bR\n" +
+	"singleFile\"K\n" +
 	"\x05Stamp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +
