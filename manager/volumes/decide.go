@@ -122,8 +122,9 @@ func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Nod
 	services := c.servicesOf(r.Name, old)
 	var wished []string
 	for _, svc := range services {
-		for _, n := range Needs(svc.Spec, svc.Id, 1) {
-			if other := c.Data(n.Name); n.Name != r.Name && len(other) == 1 && c.State(other[0]).Usable() {
+		for _, n := range c.needsOf(svc, svc.Spec, 1) {
+			other := slices.DeleteFunc(c.Data(n.Name), c.IsUnwritten)
+			if n.Name != r.Name && len(other) == 1 && c.State(other[0]).Usable() {
 				wished = append(wished, other[0].Node)
 			}
 		}

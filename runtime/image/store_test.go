@@ -190,6 +190,7 @@ func TestIndex(t *testing.T) {
 	for _, arch := range []string{"arm64", "amd64"} {
 		b := build(t, "gzip", tarOf(t, f("arch", arch)))
 		b.config.Architecture = arch
+		b.config.Config.Volumes = map[string]struct{}{"/data": {}}
 		cfg := marshal(t, b.config)
 		b.blobs[0] = cfg
 		b.manifest.Config.Digest, b.manifest.Config.Size = digest.FromBytes(cfg), int64(len(cfg))
@@ -206,6 +207,12 @@ func TestIndex(t *testing.T) {
 	got, ps, err := s.Resolve(ctx, host+"/web:multi", nil)
 	if err != nil || got.Digest != d || len(ps) != 2 || ps[0].Architecture != "arm64" {
 		t.Errorf("Resolve: %v, %v, %v", got, ps, err)
+	}
+	for _, ref := range []string{"/web@" + d.String(), "/web:amd64"} {
+		config, err := s.RemoteConfig(ctx, host+ref, nil)
+		if _, isDeclared := config.Volumes["/data"]; err != nil || !isDeclared {
+			t.Errorf("RemoteConfig of %s: %+v, %v", ref, config, err)
+		}
 	}
 	img, err := s.Pull(ctx, host+"/web:multi@"+d.String(), image.PullOptions{Platform: "linux/amd64"})
 	if err != nil {
