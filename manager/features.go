@@ -61,7 +61,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	m.collectHealth, m.followHistory = judge.Collect, history.Follow
 	m.recall = recall.New(recall.Config{Env: env, RPCAddr: m.cfg.RPCAddr, DialManager: m.cfg.DialManager, Prove: m.prover.prove, Later: m.later})
 	volumes := volumeserver.New(env)
-	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, ResticDir: m.cfg.ResticDir, Adopt: volumes.Adopt})
+	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, ResticDir: m.cfg.ResticDir, Adopt: volumes.Adopt, HooksRunSince: deploy.HooksRunSince})
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
 	copies := standbys.New(env, writers, deploy.StandbysInTransit)

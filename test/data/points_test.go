@@ -164,7 +164,7 @@ func recoverFiveServices(s *shop) {
 	s.do(s.entry, "", "node", "update", "--label-add", "disk=fast", s.hostname(s.entry))
 	out, _ := s.try(s.entry, "backup", "restore", "--all") // It fails for the dump.
 	s.t.Log(out)
-	at := regexp.MustCompile(`skein backup get --at (\S+) shop_dumped`).FindStringSubmatch(out)
+	at := regexp.MustCompile(`shop_dumped: .*"load: .* --at (\S+Z)`).FindStringSubmatch(out)
 	if at == nil {
 		s.t.Fatalf("the restore does not say how the dump is loaded:\n%s", out)
 	}

@@ -134,7 +134,12 @@ func (s *Server) SaveDump(r *backuppb.DumpRequest, to pieces) error {
 
 // exec fails unless a command exits with 0. Without out, what it prints is part of the error.
 func (s *Server) exec(ctx context.Context, id string, command []string, out io.Writer) error {
-	exec, err := s.Containers.ExecCreate(ctx, id, container.ExecCreateRequest{Cmd: command, AttachStdout: true, AttachStderr: true})
+	return s.execWithInput(ctx, id, command, nil, out)
+}
+
+// execWithInput is exec for a command that reads in, unless that is nil.
+func (s *Server) execWithInput(ctx context.Context, id string, command []string, in io.Reader, out io.Writer) error {
+	exec, err := s.Containers.ExecCreate(ctx, id, container.ExecCreateRequest{Cmd: command, AttachStdin: in != nil, AttachStdout: true, AttachStderr: true})
 	if err != nil {
 		return err
 	}
@@ -143,7 +148,7 @@ func (s *Server) exec(ctx context.Context, id string, command []string, out io.W
 		out = said
 	}
 	sent := &remembering{w: out}
-	err = s.Containers.ExecStart(ctx, exec, container.ExecStartRequest{}, dockerapi.Streams{Stdout: sent, Stderr: said})
+	err = s.Containers.ExecStart(ctx, exec, container.ExecStartRequest{}, dockerapi.Streams{Stdin: in, Stdout: sent, Stderr: said})
 	if err := errors.Join(err, sent.err, ctx.Err()); err != nil {
 		return err
 	}

@@ -38,14 +38,33 @@ const (
 	stayUp = 10 * time.Second
 )
 
+// sandbox is a container of a service that can reach nothing, on scratch volumes.
+type sandbox struct {
+	id        string
+	created   time.Time
+	scratch   map[string]string // by the volume or the path that each stands for
+	fromImage map[string]bool   // those of the keys of scratch that get the image's files, as a new volume does
+	container string
+}
+
+func newSandbox() *sandbox {
+	return &sandbox{id: api.NewID(), created: time.Now(), scratch: map[string]string{}, fromImage: map[string]bool{}}
+}
+
+// addVolume returns the scratch volume that is to stand for a volume or a path.
+func (box *sandbox) addVolume(name string) volumes.Volume {
+	box.scratch[name] = record.NewID()
+	return volumes.Volume{Name: box.scratch[name], Anonymous: true, Labels: map[string]string{scratchLabel: box.id}}
+}
+
+func (s *Server) removeSandbox(ctx context.Context, box *sandbox) error {
+	return errors.Join(s.removeScratch(context.WithoutCancel(ctx), scratchLabel+"="+box.id), s.Secrets.Remove(box.id))
+}
+
 // rehearse restores volumes as scratch ones, runs a service on them that can reach nothing, and says what it has passed.
 func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r *backuppb.Rehearsal) (proof volume.Proof, err error) {
-	id := api.NewID()
-	defer func() {
-		ctx := context.WithoutCancel(ctx)
-		err = errors.Join(err, s.removeScratch(ctx, scratchLabel+"="+id), s.Secrets.Remove(id))
-	}()
-	scratch := map[string]string{}
+	box := newSandbox()
+	defer func() { err = errors.Join(err, s.removeSandbox(ctx, box)) }()
 	var restored int64
 	for i, v := range list {
 		list[i].Unpack = func(dir string) error {
@@ -56,8 +75,7 @@ func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r
 			restored += size
 			return err
 		}
-		scratch[v.Volume.Name] = record.NewID()
-		list[i].Volume = volumes.Volume{Name: scratch[v.Volume.Name], Anonymous: true, Labels: map[string]string{scratchLabel: id}}
+		list[i].Volume = box.addVolume(v.Volume.Name)
 	}
 	if err := s.Volumes.Restore(list...); err != nil {
 		return "", err
@@ -65,36 +83,45 @@ func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r
 	if restored == 0 { // A database would set itself up anew, and pass every check.
 		return "", errkind.Precondition("it is empty: check that the volume is mounted where the app keeps its data")
 	}
-	req, err := s.request(ctx, id, r, scratch)
-	if err != nil {
+	if err := s.start(ctx, box, r); err != nil {
 		return "", err
+	}
+	ctx, cancel := withCheckTimeout(ctx, time.Duration(r.Timeout))
+	defer cancel()
+	return s.prove(ctx, box.container, r.Check)
+}
+
+func withCheckTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it has not passed within %v", timeout))
+}
+
+// start starts the container of a sandbox whose volumes are made.
+func (s *Server) start(ctx context.Context, box *sandbox, r *backuppb.Rehearsal) error {
+	req, err := s.request(ctx, box, r)
+	if err != nil {
+		return err
 	}
 	if err := s.Pull(ctx, &api.PullImageRequest{Image: req.Config.Image}); err != nil {
-		return "", err
+		return err
 	}
-	if err := s.mountAnonymous(ctx, req, scratch); err != nil {
-		return "", err
+	if err := s.mountAnonymous(ctx, req, box); err != nil {
+		return err
 	}
-	made, err := s.Containers.ContainerCreate(ctx, "skein-verify-"+id, req, "")
+	made, err := s.Containers.ContainerCreate(ctx, "skein-verify-"+box.id, req, "")
 	if err != nil {
-		return "", err
+		return err
 	}
-	for name, as := range scratch { // after a prune the container would have got an empty one, on which a database starts well
-		if s.Volumes.StoredLabel(as, scratchLabel) != id {
-			return "", errkind.Conflict("the restored copy of volume %s was removed meanwhile: try again", name)
+	box.container = made.ID
+	for name, as := range box.scratch { // after a prune the container would have got an empty one, on which a database starts well
+		if s.Volumes.StoredLabel(as, scratchLabel) != box.id {
+			return errkind.Conflict("the restored copy of volume %s was removed meanwhile: try again", name)
 		}
 	}
-	if err := s.Containers.ContainerStart(ctx, made.ID); err != nil {
-		return "", err
-	}
-	timeout := time.Duration(r.Timeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it has not passed within %v", timeout))
-	defer cancel()
-	return s.prove(ctx, made.ID, r.Check)
+	return s.Containers.ContainerStart(ctx, made.ID)
 }
 
 // request is the service's container without all that reaches beyond it: networks, devices, other namespaces, writable mounts.
-func (s *Server) request(ctx context.Context, id string, r *backuppb.Rehearsal, scratch map[string]string) (req container.CreateRequest, err error) {
+func (s *Server) request(ctx context.Context, box *sandbox, r *backuppb.Rehearsal) (req container.CreateRequest, err error) {
 	var a api.Assignment
 	var spec swarm.TaskSpec
 	if err := errors.Join(proto.Unmarshal(r.Assignment, &a), json.Unmarshal(a.SpecJson, &spec)); err != nil || spec.ContainerSpec == nil {
@@ -108,12 +135,12 @@ func (s *Server) request(ctx context.Context, id string, r *backuppb.Rehearsal, 
 		}
 		dependencies[d.Id] = d
 	}
-	a.TaskId = id
+	a.TaskId = box.id
 	req, files, err := tasks.Rehearsal(&a, spec, s.Hostname, func(id string) *api.DependencyRecord { return dependencies[id] })
 	if err != nil {
 		return req, err
 	}
-	req.Config.Labels = map[string]string{scratchLabel: id}
+	req.Config.Labels = map[string]string{scratchLabel: box.id}
 	own := req.HostConfig
 	req.HostConfig = &container.HostConfig{
 		NetworkMode: "none", LogConfig: container.LogConfig{Type: "json-file"},
@@ -122,9 +149,9 @@ func (s *Server) request(ctx context.Context, id string, r *backuppb.Rehearsal, 
 		Resources: container.Resources{Memory: own.Memory, NanoCPUs: own.NanoCPUs, PidsLimit: own.PidsLimit, Ulimits: own.Ulimits},
 	}
 	for _, m := range own.Mounts {
-		req.HostConfig.Mounts = append(req.HostConfig.Mounts, s.harmless(ctx, m, scratch))
+		req.HostConfig.Mounts = append(req.HostConfig.Mounts, s.harmless(ctx, m, box))
 	}
-	written, err := s.Secrets.Write(id, files)
+	written, err := s.Secrets.Write(box.id, files)
 	for _, f := range written {
 		req.HostConfig.Mounts = append(req.HostConfig.Mounts, mount.Mount{Type: mount.TypeBind, Source: f.Source, Target: f.Target, ReadOnly: true})
 	}
@@ -132,7 +159,7 @@ func (s *Server) request(ctx context.Context, id string, r *backuppb.Rehearsal, 
 }
 
 // mountAnonymous mounts restored anonymous volumes at the paths for which the container would get empty ones.
-func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest, scratch map[string]string) error {
+func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest, box *sandbox) error {
 	img, err := s.Images.ImageInspect(ctx, req.Config.Image)
 	if err != nil {
 		return err
@@ -147,12 +174,12 @@ func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest
 			}
 		}
 	}
-	names := slices.Sorted(maps.Keys(scratch))
+	names := slices.Sorted(maps.Keys(box.scratch))
 	for i, m := range mounts {
 		saved := slices.IndexFunc(names, func(name string) bool { return volume.IsUnnamedAt(name, m.Target) })
 		if m.Type == mount.TypeVolume && m.Source == "" && saved >= 0 {
-			mounts[i].Source = scratch[names[saved]]
-			mounts[i].VolumeOptions = &mount.VolumeOptions{NoCopy: true}
+			mounts[i].Source = box.scratch[names[saved]]
+			mounts[i].VolumeOptions = &mount.VolumeOptions{NoCopy: !box.fromImage[names[saved]]}
 		}
 	}
 	req.HostConfig.Mounts = mounts
@@ -160,15 +187,17 @@ func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest
 }
 
 // harmless puts a restored volume, or an empty one, in place of a mount through which data could be changed.
-func (s *Server) harmless(ctx context.Context, m mount.Mount, scratch map[string]string) mount.Mount {
+func (s *Server) harmless(ctx context.Context, m mount.Mount, box *sandbox) mount.Mount {
 	empty := mount.Mount{Type: mount.TypeVolume, Target: m.Target}
+	name := path.Clean(m.Source)
 	switch {
-	case m.Type == mount.TypeVolume && scratch[m.Source] != "":
-		options := &mount.VolumeOptions{NoCopy: true}
+	case box.scratch[name] != "":
+		options := &mount.VolumeOptions{NoCopy: !box.fromImage[name]}
 		if m.VolumeOptions != nil {
 			options.Subpath = m.VolumeOptions.Subpath
+			options.NoCopy = options.NoCopy || m.VolumeOptions.NoCopy
 		}
-		m.Source, m.VolumeOptions = scratch[m.Source], options
+		return mount.Mount{Type: mount.TypeVolume, Source: box.scratch[name], Target: m.Target, ReadOnly: m.ReadOnly, VolumeOptions: options}
 	case m.Type == mount.TypeVolume:
 		if _, err := s.Volumes.VolumeInspect(ctx, m.Source); err != nil || !m.ReadOnly {
 			return empty
@@ -213,6 +242,7 @@ func (s *Server) prove(ctx context.Context, id string, check []string) (volume.P
 // proofInWords is what a person reads of each proof.
 var proofInWords = map[volume.Proof]string{
 	volume.ProofStarted:           fmt.Sprintf("the service has run for %v; it has no health check, and no check was given", stayUp),
+	volume.ProofLoaded:            "the service has loaded the dump",
 	volume.ProofHealthy:           "the health check has passed",
 	volume.ProofChecked:           "the check has passed",
 	volume.ProofHealthyAndChecked: "the health check and the check have passed",

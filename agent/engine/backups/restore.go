@@ -41,7 +41,9 @@ func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backupp
 		list = append(list, volumeservice.Restoring{Volume: volumes.Volume{Name: v.Name, Labels: volumeservice.LabelsOfRestored(v.Name, v.Stack)}, Unpack: unpack})
 	}
 	answer := &backuppb.Restored{}
-	if r.GetRehearsal() != nil {
+	if r.GetRehearsal().GetLoad() != nil {
+		answer, err = s.load(ctx, r, backuppb.Content(from))
+	} else if r.GetRehearsal() != nil {
 		var proof volume.Proof
 		proof, err = s.rehearse(ctx, list, r.Rehearsal)
 		answer.How, answer.Proof = string(proof), proofInWords[proof]

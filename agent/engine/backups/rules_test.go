@@ -68,6 +68,7 @@ func TestMountsOfARehearsal(t *testing.T) {
 			mount.Mount{Type: mount.TypeVolume, Source: "data", VolumeOptions: &mount.VolumeOptions{Subpath: "pg", DriverConfig: &mount.Driver{Name: "nfs"}}},
 			mount.Mount{Type: mount.TypeVolume, Source: "scratch", VolumeOptions: &mount.VolumeOptions{Subpath: "pg", NoCopy: true}},
 		},
+		{"a restored folder", bind("/shop/pg/", false), mount.Mount{Type: mount.TypeVolume, Source: "folder", VolumeOptions: &mount.VolumeOptions{NoCopy: true}}},
 		{"a cluster volume", mount.Mount{Type: mount.TypeCluster, Source: "data"}, empty},
 		{"a writable directory", bind(dir, false), empty},
 		{"a read-only directory", bind(dir, true), bind(dir, true)},
@@ -75,7 +76,7 @@ func TestMountsOfARehearsal(t *testing.T) {
 		{"a writable file", bind(file, false), bind(file, true)},
 		{"a socket", bind(socket.Addr().String(), true), bind(os.DevNull, true)},
 	} {
-		got := New(Config{}).harmless(t.Context(), test.own, map[string]string{"data": "scratch"})
+		got := New(Config{}).harmless(t.Context(), test.own, &sandbox{scratch: map[string]string{"data": "scratch", "/shop/pg": "folder"}})
 		if !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: got %+v, want %+v", test.name, got, test.want)
 		}

@@ -51,7 +51,7 @@ var statusTable = output.Table[backup.Status]{
 }
 
 var backupTable = output.Table[backup.Backup]{
-	Header: []string{"FILE", "TARGET", "KIND", "VOLUME", "NODE", "TIME", "SIZE"},
+	Header: []string{"FILE", "TARGET", "KIND", "VOLUME", "NODE", "TIME", "SIZE", "CLUSTER"},
 	Row: func(b backup.Backup) []string {
 		volume, at, size := b.Subject, b.Time.UTC().Format(time.RFC3339Nano), ""
 		if b.Kind == backup.Image {
@@ -60,7 +60,7 @@ var backupTable = output.Table[backup.Backup]{
 		if b.Size >= 0 {
 			size = units.HumanSize(float64(b.Size))
 		}
-		return []string{b.File, b.Target, string(b.Kind), volume, b.Host, at, size}
+		return []string{b.File, b.Target, string(b.Kind), volume, b.Host, at, size, b.Cluster}
 	},
 }
 
@@ -125,7 +125,9 @@ func parseMoment(text string) (time.Time, error) {
 	if ago, err := backup.ParseKeep(text); err == nil && ago.Age > 0 {
 		return time.Now().Add(-ago.Age), nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+	// Skein prints the time of a backup in these ways too.
+	const inFileName, inTemplate = "20060102T150405Z07", "2006-01-02 15:04:05 -0700 MST"
+	for _, layout := range []string{time.RFC3339, inFileName, inTemplate, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
 			return t, nil
 		}
@@ -145,6 +147,9 @@ func act(d daemon.Client, cmd *cobra.Command, path string, request any) error {
 			w = cmd.ErrOrStderr()
 		}
 		fmt.Fprintln(w, printable.Line(strings.Join(o.Subjects, ", ")+": "+o.Message))
+		if len(o.Undo) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), printable.Line("To undo: "+strings.Join(o.Undo, " && ")))
+		}
 	}
 	if slices.ContainsFunc(outcomes, func(o backup.Outcome) bool { return o.Failed }) {
 		return dockercli.StatusError{StatusCode: 1}
@@ -201,13 +206,17 @@ func restoreBackups(d daemon.Client) *cobra.Command {
 	s.addSubjects(cmd, "All volumes that have backups and no usable copy, and the images that exist only in the cluster")
 	s.addChoice(cmd)
 	cmd.Flags().StringVar(&r.As, "as", "", "Restore into a new volume with this name, and change nothing else")
+	cmd.Flags().StringVar(&r.Into, "into", "", "Replace this other volume with the backup, and leave the volume that was backed up as it is")
 	cmd.Flags().StringVar(&r.Node, "node", "", "Node to restore on (default: the volume's node, or another that its services may run on)")
-	cmd.Flags().BoolVar(&r.Together, "together", false, "Also restore the volumes that were saved together with a named one")
+	cmd.Flags().BoolVar(&r.Together, "together", false, "Also restore the volumes that were saved together with a named one, or that loading its dump writes to")
 	cmd.Flags().BoolVar(&r.Only, "only", false, "Restore only the named volumes, although others were saved with them")
 	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if r.Selection, err = s.selection(args); err != nil {
 			return err
+		}
+		if cmd.Flags().Changed("into") && r.Into == "" { // A variable that is not set must not restore production.
+			return errors.New("--into is empty: name the volume to replace")
 		}
 		if r.Confirmed, err = reviewRestore(d, cmd, r, *yes); err != nil {
 			return err

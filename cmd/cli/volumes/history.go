@@ -54,6 +54,9 @@ var historyTable = output.Table[volume.Point]{
 		} else if p.State != "" && p.State != volume.Ready {
 			kind += ", " + string(p.State)
 		}
+		if p.Cluster != "" {
+			kind += ", of cluster " + p.Cluster
+		}
 		// The identity of an anonymous volume may change while the data of the others stays.
 		shown := max(0, slices.IndexFunc(p.Members, func(m volume.Member) bool { return !volume.IsUnnamedName(m.Name) }))
 		return []string{at, kind, p.Node, p.Target, strings.Join(p.Names(), ", "), p.Members[shown].Identity, size(p.Size()), revision, string(p.Verified)}

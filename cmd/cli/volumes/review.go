@@ -110,7 +110,11 @@ func printPlan(w io.Writer, plan volume.Plan) {
 	if lines == nil {
 		return
 	}
-	fmt.Fprintln(w, printable.Line(fmt.Sprintf("%s %s (%s):", planVerbs[plan.Action], plan.Point, strings.Join(plan.Volumes, ", "))))
+	subject := strings.Join(plan.Volumes, ", ")
+	if plan.Source != "" {
+		subject = strings.Join(plan.Point.Names(), ", ") + " into " + subject
+	}
+	fmt.Fprintln(w, printable.Line(fmt.Sprintf("%s %s (%s):", planVerbs[plan.Action], plan.Point, subject)))
 	for _, line := range lines {
 		fmt.Fprintln(w, "  "+printable.Line(line))
 	}

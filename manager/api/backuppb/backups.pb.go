@@ -505,7 +505,7 @@ type RestoredVolume struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Stack         string                 `protobuf:"bytes,2,opt,name=stack,proto3" json:"stack,omitempty"`
 	Snapshot      string                 `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`           // its name in the repository
-	KeepAs        string                 `protobuf:"bytes,4,opt,name=keep_as,json=keepAs,proto3" json:"keep_as,omitempty"` // with a load command: the volume that is made of the scratch one; "": none
+	KeepAs        string                 `protobuf:"bytes,4,opt,name=keep_as,json=keepAs,proto3" json:"keep_as,omitempty"` // with a load command: the volume that is made of the scratch one; "": none, and unless it is the first the service must not write to it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -649,6 +649,7 @@ type Restored struct {
 	Aside         []string               `protobuf:"bytes,1,rep,name=aside,proto3" json:"aside,omitempty"` // the names of the volumes that were in the way
 	Proof         string                 `protobuf:"bytes,2,opt,name=proof,proto3" json:"proof,omitempty"` // of a rehearsal: what has passed
 	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`     // the same as a volume.Proof
+	Kept          []string               `protobuf:"bytes,4,rep,name=kept,proto3" json:"kept,omitempty"`   // of a load: the volumes of the request whose keep_as was made
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -702,6 +703,13 @@ func (x *Restored) GetHow() string {
 		return x.How
 	}
 	return ""
+}
+
+func (x *Restored) GetKept() []string {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
 }
 
 type File struct {
@@ -903,11 +911,12 @@ const file_backups_proto_rawDesc = "" +
 	"\fdependencies\x18\x02 \x03(\fR\fdependencies\x12\x14\n" +
 	"\x05check\x18\x03 \x03(\tR\x05check\x12\x18\n" +
 	"\atimeout\x18\x04 \x01(\x03R\atimeout\x12\x12\n" +
-	"\x04load\x18\x05 \x03(\tR\x04load\"H\n" +
+	"\x04load\x18\x05 \x03(\tR\x04load\"\\\n" +
 	"\bRestored\x12\x14\n" +
 	"\x05aside\x18\x01 \x03(\tR\x05aside\x12\x14\n" +
 	"\x05proof\x18\x02 \x01(\tR\x05proof\x12\x10\n" +
-	"\x03how\x18\x03 \x01(\tR\x03how\"L\n" +
+	"\x03how\x18\x03 \x01(\tR\x03how\x12\x12\n" +
+	"\x04kept\x18\x04 \x03(\tR\x04kept\"L\n" +
 	"\x04File\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

@@ -67,7 +67,7 @@ func (h History) planRemoval(name string, doomed volume.Point) volume.Plan {
 		plan.Diverged = h.Of(name).ofKind(volume.SparePoint)
 		return plan
 	}
-	plan.Loss = "what was written after " + rest[0].Time.UTC().Format(time.RFC3339) + " is in no standby copy or backup"
+	plan.Loss = "what was written after " + volume.ExactTime(rest[0].Time) + " is in no standby copy or backup"
 	if standbys := rest.ofKind(volume.StandbyPoint); len(standbys) > 0 && doomed.State != volume.Ready {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("%s becomes a spare, so %s can no longer fail over", standbys[0], strings.Join(standbys[0].Names(), ", ")))
 	} else {

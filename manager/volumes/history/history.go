@@ -42,7 +42,7 @@ func lineOf(p volume.Point) string {
 	parts := []string{string(p.Kind), p.Target}
 	for _, m := range p.Members {
 		switch {
-		case volume.IsUnnamedName(m.Name): // These come and go with replicas and images.
+		case isIncidental(m, p):
 		case m.Identity == "":
 			parts = append(parts, m.Name, p.Node)
 		default:
@@ -50,6 +50,12 @@ func lineOf(p volume.Point) string {
 		}
 	}
 	return strings.Join(parts, " ")
+}
+
+// isIncidental reports whether a member says nothing about which data a point has. Anonymous volumes come and go with replicas and images,
+// so they count only where there are no others.
+func isIncidental(m volume.Member, p volume.Point) bool {
+	return volume.IsUnnamedName(m.Name) && slices.ContainsFunc(p.Members, func(other volume.Member) bool { return !volume.IsUnnamedName(other.Name) })
 }
 
 // diverged reports whether two points are known to have different data under the name of a volume.
@@ -60,7 +66,7 @@ func diverged(a, b volume.Point) bool {
 	for _, inA := range a.Members {
 		for _, inB := range b.Members {
 			known := inA.Identity != "" && inB.Identity != ""
-			if inA.Name == inB.Name && known && inA.Identity != inB.Identity && !volume.IsUnnamedName(inA.Name) {
+			if inA.Name == inB.Name && known && inA.Identity != inB.Identity && !(isIncidental(inA, a) && isIncidental(inB, b)) {
 				return true
 			}
 		}

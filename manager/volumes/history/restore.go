@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"skein/manager/api/volume"
 )
@@ -102,14 +101,14 @@ func (h History) planOneRestore(from volume.Point, r Restore, planned []string) 
 		return h.planLeaving(from, named)
 	case hasRival:
 		plan.Refusal = fmt.Sprintf("it has backups of different data, as after a reset, and the newer one may not be the one you want: choose one with --at %s or --at %s",
-			ExactTime(from), ExactTime(rival))
+			volume.ExactTime(from.Time), volume.ExactTime(rival.Time))
 	case r.Only && len(others)+len(taken) > 0:
 		apart := strings.Join(slices.Concat(others, taken), ", ")
 		plan.Notes = append(plan.Notes, apart+", which was saved with it, will be at a different point in time")
 	case len(taken) > 0:
 		plan.Volumes = named
 		plan.Refusal = fmt.Sprintf("it was last saved together with %s, which has a newer backup: add --at %s for both, or --only to restore them to different points in time",
-			strings.Join(taken, ", "), ExactTime(from))
+			strings.Join(taken, ", "), volume.ExactTime(from.Time))
 	case len(others) > 0 && !r.Together:
 		plan.Volumes = named
 		plan.Refusal = fmt.Sprintf("%s also has %s, and the app may not start on volumes from different points in time: add --together to restore all, or --only for just %s",
@@ -124,8 +123,8 @@ func (h History) planLeaving(newest volume.Point, names []string) volume.Plan {
 	switch {
 	case h.isOfLiveData(newest):
 		plan.Skipped = "its data is healthy; to go back in time, name it or add --at"
-	case newest.Kind == volume.DumpPoint: // A dump is always loaded into a new volume.
-		plan.Skipped = fmt.Sprintf(`it has started empty; unless you have loaded it, its dump is "skein backup get --at %s %s"`, ExactTime(newest), names[0])
+	case newest.Kind == volume.DumpPoint: // A person may have loaded it by hand.
+		plan.Skipped = fmt.Sprintf("it has started empty; to load its dump, name it and add --at %s", volume.ExactTime(newest.Time))
 	default:
 		plan.Refusal = fmt.Sprintf("it is in use, but with other data than %s has: to replace that, name the volume", newest)
 	}
@@ -155,9 +154,6 @@ func (h History) usedWith(from volume.Point) (names []string) {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return from.Has(name) || volume.IsUnnamedName(name) })
 }
 
-// ExactTime is the value of --at that selects a backup.
-func ExactTime(p volume.Point) string { return p.Time.UTC().Format(time.RFC3339Nano) }
-
 // InOrder reports whether a volume has data, and all of it is usable now.
 func (h History) InOrder(name string) bool {
 	live := h.Of(name).ofKind(volume.LivePoint)
@@ -174,7 +170,7 @@ func (h History) lossOfRestore(from volume.Point) string {
 	if len(live) == 0 {
 		return ""
 	}
-	missed := "what was written after " + from.Time.UTC().Format(time.RFC3339)
+	missed := "what was written after " + volume.ExactTime(from.Time)
 	if diverged(live[0], from) {
 		missed = "the current data, which was recreated or reset since,"
 	}

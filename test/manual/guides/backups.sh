@@ -48,6 +48,12 @@ prints '^logo$' cat logo.png
 @run --as trial
 said 'as trial'
 prints PG_VERSION skein run --rm -v trial:/trial app ls /trial
+sed '/^  web:/,$d' compose.yaml >staging.yaml
+echo 'volumes: {pg: {}}' >>staging.yaml
+skein deploy -f staging.yaml staging
+@run --into
+await '^42$' skein exec staging_db -- psql -XAt -U postgres -c 'table orders'
+skein stack rm --volumes staging
 
 skein backup run --all
 dev down
@@ -70,10 +76,15 @@ skein backup target set --recovery-key recovery.key --node "$(skein info -f '{{.
 skein backup target set --recovery-key recovery.key repository restic:/mnt/restic
 save_to repository
 save_to folder
-save_to folder --label-add 'skein.backup.shop_pg.dump=["pg_dumpall", "-U", "postgres"]'
+database
+yaml load: | sed 's/to: offsite/to: folder\n        schedule: "off"/' >>compose.yaml
+skein deploy --yes shop
+skein backup run shop_pg
 sql 'drop table orders'
-@run psql
-prints '^42$' sql 'table orders'
+@run backup verify shop_pg
+said 'has loaded the dump'
+@run backup restore shop_pg
+restored
 
 fill volume-shop_pg@NODE-TIME-CLUSTER.tar.zst.age "$(find /mnt/backup -name 'volume-shop_pg@*.tar.zst.age')"
 fill dump-shop_pg@NODE-TIME-CLUSTER.zst.age "$(find /mnt/backup -name 'dump-shop_pg@*.zst.age')"

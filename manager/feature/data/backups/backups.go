@@ -23,6 +23,8 @@ type Config struct {
 	ResticDir string
 	// Adopt makes restored copies the data of their volumes, all or none.
 	Adopt func(context.Context, ...volume.Request) ([]volume.Outcome, error)
+	// HooksRunSince returns the hooks that deploys of a stack have run since a time.
+	HooksRunSince func(tx store.ReadTx, stack string, since time.Time) []string
 }
 
 // Backups is the feature of one manager.

@@ -74,6 +74,9 @@ func (b *Backups) newestBackup(ctx context.Context, j *job, names []string, sel 
 	}
 	newest, ok := found.Newest(names, history.Restore{Only: !whole, Allows: func(p volume.Point) bool { return allows(sel, p) }})
 	if !ok {
+		if others := found.passedOver(names, sel, nil); len(others) > 0 {
+			return found, newest, errkind.NotFound("this cluster has made no such backup of %s, but another has: add %s", strings.Join(names, ", "), found.flagsFor(others[0]))
+		}
 		return found, newest, errkind.NotFound(`there is no such backup of %s: see "skein volume history %s"`, strings.Join(names, ", "), names[0])
 	}
 	return found, newest, nil

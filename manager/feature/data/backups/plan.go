@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -39,6 +40,10 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 	switch {
 	case request.As != "" && len(request.Volumes) != 1 || request.Check != nil:
 		return r, errkind.Invalid("--as needs exactly one volume, and only \"skein backup verify\" takes a check command")
+	case request.Into != "" && (len(request.Volumes) != 1 || request.As != ""):
+		return r, errkind.Invalid("--into needs exactly one volume whose backup is restored, and no --as")
+	case strings.Contains(request.As, "/"):
+		return r, errkind.Invalid("--as takes the name of a new volume, and no path")
 	case request.Together && (request.Only || request.As != ""):
 		return r, errkind.Invalid("--together restores all volumes of a backup: leave out --only and --as")
 	}
@@ -77,7 +82,9 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 	r.plan(names)
 	return r, b.Store.View(func(tx store.ReadTx) {
 		for i := range r.plans {
+			r.nameOtherClusters(&r.plans[i])
 			r.review(tx, &r.plans[i])
+			b.noteHooks(tx, r, &r.plans[i])
 		}
 	})
 }
@@ -99,16 +106,19 @@ func (r *restoration) needs(name, target string) bool {
 func (r *restoration) savedOfStack(tx store.ReadTx) []string {
 	catalog := volumes.Open(tx, nil)
 	var names []string
-	for _, p := range r.found.History {
-		if p.IsBackup() {
-			names = append(names, p.Names()...)
+	for _, p := range slices.Concat(r.found.History, r.found.ofOtherClusters) {
+		if !p.IsBackup() {
+			continue
 		}
+		// Anonymous volumes come back with the others of their backup, if it has any.
+		leading := slices.DeleteFunc(p.Names(), volume.IsUnnamedName)
+		if len(leading) == 0 {
+			leading = p.Names()
+		}
+		names = append(names, leading...)
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		if volume.IsUnnamedName(name) {
-			return true
-		}
 		if known := catalog.Copies(name); len(known) > 0 {
 			return known[0].Stack != r.Stack
 		}
@@ -168,14 +178,25 @@ func (r *restoration) review(tx store.ReadTx, plan *volume.Plan) {
 	if plan.Point == nil || plan.Refusal != "" {
 		return
 	}
-	svc := r.serviceOf(plan.Volumes)
-	if plan.Point.Kind == volume.DumpPoint {
-		plan.Refusal = loadSteps(*plan.Point, svc, r.found.InOrder(plan.Volumes[0]))
-		return
+	if r.Into != "" {
+		if err := r.redirect(tx, plan); err != nil {
+			plan.Refusal = err.Error()
+			return
+		}
 	}
+	if loadsDump(*plan) {
+		if _, err := r.loaderOf(tx, *plan); err != nil {
+			plan.Refusal = err.Error()
+			return
+		}
+		if r.Together {
+			plan.Notes = append(plan.Notes, "each further volume that the service writes to while it loads the dump is replaced too, and kept as a spare")
+		}
+	}
+	svc := r.serviceOf(plan.Volumes)
 	isGone := !slices.ContainsFunc(r.found.Of(plan.Volumes...), func(p volume.Point) bool { return p.Kind == volume.LivePoint })
 	switch {
-	case r.As != "":
+	case r.As != "" || r.Into != "":
 	case svc != nil:
 		plan.Notes = append(plan.Notes, stateMismatches(tx, svc, *plan.Point)...)
 	case isGone && r.Node == "":
@@ -184,18 +205,32 @@ func (r *restoration) review(tx store.ReadTx, plan *volume.Plan) {
 	plan.Notes = append(plan.Notes, r.found.gaps()...)
 }
 
-// loadSteps says how a dump is loaded. It names the dump by its time, since one of the empty database may be newer by then.
-func loadSteps(dump volume.Point, svc *store.Service, inOrder bool) string {
-	name, service := dump.Members[0].Name, "SERVICE"
-	if svc != nil {
-		service = svc.Name
+// stackOf returns the stack of some volumes, or "".
+func (r *restoration) stackOf(tx store.ReadTx, names []string) string {
+	for _, name := range names {
+		if svc, _ := r.writerOf(tx, name); svc != nil {
+			return svc.Spec.Labels[api.StackLabel]
+		}
 	}
-	load := fmt.Sprintf(`"skein backup get --at %s %s | skein exec -i %s -- PROGRAM"`, history.ExactTime(dump), name, service)
-	if inOrder {
-		return "its backup is a dump, which the database must load itself: load it with " + load
+	return r.Stack
+}
+
+// noteHooks says which migrations the restored data lacks. A deploy of unchanged files would not run them again.
+func (b *Backups) noteHooks(tx store.ReadTx, r restoration, plan *volume.Plan) {
+	stack := r.stackOf(tx, plan.Volumes)
+	if plan.Point == nil || r.As != "" || stack == "" {
+		return
 	}
-	return fmt.Sprintf(`its backup is a dump, which the database must load itself: let the service start empty with "skein volume reset %s", and then load the dump with %s`,
-		name, load)
+	since, cause := plan.Point.Time, "the backup is from before a deploy that ran the hook"
+	if r.Into != "" {
+		since, cause = time.Time{}, "the data of another volume has not been through the hook"
+	}
+	// A record of a deploy that does not decode must not stand in the way of a restore.
+	_ = store.Try(func() {
+		for _, hook := range b.HooksRunSince(tx, stack, since) {
+			plan.Notes = append(plan.Notes, fmt.Sprintf(`%s %s; if that migrates this data, run it again after the restore: "skein service update --force %[2]s"`, cause, hook))
+		}
+	})
 }
 
 // stateMismatches says how a service differs from what it was when a backup was made.

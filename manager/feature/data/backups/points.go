@@ -41,12 +41,13 @@ func pointsOnNodes(tx store.ReadTx, now time.Time) history.History {
 	var list pointList
 	catalog := volumes.Open(tx, nil)
 	for _, cp := range catalog.All() {
-		if cp.Kind == volume.Bind {
+		original, _, isKept := volume.ParseKeptName(cp.Name)
+		isOfProject := catalog.IsFolder(cp.Name) || isKept && catalog.IsFolder(original)
+		if cp.Kind == volume.Bind && !isOfProject {
 			continue
 		}
 		p := volume.Point{Kind: volume.LivePoint, Node: cp.Hostname, NodeID: cp.Node, State: catalog.State(cp)}
 		member := volume.Member{Name: cp.Name, Identity: cp.Identity(), Size: cp.Size}
-		_, _, isKept := volume.ParseKeptName(cp.Name)
 		if p.State == volume.Spare || isKept && len(cp.Users) == 0 {
 			p.Kind = volume.SparePoint
 			p.State = ""

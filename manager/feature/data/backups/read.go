@@ -35,6 +35,9 @@ func (b *Backups) Read(ctx context.Context, r backup.Get, w io.Writer) error {
 		return errkind.Invalid("the backup of %s is a dump, and has no files", name.Subject)
 	case name.Kind == backup.Dump:
 		return c.get(ctx, name, r.Key, func(dump io.Reader) error { return copyFrom(dump)(w) })
+	case c.restic != nil && inside == backup.DataDir:
+		// Restic leaves out the directory that it is asked for. The archive must begin with the data directory, which has the owner and the mode.
+		return c.restic.Dump(ctx, name.String(), "", w)
 	case c.restic != nil:
 		return c.restic.Dump(ctx, name.String(), inside, w)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -31,52 +33,75 @@ func (b *Backups) restore(ctx context.Context, _ feature.Request, request backup
 	if err != nil {
 		return nil, err
 	}
+	// Dumps come first, since only a load shows which further volumes belong to its database.
+	rest := slices.DeleteFunc(slices.Clone(r.plans), loadsDump)
 	for _, plan := range r.plans {
-		done, err := b.carryOut(ctx, r, plan)
-		outcomes = append(outcomes, outcome(plan.Volumes, done, err))
+		if !loadsDump(plan) {
+			continue
+		}
+		loaded := b.carryOut(ctx, r, plan)
+		outcomes = append(outcomes, loaded)
+		for i := range rest {
+			r.yieldToLoad(&rest[i], loaded)
+		}
+	}
+	for _, plan := range rest {
+		outcomes = append(outcomes, b.carryOut(ctx, r, plan))
 	}
 	return outcomes, nil
 }
 
-func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan) (string, error) {
+// order is what a node is asked to make of a backup, and the adoptions that switch it in afterwards.
+type order struct {
+	to        volume.Outcome
+	request   *backuppb.RestoreRequest
+	adoptions []volume.Request
+}
+
+// spareOf returns the spare that is to replace a volume, or "".
+func (o order) spareOf(name string) string {
+	if i := slices.IndexFunc(o.adoptions, func(a volume.Request) bool { return a.Name == name }); i >= 0 {
+		return o.adoptions[i].Spare
+	}
+	return ""
+}
+
+func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan) backup.Outcome {
+	failure := func(err error) backup.Outcome { return outcome(plan.Volumes, "", err) }
 	if plan.Refusal != "" {
-		return "", errors.New(plan.Refusal)
+		return failure(errors.New(plan.Refusal))
 	}
 	if plan.Skipped != "" {
-		return "left as it is: " + plan.Skipped, nil
+		return outcome(plan.Volumes, "left as it is: "+plan.Skipped, nil)
 	}
-	to, adoptions, err := b.destination(r, *plan.Point)
+	o, err := b.prepare(r, plan)
 	if err != nil {
-		return "", err
+		return failure(err)
 	}
-	stack := r.Stack
-	if svc := r.serviceOf(plan.Volumes); svc != nil {
-		stack = svc.Spec.Labels[api.StackLabel]
-	}
-	request := &backuppb.RestoreRequest{}
-	for _, name := range plan.Volumes {
-		restored := &backuppb.RestoredVolume{Name: r.As}
-		if i := slices.IndexFunc(adoptions, func(a volume.Request) bool { return a.Name == name }); i >= 0 {
-			adoptions[i].Stack = stack
-			restored.Name = adoptions[i].Spare
-		}
-		if restored.Name == "" { // A node of an older version switches no spare in, and replaces the volume by itself.
-			restored = &backuppb.RestoredVolume{Name: name, Stack: stack}
-			request.Replace = true
-		}
-		request.Volumes = append(request.Volumes, restored)
-	}
-	answer, err := b.send(ctx, to.NodeID, r.found, *plan.Point, request, r.Key)
+	answer, err := b.send(ctx, o.to.NodeID, r.found, *plan.Point, o.request, r.Key)
 	if err != nil {
-		return "", suggestOtherNode(err)
+		return failure(suggestOtherNode(err))
 	}
-	done := fmt.Sprintf("restored on node %s from %s", to.Node, plan.Point)
+	replaced := slices.Clone(plan.Volumes)
+	if loadsDump(plan) {
+		isUnused := func(a volume.Request) bool { return a.Name != plan.Volumes[0] && !slices.Contains(answer.Kept, a.Name) }
+		o.adoptions = slices.DeleteFunc(o.adoptions, isUnused)
+		for _, a := range o.adoptions {
+			if !slices.Contains(replaced, a.Name) {
+				replaced = append(replaced, a.Name)
+			}
+		}
+	}
+	done := fmt.Sprintf("restored on node %s from %s", o.to.Node, plan.Point)
+	if plan.Source != "" {
+		done += " (" + plan.Source + ")"
+	}
 	if r.As != "" {
 		done += ", as " + r.As
 	}
-	adopted, err := b.Adopt(context.WithoutCancel(ctx), adoptions...)
+	adopted, err := b.Adopt(context.WithoutCancel(ctx), o.adoptions...)
 	if err != nil {
-		return "", fmt.Errorf("%s, but its services do not use it yet: %w", done, err)
+		return failure(fmt.Errorf("%s, but its services do not use it yet: %w", done, err))
 	}
 	aside := answer.Aside
 	for _, out := range adopted {
@@ -90,7 +115,62 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	if len(adopted) > 0 && len(adopted[0].Kept) > 0 {
 		done += "; the copy on " + strings.Join(adopted[0].Kept, ", ") + " is kept as a spare"
 	}
-	return done, nil
+	return backup.Outcome{Subjects: replaced, Message: done, Undo: undoCommands(r.found.History, o.adoptions, adopted)}
+}
+
+func (b *Backups) prepare(r restoration, plan volume.Plan) (o order, err error) {
+	var stack string
+	if err := b.Store.View(func(tx store.ReadTx) { stack = r.stackOf(tx, plan.Volumes) }); err != nil {
+		return o, err
+	}
+	if loadsDump(plan) {
+		o, err = b.prepareLoad(r, plan)
+	} else {
+		o, err = b.prepareUnpacking(r, plan, stack)
+	}
+	for i := range o.adoptions {
+		o.adoptions[i].Stack = stack
+	}
+	return o, err
+}
+
+// prepareUnpacking returns the order to restore a backup of files.
+func (b *Backups) prepareUnpacking(r restoration, plan volume.Plan, stack string) (o order, err error) {
+	o.to, o.adoptions, err = b.destination(r, replacedMembers(plan))
+	if err != nil {
+		return o, err
+	}
+	o.request = &backuppb.RestoreRequest{}
+	for _, name := range plan.Volumes {
+		restored := &backuppb.RestoredVolume{Name: cmp.Or(r.As, o.spareOf(name))}
+		if restored.Name == "" && path.IsAbs(name) {
+			return o, errkind.Conflict("%s is no folder of a deployed project, or node %s is of an older version: deploy or upgrade first, or restore it with --as", name, o.to.Node)
+		}
+		if restored.Name == "" { // A node of an older version switches no spare in, and replaces the volume by itself.
+			restored = &backuppb.RestoredVolume{Name: name, Stack: stack}
+			o.request.Replace = true
+		}
+		o.request.Volumes = append(o.request.Volumes, restored)
+	}
+	return o, nil
+}
+
+// undoCommands returns those that bring back the usable copies which some adoptions have replaced. before has the points as they were.
+func undoCommands(before history.History, adoptions []volume.Request, adopted []volume.Outcome) (commands []string) {
+	for i, out := range adopted {
+		name := adoptions[i].Name
+		for _, p := range before.Of(name) {
+			switch {
+			case p.Kind != volume.LivePoint || p.State != volume.Ready:
+			case slices.Contains(out.Kept, p.Node):
+				commands = append(commands, fmt.Sprintf("skein volume adopt %s %s", volumes.Quote(name), p.Node))
+			case p.NodeID == out.NodeID && out.Aside != "":
+				// This one command also switches the volumes that were put aside with it.
+				return []string{fmt.Sprintf("skein volume adopt --spare %s %s", volumes.Quote(out.Aside), volumes.Quote(name))}
+			}
+		}
+	}
+	return commands
 }
 
 // suggestOtherNode adds the second way out to a node's refusal for lack of room.
@@ -111,10 +191,13 @@ func (b *Backups) RestoreFor(ctx context.Context, stack string, request backup.R
 	if plan.Point == nil {
 		return "", cmp.Or(r.unlistedFor(request.Volumes[0]), errkind.NotFound("%s", plan.Refusal))
 	}
+	if plan.Point.Kind == volume.DumpPoint {
+		return "", errkind.Invalid(`its backup is a dump: deploy without it, and then run "skein backup restore --into %s %s"`, r.As, volumes.Quote(request.Volumes[0]))
+	}
 	if plan.Refusal != "" {
 		return "", errkind.Invalid("%s", plan.Refusal)
 	}
-	to, _, err := b.destination(r, *plan.Point)
+	to, _, err := b.destination(r, plan.Point.Members)
 	if err != nil {
 		return "", err
 	}
@@ -127,7 +210,8 @@ func (b *Backups) RestoreFor(ctx context.Context, stack string, request backup.R
 }
 
 // destination returns the node that gets the volumes of a backup, and what makes them the services' data afterwards.
-func (b *Backups) destination(r restoration, from volume.Point) (to volume.Outcome, adoptions []volume.Request, err error) {
+func (b *Backups) destination(r restoration, members []volume.Member) (to volume.Outcome, adoptions []volume.Request, err error) {
+	from := volume.Point{Members: members}
 	undecodable := b.Store.View(func(tx store.ReadTx) {
 		catalog := volumes.Open(tx, placement.Fits)
 		node := r.Node
@@ -198,15 +282,17 @@ func (b *Backups) replacements(catalog *volumes.Catalog, saved volume.Point, nod
 
 func takesTasks(n *store.Node) bool { return feature.IsReady(n) && n.Availability == "active" }
 
-// send has a node make volumes of a backup. The request has one volume for each member, in their order.
+// send has a node make volumes of a backup. Unless that is a dump, the request has one volume for each member, in their order.
 func (b *Backups) send(ctx context.Context, node string, found survey, from volume.Point, request *backuppb.RestoreRequest, key string) (answer *backuppb.Restored, err error) {
 	s := found.opened[from.Target]
 	b.countRestores(s.Name, 1)
 	defer b.countRestores(s.Name, -1)
-	request.Repository = s.repository()
 	request.Size = max(0, from.Size())
-	for i, v := range request.Volumes {
-		v.Snapshot = from.Members[i].File
+	if from.Kind != volume.DumpPoint { // A dump passes through the leader, as it did when it was saved.
+		request.Repository = s.repository()
+		for i, v := range request.Volumes {
+			v.Snapshot = from.Members[i].File
+		}
 	}
 	err = b.nodes.Call(ctx, node, func(ctx context.Context, client backuppb.NodeBackupsClient) error {
 		stream, err := client.Restore(ctx)

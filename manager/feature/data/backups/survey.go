@@ -27,6 +27,8 @@ type survey struct {
 	cluster  string
 	opened   map[string]openTarget
 	unlisted map[string]error // by target
+	// ofOtherClusters is kept from the planner. It is empty if the request names a cluster.
+	ofOtherClusters history.History
 }
 
 // openTargets returns the targets that a request looks in, and the cluster whose backups count.
@@ -79,6 +81,9 @@ func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(
 	for i, s := range opened {
 		found.opened[s.Name] = s
 		found.History = append(found.History, pointsInTarget(files[i], cluster, proven)...)
+		if sel.Cluster == "" {
+			found.ofOtherClusters = append(found.ofOtherClusters, pointsOfOtherClusters(files[i], cluster)...)
+		}
 		if failures[i] != nil {
 			found.unlisted[s.Name] = failures[i]
 		}
@@ -111,7 +116,7 @@ func (b *Backups) volumeHistory(ctx context.Context, r feature.Request) (volume.
 	if err != nil {
 		return volume.History{}, err
 	}
-	answer := volume.History{Points: found.Of(name), Gaps: found.gaps()}
+	answer := volume.History{Points: slices.Concat(found.History, found.ofOtherClusters).Of(name), Gaps: found.gaps()}
 	if len(answer.Points)+len(answer.Gaps) == 0 {
 		return answer, errkind.NotFound(`no node and no target has a volume %.200q: see "skein volume ls --cluster" and "skein backup ls"`, name)
 	}

@@ -26,7 +26,6 @@ import (
 	"skein/manager/store/decision"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
-	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -119,14 +118,14 @@ type proof struct {
 
 func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.Point, r backup.Restore) (proof, error) {
 	if shrinkage := found.Shrinkage(point); shrinkage != "" && !r.At.Equal(point.Time) {
-		return proof{}, errkind.Conflict(`it has shrunk sharply: %s. If that is right, run "skein backup verify --at %s %s"`, shrinkage, history.ExactTime(point), j.Volume)
+		return proof{}, errkind.Conflict(`it has shrunk sharply: %s. If that is right, run "skein backup verify --at %s %s"`, shrinkage, volume.ExactTime(point.Time), j.Volume)
 	}
-	if point.Kind == volume.DumpPoint {
+	if point.Kind == volume.DumpPoint && j.Load == nil {
 		if r.Check != nil {
-			return proof{}, errkind.Invalid("it is a dump, which is not started, so no check can run")
+			return proof{}, errkind.Invalid(`it is a dump, and no check can run unless it is loaded: add "load" to the backup setting`)
 		}
 		err := found.opened[point.Target].get(ctx, nameOf(point.Members[0]), r.Key, func(dump io.Reader) error { return copyFrom(dump)(io.Discard) })
-		return proof{volume.ProofOpened, "the dump is readable and complete; it was not loaded into a database"}, err
+		return proof{volume.ProofOpened, `the dump is readable and complete; it was not loaded into a database, because the backup setting has no "load"`}, err
 	}
 	var nodes []*store.Node
 	var err error
@@ -151,7 +150,7 @@ func (b *Backups) rehearseOn(ctx context.Context, node *store.Node, j *job, foun
 		request.Volumes = append(request.Volumes, &backuppb.RestoredVolume{Name: name})
 	}
 	var err error
-	undecodable := b.Store.View(func(tx store.ReadTx) { request.Rehearsal, err = rehearsal(tx, j, node) })
+	undecodable := b.Store.View(func(tx store.ReadTx) { request.Rehearsal, err = rehearsal(tx, j, node, point) })
 	if err := cmp.Or(undecodable, err); err != nil {
 		return proof{}, err
 	}
@@ -211,12 +210,18 @@ func (b *Backups) markVerified(ctx context.Context, found survey, point volume.P
 	return err
 }
 
-func rehearsal(tx store.ReadTx, j *job, node *store.Node) (_ *backuppb.Rehearsal, err error) {
+func rehearsal(tx store.ReadTx, j *job, node *store.Node, point volume.Point) (_ *backuppb.Rehearsal, err error) {
+	r := &backuppb.Rehearsal{Check: j.Check, Timeout: int64(j.CheckTimeout)}
+	if point.Kind == volume.DumpPoint {
+		if err := checkCanLoad(node); err != nil {
+			return nil, err
+		}
+		r.Load = j.Load
+	}
 	spec := j.service.Spec
 	a := &api.Assignment{ServiceId: j.service.Id, ServiceName: spec.Name, Slot: max(1, j.slot), NodeId: node.Id}
 	a.SpecJson, _ = json.Marshal(spec.TaskTemplate) // it was JSON before
 	a.ServiceLabelsJson, _ = json.Marshal(spec.Labels)
-	r := &backuppb.Rehearsal{Check: j.Check, Timeout: int64(j.CheckTimeout)}
 	for _, ref := range rotation.References(spec) {
 		d := versions.ForNode(tx, ref.Key())
 		if d == nil {
