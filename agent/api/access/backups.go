@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -40,8 +41,25 @@ func runBackups(q *request) error {
 				return q.denied(`back up volume %.200q: no stack that the user deploys has backups of it. See "skein backup status"`, name)
 			}
 		}
-		return nil
+		return q.needFolderGrants(sel, statuses)
 	})
+}
+
+// needFolderGrants wants the grant for the path of each project folder that a backup would read. The volumes of a service are saved together.
+func (q *request) needFolderGrants(sel *backup.Selection, statuses []backup.Status) error {
+	for _, folder := range statuses {
+		takesFolderAlong := func(s backup.Status) bool {
+			return slices.Contains(sel.Volumes, s.Name) && s.Stack == folder.Stack && s.Service == folder.Service
+		}
+		isSelected := sel.Stack != "" && sel.Stack == folder.Stack || slices.ContainsFunc(statuses, takesFolderAlong)
+		if !path.IsAbs(folder.Name) || !isSelected {
+			continue
+		}
+		if err := q.needGrant("path", folder.Name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkBackups wants a grant for each backup setting that a change adds, and for each that it takes away. decision is what the leader

@@ -3,6 +3,7 @@ package skeinapi
 import (
 	"context"
 	"io"
+	"net/url"
 	"time"
 
 	"skein/manager/api/backup"
@@ -33,21 +34,29 @@ func (s *server) volumeRoutes() []Route {
 	}
 }
 
+// volumeName returns the volume of a request. An id has no slashes, so the path of a project folder comes encoded once more.
+func volumeName(r Request) string {
+	if name, err := url.PathUnescape(r.Ref); err == nil {
+		return name
+	}
+	return r.Ref // It is refused as the name of a volume.
+}
+
 func (s *server) backUpVolume(ctx context.Context, r Request) (out endpoint.Bytes, _ error) {
 	pause, text := r.Query.Get("pause") == "1", r.Query.Get("pause-limit")
 	if text == "" {
-		return out, s.Volumes.SaveVolume(ctx, r.Ref, pause, r.stream())
+		return out, s.Volumes.SaveVolume(ctx, volumeName(r), pause, r.stream())
 	}
 	limit, err := time.ParseDuration(text)
 	if err != nil || limit <= 0 || !pause {
 		return out, errkind.Invalid("invalid value for \"pause-limit\": want a duration above zero, such as 90s, together with pause=1")
 	}
-	return out, s.Volumes.SavePaused(ctx, r.Ref, limit, r.stream())
+	return out, s.Volumes.SavePaused(ctx, volumeName(r), limit, r.stream())
 }
 
 func (s *server) restoreVolume(ctx context.Context, r Request) (any, error) {
 	options := endpoint.RestoreOptions{Replace: r.Query.Get("replace") == "1", Stack: r.Query.Get("stack")}
-	aside, err := s.Volumes.RestoreVolume(ctx, r.Ref, options, r.HTTP.Body)
+	aside, err := s.Volumes.RestoreVolume(ctx, volumeName(r), options, r.HTTP.Body)
 	if aside == "" {
 		return endpoint.None{}, err
 	}

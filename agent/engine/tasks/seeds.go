@@ -22,6 +22,8 @@ type Writes interface {
 	CopySeeds(folder string, files map[string][]byte, fill func() error) error
 	// MarkWritten says that a folder is one for data, whatever it has.
 	MarkWritten(folder string)
+	// IsUnpacked reports whether a restore or a move has made a folder.
+	IsUnpacked(folder string) bool
 }
 
 // announceSeeds says which of the task's folders get files of the project, before the cluster hears of them.
@@ -78,7 +80,7 @@ func (t *controller) syncSeeds(folder string, files map[string]seeds.File) (with
 		contents[name] = file.Content
 	}
 	err = t.Writes.CopySeeds(folder, contents, func() (err error) {
-		withheld, err = t.Seeds.Sync(folder, files)
+		withheld, err = t.Seeds.Sync(folder, files, t.Writes.IsUnpacked(folder))
 		return err
 	})
 	return withheld, err

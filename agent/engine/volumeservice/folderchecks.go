@@ -90,7 +90,11 @@ func (s folderStorage) whyFixed(name, dir string) string {
 			return "contains the bind mount " + bind
 		}
 	}
-	if checkout := findCheckout(dir, checkoutDepth); checkout != "" {
+	checkout := findCheckout(dir, checkoutDepth)
+	if checkout == dir {
+		return "is a Git checkout"
+	}
+	if checkout != "" {
 		return "contains the Git checkout " + checkout
 	}
 	return ""

@@ -24,6 +24,9 @@ type folderStorage struct {
 	scratch *volumes.Store
 }
 
+// IsUnpacked implements tasks.Writes.
+func (vs *Service) IsUnpacked(folder string) bool { return vs.cfg.Binds.IsUnpacked(folder) }
+
 // Reload only checks the name: folders are always looked up on the disk.
 func (s folderStorage) Reload(name string) error {
 	_, err := s.resolve(name)
@@ -115,7 +118,8 @@ func (s folderStorage) putAt(dir string, v volumes.Volume) error {
 	if empty, _ := s.Empty(v.Name); !empty && s.Has(v.Name) {
 		return errkind.Conflict("%s has files on this node already: move them away", v.Name)
 	}
-	if err := s.table.Stamp(v.Name, v.ID, v.Generation); err != nil {
+	isStaged := !s.isRecorded(dir)
+	if err := s.table.Replace(v.Name, v.ID, v.Generation, isStaged || s.table.IsUnpacked(dir)); err != nil {
 		return err
 	}
 	if err := unix.Rename(dir, v.Name); err != nil { // It replaces only an empty directory, and follows no link.

@@ -40,6 +40,8 @@ type record struct {
 	Generation uint64
 	// OwnDisk: it was last seen on another file system than the root's. An empty directory on the root's is then the place where that is mounted.
 	OwnDisk bool `json:",omitempty"`
+	// Unpacked: a restore or a move has made the directory, so it is nobody's checkout.
+	Unpacked bool `json:",omitempty"`
 }
 
 const format = 1
@@ -120,7 +122,24 @@ func (t *Table) Look(path string) (Bind, error) {
 func (t *Table) Stamp(path, id string, generation uint64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.set(path, &record{id, generation, t.paths[path].OwnDisk})
+	r := t.paths[path]
+	r.ID = id
+	r.Generation = generation
+	return t.set(path, &r)
+}
+
+// Replace is Stamp for a path to which another directory is about to be renamed.
+func (t *Table) Replace(path, id string, generation uint64, unpacked bool) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.set(path, &record{ID: id, Generation: generation, OwnDisk: t.paths[path].OwnDisk, Unpacked: unpacked})
+}
+
+// IsUnpacked reports whether a restore or a move has made the directory at a path.
+func (t *Table) IsUnpacked(path string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.paths[path].Unpacked
 }
 
 // Forget drops a bind from the table, and returns it.

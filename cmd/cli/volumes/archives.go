@@ -22,6 +22,9 @@ import (
 
 // archivePath is the route that reads or writes the files of a volume.
 func archivePath(name, verb string, query url.Values) string {
+	if path.IsAbs(name) { // Routes are matched after one decoding, and an id has no slashes.
+		name = url.PathEscape(name)
+	}
 	return "/skein/volumes/" + url.PathEscape(name) + "/" + verb + "?" + query.Encode()
 }
 

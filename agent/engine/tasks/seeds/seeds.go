@@ -52,8 +52,8 @@ type entry struct {
 func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
 // Sync brings the files, by their names below a folder, up to date. It returns those whose new content it has withheld, since they hold
-// somebody else's.
-func (s *Store) Sync(path string, files map[string]File) (withheld []string, _ error) {
+// somebody else's. unpacked says that a restore or a move has made the folder: the notes of its files are then on another node, or lost.
+func (s *Store) Sync(path string, files map[string]File, unpacked bool) (withheld []string, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	dir, err := openFolder(path)
@@ -69,7 +69,7 @@ func (s *Store) Sync(path string, files map[string]File) (withheld []string, _ e
 	if err := m.removeOthers(dir, files); err != nil {
 		return nil, err
 	}
-	writes, withheld := m.choose(dir, files)
+	writes, withheld := m.choose(dir, files, unpacked)
 	// The intent is saved first. After a crash, a file with the new content would otherwise count as a task's for ever.
 	if err := m.save(note); err != nil || len(writes) == 0 {
 		return withheld, err
@@ -137,7 +137,7 @@ func (m *manifest) removeOthers(dir folder, files map[string]File) error {
 }
 
 // choose returns the files that are to be written, and notes that intent.
-func (m *manifest) choose(dir folder, files map[string]File) (writes, withheld []string) {
+func (m *manifest) choose(dir folder, files map[string]File, unpacked bool) (writes, withheld []string) {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		e, sum := m.Files[name], digest(files[name].Content)
 		interrupted := len(e.Put) > 1
@@ -146,6 +146,8 @@ func (m *manifest) choose(dir folder, files map[string]File) (writes, withheld [
 		case dir.lacks(name) || dir.untouched(name, e.Put):
 			e.Put = append(e.Put, sum)
 			writes = append(writes, name)
+		case unpacked && dir.untouched(name, []string{sum}):
+			e = entry{Put: []string{sum}, Delivered: sum, Mode: files[name].Mode}
 		case dir.untouched(name, []string{sum}):
 			// It does not become ours: the folder may be the very checkout that was deployed, which a rollback must not edit.
 			e = entry{Delivered: sum, Mode: files[name].Mode}

@@ -20,6 +20,8 @@ func TestOnlyUntouchedFilesAreReplaced(t *testing.T) {
 		"sync a=1; write a=rows; sync b=1":          "a=rows b=1",
 		"write a=rows; sync a=1":                    "a=rows !a",
 		"write a=1; sync a=1; sync a=2; sync b=1":   "a=1 b=1",
+		"unpack a=1; sync a=1; sync a=2":            "a=2",
+		"unpack a=rows; sync a=1; sync a=2":         "a=rows !a",
 		"write d=rows; sync d/b=1":                  "d=rows !d/b",
 		"sync a=1; delete a; sync a=1":              "",
 		"sync a=1; delete a; sync a=2":              "a=2",
@@ -42,8 +44,8 @@ func TestOnlyUntouchedFilesAreReplaced(t *testing.T) {
 				}
 				switch path := filepath.Join(dir, name); verb {
 				case "sync":
-					withheld, err = store.Sync(dir, filesOf(argument))
-				case "write":
+					withheld, err = store.Sync(dir, filesOf(argument), strings.HasPrefix(script, "unpack"))
+				case "write", "unpack":
 					err = os.WriteFile(path, []byte(content), 0o644)
 				case "delete":
 					err = os.Remove(path)

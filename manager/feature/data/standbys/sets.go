@@ -309,12 +309,7 @@ func (s *volumeSet) inOrder(copies primary) bool {
 
 // bindWithData returns a bind that keeps the services on their node, "" if there is none.
 func (s *volumeSet) bindWithData() string {
-	for _, path := range s.binds {
-		if len(s.catalog.Data(path)) > 0 {
-			return path
-		}
-	}
-	return ""
+	return cmp.Or(s.bindsToMove("")...)
 }
 
 func bindAdvice(path string) string {
