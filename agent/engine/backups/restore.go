@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"path"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -24,12 +25,18 @@ func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backupp
 		return err
 	}
 	ctx, r := from.Context(), first.GetRestore()
-	disk := s.Volumes.Store().Dir()
+	areOnOneDisk := true
+	for _, v := range r.GetVolumes() {
+		if path.IsAbs(v.Name) && len(r.Volumes) > 1 { // A folder may be on any disk. The room is still watched while it is written.
+			areOnOneDisk = false
+		}
+	}
 	var list []volumeservice.Restoring
 	for i, v := range r.GetVolumes() {
 		unpack := func(dir string) error {
-			if i == 0 { // The size is that of all volumes.
-				if err := snapshot.CheckRoom(disk, r.Size, s.Reserve); err != nil {
+			disk, reserve := s.Volumes.DiskOf(dir)
+			if i == 0 && areOnOneDisk { // The size is that of all volumes.
+				if err := snapshot.CheckRoom(disk, r.Size, reserve); err != nil {
 					return err
 				}
 			}
