@@ -190,8 +190,10 @@ func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest
 func (s *Server) harmless(ctx context.Context, m mount.Mount, box *sandbox) mount.Mount {
 	empty := mount.Mount{Type: mount.TypeVolume, Target: m.Target}
 	name := path.Clean(m.Source)
+	// A cluster volume has no backup, so a restored volume of its name is another one. An empty volume can stand for it.
+	isNamesake := m.Type == mount.TypeCluster && !box.fromImage[name]
 	switch {
-	case box.scratch[name] != "":
+	case box.scratch[name] != "" && !isNamesake:
 		options := &mount.VolumeOptions{NoCopy: !box.fromImage[name]}
 		if m.VolumeOptions != nil {
 			options.Subpath = m.VolumeOptions.Subpath
