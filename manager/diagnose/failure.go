@@ -69,6 +69,9 @@ func (s *service) startFailure(t api.Task) Finding {
 		}
 	case reason.PortTaken:
 		return problem("port-taken", s.republish(why.Name).WithNote("Or stop the program that uses the port."), "port %s is taken on node %s", why.Name, host)
+	case reason.WaitsForVolume:
+		fix := Fix{}.WithNote("The task starts by itself as soon as it can use the volume.")
+		return problem("volume", fix, "its task waits for a volume on node %s", host)
 	case reason.DiskFull:
 		return problem("disk", freeDisk(host), "the disk of node %s is full", host)
 	case reason.CommandPlatform, reason.ImagePlatform:

@@ -304,6 +304,9 @@ func (c *Catalog) Why(cp *Copy) string {
 	case volume.Lost:
 		return fmt.Sprintf("volume %s was on node %s, which was removed: %s", cp.Name, c.nodeName(cp), c.replacements(cp.Name))
 	case volume.Missing:
+		if cp.Kind == volume.Bind && !cp.Other {
+			return fmt.Sprintf("volume %s is missing on node %s: mount its disk if it has one; otherwise %s", cp.Name, c.nodeName(cp), c.replacements(cp.Name))
+		}
 		return fmt.Sprintf("volume %s is missing on node %s: %s", cp.Name, c.nodeName(cp), c.replacements(cp.Name))
 	case volume.Away:
 		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, true))

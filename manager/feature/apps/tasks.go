@@ -172,12 +172,21 @@ func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 		return "a task is paused"
 	case t.Complaint().GetErr() != "" && t.State() < api.TaskAssigned:
 		return t.Status().Err
+	case waitsForVolume(t) && !v.within(volumePatience, t.Created()):
+		return t.Status().Err
 	case len(slot) > 1 && metrics.Restarts(slot).GetAttempts() > 0 && (failed(slot[len(slot)-2]) || slot[len(slot)-2].State() == api.TaskComplete):
 		return v.cause(tx, slot[len(slot)-2])
 	case !v.within(startPatience, t.Created()):
 		return cmp.Or(t.Status().GetErr(), "a task is not becoming ready")
 	}
 	return ""
+}
+
+// volumePatience covers the usual wait for a volume, which is for a predecessor to end.
+const volumePatience = 10 * time.Second
+
+func waitsForVolume(t store.TaskRef) bool {
+	return t.Complaint().GetErr() != "" && t.Status().Why().Code == reason.WaitsForVolume
 }
 
 func (v *tally) cause(tx store.ReadTx, t store.TaskRef) string {
