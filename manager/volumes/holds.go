@@ -55,10 +55,8 @@ type deployedStack struct {
 	Namings []naming `json:",omitempty"`
 }
 
-// RecordDeploy returns the change from which on the anonymous volumes of a stack hold its tasks.
-func RecordDeploy(stack string) *api.Change { return deployedStacks.Put(stack, deployedStack{}) }
-
-// RecordFile is RecordDeploy with the names that the services of the file give to anonymous volumes.
+// RecordFile returns the change from which on the anonymous volumes of a stack hold its tasks. It also notes the names that the services
+// of the deployed file give to anonymous volumes.
 func (c *Catalog) RecordFile(stack string, specs []*swarm.ServiceSpec) *api.Change {
 	var deployed deployedStack
 	for _, spec := range specs {
@@ -67,12 +65,12 @@ func (c *Catalog) RecordFile(stack string, specs []*swarm.ServiceSpec) *api.Chan
 	return deployedStacks.Put(stack, deployed)
 }
 
-// IsDeployRecorded reports whether a stack has the record of RecordDeploy.
+// IsDeployRecorded reports whether a stack has the record of RecordFile.
 func IsDeployRecorded(tx store.ReadTx, stack string) bool {
 	return tx.Document(deployedStacks.ID(stack)) != nil
 }
 
-// ForgetDeploy returns the changes that undo RecordDeploy for a stack that is removed.
+// ForgetDeploy returns the changes that undo RecordFile for a stack that is removed.
 func ForgetDeploy(tx store.ReadTx, stack string) []*api.Change {
 	if !IsDeployRecorded(tx, stack) {
 		return nil
@@ -80,7 +78,7 @@ func ForgetDeploy(tx store.ReadTx, stack string) []*api.Change {
 	return []*api.Change{deployedStacks.Delete(stack)}
 }
 
-// deployOf returns the document of RecordDeploy for the stack of a service, nil if there is none.
+// deployOf returns the document of RecordFile for the stack of a service, nil if there is none.
 func (c *Catalog) deployOf(svc *store.Service) *api.Document {
 	return c.tx.Document(deployedStacks.ID(svc.Spec.Labels[api.StackLabel]))
 }
