@@ -16,25 +16,28 @@ import (
 	"skein/runtime/errkind"
 )
 
+func isOfDump(plan volume.Plan) bool { return plan.Point != nil && plan.Point.Kind == volume.DumpPoint }
+
 func loadsDump(plan volume.Plan) bool {
-	return plan.Point != nil && plan.Point.Kind == volume.DumpPoint && plan.Refusal == "" && plan.Skipped == ""
+	return isOfDump(plan) && plan.Refusal == "" && plan.Skipped == ""
 }
 
 // loaderOf returns the service that loads the dump of a plan, with its command. It is the service of the volume that is replaced, whose image
 // has to read the files afterwards. If that volume names no command, the one that was dumped may.
 func (r *restoration) loaderOf(tx store.ReadTx, plan volume.Plan) (*job, error) {
 	replaced, dumped := plan.Volumes[0], plan.Point.Members[0].Name
+	svc, slot := r.writerOf(tx, replaced)
+	if svc == nil {
+		return nil, errkind.Conflict("its backup is a dump, and no service uses volume %s that could load it: deploy its stack, and run this again with --at %s",
+			replaced, volume.ExactTime(plan.Point.Time))
+	}
 	for _, name := range []string{replaced, dumped} {
 		j := r.jobOf[name]
 		if j == nil || j.Load == nil {
 			continue
 		}
-		loader := &job{Policy: j.Policy}
+		loader := &job{Policy: j.Policy, service: svc, slot: slot}
 		loader.Check = nil // A check that fails must not keep a person from the data.
-		loader.service, loader.slot = r.writerOf(tx, replaced)
-		if loader.service == nil {
-			return nil, errkind.Conflict("its backup is a dump, and no service uses volume %s that could load it: deploy its stack first", replaced)
-		}
 		return loader, nil
 	}
 	return nil, errkind.Conflict(`its backup is a dump, and no command is set to load it: add "load: [PROGRAM, ARG...]" beside "dump" in the backup setting of %s, `+
@@ -105,7 +108,8 @@ func (b *Backups) prepareLoad(r restoration, plan volume.Plan) (o order, err err
 		catalog := volumes.Open(tx, nil)
 		further = slices.DeleteFunc(writableVolumes(catalog, loader.service, loader.slot), func(name string) bool { return name == plan.Volumes[0] })
 		for _, name := range further {
-			if r.Together && isReplaceable(catalog, name) && !r.belongsToSource(tx, name) {
+			isOtherDatabase := r.jobOf[name] != nil && r.jobOf[name].Dump != nil
+			if r.Together && !isOtherDatabase && isReplaceable(catalog, name) && !r.belongsToSource(tx, name) {
 				members = append(members, volume.Member{Name: name})
 			}
 		}
@@ -143,9 +147,11 @@ func (r *restoration) yieldToLoad(plan *volume.Plan, load backup.Outcome) {
 	dumped := load.Subjects[0]
 	isReplaced := func(name string) bool { return slices.Contains(load.Subjects, name) }
 	left := slices.DeleteFunc(slices.Clone(plan.Volumes), isReplaced)
+	svc := r.serviceOf(load.Subjects)
+	isOfSameService := svc != nil && svc == r.serviceOf(plan.Volumes)
 	switch {
 	case r.Only || plan.Skipped != "":
-	case load.Failed && r.serviceOf(plan.Volumes) == r.serviceOf(load.Subjects):
+	case load.Failed && isOfSameService && r.found.InOrder(dumped):
 		plan.Refusal = fmt.Sprintf("it was left as it is, because the dump of %s was not loaded: to restore it all the same, name it", dumped)
 	case len(left) == 0:
 		plan.Refusal = ""

@@ -35,7 +35,7 @@ func (r *restoration) redirect(tx store.ReadTx, plan *volume.Plan) error {
 	}
 	plan.Source = source
 	plan.Volumes = replaced
-	plan.Loss = fmt.Sprintf("all data of %s is replaced by that of %s, but stays in a spare volume", strings.Join(replaced, ", "), source)
+	plan.Loss = fmt.Sprintf("all data of %s is replaced by that of %s, but stays in a spare volume", strings.Join(replaced, ", "), strings.Join(plan.Point.Names(), ", "))
 	plan.Newer, plan.Diverged = nil, nil // They are of the source, which does not change.
 	return nil
 }

@@ -34,9 +34,9 @@ func (b *Backups) restore(ctx context.Context, _ feature.Request, request backup
 		return nil, err
 	}
 	// Dumps come first, since only a load shows which further volumes belong to its database.
-	rest := slices.DeleteFunc(slices.Clone(r.plans), loadsDump)
+	rest := slices.DeleteFunc(slices.Clone(r.plans), isOfDump)
 	for _, plan := range r.plans {
-		if !loadsDump(plan) {
+		if !isOfDump(plan) {
 			continue
 		}
 		loaded := b.carryOut(ctx, r, plan)

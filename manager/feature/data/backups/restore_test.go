@@ -64,6 +64,16 @@ func TestEachPrintedTimeSelectsItsBackup(t *testing.T) {
 	})
 }
 
+func TestTheStatusHasTheTimeOfTheSnapshot(t *testing.T) {
+	started := time.Date(2026, 5, 1, 3, 0, 0, 0, time.UTC)
+	name := backup.Name{Kind: backup.Volume, Subject: "data", Time: started.Add(time.Second), Cluster: "c"}
+	var s state
+	s.end(backup.Run{Started: started, Files: []string{name.File()}})
+	if got := s.lastBackup(); !got.Equal(name.Time) {
+		t.Errorf("got %v, want %v", got, name.Time)
+	}
+}
+
 func TestBackupsOfAnotherClusterAreNamedAndNotChosen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -111,6 +121,7 @@ func TestIntoNeedsAnotherVolumeThatExists(t *testing.T) {
 func TestNoFilesAreRestoredBesideADumpThatTheyDoNotFit(t *testing.T) {
 	db := &job{service: &store.Service{}}
 	r := restoration{jobOf: map[string]*job{"pg": db, "wal": db, "logs": db, "uploads": {service: &store.Service{}}}}
+	r.found.History = []volume.Point{{Kind: volume.LivePoint, State: volume.Ready, Members: []volume.Member{{Name: "pg"}}}}
 	loaded := backup.Outcome{Subjects: []string{"pg", "wal"}}
 	failed := backup.Outcome{Subjects: []string{"pg"}, Failed: true}
 	for _, test := range []struct {

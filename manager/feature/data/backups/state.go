@@ -20,6 +20,7 @@ const keptRuns = 20
 type state struct {
 	Since        time.Time // when there first was something to save
 	Save, Verify track
+	Made         time.Time    `json:",omitzero"`  // the time in the name of the last good backup; older managers do not note it
 	Proven       []string     `json:",omitempty"` // the files that were last verified
 	Runs         []backup.Run `json:",omitempty"` // the newest first
 	// Spared and Unremoved are what retention has left after the last good run: on purpose, and for an error.
@@ -50,6 +51,16 @@ func (s *state) interrupted() bool {
 	return i >= 0 && s.Runs[i].Ended.IsZero()
 }
 
+func madeBackup(run backup.Run) bool { return !run.Verify && !run.Ended.IsZero() && run.Error == "" }
+
+// lastBackup returns the time that selects the last good backup. That is a little after its run began.
+func (s *state) lastBackup() time.Time {
+	if s.Made.After(s.Save.Good) {
+		return s.Made
+	}
+	return s.Save.Good
+}
+
 func (s *state) begin(run backup.Run) {
 	for i, r := range s.Runs {
 		if r.Ended.IsZero() && r.Verify == run.Verify {
@@ -76,6 +87,12 @@ func (s *state) end(run backup.Run) {
 	t.Failures = 0
 	if run.Verify {
 		s.Proven = run.Files
+		return
+	}
+	for _, file := range run.Files {
+		if name, ok := backup.ParseName(file); ok && name.Time.After(s.Made) {
+			s.Made = name.Time
+		}
 	}
 }
 
