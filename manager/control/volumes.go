@@ -8,6 +8,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // MoveVolumes finds the nodes of a move and checks that nothing is in its way. Asked to apply, it has the services' tasks follow: the caller has
@@ -44,13 +45,18 @@ func (s *Server) MoveVolumes(ctx context.Context, r *api.VolumeMoveRequest) (*ap
 	if !r.Apply {
 		return plan, s.read(ctx, func(tx store.ReadTx) error { return check(tx) })
 	}
-	err := s.write(ctx, func(tx store.WriteTx) error {
+	apply := func(tx store.WriteTx) error {
 		if err := check(tx); err != nil {
 			return err
 		}
 		tx.Add(changes...)
 		return nil
-	})
+	}
+	err := s.write(ctx, apply)
+	// The target reports what it has received at this very moment. That must not fail a move whose files are all copied.
+	for reason.Is(err, reason.OutOfSequence) && ctx.Err() == nil {
+		err = s.write(ctx, apply)
+	}
 	if err != nil {
 		return nil, err
 	}

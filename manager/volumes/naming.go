@@ -121,6 +121,34 @@ func (c *Catalog) undoOfNaming(svc *store.Service, spec *swarm.ServiceSpec, anon
 	return &renaming{n, from}
 }
 
+// awaitsRenaming reports whether the next task of a service gets a copy under another name. Until then no spec names the copy, and it
+// must not pass for unused.
+func (c *Catalog) awaitsRenaming(svc *store.Service, cp *Copy) bool {
+	for _, slot := range cp.Users[svc.Name] {
+		for _, n := range c.needsOf(svc, svc.Spec, slot) {
+			if r := c.renamingTo(svc, svc.Spec, n.Name); r != nil && r.from == cp {
+				return true
+			}
+			if next := c.On(n.Name, cp.Node); next != nil && c.renamedBy(next) == cp {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// renamedBy returns the data of a service that the switch of a copy is about to rename, nil if there is none.
+func (c *Catalog) renamedBy(cp *Copy) *Copy {
+	if cp.Switch == nil {
+		return nil
+	}
+	from := c.On(cp.Switch.Spare, cp.Node)
+	if from == nil || len(from.Users) == 0 || from.Kind != volume.Unnamed && cp.Kind != volume.Unnamed {
+		return nil
+	}
+	return from
+}
+
 // renamable returns the copy of a volume that the slot of a naming has, nil if there is none or its node cannot rename it.
 func (c *Catalog) renamable(n naming, name string) *Copy {
 	data := c.Data(name)

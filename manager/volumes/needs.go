@@ -92,7 +92,7 @@ func (c *Catalog) Unnamed(spec *swarm.ServiceSpec) []*Copy {
 // Users returns the services that exist and start tasks on a copy, by name.
 func (c *Catalog) Users(cp *Copy) (users []*store.Service) {
 	for _, name := range slices.Sorted(maps.Keys(cp.Users)) {
-		if svc := c.tx.ServiceByName(name); svc != nil && c.mounts(svc, cp) {
+		if svc := c.tx.ServiceByName(name); svc != nil && (c.mounts(svc, cp) || c.awaitsRenaming(svc, cp)) {
 			users = append(users, svc)
 		}
 	}

@@ -338,6 +338,10 @@ func (c *Catalog) stopTasksOn(cp *Copy) {
 
 // retire makes a copy spare, or drops its record where there is no data to keep.
 func (c *Catalog) retire(cp *Copy) {
+	// The data is replaced under whichever name it has by now. Otherwise a rollback would wait for the former name, or go back in time.
+	if from := c.renamedBy(cp); from != nil && from.Switch == nil {
+		c.retire(from)
+	}
 	if !cp.present() || c.tx.Node(cp.Node) == nil {
 		c.drop(cp)
 		return

@@ -137,7 +137,7 @@ func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node) err
 	case isForeignFolder(here, old):
 		return foreignFolderError(here)
 	}
-	return nil
+	return c.CheckNotSwitching(here) // It may be about to get another name.
 }
 
 // CheckNotSwitching refuses to touch a copy that a switch is about to rename.

@@ -37,6 +37,8 @@ func (c *Copy) observeWrites(f *volumepb.Found) {
 
 // leave is for a copy whose slot of a service has started on the next one.
 func (c *Catalog) leave(left, next *Copy, svc *store.Service) {
+	leftStamp := left.Stamp
+	wasUnwritten := c.IsUnwritten(left)
 	switch {
 	case left.Kind == volume.Unnamed:
 		c.retire(left) // No other slot can use it.
@@ -46,6 +48,22 @@ func (c *Catalog) leave(left, next *Copy, svc *store.Service) {
 	case grouped(svc) && !slices.ContainsFunc(c.Users(left), func(user *store.Service) bool { return !grouped(user) }):
 		c.succeed(next, left) // The other members must see what this one writes.
 	}
+	// A state from an earlier backup would go back to the copy that was left, and list what the task writes from now on as unused. So the
+	// next one outranks it. Caches and the volumes of several replicas are not worth a conflict.
+	isWorthIt := next.Kind != volume.Unnamed || WaitsForAnonymous(svc.Spec) && !isCache(svc.Spec, next)
+	isFresh := next.Unwritten && (grouped(svc) || isSingle(svc.Spec) && len(next.Users) == 1)
+	if wasUnwritten && left.State == volume.Spare && isWorthIt && isFresh {
+		c.outrank(next, leftStamp)
+	}
+}
+
+// outrank has the node of a copy store the generation after a stamp.
+func (c *Catalog) outrank(cp *Copy, former Stamp) {
+	if cp.Before == nil {
+		cp.Before = new(cp.Stamp)
+	}
+	cp.Stamp = Stamp{former.ID, former.Generation + 1}
+	c.put(cp)
 }
 
 // whyNotOnSpare keeps a task that has left an unwritten copy from starting on a spare with files of an earlier time, "" if it may start.
