@@ -41,6 +41,16 @@ var failures = []failure{{
 	rule:      "4 success needs evidence",
 	sometimes: []string{"TestRollouts/seed=1947", scripts + "old-replica-fails-too.script"},
 }, {
+	limit:     "a recovery can leave a restore of several volumes half done",
+	rule:      "a recovered state notices half a switch",
+	always:    []string{"TestStorageStories/disaster-within-pair"},
+	sometimes: []string{"TestStorageHistories"},
+}, {
+	limit:     "an unfinished move can hold up a task that has written nothing",
+	rule:      "the copy of an unfinished move holds no task",
+	always:    []string{"TestStorageStories/outage-after-unfinished-move"},
+	sometimes: []string{"TestStorageHistories"},
+}, {
 	limit:  "a slow upgrade replaces containers",
 	rule:   "containers survive an upgrade",
 	always: []string{"TestMachines/slow-upgrade"},

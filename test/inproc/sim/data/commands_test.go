@@ -28,6 +28,7 @@ const (
 	resetInPlace  command = "reset in place"
 	coldMove      command = "volume mv"
 	removeUnused  command = "rm of what is unused"
+	nameVolume    command = "naming"
 )
 
 var stagesOf = map[command][]stage{
@@ -37,6 +38,7 @@ var stagesOf = map[command][]stage{
 	resetInPlace:  {checked, decided, writersEnded, betweenRenames, switchedIn},
 	coldMove:      {planned, copied, decided, stamped},
 	removeUnused:  {planned, decided, deleted},
+	nameVolume:    {writersEnded, switchedIn},
 }
 
 // subject is a service whose data a command is about.
@@ -184,13 +186,18 @@ func (s *site) undo(sub subject) error {
 	}
 	spare := pick(s.people, spares...)
 	with := map[int]*content{}
+	var hasOtherName bool
 	s.locked(func() {
+		hasOtherName = sub.home.hasVolume(sub.otherName() + strings.TrimPrefix(spare, name))
 		for i, companion := range sub.names {
 			if kept := sub.home.disk[companion+strings.TrimPrefix(spare, name)]; kept != nil {
 				with[i] = kept.files.content
 			}
 		}
 	})
+	if hasOtherName {
+		return errNothing // Spares keep their names through a naming, so one command does not undo both: see the limits in the manual.
+	}
 	return s.replaceBy(undoRestore, sub, with, "adopt", volume.Request{Name: name, Spare: spare, Node: sub.home.id, Force: true})
 }
 
@@ -269,12 +276,15 @@ func (s *site) moveStopped(ctx context.Context, names []string, from, to *machin
 
 func (s *site) copyVolumes(ctx context.Context, names []string, from, to *machine) (err error) {
 	s.locked(func() {
-		isRefused := func(name string) bool { return !from.hasVolume(name) || from.isMounted(name) || to.hasVolume(name) }
+		isRefused := func(name string) bool { return !from.hasVolume(name) || from.isMounted(name) || !to.mayReceive(name) }
 		if ctx.Err() != nil || !from.reaches() || !to.reaches() || slices.ContainsFunc(names, isRefused) {
 			err = errors.New("a node is away, or refuses")
 			return
 		}
 		for _, name := range names {
+			if _, err = to.putAside(name, ""); err != nil {
+				return
+			}
 			sent := from.disk[name].files
 			to.put(name, 0, sent.written).files.content = sent.content
 		}
@@ -282,6 +292,11 @@ func (s *site) copyVolumes(ctx context.Context, names []string, from, to *machin
 		to.daemon.syncer.Changed()
 	})
 	return err
+}
+
+// mayReceive reports whether a name is free, or is that of a spare folder, which is put aside. The caller has the lock.
+func (m *machine) mayReceive(name string) bool {
+	return !m.hasVolume(name) || isFolder(name) && m.disk[name].generation == 0
 }
 
 // dropCopies is the last word of a move to one of its nodes. No command deletes a folder.
@@ -300,6 +315,9 @@ func (s *site) dropCopies(names []string, on *machine) {
 func (s *site) tidyUp() error {
 	var unused []volume.Request
 	for _, v := range s.list() {
+		if s.restored && v.Waiting != "" {
+			return errNothing // What the recovered state misses may be there under a name that it has forgotten.
+		}
 		for _, cp := range v.Copies {
 			if len(cp.Users) == 0 && v.Waiting == "" && (cp.State == volume.Ready || cp.State == volume.Spare) {
 				unused = append(unused, volume.Request{Name: v.Name, Node: cp.NodeID})

@@ -40,11 +40,12 @@ const (
 	deployBegins   interruption = "a deploy begins"
 	stateIsSaved   interruption = "the state is backed up"
 	stateIsRewound interruption = "the state is recovered"
+	disaster       interruption = "the machine dies and the state is recovered"
 )
 
 var (
 	interruptions           = []interruption{callerGivesUp, leaderChanges, daemonDies, machineDies, nodeIsCutOff, deployBegins}
-	interruptionsOfRecovery = []interruption{stateIsSaved, stateIsRewound}
+	interruptionsOfRecovery = []interruption{stateIsSaved, stateIsRewound, disaster}
 )
 
 // breakpoint is the stage at which the running command is to be interrupted.
@@ -140,6 +141,11 @@ func (s *site) interrupt(how interruption, on *machine, giveUp func()) {
 		err = s.backUp()
 	case stateIsRewound:
 		err = s.recoverState()
+	case disaster:
+		on.stop(true)
+		err = s.recoverState()
+		time.Sleep(length)
+		on.start()
 	}
 	s.said(err, "%s", how)
 }

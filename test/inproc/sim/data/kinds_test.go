@@ -30,6 +30,8 @@ type kind struct {
 	writesRarely bool
 	// disposable is set if nothing is promised about its data.
 	disposable bool
+	// crashes is set for a version that exits soon after it has written.
+	crashes bool
 }
 
 func volumeAt(source, target string) mount.Mount {
@@ -41,13 +43,15 @@ func bindAt(source, target string) mount.Mount {
 }
 
 var (
-	pairKind    = kind{service: "site_pair", replicas: 1, mounts: []mount.Mount{volumeAt("site_pg", "/pg"), volumeAt("site_wal", "/wal")}}
-	standbyKind = kind{service: "site_standby", replicas: 1, mounts: []mount.Mount{volumeAt(soloVolume, "/data")}}
-	otherKinds  = []kind{
+	pairKind      = kind{service: "site_pair", replicas: 1, mounts: []mount.Mount{volumeAt("site_pg", "/pg"), volumeAt("site_wal", "/wal")}}
+	standbyKind   = kind{service: "site_standby", replicas: 1, mounts: []mount.Mount{volumeAt(soloVolume, "/data")}}
+	seededKind    = kind{service: "site_seeded", replicas: 1, mounts: []mount.Mount{bindAt(seededFolder, "/themes")}, writesRarely: true}
+	anonymousKind = kind{service: "site_anonymous", replicas: 1, mounts: []mount.Mount{volumeAt("", "/html")}}
+	otherKinds    = []kind{
 		{service: "site_outside", replicas: 1, mounts: []mount.Mount{bindAt("/mnt/media", "/media")}},
 		{service: "site_folder", replicas: 1, mounts: []mount.Mount{bindAt(projectDir+"uploads", "/uploads")}},
-		{service: "site_seeded", replicas: 1, mounts: []mount.Mount{bindAt(seededFolder, "/themes")}, writesRarely: true},
-		{service: "site_anonymous", replicas: 1, mounts: []mount.Mount{volumeAt("", "/html")}},
+		seededKind,
+		anonymousKind,
 		{service: "site_idle", replicas: 1, mounts: []mount.Mount{volumeAt("", "/config")}, writesRarely: true},
 		{service: "site_mixed", replicas: 1, mounts: []mount.Mount{volumeAt("", "/index"), bindAt(projectDir+"docs", "/docs")}},
 		{service: "site_cache", replicas: 1, mounts: []mount.Mount{volumeAt("", "/var/cache/app")}, disposable: true},

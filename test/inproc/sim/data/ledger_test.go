@@ -7,15 +7,18 @@ import (
 	"slices"
 	"time"
 
+	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 )
 
 const (
 	waitsForWrites = "a task waits for what it has written"
 	waitsForNoMore = "a task waits for nothing else"
+	avoidsLeftover = "the copy of an unfinished move holds no task"
 	namingKeeps    = "naming a volume keeps its content"
 	allOrNothing   = "a command changes nothing or is finished"
 	switchesPair   = "no task starts on half a switch"
+	recoversPair   = "a recovered state notices half a switch"
 	staysMounted   = "files stay under a running container"
 	losesNothing   = "nothing written is lost"
 )
@@ -81,6 +84,8 @@ type ledger struct {
 	accounts map[string]*account // by service
 	// kept are the contents that some disk must include.
 	kept []*content
+	// recovered is set once the cluster's state is from a backup.
+	recovered bool
 }
 
 func (w *world) newContent(before *content) *content {
@@ -142,6 +147,17 @@ func (w *world) hasLeftWrites(a *account) bool {
 	})
 }
 
+// hasLeftover reports whether a service is on an unwritten copy, of which a move has left a duplicate on another machine.
+func (w *world) hasLeftover(a *account) bool {
+	if a.disposable || !a.in[0].pristine {
+		return false
+	}
+	return slices.ContainsFunc(w.machines, func(m *machine) bool {
+		left := m.disk[a.writer.names[0]]
+		return left != nil && left.generation == 0 && !left.files.pristine
+	})
+}
+
 // possible returns all that a container may find if the leader has agreed to its start at a time.
 func (a *account) possible(claimed time.Time) []contents {
 	all := []contents{a.latest}
@@ -182,7 +198,14 @@ func (w *world) startsWithLedger(m *machine, id string, c *container) {
 	found := contentsOf(c)
 	w.note("%s: task %.5s of %s.%d starts on %v with %v", m.host, id, c.service, c.slot, c.names, found[:len(c.has)])
 	if !a.disposable {
-		w.judgeStart(a, c, found)
+		w.judgeStart(m, a, c, found)
+	}
+	switch {
+	case a.disposable || a.writer == nil || a.writer.names[0] == c.names[0]:
+	case volume.IsUnnamedName(c.names[0]):
+		w.counts["starts after a name was taken away"]++
+	default:
+		w.counts["starts under a given name"]++
 	}
 	a.latest = found
 	a.writer = c
@@ -197,7 +220,7 @@ func (w *world) startsWithLedger(m *machine, id string, c *container) {
 	}
 }
 
-func (w *world) judgeStart(a *account, c *container, found contents) {
+func (w *world) judgeStart(m *machine, a *account, c *container, found contents) {
 	possible := a.possible(c.claimed)
 	if slices.Contains(possible, found) {
 		return
@@ -211,6 +234,8 @@ func (w *world) judgeStart(a *account, c *container, found contents) {
 	case mayBeUnchanged && c.mayMissWrite:
 		w.counts["starts before a first write was reported"]++
 		return
+	case isMixture(found, possible) && m.diedInSwitch && w.ledger.recovered:
+		rule = recoversPair
 	case isMixture(found, possible):
 		rule = switchesPair
 	case w.isOutOfSight(c, possible):

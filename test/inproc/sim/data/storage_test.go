@@ -29,14 +29,9 @@ type site struct {
 	recovers bool // the cluster's state may be recovered from a backup, once
 }
 
-func keepData(p *people, seed uint64) {
-	s := &site{people: p, file: []kind{pairKind}, recovers: seed%4 == 1}
-	if seed%4 == 0 {
-		s.file = []kind{standbyKind}
-	}
-	for _, i := range p.users.Perm(len(otherKinds))[:2] {
-		s.file = append(s.file, otherKinds[i])
-	}
+// newSite deploys a file, and backs up the cluster's state.
+func newSite(p *people, file ...kind) *site {
+	s := &site{people: p, file: file}
 	accounts := map[string]*account{}
 	for _, k := range s.file {
 		accounts[k.service] = &account{kind: k}
@@ -45,6 +40,17 @@ func keepData(p *people, seed uint64) {
 	p.said(s.upgrade(), "deploy")
 	time.Sleep(10 * time.Second)
 	p.said(p.backUp(), "backup")
+	return s
+}
+
+func keepData(p *people, seed uint64) {
+	database := pairKind
+	if seed%4 == 0 {
+		database = standbyKind
+	}
+	others := p.users.Perm(len(otherKinds))
+	s := newSite(p, database, otherKinds[others[0]], otherKinds[others[1]])
+	s.recovers = seed%4 == 1
 	for range storageActs {
 		time.Sleep(pick(p, p.upTo(time.Second), p.upTo(8*time.Second)))
 		p.draw(s.acts())
@@ -65,6 +71,8 @@ func (s *site) acts() []act {
 		{string(resetInPlace), 3, s.withSubject(s.reset)},
 		{string(coldMove), 4, s.withSubject(s.moveData)},
 		{string(removeUnused), 4, s.tidyUp},
+		{string(nameVolume), 4, s.toggleName},
+		{"stack rollback", 1, s.rollBackSite},
 		{"deploy", 2, s.upgrade},
 		{"write", 2, s.writeNow},
 		{"outage", 4, s.outage},
@@ -89,6 +97,9 @@ func (s *site) upgrade() error {
 	for _, k := range s.file {
 		spec := s.spec(k.service, "", k.replicas)
 		spec.TaskTemplate.ContainerSpec.Image = fmt.Sprint("v", s.version)
+		if k.crashes {
+			spec.TaskTemplate.ContainerSpec.Image = "bad"
+		}
 		spec.TaskTemplate.ContainerSpec.Mounts = k.mounts
 		spec.Labels[api.StackLabel] = "site"
 		spec.Labels[project.LabelReader] = project.ReaderCompose
@@ -117,6 +128,16 @@ func (s *site) list() (list []volume.Volume) {
 	return list
 }
 
+// awaitedBy returns a volume that a service is listed as waiting for, "" if there is none.
+func (s *site) awaitedBy(service string) string {
+	for _, v := range s.list() {
+		if slices.Contains(v.Waiters, service) {
+			return v.Name
+		}
+	}
+	return ""
+}
+
 func (s *site) mayRecover() bool { return s.recovers && !s.restored }
 
 func (s *site) recoverState() error {
@@ -124,6 +145,8 @@ func (s *site) recoverState() error {
 		return errNothing
 	}
 	s.restored = true
+	s.locked(func() { s.ledger.recovered = true })
+	defer s.keepRecoveredNames()
 	return s.restoreOld()
 }
 
@@ -174,12 +197,14 @@ func (s *site) outage() error {
 	dead.stop(true)
 	defer dead.start()
 	time.Sleep(leaseTime + 15*time.Second)
-	saysWhy := slices.ContainsFunc(s.list(), func(v volume.Volume) bool { return slices.Contains(v.Waiters, a.service) })
+	saysWhy := s.awaitedBy(a.service) != ""
 	s.locked(func() {
 		runs := len(s.running(a.service)) == int(a.replicas)
 		switch {
 		case runs:
 			s.counts[a.service+" runs elsewhere"]++
+		case isFree && saysWhy && s.hasLeftover(a):
+			s.violate(avoidsLeftover, "%s waits", a.service)
 		case isFree:
 			s.violate(waitsForNoMore, "%s waits for %s", a.service, dead.host)
 		case !saysWhy:
@@ -212,7 +237,14 @@ func (s *site) settle() error {
 			s.said(s.rescue(s.subjectOf(restless)), "way out for %s", restless)
 		}
 	}
-	s.locked(func() { s.violate(allOrNothing, "%s does not come back", restless) })
+	saysWhy := s.awaitedBy(restless) != ""
+	s.locked(func() {
+		rule := allOrNothing
+		if saysWhy && s.hasLeftover(s.ledger.accounts[restless]) {
+			rule = avoidsLeftover
+		}
+		s.violate(rule, "%s does not come back", restless)
+	})
 	return errNothing
 }
 
@@ -224,6 +256,10 @@ func (s *site) restless() string {
 			_ = s.scaleTo(k.service, k.replicas) // It is tried again in the next round.
 			return k.service
 		}
+		if svc.Spec.TaskTemplate.ContainerSpec.Image == "bad" {
+			s.said(s.upgrade(), "deploy over a crashing version")
+			return k.service
+		}
 		var tasks []*store.Task
 		s.state.View(func(tx store.ReadTx) { tasks = tx.TasksByService(svc.Id) })
 		isChanging := slices.ContainsFunc(tasks, func(t *store.Task) bool {
@@ -231,7 +267,7 @@ func (s *site) restless() string {
 		})
 		var running int
 		s.locked(func() { running = len(s.running(k.service)) })
-		if isChanging || running != int(k.replicas) {
+		if isChanging || running != int(k.replicas) || s.awaitedBy(k.service) != "" {
 			return k.service
 		}
 	}
@@ -246,16 +282,14 @@ func (s *site) mayAsk(service string) (may bool) {
 
 // rescue takes a way out for a service that is listed as waiting: it restores a backup, or names a copy.
 func (s *site) rescue(sub subject) error {
-	list := s.list()
-	i := slices.IndexFunc(list, func(v volume.Volume) bool { return slices.Contains(v.Waiters, sub.account.service) })
-	if i < 0 {
+	name := s.awaitedBy(sub.account.service)
+	if name == "" {
 		return errNothing
 	}
 	s.locked(func() { s.counts["way out"]++ })
 	if sub.home != nil && !sub.account.disposable && s.restoreOn(s.ctx, sub.home, sub) == nil {
 		return nil
 	}
-	name := list[i].Name
 	r := volume.Request{Name: name, Force: true}
 	with := map[int]*content{}
 	s.locked(func() {
@@ -329,7 +363,7 @@ func expectedCounts(histories uint64) (names []string) {
 			}
 		}
 	}
-	return append(names, "switches", "handovers", "starts before a first write was reported")
+	return append(names, "switches", "starts under a given name", "starts after a name was taken away", "handovers", "starts before a first write was reported")
 }
 
 func TestStorageHistories(t *testing.T) {
@@ -360,6 +394,7 @@ const (
 	overwrites   defect = "a switch keeps no spare"
 	missesWrites defect = "nodes notice no write"
 	marksAll     defect = "nodes report everything as written"
+	namesEmpty   defect = "a volume that gets a name starts empty"
 )
 
 func TestPlantedDefectsOfStorage(t *testing.T) {
@@ -369,6 +404,7 @@ func TestPlantedDefectsOfStorage(t *testing.T) {
 		unrepeatable: allOrNothing,
 		overwrites:   losesNothing,
 		missesWrites: waitsForWrites,
+		namesEmpty:   namingKeeps,
 		marksAll:     waitsForNoMore,
 	} {
 		t.Run(string(planted), func(t *testing.T) {

@@ -19,6 +19,7 @@ func (d disk) CheckSwitch(order *volumepb.Switch) error {
 // Switch is two renames. The daemon may die before, between and after them.
 func (d disk) Switch(order *volumepb.Switch) (aside string, err error) {
 	d.w.reach(writersEnded)
+	defer d.w.locked(func() { d.diedInSwitch = d.life.Err() != nil })
 	var isDone bool
 	err = d.whileAlive(func() (err error) {
 		now := d.disk[order.Stamp.Name]
@@ -114,7 +115,7 @@ func (m *machine) promoteSpare(order *volumepb.Switch) error {
 	if m.hasVolume(name) {
 		return fmt.Errorf("volume %s exists", name)
 	}
-	if order.Spare == "" {
+	if order.Spare == "" || m.w.defect == namesEmpty && volume.IsUnnamedName(order.Spare) {
 		m.put(name, 1, false)
 	} else {
 		m.rename(order.Spare, name)

@@ -1,0 +1,156 @@
+// This file has storage histories that seeds have found, cut down to their cause.
+
+package data
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/volume"
+)
+
+func TestStorageStories(t *testing.T) {
+	for _, test := range []struct {
+		name  string
+		kind  kind
+		story func(*site, subject)
+	}{
+		{"undo-before-report", pairKind, undoBeforeReport},
+		{"recovery-after-leaving", seededKind, recoveryAfterLeaving},
+		{"tidy-up-before-naming", anonymousKind, tidyUpBeforeNaming},
+		{"restore-during-naming", anonymousKind, restoreDuringNaming},
+		{"move-beside-reports", pairKind, moveBesideReports},
+		{"outage-after-unfinished-move", seededKind, outageAfterUnfinishedMove},
+		{"disaster-within-pair", pairKind, disasterWithinPair},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			broken, trace := play(t, 1, "", map[string]int{}, func(p *people, _ uint64) {
+				s := newSite(p, test.kind)
+				s.recovers = true
+				test.story(s, s.subjectOf(test.kind.service))
+				s.said(s.settle(), "the end")
+			})
+			if violation := firstUnexpected(t, broken); violation != "" {
+				t.Errorf("%s\n%s", trace, violation)
+			}
+		})
+	}
+}
+
+// succeeds is for a step without which a story would show nothing.
+func (s *site) succeeds(err error) {
+	if err != nil {
+		s.locked(func() { s.violate("the story takes place", "%v", err) })
+	}
+}
+
+// await returns when a command has got to a stage.
+func (s *site) await(at stage) {
+	point := &breakpoint{at: at, reached: make(chan struct{})}
+	s.locked(func() { s.breakpoint = point })
+	select {
+	case <-point.reached:
+	case <-time.After(commandTimeout):
+		s.succeeds(fmt.Errorf("nothing happens %s", at))
+	}
+}
+
+// deployName deploys anonymousKind with a name for its volume, or without one.
+func (s *site) deployName(name string) {
+	s.file[0].mounts = []mount.Mount{volumeAt(name, anonymousKind.mounts[0].Target)}
+	s.succeeds(s.upgrade())
+}
+
+// tidyUpBeforeNaming removes what is unused while no task can claim the new name.
+func tidyUpBeforeNaming(s *site, sub subject) {
+	for _, n := range s.nodes() {
+		s.succeeds(s.setAvailability(n, swarm.NodeAvailabilityDrain))
+	}
+	s.deployName("site_html")
+	time.Sleep(10 * time.Second)
+	for _, v := range s.list() {
+		if v.Name == sub.names[0] && len(v.Copies[0].Users) == 0 {
+			_, err := s.askVolumes(s.ctx, "remove", volume.Request{Name: v.Name, Node: sub.home.id})
+			s.succeeds(err)
+		}
+	}
+}
+
+// restoreDuringNaming replaces a volume whose node has died while renaming it, and then takes the name away.
+func restoreDuringNaming(s *site, sub subject) {
+	s.deployName("site_html")
+	s.await(switchedIn)
+	sub.home.stop(true)
+	other := s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m != sub.home })]
+	s.succeeds(s.restoreOn(s.ctx, other, s.subjectOf(anonymousKind.service)))
+	sub.home.start()
+	s.succeeds(s.settle())
+	s.deployName("")
+}
+
+// undoBeforeReport names one of two spares that the leader has not heard of.
+func undoBeforeReport(s *site, sub subject) {
+	now := time.Now()
+	with := map[int]*content{}
+	s.locked(func() {
+		for i, name := range sub.names {
+			with[i] = s.newContent(nil)
+			sub.home.put(volume.AsideName(name, now, 1), 1, true).files.content = with[i]
+		}
+	})
+	r := volume.Request{Name: sub.names[0], Spare: volume.AsideName(sub.names[0], now, 1), Node: sub.home.id, Force: true}
+	s.succeeds(s.replacing(sub, with, func() error {
+		_, err := s.askVolumes(s.ctx, "adopt", r)
+		return err
+	}))
+}
+
+// recoveryAfterLeaving recovers a state from before a task left its unwritten folder, and wrote on another node.
+func recoveryAfterLeaving(s *site, sub subject) {
+	sub.home.stop(true)
+	time.Sleep(30 * time.Second)
+	s.locked(func() { s.write(sub.account.writer) })
+	s.succeeds(s.recoverState())
+	time.Sleep(30 * time.Second)
+	sub.home.start()
+}
+
+// moveBesideReports moves often enough for the target's report to meet the decision.
+func moveBesideReports(s *site, sub subject) {
+	s.succeeds(s.whileStopped(sub, func() error {
+		from := sub.home
+		for i := range 60 {
+			if to := s.machines[i%len(s.machines)]; to != from {
+				s.succeeds(s.moveStopped(s.ctx, sub.names, from, to))
+				from = to
+			}
+			time.Sleep(time.Second)
+		}
+		return nil
+	}))
+}
+
+// outageAfterUnfinishedMove leaves copies of an unwritten folder on all other nodes.
+func outageAfterUnfinishedMove(s *site, sub subject) {
+	s.succeeds(s.whileStopped(sub, func() error {
+		for _, to := range s.machines {
+			if to != sub.home {
+				s.succeeds(s.copyVolumes(s.ctx, sub.names, sub.home, to))
+			}
+		}
+		return nil
+	}))
+	s.succeeds(s.outage())
+}
+
+// disasterWithinPair loses the record of a switch whose node has died after the first of two volumes.
+func disasterWithinPair(s *site, sub subject) {
+	go func() { s.said(s.restoreOn(s.ctx, sub.home, sub), "restore") }()
+	s.await(switchedIn)
+	s.interrupt(disaster, sub.home, nil)
+}
