@@ -106,7 +106,7 @@ func restoreTwoVolumes(s *shop) {
 	out := s.do(manager, "restored on node", "backup", "restore", "--together", "shop_pg")
 	s.until(manager, "first", psql("table orders")...)
 
-	// The manual's way to undo a restore.
+	// The manual of release 0.9.0 undid a restore with this pipe, which must keep working.
 	suffixes := regexp.MustCompile(`(shop_\w+)(\.before-[\d-]+)`).FindAllStringSubmatch(out, -1)
 	s.do(manager, "", "service", "scale", "shop_db=0")
 	for _, m := range suffixes {

@@ -148,10 +148,16 @@ func (s *shop) firsts(files ...string) (list []string) {
 // stop ends a daemon as systemd does.
 func (s *shop) stop(n *dev.Node) {
 	s.t.Helper()
+	s.signalAndWait(n, unix.SIGTERM)
+}
+
+// signalAndWait ends a daemon, and leaves its containers running.
+func (s *shop) signalAndWait(n *dev.Node, signal unix.Signal) {
+	s.t.Helper()
 	fd, err := unix.PidfdOpen(n.PID, 0)
 	s.must(err)
 	defer unix.Close(fd)
-	s.must(unix.PidfdSendSignal(fd, unix.SIGTERM, nil, 0))
+	s.must(unix.PidfdSendSignal(fd, signal, nil, 0))
 	s.Eventually(lab.Patience, "the daemon ends", func() (bool, string) { // any signal interrupts a poll
 		ended, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 1000)
 		return ended == 1, fmt.Sprint(err)
