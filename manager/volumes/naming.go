@@ -215,6 +215,10 @@ func (c *Catalog) rename(r *renaming, name string, svc *store.Service, t *store.
 		return err.Error()
 	}
 	c.stopTasksOn(r.from)
+	// From now on a rollback waits for this node too. If it started on another, both names would have data.
+	r.from.Unwritten = false
+	r.from.Written = true
+	c.put(r.from)
 	next := c.On(name, t.NodeID)
 	next.Stack = s.Labels[api.StackLabel]
 	if r.isUndo() {

@@ -262,8 +262,12 @@ func isMixture(found contents, possible []contents) bool {
 // isOutOfSight reports whether the right data is on a machine that had not reported to a recovered state when that let a container start.
 func (w *world) isOutOfSight(c *container, possible []contents) bool {
 	for _, m := range c.unheard {
-		for _, want := range possible {
-			if s := m.disk[c.names[0]]; s != nil && s.files.content == want[0] {
+		for name, s := range m.disk {
+			if of, _, isAside := volume.ParseAsideName(name); isAside && !m.hasVolume(of) {
+				name = of // The machine has died between the renames.
+			}
+			isRight := func(want contents) bool { return s.files.content == want[0] }
+			if name == c.names[0] && slices.ContainsFunc(possible, isRight) {
 				return true
 			}
 		}

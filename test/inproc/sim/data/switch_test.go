@@ -115,7 +115,10 @@ func (m *machine) promoteSpare(order *volumepb.Switch) error {
 	if m.hasVolume(name) {
 		return fmt.Errorf("volume %s exists", name)
 	}
-	if order.Spare == "" || m.w.defect == namesEmpty && volume.IsUnnamedName(order.Spare) {
+	if order.Spare == "" {
+		m.put(name, 1, false)
+	} else if m.w.defect == namesEmpty && volume.IsUnnamedName(order.Spare) {
+		m.rename(order.Spare, volume.AsideName(order.Spare, time.Now(), 1))
 		m.put(name, 1, false)
 	} else {
 		m.rename(order.Spare, name)
