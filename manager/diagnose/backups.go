@@ -19,11 +19,9 @@ func (c *cluster) checkBackups() (found []Finding) {
 	if statuses == nil { // an older cluster makes none
 		return nil
 	}
-	saved := map[string]bool{}
 	for _, s := range statuses {
 		what, fix := "backups in "+s.Target, run("skein backup run --all")
 		if s.Kind != backup.Cluster {
-			saved[s.Name] = true
 			what, fix = "volume "+s.Name, run("skein backup run {}", s.Name)
 		}
 		if s.Problem != "" {
@@ -35,21 +33,45 @@ func (c *cluster) checkBackups() (found []Finding) {
 				s.Target, s.Spared.Count, printable.Bytes(s.Spared.Size)))...)
 		}
 	}
-	var bare []string
 	for _, v := range c.volumes() {
 		if v.Standby != nil && v.Standby.Problem != "" {
 			found = append(found, about("volume "+v.Name, problem("standby", run("skein volume inspect --cluster {}", v.Name), "%s", v.Standby.Problem))...)
 		}
-		if v.Kind == volume.Named && !saved[v.Name] && slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return len(cp.Users) > 0 }) {
-			bare = append(bare, v.Name)
-		}
-	}
-	if bare != nil {
-		fix := Fix{}.WithNote(`Add a backup target with "skein backup target set", and give each volume "x-skein: {backup: {to: TARGET}}".`)
-		found = append(found, about("cluster", advice("no-backup", fix, "volumes that services use have no backup").With(bare...))...)
 	}
 	targets := list[backup.Target](c, endpoint.ListBackupTargets.Path+"?check=true")
-	return slices.Concat(found, checkVersioning(targets), c.checkRestic(targets))
+	return slices.Concat(found, c.checkUnprotected(), checkSameDisk(targets), checkVersioning(targets), c.checkRestic(targets))
+}
+
+// checkUnprotected finds data in use that nothing backs up.
+func (c *cluster) checkUnprotected() (found []Finding) {
+	statuses := list[backup.Status](c, endpoint.GetBackupStatus.Path+"?unprotected=true")
+	// A leader of an older version lists no such data, and its silence must not pass for an all-clear.
+	for _, v := range c.volumes() {
+		isListed := slices.ContainsFunc(statuses, func(s backup.Status) bool { return s.Name == v.Name })
+		isUsed := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return len(cp.Users) > 0 })
+		if v.Kind == volume.Named && isUsed && !isListed {
+			statuses = append(statuses, backup.Status{Name: v.Name, Unprotected: backup.OutsideStack})
+		}
+	}
+	for _, gap := range backup.Gaps {
+		if names := gap.NamesIn(statuses); names != nil {
+			fix := Fix{}.WithNote(gap.Advice())
+			found = append(found, about("cluster", advice("no-backup", fix, "%s have no backup", gap.Noun()).With(names...))...)
+		}
+	}
+	return found
+}
+
+// checkSameDisk finds backups that would be lost together with their volumes.
+func checkSameDisk(targets []backup.Target) (found []Finding) {
+	for _, t := range targets {
+		if len(t.SameDisk) > 0 {
+			fix := Fix{}.WithNote(`Use S3, another machine or another disk: see "skein backup target set --help".`)
+			finding := advice("backup-same-disk", fix, "%s is on the same disk as these volumes, so a disk failure would lose both", t.URL)
+			found = append(found, about("backups in "+t.Name, finding.With(t.SameDisk...))...)
+		}
+	}
+	return found
 }
 
 // checkVersioning finds buckets that grow for ever, because they keep what retention removes.

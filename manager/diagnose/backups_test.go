@@ -17,11 +17,12 @@ func TestBackupTargets(t *testing.T) {
 		report checkup.Report
 		want   string
 	}{
-		"restic is not needed": {bucket, checkup.Report{OutdatedRestic: "0.12.1"}, ""},
-		"restic is fine":       {repository, checkup.Report{}, ""},
-		"restic is missing":    {repository, checkup.Report{NoRestic: true}, "node b: restic is not installed"},
-		"restic is too old":    {repository, checkup.Report{OutdatedRestic: "0.12.1"}, "node b: restic 0.12.1 is too old"},
-		"a versioned bucket":   {versioned, checkup.Report{}, "backups in off: add a lifecycle rule"},
+		"restic is not needed":  {bucket, checkup.Report{OutdatedRestic: "0.12.1"}, ""},
+		"restic is fine":        {repository, checkup.Report{}, ""},
+		"restic is missing":     {repository, checkup.Report{NoRestic: true}, "node b: restic is not installed"},
+		"restic is too old":     {repository, checkup.Report{OutdatedRestic: "0.12.1"}, "node b: restic 0.12.1 is too old"},
+		"the volume's own disk": {backup.Target{Name: "off", URL: "/b", SameDisk: []string{"pg"}}, checkup.Report{}, "backups in off: /b"},
+		"a versioned bucket":    {versioned, checkup.Report{}, "backups in off: add a lifecycle rule"},
 	} {
 		w := newWorld()
 		w.paths[endpoint.GetBackupStatus.Path] = "[]"

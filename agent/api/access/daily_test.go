@@ -95,6 +95,9 @@ type oneService struct {
 	api.FeaturesClient
 	current, next swarm.ServiceSpec
 	olderLevel    bool
+	// The settings of the whole stack, as they are stored and as the file has them, and those left with volumes.
+	stackBackup, fileBackup map[string]string
+	leftBackups             map[string]map[string]string
 }
 
 func toJSON(v any) []byte {
@@ -103,7 +106,7 @@ func toJSON(v any) []byte {
 }
 
 func (s oneService) project() *project.Project {
-	return &project.Project{Services: []project.Service{{Spec: s.next}}, Prune: true}
+	return &project.Project{Services: []project.Service{{Spec: s.next}}, Prune: true, Backup: s.fileBackup}
 }
 
 func (s oneService) GetService(context.Context, *api.GetRequest, ...grpc.CallOption) (*api.Object, error) {
@@ -117,6 +120,7 @@ func (s oneService) ListRevisions(context.Context, *api.RevisionsRequest, ...grp
 func (s oneService) Read(context.Context, *api.FeatureRequest, ...grpc.CallOption) (*api.FeatureReply, error) {
 	return &api.FeatureReply{Json: toJSON(project.Stored{
 		Specs: []swarm.ServiceSpec{s.current}, Target: s.project(), Return: project.Return{Specs: []swarm.ServiceSpec{s.next}}, KeepsPolicies: !s.olderLevel,
+		Backup: s.stackBackup, LeftBackups: s.leftBackups,
 	})}, nil
 }
 

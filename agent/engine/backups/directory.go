@@ -83,6 +83,17 @@ func (s *Server) ListFiles(ctx context.Context, f *backuppb.File) (*backuppb.Fil
 	return list, api.ToGRPC(err)
 }
 
+// FindOnSameDisk implements backuppb.NodeBackupsServer.
+func (s *Server) FindOnSameDisk(_ context.Context, r *backuppb.SameDisk) (*backuppb.SameDisk, error) {
+	answer := &backuppb.SameDisk{Directory: r.Directory}
+	for _, name := range r.Volumes {
+		if s.Volumes.SharesDisk(name, r.Directory) {
+			answer.Volumes = append(answer.Volumes, name)
+		}
+	}
+	return answer, nil
+}
+
 // RemoveFile implements backuppb.NodeBackupsServer. A file that is not there counts as removed.
 func (s *Server) RemoveFile(ctx context.Context, f *backuppb.File) (*backuppb.Done, error) {
 	dir, err := directory(f)

@@ -25,8 +25,6 @@ import (
 
 // BackupsCommand is "skein backup": the backups that the cluster makes by itself.
 func BackupsCommand(d daemon.Client) *cobra.Command {
-	status := daemon.ListCommand(d, "Show the last and next backup of each volume, and any problem", endpoint.GetBackupStatus.Path, statusTable)
-	status.Use, status.Aliases = "status", nil
 	resume := &cobra.Command{
 		Use: "resume", Short: "Resume backups and failover after disaster recovery, once the original cluster is gone", Args: cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -35,7 +33,7 @@ func BackupsCommand(d daemon.Client) *cobra.Command {
 		},
 	}
 	cmd := &cobra.Command{Use: "backup", Short: "Manage scheduled backups and restore from them"}
-	cmd.AddCommand(targetCommand(d), status, listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d), getBackup(d), resume)
+	cmd.AddCommand(targetCommand(d), backupStatus(d), listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d), getBackup(d), resume)
 	return cmd
 }
 

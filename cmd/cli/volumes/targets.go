@@ -1,11 +1,14 @@
 package volumes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/docker/go-units"
@@ -56,16 +59,24 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 	var key, limit string
 	var env []string
 	cmd := &cobra.Command{
-		Use: "set [OPTIONS] NAME s3://BUCKET/PREFIX/|DIRECTORY|restic:REPOSITORY", Short: "Add or replace a target", Args: cobra.ExactArgs(2),
+		Use: "set [OPTIONS] NAME s3://BUCKET/PREFIX/|DIRECTORY|restic:REPOSITORY", Short: "Add or change a target", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: daemon.Complete(d, endpoint.ListBackupTargets.Path, func(t backup.Target) string { return t.Name }),
-		Long: "Add or replace a target. The cluster tests it, stores its credentials, and from then on backs up its own state and images there.\n" +
+		Long: "Add or change a target. The cluster tests it, stores its credentials, and from then on backs up its own state and images there.\n" +
+			"An existing target keeps the settings that you leave out. Its credentials are always read again.\n" +
 			destination.BucketHelp + "\nFor restic, the password is read from RESTIC_PASSWORD or RESTIC_PASSWORD_FILE.",
 		Example: `  skein backup target set --recovery-key recovery.key offsite s3://backups/shop/
   skein backup target set --recovery-key recovery.key --node nas1 --node nas2 nas /mnt/backup
   skein backup target set --recovery-key recovery.key --env B2_ACCOUNT_ID --env B2_ACCOUNT_KEY b2 restic:b2:backups:shop`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			t.URL = args[1]
-			if t.RecoveryKey, err = PublicKey(key); err != nil {
+			var existing []backup.Target
+			if err := d.Get(cmd, endpoint.ListBackupTargets.Path, &existing); err != nil {
+				return err
+			}
+			if i := slices.IndexFunc(existing, func(old backup.Target) bool { return old.Name == args[0] }); i >= 0 {
+				keepSettings(&t, existing[i], cmd.Flags().Changed)
+			}
+			if t.RecoveryKey, err = PublicKey(cmp.Or(key, t.RecoveryKey)); err != nil {
 				return err
 			}
 			if limit != "" {
@@ -88,11 +99,33 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 	f.StringVar(&key, "recovery-key", "", "Public recovery key (age1…), or a file with it")
 	f.StringArrayVar(&t.Nodes, "node", nil, "Node that has the directory; repeat it so that backups continue when one node is down")
 	f.StringArrayVar(&env, "env", nil, "Environment variable to pass to restic, such as a credential for its storage")
-	f.StringVar(&limit, "limit", "", "Upload bandwidth limit in bytes per second, such as 10m")
+	f.StringVar(&limit, "limit", "", "Upload bandwidth limit in bytes per second, such as 10m; 0 removes it")
 	f.StringVar(&t.Schedule, "state-schedule", backup.DefaultClusterSchedule, `When the cluster's state and images are saved, or "off"`)
 	f.StringVar(&t.Keep, "state-keep", backup.DefaultKeep, "Retention of the state's backups: an age or a number")
 	f.BoolVar(&t.NoClusterKey, "no-cluster-key", false, "Encrypt to the recovery key alone: the cluster cannot verify or restore without it")
 	return cmd
+}
+
+// keepSettings gives a target the former settings whose flags were not given, as far as its kind has them.
+func keepSettings(t *backup.Target, old backup.Target, given func(flag string) bool) {
+	if !given("recovery-key") {
+		t.RecoveryKey = old.RecoveryKey
+	}
+	if !given("limit") {
+		t.Limit = old.Limit
+	}
+	if !given("state-schedule") {
+		t.Schedule = old.Schedule
+	}
+	if !given("state-keep") {
+		t.Keep = old.Keep
+	}
+	if !given("node") && path.IsAbs(t.URL) {
+		t.Nodes = old.Nodes
+	}
+	if !given("no-cluster-key") && !strings.HasPrefix(t.URL, destination.ResticScheme) {
+		t.NoClusterKey = old.NoClusterKey
+	}
 }
 
 // printTargetWarning does not fail: the target is set, and "skein doctor" shows the same warning.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,21 @@ import (
 
 	"skein/manager/api/backup"
 )
+
+func TestATargetKeepsWhatIsNotGiven(t *testing.T) {
+	old := backup.Target{URL: "/b", Nodes: []string{"n"}, RecoveryKey: "k", NoClusterKey: true, Limit: 5, Schedule: "off", Keep: "365d"}
+	for given, want := range map[string]backup.Target{
+		"":      old,
+		"limit": {URL: "restic:/r", RecoveryKey: "k", Schedule: "off", Keep: "365d"},
+		"node recovery-key no-cluster-key state-schedule state-keep": {URL: "/b", Limit: 5},
+	} {
+		got := backup.Target{URL: want.URL}
+		keepSettings(&got, old, func(flag string) bool { return slices.Contains(strings.Fields(given), flag) })
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("with %q given: got %+v, want %+v", given, got, want)
+		}
+	}
+}
 
 func TestKeysAsEditorsSaveThem(t *testing.T) {
 	key, public, err := backup.NewKey()

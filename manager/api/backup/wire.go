@@ -28,6 +28,8 @@ type Target struct {
 	Held bool `json:",omitempty"`
 	// Warning is only shown: why removing old backups may free no space in the bucket, and the fix.
 	Warning string `json:",omitempty"`
+	// SameDisk is only shown, when targets are checked: the volumes that are on the same disk as their backups.
+	SameDisk []string `json:",omitempty"`
 }
 
 // Status is how the backups of a volume, or those of the cluster's state in one target, are doing.
@@ -43,6 +45,8 @@ type Status struct {
 	Problem        string    `json:",omitempty"`
 	Runs           []Run     `json:",omitempty"` // the newest first
 	Spared         Spared    `json:",omitzero"`
+	// Unprotected is set for data that has no backups, and so no target. It is listed only on request.
+	Unprotected Gap `json:",omitempty"`
 }
 
 // Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, and those of its former data.

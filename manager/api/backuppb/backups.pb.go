@@ -852,6 +852,58 @@ func (*Done) Descriptor() ([]byte, []int) {
 	return file_backups_proto_rawDescGZIP(), []int{12}
 }
 
+type SameDisk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	Volumes       []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SameDisk) Reset() {
+	*x = SameDisk{}
+	mi := &file_backups_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SameDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SameDisk) ProtoMessage() {}
+
+func (x *SameDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_backups_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SameDisk.ProtoReflect.Descriptor instead.
+func (*SameDisk) Descriptor() ([]byte, []int) {
+	return file_backups_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SameDisk) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *SameDisk) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
 var File_backups_proto protoreflect.FileDescriptor
 
 const file_backups_proto_rawDesc = "" +
@@ -923,7 +975,10 @@ const file_backups_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\"5\n" +
 	"\x05Files\x12,\n" +
 	"\x05files\x18\x01 \x03(\v2\x16.skein.backups.v1.FileR\x05files\"\x06\n" +
-	"\x04Done2\x9f\x05\n" +
+	"\x04Done\"B\n" +
+	"\bSameDisk\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x18\n" +
+	"\avolumes\x18\x02 \x03(\tR\avolumes2\xe9\x05\n" +
 	"\vNodeBackups\x12G\n" +
 	"\vSaveVolumes\x12\x1d.skein.backups.v1.SaveRequest\x1a\x17.skein.backups.v1.Piece0\x01\x12D\n" +
 	"\bSaveDump\x12\x1d.skein.backups.v1.DumpRequest\x1a\x17.skein.backups.v1.Piece0\x01\x12F\n" +
@@ -935,7 +990,8 @@ const file_backups_proto_rawDesc = "" +
 	"\aGetFile\x12\x16.skein.backups.v1.File\x1a\x17.skein.backups.v1.Piece0\x01\x12<\n" +
 	"\tListFiles\x12\x16.skein.backups.v1.File\x1a\x17.skein.backups.v1.Files\x12<\n" +
 	"\n" +
-	"RemoveFile\x12\x16.skein.backups.v1.File\x1a\x16.skein.backups.v1.DoneB\x1cZ\x1askein/manager/api/backuppbb\x06proto3"
+	"RemoveFile\x12\x16.skein.backups.v1.File\x1a\x16.skein.backups.v1.Done\x12H\n" +
+	"\x0eFindOnSameDisk\x12\x1a.skein.backups.v1.SameDisk\x1a\x1a.skein.backups.v1.SameDiskB\x1cZ\x1askein/manager/api/backuppbb\x06proto3"
 
 var (
 	file_backups_proto_rawDescOnce sync.Once
@@ -949,7 +1005,7 @@ func file_backups_proto_rawDescGZIP() []byte {
 	return file_backups_proto_rawDescData
 }
 
-var file_backups_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_backups_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_backups_proto_goTypes = []any{
 	(*Piece)(nil),          // 0: skein.backups.v1.Piece
 	(*Moment)(nil),         // 1: skein.backups.v1.Moment
@@ -964,6 +1020,7 @@ var file_backups_proto_goTypes = []any{
 	(*File)(nil),           // 10: skein.backups.v1.File
 	(*Files)(nil),          // 11: skein.backups.v1.Files
 	(*Done)(nil),           // 12: skein.backups.v1.Done
+	(*SameDisk)(nil),       // 13: skein.backups.v1.SameDisk
 }
 var file_backups_proto_depIdxs = []int32{
 	1,  // 0: skein.backups.v1.Piece.moment:type_name -> skein.backups.v1.Moment
@@ -984,18 +1041,20 @@ var file_backups_proto_depIdxs = []int32{
 	10, // 15: skein.backups.v1.NodeBackups.GetFile:input_type -> skein.backups.v1.File
 	10, // 16: skein.backups.v1.NodeBackups.ListFiles:input_type -> skein.backups.v1.File
 	10, // 17: skein.backups.v1.NodeBackups.RemoveFile:input_type -> skein.backups.v1.File
-	0,  // 18: skein.backups.v1.NodeBackups.SaveVolumes:output_type -> skein.backups.v1.Piece
-	0,  // 19: skein.backups.v1.NodeBackups.SaveDump:output_type -> skein.backups.v1.Piece
-	0,  // 20: skein.backups.v1.NodeBackups.SaveImage:output_type -> skein.backups.v1.Piece
-	9,  // 21: skein.backups.v1.NodeBackups.Restore:output_type -> skein.backups.v1.Restored
-	12, // 22: skein.backups.v1.NodeBackups.LoadImage:output_type -> skein.backups.v1.Done
-	12, // 23: skein.backups.v1.NodeBackups.MarkDirectory:output_type -> skein.backups.v1.Done
-	12, // 24: skein.backups.v1.NodeBackups.PutFile:output_type -> skein.backups.v1.Done
-	0,  // 25: skein.backups.v1.NodeBackups.GetFile:output_type -> skein.backups.v1.Piece
-	11, // 26: skein.backups.v1.NodeBackups.ListFiles:output_type -> skein.backups.v1.Files
-	12, // 27: skein.backups.v1.NodeBackups.RemoveFile:output_type -> skein.backups.v1.Done
-	18, // [18:28] is the sub-list for method output_type
-	8,  // [8:18] is the sub-list for method input_type
+	13, // 18: skein.backups.v1.NodeBackups.FindOnSameDisk:input_type -> skein.backups.v1.SameDisk
+	0,  // 19: skein.backups.v1.NodeBackups.SaveVolumes:output_type -> skein.backups.v1.Piece
+	0,  // 20: skein.backups.v1.NodeBackups.SaveDump:output_type -> skein.backups.v1.Piece
+	0,  // 21: skein.backups.v1.NodeBackups.SaveImage:output_type -> skein.backups.v1.Piece
+	9,  // 22: skein.backups.v1.NodeBackups.Restore:output_type -> skein.backups.v1.Restored
+	12, // 23: skein.backups.v1.NodeBackups.LoadImage:output_type -> skein.backups.v1.Done
+	12, // 24: skein.backups.v1.NodeBackups.MarkDirectory:output_type -> skein.backups.v1.Done
+	12, // 25: skein.backups.v1.NodeBackups.PutFile:output_type -> skein.backups.v1.Done
+	0,  // 26: skein.backups.v1.NodeBackups.GetFile:output_type -> skein.backups.v1.Piece
+	11, // 27: skein.backups.v1.NodeBackups.ListFiles:output_type -> skein.backups.v1.Files
+	12, // 28: skein.backups.v1.NodeBackups.RemoveFile:output_type -> skein.backups.v1.Done
+	13, // 29: skein.backups.v1.NodeBackups.FindOnSameDisk:output_type -> skein.backups.v1.SameDisk
+	19, // [19:30] is the sub-list for method output_type
+	8,  // [8:19] is the sub-list for method input_type
 	8,  // [8:8] is the sub-list for extension type_name
 	8,  // [8:8] is the sub-list for extension extendee
 	0,  // [0:8] is the sub-list for field type_name
@@ -1012,7 +1071,7 @@ func file_backups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_backups_proto_rawDesc), len(file_backups_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

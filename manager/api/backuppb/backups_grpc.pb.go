@@ -21,16 +21,17 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	NodeBackups_SaveVolumes_FullMethodName   = "/skein.backups.v1.NodeBackups/SaveVolumes"
-	NodeBackups_SaveDump_FullMethodName      = "/skein.backups.v1.NodeBackups/SaveDump"
-	NodeBackups_SaveImage_FullMethodName     = "/skein.backups.v1.NodeBackups/SaveImage"
-	NodeBackups_Restore_FullMethodName       = "/skein.backups.v1.NodeBackups/Restore"
-	NodeBackups_LoadImage_FullMethodName     = "/skein.backups.v1.NodeBackups/LoadImage"
-	NodeBackups_MarkDirectory_FullMethodName = "/skein.backups.v1.NodeBackups/MarkDirectory"
-	NodeBackups_PutFile_FullMethodName       = "/skein.backups.v1.NodeBackups/PutFile"
-	NodeBackups_GetFile_FullMethodName       = "/skein.backups.v1.NodeBackups/GetFile"
-	NodeBackups_ListFiles_FullMethodName     = "/skein.backups.v1.NodeBackups/ListFiles"
-	NodeBackups_RemoveFile_FullMethodName    = "/skein.backups.v1.NodeBackups/RemoveFile"
+	NodeBackups_SaveVolumes_FullMethodName    = "/skein.backups.v1.NodeBackups/SaveVolumes"
+	NodeBackups_SaveDump_FullMethodName       = "/skein.backups.v1.NodeBackups/SaveDump"
+	NodeBackups_SaveImage_FullMethodName      = "/skein.backups.v1.NodeBackups/SaveImage"
+	NodeBackups_Restore_FullMethodName        = "/skein.backups.v1.NodeBackups/Restore"
+	NodeBackups_LoadImage_FullMethodName      = "/skein.backups.v1.NodeBackups/LoadImage"
+	NodeBackups_MarkDirectory_FullMethodName  = "/skein.backups.v1.NodeBackups/MarkDirectory"
+	NodeBackups_PutFile_FullMethodName        = "/skein.backups.v1.NodeBackups/PutFile"
+	NodeBackups_GetFile_FullMethodName        = "/skein.backups.v1.NodeBackups/GetFile"
+	NodeBackups_ListFiles_FullMethodName      = "/skein.backups.v1.NodeBackups/ListFiles"
+	NodeBackups_RemoveFile_FullMethodName     = "/skein.backups.v1.NodeBackups/RemoveFile"
+	NodeBackups_FindOnSameDisk_FullMethodName = "/skein.backups.v1.NodeBackups/FindOnSameDisk"
 )
 
 // NodeBackupsClient is the client API for NodeBackups service.
@@ -55,6 +56,8 @@ type NodeBackupsClient interface {
 	GetFile(ctx context.Context, in *File, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
 	ListFiles(ctx context.Context, in *File, opts ...grpc.CallOption) (*Files, error)
 	RemoveFile(ctx context.Context, in *File, opts ...grpc.CallOption) (*Done, error)
+	// FindOnSameDisk answers with those of the volumes that are on the file system of the directory.
+	FindOnSameDisk(ctx context.Context, in *SameDisk, opts ...grpc.CallOption) (*SameDisk, error)
 }
 
 type nodeBackupsClient struct {
@@ -210,6 +213,16 @@ func (c *nodeBackupsClient) RemoveFile(ctx context.Context, in *File, opts ...gr
 	return out, nil
 }
 
+func (c *nodeBackupsClient) FindOnSameDisk(ctx context.Context, in *SameDisk, opts ...grpc.CallOption) (*SameDisk, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SameDisk)
+	err := c.cc.Invoke(ctx, NodeBackups_FindOnSameDisk_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeBackupsServer is the server API for NodeBackups service.
 // All implementations must embed UnimplementedNodeBackupsServer
 // for forward compatibility.
@@ -232,6 +245,8 @@ type NodeBackupsServer interface {
 	GetFile(*File, grpc.ServerStreamingServer[Piece]) error
 	ListFiles(context.Context, *File) (*Files, error)
 	RemoveFile(context.Context, *File) (*Done, error)
+	// FindOnSameDisk answers with those of the volumes that are on the file system of the directory.
+	FindOnSameDisk(context.Context, *SameDisk) (*SameDisk, error)
 	mustEmbedUnimplementedNodeBackupsServer()
 }
 
@@ -271,6 +286,9 @@ func (UnimplementedNodeBackupsServer) ListFiles(context.Context, *File) (*Files,
 }
 func (UnimplementedNodeBackupsServer) RemoveFile(context.Context, *File) (*Done, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method RemoveFile not implemented")
+}
+func (UnimplementedNodeBackupsServer) FindOnSameDisk(context.Context, *SameDisk) (*SameDisk, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method FindOnSameDisk not implemented")
 }
 func (UnimplementedNodeBackupsServer) mustEmbedUnimplementedNodeBackupsServer() {}
 func (UnimplementedNodeBackupsServer) testEmbeddedByValue()                     {}
@@ -412,6 +430,24 @@ func _NodeBackups_RemoveFile_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeBackups_FindOnSameDisk_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SameDisk)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeBackupsServer).FindOnSameDisk(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeBackups_FindOnSameDisk_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeBackupsServer).FindOnSameDisk(ctx, req.(*SameDisk))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeBackups_ServiceDesc is the grpc.ServiceDesc for NodeBackups service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -430,6 +466,10 @@ var NodeBackups_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveFile",
 			Handler:    _NodeBackups_RemoveFile_Handler,
+		},
+		{
+			MethodName: "FindOnSameDisk",
+			Handler:    _NodeBackups_FindOnSameDisk_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

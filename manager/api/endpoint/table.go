@@ -210,13 +210,13 @@ var (
 // Backups
 var (
 	ListBackupTargets = add[None, []backup.Target]("GET /skein/backup-targets", Row{By: Leader,
-		Query: "check", Doc: "Lists the places for backups, without their credentials. With `check` it asks each bucket again for its versioning and lifecycle rules."})
+		Query: "check", Doc: "Lists the places for backups, without their credentials. With `check` it asks each bucket again for its versioning and lifecycle rules, and nodes for the volumes on a target's disk."})
 	SetBackupTarget = add[backup.Target, struct{}]("POST /skein/backup-targets/{id}/set", Row{By: Leader,
 		Doc: "Tries a target, and adds or replaces it."})
 	RemoveBackupTarget = add[None, struct{}]("DELETE /skein/backup-targets/{id}", Row{By: Leader,
 		Doc: "Forgets a target. Its backups stay."})
 	GetBackupStatus = add[None, []backup.Status]("GET /skein/backups/status", Row{By: Leader, Right: AnyUser, Shows: ByStack,
-		Doc: "Tells how the backups of each volume and of the state are doing, with their last runs."})
+		Query: "unprotected", Doc: "Tells how the backups of each volume and of the state are doing, with their last runs. With `unprotected` it adds the data that has no backups."})
 	ListBackups = add[None, []backup.Backup]("GET /skein/backups", Row{By: Leader,
 		Query: "volume target", Doc: "Lists what the targets have, the newest first."})
 	RunBackups = add[backup.Selection, []backup.Outcome]("POST /skein/backups/run", Row{By: Leader, Right: MayBackUp,

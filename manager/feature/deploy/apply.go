@@ -49,6 +49,9 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	if err != nil {
 		return project.Plan{}, err
 	}
+	if err := s.warnOfDeletedBackups(ctx, p); err != nil {
+		return project.Plan{}, err
+	}
 	hideCredentials(r, p.plan.Changes, p.before, p.target)
 	p.view(func(tx store.ReadTx) { hideVariables(tx, r, req.stack, p.plan.Changes) })
 	return p.plan, nil

@@ -33,6 +33,8 @@ type mounted struct {
 	slot    uint64 // 0: all slots have the same volume
 	// foreign: the volume is another stack's, and the service only reads it.
 	foreign bool
+	// singleFile: it is a bind of a file. No snapshot can hold one, and trying would fail that of the task's other volumes.
+	singleFile bool
 }
 
 func (m mounted) stack() string { return m.service.Spec.Labels[api.StackLabel] }
@@ -88,7 +90,7 @@ func (ps *policies) of(m mounted) (backup.Policy, origin) {
 		return left.Backup.Policy(m.name), fromRemovedService
 	}
 	ofStack := StackDefaults.Get(ps.tx, m.stack()).Value
-	if ofStack == nil || m.foreign || ps.isOutsideProject(m) {
+	if ofStack == nil || m.foreign || m.singleFile || ps.isOutsideProject(m) {
 		return backup.DefaultPolicy(m.name), fromNowhere
 	}
 	return ofStack.Policy(m.name), fromStack
@@ -136,7 +138,7 @@ func (ps *policies) dataInUse() []mounted {
 				continue
 			}
 			need := cp.NeedOf(svc)
-			m := mounted{name: cp.Name, kind: cp.Kind, service: svc}
+			m := mounted{name: cp.Name, kind: cp.Kind, service: svc, singleFile: cp.SingleFile}
 			if cp.Kind == volume.Unnamed || volume.IsTemplate(need.Source()) {
 				m.slot = cp.SlotOf(svc)
 			}

@@ -3,12 +3,10 @@ package backups
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"skein/manager/api/backup"
 	"skein/manager/api/metric"
-	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
@@ -66,30 +64,14 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 	}
 }
 
-func (b *Backups) status(context.Context, feature.Request) (list []backup.Status, _ error) {
-	err := b.Store.View(func(tx store.ReadTx) { list = Statuses(tx, time.Now()) })
+func (b *Backups) status(_ context.Context, r feature.Request) (list []backup.Status, _ error) {
+	err := b.Store.View(func(tx store.ReadTx) {
+		list = Statuses(tx, time.Now())
+		if r.Query.Has("unprotected") {
+			list = append(list, unprotected(tx)...)
+		}
+	})
 	return list, err
-}
-
-// Annotate says in a plan which volumes have no backup, and returns warnings for those of a stack that name an unknown target.
-func Annotate(tx store.ReadTx, stack string, planned []volume.Planned) (warnings []string) {
-	saved := map[string]bool{}
-	for _, j := range slices.DeleteFunc(jobs(tx), (*job).isState) {
-		for _, name := range j.volumes() {
-			saved[name] = true
-			if _, err := findTarget(tx, j.To); err != nil && j.stack() == stack {
-				warnings = append(warnings, fmt.Sprintf("volume %s gets no backup: %v", name, err))
-			}
-		}
-	}
-	for i, v := range planned {
-		inUse := v.Effect == volume.Kept || v.Effect == volume.CreatedEmpty || v.Effect == volume.Bound
-		planned[i].NoBackup = inUse && !saved[v.Name] && (v.Kind == volume.Named || v.Kind == volume.Bind)
-		if planned[i].NoBackup && v.Kind == volume.Named && v.Note == "" {
-			planned[i].Note = volume.NoteNoBackup
-		}
-	}
-	return warnings
 }
 
 // Collect adds the metrics of backups.

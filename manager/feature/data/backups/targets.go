@@ -57,12 +57,17 @@ var passwordInURL = regexp.MustCompile(`(://[^/:@]*):[^/]*@`)
 
 func (b *Backups) listTargets(ctx context.Context, r feature.Request) ([]backup.Target, error) {
 	var warnings map[string]string
+	var sameDisk map[string][]string
 	if r.Query.Has("check") {
 		refreshed, err := b.refreshWarnings(ctx)
 		if err != nil {
 			return nil, err
 		}
 		warnings = refreshed
+		sameDisk, err = b.volumesOnSameDisk(ctx)
+		if err != nil {
+			return nil, err
+		}
 	}
 	list := []backup.Target{}
 	err := b.Store.View(func(tx store.ReadTx) {
@@ -72,6 +77,7 @@ func (b *Backups) listTargets(ctx context.Context, r feature.Request) ([]backup.
 			if warning, checked := warnings[t.Name]; checked {
 				t.Warning = warning
 			}
+			t.SameDisk = sameDisk[t.Name]
 			t.URL = passwordInURL.ReplaceAllString(t.URL, "$1:***@")
 			for i, id := range t.Nodes {
 				t.Nodes[i] = cmp.Or(tx.Node(id).GetHostname(), id)
@@ -203,7 +209,7 @@ func (b *Backups) removeTarget(ctx context.Context, r feature.Request) (struct{}
 		}
 		for _, j := range jobs(tx) {
 			if j.service != nil && j.To == r.Ref {
-				return errkind.Conflict("target %s is still used by volume %s: change the backup setting of service %s first", r.Ref, j.Volume, j.service.Name)
+				return errkind.Conflict("target %s is still used by volume %s: change the backup setting of service %s or of its stack first", r.Ref, j.Volume, j.service.Name)
 			}
 		}
 		forgetStates(tx, r.Ref, nil)

@@ -31,7 +31,7 @@ import (
 )
 
 func errNoPolicy(j *job) error {
-	return errkind.NotFound("volume %.200s has no backup setting: add x-skein: {backup: {to: TARGET}} to the volume in the Compose file, and deploy", j.Volume)
+	return errkind.NotFound("volume %.200s has no backup setting: add x-skein: {backup: {to: TARGET}} at the top of the Compose file, and deploy", j.Volume)
 }
 
 // runNow makes backups outside their schedules.

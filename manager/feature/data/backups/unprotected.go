@@ -1,0 +1,101 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+	"skein/manager/store/previewstate"
+)
+
+// unprotected returns a status for all data in use that nothing backs up.
+func unprotected(tx store.ReadTx) (list []backup.Status) {
+	ps := readPolicies(tx)
+	all := ps.jobs()
+	listed := map[string]bool{}
+	for _, m := range ps.dataInUse() {
+		if listed[m.name] || all.saves(m) {
+			continue
+		}
+		listed[m.name] = true
+		list = append(list, backup.Status{Kind: backup.Volume, Name: m.name, Service: m.service.Name, Stack: m.stack(), Unprotected: ps.gapOf(m)})
+	}
+	return list
+}
+
+// gapOf says why a volume that no job has gets no backups.
+func (ps *policies) gapOf(m mounted) backup.Gap {
+	_, from := ps.of(m)
+	_, isPreview := previewstate.Get(ps.tx, m.stack())
+	switch {
+	case isPreview:
+		return backup.OfPreview
+	case from != fromNowhere:
+		return backup.TurnedOff
+	case ps.isOutsideProject(m):
+		return backup.OutsideProject
+	case m.singleFile:
+		return backup.SingleFile
+	case m.stack() == "" || m.foreign:
+		return backup.OutsideStack
+	}
+	return backup.NoSetting
+}
+
+// Annotate says in the plan of a stack which volumes have no backup. It returns warnings about the stack's settings.
+func Annotate(tx store.ReadTx, stack string, planned []volume.Planned) (warnings []string) {
+	ps := readPolicies(tx)
+	all := ps.jobs()
+	ofStack := StackDefaults.Get(tx, stack).Value.Policy(stack)
+	if _, err := findTarget(tx, ofStack.To); ofStack.To != "" && err != nil {
+		warnings = append(warnings, fmt.Sprintf("stack %s gets no backup: %v", stack, err))
+	}
+	for _, j := range all.list {
+		if j.stack() != stack {
+			continue
+		}
+		for _, name := range j.volumes() {
+			if _, err := findTarget(tx, j.To); err != nil && j.To != ofStack.To {
+				warnings = append(warnings, fmt.Sprintf("volume %s gets no backup: %v", name, err))
+			}
+			if left, found := ps.left[name]; found && ps.own[name] == nil {
+				warnings = append(warnings, fmt.Sprintf(`volume %s keeps the backups that it had when service %s was removed: add the settings to the file, `+
+					`or end them with "x-skein: {backup: off}" under the volume`, name, left.Service))
+			}
+		}
+	}
+	services := slices.DeleteFunc(slices.Clone(tx.Services()), func(s *store.Service) bool { return s.Spec.Labels[api.StackLabel] != stack })
+	inUse := ps.dataInUse()
+	for i, v := range planned {
+		if v.Effect != volume.Kept && v.Effect != volume.CreatedEmpty && v.Effect != volume.Bound {
+			continue
+		}
+		m, isData := findPlanned(v, inUse, services)
+		if !isData {
+			continue
+		}
+		policy, _ := ps.of(m)
+		planned[i].NoBackup = policy.To == "" && !all.saves(m)
+		if planned[i].NoBackup && v.Kind == volume.Named && v.Note == "" {
+			planned[i].Note = volume.NoteNoBackup
+		}
+	}
+	return warnings
+}
+
+// findPlanned returns a volume of a plan as one of the stack's services has it, or will. An anonymous one counts once it holds data.
+func findPlanned(v volume.Planned, inUse []mounted, services []*store.Service) (_ mounted, isData bool) {
+	for _, m := range inUse {
+		if m.name == v.Name && slices.Contains(services, m.service) {
+			return m, true
+		}
+	}
+	if len(services) == 0 || v.Kind != volume.Named && v.Kind != volume.Bind {
+		return mounted{}, false
+	}
+	// Whether such a volume gets backups depends on the stack, and not on which of its services mounts it.
+	return mounted{name: v.Name, kind: v.Kind, service: services[0]}, true
+}

@@ -1,0 +1,50 @@
+package deploy
+
+import (
+	"slices"
+	"testing"
+
+	"skein/manager/api/backup"
+	"skein/manager/api/project"
+	"skein/manager/feature/data/backups"
+	"skein/manager/store"
+)
+
+func TestTheBackupsOfAStackEndOnlyWithOff(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		expectTarget := func(after, want string) {
+			c.store.View(func(tx store.ReadTx) {
+				if got := backups.StackDefaults.Get(tx, "shop").Value["to"]; got != want {
+					c.Errorf("after %s the target is %q, want %q", after, got, want)
+				}
+			})
+		}
+		file := fileWithPolicies("web:a")
+		file.Services = append(file.Services, app("migrate", "a", hook(project.HookBefore)))
+		c.deploy(file, project.Succeeded)
+
+		file.Backup = backup.Settings{"to": "t"}
+		if plan := c.plan(file); len(plan.Changes) != 1 || plan.Changes[0].Kind != kindBackups {
+			c.Errorf("want no change but that of the backups, got %s", encode(plan))
+		}
+		expectTarget("a plan", "")
+		c.deploy(file, project.Succeeded)
+		if plan := c.plan(file); len(plan.Changes) != 0 {
+			c.Errorf("want an empty plan, got %s", encode(plan))
+		}
+		for _, step := range []string{"deploy web:b", "deploy web:sick", "stack-to 1", "docker web:c"} {
+			c.playWithPolicies(step)
+			expectTarget(step, "t")
+		}
+
+		file.Backup = backup.Settings{"to": "t", "dump": "x"}
+		c.refuses("plan", file, "dump")
+		file.Backup = backup.Settings{"to": "t", "keep": "1m"}
+		if plan := c.plan(file); !slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) {
+			c.Errorf("a retention of a minute needs no consent: %s", encode(plan))
+		}
+		file.Backup = backup.SettingsOff()
+		c.deploy(file, project.Succeeded)
+		expectTarget("off", "")
+	})
+}
