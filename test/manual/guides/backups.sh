@@ -2,8 +2,8 @@ cluster 0
 database
 image app
 echo '  web: {image: app, volumes: ["uploads:/uploads"]}' >>compose.yaml
-yaml backup: >>compose.yaml
-echo '  uploads: {x-skein: {backup: {to: offsite, schedule: "off"}}}' >>compose.yaml
+echo 'volumes: {pg: {}, uploads: {x-skein: {backup: {to: offsite, schedule: "off"}}}}' >>compose.yaml
+yaml '0 3 ' >>compose.yaml
 @run target set
 @run skein deploy
 sql 'create table orders as select 42 n'
@@ -19,7 +19,7 @@ said verified
 @run backup status
 said 'shop_pg +offsite +0 3 '
 # No scheduled backup may save the damage that follows.
-skein service update -d --label-add skein.backup.shop_pg.schedule=off --label-rm skein.backup.shop_pg.verify shop_db
+skein service update -d --label-add skein.backup.shop_pg.to=offsite --label-add skein.backup.shop_pg.schedule=off shop_db
 @run volume history
 said 'backup .* offsite +shop_pg .* full'
 
