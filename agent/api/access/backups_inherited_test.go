@@ -27,7 +27,9 @@ func TestGrantsForSettingsThatNoServiceHas(t *testing.T) {
 		row.stack.current = database("shop_db", "")
 		row.stack.next = database("shop_db", row.ofVolume)
 		kinds := []string{"deploy"}
+		grant := "label:skein.backup.shop_*"
 		if row.ofVolume != "" {
+			grant = "label:skein.backup.shop_pg"
 			kinds = append(kinds, "update", "create")
 		}
 		for _, kind := range kinds {
@@ -36,7 +38,7 @@ func TestGrantsForSettingsThatNoServiceHas(t *testing.T) {
 					t.Errorf("%s, %s without a grant: %v", name, path, err)
 				}
 			}
-			for path, err := range row.stack.check(kind, []string{"label:skein.backup.shop_*"}) {
+			for path, err := range row.stack.check(kind, []string{grant + ".to=s3", grant + ".keep=90d"}) {
 				if err != nil {
 					t.Errorf("%s, %s with the grant: %v", name, path, err)
 				}

@@ -9,9 +9,9 @@ import (
 
 func TestPolicies(t *testing.T) {
 	for labels, want := range map[string]string{
-		"v.to=t":                           "[{v t @daily  30d 2s []  [] 5m0s}]",
-		"a.b.to=t a.b.keep=7 a.b.dump=x":   "[{a.b t @daily  7 2s [/bin/sh -c x]  [] 5m0s}]",
-		`v.to=t v.check=["x"] v.keep=36h`:  "36h0m0s 2s []  [x]",
+		"v.to=t":                           "[{v t @daily  30d 2s [] []  [] 5m0s}]",
+		"a.b.to=t a.b.keep=7 a.b.dump=x":   "[{a.b t @daily  7 2s [/bin/sh -c x] []  [] 5m0s}]",
+		`v.to=t v.check=["x"] v.keep=36h`:  "36h0m0s 2s [] []  [x]",
 		"v.to=t v.schedule=off":            "{v t off ",
 		"v.keep=7":                         "names no target",
 		"v=t":                              "unknown option",
