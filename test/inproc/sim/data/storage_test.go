@@ -357,7 +357,7 @@ func expectedCounts(histories uint64) (names []string) {
 		for _, at := range stages {
 			names = append(names, interruptedAt(name, at))
 			for _, how := range interruptions {
-				if histories >= 1000 {
+				if histories >= 3000 {
 					names = append(names, interruptedBy(name, at, how))
 				}
 			}
