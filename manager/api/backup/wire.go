@@ -39,7 +39,7 @@ type Status struct {
 	Service, Stack string `json:",omitempty"`
 	Target         string
 	Schedule, Keep string
-	Last           time.Time `json:",omitzero"` // when the last good backup began
+	Last           time.Time `json:",omitzero"` // the time of the last good backup
 	Next           time.Time `json:",omitzero"`
 	Verified       time.Time `json:",omitzero"` // when one last proved itself
 	Problem        string    `json:",omitempty"`

@@ -33,7 +33,7 @@ func Statuses(tx store.ReadTx, now time.Time) []backup.Status {
 }
 
 func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Time) {
-	s.Last, s.Verified, s.Runs = st.Save.Good, st.Verify.Good, st.Runs
+	s.Last, s.Verified, s.Runs = st.lastBackup(), st.Verify.Good, st.Runs
 	if s.Name == j.Volume { // The sum is that of all volumes of the job.
 		s.Spared = st.Spared
 	}
@@ -80,13 +80,14 @@ func Collect(set *metric.Set, tx store.ReadTx) {
 	for _, s := range Statuses(tx, time.Now()) {
 		labels := []string{"kind", string(s.Kind), "name", s.Name, "target", s.Target}
 		set.Add("skein_backup_ok", "1 unless a backup has failed, is overdue or is held.", metric.Bool(s.Problem == ""), labels...)
-		set.Add("skein_backup_last_timestamp_seconds", "When the last good backup began; 0: never.", seconds(s.Last), labels...)
+		set.Add("skein_backup_last_timestamp_seconds", "When the last good backup was made; 0: never.", seconds(s.Last), labels...)
 		set.Add("skein_backup_verified_timestamp_seconds", "When a backup was last verified; 0: never.", seconds(s.Verified), labels...)
 		for _, run := range s.Runs {
-			if !run.Verify && run.Started.Equal(s.Last) {
+			if madeBackup(run) {
 				set.Add("skein_backup_size_bytes", "What the last good backup has added to its target.", float64(run.Size), labels...)
 				set.Add("skein_backup_duration_seconds", "How long the last good backup took.", run.Ended.Sub(run.Started).Seconds(), labels...)
 				set.Add("skein_backup_pause_seconds", "How long the app was paused for the last good backup.", run.Paused.Seconds(), labels...)
+				break
 			}
 		}
 	}
