@@ -488,6 +488,13 @@ components:
           type:
             - array
             - "null"
+        Undo:
+          description: Undo has the commands that bring back the data which a restore has replaced.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     backup.Restore:
       description: Restore asks for volumes to be restored or verified.
@@ -520,6 +527,9 @@ components:
             - "null"
         From:
           description: host name
+          type: string
+        Into:
+          description: Into is another volume that exists. The backup takes its place, and the volume that was backed up stays as it is.
           type: string
         Key:
           description: Key is the text of the recovery key, for backups that the cluster's own key does not open. It is not stored.
@@ -621,7 +631,7 @@ components:
         Kind:
           type: string
         Last:
-          description: when the last good backup began
+          description: the time of the last good backup
           format: date-time
           type: string
         Name:
@@ -648,6 +658,9 @@ components:
         Stack:
           type: string
         Target:
+          type: string
+        Unprotected:
+          description: Unprotected is set for data that has no backups, and so no target. It is listed only on request.
           type: string
         Verified:
           description: when one last proved itself
@@ -688,6 +701,13 @@ components:
         RecoveryKey:
           description: RecoveryKey is the public key that backups are encrypted to. Unless NoClusterKey, those of volumes and images also open with a key that the cluster keeps.
           type: string
+        SameDisk:
+          description: 'SameDisk is only shown, when targets are checked: the volumes that are on the same disk as their backups.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Schedule:
           description: Schedule and Keep are for the cluster's state and its images.
           type: string
@@ -2704,7 +2724,7 @@ components:
           description: Image is that of a new service.
           type: string
         Kind:
-          description: network, secret, config, file or service
+          description: network, secret, config, file, service, or backups for the settings of the whole stack
           type: string
         Name:
           type: string
@@ -2887,6 +2907,13 @@ components:
           type:
             - array
             - "null"
+        WaitForAnonymous:
+          description: WaitForAnonymous lists the services whose tasks wait for what they write to anonymous volumes, other than caches.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Warnings:
           items:
             type: string
@@ -2928,6 +2955,13 @@ components:
     project.Project:
       description: Project is a stack as it should be. All names are full ones, such as shop_web, and all objects have the stack's label.
       properties:
+        Backup:
+          additionalProperties:
+            type: string
+          description: Backup has the keys of x-skein.backup at the top of the files, as backup.Settings. Without any, the stack's settings stay. It is nil if the files do not mention them.
+          type:
+            - object
+            - "null"
         Binds:
           description: Binds are the paths of the project that services bind, for managers that take them (Stack.TakesBinds).
           items:
@@ -4485,6 +4519,9 @@ components:
           type: integer
         State:
           type: string
+        Unwritten:
+          description: 'Unwritten: it has only what its node copied there from an image or a project, so no task waits for it.'
+          type: boolean
         Users:
           description: services that exist and start tasks on it
           items:
@@ -4492,6 +4529,9 @@ components:
           type:
             - array
             - "null"
+        WrittenLate:
+          description: 'WrittenLate: it is a spare with writes that its node reported after the task had moved on.'
+          type: boolean
       type: object
     volume.Handover:
       description: Handover says where some volumes are after a failover or a move.
@@ -4577,6 +4617,9 @@ components:
     volume.Outcome:
       description: Outcome says where a volume is after a request.
       properties:
+        Aside:
+          description: Aside is the name under which the node keeps the data that a spare has replaced.
+          type: string
         Kept:
           description: Kept lists the host names of the nodes whose copies have become spare.
           items:
@@ -4591,6 +4634,16 @@ components:
         Replaces:
           description: 'Replaces: the copy takes the place of one that was missing, lost or away, or with Force of any.'
           type: boolean
+        Spare:
+          description: Spare, in the answer of place, is the name to restore under before adopt switches it in. It is empty for a node of an older version.
+          type: string
+        Together:
+          description: Together lists the volumes that were switched with this one, because they had been replaced with it.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Users:
           items:
             type: string
@@ -4641,6 +4694,9 @@ components:
         Skipped:
           description: Refusal says why the action is not carried out, and Skipped why it need not be.
           type: string
+        Source:
+          description: Source is the volume whose backup is restored, if that is another one than is replaced.
+          type: string
         Volumes:
           items:
             type: string
@@ -4684,6 +4740,9 @@ components:
     volume.Point:
       description: 'Point is a recovery point: the data of some volumes as of one moment.'
       properties:
+        Cluster:
+          description: Cluster is the ID of the cluster that made a backup, if that is another one.
+          type: string
         Kind:
           type: string
         Loss:
@@ -4738,6 +4797,9 @@ components:
           description: Near is the node to prefer if Node is empty.
           type: string
         Node:
+          type: string
+        Spare:
+          description: Spare has adopt switch in the volume of this name. Node may then be left out.
           type: string
       type: object
     volume.Standby:
@@ -4804,6 +4866,9 @@ components:
         Driver:
           description: Driver and Problem are those of a cluster volume.
           type: string
+        Folder:
+          description: Folder is set for a bind that is a writable folder of its stack's project.
+          type: boolean
         Kind:
           type: string
         Name:
@@ -5036,7 +5101,7 @@ paths:
       x-right: admin
   /skein/backup-targets:
     get:
-      description: Lists the places for backups, without their credentials. With `check` it asks each bucket again for its versioning and lifecycle rules.
+      description: Lists the places for backups, without their credentials. With `check` it asks each bucket again for its versioning and lifecycle rules, and nodes for the volumes on a target's disk.
       operationId: ListBackupTargets
       parameters:
         - in: query
@@ -5275,8 +5340,13 @@ paths:
       x-right: deploy, for the volumes' stacks
   /skein/backups/status:
     get:
-      description: Tells how the backups of each volume and of the state are doing, with their last runs.
+      description: Tells how the backups of each volume and of the state are doing, with their last runs. With `unprotected` it adds the data that has no backups.
       operationId: GetBackupStatus
+      parameters:
+        - in: query
+          name: unprotected
+          schema:
+            type: string
       responses:
         "200":
           content:
@@ -5689,7 +5759,7 @@ paths:
       x-right: any; users see what is in their stacks
   /skein/clustervolumes/adopt:
     post:
-      description: Takes the copy on `Node` for the volume's data.
+      description: Takes the copy on `Node` for the volume's data. With `Spare` it switches that volume in, and returns when that is done.
       operationId: AdoptVolume
       requestBody:
         content:
@@ -5784,7 +5854,7 @@ paths:
       x-right: admin
   /skein/clustervolumes/place:
     post:
-      description: Tells the node to restore a volume on. It changes nothing.
+      description: Tells the node to restore a volume on, and the name of the spare to restore it as. It changes nothing.
       operationId: PlaceVolume
       requestBody:
         content:
@@ -8484,7 +8554,7 @@ paths:
       x-right: admin
   /skein/volumes/{id}/backup:
     get:
-      description: Streams a volume. `pause=1` has its containers stand still, for at most `pause-limit`.
+      description: Streams a volume. `pause=1` has its containers stand still, for at most `pause-limit`. The path of a project folder is percent-encoded twice, here and for a restore.
       operationId: BackUpVolume
       parameters:
         - in: path

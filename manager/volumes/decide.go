@@ -282,7 +282,7 @@ func (c *Catalog) Forget(cp *Copy, force bool) error {
 	}
 	if n := c.tx.Node(cp.Node); n != nil && cp.present() && !force {
 		return errkind.Unavailable("volume %s is on node %s, which is %s: remove it when the node is back, or forget it until then with \"skein volume rm --force --node %s %s\"",
-			cp.Name, c.nodeName(cp), cmp.Or(n.Status.GetState(), "away"), c.nodeArgument(cp), shell(cp.Name))
+			cp.Name, c.nodeName(cp), cmp.Or(n.Status.GetState(), "away"), c.nodeArgument(cp), volume.Quote(cp.Name))
 	}
 	c.drop(cp)
 	c.settleRivals(cp)

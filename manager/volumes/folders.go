@@ -37,7 +37,7 @@ func (c *Catalog) isOutsideProject(name string) bool {
 // CheckInProject refuses a path that Skein neither copies nor replaces.
 func (c *Catalog) CheckInProject(name string) error {
 	if c.isOutsideProject(name) {
-		return errkind.Invalid(`%.200s is not recorded as a project folder: if it is one, deploy its stack again; else copy it yourself, and run "skein volume adopt %.200s NODE"`, name, shell(name))
+		return errkind.Invalid(`%.200s is not recorded as a project folder: if it is one, deploy its stack again; else copy it yourself, and run "skein volume adopt %.200s NODE"`, name, volume.Quote(name))
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -152,7 +151,7 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	// A sole writer that started on the wrong one of several copies would continue outdated data, so a person chooses.
 	isAmbiguous := len(o.copies) > 1 && len(c.inUse(o.copies)) == 0
 	if isAmbiguous && n.Writes && isSingle(svc.Spec) {
-		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, c.hosts(o.copies), shell(n.Name))
+		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, c.hosts(o.copies), volume.Quote(n.Name))
 	}
 	return o, ""
 }
@@ -233,7 +232,7 @@ func (c *Catalog) whyMayExist(name string) string {
 	for _, n := range c.tx.Nodes() {
 		if c.isBehind(n.Id) {
 			return fmt.Sprintf("volume %s may be on node %s, which has not reported since the cluster was recovered: bring it back, remove it, or start empty with \"skein volume reset %s\"",
-				name, n.Hostname, shell(name))
+				name, n.Hostname, volume.Quote(name))
 		}
 	}
 	return ""
@@ -312,7 +311,7 @@ func (c *Catalog) Why(cp *Copy) string {
 		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, true))
 	case volume.Conflict:
 		rivals := slices.DeleteFunc(c.Copies(cp.Name), func(o *Copy) bool { return o.Stamp.ID != cp.Stamp.ID || o.State != volume.Conflict })
-		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, c.hosts(rivals), shell(cp.Name))
+		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, c.hosts(rivals), volume.Quote(cp.Name))
 	}
 	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, false))
 }
@@ -323,17 +322,17 @@ func (c *Catalog) WaysOut(name string, nodeDown bool) string {
 	case nodeDown:
 		return "if that machine is lost for good, " + c.replacements(name)
 	case c.isOutsideProject(name):
-		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, shell(name))
+		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, volume.Quote(name))
 	}
-	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, shell(name))
+	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, volume.Quote(name))
 }
 
 func (c *Catalog) replacements(name string) string {
-	ways := fmt.Sprintf(`say where it is ("skein volume adopt %[1]s NODE") or start empty ("skein volume reset %[1]s")`, shell(name))
+	ways := fmt.Sprintf(`say where it is ("skein volume adopt %[1]s NODE") or start empty ("skein volume reset %[1]s")`, volume.Quote(name))
 	if c.isOutsideProject(name) {
 		return ways
 	}
-	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, shell(name), ways)
+	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, volume.Quote(name), ways)
 }
 
 // apart says that two copies which a task needs are on different nodes.
@@ -348,7 +347,7 @@ func (c *Catalog) apart(a, b *Copy, group bool) string {
 		who = "its volume group has"
 	}
 	if a.Name == b.Name {
-		return fmt.Sprintf("%s %s on %s and %s on %s: name the one to use with \"skein volume adopt %s NODE\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b), shell(a.Name))
+		return fmt.Sprintf("%s %s on %s and %s on %s: name the one to use with \"skein volume adopt %s NODE\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b), volume.Quote(a.Name))
 	}
 	return fmt.Sprintf("%s %s on %s and %s on %s: bring them to one node with \"skein volume mv\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b))
 }
@@ -358,12 +357,4 @@ func nodesOf(list []*Copy) (nodes []string) {
 		nodes = append(nodes, cp.Node)
 	}
 	return nodes
-}
-
-// shell quotes a path for a command that a person is to copy.
-func shell(name string) string {
-	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/") == "" {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }

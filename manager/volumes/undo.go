@@ -21,7 +21,7 @@ func (c *Catalog) WithCompanions(r volume.Request) ([]volume.Request, error) {
 	if r.Node == "" {
 		spares := c.Copies(r.Spare)
 		if len(spares) == 0 {
-			return nil, errkind.NotFound(`no node of the cluster has a spare %.200s: see "skein volume history %s"`, r.Spare, shell(r.Name))
+			return nil, errkind.NotFound(`no node of the cluster has a spare %.200s: see "skein volume history %s"`, r.Spare, volume.Quote(r.Name))
 		}
 		if len(spares) > 1 {
 			return nil, errkind.Invalid("the spare %s is on the %s: name one", r.Spare, c.hosts(spares))

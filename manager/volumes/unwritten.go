@@ -74,5 +74,5 @@ func (c *Catalog) whyNotOnSpare(svc *store.Service, slot uint64, spare *Copy) st
 		return ""
 	}
 	return fmt.Sprintf(`node %s has an earlier copy of volume %s, which a task has written to: use it ("skein volume adopt %[3]s %[4]s") or put it aside ("skein volume reset --node %[4]s %[3]s")`,
-		c.nodeName(spare), spare.Name, shell(spare.Name), c.nodeArgument(spare))
+		c.nodeName(spare), spare.Name, volume.Quote(spare.Name), c.nodeArgument(spare))
 }

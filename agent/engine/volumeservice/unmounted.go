@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"skein/agent/task"
 	"skein/agent/volumes/binds"
 	"skein/agent/volumes/volumesync"
+	"skein/manager/api/volume"
 )
 
 // reachBind looks at a path. Its error makes a task wait if the path's file system is not mounted, or hangs.
@@ -21,7 +21,7 @@ func (vs *Service) reachBind(path string) (binds.Bind, error) {
 		return b, err
 	}
 	why := fmt.Sprintf(`the disk or share of %s is not mounted on node %s: mount it, or start empty without it ("skein volume adopt %s %[2]s")`,
-		path, vs.cfg.Hostname, shellWord(path))
+		path, vs.cfg.Hostname, volume.Quote(path))
 	return b, volumesync.Unmounted{
 		Waiting: task.Waiting(why),
 		Accept:  func() error { return vs.cfg.Binds.AcceptUnmounted(path) },
@@ -29,14 +29,6 @@ func (vs *Service) reachBind(path string) (binds.Bind, error) {
 }
 
 func isOutOfReach(err error) bool { return errors.As(err, new(task.Waiting)) }
-
-// shellWord quotes a path for a command that a person will paste.
-func shellWord(path string) string {
-	if strings.Trim(path, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/") == "" {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-}
 
 // WatchMounts notices file systems that are mounted at binds, until ctx ends.
 func (vs *Service) WatchMounts(ctx context.Context) {

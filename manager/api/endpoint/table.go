@@ -166,9 +166,9 @@ var (
 	ListVolumes = add[None, []volume.Volume]("GET "+volume.Path, Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "name node stack measure", Doc: "Lists the volumes of all nodes. `measure=1` asks the nodes first."})
 	PlaceVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/place", Row{By: Leader,
-		Doc: "Tells the node to restore a volume on. It changes nothing."})
+		Doc: "Tells the node to restore a volume on, and the name of the spare to restore it as. It changes nothing."})
 	AdoptVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/adopt", Row{By: Leader,
-		Doc: "Takes the copy on `Node` for the volume's data."})
+		Doc: "Takes the copy on `Node` for the volume's data. With `Spare` it switches that volume in, and returns when that is done."})
 	ResetVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/reset", Row{By: Leader,
 		Doc: "Lets the volume's tasks start with an empty one."})
 	RemoveVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/remove", Row{By: Leader,
@@ -184,7 +184,7 @@ var (
 	MoveVolumes = add[VolumeMove, VolumeMove]("POST /skein/volumes/move", Row{By: Manager,
 		Doc: "Moves volumes to another node."})
 	BackUpVolume = add[None, Bytes]("GET /skein/volumes/{id}/backup", Row{By: NodeInQuery, Audit: Always,
-		Query: "node pause pause-limit", Doc: "Streams a volume. `pause=1` has its containers stand still, for at most `pause-limit`."})
+		Query: "node pause pause-limit", Doc: "Streams a volume. `pause=1` has its containers stand still, for at most `pause-limit`. The path of a project folder is percent-encoded twice, here and for a restore."})
 	RestoreVolume = add[Bytes, any]("POST /skein/volumes/{id}/restore", Row{By: NodeInQuery, OneOf: []any{VolumeRestored{}, None{}},
 		Query: "node replace stack", Doc: "Makes a volume of a backup. `replace=1` puts one aside that is in the way."})
 	ListFiles = add[None, Listing]("GET /skein/volumes/{id}/files", Row{By: NodeInQuery,

@@ -7,7 +7,6 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
-	"skein/manager/volumes"
 	"skein/manager/volumes/history"
 )
 
@@ -67,18 +66,18 @@ func (r *restoration) nameOtherClusters(plan *volume.Plan) {
 		words := []string{"skein backup restore", r.found.flagsFor(p)}
 		switch {
 		case r.As != "":
-			words = append(words, "--as", volumes.Quote(r.As))
+			words = append(words, "--as", volume.Quote(r.As))
 		case r.Only:
 			words = append(words, "--only")
 		case len(p.Members) > 1:
 			words = append(words, "--together")
 		}
 		if r.Into != "" {
-			words = append(words, "--into", volumes.Quote(r.Into))
+			words = append(words, "--into", volume.Quote(r.Into))
 		}
 		for _, name := range plan.Volumes {
 			if p.Has(name) && (r.Volumes == nil || slices.Contains(r.Volumes, name)) {
-				words = append(words, volumes.Quote(name))
+				words = append(words, volume.Quote(name))
 			}
 		}
 		note := fmt.Sprintf(`another cluster has left %s; if this cluster replaces that one, run "%s"`, p, strings.Join(words, " "))

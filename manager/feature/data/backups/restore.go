@@ -163,10 +163,10 @@ func undoCommands(before history.History, adoptions []volume.Request, adopted []
 			switch {
 			case p.Kind != volume.LivePoint || p.State != volume.Ready:
 			case slices.Contains(out.Kept, p.Node):
-				commands = append(commands, fmt.Sprintf("skein volume adopt %s %s", volumes.Quote(name), p.Node))
+				commands = append(commands, fmt.Sprintf("skein volume adopt %s %s", volume.Quote(name), p.Node))
 			case p.NodeID == out.NodeID && out.Aside != "":
 				// This one command also switches the volumes that were put aside with it.
-				return []string{fmt.Sprintf("skein volume adopt --spare %s %s", volumes.Quote(out.Aside), volumes.Quote(name))}
+				return []string{fmt.Sprintf("skein volume adopt --spare %s %s", volume.Quote(out.Aside), volume.Quote(name))}
 			}
 		}
 	}
@@ -192,7 +192,7 @@ func (b *Backups) RestoreFor(ctx context.Context, stack string, request backup.R
 		return "", cmp.Or(r.unlistedFor(request.Volumes[0]), errkind.NotFound("%s", plan.Refusal))
 	}
 	if plan.Point.Kind == volume.DumpPoint {
-		return "", errkind.Invalid(`its backup is a dump: deploy without it, and then run "skein backup restore --into %s %s"`, r.As, volumes.Quote(request.Volumes[0]))
+		return "", errkind.Invalid(`its backup is a dump: deploy without it, and then run "skein backup restore --into %s %s"`, r.As, volume.Quote(request.Volumes[0]))
 	}
 	if plan.Refusal != "" {
 		return "", errkind.Invalid("%s", plan.Refusal)
