@@ -39,6 +39,15 @@ func New(dir string) *Store { return &Store{dir: dir} }
 type manifest struct {
 	Folder string // its identity, which is another after it was deleted and made again
 	Files  map[string]entry
+	// Earlier has, by file, the digests of the last contents that were written. A restore may bring one of them back.
+	Earlier map[string][]string `json:",omitempty"`
+}
+
+const maxEarlier = 100
+
+func (m *manifest) remember(name, sum string) {
+	others := slices.DeleteFunc(m.Earlier[name], func(other string) bool { return other == sum })
+	m.Earlier[name] = append(others[max(0, len(others)-maxEarlier+1):], sum)
 }
 
 type entry struct {
@@ -86,12 +95,13 @@ func (s *Store) Sync(path string, files map[string]File, unpacked bool) (withhel
 		}
 		sum := digest(file.Content)
 		m.Files[name] = entry{Put: []string{sum}, Delivered: sum, Mode: file.Mode}
+		m.remember(name, sum)
 	}
 	return withheld, m.save(note)
 }
 
 func load(note, identity string) (*manifest, error) {
-	m := &manifest{Files: map[string]entry{}}
+	m := &manifest{Files: map[string]entry{}, Earlier: map[string][]string{}}
 	_, err := statefile.Read(note, func(b []byte) error { return statefile.Decode(b, 0, m) })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -132,6 +142,7 @@ func (m *manifest) removeOthers(dir folder, files map[string]File) error {
 			}
 		}
 		delete(m.Files, name)
+		delete(m.Earlier, name)
 	}
 	return nil
 }
@@ -148,6 +159,9 @@ func (m *manifest) choose(dir folder, files map[string]File, unpacked bool) (wri
 			writes = append(writes, name)
 		case unpacked && dir.untouched(name, []string{sum}):
 			e = entry{Put: []string{sum}, Delivered: sum, Mode: files[name].Mode}
+		case unpacked && e.Delivered == "" && dir.untouched(name, m.Earlier[name]):
+			e.Put = append(slices.Clone(m.Earlier[name]), sum)
+			writes = append(writes, name)
 		case dir.untouched(name, []string{sum}):
 			// It does not become ours: the folder may be the very checkout that was deployed, which a rollback must not edit.
 			e = entry{Delivered: sum, Mode: files[name].Mode}

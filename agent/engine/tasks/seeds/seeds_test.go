@@ -30,6 +30,9 @@ func TestOnlyUntouchedFilesAreReplaced(t *testing.T) {
 		"sync a=1; write a-wal=rows; sync a=2":      "a=1 a-wal=rows !a",
 		"link d; sync d/b=1 ../outside/c=1":         "!../outside/c !d/b",
 		"sync a=1; write .skein-seed=cut; sync a=2": "a=2",
+
+		"sync a=1; sync a=2; renew; unpack a=1; sync a=2": "a=2",
+		"sync a=1; sync a=2; renew; write a=1; sync a=2":  "a=1 !a",
 	} {
 		t.Run(script, func(t *testing.T) {
 			home := t.TempDir()
@@ -44,7 +47,7 @@ func TestOnlyUntouchedFilesAreReplaced(t *testing.T) {
 				}
 				switch path := filepath.Join(dir, name); verb {
 				case "sync":
-					withheld, err = store.Sync(dir, filesOf(argument), strings.HasPrefix(script, "unpack"))
+					withheld, err = store.Sync(dir, filesOf(argument), strings.Contains(script, "unpack"))
 				case "write", "unpack":
 					err = os.WriteFile(path, []byte(content), 0o644)
 				case "delete":
