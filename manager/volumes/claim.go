@@ -81,6 +81,9 @@ func (c *Catalog) recordStart(cp *Copy, found *volumepb.Found, svc *store.Servic
 		cp.Stamp = c.newStamp(cp.Name, cp.Node)
 		cp.Before = &Stamp{found.Id, found.Generation}
 	}
+	if cp.Empty {
+		c.nameWithoutRenaming(cp, svc.Revs[t.Revision])
+	}
 	cp.Empty = false
 	c.noteStart(cp)
 	c.bind(cp, svc, t)

@@ -135,10 +135,12 @@ func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Nod
 		wished = append(wished, n.Id)
 	}
 	for _, id := range wished {
-		// The copy that is replaced by force is put aside, which a node of an older version does only for a restore. All other data of this
-		// name is in the way.
+		// The copy that is replaced by force is put aside, which a node of an older version does only for a restore. So is the spare that
+		// a move has left of a folder. All other data of this name is in the way.
 		there := c.On(r.Name, id)
-		mayPutAside := r.Force && (!empty || c.canSwitch(r.Name, id)) && slices.Contains(old, there)
+		isReplaced := r.Force && (!empty || c.canSwitch(r.Name, id)) && slices.Contains(old, there)
+		isLeftByMove := len(old) > 0 && there != nil && there.State == volume.Spare && c.IsFolder(r.Name)
+		mayPutAside := isReplaced || isLeftByMove
 		if hasFiles(there) && !mayPutAside {
 			continue
 		}

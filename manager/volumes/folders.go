@@ -34,6 +34,11 @@ func (c *Catalog) isOutsideProject(name string) bool {
 	return kindOf(name) == volume.Bind && !c.IsFolder(name)
 }
 
+// isLeftToOwner reports whether a name is a path that Skein can neither move nor restore.
+func (c *Catalog) isLeftToOwner(name string) bool {
+	return c.isOutsideProject(name) || slices.ContainsFunc(c.Copies(name), func(cp *Copy) bool { return cp.SingleFile })
+}
+
 // CheckInProject refuses a path that Skein neither copies nor replaces.
 func (c *Catalog) CheckInProject(name string) error {
 	if c.isOutsideProject(name) {

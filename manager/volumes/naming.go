@@ -121,6 +121,25 @@ func (c *Catalog) undoOfNaming(svc *store.Service, spec *swarm.ServiceSpec, anon
 	return &renaming{n, from}
 }
 
+// PresentNames returns the names that renamed volumes have now, by their former ones.
+func (c *Catalog) PresentNames() map[string]string {
+	present := map[string]string{}
+	note := func(former, now string) {
+		if len(c.Data(former)) == 0 && len(c.Data(now)) > 0 {
+			present[former] = now
+		}
+	}
+	for _, given := range givenNames.List(c.tx, "") {
+		note(given.Value.Anonymous, given.Value.Named)
+	}
+	for _, deployed := range deployedStacks.List(c.tx, "") {
+		for _, n := range deployed.Value.Namings {
+			note(n.Named, n.Anonymous) // It was rolled back.
+		}
+	}
+	return present
+}
+
 // awaitsRenaming reports whether the next task of a service gets a copy under another name. Until then no spec names the copy, and it
 // must not pass for unused.
 func (c *Catalog) awaitsRenaming(svc *store.Service, cp *Copy) bool {
@@ -230,6 +249,18 @@ func (c *Catalog) rename(r *renaming, name string, svc *store.Service, t *store.
 	}
 	c.bind(next, svc, t)
 	return c.whySwitching(next)
+}
+
+// nameWithoutRenaming is for a new volume on which a task starts because its anonymous one is unwritten and out of reach. That is a naming
+// too: a rollback must find what is written from now on.
+func (c *Catalog) nameWithoutRenaming(created *Copy, spec *swarm.ServiceSpec) {
+	for _, n := range c.namingsOf(spec) {
+		left := c.renamable(n, n.Anonymous)
+		if n.Named == created.Name && left != nil && c.IsUnwritten(left) {
+			c.retire(left)
+			c.more = append(c.more, givenNames.Put(n.Anonymous, n))
+		}
+	}
 }
 
 // labels returns those that the volume would have if a task of this spec had created it. They say which stack may use it.

@@ -321,7 +321,7 @@ func (c *Catalog) WaysOut(name string, nodeDown bool) string {
 	switch {
 	case nodeDown:
 		return "if that machine is lost for good, " + c.replacements(name)
-	case c.isOutsideProject(name):
+	case c.isLeftToOwner(name):
 		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, volume.Quote(name))
 	}
 	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, volume.Quote(name))
@@ -329,7 +329,7 @@ func (c *Catalog) WaysOut(name string, nodeDown bool) string {
 
 func (c *Catalog) replacements(name string) string {
 	ways := fmt.Sprintf(`say where it is ("skein volume adopt %[1]s NODE") or start empty ("skein volume reset %[1]s")`, volume.Quote(name))
-	if c.isOutsideProject(name) {
+	if c.isLeftToOwner(name) {
 		return ways
 	}
 	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, volume.Quote(name), ways)

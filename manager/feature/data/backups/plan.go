@@ -71,6 +71,11 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 	if r.found, err = b.survey(ctx, r.Selection, needed); err != nil {
 		return r, err
 	}
+	for _, name := range r.Volumes {
+		if present := r.found.presentNames[name]; present != "" {
+			return r, errkind.Conflict("volume %s is called %s now, and so are its backups: restore that", name, present)
+		}
+	}
 	if r.Stack != "" && len(names) == 0 {
 		if err := b.Store.View(func(tx store.ReadTx) { names = r.savedOfStack(tx) }); err != nil {
 			return r, err

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
 )
@@ -29,6 +30,8 @@ type survey struct {
 	unlisted map[string]error // by target
 	// ofOtherClusters is kept from the planner. It is empty if the request names a cluster.
 	ofOtherClusters history.History
+	// presentNames has the names of renamed volumes, by their former ones. Backups go by the present name, as their data does.
+	presentNames map[string]string
 }
 
 // openTargets returns the targets that a request looks in, and the cluster whose backups count.
@@ -77,10 +80,11 @@ func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(
 	err = b.Store.View(func(tx store.ReadTx) {
 		found.History = pointsOnNodes(tx, time.Now())
 		proven = provenFiles(tx)
+		found.presentNames = volumes.Open(tx, nil).PresentNames()
 	})
 	for i, s := range opened {
 		found.opened[s.Name] = s
-		found.History = append(found.History, pointsInTarget(files[i], cluster, proven)...)
+		found.History = append(found.History, found.withPresentNames(pointsInTarget(files[i], cluster, proven))...)
 		if sel.Cluster == "" {
 			found.ofOtherClusters = append(found.ofOtherClusters, pointsOfOtherClusters(files[i], cluster)...)
 		}
@@ -89,6 +93,17 @@ func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(
 		}
 	}
 	return found, err
+}
+
+func (s survey) withPresentNames(backups history.History) history.History {
+	for _, p := range backups {
+		for i, m := range p.Members {
+			if present := s.presentNames[m.Name]; present != "" && !p.Has(present) {
+				p.Members[i].Name = present
+			}
+		}
+	}
+	return backups
 }
 
 func everyTarget(string) bool { return true }
