@@ -1929,6 +1929,7 @@ type Assignment struct {
 	Routed            bool                   `protobuf:"varint,30,opt,name=routed,proto3" json:"routed,omitempty"`                                 // the proxies send it requests
 	Monitors          []int64                `protobuf:"varint,31,rep,packed,name=monitors,proto3" json:"monitors,omitempty"`                      // nanoseconds, ascending: when the task has run for each of them, its node reports that in TaskReport.ran
 	IfUnhealthy       UnhealthyOrder         `protobuf:"varint,35,opt,name=if_unhealthy,json=ifUnhealthy,proto3,enum=skein.api.v1.UnhealthyOrder" json:"if_unhealthy,omitempty"`
+	DependsOn         []string               `protobuf:"bytes,36,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"` // names of the services that its own depends on, also through others: at a shutdown their tasks stop after it
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2136,6 +2137,13 @@ func (x *Assignment) GetIfUnhealthy() UnhealthyOrder {
 		return x.IfUnhealthy
 	}
 	return UnhealthyOrder_END_AT_ONCE
+}
+
+func (x *Assignment) GetDependsOn() []string {
+	if x != nil {
+		return x.DependsOn
+	}
+	return nil
 }
 
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
@@ -2939,7 +2947,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xe3\x06\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\x82\a\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -2969,7 +2977,9 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\tend_after\x18\x16 \x01(\x03R\bendAfter\x12\x16\n" +
 	"\x06routed\x18\x1e \x01(\bR\x06routed\x12\x1a\n" +
 	"\bmonitors\x18\x1f \x03(\x03R\bmonitors\x12?\n" +
-	"\fif_unhealthy\x18# \x01(\x0e2\x1c.skein.api.v1.UnhealthyOrderR\vifUnhealthy\"\xc8\x04\n" +
+	"\fif_unhealthy\x18# \x01(\x0e2\x1c.skein.api.v1.UnhealthyOrderR\vifUnhealthy\x12\x1d\n" +
+	"\n" +
+	"depends_on\x18$ \x03(\tR\tdependsOn\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
