@@ -197,6 +197,9 @@ func (s *site) outage() error {
 	dead.stop(true)
 	defer dead.start()
 	time.Sleep(leaseTime + 15*time.Second)
+	if *s.deployed(a.service).Spec.Mode.Replicated.Replicas == 0 {
+		return errNothing // The outage has failed a deploy that began while the service was stopped, and the rollback has stopped it again.
+	}
 	saysWhy := s.awaitedBy(a.service) != ""
 	s.locked(func() {
 		runs := len(s.running(a.service)) == int(a.replicas)
