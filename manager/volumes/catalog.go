@@ -83,6 +83,8 @@ type Copy struct {
 	Leaving string `json:",omitempty"`
 	// Switch is set until the node has put a spare in this copy's place.
 	Switch *Switch `json:",omitempty"`
+	// SpareFor is the volume whose switch has last named this copy as its spare. Only that volume's record says whether it still does.
+	SpareFor string `json:",omitempty"`
 	// Users are the slots that have started on it, by the name of their service. They stay when the service goes.
 	Users map[string][]uint64 `json:",omitempty"`
 }

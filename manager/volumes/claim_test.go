@@ -103,6 +103,37 @@ func TestWhereARestoreGoes(t *testing.T) {
 	}
 }
 
+func TestWhereTheRestoreOfAFolderGoes(t *testing.T) {
+	for name, test := range map[string]struct {
+		generationOnB  uint64
+		outsideProject bool
+		want           string // the node; "": there is none
+	}{
+		"over the spare of a move":  {want: "b"},
+		"not over somebody's files": {generationOnB: 1},
+		"not outside the project":   {outsideProject: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBlog(t)
+			if !test.outsideProject {
+				b.commit(volumes.RecordFolder("blog", confFolder.Source))
+			}
+			b.put(blogService("db", confFolder))
+			b.run("db", "a", confFound("x", false))
+			onB := confFound("y", false)
+			onB.Generation = test.generationOnB
+			b.lists("b", onB)
+			b.play("down a")
+			b.read(func(_ store.ReadTx, k *volumes.Catalog) {
+				got, err := k.Target(volume.Request{Name: confFolder.Source}, false)
+				if got.NodeID != test.want || errdefs.IsConflict(err) != (test.want == "") {
+					t.Errorf("got %+v and %v, want %q", got, err, test.want)
+				}
+			})
+		})
+	}
+}
+
 // claim asks to start a task, and returns why it must wait.
 func (c *cluster) claim(node, task string, data []*volumepb.Found) (wait string) {
 	c.change(func(k *volumes.Catalog) error {

@@ -239,6 +239,8 @@ func (c *Catalog) rename(r *renaming, name string, svc *store.Service, t *store.
 	r.from.Written = true
 	c.put(r.from)
 	next := c.On(name, t.NodeID)
+	// The stamp goes on under each name, so that a state from an earlier backup knows the data after a rollback.
+	next.Stamp = Stamp{r.from.Stamp.ID, r.from.Stamp.Generation + 1}
 	next.Stack = s.Labels[api.StackLabel]
 	if r.isUndo() {
 		next.Kind = volume.Unnamed
@@ -248,6 +250,7 @@ func (c *Catalog) rename(r *renaming, name string, svc *store.Service, t *store.
 		c.more = append(c.more, givenNames.Put(r.Anonymous, r.naming))
 	}
 	c.bind(next, svc, t)
+	c.put(next)
 	return c.whySwitching(next)
 }
 

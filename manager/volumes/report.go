@@ -15,7 +15,8 @@ const maxChanged = 200
 
 // Report takes in all that a node has. Unless done, it has stopped at a bound: commit the changes and call it again on a new view.
 func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bool) {
-	answer := &volumepb.Answer{}
+	// The leader does not keep calling a node that is marked down. One that has just come back could miss a switch, so it asks again.
+	answer := &volumepb.Answer{Again: isDown(c.tx.Node(r.NodeId))}
 	before := lastReports.Get(c.tx, r.NodeId)
 	// Until a node's first report, its homes are all that is known of its volumes. They become records first, so that the report can
 	// show one of them to be missing.

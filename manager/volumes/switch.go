@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -114,6 +113,7 @@ func (c *Catalog) recordSwitch(name string, old []*Copy, to *store.Node, s Switc
 	next.Unstarted = out.Replaces
 	next.Leaving = ""
 	c.put(next)
+	c.markSpare(next)
 	if putsAside {
 		out.Aside = s.Aside
 	}
@@ -142,16 +142,22 @@ func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node) err
 
 // CheckNotSwitching refuses to touch a copy that a switch is about to rename.
 func (c *Catalog) CheckNotSwitching(cp *Copy) error {
-	for _, key := range copies.Names(c.tx, "") {
-		var other *Copy
-		if !strings.HasSuffix(key, "/"+cp.Node) || store.Try(func() { other = c.load(key) }) != nil || other == nil {
-			continue // Each claim asks, and a record that does not decode must stop only those who use its volume.
-		}
-		if c.State(other) == volume.Switching && (other == cp || other.Switch.Spare == cp.Name) {
-			return errkind.Conflict("%s", c.whySwitching(other))
-		}
+	if c.State(cp) == volume.Switching {
+		return errkind.Conflict("%s", c.whySwitching(cp))
+	}
+	next := c.On(cp.SpareFor, cp.Node)
+	if next != nil && c.State(next) == volume.Switching && next.Switch.Spare == cp.Name {
+		return errkind.Conflict("%s", c.whySwitching(next))
 	}
 	return nil
+}
+
+// markSpare points from the spare of a copy's switch to that copy, so that a claim need not search all records.
+func (c *Catalog) markSpare(cp *Copy) {
+	if spare := c.On(cp.Switch.Spare, cp.Node); spare != nil {
+		spare.SpareFor = cp.Name
+		c.put(spare)
+	}
 }
 
 func (c *Catalog) whySwitching(cp *Copy) string {
@@ -211,6 +217,7 @@ func (c *Catalog) followSwitch(cp *Copy, listed map[string]*volumepb.Found, prob
 	if !isDone && !spareIsGone && !isOutdated {
 		s.Problem = fmt.Sprintf("%.1000s", problem)
 		c.put(cp)
+		c.markSpare(cp) // The report may have begun its record anew.
 		return
 	}
 	// Unless the switch is done, the copy now counts as missing, and a person decides.

@@ -145,3 +145,39 @@ func TestRefusedSwitchChangesNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestWhatASwitchKeepsFromOthers(t *testing.T) {
+	for name, test := range map[string]struct {
+		meanwhile, volume string
+		refused           bool
+	}{
+		"the volume":                       {"later", "data", true},
+		"its spare":                        {"later", restoredData, true},
+		"another spare":                    {"later", asideData, false},
+		"the spare, if called off":         {"adopt a", restoredData, false},
+		"the spare of a node that is down": {"down a", restoredData, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.reportOfA("data x 1", restoredData+" r 1", asideData+" b 1")
+			c.switchTo(restoredData, "")
+			c.play(test.meanwhile)
+			c.change(func(k *volumes.Catalog) error {
+				if err := k.CheckNotSwitching(k.On(test.volume, "a")); (err != nil) != test.refused {
+					t.Errorf("got %v, want a refusal: %v", err, test.refused)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+func TestANodeThatIsMarkedDownReportsAgain(t *testing.T) {
+	for script, want := range map[string]bool{"later": false, "down a": true} {
+		c := newCluster(t)
+		c.play(script)
+		if again := c.reportOfA("data x 1").Again; again != want {
+			t.Errorf("%s: it is to report again: %v", script, again)
+		}
+	}
+}

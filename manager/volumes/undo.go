@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -33,12 +34,18 @@ func (c *Catalog) WithCompanions(r volume.Request) ([]volume.Request, error) {
 		return nil, err
 	}
 	requests := []volume.Request{r}
-	if !isKept || of != r.Name {
+	// Spares keep the name that their volume had when they were made.
+	presentNames := c.PresentNames()
+	if present := presentNames[r.Name]; present != "" && of == r.Name {
+		return nil, errkind.Conflict(`volume %s is called %s now: run "skein volume adopt --spare %s %[2]s"`, r.Name, present, r.Spare)
+	}
+	if !isKept || cmp.Or(presentNames[of], of) != r.Name {
 		return requests, nil
 	}
-	suffix := strings.TrimPrefix(r.Spare, r.Name)
+	suffix := strings.TrimPrefix(r.Spare, of)
 	for _, cp := range c.OfNode(node.Id) {
-		name, isOfSameMoment := strings.CutSuffix(cp.Name, suffix)
+		nameThen, isOfSameMoment := strings.CutSuffix(cp.Name, suffix)
+		name := cmp.Or(presentNames[nameThen], nameThen)
 		if isOfSameMoment && name != r.Name && c.areUsedTogether(r.Name, name) {
 			companion := r
 			companion.Name = name

@@ -24,6 +24,7 @@ func TestStorageStories(t *testing.T) {
 		{"recovery-after-leaving", seededKind, recoveryAfterLeaving},
 		{"tidy-up-before-naming", anonymousKind, tidyUpBeforeNaming},
 		{"restore-during-naming", anonymousKind, restoreDuringNaming},
+		{"recovery-after-naming-undone", anonymousKind, recoveryAfterNamingUndone},
 		{"move-beside-reports", pairKind, moveBesideReports},
 		{"outage-after-unfinished-move", seededKind, outageAfterUnfinishedMove},
 		{"disaster-within-pair", pairKind, disasterWithinPair},
@@ -91,6 +92,20 @@ func restoreDuringNaming(s *site, sub subject) {
 	sub.home.start()
 	s.succeeds(s.settle())
 	s.deployName("")
+}
+
+// recoveryAfterNamingUndone recovers a state from before a volume got a name and lost it again. That leaves nothing to ask a person.
+func recoveryAfterNamingUndone(s *site, _ subject) {
+	for _, name := range []string{"site_html", ""} {
+		s.deployName(name)
+		s.await(switchedIn)
+		s.succeeds(s.settle())
+	}
+	s.succeeds(s.recoverState())
+	time.Sleep(30 * time.Second)
+	if name := s.awaitedBy(anonymousKind.service); name != "" {
+		s.locked(func() { s.violate(namingKeeps, "the recovered state does not know %s", name) })
+	}
 }
 
 // undoBeforeReport names one of two spares that the leader has not heard of.

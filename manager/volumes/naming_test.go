@@ -1,0 +1,87 @@
+package volumes_test
+
+import (
+	"maps"
+	"testing"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/api/volumepb"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// In each row a task leaves an unwritten anonymous volume on a node that is down, and starts on a named one on node b.
+func TestARollbackAfterANamingWithoutRenaming(t *testing.T) {
+	for name, test := range map[string]struct {
+		target   string
+		hadData  bool
+		isNaming bool
+	}{
+		"a new volume at its path":     {target: "/data", isNaming: true},
+		"a new volume at another path": {target: "/other"},
+		"a volume that had data":       {target: "/data", hadData: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBlog(t)
+			b.put(blogService("db"))
+			anonymous := anonymousAt(test.target)
+			anonymous.Unwritten = true
+			b.reach(b.run("db", "a", anonymous), api.TaskFailed)
+			b.play("down a")
+
+			b.beginDeploy(blogService("db", namedData))
+			b.put(blogService("db", namedData))
+			named := found("y", "1")[0]
+			named.Empty = !test.hadData
+			b.reach(b.run("db", "b", named), api.TaskFailed)
+
+			b.put(blogService("db"))
+			b.claim(b.assign("db", "b"), &volumepb.Found{Name: anonymous.Name, Absent: true})
+			orders := b.lists("b", named).Switches
+			if isRenamed := len(orders) == 1 && orders[0].Spare == named.Name; isRenamed != test.isNaming {
+				t.Errorf("the node is told %v; want the named volume renamed: %v", orders, test.isNaming)
+			}
+		})
+	}
+}
+
+func TestUndoFollowsANaming(t *testing.T) {
+	b := newBlog(t)
+	b.put(blogService("db"))
+	anonymous := anonymousAt("/data")
+	task := b.run("db", "a", anonymous)
+	b.put(blogService("db", namedData))
+	task, named, _ := b.rename(task, anonymous, "data", volume.Named)
+	wal := anonymousAt("/wal")
+	b.claim(task, named, wal)
+
+	dataSpare := volume.AsideName(anonymous.Name, b.now, 1)
+	walSpare := volume.AsideName(wal.Name, b.now, 1)
+	disk := []*volumepb.Found{named, wal}
+	for _, spare := range []string{dataSpare, walSpare} {
+		disk = append(disk, &volumepb.Found{Name: spare, Kind: string(volume.Named), Id: spare, Generation: 1})
+	}
+	b.lists("a", disk...)
+
+	both := map[string]string{named.Name: dataSpare, wal.Name: walSpare}
+	for name, test := range map[string]struct {
+		volume, spare string
+		want          map[string]string // spares by volume; nil: a refusal
+	}{
+		"by the other volume": {wal.Name, walSpare, both},
+		"by the present name": {named.Name, dataSpare, both},
+		"by the former name":  {anonymous.Name, dataSpare, nil},
+	} {
+		b.read(func(_ store.ReadTx, k *volumes.Catalog) {
+			requests, err := k.WithCompanions(volume.Request{Name: test.volume, Spare: test.spare})
+			got := map[string]string{}
+			for _, r := range requests {
+				got[r.Name] = r.Spare
+			}
+			if !maps.Equal(got, test.want) || (err != nil) != (test.want == nil) {
+				t.Errorf("%s: got %v and %v, want %v", name, got, err, test.want)
+			}
+		})
+	}
+}
