@@ -3,6 +3,7 @@ package task
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,22 +16,49 @@ import (
 // errRetired is the failure of a task that the managers still want. Its own exit code of 0 would pass for the end of its work.
 var errRetired = endedByNode.Mark(errors.New("task: its node was shut down"))
 
+// dependantsWait bounds how long after the start of a shutdown a task still waits for those that depend on it. It is a small part of
+// the time that the daemon asks of systemd, so a database gets its own grace period afterwards.
+const dependantsWait = time.Minute
+
 // Retire is for a machine that shuts down. Its tasks leave rotation, finish with their clients and stop, as they do when the managers want that.
+// A task stays in rotation until those on this node that depend on it have ended.
 // Those that stay are left alone, and no new one starts. It returns when they have ended, or ctx has.
 func (m *Manager) Retire(ctx context.Context, stays func(*api.Assignment) bool) {
 	m.mu.Lock()
 	m.retiring = true
-	var ends []chan struct{}
+	var leaving []*worker
+	dependants := map[string][]*worker{} // by the name of the service that they depend on
 	for id := range m.cancels {
-		if w := m.workers[id]; !stays(w.assignment()) {
-			w.retire()
-			ends = append(ends, w.over)
+		w := m.workers[id]
+		if stays(w.assignment()) {
+			continue
+		}
+		leaving = append(leaving, w)
+		for _, service := range w.assignment().DependsOn {
+			dependants[service] = append(dependants[service], w)
 		}
 	}
 	m.mu.Unlock()
-	for _, over := range ends {
+
+	ordered, cancel := context.WithTimeout(ctx, dependantsWait)
+	defer cancel()
+	var turns sync.WaitGroup
+	for _, w := range leaving {
+		turns.Go(func() {
+			if w.state() == api.TaskRunning { // Any other serves nobody, and must not start now.
+				awaitEnds(ordered, dependants[w.assignment().ServiceName])
+			}
+			w.retire()
+		})
+	}
+	turns.Wait()
+	awaitEnds(ctx, leaving)
+}
+
+func awaitEnds(ctx context.Context, workers []*worker) {
+	for _, w := range workers {
 		select {
-		case <-over:
+		case <-w.over:
 		case <-ctx.Done():
 		}
 	}

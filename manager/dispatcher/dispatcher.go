@@ -23,6 +23,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/dependson"
 	"skein/runtime/errkind"
 )
 
@@ -131,6 +132,7 @@ type Dispatcher struct {
 	managers     *api.ManagerMessage // encoded list; nil: it changed
 	managersSize int
 	templates    map[templateKey]*template
+	graphs       map[string]dependson.Graph // by stack
 	queries      []*factsQuery
 	asked        uint64 // the last query's sequence
 	mtu          uint32 // what networks were compared with last, at mtuAt

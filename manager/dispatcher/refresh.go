@@ -8,6 +8,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/dependson"
 	"skein/manager/store/routestate"
 	"skein/manager/store/updatestate"
 )
@@ -16,6 +17,7 @@ import (
 type dirty struct {
 	all    bool
 	drains bool
+	graphs bool                               // of package dependson
 	keys   [store.KindAttachment + 1][]string // by kind; an object may be in it twice
 	count  int
 }
@@ -36,6 +38,8 @@ func (x *dirty) add(keys []store.Key, overflow bool) {
 			x.mark(store.KindService, service)
 		} else if service, ok := updatestate.KeepsFallback.Name(k); ok {
 			x.mark(store.KindService, service)
+		} else if _, ok := dependson.Stacks.Name(k); ok {
+			x.graphs = true
 		} else if _, ok := routestate.Pages.Name(k); ok {
 			x.mark(store.KindCluster, "")
 		}
@@ -101,6 +105,8 @@ type taskEntry struct {
 	stopping bool // wanted no more, or about to be ended by its node, and live
 	drained  bool // every node with a say acknowledged it out of rotation
 	queued   bool // in the node's changed
+
+	graphChanged bool // what its service depends on has changed since it was sent
 }
 
 // flush is one round: look at what changed, tell tables before the assignments that need them, then greet some of the new sessions.
@@ -109,7 +115,7 @@ func (d *Dispatcher) flush() {
 	d.told, d.flood = 0, 0
 	d.dirty.add(d.watcher.Take())
 	x := d.dirty
-	if x.all || x.drains || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
+	if x.all || x.drains || x.graphs || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
 		d.dirty = dirty{}
 		d.cfg.Store.View(func(tx store.ReadTx) { d.round(tx, &x) })
 	}
@@ -185,6 +191,9 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 		d.spread.setPage(tx)
 	}
 	d.refreshFallbacks(tx, x)
+	if x.all || x.graphs {
+		d.refreshGraphs(tx, x)
+	}
 	for _, id := range x.keys[store.KindTask] {
 		d.refreshTask(tx, id)
 	}
