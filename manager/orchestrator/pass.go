@@ -39,6 +39,7 @@ type pass struct {
 	failedUpdate      bool               // an update, not a rollback, is paused
 	inPlace           *placement.InPlace // nil until it is needed
 	triaged           *Triage            // the same
+	startups          []startup          // of its dependencies; nil until they are needed
 }
 
 // slot is the place of one replica, or of a global service's task on one node.

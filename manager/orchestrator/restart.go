@@ -46,7 +46,11 @@ func (p *pass) replaceLost() {
 			if delayed && last.StartAfter > p.now {
 				startAfter = last.StartAfter
 			} else if delayed && p.ownEnd(last) {
-				startAfter = p.now + int64(max(p.policy(last).delay, crashPause(inherited)))
+				pause := crashPause(inherited)
+				if p.excused(last) && FailedWithin(last, int64(ShortLife)) {
+					pause = dependencyPause
+				}
+				startAfter = p.now + int64(max(p.policy(last).delay, pause))
 			}
 			p.create(s, startAfter, inherited)
 		}
@@ -125,13 +129,17 @@ func (p *pass) inheritUpdate(r *api.Restarts, t *store.Task) {
 }
 
 func (p *pass) countRestart(r *api.Restarts, t *store.Task) {
-	r.Attempts++
-	if FailedWithin(t, int64(ShortLife)) {
+	policy := p.policy(t)
+	excused := p.excused(t)
+	// A deploy gives a job up after a few attempts, unless its owner has chosen their number.
+	if !excused || !p.svc.Job() || policy.maxAttempts > 0 {
+		r.Attempts++
+	}
+	if FailedWithin(t, int64(ShortLife)) && !excused {
 		r.Crashes++
 	} else {
 		r.Crashes = 0
 	}
-	policy := p.policy(t)
 	if policy.window == 0 || policy.maxAttempts == 0 {
 		r.Times = nil
 		return

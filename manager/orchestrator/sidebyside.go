@@ -57,7 +57,7 @@ func (c *canaryPass) awaitsMonitor() bool {
 
 func firstFailed(p *pass) *store.Task {
 	for _, s := range p.slots {
-		if i := slices.IndexFunc(s.lost, func(t *store.Task) bool { return EndCause(t) == reason.ByApp }); i >= 0 {
+		if i := slices.IndexFunc(s.lost, func(t *store.Task) bool { return EndCause(t) == reason.ByApp && !p.excused(t) }); i >= 0 {
 			return s.lost[i]
 		}
 	}

@@ -162,6 +162,9 @@ func (p *pass) outcome(t *store.Task) (up int64, failed bool) {
 	if EndCause(t) != reason.ByApp {
 		return t.Started, false
 	}
+	if FailedWithin(t, p.monitor) && p.excused(t) {
+		return 0, false // The slot is still coming up.
+	}
 	if t.Started == 0 {
 		return t.Updated, FailedWithin(t, p.monitor)
 	}

@@ -1,0 +1,81 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/store"
+	"skein/manager/store/dependson"
+)
+
+// This file owns one rule: an exit does not count against a service while one that it depends on is still starting. Many programs
+// simply exit until their database answers.
+
+// dependencyPause is the least restart delay after such an exit. It does not grow, so the app follows soon after a slow database.
+const dependencyPause = 2 * time.Second
+
+// ExitExcused returns a function that reports whether a task of the service has exited while a dependency was still starting. It is
+// valid as long as the view.
+func ExitExcused(view store.ReadTx, svc *store.Service) func(*store.Task) bool {
+	p := &pass{o: New(), view: view, svc: svc, classes: map[uint64]class{}}
+	return p.excused
+}
+
+// startup is the time in which a task was on its way to running, in Unix nanoseconds. until is 0 if it still is.
+type startup struct{ from, until int64 }
+
+// overlaps compares stored times, so an exit stays excused when the dependency is up. The exit may even come after that, from a
+// connection that was tried before.
+func (s startup) overlaps(ended *store.Task) bool {
+	began := max(ended.Created, ended.StartAfter)
+	return s.from <= ended.Updated && (s.until == 0 || s.until > began)
+}
+
+func (p *pass) excused(t *store.Task) bool {
+	exited := p.ownEnd(t) && t.State != api.TaskRejected
+	// If the restart policy gives the slot up, no dependency will bring it back.
+	if !exited || !p.mayReplace(t) {
+		return false
+	}
+	return slices.ContainsFunc(p.dependencyStartups(), func(s startup) bool { return s.overlaps(t) })
+}
+
+func (p *pass) dependencyStartups() []startup {
+	if p.startups != nil {
+		return p.startups
+	}
+	p.startups = []startup{}
+	for _, name := range dependson.Of(p.view, p.svc.Spec.Labels[api.StackLabel]).All(p.svc.Name) {
+		if dependency := p.view.ServiceByName(name); dependency != nil && !dependency.Job() {
+			p.startups = append(p.startups, startupsOf(p.view, dependency)...)
+		}
+	}
+	return p.startups
+}
+
+// startupsOf returns when the tasks of a service were starting. A service that has failed or is in a crash loop is not starting.
+func startupsOf(view store.ReadTx, svc *store.Service) (startups []startup) {
+	if UpdateFailed(view, svc) {
+		return nil
+	}
+	viable := false
+	for _, t := range view.TasksByService(svc.Id) {
+		wanted := t.Desired <= api.TaskRunning && !noRoom(t) && !OnDownNode(view, t)
+		looping := t.Restarts.GetCrashes() >= CrashLoopLength
+		viable = viable || wanted && !looping
+		switch {
+		case looping:
+		case t.Started != 0:
+			startups = append(startups, startup{from: t.Created, until: t.Started})
+		case t.State.Terminal():
+			startups = append(startups, startup{from: t.Created, until: t.Updated})
+		case wanted:
+			startups = append(startups, startup{from: t.Created})
+		}
+	}
+	if !viable {
+		return nil
+	}
+	return startups
+}
