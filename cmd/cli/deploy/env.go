@@ -71,6 +71,15 @@ func (t *envTarget) change(change project.VariableChange) error {
 	if err := t.find(); err != nil {
 		return err
 	}
+	if len(change.Services) > 0 {
+		var record project.Record
+		if err := t.read(http.MethodGet, stackPath(t.stack, "record"), nil, &record); err != nil {
+			return err
+		}
+		if !record.TakesServices {
+			return api.LevelTooLow("--service needs feature level %d", api.LevelData)
+		}
+	}
 	change.Previews, change.Options = t.previews, t.startOptions()
 	var outcome project.VariableOutcome
 	err := t.whenInTurn(t.stack, func() error { return t.post(stackPath(t.stack, "variables"), change, &outcome) })
@@ -95,9 +104,10 @@ func envSetCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set [OPTIONS] NAME=VALUE...", Short: "Set variables, and roll them out", Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		Long:    "Store variables in the cluster, where they override those from a local .env file or shell." + rollsOut + exitCodes,
-		Example: "  skein env set LOG_LEVEL=debug\n  skein env set --stack shop --previews STRIPE_KEY=sk_test_1",
+		Example: "  skein env set LOG_LEVEL=debug\n  skein env set --service worker QUEUE=mail\n  skein env set --stack shop --previews STRIPE_KEY=sk_test_1",
 	}
 	target := envFlags(newRun(c, cmd).withStartFlags())
+	services := cmd.Flags().StringArray("service", nil, "Give the variables to this service, though its Compose file does not mention them (repeatable)")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		values := map[string]string{}
 		for i, arg := range args {
@@ -107,7 +117,7 @@ func envSetCommand(c daemon.Client) *cobra.Command {
 			}
 			values[name] = value
 		}
-		return target.set(project.VariableChange{Set: values, Explicit: true})
+		return target.set(project.VariableChange{Set: values, Services: *services, Explicit: true})
 	}
 	return cmd
 }

@@ -6,13 +6,13 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/cli/compose/convert"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
 )
 
 // model is the files as compose-go merges them, before it fills in names and implied keys.
@@ -39,7 +39,7 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 		o.SetProjectName(cmp.Or(loader.NormalizeProjectName(cmp.Or(name, filepath.Base(s.dir))), "stack"), name != "")
 		o.SkipNormalization, o.SkipResolveEnvironment, o.SkipInterpolation = true, true, raw
 		if o.Profiles = s.in.Profiles; len(o.Profiles) == 0 {
-			o.Profiles = strings.Fields(strings.ReplaceAll(m.details.Environment["COMPOSE_PROFILES"], ",", " "))
+			o.Profiles = splitProfiles(m.details.Environment[profilesVariable])
 		}
 		if s.preview != nil {
 			o.Profiles = append(slices.Clip(o.Profiles), previewProfile)
@@ -151,12 +151,14 @@ func (s *Source) convert(name string, p *types.Project) *Stack {
 		}
 	}
 	for key, secret := range p.Secrets {
-		if !stack.onlyForBuilds(key, secret.Name) {
+		if !stack.onlyForBuilds(key, secret.Name) && !s.previewLacks(stack, project.UseSecret, types.FileObjectConfig(secret)) {
 			stack.addData(stack.Secrets, "secrets", key, types.FileObjectConfig(secret))
 		}
 	}
 	for key, config := range p.Configs {
-		stack.addData(stack.Configs, "configs", key, types.FileObjectConfig(config))
+		if !s.previewLacks(stack, project.UseConfig, types.FileObjectConfig(config)) {
+			stack.addData(stack.Configs, "configs", key, types.FileObjectConfig(config))
+		}
 	}
 	stack.addVolumeSettings(p)
 	stack.addStackSettings(p.Extensions[extension])

@@ -108,6 +108,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if source.preview != nil {
 		source.preview.replaceBinds(d.stack)
 	}
+	source.recordValues(d.stack)
 	if notes := d.stack.splitVolumes(d.Managed); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
 			fmt.Fprint(d.cli.Err(), stackfile.Format(notes))

@@ -104,6 +104,9 @@ func (s *Source) beginReading(ctx context.Context, stack string, dotEnv bool) (e
 	}
 	if len(s.app.services) > 0 || s.isText() {
 		s.findDeployedValues(stack)
+		if dotEnv {
+			s.keepProfiles()
+		}
 	}
 	if len(s.located) > len(s.files) {
 		s.findValuesOfIncludes(ctx, stack)
@@ -150,28 +153,29 @@ func (a *appRecord) knowsFiles() bool {
 	return isDescribed && !a.deployedFrom.Outdated
 }
 
-// finishReading completes the services that a reader has made, and describes the files.
+// recipients returns, by variable, the services that were named to get it.
+func (a *appRecord) recipients() map[string][]string {
+	recipients := map[string][]string{}
+	for _, v := range a.Variables {
+		recipients[v.Name] = v.Services
+	}
+	return recipients
+}
+
+// finishReading completes the services that a reader has made, and describes the files. recordValues adds the values later.
 func (s *Source) finishReading(stack *Stack) {
 	s.keepDeployedValues(stack)
 	s.keepMissingEnvFiles(stack)
+	s.warnOfKeptProfiles(stack)
 	if !s.app.takesSource {
 		return
 	}
 	source := s.describe(stack)
-	app := variables.App{Source: source, Scopes: s.app.Scopes, Services: map[string]*swarm.ServiceSpec{}}
-	for _, spec := range stack.Services {
-		app.Services[spec.Name] = spec
-	}
+	app := variables.App{Source: source, Scopes: s.app.Scopes, Recipients: s.app.recipients(), Services: stack.specsByName()}
 	overridden := map[string]bool{}
 	for _, effect := range app.ApplyByName(s.values(), slices.Sorted(maps.Keys(s.app.set))) {
 		if effect.Changed && (effect.Text != nil || effect.File != "") {
 			overridden[effect.Variable] = true
-		}
-	}
-	for name, value := range s.app.set {
-		_, isUsed := source.Values[name]
-		if own, inFolder := s.reading.folder[name]; isUsed && inFolder && own != value {
-			overridden[name] = true
 		}
 	}
 	source.Overridden = slices.Sorted(maps.Keys(overridden))
@@ -185,30 +189,9 @@ func (s *Source) describe(stack *Stack) project.Source {
 	for _, f := range s.files {
 		source.Files = append(source.Files, project.SourceFile{Name: filepath.Base(f.Name), Text: string(f.Text)})
 	}
-	values := s.values()
 	for _, use := range s.reading.uses {
-		isStored := true
-		if data := map[project.UseKind]map[string]Data{project.UseSecret: stack.Secrets, project.UseConfig: stack.Configs}[use.Kind]; data != nil {
-			use.Object = data[use.path[1]].Name
-			isStored = use.Object != "" // The secret of a build stays on this machine.
-		}
-		if !isStored {
-			use.Kind, use.Key = project.UseBuild, strings.Join(use.path, ".")
-		}
+		use, _ = stack.recordedUse(use)
 		source.Uses = append(source.Uses, use.Use)
-		if s.preview != nil && !s.showsInPreview(stack, use) {
-			continue
-		}
-		for _, name := range variables.NamesIn(use.Use) {
-			if value, ok := values[name]; ok && isStored {
-				source.Values[name] = value
-			}
-		}
-	}
-	for name := range sorted(source.Values) {
-		if _, kept := s.reading.kept[name]; kept {
-			source.Kept = append(source.Kept, name)
-		}
 	}
 	for key, spec := range sorted(stack.Services) {
 		_, built := stack.builds[key]
@@ -220,17 +203,17 @@ func (s *Source) describe(stack *Stack) project.Source {
 	return source
 }
 
-// showsInPreview reports whether the value of a use ends up in a preview's services, secrets or configs. Others are not stored:
-// the folder may have production's, and the role preview can read the preview's record.
-func (s *Source) showsInPreview(stack *Stack, use fileUse) bool {
-	_, overridden := s.app.set[use.Key]
-	switch {
-	case use.Object == "" || use.Kind == project.UseBuild || overridden && !slices.Contains(variables.NamesIn(use.Use), use.Key):
-		return false
-	case use.path[0] == "services":
-		return stack.Services[use.path[1]] != nil
+// recordedUse returns a use as the record has it, and whether its value reaches the cluster. The secret of a build stays on this machine.
+func (s *Stack) recordedUse(use fileUse) (_ fileUse, isSent bool) {
+	data := map[project.UseKind]map[string]Data{project.UseSecret: s.Secrets, project.UseConfig: s.Configs}[use.Kind]
+	if data == nil {
+		return use, true
 	}
-	return true
+	use.Object = data[use.path[1]].Name
+	if use.Object == "" {
+		use.Kind, use.Key = project.UseBuild, strings.Join(use.path, ".")
+	}
+	return use, use.Object != ""
 }
 
 // maxWithSource is the size of the largest request that a daemon passes to the leader, less room for the options of a deploy.

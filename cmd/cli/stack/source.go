@@ -45,6 +45,8 @@ type Source struct {
 	edited  *deployedApp     // set if the files are a Text
 	app     appRecord
 	reading reading
+	// askedOfShell names the variables that the env files refer to, and would take from the shell.
+	askedOfShell []string
 }
 
 // Open reads the files.
@@ -98,12 +100,16 @@ func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 	}
 	if s.vars == nil {
 		vars := types.Mapping{}
+		lookup := func(name string) (string, bool) {
+			s.askedOfShell = append(s.askedOfShell, name)
+			return env.Resolve(name)
+		}
 		for _, name := range s.envFiles() {
 			f, err := os.Open(name)
 			if err != nil {
 				return nil, err
 			}
-			if err := errors.Join(parseEnv(f, name, vars, env.Resolve), f.Close()); err != nil {
+			if err := errors.Join(parseEnv(f, name, vars, lookup), f.Close()); err != nil {
 				return nil, err
 			}
 		}

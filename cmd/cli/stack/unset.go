@@ -76,7 +76,7 @@ func (s *Source) keepRecorded() {
 func (s *Source) lost(use project.Use) []string {
 	return slices.DeleteFunc(s.missing(use), func(name string) bool {
 		_, kept := s.reading.kept[name]
-		return kept || s.app.wasBlank(name)
+		return kept || s.app.wasBlank(name) || s.app.wasForOneDeploy(name)
 	})
 }
 
@@ -108,7 +108,7 @@ func (s *Source) deployedAt(stack string, use fileUse) (candidates [][]string) {
 	if use.Kind == project.UseConfig {
 		return [][]string{{string(s.app.configContent(stack + "_" + use.path[1]))}}
 	}
-	spec := s.app.services[use.Object].Spec
+	spec := s.app.specToKeepFrom(use.Object)
 	if have := variables.Read(&spec, use.Use); have != nil {
 		return [][]string{have}
 	}
@@ -195,6 +195,8 @@ func (s *Source) keepDeployedValues(stack *Stack) {
 			_, hasValue := values[r.Name]
 			if s.reading.kept[r.Name] != "" {
 				warn(use, r.Name, "it keeps its deployed value")
+			} else if !hasValue && s.app.wasForOneDeploy(r.Name) {
+				warn(use, r.Name, `it is unset: a value from the shell that only hooks or jobs use lasts for one deploy. "skein env set" stores one for all`)
 			} else if !hasValue && r.HasDefault() && s.app.deployedFrom.Values[r.Name] != "" && len(s.app.services) > 0 {
 				warn(use, r.Name, "the file's default replaces its deployed value")
 			}
@@ -204,7 +206,7 @@ func (s *Source) keepDeployedValues(stack *Stack) {
 
 // keepPlace is for a place that was updated by hand, or whose variables cannot be told apart. It reports whether it has changed the spec.
 func (s *Source) keepPlace(spec *swarm.ServiceSpec, use project.Use, values map[string]string) bool {
-	deployed := s.app.services[use.Object].Spec
+	deployed := s.app.specToKeepFrom(use.Object)
 	have, missing := variables.Read(&deployed, use), s.missing(use)
 	isLost := len(s.lost(use)) > 0
 	_, keyIsSet := s.app.set[use.Key]

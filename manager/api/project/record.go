@@ -16,6 +16,8 @@ type Record struct {
 	Version uint64
 	// Scopes has the variables that Compose files of the stack have named since they were set.
 	Scopes map[string]Scope `json:",omitempty"`
+	// TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.
+	TakesOrigins, TakesServices bool `json:",omitempty"`
 }
 
 // Scope limits where a variable goes. It outlasts the line of the file that it comes from, or deleting that line would hand the value to other services.
@@ -43,6 +45,8 @@ type Variable struct {
 	Changed time.Time `json:",omitzero"`
 	// UsedBy names the services, secrets and configs that it feeds. Pending names those that do not have this value yet.
 	UsedBy, Pending []string `json:",omitempty"`
+	// Services were named when it was set: see VariableChange.Services. The names lack the stack's prefix.
+	Services []string `json:",omitempty"`
 	// ByOtherDeployer: it was set by somebody else than the caller, who is no admin and may have fewer grants.
 	ByOtherDeployer bool `json:",omitempty"`
 }
@@ -56,8 +60,11 @@ type Source struct {
 	Files    []SourceFile `json:",omitempty"`
 	Profiles []string     `json:",omitempty"`
 	// Values has the variables that Uses refer to, unless they were unset. A Record has them only if the request asks for credentials.
+	// It also has COMPOSE_PROFILES, with those of Profiles that an env file names.
 	Values map[string]string `json:",omitempty"`
 	Uses   []Use             `json:",omitempty"`
+	// Origins says where Values came from, as far as that is known. It is nil if the client does not say (Record.TakesOrigins).
+	Origins map[string]ValueOrigin `json:",omitzero"`
 	// Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
 	Built, ReadsDotEnv []string `json:",omitempty"`
 
@@ -73,6 +80,17 @@ type Source struct {
 	// Outdated: a client that sends no files has deployed since, such as docker stack deploy.
 	Outdated bool `json:",omitempty"`
 }
+
+// ValueOrigin says where a deploy took a value from. A value that a later deploy keeps also keeps its origin.
+type ValueOrigin string
+
+// Values that were set in the cluster, typed into the web UI or deployed by an older client have no origin.
+const (
+	ValueFromFile  ValueOrigin = "file"
+	ValueFromShell ValueOrigin = "shell"
+	// ValueForOneDeploy is from the shell, and only hooks or one-off jobs use it. It is stored so that it can be hidden, and no deploy keeps it.
+	ValueForOneDeploy ValueOrigin = "shell-once"
+)
 
 // SourceFile is a Compose file, before its variables are replaced.
 type SourceFile struct{ Name, Text string }
@@ -111,6 +129,8 @@ type Use struct {
 type VariableChange struct {
 	Set   map[string]string `json:",omitempty"`
 	Unset []string          `json:",omitempty"`
+	// Services get the variables of Set even if the files do not give them any, beside the services that were named for them before.
+	Services []string `json:",omitempty"`
 	// Previews changes the variables for the stack's previews, which get them with their next deploy.
 	Previews bool `json:",omitempty"`
 	// Explicit: the user has named each variable, and not imported a file. An unchanged value then counts as set anew.

@@ -24,6 +24,8 @@ type App struct {
 	Secrets, Configs map[string]*swarm.SecretSpec
 	// Scopes is what other versions of the files have made of the variables.
 	Scopes map[string]project.Scope
+	// Recipients has, by variable, the services that were named to get it, without the stack's prefix.
+	Recipients map[string][]string
 }
 
 // Effect is what one variable does at one place.
@@ -199,6 +201,9 @@ func (a App) ApplyByName(values map[string]string, names []string) (effects []Ef
 			use.Kind, use.Object, use.Key = cmp.Or(use.Kind, project.UseEnv), service, name
 			have := Read(spec, use)
 			takesNewKey := slices.Contains(a.Source.ReadsDotEnv, service) || ownCode[service] && !known[name] && a.Scopes[name] == ""
+			if named := a.Recipients[name]; len(named) > 0 {
+				takesNewKey = slices.Contains(named, ServiceKey(spec))
+			}
 			leftToFile := inFile && (referenced[name] || a.keepsOwnValue(use))
 			if leftToFile || !inFile && have == nil && use.File == "" && !takesNewKey {
 				continue

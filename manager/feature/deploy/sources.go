@@ -133,6 +133,7 @@ func withLaterVariables(tx store.ReadTx, e entry) (revision, []variables.Effect)
 	}
 	app := appOf(tx, e.content, withChanges(source, earlier))
 	app.Scopes = scopesOf(tx, e.Stack)
+	app.Recipients = set.Recipients()
 	effects := app.Apply(set.Values(), later)
 	content := e.content
 	content.Services = maps.Clone(content.Services)

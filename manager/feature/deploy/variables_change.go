@@ -36,6 +36,8 @@ type variableChange struct {
 	stackWas string // digest of what ran
 	version  uint64 // of the variables in force
 	warnings []string
+	// recipients has, by variable, the services that get it by name after the change.
+	recipients map[string][]string
 }
 
 func (s *server) changeVariables(ctx context.Context, r feature.Request, body project.VariableChange) (out project.VariableOutcome, _ error) {
@@ -115,6 +117,7 @@ func (c *variableChange) applyTo(before appvars.Set, revision uint64) appvars.Se
 		v := appvars.Variable{Author: c.author.String(), Changed: time.Now().UTC(), Confined: c.Checked != "", Revision: revision}
 		if value, isSet := c.Set[name]; isSet {
 			v.Value = &value
+			v.Services = c.recipients[name]
 		}
 		after.Variables[name] = v
 		was := before.Variables[name].Value
@@ -148,6 +151,9 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
 		set, revision = &stored.Own, nextRevision(tx, c.stack)
 	}
 	if err := c.checkUnset(tx, *set); err != nil {
+		return nil, err
+	}
+	if err := c.findRecipients(tx, *set); err != nil {
 		return nil, err
 	}
 	*set = c.applyTo(*set, revision)
@@ -219,7 +225,10 @@ func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*request, er
 	maps.Copy(values, own.Values())
 	app := appOf(tx, current, sourceInForce(tx, c.stack))
 	app.Scopes = own.Scopes
+	app.Recipients = appvars.Inherited(tx, c.stack).Recipients()
+	maps.Copy(app.Recipients, own.Recipients())
 	effects := app.Apply(values, c.names())
+	c.warnOfOwnValues(app, effects)
 	changes, err := c.explain(effects, current, sourceAt(tx, c.stack, afterAllRevisions))
 	if err != nil {
 		return nil, err
@@ -258,7 +267,7 @@ func (c *variableChange) explain(effects []variables.Effect, current revision, d
 	}
 	for _, name := range keys(c.Set) {
 		if !slices.ContainsFunc(effects, func(e variables.Effect) bool { return e.Variable == name }) {
-			c.warn("no service uses %s: add \"%[1]s: ${%[1]s}\" to the environment of one, and deploy", name)
+			c.warn("no service uses %s: set it again with --service NAME to give it to one", name)
 		}
 	}
 	return changes, nil

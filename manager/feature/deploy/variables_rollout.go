@@ -89,6 +89,9 @@ func (p *planner) planVariables(context.Context) (err error) {
 			}
 		case p.Source != nil:
 			err = p.checkSource(tx, set)
+			if err == nil {
+				p.imposeRecipients(tx, set)
+			}
 		case !p.single && len(set.Variables) > 0:
 			p.imposeVariables(tx, set)
 		}
@@ -127,6 +130,7 @@ func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 	p.Services, p.Secrets, p.Configs = clone(p.Services), clone(p.Secrets), clone(p.Configs)
 	app := emptyApp(sourceInForce(tx, p.stack))
 	app.Scopes = scopesOf(tx, p.stack)
+	app.Recipients = set.Recipients()
 	for i, s := range p.Services {
 		app.Services[s.Spec.Name] = &p.Services[i].Spec
 	}
@@ -241,6 +245,7 @@ func (p *pass) warnOfLostVariables(target revision) {
 	var lost []string
 	app := appOf(p.tx, target, sourceInForce(p.tx, p.Stack))
 	app.Scopes = scopesOf(p.tx, p.Stack)
+	app.Recipients = appvars.InForce(p.tx, p.Stack).Recipients()
 	for _, e := range app.Apply(values, keys(values)) {
 		if e.Changed {
 			lost = withName(lost, e.Variable)

@@ -3,8 +3,10 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/manager/api/variables"
@@ -20,6 +22,11 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		source := withoutUnset(sourceAt(tx, r.Ref, afterAllRevisions), set)
 		out.Version = set.Version
 		out.Scopes = scopesOf(tx, r.Ref)
+		for name := range set.Recipients() { // An older client would add it to the services that run the app's code.
+			out.Scopes[name] = cmp.Or(out.Scopes[name], project.ScopeKeys)
+		}
+		out.TakesOrigins = tx.Cluster().GetFeatureLevel() >= api.LevelData
+		out.TakesServices = out.TakesOrigins
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.Source = &source
@@ -46,8 +53,9 @@ func removeValues(record *project.Record) {
 	}
 }
 
-// withoutUnset removes what was unset since a deploy, so that no client keeps it as a deployed value.
+// withoutUnset removes what was unset since a deploy or was only for that one, so that no client keeps it as a deployed value.
 func withoutUnset(source project.Source, set appvars.Set) project.Source {
+	maps.DeleteFunc(source.Values, func(name, _ string) bool { return source.Origins[name] == project.ValueForOneDeploy })
 	for name, v := range set.Variables {
 		if v.Value == nil && changedSince(source, v) {
 			delete(source.Values, name)
@@ -62,7 +70,7 @@ func listVariables(set appvars.Set, r feature.Request) []project.Variable {
 	for _, name := range keys(set.Values()) {
 		v := set.Variables[name]
 		list = append(list, project.Variable{
-			Name: name, Value: *v.Value, Origin: project.OriginSet, Author: v.Author, Changed: v.Changed,
+			Name: name, Value: *v.Value, Origin: project.OriginSet, Author: v.Author, Changed: v.Changed, Services: v.Services,
 			ByOtherDeployer: v.Confined && v.Author != r.Author.String(),
 		})
 	}
@@ -74,6 +82,7 @@ func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source)
 	set, own := appvars.InForce(tx, r.Ref), appvars.Stacks.Get(tx, r.Ref).Value.Own
 	app := appOf(tx, capture(tx, r.Ref), withChanges(source, own))
 	app.Scopes = own.Scopes
+	app.Recipients = set.Recipients()
 	effects := app.Apply(set.Values(), keys(set.Values()))
 	list := listVariables(set, r)
 	for i := range list {

@@ -43,6 +43,8 @@ type Variable struct {
 	Value   *string
 	Author  string
 	Changed time.Time
+	// Services were named to get the variable. The names lack the stack's prefix, so they hold for previews too.
+	Services []string `json:",omitempty"`
 	// Confined: the author was no admin.
 	Confined bool `json:",omitempty"`
 	// Revision is the first one of the stack that came after the change, or with it.
@@ -60,6 +62,17 @@ func (s Set) Values() map[string]string {
 	return values
 }
 
+// Recipients returns the Services of the variables that have some.
+func (s Set) Recipients() map[string][]string {
+	recipients := map[string][]string{}
+	for name, v := range s.Variables {
+		if len(v.Services) > 0 {
+			recipients[name] = v.Services
+		}
+	}
+	return recipients
+}
+
 // Inherited returns what was set for all previews of the stack that a preview copies. It is empty for other stacks.
 func Inherited(tx store.ReadTx, stack string) Set {
 	if preview, ok := previewstate.Get(tx, stack); ok {
@@ -74,6 +87,9 @@ func InForce(tx store.ReadTx, stack string) Set {
 	all := Set{Version: own.Version + inherited.Version, Variables: map[string]Variable{}}
 	maps.Copy(all.Variables, inherited.Variables)
 	for name, v := range own.Variables {
+		if len(v.Services) == 0 { // A preview's own value goes where the inherited one went.
+			v.Services = inherited.Variables[name].Services
+		}
 		if v.Value != nil || all.Variables[name].Value == nil {
 			all.Variables[name] = v
 		}

@@ -1,0 +1,103 @@
+package stack
+
+import (
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/api/variables"
+)
+
+// This file says which values go into the app's record, and where each came from.
+
+// recordValues needs the stack as it will be sent: with its jobs made, and without what a preview lacks.
+func (s *Source) recordValues(stack *Stack) {
+	source := stack.source
+	if source == nil {
+		return
+	}
+	values := s.values()
+	for _, written := range s.reading.uses {
+		use, isSent := stack.recordedUse(written)
+		for _, name := range variables.NamesIn(use.Use) {
+			value, hasValue := values[name]
+			if hasValue && isSent && (s.preview == nil || s.showsInPreview(stack, use, value)) {
+				source.Values[name] = value
+			}
+		}
+	}
+	if s.app.TakesOrigins {
+		source.Origins = s.origins(stack)
+	}
+	s.recordProfiles(source)
+	for name, value := range sorted(source.Values) {
+		if kept, isKept := s.reading.kept[name]; isKept && kept == value {
+			source.Kept = append(source.Kept, name)
+		}
+		_, isSet := s.app.set[name]
+		if own, inFolder := s.reading.folder[name]; isSet && inFolder && own != value {
+			source.Overridden = append(source.Overridden, name)
+		}
+	}
+	slices.Sort(source.Overridden)
+	source.Overridden = slices.Compact(source.Overridden)
+}
+
+func (s *Stack) specsByName() map[string]*swarm.ServiceSpec {
+	specs := map[string]*swarm.ServiceSpec{}
+	for _, spec := range s.Services {
+		specs[spec.Name] = spec
+	}
+	return specs
+}
+
+func (s *Source) origins(stack *Stack) map[string]project.ValueOrigin {
+	onlyForJobs := variables.App{Source: *stack.source, Services: stack.specsByName()}.OnlyForJobs()
+	shell := types.NewMapping(s.in.Env)
+	origins := map[string]project.ValueOrigin{}
+	for name := range stack.source.Values {
+		origin := s.originOf(name, shell)
+		if origin == project.ValueFromShell && onlyForJobs[name] {
+			origin = project.ValueForOneDeploy
+		}
+		if origin != "" {
+			origins[name] = origin
+		}
+	}
+	return origins
+}
+
+func (s *Source) originOf(name string, shell types.Mapping) project.ValueOrigin {
+	_, isSet := s.app.set[name]
+	_, isKept := s.reading.kept[name]
+	ofShell, inShell := shell[name]
+	ofFile, inFile := s.vars[name]
+	// Tools such as direnv copy all of .env into the shell.
+	isCopyOfFile := inFile && ofFile == ofShell && !slices.Contains(s.askedOfShell, name)
+	switch {
+	case isKept:
+		return s.app.deployedFrom.Origins[name]
+	case isSet, s.isText(): // The web UI has one box for passwords and for one-off switches.
+		return ""
+	case inShell && !isCopyOfFile:
+		return project.ValueFromShell
+	}
+	return project.ValueFromFile
+}
+
+func (a *appRecord) wasForOneDeploy(name string) bool {
+	return a.deployedFrom.Origins[name] == project.ValueForOneDeploy
+}
+
+// specToKeepFrom returns the deployed spec of a service, or an empty one if its values must not be kept. No rollback writes a job,
+// so a value that a job has and the record lacks may be from the shell of a deploy that was rolled back.
+func (a *appRecord) specToKeepFrom(service string) swarm.ServiceSpec {
+	spec := a.services[service].Spec
+	recordIsComplete := a.deployedFrom.Origins != nil && !a.deployedFrom.Outdated
+	if recordIsComplete && variables.RunsOnce(&spec) {
+		return swarm.ServiceSpec{}
+	}
+	return spec
+}
