@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/dependson"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -32,7 +33,7 @@ func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.S
 	return Removal{Stack: r.Ref, Author: r.Author.String()}.Run(ctx, s.Env)
 }
 
-// Objects lists what the stack has, in the order of removal.
+// Objects lists what the stack has, services first.
 func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 	if r.Stack == "" {
 		return nil // Everything that is in no stack would match.
@@ -62,12 +63,20 @@ func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 // Run removes all that can be removed, unless the stack is locked. It keeps no state, so it can be repeated at any time.
 func (r Removal) Run(ctx context.Context, env feature.Env) (endpoint.StackRemoval, error) {
 	var outcome endpoint.StackRemoval
-	for range maxAttempts {
+	ordered, cancel := context.WithTimeout(ctx, dependantsWait)
+	defer cancel()
+	var gone []*store.Service // in earlier rounds
+	for conflicts := 0; conflicts < maxAttempts; {
+		if err := ctx.Err(); err != nil {
+			return outcome, err
+		}
+		var round removalRound
 		var steps []removalStep
 		var locked error
 		undecodable := env.Store.View(func(tx store.ReadTx) {
 			locked = lockAgainstRemoval(tx, r.Stack)
-			steps = r.steps(tx)
+			round = r.nextRound(tx, ordered.Err() == nil)
+			steps = r.steps(tx, round, gone)
 		})
 		if err := cmp.Or(undecodable, locked); err != nil {
 			return outcome, err
@@ -92,9 +101,14 @@ func (r Removal) Run(ctx context.Context, env feature.Env) (endpoint.StackRemova
 				}
 			}
 		}
-		// The first step is refused if a deploy, a lock or another removal has come in between.
-		if !errdefs.IsConflict(refusals[0]) && !errdefs.IsNotFound(refusals[0]) {
-			return outcome, refusals[0]
+		switch refusal := refusals[0]; {
+		case errdefs.IsConflict(refusal) || errdefs.IsNotFound(refusal):
+			conflicts++ // A deploy, a lock or another removal has come in between.
+		case refusal != nil || round.last:
+			return outcome, refusal
+		default:
+			gone = append(gone, round.services...)
+			round.awaitDependants(ordered, env.Store)
 		}
 	}
 	return outcome, errkind.Conflict("stack %s kept changing while it was being removed: try again", r.Stack)
@@ -113,11 +127,17 @@ type removalStep struct {
 	changes []*api.Change
 }
 
-// steps begins with one for all services. Each other object has its own, so that one which others use keeps no other from going.
-func (r Removal) steps(tx store.ReadTx) []removalStep {
+// steps begins with one for all services of the round. Each other object has its own, so that one which others use keeps no other from going.
+func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Service) []removalStep {
 	unchanged := ExpectNone(tx, r.Stack)
-	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), r.keepBackups(tx), volumes.ForgetDeploy(tx, r.Stack), []*api.Change{unchanged})}}
+	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), r.keepBackups(tx, gone), volumes.ForgetDeploy(tx, r.Stack), []*api.Change{unchanged})}}
+	if round.last && dependson.Of(tx, r.Stack) != nil {
+		steps[0].changes = append(steps[0].changes, dependson.Stacks.Delete(r.Stack))
+	}
 	for _, o := range r.Objects(tx) {
+		if !round.takes(o.ID) {
+			continue
+		}
 		if o.Kind != kindService {
 			steps = append(steps, removalStep{changes: []*api.Change{unchanged}})
 		}
@@ -155,12 +175,12 @@ func (r Removal) keepGates(tx store.ReadTx) []*api.Change {
 	return writes.changes
 }
 
-// keepBackups leaves the backup settings with the volumes, which stay.
-func (r Removal) keepBackups(tx store.ReadTx) []*api.Change {
+// keepBackups leaves the backup settings with the volumes, which stay. Services of earlier rounds still have their say.
+func (r Removal) keepBackups(tx store.ReadTx, gone []*store.Service) []*api.Change {
 	if r.Stack == "" {
 		return nil
 	}
-	return volumes.LeaveSettings(tx, servicesOf(tx, r.Stack)...)
+	return volumes.LeaveSettings(tx, append(servicesOf(tx, r.Stack), gone...)...)
 }
 
 func deletionOf(tx store.ReadTx, o endpoint.StackObject) []*api.Change {

@@ -62,6 +62,7 @@ type reading struct {
 	svc         *store.Service
 	since, now  time.Time
 	upToDate    func(*store.Task) bool
+	exitExcused func(*store.Task) bool
 	rerouted    bool
 	abandoned   *store.Task   // of one of the Abandoned slots
 	broken      []*store.Task // the newest task of each slot that has failed
@@ -74,6 +75,7 @@ func readStatus(tx store.ReadTx, svc *store.Service, since, now time.Time) updat
 		return updateStatus{Done: true}
 	}
 	r := &reading{tx: tx, svc: svc, since: since, now: now, upToDate: orchestrator.UpToDate(tx, svc), rerouted: rerouted(svc)}
+	r.exitExcused = orchestrator.ExitExcused(tx, svc)
 	nodes := r.countWanted()
 	for _, tasks := range slotsOf(tx, svc.Id) {
 		if nodes == nil || nodes[tasks[0].NodeID] {
@@ -242,7 +244,7 @@ func (r *reading) tasksOfCurrentSpec(tasks []*store.Task) []*store.Task {
 // noteFirstFailure keeps the service's earliest crash that counts, whose log a failed deploy shows.
 func (r *reading) noteFirstFailure(tasks []*store.Task) {
 	for _, t := range tasks {
-		if !r.failed(t) || !r.recent(t.Updated) {
+		if !r.failed(t) || !r.recent(t.Updated) || r.exitExcused(t) {
 			continue
 		}
 		if r.firstFailed == nil || t.Updated < r.firstFailed.Updated {
