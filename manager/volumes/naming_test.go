@@ -85,3 +85,25 @@ func TestUndoFollowsANaming(t *testing.T) {
 		})
 	}
 }
+
+// In each row the state is from the moment before the node renamed the volume. Generation 2 is that of the naming.
+func TestARollbackAfterARecoveryWithinANaming(t *testing.T) {
+	for name, test := range map[string]struct{ reports, goesTo string }{
+		"renamed":                       {"has a x 2; has b", "a"},
+		"renamed and restored":          {"has a x 3; has b", "a"},
+		"renamed and moved":             {"has a; has b x 3", "b"},
+		"moved, and seen there earlier": {"has b x 3; has a", "b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBlog(t)
+			b.put(blogService("db"))
+			b.reach(b.run("db", "a", anonymousAt("/data")), api.TaskFailed)
+			b.beginDeploy(blogService("db", namedData))
+			b.put(blogService("db", namedData))
+			b.claim(b.assign("db", "a"), &volumepb.Found{Name: "data", Absent: true})
+			b.play("recover; " + test.reports)
+			b.put(blogService("db"))
+			b.wantNext("db", test.goesTo)
+		})
+	}
+}

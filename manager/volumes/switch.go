@@ -220,6 +220,10 @@ func (c *Catalog) followSwitch(cp *Copy, listed map[string]*volumepb.Found, prob
 		c.markSpare(cp) // The report may have begun its record anew.
 		return
 	}
+	// The renamed data may have been restored or moved since that backup. A rollback must follow it, and not wait for the former name.
+	if from := c.renamedBy(cp); from != nil && isOutdated && spareIsGone && !isDone {
+		c.drop(from)
+	}
 	// Unless the switch is done, the copy now counts as missing, and a person decides.
 	cp.Switch = nil
 	c.put(cp)
