@@ -15,6 +15,7 @@ var checksOf = map[health.Code][]string{
 	health.JobHangs:     {"cron-hangs"},
 	health.Unhealthy:    {"replicas-unhealthy"},
 	health.NodeUnfit:    {"node-unfit", "warning"}, // A node reports its own conditions too, so that they show without a leader.
+	health.PortTaken:    {"route"},
 	health.RedirectLoop: {"redirect"},
 	health.Certificate:  {"certificate", "node-certificate"},
 	health.FailedDeploy: {"deploy", "rolled-back", "update-paused"},
@@ -23,7 +24,8 @@ var checksOf = map[health.Code][]string{
 // ofTasks are the conditions that the state of a task explains, by whichever check.
 var ofTasks = []health.Code{health.NoTask, health.FewTasks, health.CrashLoop, health.JobFailed, health.UpdatePaused}
 
-// withConditions makes findings agree with the leader: each condition gets a finding, which is a problem unless the condition is a notice.
+// withConditions makes findings agree with the leader: each condition gets a finding, which is a problem unless the condition is a notice
+// or deliberate.
 func withConditions(found []Finding, conditions []health.Condition) []Finding {
 	for _, c := range conditions {
 		if c.Code == health.Starting {
@@ -35,7 +37,7 @@ func withConditions(found []Finding, conditions []health.Condition) []Finding {
 			found = append(found, findingOf(c))
 		}
 		found[i].Conditions = append(found[i].Conditions, string(c.Code))
-		if c.State != health.Healthy {
+		if c.State != health.Healthy && !c.Code.IsDeliberate() {
 			found[i].Severity = checkup.Problem
 		}
 		quoted := slices.ContainsFunc(found, func(f Finding) bool { return f.Object == c.Subject() && len(f.Logs) > 0 })

@@ -15,6 +15,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/certificate"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/health"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
@@ -36,37 +38,55 @@ func (r *run) showAddresses(d project.Deploy) {
 	ctx, daemon := r.cmd.Context(), docker.Client()
 	services, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+d.Stack)})
 	var certificates []certificate.Status
+	var apps []health.App
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 }) {
 		_ = r.Get(r.cmd, certificatesPath, &certificates)
 		if d.State.Done() {
 			certificates = r.offerCertificates(services.Items, certificates)
 		}
+		_ = r.Get(r.cmd, endpoint.ListApps.Path, &apps)
 	}
 	var info client.SystemInfoResult
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(s.Endpoint.Ports) > 0 }) {
 		info, _ = daemon.Info(ctx, client.InfoOptions{})
 	}
-	printAddresses(r.log(), services.Items, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"))
+	printAddresses(r.log(), services.Items, apps, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"))
 }
 
 // printAddresses names published ports at the address of one node.
-func printAddresses(to io.Writer, services []swarm.Service, certificates []certificate.Status, node string) {
+func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, certificates []certificate.Status, node string) {
+	judged := map[string]health.Service{}
+	for _, app := range apps {
+		for _, s := range app.Services {
+			judged[s.Name] = s
+		}
+	}
 	slices.SortFunc(services, func(a, b swarm.Service) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	defer w.Flush()
 	for _, s := range services {
-		for _, address := range Addresses(s, certificates, node) {
+		for _, address := range judgedAddresses(s, judged[s.Spec.Name], certificates, node) {
 			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}
 }
 
 // Addresses are where a service answers.
-func Addresses(s swarm.Service, certificates []certificate.Status, node string) (list []string) {
+func Addresses(s swarm.Service, certificates []certificate.Status, node string) []string {
+	return judgedAddresses(s, health.Service{}, certificates, node)
+}
+
+// judgedAddresses has the reason in the place of each address that the leader knows not to work.
+func judgedAddresses(s swarm.Service, judged health.Service, certificates []certificate.Status, node string) (list []string) {
 	for _, r := range route.Of(s.Spec.Labels) {
-		if r.Host != route.AnyHost {
+		if why := judged.Unserved[r.String()]; why != "" {
+			list = append(list, fmt.Sprintf("%s is NOT SERVED: %s", r, why))
+		} else if r.Host != route.AnyHost {
 			list = append(list, routeURL(r, certificates))
 		}
+	}
+	if judged.Has(health.NoReplica) {
+		s.Endpoint.Ports = nil
 	}
 	for i, p := range s.Endpoint.Ports {
 		list = append(list, portAddress(s, p, node, hostaddr.At(&s.Spec, i)))
@@ -79,17 +99,14 @@ func Addresses(s swarm.Service, certificates []certificate.Status, node string) 
 
 func routeURL(r route.Route, certificates []certificate.Status) string {
 	scheme, notes := "http", []string{}
-	for _, c := range certificates {
-		switch covers := slices.Contains(c.Hosts, r.Host) || slices.Contains(c.Hosts, route.Wildcard(r.Host)); {
-		case r.HTTPS == route.HTTPSOff:
-		case covers && c.NotAfter.After(time.Now()):
-			scheme = "https"
-		case c.Name == r.Host && c.State == certificate.Ordering:
-			notes = append(notes, "its certificate is being ordered")
-		}
-	}
-	if r.HTTPS == route.HTTPSAlways {
+	if certificate.UsesHTTPS(r, certificates, time.Now()) {
 		scheme = "https"
+	}
+	isOrdered := func(c certificate.Status) bool {
+		return c.Name == r.Host && c.State == certificate.Ordering && !c.NotAfter.After(time.Now())
+	}
+	if r.HTTPS != route.HTTPSOff && slices.ContainsFunc(certificates, isOrdered) {
+		notes = append(notes, "its certificate is being ordered")
 	}
 	if r.Maintenance {
 		notes = append(notes, "in maintenance mode")

@@ -31,7 +31,9 @@ const (
 	Outdated     Code = "outdated"          // an unfit node keeps an old version of a global service
 	MemberWaits  Code = "member-waits"      // an update or a drain waits for a missing member of its set
 	UpdatePaused Code = "update-paused"
-	BadDisk      Code = "bad-disk" // a task has its volume on a disk that takes no writes
+	BadDisk      Code = "bad-disk"   // a task has its volume on a disk that takes no writes
+	NoReplica    Code = "no-replica" // it has routes, and is scaled to 0
+	PortTaken    Code = "port-taken" // another app publishes the port of its route
 )
 
 // The conditions of other objects. A service that one of them affects has Volume, Backup or Certificate too, with a Cause.
@@ -73,6 +75,8 @@ var alertKinds = map[Code]string{
 	MemberWaits:  "",
 	UpdatePaused: "",
 	BadDisk:      "",
+	NoReplica:    "", // Somebody chose it. Visitors who get errors raise Requests.
+	PortTaken:    "", // The route has never been served: a port that routes have cannot be published.
 	Volume:       alert.Volume,
 	VolumeSplit:  alert.VolumeSplit,
 	Backup:       alert.Backup,
@@ -93,6 +97,9 @@ func Codes() []Code { return slices.Sorted(maps.Keys(alertKinds)) }
 
 // AlertKind returns the kind of alert that a condition raises if it lasts, or "".
 func (c Code) AlertKind() string { return alertKinds[c] }
+
+// IsDeliberate reports whether a condition is what somebody has asked for. It does not make "skein doctor" or "skein why" fail.
+func (c Code) IsDeliberate() bool { return c == NoReplica }
 
 // Reason is one thing that is wrong. Its texts may quote a container: escape them for display.
 type Reason struct {

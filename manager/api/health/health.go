@@ -38,6 +38,8 @@ type Service struct {
 	LastBackup time.Time `json:",omitzero"`
 	// Unsure are the codes that are no reason, and not known to be over either.
 	Unsure []Code `json:",omitempty"`
+	// Unserved says, by host and path, why a route does not lead to the service. See NoReplica and PortTaken.
+	Unserved map[string]string `json:",omitempty"`
 }
 
 // Has reports whether one of the codes is a reason.

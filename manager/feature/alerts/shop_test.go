@@ -191,8 +191,10 @@ func (w *world) agreed() []health.Condition {
 
 func (w *world) compare(question string, found []checkup.Finding, err error, conditions []health.Condition) {
 	var got, want []string
+	fails := false
 	for _, c := range conditions {
 		if c.Code != health.Starting {
+			fails = fails || c.Code != health.NoReplica // Scaling to 0 must not change an exit code.
 			want = append(want, c.Subject()+" "+string(c.Code))
 		}
 	}
@@ -203,7 +205,7 @@ func (w *world) compare(question string, found []checkup.Finding, err error, con
 	}
 	slices.Sort(got)
 	slices.Sort(want)
-	if err != nil || !slices.Equal(got, want) || checkup.HasProblem(found) != (len(want) > 0) {
+	if err != nil || !slices.Equal(got, want) || checkup.HasProblem(found) != fails {
 		w.t.Errorf("%s disagrees with the conditions %q: %+v, %v", question, want, found, err)
 	}
 }

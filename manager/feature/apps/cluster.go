@@ -48,7 +48,10 @@ func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID st
 	}
 	f.clusterCertificates(tx)
 	f.data(tx)
-	f.try(func() { f.routeCertificates(certificates.List(tx, f.now)) }, health.Certificate)
+	var ofRoutes []certificate.Status
+	f.try(func() { ofRoutes = certificates.List(tx, f.now) }, health.Certificate)
+	f.routeCertificates(ofRoutes)
+	f.try(func() { f.addresses(tx, ofRoutes) }, health.NoReplica, health.PortTaken)
 	f.try(func() {
 		f.latestDeploys = deploy.Latest(tx)
 		f.deploys(f.latestDeploys, tx.Services())
