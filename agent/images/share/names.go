@@ -19,6 +19,7 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/project"
 )
 
 // nameTimeout bounds how long an image that is on this node already waits for the managers to hear of its name.
@@ -171,6 +172,7 @@ func (n Named) Distribution(ctx context.Context, ref string, auth *registry.Auth
 
 func inspect(rec *api.ImageNameRecord) registry.DistributionInspect {
 	out := registry.DistributionInspect{Descriptor: ocispec.Descriptor{MediaType: rec.MediaType, Digest: digest.Digest(rec.Digest), Size: rec.Size}}
+	out.Descriptor.Annotations = map[string]string{project.AnnotationClusterImage: rec.How}
 	for _, p := range rec.Platforms {
 		if parsed, err := platforms.Parse(p); err == nil {
 			out.Platforms = append(out.Platforms, parsed)

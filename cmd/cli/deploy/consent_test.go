@@ -46,6 +46,14 @@ func TestOnlyStrictRefusesWithoutConsent(t *testing.T) {
 	}
 }
 
+func TestStrictAcceptsWhatATerminalOnlyAsks(t *testing.T) {
+	plan := project.Plan{Notices: []project.PlanNotice{{Text: "a tag has moved", Asks: true}}}
+	var none daemon.Client
+	if err := newRun(none, &cobra.Command{}).checkPlan(true, plan); err != nil || !isRisky(plan) {
+		t.Errorf("asks: %t, --strict: %v", isRisky(plan), err)
+	}
+}
+
 func TestEnvReportsTheRefusalOfItsOwnRoute(t *testing.T) {
 	cmd := envListCommand(daemontest.Client(t, func(req *http.Request) (any, error) {
 		return nil, fmt.Errorf("%s: %w", req.RequestURI, errdefs.ErrPermissionDenied)

@@ -100,11 +100,13 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 		f.Build = stack.BuildNone
 	}
 	f.Quiet, f.RunFlags, f.Managed, f.ComposeFirst = r.quiet, true, true, true
+	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
 	r.connect(&f.Options)
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
 	if err != nil {
 		return p, err
 	}
+	r.noticesOfFiles = d.Notices()
 	p, err = d.Project(r.cmd.Context())
 	if err != nil {
 		return p, err

@@ -43,6 +43,8 @@ type run struct {
 	warned        map[string]bool
 	hostsBefore   map[string]bool // of all routes, before the deploy; nil: nobody is there to be asked
 
+	noticesOfFiles []project.PlanNotice // see stack.Deployment.Notices
+
 	started func() // if set, is called when the managers have accepted the deploy
 
 	reachedManager bool // the daemon is known to be a manager, so its outages are worth waiting for

@@ -53,6 +53,7 @@ func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.in.Files, _ = fs.GetStringSlice("compose-file")
 		f.ResolveImage, _ = fs.GetString("resolve-image")
+		f.ResolveImageGiven = fs.Changed("resolve-image")
 		f.RegistryAuth, _ = fs.GetBool("with-registry-auth")
 		f.Prune, _ = fs.GetBool("prune")
 		f.Detach, _ = fs.GetBool("detach")
@@ -94,6 +95,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err != nil {
 		return err
 	}
+	r.printNotices(d.Notices())
 	r.rememberName(source, o.Name)
 	if !o.Managed {
 		return d.Apply(ctx)

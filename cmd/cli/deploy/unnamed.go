@@ -17,7 +17,7 @@ import (
 )
 
 // plan asks the managers for the plan of a project. They know the volumes that an image declares only once a task has run, so it adds those
-// of the services that change.
+// of the services that change, and the notices that only the files show.
 func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error) {
 	docker, err := r.Docker(r.cmd)
 	if err != nil {
@@ -26,6 +26,11 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 	if err := r.read(http.MethodPost, r.shown(stackPath(stack, "plan")), p, &plan); err != nil {
 		return plan, err
 	}
+	for _, notice := range r.noticesOfFiles {
+		plan.Notices = append(plan.Notices, notice)
+		plan.Warnings = append(plan.Warnings, notice.Text)
+	}
+	plan.Notices = plan.RankedNotices()
 	for _, s := range p.Services {
 		spec, c := s.Spec, s.Spec.TaskTemplate.ContainerSpec
 		changes := slices.ContainsFunc(plan.Changes, func(ch project.Change) bool { return ch.Kind == "service" && ch.Name == spec.Name })

@@ -163,10 +163,12 @@ func (d *Deployment) update(ctx context.Context, id string, spec *swarm.ServiceS
 	}
 	have, task := now.Service.Spec, &spec.TaskTemplate
 	keepImage := d.ResolveImage != "always" && have.Labels[convert.LabelImage] == task.ContainerSpec.Image && d.built[tagged(task.ContainerSpec.Image)] == ""
+	key := strings.TrimPrefix(spec.Name, d.Name+"_")
+	keepImage = keepImage || d.pullPolicyKeeps(ctx, Images{}, key, have, auth)
 	if image := task.ContainerSpec.Image; !keepImage && d.ResolveImage != "never" && runs(have, image) { // Docker's client would drop the digest
 		if _, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth}); err != nil {
 			keepImage = true
-			fmt.Fprintln(d.cli.Err(), d.stack.unresolved(strings.TrimPrefix(spec.Name, d.Name+"_"), image, true, err))
+			fmt.Fprintln(d.cli.Err(), d.stack.unresolved(key, image, true, err))
 		}
 	}
 	if keepImage { // with what was resolved for it

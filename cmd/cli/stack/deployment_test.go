@@ -145,13 +145,13 @@ func TestRegistryIsAway(t *testing.T) {
 }
 
 func TestARemarkOnManyServicesIsSaidOnce(t *testing.T) {
-	file := "x-common: &common {image: a, pull_policy: never}\nservices:\n  a: {<<: *common, attach: false}\n  b: {<<: *common, attach: false}\n"
+	file := "x-common: &common {image: a, pull_policy: daily}\nservices:\n  a: {<<: *common, attach: false}\n  b: {<<: *common, attach: false}\n"
 	for _, name := range strings.Fields("c d e f") {
 		file += "  " + name + ": *common\n"
 	}
 	inDir(t, "a.yml", file)
 	_, _, said := prepared(t, testCluster(), Options{})
-	contains(t, said.String(), "a.yml:1: services.a.pull_policy: ignored: use --resolve-image (also for b, c, d and 2 more)\n", "!b.pull_policy", ":3: services.a.attach", ":4: services.b.attach")
+	contains(t, said.String(), "a.yml:1: services.a.pull_policy: ignored: use always or missing (also for b, c, d and 2 more)\n", "!b.pull_policy", ":3: services.a.attach", ":4: services.b.attach")
 }
 
 func TestTheOwnerOfAFolderForData(t *testing.T) {

@@ -86,6 +86,7 @@ func (s *Stack) addDockerService(config *docker.Config, service docker.ServiceCo
 		return
 	}
 	s.Services[service.Name] = &spec
+	s.noteSharedNetwork(service.Name, service.NetworkMode)
 	if service.Restart == types.RestartPolicyNo && service.Deploy.RestartPolicy == nil {
 		s.ignore(useCompose, "services", service.Name, "restart")
 	}

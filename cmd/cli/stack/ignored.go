@@ -28,7 +28,6 @@ var ignored = map[string]string{
 	"pre_start":          noHooks,
 	"pre_stop":           noHooks,
 	"provider":           "the service is left out: providers are plugins of docker compose",
-	"pull_policy":        "use --resolve-image",
 	"pull_refresh_after": "use --resolve-image",
 	"use_api_socket":     "mount /var/run/docker.sock under volumes",
 

@@ -84,7 +84,10 @@ func TestEveryKeyIsDecided(t *testing.T) {
 	if schemaKeys(root, root, "", open); !open["services.*.volumes.bind.propagation"] {
 		t.Fatal("the schema has another shape")
 	}
-	result := func() string { s := source.convert("shop", p); return fmt.Sprint(asJSON(s), s.builds, s.dependsOn) }
+	result := func() string {
+		s := source.convert("shop", p)
+		return fmt.Sprint(asJSON(s), s.builds, s.pullOnce, s.dependsOn)
+	}
 	whole := result()
 	withoutEach(reflect.ValueOf(p), "", func(path string) {
 		if result() != whole {

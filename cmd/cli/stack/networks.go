@@ -22,6 +22,7 @@ func (c *converter) networks() (list []swarm.NetworkAttachmentConfig) {
 		return []swarm.NetworkAttachmentConfig{{Target: c.NetworkMode}}
 	default:
 		c.ignore("a task can have only host, none or bridge; it is on the stack's default network", "network_mode")
+		c.stack.noteSharedNetwork(c.Name, c.NetworkMode)
 		c.Networks = map[string]*types.ServiceNetworkConfig{"default": nil}
 	}
 	for key, settings := range c.Networks {

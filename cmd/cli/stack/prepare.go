@@ -22,6 +22,7 @@ import (
 type Options struct {
 	Name                               string
 	ResolveImage                       string // always, changed or never
+	ResolveImageGiven                  bool   // on the command line, so it overrules pull_policy
 	RegistryAuth, Prune, Detach, Quiet bool
 	Strict                             bool // refuse what would be ignored
 	Build                              BuildMode

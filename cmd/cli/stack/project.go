@@ -65,6 +65,8 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			keep = false
 			task.ContainerSpec.Image = kept.ContainerSpec.Image
 			task.Placement.Platforms = orZero(kept.Placement).Platforms
+		} else if d.pullPolicyKeeps(ctx, images, key, have, service.RegistryAuth) {
+			keep = true
 		} else if built != "" || d.ResolveImage == "always" || d.ResolveImage == "changed" && !keep {
 			err, failedBefore := unresolved[tagged(image)] // a registry that is away costs its timeout once
 			if !failedBefore {

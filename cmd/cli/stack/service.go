@@ -63,6 +63,7 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	}
 	c.addDependencies()
 	c.addBuild()
+	c.addPullPolicy()
 	return spec
 }
 

@@ -26,6 +26,7 @@ type Stack struct {
 	// Ignored is what the stack runs without; Refused is what keeps it from being deployed.
 	Ignored, Refused []stackfile.Note
 	warnings         []stackfile.Note
+	notices          []project.PlanNotice
 	files            []stackfile.File
 	source           *project.Source // for the cluster's record, if it keeps one
 
@@ -37,6 +38,7 @@ type Stack struct {
 	backup    map[string]string // see project.Project.Backup
 	unpaced   []string          // start-first services for which the files name neither parallelism nor delay
 	unordered []string          // start-first services for which the files name no order
+	pullOnce  []string          // services whose pull_policy keeps the deployed image
 
 	maskingHooks []string // also those that are not enabled
 

@@ -81,6 +81,9 @@ func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
 		return c, err
 	}
 	c.Project, err = d.Project(ctx)
+	for _, notice := range d.Notices() {
+		fmt.Fprintln(&notes, notice.Text)
+	}
 	c.Notes = strings.TrimSpace(notes.String())
 	return c, err
 }

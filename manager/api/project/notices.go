@@ -19,6 +19,8 @@ type PlanNotice struct {
 	Text     string
 	// NeedsConsent has a client ask before it goes on, if a person is there to answer.
 	NeedsConsent bool `json:",omitempty"`
+	// Asks is like NeedsConsent, but --strict does not refuse the plan for it.
+	Asks bool `json:",omitempty"`
 }
 
 // rank orders severities. One that a later version has added comes first, since it may be grave.

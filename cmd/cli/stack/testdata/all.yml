@@ -2,6 +2,7 @@
 services:
   inline:
     build: {dockerfile_inline: FROM scratch}
+    pull_policy: missing
     depends_on: {built: {condition: service_healthy}}
   built:
     build:

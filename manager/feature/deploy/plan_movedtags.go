@@ -1,0 +1,76 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/images"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// labelImage holds a service's image as its files spell it.
+const labelImage = "com.docker.stack.image"
+
+// warnOfMovedTags names the services that get a new version on their data although nobody has asked for one.
+func (p *planner) warnOfMovedTags(context.Context) error {
+	if p.single || p.earlier != nil || p.change != nil { // Stored specs have their digests already.
+		return nil
+	}
+	var notices []project.PlanNotice
+	p.view(func(tx store.ReadTx) {
+		for _, name := range keys(p.target.Services) {
+			before, after := p.before.Services[name].Spec, p.target.Services[name].Spec
+			if before == nil || !restartsOnlyForMovedTag(before, after) {
+				continue
+			}
+			image := after.TaskTemplate.ContainerSpec.Image
+			tag, digest, _ := strings.Cut(image, "@")
+			if images.IsBuild(tx, digest) || !volumes.Open(tx, nil).WritesData(after) {
+				continue
+			}
+			toKeep := `set "pull_policy: missing"`
+			if _, origin := images.Pin(tx, image); origin != "" || !project.ReadAsCompose(after.Labels) {
+				// That key only holds back a registry's tags, and Docker's reader does not know it.
+				toKeep = "use --resolve-image changed"
+			}
+			text := fmt.Sprintf("service %s restarts only because the tag %s now points to another image. "+
+				"A new version may convert the data in its volume, and a rollback does not undo that. To keep the deployed image, %s", name, tag, toKeep)
+			notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: true})
+		}
+	})
+	p.plan.Notices = slices.Concat(notices, p.plan.Notices)
+	return nil
+}
+
+// restartsOnlyForMovedTag reports whether a service's tasks would stay if the tag of its image still had its former digest.
+func restartsOnlyForMovedTag(before, after *swarm.ServiceSpec) bool {
+	was, now := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
+	if was == nil || now == nil || store.IsJob(after) {
+		return false
+	}
+	oldTag, oldDigest, _ := strings.Cut(was.Image, "@")
+	newTag, newDigest, _ := strings.Cut(now.Image, "@")
+	digestChanges := oldDigest != "" && newDigest != "" && oldDigest != newDigest
+	filesNameDigest := strings.Contains(after.Labels[labelImage], "@")
+	if oldTag != newTag || !digestChanges || filesNameDigest {
+		return false
+	}
+	return !orchestrator.ReplacesTasks(withoutImage(before), withoutImage(after))
+}
+
+// withoutImage returns a copy of a spec without what is resolved from its tag.
+func withoutImage(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
+	spec = clone(spec)
+	spec.TaskTemplate.ContainerSpec.Image = ""
+	if placement := spec.TaskTemplate.Placement; placement != nil {
+		placement.Platforms = nil
+	}
+	return spec
+}
