@@ -16,9 +16,11 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/jsondiff"
+	"skein/manager/api/redact"
 	"skein/manager/auth/authz"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -49,10 +51,15 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 	var current uint64
 	var lastGood *uint64
 	var adjusts bool
+	var hidden *redact.Values
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		svc, err := tx.FindService(r.Ref)
 		if err != nil {
 			return err
+		}
+		if !r.ShowCredentials {
+			hidden = appvars.Confidential(tx, svc.Spec.Labels[api.StackLabel])
+			hidden.AddPublic(svc.Spec)
 		}
 		current = svc.Revision
 		lastGood = lastGoodNumber(tx, svc)
@@ -77,7 +84,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		if i+1 < len(found) && found[i+1].Number < rev.Number {
 			before = found[i+1]
 		}
-		one := revisionObject(rev, before, r.ShowCredentials)
+		one := revisionObject(rev, before, hidden)
 		one.Current = rev.Number == current
 		if one.Current {
 			one.LastGood = lastGood
@@ -85,6 +92,12 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		}
 		if len(r.Numbers) > 0 {
 			one.Spec = rev.SpecJson
+		}
+		if len(r.Numbers) == 2 {
+			isOther := func(other *api.Revision) bool { return other != rev && asked(r, other.Number) }
+			if other := slices.IndexFunc(found, isOther); other >= 0 {
+				one.FromOther, _ = jsondiff.Compare(found[other].SpecJson, rev.SpecJson, hidden) // The store has decoded both.
+			}
 		}
 		if err := out.add("", one); err != nil {
 			return nil, err
@@ -119,13 +132,13 @@ func noRevision(svc *store.Service, n uint64) error {
 	return errkind.NotFound("service %s has no revision %d: the newest is %d, and the oldest ones go when the history of the service gets too large", svc.Name, n, svc.Revision)
 }
 
-func revisionObject(rev, before *api.Revision, showCredentials bool) endpoint.Revision {
+func revisionObject(rev, before *api.Revision, hidden *redact.Values) endpoint.Revision {
 	out := endpoint.Revision{Number: rev.Number, CreatedAt: time.Unix(0, rev.Created).UTC(), Author: rev.Author, Note: rev.Note}
 	var spec, old swarm.ServiceSpec
 	_ = json.Unmarshal(rev.SpecJson, &spec) // the store has decoded it before
 	if before != nil {
 		_ = json.Unmarshal(before.SpecJson, &old)
-		out.Changes, _ = jsondiff.Compare(before.SpecJson, rev.SpecJson, showCredentials)
+		out.Changes, _ = jsondiff.Compare(before.SpecJson, rev.SpecJson, hidden)
 	}
 	if c := spec.Labels[optionComment]; c != old.Labels[optionComment] {
 		out.Comment = c

@@ -85,6 +85,7 @@ type cluster struct {
 	mu      sync.Mutex
 	reports map[string]func() report // by node id
 	unread  []Finding
+	logged  []api.Task // those whose logs were read
 }
 
 func newCluster(ctx context.Context, src Source) *cluster {
@@ -182,6 +183,9 @@ func (c *cluster) logs(t api.Task, query string) []string {
 		return nil
 	}
 	defer body.Close()
+	c.mu.Lock()
+	c.logged = append(c.logged, t)
+	c.mu.Unlock()
 	var text strings.Builder
 	if in := io.LimitReader(body, maxLogs); orZero(t.Spec.ContainerSpec).TTY {
 		_, _ = io.Copy(&text, in)

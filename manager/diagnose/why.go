@@ -48,6 +48,7 @@ func Why(ctx context.Context, src Source, dial Dial, name string) (checkup.Answe
 		a, err := k.why(ref)
 		if err == nil {
 			a.Kind, a.Findings = k.kind, problemsFirst(append(a.Findings, c.unread...))
+			c.hideInLogs(a.Findings)
 			return a, ctx.Err()
 		}
 		if !errdefs.IsNotFound(err) {

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/redact"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/runtime/reason"
 )
 
@@ -57,6 +58,7 @@ func soft(r *api.TaskReport) bool {
 
 // intake takes a node's reports: of its own tasks only, within what an agent may say, and only what is new.
 func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
+	hidden := map[string]*redact.Values{} // by the id of the service
 	d.cfg.Store.View(func(tx store.ReadTx) {
 		for _, r := range reports {
 			t := tx.Task(r.TaskId)
@@ -72,7 +74,10 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 				r.Ran = 0 // older managers would apply the report differently
 			}
 			if r.Err != "" { // it may quote the spec or the task's output, and goes to terminals, alerts and webhooks as it is stored
-				r.Err = clip(printable.Line(redact.Text(clip(r.Err), store.EnvOf(tx, t)...)))
+				if hidden[t.ServiceID] == nil {
+					hidden[t.ServiceID] = appvars.ConfidentialOf(tx, tx.Service(t.ServiceID))
+				}
+				r.Err = clip(printable.Line(hidden[t.ServiceID].Text(clip(r.Err))))
 			}
 			switch {
 			case soft(r):

@@ -16,6 +16,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/redact"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
@@ -49,8 +50,11 @@ type request struct {
 	projectObjects map[objectRef]owned
 	// backupsChecked is set by checkBackups. Until then each backup setting of a new spec needs its grant.
 	backupsChecked bool
-	// hiders caches the answers of hiderOf by stack.
-	hiders map[string]func(string) string
+	// hidden caches the answers of confidential by stack.
+	hidden map[string]*redact.Values
+	// deployedStack is the stack that the request changes, and sentVariables are those of its project. Refusals hide their values.
+	deployedStack string
+	sentVariables map[string]string
 }
 
 // Check returns an error unless the user may make the request. It rewrites the request and its route to what it checked. container is

@@ -89,6 +89,9 @@ func deployProject(q *request) error {
 		return err
 	}
 	return withBody(q, func(p *project.Project) error {
+		if p.Source != nil {
+			q.sentVariables = p.Source.Values
+		}
 		// The user may use a network of the stack that only an admin could have created. It leaves the project's list: if it stayed, and
 		// were removed just after this check, the deploy would create it with the user's settings.
 		// A project that is too large is refused below, and must not cost a question to the leader for each network first.

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -65,6 +66,7 @@ func (q *request) denied(format string, args ...any) error {
 // needRole returns an error unless the user has a role, deploy or read, for the stack that an object is in.
 func (q *request) needRole(role, stack, what string) error {
 	if q.user.MayDeploy(stack) {
+		q.deployedStack = cmp.Or(q.deployedStack, stack)
 		return nil
 	}
 	if role == api.UserRead && q.user.MayRead(stack) {
@@ -95,6 +97,11 @@ func (q *request) needDeployer(action string) error {
 func (q *request) needGrant(kind, name string) error {
 	if q.user.Granted(kind, name) {
 		return nil
+	}
+	if kind == "label" { // Other grants are for names and paths.
+		if shown := q.quotableLabel(name); shown != name {
+			return q.denied(`use label %q: an admin allows it with "skein user update %s --grant-add", and "skein plan --show-credentials" prints the whole grant`, shown, q.user.Name)
+		}
 	}
 	return q.denied("use %s %q: an admin allows it with: skein user update %s --grant-add %q", kind, name, q.user.Name, kind+":"+name)
 }

@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/manager/api/redact"
 	"skein/manager/api/route"
 )
 
 const (
 	serviceLabel = "com.docker.swarm.service.id" // set by the node, whatever a spec says
-	redacted     = "<hidden>"
+	redacted     = redact.FromReaders
 )
 
 // show reports whether the user sees an object of a stack, and hides what is not for readers.
@@ -20,11 +21,11 @@ func (q *request) show(stack string, o Object) bool {
 		return true
 	}
 	// This comes before the question of reading, because a caller may show a granted object of a stack that the user cannot read.
-	redact(o)
+	hideFields(o)
 	if !q.user.MayRead(stack) {
 		return false
 	}
-	q.hideVariables(stack, o, false)
+	q.confidential(stack).Object(o)
 	return true
 }
 
@@ -91,7 +92,7 @@ func showEvent(q *request, o Object) bool {
 			hideExecCommand(o)
 		}
 		if text(o, "Action") == "create" { // The container may have values of variables that are newer than this stream.
-			delete(q.hiders, stack)
+			delete(q.hidden, stack)
 		}
 		return service != "" && q.show(stack, o)
 	}
@@ -119,12 +120,12 @@ func showInfo(_ *request, o Object) bool {
 	return true
 }
 
-// redact hides the values of the environment, of drivers' options and of routes' passwords, at any depth: in a spec, a previous spec, a task, a container.
-func redact(v any) {
+// hideFields hides the values of the environment, of drivers' options and of routes' passwords, at any depth: in a spec, a previous spec, a task, a container.
+func hideFields(v any) {
 	switch v := v.(type) {
 	case []any:
 		for _, item := range v {
-			redact(item)
+			hideFields(item)
 		}
 	case Object:
 		env, _ := v["Env"].([]any)
@@ -144,7 +145,7 @@ func redact(v any) {
 			}
 		}
 		for _, item := range v {
-			redact(item)
+			hideFields(item)
 		}
 	}
 }

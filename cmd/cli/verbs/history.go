@@ -108,15 +108,26 @@ func showDiff(d daemon.Client, cmd *cobra.Command, args []string, diff, format s
 		}
 		return printChanges(cmd.OutOrStdout(), format, one[0].Changes)
 	}
-	var pair []revision
+	var pair []struct {
+		revision
+		FromOther []revisionChange
+	}
 	if err := d.Get(cmd, fmt.Sprintf("%s%d,%d", path, numbers[0], numbers[1]), &pair); err != nil {
 		return err
 	}
 	specs := map[uint64]json.RawMessage{}
 	for _, r := range pair {
+		if r.Number == numbers[1] && r.FromOther != nil {
+			return printChanges(cmd.OutOrStdout(), format, r.FromOther)
+		}
 		specs[r.Number] = r.Spec
 	}
-	found, err := jsondiff.Compare(specs[numbers[0]], specs[numbers[1]], show)
+	// An older manager does not compare the two. Without the stack's variables, credentials can only be guessed.
+	var hidden *redact.Values
+	if !show {
+		hidden = &redact.Values{}
+	}
+	found, err := jsondiff.Compare(specs[numbers[0]], specs[numbers[1]], hidden)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,8 @@ type Revision struct {
 	Adjusts   bool              `json:",omitempty"` // of the current revision: it differs from the previous spec in replicas or secrets, and not in its version
 	Changes   []jsondiff.Change `json:",omitempty"` // against the revision before, as far as that is kept
 	Spec      json.RawMessage   `json:",omitempty"` // where it was asked for
+	// FromOther has the changes against the other revision, if exactly two were asked for. Older managers leave it out.
+	FromOther []jsondiff.Change `json:",omitempty"`
 }
 
 // RollbackRequest asks for a revision of a service to be the current one again.

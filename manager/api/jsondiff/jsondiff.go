@@ -33,16 +33,17 @@ const (
 	Readable
 )
 
-// Compare lists the fields in which two revisions of a service's history differ.
-func Compare(before, after []byte, showCredentials bool) ([]Change, error) {
+// Compare lists the fields in which two revisions of a service's history differ. With nil for hidden, it shows credentials.
+func Compare(before, after []byte, hidden *redact.Values) ([]Change, error) {
 	d, err := Flatten(before, after, Literal)
 	if err != nil {
 		return nil, err
 	}
 	changes := Changes(d)
-	if !showCredentials {
+	if hidden != nil {
+		hide := hidden.InDiff(d)
 		for i, c := range changes {
-			changes[i].Old, changes[i].New = d.Hide(c.Path, c.Old, c.New)
+			changes[i].Old, changes[i].New = hide(c.Path, c.Old, c.New)
 		}
 	}
 	return changes, nil

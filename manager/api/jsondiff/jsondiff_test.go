@@ -17,7 +17,7 @@ func TestStyles(t *testing.T) {
 			t.Errorf("style %d: %q, %v; want %q", style, got, err, want)
 		}
 	}
-	if _, err := Compare([]byte(before), []byte("{"), false); err == nil {
+	if _, err := Compare([]byte(before), []byte("{"), nil); err == nil {
 		t.Error("half a spec was compared")
 	}
 }

@@ -1,6 +1,7 @@
-// Package redact hides what looks like a credential in plans, histories and errors, which end up in the logs of CI jobs and in chats.
+// Package redact hides credentials from readers, and in plans, histories and errors, which end up in the logs of CI jobs and in chats.
 //
-// It guesses by names and forms, and rather hides too much. It is no access control: who may see a plan may also ask for its values.
+// Values knows the values of a stack's variables, and finds them wherever they went. A password that a file spells out was never a
+// variable, so Text and Field guess by names and forms. Who may see a plan may also ask for its values.
 package redact
 
 import (
@@ -22,18 +23,22 @@ const (
 		`|[\w.-]*(?:pass|pwd|keys?|salt|auth|signature|[_.-]pw)[\d_]*|pw|sig)`
 	// word is a value in a line of text. It takes in commas and the like, which a password may have.
 	word = `("[^"]*"|'[^']*'|[^\s="'][^\s"]*)`
-	// minKnown is the length from which a known password is looked for in a text. Shorter ones are often words, such as "postgres".
-	minKnown = 10
+	// lookup is code that reads a setting, as a traceback quotes it: os.environ["KEY"], int(getenv('KEY')) or process.env.KEY.
+	// A call of any other function may have the password itself as its argument.
+	lookup = `^(?:\w+\()*(?:[$\w.:]+\[["'][\w.-]+["']\]|[\w.:]*(?i:env|get|fetch|var)\(["'][\w.-]+["'][),]|process\.env\.\w+)(?:\.\w+\(\))*[);,]*(?:\s|$)`
 )
 
 // patterns are compiled at their first use, so that no command starts slower for them.
 var patterns = sync.OnceValue(func() (p struct {
 	secret, harmless, userKey *regexp.Regexp
+	lookup, quoted            *regexp.Regexp
 	named, bare               []*regexp.Regexp
 }) {
 	p.secret = regexp.MustCompile(`(?i)\b` + secretName + `$`)
 	p.harmless = regexp.MustCompile(`(?i)[_.-](?:file|path|dir|name|stdin|ttl|timeout|length)$`)
 	p.userKey = regexp.MustCompile(`(?:^|\.)(?:Env|Labels|Options|DriverOpts)(?:\.(.+)|\["(.+)"\])$`)
+	p.lookup = regexp.MustCompile(lookup)
+	p.quoted = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"`)
 	p.named = []*regexp.Regexp{ // a name, and its value
 		regexp.MustCompile(`(?i)\b(` + secretName + `)(?:['"\]]* *= *|": *)` + word),
 		regexp.MustCompile(`(?i)(?:^|\s)--?(` + secretName + `) +("[^"]*"|'[^']*'|[^\s"'-][^\s"]*)`),
@@ -61,36 +66,25 @@ func isCredential(name, value string) bool {
 	return patterns().secret.MatchString(name) && !patterns().harmless.MatchString(name)
 }
 
-// Text hides the credentials in a text, such as the password of a URL or what follows "token=". env is the environment of the program that
-// wrote the text: its credentials are hidden wherever they stand.
-func Text(text string, env ...string) string {
+// Text hides what looks like a credential in a text, such as the password of a URL or what follows "token=".
+func Text(text string) string { return replace(text, guess(text), Hidden) }
+
+func guess(text string) (found []span) {
 	if text == "" {
-		return ""
-	}
-	for _, variable := range env {
-		name, value, _ := strings.Cut(variable, "=")
-		if len(value) >= minKnown && strings.Contains(text, value) && isCredential(name, value) {
-			text = strings.ReplaceAll(text, value, Hidden)
-		}
+		return nil
 	}
 	for _, re := range patterns().bare {
-		text = hideLastGroup(re, text, func([]int) bool { return true })
-	}
-	for _, re := range patterns().named {
-		text = hideLastGroup(re, text, func(m []int) bool { return isCredential(text[m[2]:m[3]], text[m[4]:m[5]]) })
-	}
-	return text
-}
-
-// hideLastGroup replaces the last group of each match that is to be hidden.
-func hideLastGroup(re *regexp.Regexp, text string, hide func(match []int) bool) string {
-	var b strings.Builder
-	done := 0
-	for _, m := range re.FindAllStringSubmatchIndex(text, -1) {
-		if hide(m) {
-			b.WriteString(text[done:m[len(m)-2]] + Hidden)
-			done = m[len(m)-1]
+		for _, m := range re.FindAllStringSubmatchIndex(text, -1) {
+			found = append(found, span{m[2], m[3]})
 		}
 	}
-	return b.String() + text[done:]
+	for _, re := range patterns().named {
+		for _, m := range re.FindAllStringSubmatchIndex(text, -1) {
+			name, value := text[m[2]:m[3]], span{m[4], m[5]}
+			if isCredential(name, text[value.start:value.end]) && !patterns().lookup.MatchString(text[value.start:]) {
+				found = append(found, value)
+			}
+		}
+	}
+	return found
 }

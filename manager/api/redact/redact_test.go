@@ -28,10 +28,14 @@ func TestText(t *testing.T) {
 		"redis-server --requirepass «hunter2» --port 1", "app --password-stdin x --token-file /x --auth --port 1", "curl -H Authorization: Bearer «abc» url",
 		"-----BEGIN EC PRIVATE KEY-----«\nabc\n»", "https://hooks.slack.com/services/«T0/B0/abc»", "use «ghp_0123456789abcdefghijklmn» here",
 		"secret not found: shop_key", "invalid token: expired", "node.labels.key==a", "fetch secret shop_db: denied",
+		`PAYMENT_KEY = os.environ["PAYMENT_KEY"]`, `token = ENV.fetch('TOKEN')`, `key = int(os.getenv("KEY", 0))`, "const apiKey = process.env.API_KEY;",
+		"password=«abc[def»", "password = «Secret('hunter2')»", "key = «os.getenv('KEY','hunter2')»", "password=«a['b']c»",
 		`login with "«correct horse»" refused by postgres`,
 	} {
 		plain, want := split(marked)
-		got := Text(plain, "DB_PASSWORD=correct horse", "PGPASSWORD=postgres", "HINT=refused by postgres")
+		var values Values
+		values.AddEnvironment([]string{"DB_PASSWORD=correct horse", "PGPASSWORD=postgres", "HINT=refused by postgres"})
+		got := values.Text(plain)
 		if got != want || Text(got) != got {
 			t.Errorf("%q became %q and then %q, want %q", plain, got, Text(got), want)
 		}
@@ -64,7 +68,7 @@ func TestAChangeStillShows(t *testing.T) {
 		{"Args[1]", "a", "6379", "(hidden)", "6379"},
 		{"Args[3]", "", "a", "", "(hidden)"},
 	} {
-		before, after := d.Hide(c[0], c[1], c[2])
+		before, after := new(Values).InDiff(d)(c[0], c[1], c[2])
 		if before != c[3] || after != c[4] {
 			t.Errorf("%q: got %q and %q", c, before, after)
 		}

@@ -4,15 +4,14 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/health"
-	"skein/manager/api/redact"
 	"skein/manager/diagnose"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/manager/store/decision"
 )
 
@@ -25,8 +24,6 @@ const (
 	// A line is kept for logLife. A log without one is read again before an alert can fire.
 	logLife      = time.Minute
 	emptyLogLife = 10 * time.Second
-	// minSecret is the length from which a secret is looked for in a line. Shorter ones would match everywhere.
-	minSecret = 4
 )
 
 // logged are the conditions that a program's log may explain.
@@ -131,21 +128,13 @@ func (j *Judge) readLogLine(ctx context.Context, v *verdict) string {
 
 // hideCredentials is for a line that leaves the cluster in an alert. It knows the secrets and variables of each revision that has tasks.
 func hideCredentials(tx store.ReadTx, svc *store.Service, line string) string {
-	var env, secrets []string
+	values := appvars.ConfidentialOf(tx, svc)
 	for _, spec := range svc.Revs {
-		env = append(env, containerOf(spec).Env...)
 		for _, ref := range containerOf(spec).Secrets {
-			for content := range strings.Lines(string(secretContent(tx, ref.SecretID))) {
-				secrets = append(secrets, strings.TrimSpace(content))
-			}
+			values.AddSecret(secretContent(tx, ref.SecretID))
 		}
 	}
-	for _, secret := range secrets {
-		if len(secret) >= minSecret {
-			line = strings.ReplaceAll(line, secret, redact.Hidden)
-		}
-	}
-	return redact.Text(line, append(env, secrets...)...) // A secret may be a file of variables.
+	return values.Text(line)
 }
 
 func secretContent(tx store.ReadTx, id string) []byte {

@@ -18,6 +18,7 @@ import (
 	"skein/manager/feature/webhook"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
 )
 
@@ -47,13 +48,12 @@ func (s *server) applyProject(ctx context.Context, r feature.Request, p project.
 func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) (project.Plan, error) {
 	p, err := s.plan(ctx, req)
 	if err != nil {
-		return project.Plan{}, err
+		return project.Plan{}, s.hideInRefusal(req, err)
 	}
 	if err := s.warnOfDeletedBackups(ctx, p); err != nil {
 		return project.Plan{}, err
 	}
-	hideCredentials(r, p.plan.Changes, p.before, p.target)
-	p.view(func(tx store.ReadTx) { hideVariables(tx, r, req.stack, p.plan.Changes) })
+	p.view(func(tx store.ReadTx) { hideInChanges(r, req.confidential(tx), p.plan.Changes, p.before, p.target) })
 	return p.plan, nil
 }
 
@@ -164,7 +164,7 @@ func withKey(tx store.ReadTx, name, key string) *record {
 func (s *server) start(ctx context.Context, req *request) (rec *record, _ error) {
 	p, err := s.plan(ctx, req)
 	if err != nil {
-		return nil, err
+		return nil, s.hideInRefusal(req, err)
 	}
 	if req.Plan != "" && req.Plan != p.plan.Digest {
 		return nil, errChanged(req.stack)
@@ -181,6 +181,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 		tx.Add(p.prepare...)
 		tx.Add(revisions.Put(rec.ID, p.target))
 		rec.save(tx)
+		appvars.Remember(tx, p.stack, p.confidential(tx))
 		return p.storeSource(tx, rec)
 	})
 	return rec, err

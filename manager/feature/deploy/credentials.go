@@ -1,7 +1,7 @@
 package deploy
 
 import (
-	"strings"
+	"context"
 
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
@@ -10,39 +10,48 @@ import (
 	"skein/manager/store/appvars"
 )
 
-// hideVariables hides the fields that have a value which was set for the stack, whatever it looks like: plans end up in the logs of CI.
-func hideVariables(tx store.ReadTx, r feature.Request, stack string, changes []project.Change) {
-	if r.Query.Has(redact.Query) {
-		return
+// confidential returns the values to hide in the answer to a request: those of its stack, and those that it brings.
+func (r *request) confidential(tx store.ReadTx) *redact.Values {
+	values := appvars.Confidential(tx, r.stack)
+	if r.Source != nil {
+		values.AddVariables(r.Source.Values)
 	}
-	values := appvars.InForce(tx, stack).Values()
-	hasValue := func(f project.Field) bool {
-		for name, value := range values {
-			contained := len(value) >= minExposed && strings.Contains(f.Old+"\n"+f.New, value)
-			if contained || strings.HasSuffix(f.Path, ".Env."+name) {
-				return true
-			}
-		}
-		return false
+	if r.change != nil {
+		values.AddSet(r.change.Set)
 	}
-	for _, c := range changes {
-		for i, f := range c.Fields {
-			if !strings.Contains(f.Path, "ContainerSpec.") || strings.HasSuffix(f.Path, ".Image") || !hasValue(f) {
-				continue
-			}
-			if f.Old != "" {
-				c.Fields[i].Old = redact.Hidden
-			}
-			if f.New != "" {
-				c.Fields[i].New = redact.Hidden
-			}
-		}
+	appvars.AddPublic(tx, r.stack, values)
+	for _, s := range r.Services {
+		values.AddPublic(&s.Spec)
+	}
+	return values
+}
+
+func (s *server) hideInRefusal(req *request, refusal error) error {
+	var values *redact.Values
+	if err := s.Store.View(func(tx store.ReadTx) { values = req.confidential(tx) }); err != nil {
+		return err
+	}
+	return values.Error(refusal)
+}
+
+// hideInNotices makes no exception for a client that asks for credentials: notices are stored with the deploy, where readers see them.
+func (p *planner) hideInNotices(tx store.ReadTx) {
+	values := p.confidential(tx)
+	for i, n := range p.plan.Notices {
+		p.plan.Notices[i].Text = values.Message(n.Text)
 	}
 }
 
-// hideCredentials rewrites the changes between two revisions for a client that has not asked for credentials. The digest of a plan must
+// rememberValues is for a change that is stored without a deploy.
+func (c *variableChange) rememberValues(tx store.WriteTx) {
+	values := appvars.Confidential(tx, c.stack)
+	values.AddSet(c.Set)
+	appvars.Remember(tx, c.stack, values)
+}
+
+// hideInChanges rewrites the changes between two revisions for a client that has not asked for credentials. The digest of a plan must
 // be taken before: it is the same for all clients.
-func hideCredentials(r feature.Request, changes []project.Change, from, to revision) {
+func hideInChanges(r feature.Request, values *redact.Values, changes []project.Change, from, to revision) {
 	if r.Query.Has(redact.Query) {
 		return
 	}
@@ -51,9 +60,16 @@ func hideCredentials(r feature.Request, changes []project.Change, from, to revis
 		if len(c.Fields) == 0 {
 			continue
 		}
-		d := flat(encode(before[c.Kind][c.Name]), encode(after[c.Kind][c.Name]))
+		hide := values.InDiff(flat(encode(before[c.Kind][c.Name]), encode(after[c.Kind][c.Name])))
 		for i, f := range c.Fields {
-			c.Fields[i].Old, c.Fields[i].New = d.Hide(f.Path, f.Old, f.New)
+			c.Fields[i].Old, c.Fields[i].New = hide(f.Path, f.Old, f.New)
 		}
 	}
+}
+
+// exposedValues answers agent/api/access.
+func (s *server) exposedValues(_ context.Context, r feature.Request) (any, error) {
+	var values []string
+	err := s.Store.View(func(tx store.ReadTx) { values = appvars.Confidential(tx, r.Ref).Confidential })
+	return values, err
 }

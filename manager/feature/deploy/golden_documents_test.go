@@ -3,11 +3,12 @@ package deploy
 import (
 	"testing"
 
+	"skein/manager/store/appvars"
 	"skein/manager/store/storetest"
 )
 
 func TestGoldenDocuments(t *testing.T) {
-	storetest.CheckGolden(t, exposed)
+	storetest.CheckGolden(t, appvars.Remembered)
 	storetest.CheckGolden(t, pageFiles)
 	storetest.CheckGolden(t, stacks)
 	storetest.CheckGolden(t, fallbacks)

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -96,7 +97,7 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 	for _, n := range d.Value.Revisions {
 		forget(tx, project.ID(d.Name, n))
 	}
-	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name), exposed.Delete(d.Name))
+	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name), appvars.Remembered.Delete(d.Name))
 	tx.Add(control.RoutesInTransit.Delete(d.Name))
 	versions.ForgetStack(tx, d.Name)
 }
@@ -104,7 +105,7 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 // Forget deletes the history and the variables of a stack. A deploy in progress ends where it is.
 func Forget(tx store.WriteTx, name string) {
 	if tx.Document(appvars.Stacks.ID(name)) != nil {
-		tx.Add(appvars.Stacks.Delete(name))
+		tx.Add(appvars.Stacks.Delete(name), appvars.Remembered.Delete(name))
 	}
 	if last := loadLatest(tx, name); last != nil {
 		last.dropPlan(tx)
@@ -159,7 +160,10 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 		return nil, err
 	}
 	var a, b revision
+	var hidden *redact.Values
 	err := s.Store.View(func(tx store.ReadTx) {
+		hidden = appvars.Confidential(tx, r.Ref)
+		appvars.AddPublic(tx, r.Ref, hidden)
 		st := stacks.Get(tx, r.Ref).Value
 		for _, update := range slices.Backward(unstoredUpdates(tx, r.Ref)) {
 			st.Revisions = append(st.Revisions, update.Revision)
@@ -176,9 +180,8 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 		return nil, err
 	}
 	changes := compare(a, b)
-	hideCredentials(r, changes, a, b)
-	err = s.Store.View(func(tx store.ReadTx) { hideVariables(tx, r, r.Ref, changes) })
-	return changes, cmp.Or(err, errFrom, errTo)
+	hideInChanges(r, hidden, changes, a, b)
+	return changes, cmp.Or(errFrom, errTo)
 }
 
 func (s *server) rollBack(ctx context.Context, r feature.Request, body project.Rollback) (_ any, err error) {

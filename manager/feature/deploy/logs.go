@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 )
 
 const (
@@ -19,10 +20,10 @@ const (
 	logsTimeout = 5 * time.Second // a rollback waits for it
 )
 
-// logSource is the node that has the logs of a task, and the environment to hide in them.
+// logSource is the node that has the logs of a task, and the values to hide in them.
 type logSource struct {
 	node, addr string // "": there are none
-	env        []string
+	hidden     *redact.Values
 }
 
 // logSourceOf needs the view in which the cause was found: in a later one its task may be gone.
@@ -34,7 +35,7 @@ func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
 	if t == nil || t.State == api.TaskRejected {
 		return logSource{}
 	}
-	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), store.EnvOf(tx, t)}
+	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialOf(tx, tx.Service(t.ServiceID))}
 }
 
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.
@@ -47,7 +48,8 @@ func (s *server) readLogs(ctx context.Context, c *project.Cause, from logSource)
 		c.LogsError = fmt.Sprintf("node %s: %.500s", c.Node, api.FromGRPC(err).Error())
 	}
 	for i, line := range c.Logs {
-		c.Logs[i] = redact.Text(line, from.env...)
+		// It is cut only afterwards, since half a credential would not be recognized.
+		c.Logs[i] = fmt.Sprintf("%.*s", maxLogLine, from.hidden.Text(line))
 	}
 }
 
@@ -63,7 +65,7 @@ func (s *server) tail(ctx context.Context, from logSource, task string) (lines [
 	for err == nil && len(lines) < logLines {
 		var chunk *api.LogChunk
 		if chunk, err = stream.Recv(); err == nil {
-			lines = append(lines, fmt.Sprintf("%.*s", maxLogLine, chunk.Line))
+			lines = append(lines, string(chunk.Line))
 		}
 	}
 	return lines, err

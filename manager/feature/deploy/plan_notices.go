@@ -51,6 +51,7 @@ func (p *planner) rankNotices() {
 	for _, s := range p.shared {
 		p.notice(s.Severity, "%s: %s", strings.Join(s.subjects, ", "), s.Text)
 	}
+	p.view(p.hideInNotices)
 	p.plan.Notices = p.plan.RankedNotices()
 	p.plan.Warnings = nil
 	for _, n := range p.plan.Notices {

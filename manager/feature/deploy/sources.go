@@ -14,8 +14,7 @@ import (
 
 // This file says which Compose files and which variables belong to a revision.
 
-// sources are named by the ids of the deploys that sent files, or rolled back to some. They never change.
-const sources store.Collection[project.Source] = "deploy-sources"
+const sources = appvars.Sources
 
 // findSource returns the id of the deploy that has the files of a revision, and whether a deploy without files lies between the two.
 func findSource(tx store.ReadTx, stack string, revision uint64) (id string, outdated bool) {
@@ -166,18 +165,15 @@ func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
 		stored.Undo, stored.UndoOf = stored.Own, rec.ID
 		stored.Own = p.change.applyTo(stored.Own, rec.Revision)
 		tx.Add(appvars.Stacks.Put(p.stack, stored))
-		noteExposed(tx, p.stack, withChanges(sourceAt(tx, p.stack, afterAllRevisions), stored.Own), stored.Own)
 	case p.earlier != nil:
 		if source := sourceAt(tx, p.stack, p.returnsTo.Revision); source.Deploy != "" {
 			tx.Add(sources.Put(rec.ID, source))
-			noteExposed(tx, p.stack, withChanges(source, doc.Value.Own), doc.Value.Own)
 		}
 	case p.Source != nil:
 		source := *p.Source
 		source.Deploy, source.Author, source.Time = rec.ID, rec.Author, rec.Started
 		source.Outdated = false
 		tx.Add(sources.Put(rec.ID, source))
-		noteExposed(tx, p.stack, source, appvars.InForce(tx, p.stack))
 	}
 	return nil
 }

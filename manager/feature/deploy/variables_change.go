@@ -164,7 +164,7 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
 		if rollout, err := c.rollout(tx, *set); rollout != nil || err != nil {
 			return rollout, err
 		}
-		noteExposed(tx, c.stack, withChanges(sourceAt(tx, c.stack, afterAllRevisions), *set), *set)
+		c.rememberValues(tx)
 	}
 	now := time.Now().UTC()
 	stored.Log = append(stored.Log[max(0, len(stored.Log)+1-keptRevisions):], appvars.Entry{Key: c.Key, Deploy: project.Deploy{

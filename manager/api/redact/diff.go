@@ -1,0 +1,107 @@
+package redact
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Diff has two versions of a spec, each as its values by path.
+type Diff struct{ Before, After map[string]string }
+
+// InDiff returns a function that hides the values, and whatever else looks like a credential, in a changed field. Its results still differ.
+func (v *Values) InDiff(d Diff) func(path, before, after string) (string, string) {
+	older, newer := v.newVersion(d.Before), v.newVersion(d.After)
+	return func(path, before, after string) (string, string) {
+		inBefore, inAfter := older.find(path, before), newer.find(path, after)
+		// What a variable replaces, or is replaced by, is probably a password that the file spelled out.
+		// A history lists an environment by position, so there the two sides may be different variables.
+		isSameField := nameInEnv(path, before) == nameInEnv(path, after)
+		if isSameField && len(inBefore) == 0 && len(inAfter) > 0 {
+			inBefore = wholeValue(path, before)
+		} else if isSameField && len(inAfter) == 0 && len(inBefore) > 0 {
+			inAfter = wholeValue(path, after)
+		}
+		hiddenBefore := replace(before, append(inBefore, older.guess(path, before)...), Hidden)
+		hiddenAfter := replace(after, append(inAfter, newer.guess(path, after)...), Hidden)
+		if hiddenBefore == hiddenAfter && before != after {
+			hiddenAfter = strings.ReplaceAll(hiddenAfter, Hidden, "(hidden, changed)")
+		}
+		return hiddenBefore, hiddenAfter
+	}
+}
+
+// version is one side of a Diff.
+type version struct {
+	values  *Values
+	fields  map[string]string
+	inWords map[string][]span // where values stand in the items of lists, by path
+}
+
+func (v *Values) newVersion(fields map[string]string) version {
+	side := version{v, fields, map[string][]span{}}
+	for path := range fields {
+		list, isFirst := strings.CutSuffix(path, "[0]")
+		if !isFirst {
+			continue
+		}
+		var words []string
+		for {
+			word, ok := fields[itemPath(list, len(words))]
+			if !ok {
+				break
+			}
+			words = append(words, word)
+		}
+		for i, found := range v.findInWords(words, placeOf(list)) {
+			side.inWords[itemPath(list, i)] = found
+		}
+	}
+	return side
+}
+
+func itemPath(list string, i int) string { return fmt.Sprintf("%s[%d]", list, i) }
+
+func (s version) find(path, value string) []span {
+	if s.values.Set[nameInEnv(path, value)] {
+		return wholeValue(path, value)
+	}
+	if found, isWord := s.inWords[path]; isWord && s.fields[path] == value {
+		return found
+	}
+	return s.values.find(value, placeOf(path))
+}
+
+// guess is guessInField, and also finds an argument that follows a flag such as --password.
+func (s version) guess(path, value string) []span {
+	list, index, _ := strings.Cut(path, "[")
+	if i, err := strconv.Atoi(strings.TrimSuffix(index, "]")); err == nil {
+		flag := s.fields[itemPath(list, i-1)]
+		followsFlag := strings.HasPrefix(flag, "-") && !strings.Contains(flag, "=") && !strings.HasPrefix(value, "--")
+		if followsFlag && isCredential(flag, value) {
+			return []span{{0, len(value)}}
+		}
+	}
+	return guessInField(path, value)
+}
+
+// nameInEnv returns the name of an entry of the environment, and "" for other fields. Plans have Env.NAME, and histories Env[3] with NAME=VALUE.
+func nameInEnv(path, value string) string {
+	_, name, _ := strings.Cut(path, ".Env.")
+	if strings.Contains(path, ".Env[") {
+		name, _, _ = strings.Cut(value, "=")
+	}
+	return name
+}
+
+// wholeValue returns all of a field but the name of its variable.
+func wholeValue(path, value string) []span {
+	start := 0
+	if strings.Contains(path, ".Env[") {
+		start = len(nameInEnv(path, value) + "=")
+	}
+	if start >= len(value) {
+		return nil
+	}
+	return []span{{start, len(value)}}
+}

@@ -1,0 +1,206 @@
+package redact
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/runtime/errkind"
+)
+
+const (
+	// minValue leaves out values of variables such as "true" and "8000", which are no secrets and occur in much else.
+	minValue = 6
+	// minLiteral is the same for a password that is only known from a task's environment. Shorter ones are often words, such as "postgres".
+	minLiteral = 10
+	// minSecret is the same for a line of a secret.
+	minSecret = 4
+	// minCut is the least length at which a refusal cuts a text that it quotes.
+	minCut = 60
+)
+
+// Values hides the confidential values of one stack. The zero value knows none, and only guesses.
+// Add all that is known before the first text is hidden. It is not for concurrent use.
+type Values struct {
+	// Confidential has the present and earlier values of the variables that were set or look like credentials, the oldest first.
+	Confidential []string
+	// Set has the names of the variables that were set. Under its own name such a value is hidden however short it is.
+	Set map[string]bool
+	// Public has the stack's names, images, hosts and paths. A message keeps them whole, although a tag or a domain was set.
+	Public []string
+
+	ofTasks []string // the passwords and secrets of tasks, which no public name excuses
+	finders *finders
+}
+
+type finders struct{ confidential, public, ofTasks finder }
+
+// AddSet adds variables that were set by "skein env set".
+func (v *Values) AddSet(variables map[string]string) {
+	if v.Set == nil {
+		v.Set = map[string]bool{}
+	}
+	for name := range variables {
+		v.Set[name] = true
+	}
+	v.AddVariables(variables)
+}
+
+// AddVariables adds those variables of a shell or a folder that look like credentials, or have the name of one that was set.
+func (v *Values) AddVariables(variables map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		value := variables[name]
+		if len(value) >= minValue && (v.Set[name] || Field("Env."+name, value) != value) {
+			v.Confidential = append(v.Confidential, value)
+		}
+	}
+}
+
+// AddEnvironment adds the credentials of a task, for the texts that it writes.
+func (v *Values) AddEnvironment(env []string) {
+	for _, variable := range env {
+		name, value, _ := strings.Cut(variable, "=")
+		if len(value) >= minLiteral && isCredential(name, value) {
+			v.ofTasks = append(v.ofTasks, value)
+		}
+	}
+}
+
+// AddSecret adds the content of a task's secret, which may be a file of variables.
+func (v *Values) AddSecret(content []byte) {
+	for line := range strings.Lines(string(content)) {
+		line = strings.TrimSpace(line)
+		if len(line) >= minSecret {
+			v.ofTasks = append(v.ofTasks, line)
+			v.AddEnvironment([]string{line})
+		}
+	}
+}
+
+// AddPublic adds the names, the image, the hosts and the paths of a service.
+func (v *Values) AddPublic(spec *swarm.ServiceSpec) {
+	stack := spec.Labels[api.StackLabel]
+	v.Public = append(v.Public, stack, spec.Name, strings.TrimPrefix(spec.Name, stack+"_"))
+	for key, value := range spec.Labels {
+		if isAddressLabel(key) {
+			v.Public = append(v.Public, strings.Fields(strings.ReplaceAll(value, ",", " "))...)
+		}
+	}
+	for _, network := range spec.TaskTemplate.Networks {
+		v.Public = append(v.Public, network.Target)
+	}
+	container := spec.TaskTemplate.ContainerSpec
+	if container == nil {
+		return
+	}
+	tagged, _, _ := strings.Cut(container.Image, "@")
+	v.Public = append(v.Public, container.Image, tagged, container.Hostname, container.Dir)
+	for _, mount := range container.Mounts {
+		v.Public = append(v.Public, mount.Source, mount.Target)
+	}
+	for _, secret := range container.Secrets {
+		if secret != nil {
+			v.Public = append(v.Public, secret.SecretName)
+		}
+	}
+	for _, config := range container.Configs {
+		if config != nil {
+			v.Public = append(v.Public, config.ConfigName)
+		}
+	}
+}
+
+func isAddressLabel(key string) bool {
+	if !route.IsLabel(key) {
+		return false
+	}
+	_, option := route.SplitLabel(key)
+	return key == route.Label || option == "host" || option == "path"
+}
+
+// Text hides the values, and whatever else looks like a credential, in what a program has written.
+func (v *Values) Text(text string) string {
+	return replace(text, append(v.find(text, message), guess(text)...), Hidden)
+}
+
+// Message hides the values in a notice or a refusal of Skein's own. It does not guess, since advice such as "--restore-secret NAME" must
+// stay readable.
+func (v *Values) Message(text string) string {
+	found := v.find(text, message)
+	// A long quotation may have been cut in the middle of a value.
+	for _, quoted := range patterns().quoted.FindAllStringIndex(text, -1) {
+		start, end := quoted[0]+1, quoted[1]-1
+		begun := v.compiled().confidential.begunAtEnd(text[start:end])
+		if end-start >= minCut && begun >= minValue {
+			for _, s := range v.outsidePublic(text[start:end], []span{{end - start - begun, end - start}}, message) {
+				found = append(found, span{start + s.start, start + s.end})
+			}
+		}
+	}
+	return replace(text, found, Hidden)
+}
+
+// Error is Message for an error, whose kind and reason stay.
+func (v *Values) Error(err error) error {
+	if err == nil {
+		return nil
+	}
+	if hidden := v.Message(err.Error()); hidden != err.Error() {
+		return errkind.Reword(err, "%s", hidden)
+	}
+	return err
+}
+
+// place is the kind of text in which values are looked for.
+type place int
+
+const (
+	visible  place = iota // a name, id, number, state, image, host or path: nothing is hidden
+	message               // a sentence or a log line: public names stay
+	ownLabel              // a label of Skein's, which may list objects: public names stay if they are longer than the value
+	freeText              // a command, an environment, an option or a user's label: every value is hidden
+)
+
+// find returns where values stand in a text. All hiding by value goes through it.
+func (v *Values) find(text string, in place) []span {
+	if in == visible {
+		return nil
+	}
+	found := v.compiled().confidential.find(text)
+	if in != freeText && len(found) > 0 {
+		found = v.outsidePublic(text, found, in)
+	}
+	return append(found, v.compiled().ofTasks.find(text)...)
+}
+
+// outsidePublic drops the spans that lie within a public name. They must be in the order of their ends.
+func (v *Values) outsidePublic(text string, found []span, in place) (outside []span) {
+	public := merged(v.compiled().public.find(text))
+	for _, s := range found {
+		for len(public) > 0 && public[0].end < s.end {
+			public = public[1:]
+		}
+		within := len(public) > 0 && public[0].start <= s.start
+		if !within || in == ownLabel && public[0] == s {
+			outside = append(outside, s)
+		}
+	}
+	return outside
+}
+
+func (v *Values) compiled() *finders {
+	if v.finders == nil {
+		var forms []string
+		for _, value := range distinct(v.Confidential) {
+			forms = append(forms, spellings(value)...)
+		}
+		// Names too short to hold a value are left out, or several in a row could cover one.
+		public := slices.DeleteFunc(distinct(v.Public), func(name string) bool { return len(name) < minValue })
+		v.finders = &finders{confidential: newFinder(forms), public: newFinder(public), ofTasks: newFinder(v.ofTasks)}
+	}
+	return v.finders
+}

@@ -1,0 +1,57 @@
+package deploy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"skein/manager/api/project"
+	"skein/manager/store"
+	"skein/manager/store/appvars"
+)
+
+// withPassword is a project whose shell has a password for a health check and a label.
+func withPassword(password string, more ...option) project.Project {
+	const spec = `"Labels":{"dump":"-p%s"},"TaskTemplate":{"ContainerSpec":{"Healthcheck":{"Test":["CMD","redis-cli","-a",%[1]q]}}}`
+	p := shop(app("web", "v1", append(more, with(spec, password))...))
+	p.Source = &project.Source{Values: map[string]string{"REDIS_PASSWORD": password}}
+	return p
+}
+
+func TestAPasswordThatTheShellRotatesIsHidden(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		hidden := func(answer any) {
+			c.Helper()
+			if text := string(encode(answer)); strings.Contains(text, "hunter") || !strings.Contains(text, "(hidden") {
+				c.Errorf("got %s", text)
+			}
+		}
+		c.deploy(withPassword("hunter1"), project.Succeeded)
+		hidden(c.plan(withPassword("hunter2")))
+		c.deploy(withPassword("hunter2"), project.Succeeded)
+		c.refuses("apply", withPassword("hunter3", with(`"Labels":{"skein.autoscale.max":"hunter3"}`)), `"(hidden)"`)
+
+		// Version 0.9.0 has not remembered all values.
+		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
+			tx.Add(appvars.Remembered.Delete("shop"))
+			return nil
+		}))
+		hidden(ask[any](c, "GET /skein/stacks/{id}/diff", "shop", nil))
+		if label := c.service("web").Spec.Labels["dump"]; label != "-phunter2" {
+			c.Errorf("the service has %q", label)
+		}
+	})
+}
+
+func TestEarlierValuesStayHiddenFromReaders(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		want := []string{"first value", "second value", "third value"}
+		for _, value := range want {
+			c.changeVariables(settingOf("A", value))
+		}
+		c.changeVariables(project.VariableChange{Unset: []string{"A"}})
+		if got := ask[[]string](c, project.RouteExposed, "shop", nil); !slices.Equal(got, want) {
+			c.Errorf("got %q", got)
+		}
+	})
+}
