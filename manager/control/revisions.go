@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/redact"
 	"skein/manager/auth/authz"
 	"skein/manager/orchestrator"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/versions"
@@ -161,7 +162,7 @@ func lastGoodNumber(tx store.ReadTx, svc *store.Service) *uint64 {
 }
 
 func sameSettings(a, b *swarm.ServiceSpec) bool {
-	return maps.Equal(orchestrator.SettingsOf(a), orchestrator.SettingsOf(b))
+	return maps.Equal(revise.SettingsOf(a), revise.SettingsOf(b))
 }
 
 // requestedLastGood returns the last good version if that is what a rollback asks for, and nil if it asks for a revision as it was.
@@ -182,9 +183,9 @@ func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest
 	return nil, nil
 }
 
-// rolledBack is the record with the earlier spec that a request asks for. Other services that take over policies of volumes are
+// rolledBack is the write of the earlier spec that a request asks for. Other services that take over policies of volumes are
 // written to tx.
-func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.UpdateRequest) (_ *api.ServiceRecord, warnings []string, _ error) {
+func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.UpdateRequest) (put *api.Change, warnings []string, _ error) {
 	lastGood, err := requestedLastGood(tx, old, request)
 	if err != nil {
 		return nil, nil, err
@@ -240,16 +241,17 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 		}
 	}
 	rec.ForceUpdate, rec.Note = spec.TaskTemplate.ForceUpdate, note
-	policyWrites, warnings := orchestrator.KeepProtection(tx, old, rec)
-	for _, write := range policyWrites {
-		tx.Add(write.Expect, write.Put)
+	rollback := orchestrator.Rollback{Intent: revise.Exact, Revision: cmp.Or(to, old.ServiceRecord.Previous)}
+	if request.Rollback == endpoint.RollbackLastGood {
+		rollback.Intent = revise.BackToGood
 	}
-	orchestrator.NoteRollback(tx, old, rec, cmp.Or(to, old.ServiceRecord.Previous))
+	put, others, warnings := rollback.Write(tx, old, rec)
+	tx.Add(others...)
 	if !old.Job() {
 		rec.UpdateStatus = &api.UpdateStatus{
 			ServiceId: old.Id, State: string(swarm.UpdateStateRollbackStarted), Started: s.cfg.Now().UnixNano(), Message: "manually requested rollback",
 			Reason: reason.Reason{Code: reason.Requested}.Encode(),
 		}
 	}
-	return rec, warnings, nil
+	return put, warnings, nil
 }

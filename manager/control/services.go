@@ -3,7 +3,6 @@ package control
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -14,10 +13,10 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/hostaddr"
-	"skein/manager/api/load"
 	"skein/manager/control/check"
 	"skein/manager/images"
 	"skein/manager/orchestrator"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/versions"
@@ -52,9 +51,6 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := resolveNetworks(tx, spec); err != nil {
 			return err
 		}
-		if err := versions.Resolve(tx, spec, nil); err != nil {
-			return err
-		}
 		if warnings, err = images.Admit(tx, spec, nil, r.CheckedImage); err != nil {
 			return err
 		}
@@ -66,12 +62,13 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		}
 		notices, _ := volumes.Open(tx, nil).CheckWriters(spec, nil) // only an update is refused
 		warnings = append(append(warnings, idle...), notices...)
-		complete, inherited := inheritGates(tx, spec)
-		warnings = append(warnings, inherited...)
-		rec.Name, rec.ForceUpdate = spec.Name, spec.TaskTemplate.ForceUpdate
-		if rec.SpecJson, err = json.Marshal(complete); err != nil {
+		// Docker's request to create a service does not say that it comes from a file.
+		fromFile := revise.RoutesInTransit.Get(tx, spec.Labels[api.StackLabel]).Value.Sending
+		put, kept, err := putSent(tx, nil, spec, rec, fromFile)
+		if err != nil {
 			return err
 		}
+		warnings = append(warnings, kept...)
 		if err := check.Preview(tx, rec); err != nil {
 			return err
 		}
@@ -84,7 +81,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		warnings = append(warnings, check.AddressWarnings(tx, spec)...)
 		rec.Author = author(ctx)
 		tx.Add(api.Expecting("service", rec.Id, 0))
-		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
+		tx.Add(put)
 		return nil
 	})
 	if err != nil {
@@ -168,7 +165,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		if err := checkVersion("service "+old.Name, r.Version, old.Meta.GetVersion()); err != nil {
 			return err
 		}
-		var rec *api.ServiceRecord
+		var put *api.Change
 		if r.Rollback == "" {
 			if warnings, err = images.Admit(tx, spec, old.Spec, r.CheckedImage); err != nil {
 				return err
@@ -185,19 +182,16 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			}
 			warnings = append(append(warnings, idle...), notices...)
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
-			complete := spec
-			if r.FromFile {
-				complete, notices = keepUnmentioned(tx, old, spec)
-				warnings = append(warnings, notices...)
-			}
-			rec, err = s.updated(tx, old, complete)
+			put, notices, err = updated(tx, old, spec, r.FromFile)
+			warnings = append(warnings, notices...)
 		} else {
-			rec, warnings, err = s.rolledBack(tx, old, r)
-			warnings = append(warnings, images.NotKept(tx, old, rec.GetSpecJson())...)
+			put, warnings, err = s.rolledBack(tx, old, r)
+			warnings = append(warnings, images.NotKept(tx, old, put.GetPutService().GetSpecJson())...)
 		}
 		if err != nil {
 			return err
 		}
+		rec := put.GetPutService()
 		if err := check.Preview(tx, rec); err != nil {
 			return err
 		}
@@ -219,7 +213,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		}
 		tx.Add(api.Expecting("service", old.Id, r.Version))
 		tx.Add(volumes.ForgetReplacedSettings(tx, old.Spec.Labels)...)
-		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
+		tx.Add(put)
 		return nil
 	})
 	if err != nil {
@@ -238,35 +232,44 @@ func mayKeep(tx store.ReadTx, auth []byte) error {
 		api.LevelHistory, tx.Cluster().GetFeatureLevel())
 }
 
-// updated is the record with the new spec.
-func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.ServiceSpec) (*api.ServiceRecord, error) {
+// updated is the write of a new spec.
+func updated(tx store.WriteTx, old *store.Service, spec *swarm.ServiceSpec, fromFile bool) (put *api.Change, warnings []string, err error) {
 	rec := proto.Clone(old.ServiceRecord).(*api.ServiceRecord)
 	if spec.Name == "" {
 		spec.Name = old.Name
 	}
 	if spec.Name != old.Name {
-		return nil, errkind.NotBuilt("renaming services is not supported: create service %s and remove %s", spec.Name, old.Name)
+		return nil, nil, errkind.NotBuilt("renaming services is not supported: create service %s and remove %s", spec.Name, old.Name)
 	}
 	if modeOf(spec) != modeOf(old.Spec) {
-		return nil, errkind.NotBuilt("service mode change is not allowed: service %s is %s; remove it and create it again", old.Name, modeOf(old.Spec))
+		return nil, nil, errkind.NotBuilt("service mode change is not allowed: service %s is %s; remove it and create it again", old.Name, modeOf(old.Spec))
 	}
-	load.KeepReplicas(spec, old.Spec)
 	if err := resolveNetworks(tx, spec); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if err := versions.Resolve(tx, spec, old.Spec); err != nil {
-		return nil, err
+	if put, warnings, err = putSent(tx, old, spec, rec, fromFile); err != nil {
+		return nil, nil, err
 	}
-	b, err := json.Marshal(spec)
-	if err != nil {
-		return nil, err
-	}
-	if !bytes.Equal(b, old.SpecJson) {
+	if !bytes.Equal(rec.SpecJson, old.SpecJson) {
 		rec.UpdateStatus = nil // it spoke of the spec before
 	}
-	rec.SpecJson, rec.ForceUpdate = b, spec.TaskTemplate.ForceUpdate
 	orchestrator.NoteUpdate(tx, old, rec)
-	return rec, nil
+	return put, warnings, nil
+}
+
+// putSent gives a record the spec that a client has sent, with what it keeps of old, which is nil for a new service.
+func putSent(tx store.WriteTx, old *store.Service, spec *swarm.ServiceSpec, rec *api.ServiceRecord, fromFile bool) (put *api.Change, warnings []string, _ error) {
+	want := revise.Wanted{Spec: spec, DockerDefaults: true}
+	change := revise.OfService(tx, revise.ByHand, old, want)
+	if fromFile {
+		change = revise.OfService(tx, revise.FromFile, old, want)
+		change.Stage = revise.Sending
+	}
+	result := revise.Revise(tx, change)
+	tx.Add(result.Notes...)
+	revised := result.Services[0]
+	rec.ForceUpdate = spec.TaskTemplate.ForceUpdate
+	return revised.Put(rec), result.Texts(), versions.CheckKept(tx, revised.Spec())
 }
 
 // RemoveService removes a service; its tasks end and go by themselves.

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/rollout"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/canarystate"
 	"skein/manager/volumes"
@@ -173,11 +174,11 @@ func (c *canaryPass) finish() {
 // abort rolls back to the spec before the canary, but not what was scaled since.
 func (c *canaryPass) abort() {
 	old := decodeSpec(c.state.OldSpec)
-	target := LastGood(c.view, c.svc)
+	target := lastGood(c.view, c.svc, false)
 	if target == nil || !SameVersion(target.Spec, old) {
 		// The canary began in the middle of another update. The tasks that serve beside it are the ones to keep.
-		scaled := Settings{replicasSetting: specReplicas(c.svc.Spec)}
-		settings := scaled.Undo(SettingsOf(old), Settings{replicasSetting: c.state.Replicas})
+		scaled := revise.Settings{revise.ReplicasSetting: specReplicas(c.svc.Spec)}
+		settings := scaled.Undo(revise.SettingsOf(old), revise.Settings{revise.ReplicasSetting: c.state.Replicas})
 		target = &RollbackTarget{Spec: settings.ApplyTo(old)}
 	}
 	st := &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}

@@ -1,14 +1,14 @@
 package orchestrator
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/revise"
 	"skein/manager/store"
-	"skein/manager/store/versions"
+	"skein/manager/store/appvars"
 )
 
 // This file says what a rollback of a service returns to.
@@ -22,34 +22,65 @@ type RollbackTarget struct {
 
 // LastGood returns the last version that worked before the current one; nil if there is none.
 func LastGood(tx store.ReadTx, svc *store.Service) *RollbackTarget {
+	return lastGood(tx, svc, Proven(tx, svc))
+}
+
+// lastGood is LastGood for a caller that knows whether the current spec works. A change of variables that works is no version: it is
+// stepped over, and the secrets that it has rotated stay.
+func lastGood(tx store.ReadTx, svc *store.Service, works bool) *RollbackTarget {
 	if svc.Job() {
 		return nil
 	}
-	settings := SettingsOf(svc.Spec)
+	settings := revise.SettingsOf(svc.Spec)
+	leftVersion := false
 	for _, change := range slices.Backward(Changes(tx, svc)) {
-		settings = undoChange(tx, svc, settings, change)
-		if !change.FromGood {
+		if !works || !setsVariables(tx, svc, change) {
+			settings = undoChange(tx, svc, settings, change)
+			leftVersion = true
+		}
+		if !change.FromGood || !leftVersion {
 			continue
 		}
 		good := revisionOf(tx, svc, change.Revision-1)
 		if good == nil {
 			return nil
 		}
-		spec := decodeSpec(good.SpecJson)
-		return &RollbackTarget{Revision: good.Number, Spec: Restore(tx, spec, settings), RegistryAuth: good.RegistryAuth}
+		spec := revise.Earlier(tx, decodeSpec(good.SpecJson), settings)
+		return &RollbackTarget{Revision: good.Number, Spec: spec, RegistryAuth: good.RegistryAuth}
 	}
 	return nil
 }
 
-// Restore returns an earlier spec with the given settings. A secret or config that they do not name is one that the service has stopped
-// using. It comes back in its current version, since the one of that time may have leaked.
-func Restore(tx store.ReadTx, earlier *swarm.ServiceSpec, settings Settings) *swarm.ServiceSpec {
-	complete := Settings{}
-	for _, id := range store.DependencyIDs(earlier) {
-		complete[id] = versions.Current(tx, id)
+// setsVariables reports whether a change has only rolled out what "skein env" has set. If the stack's records do not decode, it has not.
+func setsVariables(tx store.ReadTx, svc *store.Service, change *api.SpecChange) (sets bool) {
+	_ = store.Try(func() {
+		sets = appvars.Wrote(tx, svc.Spec.Labels[api.StackLabel], revisionOf(tx, svc, change.Revision))
+	})
+	return sets || onlyVariablesDiffer(tx, svc, revisionOf(tx, svc, change.Revision-1), specAt(tx, svc, change.Revision))
+}
+
+// onlyVariablesDiffer reports whether the variables that were set since a revision are all that makes a later spec another version.
+func onlyVariablesDiffer(tx store.ReadTx, svc *store.Service, earlier *api.Revision, later *swarm.ServiceSpec) (only bool) {
+	_ = store.Try(func() { // Rollback.Write tells the user of a record that does not decode.
+		since := stackRevisionOf(tx, svc, earlier)
+		if since == nil {
+			return
+		}
+		spec := decodeSpec(earlier.SpecJson)
+		change := revise.OfService(tx, revise.BackToGood, svc, revise.Wanted{Spec: spec, StackRevision: since})
+		change.Stage = revise.Choosing
+		only = !SameVersion(spec, later) && SameVersion(revise.Revise(tx, change).Services[0].Spec(), later)
+	})
+	return only
+}
+
+// stackRevisionOf returns the value of revise.Wanted.StackRevision for a revision, which may be nil.
+func stackRevisionOf(tx store.ReadTx, svc *store.Service, written *api.Revision) *uint64 {
+	stack := svc.Spec.Labels[api.StackLabel]
+	if written == nil || tx.Document(appvars.Stacks.ID(stack)) == nil {
+		return nil
 	}
-	maps.Copy(complete, settings)
-	return complete.ApplyTo(earlier)
+	return new(appvars.StackRevision(tx, stack, written))
 }
 
 // WriteTo makes a record return to the target.
@@ -92,8 +123,8 @@ func UpdateFailed(tx store.ReadTx, svc *store.Service) bool {
 }
 
 // WorkingSettings returns the settings of a service without the rotations whose rollout has failed.
-func WorkingSettings(tx store.ReadTx, svc *store.Service) Settings {
-	settings := SettingsOf(svc.Spec)
+func WorkingSettings(tx store.ReadTx, svc *store.Service) revise.Settings {
+	settings := revise.SettingsOf(svc.Spec)
 	if !UpdateFailed(tx, svc) {
 		return settings
 	}
@@ -108,16 +139,20 @@ func WorkingSettings(tx store.ReadTx, svc *store.Service) Settings {
 	return settings
 }
 
-func undoChange(tx store.ReadTx, svc *store.Service, settings Settings, change *api.SpecChange) Settings {
+func undoChange(tx store.ReadTx, svc *store.Service, settings revise.Settings, change *api.SpecChange) revise.Settings {
 	before := specAt(tx, svc, change.Revision-1)
 	after := specAt(tx, svc, change.Revision)
-	return settings.Undo(SettingsOf(before), SettingsOf(after))
+	return settings.Undo(revise.SettingsOf(before), revise.SettingsOf(after))
 }
 
 // goodRevisionLike returns the newest good revision that has the version of a spec, or else the current one.
 func goodRevisionLike(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec) uint64 {
 	for _, change := range slices.Backward(Changes(tx, svc)) {
-		if change.FromGood && SameVersion(specAt(tx, svc, change.Revision-1), spec) {
+		if !change.FromGood {
+			continue
+		}
+		good := revisionOf(tx, svc, change.Revision-1)
+		if good != nil && (SameVersion(decodeSpec(good.SpecJson), spec) || onlyVariablesDiffer(tx, svc, good, spec)) {
 			return change.Revision - 1
 		}
 	}

@@ -3,6 +3,7 @@ package orchestrator
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/runtime/reason"
@@ -27,7 +29,7 @@ func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.
 	case len(p.svc.PreviousSpecJson) == 0:
 		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to")
 	default:
-		target := cmp.Or(LastGood(p.view, p.svc), &RollbackTarget{Spec: p.svc.Previous})
+		target := cmp.Or(lastGood(p.view, p.svc, false), &RollbackTarget{Spec: p.svc.Previous})
 		p.rollBack(target, st, why, because)
 		return true
 	}
@@ -51,8 +53,7 @@ func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason
 	message := "update rolled back " + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
 	target.WriteTo(rec)
-	policyWrites, warnings := KeepProtection(p.view, p.svc, rec)
-	NoteRollback(p.view, p.svc, rec, target.Revision)
+	put, others, warnings := Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.Write(p.view, p.svc, rec)
 	rec.PendingRollback = ""
 	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
 		rec.Author, rec.Note, rec.ForgetPrevious = AuthorSkein, message, true
@@ -60,12 +61,8 @@ func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason
 	rec.UpdateStatus = &api.UpdateStatus{
 		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),
 	}
-	p.out.last = []*api.Change{{Kind: &api.Change_PutService{PutService: rec}}}
-	var othersUnchanged []*api.Change
-	for _, write := range policyWrites {
-		p.out.last = append(p.out.last, write.Expect, write.Put)
-		othersUnchanged = append(othersUnchanged, write.Expect)
-	}
+	p.out.last = append([]*api.Change{put}, others...)
+	othersUnchanged := slices.DeleteFunc(others, func(c *api.Change) bool { return c.GetExpect() == nil })
 	explanation := strings.Join(append([]string{message}, warnings...), "; ")
 	p.out.last = append(p.out.last, decision.RecordAbout(p.view, p.svc, time.Unix(0, p.now), "rollback", explanation)...)
 	p.out.instead = func(refused error) []*api.Change { // a secret of that spec was removed, say

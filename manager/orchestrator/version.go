@@ -3,67 +3,13 @@ package orchestrator
 import (
 	"crypto/sha256"
 	"fmt"
-	"maps"
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api/protection"
-	"skein/manager/api/rotation"
+	"skein/manager/revise"
 )
 
-// This file splits a spec into its version, which a rollback brings back, and its settings, which people adjust between versions.
-// The backup and standby policies of volumes are no part of a version either: see protection.go.
-
-// Settings are the number of replicas, and the versions of secrets and configs by their ids.
-type Settings map[string]uint64
-
-const replicasSetting = "replicas"
-
-// SettingsOf returns the settings of a spec, which may be nil.
-func SettingsOf(spec *swarm.ServiceSpec) Settings {
-	settings := Settings{}
-	if spec != nil && spec.Mode.Replicated != nil {
-		settings[replicasSetting] = specReplicas(spec)
-	}
-	for _, ref := range rotation.References(spec) {
-		if ref.Version != 0 {
-			settings[ref.ID] = ref.Version
-		}
-	}
-	return settings
-}
-
-// Undo returns the settings without one change, which led from before to after. A setting that somebody has adjusted since stays.
-func (s Settings) Undo(before, after Settings) Settings {
-	undone := maps.Clone(s)
-	for key, current := range s {
-		was, existed := before[key]
-		written, wasWritten := after[key]
-		if existed && wasWritten && current == written {
-			undone[key] = was
-		}
-	}
-	return undone
-}
-
-// ApplyTo returns a spec with those of the settings that concern it. The result shares all else with spec, which is not changed.
-func (s Settings) ApplyTo(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
-	if spec == nil {
-		return nil
-	}
-	result := *spec
-	result.Labels = maps.Clone(spec.Labels)
-	if replicas, ok := s[replicasSetting]; ok && spec.Mode.Replicated != nil {
-		result.Mode.Replicated = &swarm.ReplicatedService{Replicas: &replicas}
-	}
-	for _, ref := range rotation.References(spec) {
-		if version, ok := s[ref.ID]; ok && version != ref.Version {
-			rotation.SetVersion(&result, ref.Kind, ref.Name, version)
-		}
-	}
-	rotation.Normalize(&result)
-	return &result
-}
+// This file compares versions: what is left of a spec without the values that package revise keeps.
 
 // VersionOf returns a digest of a spec without its settings and forced restarts; empty for nil. Defaults count as if they were written
 // out, because "service update --replicas" sends them along.
@@ -92,11 +38,11 @@ func VersionOf(spec *swarm.ServiceSpec) string {
 func taskVersionOf(spec *swarm.ServiceSpec) string { return fingerprint(withoutSettings(spec)) }
 
 func withoutSettings(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
-	neutral := SettingsOf(spec)
+	neutral := revise.SettingsOf(spec)
 	for key := range neutral {
 		neutral[key] = 1
 	}
-	plain := neutral.ApplyTo(protection.Without(spec))
+	plain := neutral.ApplyTo(revise.WithoutKeptLabels(spec))
 	plain.TaskTemplate.ForceUpdate = 0
 	return plain
 }

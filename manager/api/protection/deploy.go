@@ -10,8 +10,14 @@ import (
 // Deploy decides for a change whose new specs come from a file. What the file says about the backups or the standby copy of a volume
 // counts. If it says nothing, they go on, but without automatic failover.
 func Deploy(c Change) Decision {
-	d := newDecision(c)
+	d := DeployPolicies(c)
 	d.keepGates(c, false)
+	return d
+}
+
+// DeployPolicies is Deploy for the policies of volumes alone.
+func DeployPolicies(c Change) Decision {
+	d := newDecision(c)
 	current := carriersOf(c.Before)
 	untouched := carriersOf(c.Untouched)
 	for _, s := range sortedSubjects(current) {

@@ -2,7 +2,7 @@
 // labels of one service, but it belongs to the volume: no rollback lowers it, and a deploy ends it only if the file says so.
 // The passwords and allowlists of routes are kept likewise: see gates.go.
 //
-// Deploy and RollBack are pure functions. Everything that replaces specs by those of a file or of an earlier revision calls one of them.
+// Deploy and RollBack are pure functions. Managers apply them through package revise.
 package protection
 
 import (
@@ -72,12 +72,18 @@ func newDecision(c Change) Decision {
 // Labels returns the labels of a spec that hold or end policies.
 func Labels(spec *swarm.ServiceSpec) map[string]string { return policiesOf(spec).labels() }
 
+// IsPolicy reports whether a label is one of those.
+func IsPolicy(label string) bool {
+	_, _, ours := splitLabel(label)
+	return ours
+}
+
 // Without returns a copy of a spec that has none of those labels. It shares all else with spec.
 func Without(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 	result := *spec
 	result.Labels = map[string]string{}
 	for label, value := range spec.Labels {
-		if _, _, ours := splitLabel(label); !ours {
+		if !IsPolicy(label) {
 			result.Labels[label] = value
 		}
 	}

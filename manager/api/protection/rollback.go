@@ -20,8 +20,14 @@ const (
 // RollBack decides for a change whose new specs are those of an earlier revision. A policy that is in force stays, and one that has ended
 // since comes back. history has the specs that the services have had, the newest first. It is read only for backups that come back.
 func RollBack(c Change, history iter.Seq[*swarm.ServiceSpec]) Decision {
-	d := newDecision(c)
+	d := RollBackPolicies(c, history)
 	d.keepGates(c, true)
+	return d
+}
+
+// RollBackPolicies is RollBack for the policies of volumes alone.
+func RollBackPolicies(c Change, history iter.Seq[*swarm.ServiceSpec]) Decision {
+	d := newDecision(c)
 	current := carriersOf(c.Before)
 	earlier := carriersOf(c.After)
 	untouched := carriersOf(c.Untouched)

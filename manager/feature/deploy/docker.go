@@ -88,11 +88,7 @@ func (p *pass) closeSending() {
 			p.logStep(st, target.Services[st.Name].ID)
 		}
 	}
-	decision := p.protectAfterSending()
-	for name, svc := range target.Services {
-		svc.Spec = decision.ApplyTo(svc.Spec)
-		target.Services[name] = svc
-	}
+	p.reviseAllSent(target)
 	p.Policies = nil
 	p.warnOfLostVariables(target)
 	p.tx.Add(revisions.Put(p.ID, target))

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/orchestrator"
+	"skein/manager/revise"
 	"skein/manager/store"
 )
 
@@ -123,7 +124,7 @@ func (u handUpdate) record(tx store.ReadTx, stack string, number uint64) *record
 	if node := tx.Node(strings.TrimPrefix(rec.Author, "node ")); node != nil {
 		rec.Author = api.Author{Node: node.Hostname}.String()
 	}
-	rec.Before = &stackSettings{Services: map[string]orchestrator.Settings{name: orchestrator.SettingsOf(u.before.Spec)}}
+	rec.Before = &stackSettings{Services: map[string]revise.Settings{name: revise.SettingsOf(u.before.Spec)}}
 	if u.isRollback() {
 		rec.Message = "rollback of service " + name
 		rec.Abandons = map[string]string{name: versionInStack(u.before.Spec)}

@@ -12,8 +12,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
-	"skein/manager/control"
 	"skein/manager/feature"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/versions"
@@ -44,7 +44,7 @@ func trimHistory(tx store.WriteTx, name string) (kept []uint64) {
 	list := history(tx, name)
 	good := slices.IndexFunc(list, func(r *record) bool { return r.State == project.Succeeded })
 	// Changes of variables and updates by hand go by the files of an earlier deploy.
-	withFiles, _ := findSource(tx, name, afterAllRevisions)
+	withFiles, _ := appvars.FindSource(tx, name, appvars.AfterAllRevisions)
 	for i, rec := range slices.Backward(list) {
 		if i < keptRevisions-1 || i == good || rec.ID == withFiles {
 			kept = append(kept, rec.Revision)
@@ -98,7 +98,7 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 		forget(tx, project.ID(d.Name, n))
 	}
 	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name), appvars.Remembered.Delete(d.Name))
-	tx.Add(control.RoutesInTransit.Delete(d.Name))
+	tx.Add(revise.RoutesInTransit.Delete(d.Name))
 	versions.ForgetStack(tx, d.Name)
 }
 
@@ -274,7 +274,7 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 			out.Return = returnOfAbort(tx, r.Query.Get("abort"))
 		}
 		out.Digest = checked(current, req)
-		out.KeepsPolicies = keepsUnmentionedPolicies(tx)
+		out.KeepsPolicies = revise.KeepsUnnamedPolicies(tx)
 		describeBackups(tx, r.Ref, &out)
 	})
 	if req != nil {

@@ -5,8 +5,9 @@ import (
 	"slices"
 
 	"skein/manager/api/project"
-	"skein/manager/api/variables"
+	"skein/manager/api/protection"
 	"skein/manager/orchestrator"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 )
@@ -17,8 +18,8 @@ import (
 type returnPoint struct {
 	entry
 	settings stackSettings
-	// variables says what the later changes of variables have made of it.
-	variables        []variables.Effect
+	// warnings say what the later changes of variables have made of it.
+	warnings         []revise.Warning
 	variablesVersion uint64
 }
 
@@ -53,8 +54,8 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		if !e.tookEffect() {
 			own = settings.undo(after, before) // Whoever asks for it by number wants its changes made again.
 		}
-		content, effects := withLaterVariables(tx, entry{e.record, e.content.with(own)})
-		points = append(points, returnPoint{entry{e.record, content}, own, effects, variablesVersion})
+		content, warnings := e.asItWouldReturn(tx, own)
+		points = append(points, returnPoint{entry{e.record, content}, own, warnings, variablesVersion})
 		if e.Source == project.FromEnv {
 			continue // The secrets that it has rotated stay, as after "secret update".
 		}
@@ -136,7 +137,7 @@ func alike(a, b revision) bool {
 	for name, inA := range a.Services {
 		inB := b.Services[name]
 		sameVersion := versionInStack(a.byNames(name)) == versionInStack(b.byNames(name))
-		sameSettings := fields(orchestrator.SettingsOf(inB.Spec).ApplyTo(inA.Spec), inA.Spec) == nil
+		sameSettings := fields(revise.SettingsOf(inB.Spec).ApplyTo(inA.Spec), inA.Spec) == nil
 		if !sameVersion || !sameSettings || inMaintenance(inA.asked()) != inMaintenance(inB.asked()) {
 			return false
 		}
@@ -147,4 +148,15 @@ func alike(a, b revision) bool {
 		}
 	}
 	return true
+}
+
+// withGatesOf returns an earlier revision with the passwords and allowlists that a rollback from current would keep.
+func (r revision) withGatesOf(current revision) revision {
+	decision := protection.RollBackGates(protection.Change{Before: current.allSpecs(), After: r.allSpecs()})
+	r.Services = maps.Clone(r.Services)
+	for name, svc := range r.Services {
+		svc.Spec = decision.ApplyTo(svc.Spec)
+		r.Services[name] = svc
+	}
+	return r
 }

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
 )
 
@@ -27,7 +28,7 @@ const (
 func (s *server) file(_ context.Context, r feature.Request) (f account.StackFile, _ error) {
 	err := s.Store.View(func(tx store.ReadTx) {
 		f = pageFiles.Get(tx, r.Ref).Value
-		if source := sourceAt(tx, r.Ref, afterAllRevisions); len(source.Files) == 1 && source.Time.After(f.Saved) {
+		if source := appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions); len(source.Files) == 1 && source.Time.After(f.Saved) {
 			f = account.StackFile{
 				Text: source.Files[0].Text, Variables: keys(source.Values), Profiles: strings.Join(source.Profiles, ","),
 				Deploy: source.Deploy, Author: source.Author, Saved: source.Time,

@@ -13,19 +13,28 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
-	"skein/manager/api/rotation"
 	"skein/manager/orchestrator"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
-	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
 
 // planServices makes the target revision, and a step for each service.
 func (p *planner) planServices(ctx context.Context) error {
 	p.view(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
-	for _, want := range p.keepProtection(p.groupVolumes()) {
-		if err := p.planService(ctx, want); err != nil {
+	services := slices.Clone(p.groupVolumes())
+	for i := range services {
+		if err := p.prepareService(&services[i]); err != nil {
+			return about(kindService, services[i].Spec.Name, err)
+		}
+	}
+	revised, err := p.reviseServices(ctx, services)
+	if err != nil {
+		return err
+	}
+	for i, want := range services {
+		if err := p.planService(ctx, want, revised[i]); err != nil {
 			return about(kindService, want.Spec.Name, err)
 		}
 	}
@@ -63,10 +72,17 @@ func hookOf(spec *swarm.ServiceSpec) string {
 	return spec.Labels[project.LabelHook]
 }
 
-func (p *planner) planService(ctx context.Context, want project.Service) (err error) {
-	spec, name := clone(&want.Spec), want.Spec.Name
-	var have *store.Service
-	p.view(func(tx store.ReadTx) { have = tx.ServiceByName(name) })
+// service returns one of the cluster, nil if there is none.
+func (p *planner) service(name string) (svc *store.Service) {
+	p.view(func(tx store.ReadTx) { svc = tx.ServiceByName(name) })
+	return svc
+}
+
+// prepareService gives a service its step, and a complete copy of its spec.
+func (p *planner) prepareService(want *project.Service) error {
+	want.Spec = clone(want.Spec)
+	spec, name := &want.Spec, want.Spec.Name
+	have := p.service(name)
 	if have != nil && p.before.Services[name].Spec == nil {
 		return errkind.Conflict("service %s already exists, and is not part of stack %s: choose another name", name, p.stack)
 	}
@@ -74,19 +90,24 @@ func (p *planner) planService(ctx context.Context, want project.Service) (err er
 	if u := spec.UpdateConfig; u != nil && p.earlier == nil {
 		st.FailureAction = string(u.FailureAction)
 	}
-	if !p.single {
-		if err := p.complete(spec, have); err != nil {
-			return err
-		}
+	if p.single {
+		return nil
 	}
-	namesReplicas := p.keepReplicas(spec, have)
-	asked := p.keepMaintenance(spec, have)
-	svc, err := p.check(ctx, spec, want.RegistryAuth, have)
+	return p.complete(spec, have)
+}
+
+func (p *planner) planService(ctx context.Context, want project.Service, revised revise.Revised) error {
+	name := want.Spec.Name
+	have, st := p.service(name), p.rec.step(name)
+	svc, err := p.check(ctx, revised.Spec(), want.RegistryAuth, have)
 	if err != nil {
 		return err
 	}
-	svc.DependsOn, svc.AskedLabels = want.DependsOn, asked
-	svc.NamesReplicas = namesReplicas
+	svc.DependsOn, svc.AskedLabels = want.DependsOn, revised.AskedLabels
+	svc.NamesReplicas = new(revise.NamesReplicas(&want.Spec))
+	if p.earlier != nil {
+		svc.NamesReplicas = p.earlier.Services[name].NamesReplicas
+	}
 	p.view(func(tx store.ReadTx) {
 		svc.Rules = p.planUpdateRules(tx, want, svc.Spec)
 		if have == nil {
@@ -164,17 +185,6 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 			err = errkind.NotFound("%s not found: %.100s: create it first", kind, name)
 		}
 	})
-	if err == nil {
-		p.view(func(tx store.ReadTx) { versions.Pin(tx, spec) })
-	}
-	if err == nil && p.earlier != nil {
-		// The current version of a secret may be one whose rollout has failed.
-		for _, ref := range rotation.References(spec) {
-			if version, ok := p.settings.Services[spec.Name][ref.ID]; ok {
-				rotation.SetVersion(spec, ref.Kind, ref.Name, version)
-			}
-		}
-	}
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
 )
 
@@ -21,7 +22,7 @@ const (
 	fallbacks store.Collection[revision] = "stack-fallbacks" // what the newest deploy returns to if it fails
 
 	// By the id of the deploy.
-	records   store.Collection[record]   = "deploys"
+	records   store.Collection[record]   = appvars.DeployRecords
 	revisions store.Collection[revision] = "deploy-revisions"
 	active    store.Collection[struct{}] = "deploys-active"
 )

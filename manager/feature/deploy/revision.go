@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/cronjob"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 )
@@ -37,7 +37,7 @@ type service struct {
 
 	NamesReplicas *bool `json:",omitempty"` // whether its file sets them; nil: not known
 
-	AskedLabels map[string]string `json:",omitempty"` // those of the project, if Spec has others: see keepMaintenance
+	AskedLabels map[string]string `json:",omitempty"` // those of the project, if Spec has others: see revise.Revised
 }
 
 type data struct {
@@ -102,7 +102,7 @@ func eachData(spec *swarm.ServiceSpec, f func(kind, name string, id *string)) {
 
 // runsWhenWritten reports whether a spec is that of a job without a schedule. No rollback writes those.
 func runsWhenWritten(spec *swarm.ServiceSpec) bool {
-	return (spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil) && !cronjob.Is(spec)
+	return revise.RunsWhenWritten(spec)
 }
 
 func specOf(d *store.Dependency) (spec swarm.SecretSpec) {
@@ -136,4 +136,23 @@ func keys[V any](of ...map[string]V) (list []string) {
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
+}
+
+// asked returns the labels of a service as its project had them.
+func (s service) asked() map[string]string {
+	if s.AskedLabels != nil || s.Spec == nil {
+		return s.AskedLabels
+	}
+	return s.Spec.Labels
+}
+
+func servicesOf(tx store.ReadTx, stack string) []*store.Service {
+	return slices.DeleteFunc(slices.Clone(tx.Services()), func(svc *store.Service) bool { return svc.Spec.Labels[api.StackLabel] != stack })
+}
+
+func (r revision) allSpecs() (specs []*swarm.ServiceSpec) {
+	for _, svc := range r.Services {
+		specs = append(specs, svc.Spec)
+	}
+	return specs
 }

@@ -178,7 +178,7 @@ func (c *cluster) playStep(words []string) {
 			id := store.DependencyIDs(web.Spec)[0]
 			version, err := versions.Put(tx, id, []byte("rotated"), "ann", time.Now())
 			if err == nil {
-				_, err = versions.Restart(tx, id, version, "ann", orchestrator.NoteUpdate)
+				orchestrator.Rotate(tx, id, version, "ann")
 			}
 			return err
 		}))
@@ -254,7 +254,7 @@ func forgetLevelRollouts(tx store.WriteTx) error {
 		tx.Add(revisions.Put(rec.ID, content))
 	}
 	for _, svc := range tx.Services() {
-		put(tx, svc, service{Spec: svc.Spec}, svc.UpdateStatus).Lineage = nil
+		put(tx, svc, service{Spec: svc.Spec}, new(record).reviseInTurn(tx, svc, svc.Spec), svc.UpdateStatus).Lineage = nil
 	}
 	return nil
 }

@@ -1,7 +1,14 @@
 package deploy
 
 import (
+	"maps"
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/protection"
 	"skein/manager/api/volume"
+	"skein/manager/revise"
 	"skein/manager/store"
 )
 
@@ -27,4 +34,78 @@ func policiesInTransit(tx store.ReadTx, stack string) map[string]map[string]stri
 		return last.Policies
 	}
 	return strandedPolicies(tx, stack)
+}
+
+// policyLabels returns the labels that hold or end policies, by the name of the service.
+func policyLabels(r revision) map[string]map[string]string {
+	byService := map[string]map[string]string{}
+	for name, svc := range r.Services {
+		if labels := protection.Labels(svc.Spec); len(labels) > 0 {
+			byService[name] = labels
+		}
+	}
+	return byService
+}
+
+// foundPolicies returns the value of record.Policies for the next deploy.
+func foundPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
+	if !revise.KeepsUnnamedPolicies(tx) {
+		return nil
+	}
+	found := policyLabels(capture(tx, stack))
+	maps.Copy(found, strandedPolicies(tx, stack))
+	return found
+}
+
+// strandedPolicies returns the labels of services that the last deploy has removed before it was cut short. It may not have got to
+// create the services that take their volumes over.
+func strandedPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
+	last := loadLatest(tx, stack)
+	if last == nil {
+		return nil
+	}
+	stranded := map[string]map[string]string{}
+	for name, labels := range last.Policies {
+		st := last.step(name)
+		removed := st != nil && st.Action == project.Remove && tx.ServiceByName(name) == nil
+		handedOver := slices.ContainsFunc(servicesOf(tx, stack), func(svc *store.Service) bool {
+			return len(protection.Orphaned(name, labels, svc.Spec).Labels) == 0
+		})
+		if removed && !handedOver {
+			stranded[name] = labels
+		}
+	}
+	return stranded
+}
+
+// formerRoutes returns the routes that the running deploy has found, or the last one if that has failed, or the stack's removal.
+func formerRoutes(tx store.ReadTx, stack string) protection.Routes {
+	return revise.RoutesInTransit.Get(tx, stack).Value.Found
+}
+
+func (r *record) beginTransit(tx store.WriteTx, current revision) {
+	noteRoutes(tx, r.Stack, current, r.Source == project.FromDocker)
+}
+
+// noteRoutes stores the routes of a stack for formerRoutes. An older leader would never remove the note.
+func noteRoutes(tx store.WriteTx, stack string, current revision, sending bool) {
+	former := formerRoutes(tx, stack)
+	found := protection.RoutesOf(current.allSpecs()...).With(former)
+	if (found.Gated() || former != nil) && tx.Cluster().GetFeatureLevel() >= api.LevelRollouts {
+		tx.Add(revise.RoutesInTransit.Put(stack, revise.Transit{Found: found, Sending: sending}))
+	}
+}
+
+// settleTransit is called when nothing more is sent, and at the verdict. A failed deploy leaves its note to the next one.
+func (r *record) settleTransit(tx store.WriteTx) {
+	found := formerRoutes(tx, r.Stack)
+	hadServices := slices.ContainsFunc(r.Steps, func(st *step) bool { return st.Action != project.Create && st.Action != project.Run })
+	switch {
+	case found == nil:
+	// The rollback of the first deploy after a removal leaves no service that could hold the routes.
+	case r.State == project.Succeeded || r.State == project.RolledBack && hadServices:
+		tx.Add(revise.RoutesInTransit.Delete(r.Stack))
+	default:
+		tx.Add(revise.RoutesInTransit.Put(r.Stack, revise.Transit{Found: found}))
+	}
 }

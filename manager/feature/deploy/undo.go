@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
 	"skein/manager/orchestrator"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/store/versions"
@@ -119,17 +120,15 @@ func (p *pass) undoSteps(fallback revision) {
 			undone = append(undone, st)
 		}
 	}
-	policies := p.protectAfterUndo(returning)
+	revised := p.reviseUndone(returning)
 	for _, st := range undone {
-		was := fallback.Services[st.Name]
-		was.Spec = policies.ApplyTo(returning[st.Name])
-		p.undo(st, was)
+		p.undo(st, fallback.Services[st.Name], revised[st.Name])
 	}
 }
 
 // returnOf returns the spec that a service goes back to, nil if it is to be removed. It does not return if it is a job, or if somebody
 // else has changed or removed it.
-func (p *pass) returnOf(st *step, was service, data orchestrator.Settings) (_ *swarm.ServiceSpec, returns bool) {
+func (p *pass) returnOf(st *step, was service, data revise.Settings) (_ *swarm.ServiceSpec, returns bool) {
 	have, wrote := p.service(st.Name), p.target.Services[st.Name].Spec
 	if was.Spec == nil {
 		return nil, have != nil
@@ -153,12 +152,13 @@ func (p *pass) returnOf(st *step, was service, data orchestrator.Settings) (_ *s
 // hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes and the gates of its routes.
 func (p *pass) hasReturned(have *store.Service, was service) bool {
 	gates := protection.RollBackGates(protection.Change{Before: []*swarm.ServiceSpec{have.Spec}, After: []*swarm.ServiceSpec{was.Spec}})
-	sameSpec := fields(protection.Without(have.Spec), protection.Without(gates.ApplyTo(was.Spec))) == nil
+	sameSpec := fields(revise.WithoutKeptLabels(have.Spec), revise.WithoutKeptLabels(gates.ApplyTo(was.Spec))) == nil
 	return sameSpec && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
 }
 
 // undo writes what one service was.
-func (p *pass) undo(st *step, was service) {
+func (p *pass) undo(st *step, was service, revised revise.Revised) {
+	was.Spec = revised.Spec()
 	have := p.service(st.Name)
 	switch {
 	case was.Spec == nil:
@@ -168,7 +168,7 @@ func (p *pass) undo(st *step, was service) {
 		// Nothing is left to write.
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
-		rec := put(p.tx, have, was, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
+		rec := put(p.tx, have, was, revised, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
 		rec.Author = orchestrator.AuthorSkein
 		rec.Note = "rollback of deploy " + p.ID
 		rec.ForgetPrevious = true

@@ -191,7 +191,7 @@ func nextRevision(tx store.ReadTx, stack string) uint64 {
 func (c *variableChange) checkUnset(tx store.ReadTx, set appvars.Set) error {
 	known := keys(set.Variables)
 	if !c.Previews {
-		for _, v := range folderVariables(sourceAt(tx, c.stack, afterAllRevisions), capture(tx, c.stack), appvars.InForce(tx, c.stack)) {
+		for _, v := range folderVariables(appvars.SourceAt(tx, c.stack, appvars.AfterAllRevisions), capture(tx, c.stack), appvars.InForce(tx, c.stack)) {
 			known = append(known, v.Name)
 		}
 	}
@@ -229,7 +229,7 @@ func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*request, er
 	maps.Copy(app.Recipients, own.Recipients())
 	effects := app.Apply(values, c.names())
 	c.warnOfOwnValues(app, effects)
-	changes, err := c.explain(effects, current, sourceAt(tx, c.stack, afterAllRevisions))
+	changes, err := c.explain(effects, current, appvars.SourceAt(tx, c.stack, appvars.AfterAllRevisions))
 	if err != nil {
 		return nil, err
 	}

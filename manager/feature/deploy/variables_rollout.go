@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,7 +82,7 @@ func (p *planner) planVariables(context.Context) (err error) {
 			}
 		case p.earlier != nil:
 			p.warnOfLastChange(tx)
-			p.explainRollback()
+			p.tell(p.returnsTo.warnings)
 			if p.returnsTo.variablesVersion != set.Version {
 				err = errVariablesChanged(p.stack)
 			}
@@ -107,7 +106,7 @@ func (p *planner) checkSource(tx store.ReadTx, set appvars.Set) error {
 	if len(encode(p.Source)) > project.MaxSource {
 		return errkind.Invalid("the Compose files and variables of stack %s have more than %d bytes: split it", p.stack, project.MaxSource)
 	}
-	deployed := sourceAt(tx, p.stack, afterAllRevisions)
+	deployed := appvars.SourceAt(tx, p.stack, appvars.AfterAllRevisions)
 	replacedSince := func(name string) bool {
 		value, known := deployed.Values[name]
 		return known && !deployed.Outdated && value != p.Source.Values[name]
@@ -129,7 +128,7 @@ func (p *planner) noteOverridden(names []string) {
 func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 	p.Services, p.Secrets, p.Configs = clone(p.Services), clone(p.Secrets), clone(p.Configs)
 	app := emptyApp(sourceInForce(tx, p.stack))
-	app.Scopes = scopesOf(tx, p.stack)
+	app.Scopes = appvars.ScopesOf(tx, p.stack)
 	app.Recipients = set.Recipients()
 	for i, s := range p.Services {
 		app.Services[s.Spec.Name] = &p.Services[i].Spec
@@ -161,20 +160,6 @@ func (p *planner) warnOfLastChange(tx store.ReadTx) {
 	p.askConsent(`the last deploy changed variables (%[1]s), and a rollback does not undo that: it returns to the code of revision %[2]d. `+
 		`See the earlier values with "skein stack diff --show-credentials %[3]s %[4]d", and set them with "skein env set --stack %[3]s NAME=VALUE"`,
 		past[i].Message, p.returnsTo.Revision, p.stack, past[i].Revision)
-}
-
-func (p *planner) explainRollback() {
-	var kept []string
-	for _, e := range p.returnsTo.variables {
-		if e.Changed {
-			kept = withName(kept, e.Variable)
-		} else if e.Err != nil && !errors.Is(e.Err, variables.ErrNeedsFiles) {
-			p.warn(fmt.Sprintf("%s returns as it was, without the later change of %s: %v", variables.Place(e.Use), e.Variable, e.Err))
-		}
-	}
-	if len(kept) > 0 {
-		p.notice(project.Informs, "%.1000s: a rollback does not undo \"skein env\"; set the earlier value if you want it back", strings.Join(kept, ", "))
-	}
 }
 
 // pinChangedData gives services the new versions of the secrets and configs that a change of variables feeds, and of no others.
@@ -244,7 +229,7 @@ func (p *pass) warnOfLostVariables(target revision) {
 	}
 	var lost []string
 	app := appOf(p.tx, target, sourceInForce(p.tx, p.Stack))
-	app.Scopes = scopesOf(p.tx, p.Stack)
+	app.Scopes = appvars.ScopesOf(p.tx, p.Stack)
 	app.Recipients = appvars.InForce(p.tx, p.Stack).Recipients()
 	for _, e := range app.Apply(values, keys(values)) {
 		if e.Changed {

@@ -95,7 +95,7 @@ func (p *planner) imposeRecipients(tx store.ReadTx, set appvars.Set) {
 	if p.Source.Origins != nil || len(app.Recipients) == 0 {
 		return
 	}
-	app.Scopes = scopesOf(tx, p.stack)
+	app.Scopes = appvars.ScopesOf(tx, p.stack)
 	p.Services = clone(p.Services)
 	for i, s := range p.Services {
 		if s.Spec.TaskTemplate.ContainerSpec != nil {

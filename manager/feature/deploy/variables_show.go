@@ -19,9 +19,9 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 	out := project.Record{Stack: r.Ref}
 	err := s.Store.View(func(tx store.ReadTx) {
 		set := appvars.InForce(tx, r.Ref)
-		source := withoutUnset(sourceAt(tx, r.Ref, afterAllRevisions), set)
+		source := withoutUnset(appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions), set)
 		out.Version = set.Version
-		out.Scopes = scopesOf(tx, r.Ref)
+		out.Scopes = appvars.ScopesOf(tx, r.Ref)
 		for name := range set.Recipients() { // An older client would add it to the services that run the app's code.
 			out.Scopes[name] = cmp.Or(out.Scopes[name], project.ScopeKeys)
 		}
@@ -57,7 +57,7 @@ func removeValues(record *project.Record) {
 func withoutUnset(source project.Source, set appvars.Set) project.Source {
 	maps.DeleteFunc(source.Values, func(name, _ string) bool { return source.Origins[name] == project.ValueForOneDeploy })
 	for name, v := range set.Variables {
-		if v.Value == nil && changedSince(source, v) {
+		if v.Value == nil && appvars.ChangedSince(source, v) {
 			delete(source.Values, name)
 			source.Uses = slices.DeleteFunc(source.Uses, func(use project.Use) bool { return use.Kind == project.UseEnvFile && use.Key == name })
 		}
@@ -80,7 +80,7 @@ func listVariables(set appvars.Set, r feature.Request) []project.Variable {
 // variablesInForce lists those that were set. It finds out where they are missing by applying them to a copy of what runs.
 func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source) []project.Variable {
 	set, own := appvars.InForce(tx, r.Ref), appvars.Stacks.Get(tx, r.Ref).Value.Own
-	app := appOf(tx, capture(tx, r.Ref), withChanges(source, own))
+	app := appOf(tx, capture(tx, r.Ref), appvars.WithChanges(source, own))
 	app.Scopes = own.Scopes
 	app.Recipients = set.Recipients()
 	effects := app.Apply(set.Values(), keys(set.Values()))
@@ -96,7 +96,7 @@ func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source)
 			}
 			pending := effect.Changed || effect.Err != nil
 			if variables.NeedsFiles(effect.Use) {
-				pending = changedSince(source, set.Variables[v.Name]) && source.Values[v.Name] != v.Value
+				pending = appvars.ChangedSince(source, set.Variables[v.Name]) && source.Values[v.Name] != v.Value
 			}
 			v.UsedBy = withName(v.UsedBy, cmp.Or(effect.Object, effect.Key))
 			if pending {

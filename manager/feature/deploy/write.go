@@ -11,7 +11,9 @@ import (
 	"skein/manager/feature/webhook"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
+	"skein/manager/revise"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/manager/store/updatestate"
 	"skein/runtime/reason"
 )
@@ -45,9 +47,8 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 	if r.Source == project.FromRollback {
 		back = rollingBack(reason.StackRollback, "on request")
 	}
-	want.Spec = r.keepAdjustments(have, want.Spec)
-	rec := put(tx, have, want, back)
-	if rec.Author, rec.Note = r.Author, "deploy "+r.ID; st.Action == project.Run && !have.Job() {
+	rec := put(tx, have, want, r.reviseInTurn(tx, have, want.Spec), back)
+	if rec.Author, rec.Note = r.Author, appvars.DeployNote+r.ID; st.Action == project.Run && !have.Job() {
 		rec.ForceUpdate = have.ForceUpdate + 1 // a new revision of the same spec: the failures of the paused one do not count
 	}
 	switch {
@@ -80,9 +81,9 @@ func rollingBack(code reason.Code, because string) *api.UpdateStatus {
 }
 
 // put adds the write of a service, and returns its record to be completed. With a status it is a rollback.
-func put(tx store.WriteTx, have *store.Service, want service, back *api.UpdateStatus) *api.ServiceRecord {
+func put(tx store.WriteTx, have *store.Service, want service, revised revise.Revised, back *api.UpdateStatus) *api.ServiceRecord {
 	rec := &api.ServiceRecord{
-		Id: want.ID, Name: want.Spec.Name, SpecJson: encode(want.Spec), ForceUpdate: want.Spec.TaskTemplate.ForceUpdate,
+		Id: want.ID, ForceUpdate: want.Spec.TaskTemplate.ForceUpdate,
 		RegistryAuth: []byte(cmp.Or(string(want.Auth), noAuth)), Avoid: want.Avoid,
 	}
 	if have != nil {
@@ -92,7 +93,7 @@ func put(tx store.WriteTx, have *store.Service, want service, back *api.UpdateSt
 			rec.UpdateStatus = back
 		}
 	}
-	tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
+	tx.Add(revised.Put(rec))
 	return rec
 }
 

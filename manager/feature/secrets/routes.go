@@ -79,15 +79,14 @@ func (s routes) change(ctx context.Context, r feature.Request, choose func(store
 				return err
 			}
 			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
-			written, err := versions.Restart(tx, d.Id, number, r.Author.String(), orchestrator.NoteUpdate)
-			for _, name := range written {
+			for _, name := range orchestrator.Rotate(tx, d.Id, number, r.Author.String()) {
 				if orchestrator.HoldsRotations(tx, tx.ServiceByName(name)) {
 					result.Paused = append(result.Paused, name)
 				} else {
 					result.Restarting = append(result.Restarting, name)
 				}
 			}
-			return err
+			return nil
 		})
 		if !errdefs.IsConflict(err) {
 			break

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/rotation"
 	"skein/manager/feature"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/manager/store/versions"
@@ -40,15 +41,12 @@ func newCluster(t *testing.T) cluster {
 // service writes one that uses pw, as control does. more is JSON of its spec.
 func (c cluster) service(name, more string) error {
 	_, err := c.store.Update(c.t.Context(), func(tx store.WriteTx) error {
-		var spec, old *swarm.ServiceSpec
+		var spec *swarm.ServiceSpec
 		err := json.Unmarshal([]byte(`{`+more+`"TaskTemplate":{"ContainerSpec":{"Secrets":[{"SecretID":"id","SecretName":"pw"}]}}}`), &spec)
-		if svc := tx.Service(name); svc != nil {
-			old = svc.Spec
-		}
-		err = errors.Join(err, versions.Resolve(tx, spec, old))
-		text, _ := json.Marshal(spec)
-		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: name, Name: name, SpecJson: text}}})
-		return err
+		spec.Name = name
+		revised := revise.Revise(tx, revise.OfService(tx, revise.ByHand, tx.Service(name), revise.Wanted{Spec: spec})).Services[0]
+		tx.Add(revised.Put(&api.ServiceRecord{Id: name}))
+		return errors.Join(err, versions.CheckKept(tx, revised.Spec()))
 	})
 	return err
 }

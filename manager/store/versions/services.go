@@ -2,9 +2,6 @@ package versions
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -14,29 +11,6 @@ import (
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
-
-// Pin names the current versions in the labels of a spec.
-func Pin(tx store.ReadTx, spec *swarm.ServiceSpec) {
-	for _, r := range rotation.References(spec) {
-		rotation.SetVersion(spec, r.Kind, r.Name, Current(tx, r.ID))
-	}
-}
-
-// Resolve settles the versions of a spec that is to replace old, which may be nil. Where the spec names none, the service keeps the one that
-// it has: scaling must not bring back a version that was rolled back. What is new to the service comes in its current version.
-func Resolve(tx store.ReadTx, spec, old *swarm.ServiceSpec) error {
-	has := map[string]uint64{}
-	for _, r := range rotation.References(old) {
-		has[r.ID] = r.Version
-	}
-	for _, r := range rotation.References(spec) {
-		if !rotation.NamesVersion(spec, r.Kind, r.Name) {
-			rotation.SetVersion(spec, r.Kind, r.Name, cmp.Or(has[r.ID], Current(tx, r.ID)))
-		}
-	}
-	rotation.Normalize(spec)
-	return CheckKept(tx, spec)
-}
 
 // CheckKept refuses a spec with a version that is not there. Missing secrets are left to the store.
 func CheckKept(tx store.ReadTx, spec *swarm.ServiceSpec) error {
@@ -52,33 +26,6 @@ func CheckKept(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 
 func referencesTo(spec *swarm.ServiceSpec, id string) []rotation.Reference {
 	return slices.DeleteFunc(rotation.References(spec), func(r rotation.Reference) bool { return r.ID != id })
-}
-
-// Restart gives the version to the services that restart and have another, and returns their names. Each record passes through
-// note before it is written.
-func Restart(tx store.WriteTx, id string, version uint64, author string, note func(store.ReadTx, *store.Service, *api.ServiceRecord)) (names []string, err error) {
-	for _, svc := range tx.Services() {
-		refs := slices.DeleteFunc(referencesTo(svc.Spec, id), func(r rotation.Reference) bool { return r.Version == 0 || r.Version == version })
-		if len(refs) == 0 {
-			continue
-		}
-		spec, d := *svc.Spec, tx.Dependency(id)
-		spec.Labels = maps.Clone(spec.Labels)
-		for _, r := range refs {
-			rotation.SetVersion(&spec, r.Kind, r.Name, version)
-		}
-		rotation.Normalize(&spec)
-		rec := &api.ServiceRecord{Id: svc.Id, Name: svc.Name, ForceUpdate: svc.ForceUpdate, Author: author, Note: fmt.Sprintf("version %d of %s %s", version, d.Kind, d.Name)}
-		if rec.SpecJson, err = json.Marshal(spec); err != nil {
-			return nil, err
-		}
-		note(tx, svc, rec)
-		tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
-		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
-		names = append(names, svc.Name)
-	}
-	slices.Sort(names)
-	return names, nil
 }
 
 // versionsInUse are those of current and previous specs, and of the specs of tasks.

@@ -1,0 +1,225 @@
+package deploy
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/orchestrator"
+	"skein/manager/revise"
+	"skein/manager/store"
+)
+
+// This file describes a deploy to package revise, which decides what its services keep.
+
+// changeOf returns a change of a stack as it is, to which the caller adds what it wants.
+func changeOf(tx store.ReadTx, stack string, intent revise.Intent, stage revise.Stage) revise.Change {
+	return revise.Change{Intent: intent, Stage: stage, Stack: stack, InForce: servicesOf(tx, stack), Deploys: pastDeploys{tx, stack}}
+}
+
+func (r *record) intent() revise.Intent {
+	switch r.Source {
+	case project.FromRollback:
+		return revise.BackToGood
+	case project.FromEnv:
+		return revise.ByHand
+	}
+	return revise.FromFile
+}
+
+// reviseServices returns the specs that the services of the request are to have, in their order.
+func (p *planner) reviseServices(ctx context.Context, services []project.Service) ([]revise.Revised, error) {
+	var wanted []revise.Wanted
+	for i := range services {
+		// Only "stack deploy" and "service update" set RunJobs.
+		want := revise.Wanted{Spec: &services[i].Spec, DockerDefaults: p.RunJobs, Settings: revise.Settings{}}
+		maps.Copy(want.Settings, p.settings.Services[want.Spec.Name])
+		wanted = append(wanted, want)
+	}
+	result := p.revise(wanted)
+	// Whether a file changes a stopped service shows only when that has all that it keeps, and its stored form.
+	for i, revised := range result.Services {
+		have := p.service(revised.Spec().Name)
+		if have == nil || !revise.ScaledToZero(revised.Spec()) {
+			continue
+		}
+		notices := p.plan.Notices
+		stored, err := p.check(ctx, revised.Spec(), services[i].RegistryAuth, have)
+		if err != nil {
+			return nil, about(kindService, have.Name, err)
+		}
+		p.plan.Notices = notices // planService checks it again.
+		wanted[i].Changed = fields(have.Spec, stored.Spec) != nil
+	}
+	if slices.ContainsFunc(wanted, func(want revise.Wanted) bool { return want.Changed }) {
+		result = p.revise(wanted)
+	}
+	p.tell(result.Warnings)
+	return result.Services, nil
+}
+
+func (p *planner) revise(wanted []revise.Wanted) (result revise.Result) {
+	p.view(func(tx store.ReadTx) {
+		change := changeOf(tx, p.stack, revise.ByHand, revise.Planning)
+		if !p.single {
+			change.Intent = p.rec.intent()
+			change.FormerPolicies = strandedPolicies(tx, p.stack)
+			p.rec.Policies = foundPolicies(tx, p.stack)
+		}
+		change.Wanted = wanted
+		change.Removed = slices.DeleteFunc(keys(p.before.Services), func(name string) bool { return !p.prunes(name) })
+		result = revise.Revise(tx, change)
+	})
+	return result
+}
+
+func (p *planner) tell(warnings []revise.Warning) {
+	for _, w := range warnings {
+		p.notice(w.Severity, "%s", w.Text)
+	}
+}
+
+// asItWouldReturn returns the content of a revision with the given settings, and with the variables that were set since.
+func (e entry) asItWouldReturn(tx store.ReadTx, settings stackSettings) (revision, []revise.Warning) {
+	content := e.content.with(settings)
+	names := keys(content.Services)
+	change := revise.Change{Intent: revise.BackToGood, Stage: revise.Choosing, Stack: e.Stack}
+	for _, name := range names {
+		change.Wanted = append(change.Wanted, revise.Wanted{Spec: content.Services[name].Spec, StackRevision: &e.Revision})
+	}
+	result := revise.Revise(tx, change)
+	for i, name := range names {
+		svc := content.Services[name]
+		svc.Spec = result.Services[i].Spec()
+		content.Services[name] = svc
+	}
+	return content, result.Warnings
+}
+
+// reviseInTurn returns what a step writes. have is nil for a new service.
+func (r *record) reviseInTurn(tx store.ReadTx, have *store.Service, planned *swarm.ServiceSpec) revise.Revised {
+	change := revise.Change{Intent: r.intent(), Stage: revise.InTurn, Stack: r.Stack, Wanted: []revise.Wanted{{Spec: planned}}}
+	if have != nil && r.Before != nil {
+		change.InForce = []*store.Service{have}
+		change.Wanted[0].Settings = r.Before.Services[have.Name]
+	}
+	return revise.Revise(tx, change).Services[0]
+}
+
+// reviseAllSent revises the services of a docker stack deploy together, in the cluster and in its target. No single request could know
+// whether a later one moves the protection of a volume or a route, or ends it.
+func (p *pass) reviseAllSent(target revision) {
+	if len(p.Policies) == 0 && formerRoutes(p.tx, p.Stack) == nil {
+		return
+	}
+	p.settleTransit(p.tx)
+	change := changeOf(p.tx, p.Stack, revise.FromFile, revise.AllSent)
+	change.FormerPolicies = p.Policies
+	for _, svc := range change.InForce {
+		if st := p.step(svc.Name); st != nil && !st.Written.IsZero() && !runsWhenWritten(svc.Spec) {
+			change.Wanted = append(change.Wanted, revise.Wanted{Spec: svc.Spec, Mentions: st.Mentions})
+		}
+	}
+	result := revise.Revise(p.tx, change)
+	p.Warnings = append(p.Warnings, result.Texts()...)
+	p.tx.Add(orchestrator.WriteLabels(p.tx, result.Services, "deploy "+p.ID)...)
+	for _, revised := range result.Services {
+		svc := target.Services[revised.Spec().Name]
+		svc.Spec = revised.Protect(svc.Spec)
+		target.Services[svc.Spec.Name] = svc
+	}
+}
+
+// reviseUndone returns what the rollback of a failed deploy writes, by the name of the service. returning has the specs that services
+// return to, and nil for those that are removed.
+func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]revise.Revised {
+	change := changeOf(p.tx, p.Stack, revise.BackToGood, revise.AtOnce)
+	change.Automatic = true
+	for _, name := range keys(returning) {
+		want := revise.Wanted{Spec: returning[name]}
+		if want.Spec == nil {
+			change.Removed = append(change.Removed, name)
+			continue
+		}
+		if p.step(name).Inherited { // The others return to what this deploy has found.
+			want.StackRevision = new(lastSucceeded(p.tx, p.Stack))
+		}
+		change.Wanted = append(change.Wanted, want)
+	}
+	result := revise.Revise(p.tx, change)
+	for _, text := range result.Texts() {
+		p.log("Warning: %s", text)
+	}
+	p.tx.Add(orchestrator.WriteLabels(p.tx, result.Heirs, "the rollback of deploy "+p.ID)...)
+	byName := map[string]revise.Revised{}
+	for _, revised := range result.Services {
+		byName[revised.Spec().Name] = revised
+	}
+	return byName
+}
+
+func lastSucceeded(tx store.ReadTx, stack string) uint64 {
+	for _, rec := range history(tx, stack) {
+		if rec.State == project.Succeeded {
+			return rec.Revision
+		}
+	}
+	return 0
+}
+
+// pastDeploys implements revise.Deploys.
+type pastDeploys struct {
+	tx    store.ReadTx
+	stack string
+}
+
+func (d pastDeploys) Specs() iter.Seq[*swarm.ServiceSpec] {
+	return func(yield func(*swarm.ServiceSpec) bool) {
+		for _, rec := range history(d.tx, d.stack) {
+			services := revisions.Get(d.tx, rec.ID).Value.Services
+			for _, name := range keys(services) {
+				if !yield(services[name].Spec) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (d pastDeploys) NamedReplicas(name string) bool {
+	for _, rec := range history(d.tx, d.stack) {
+		if rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.step(name) == nil {
+			continue
+		}
+		svc := revisions.Get(d.tx, rec.ID).Value.Services[name]
+		if svc.NamesReplicas != nil {
+			return *svc.NamesReplicas
+		}
+		if rec.Source != project.FromRollback {
+			// Docker's client and older managers do not say. They write one replica for a file that names none.
+			replicas, replicated := replicasOfSpec(svc.Spec)
+			return replicated && replicas != 1
+		}
+	}
+	return false
+}
+
+// SetMaintenance looks at the last good deploy of the service, and at those since.
+func (d pastDeploys) SetMaintenance(name string, r route.Route) bool {
+	for _, rec := range history(d.tx, d.stack) {
+		if rec.Source == project.FromCluster || rec.step(name) == nil {
+			continue
+		}
+		routes := route.Of(revisions.Get(d.tx, rec.ID).Value.Services[name].asked())
+		set := slices.ContainsFunc(routes, func(o route.Route) bool { return o.Same(r) && o.Maintenance })
+		if set || rec.State == project.Succeeded {
+			return set
+		}
+	}
+	return false
+}

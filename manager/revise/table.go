@@ -1,0 +1,75 @@
+package revise
+
+// Value is something in a spec that can outlast its version.
+type Value string
+
+// The values, as the manual names them.
+const (
+	Replicas      Value = "replicas"
+	Secrets       Value = "versions of secrets and configs"
+	Variables     Value = "variables from `skein env`"
+	Gates         Value = "passwords and allowlists"
+	Policies      Value = "backups and standby copies"
+	OtherSettings Value = "other settings that no version owns"
+	Maintenance   Value = "maintenance mode"
+)
+
+// rule keeps one value in the drafts of a revision.
+type rule func(*revision)
+
+// table has the rule for each value and intent. Without a rule, the value is as the writer wants it. Rows apply from the top.
+var table = []struct {
+	value  Value
+	stages []Stage
+	rules  [intents]rule
+}{
+	{Replicas, []Stage{AtOnce, Choosing, Planning, Sending}, [intents]rule{
+		FromFile:   each(keepUnnamedReplicas),
+		ByHand:     each(keepAutoscaledReplicas),
+		BackToGood: each(keepScaling),
+	}},
+	{Secrets, []Stage{AtOnce, Choosing, Planning, Sending}, [intents]rule{
+		FromFile:   each(takeCurrentSecrets),
+		ByHand:     each(keepUnnamedSecrets),
+		BackToGood: each(keepRotations),
+	}},
+	{Variables, []Stage{AtOnce, Choosing}, [intents]rule{
+		// The client reads a file with the variables that are set.
+		BackToGood: keepLaterVariables,
+		Exact:      warnOfEarlierVariables,
+	}},
+	{Gates, []Stage{AtOnce, Planning, Sending, AllSent}, [intents]rule{
+		FromFile:   keepUnnamedGates,
+		BackToGood: keepGatesInForce,
+		Exact:      keepGatesInForce,
+	}},
+	{Policies, []Stage{AtOnce, Planning, Sending, AllSent}, [intents]rule{
+		FromFile:   keepUnnamedPolicies,
+		BackToGood: keepPoliciesInForce,
+		Exact:      keepPoliciesInForce,
+	}},
+	{OtherSettings, []Stage{AtOnce, Planning, Sending}, [intents]rule{
+		FromFile:   each(keepOtherSettings),
+		BackToGood: each(keepOtherSettings),
+		Exact:      each(keepOtherSettings),
+	}},
+	{Maintenance, []Stage{Planning}, [intents]rule{
+		FromFile:   each(keepMaintenance),
+		BackToGood: each(keepMaintenance),
+	}},
+	// A plan has decided all of the above. Only scaling and rotations can come between it and its step without failing the deploy.
+	{Replicas, []Stage{InTurn}, [intents]rule{
+		FromFile:   each(keepAdjustedSincePlan),
+		ByHand:     each(keepAdjustedSincePlan),
+		BackToGood: each(keepAdjustedSincePlan),
+	}},
+}
+
+// each makes a rule of one that looks at a single service.
+func each(keep func(*revision, *draft)) rule {
+	return func(r *revision) {
+		for _, d := range r.drafts {
+			keep(r, d)
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package appvars
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// This file places variables and the revisions of services in the history of their stack.
+
+// DeployRecords names the collection that package deploy writes. Each of its documents begins with a project.Deploy.
+const DeployRecords = "deploys"
+
+// DeployNote and the id of a deploy are the note of each revision of a service that the deploy writes.
+const DeployNote = "deploy "
+
+// deploysOf yields the deploys of a stack up to a revision, the newest first.
+func deploysOf(tx store.ReadTx, stack string, upTo uint64) iter.Seq[project.Deploy] {
+	records := store.Collection[project.Deploy](DeployRecords)
+	var numbers []uint64
+	for _, id := range records.Names(tx, stack+".") {
+		if of, number := project.ParseID(id); of == stack && number <= upTo {
+			numbers = append(numbers, number)
+		}
+	}
+	slices.Sort(numbers)
+	return func(yield func(project.Deploy) bool) {
+		for _, number := range slices.Backward(numbers) {
+			if !yield(records.Get(tx, project.ID(stack, number)).Value) {
+				return
+			}
+		}
+	}
+}
+
+// deployOf returns the number of the deploy that has written a revision of a service; 0 if none has.
+func deployOf(written *api.Revision) uint64 {
+	id, byDeploy := strings.CutPrefix(written.GetNote(), DeployNote)
+	if !byDeploy {
+		return 0
+	}
+	_, number := project.ParseID(id)
+	return number
+}
+
+// StackRevision returns the revision that a stack had when one of its services was written; 0 if that was before its history.
+func StackRevision(tx store.ReadTx, stack string, written *api.Revision) uint64 {
+	if number := deployOf(written); number != 0 {
+		return number
+	}
+	for d := range deploysOf(tx, stack, AfterAllRevisions) {
+		if d.State != project.RolledBack && d.Started.UnixNano() < written.Created {
+			return d.Revision
+		}
+	}
+	return 0
+}
+
+// Wrote reports whether a change of variables has written a revision of a service, as far as the stack's history still tells.
+func Wrote(tx store.ReadTx, stack string, written *api.Revision) bool {
+	number := deployOf(written)
+	for d := range deploysOf(tx, stack, number) {
+		return d.Revision == number && d.Source == project.FromEnv
+	}
+	return false
+}
+
+// MayHaveFailed reports whether the rollout of a variable is under way or has failed in a service, and no deploy has succeeded since.
+func MayHaveFailed(tx store.ReadTx, stack string, v Variable) bool {
+	for d := range deploysOf(tx, stack, AfterAllRevisions) {
+		if d.State == project.Succeeded {
+			return false
+		}
+		if d.Revision == v.Revision && d.Source == project.FromEnv {
+			return !d.State.Done() || d.Cause != nil && d.Cause.Service != ""
+		}
+	}
+	return false
+}
