@@ -84,7 +84,7 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 	}
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
 	if err := d.prepare(ctx, source); err != nil {
-		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", err, o.Name)
+		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", d.confidential(source).Error(err), o.Name)
 	}
 	return d, nil
 }
@@ -93,12 +93,13 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if err := d.fetchRecord(ctx, source); err != nil {
 		return err
 	}
-	if d.stack, err = d.read(ctx, source, d.Name, d.cli.Err()); err == nil {
+	notices := hidingWriter{d, source}
+	if d.stack, err = d.read(ctx, source, d.Name, notices); err == nil {
 		d.chooseBuilds(ctx)
 		err = cmp.Or(d.addBinds(ctx), d.checkAddresses())
 	}
 	if d.stack != nil {
-		fmt.Fprint(d.cli.Err(), stackfile.Format(d.stack.Ignored))
+		fmt.Fprint(notices, stackfile.Format(d.stack.Ignored))
 	}
 	switch {
 	case err != nil:
@@ -112,11 +113,11 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	source.recordValues(d.stack)
 	if notes := d.stack.splitVolumes(d.Managed); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
-			fmt.Fprint(d.cli.Err(), stackfile.Format(notes))
+			fmt.Fprint(notices, stackfile.Format(notes))
 		}
 	}
 	builds := d.stack.orderBuilds()
-	fmt.Fprint(d.cli.Err(), stackfile.Format(d.stack.warnings))
+	fmt.Fprint(notices, stackfile.Format(d.stack.warnings))
 	for _, b := range builds {
 		if err := d.build(b); err != nil {
 			return err
