@@ -185,6 +185,14 @@ func (c *Catalog) Data(name string) []*Copy {
 // All returns the copies that the view has, by name.
 func (c *Catalog) All() []*Copy { return c.loadAll(copies.Names(c.tx, "")) }
 
+// Readable is All without the records that do not decode. Those must stop only who uses their volume, and lists report them.
+func (c *Catalog) Readable() (list []*Copy) {
+	for _, key := range copies.Names(c.tx, "") {
+		_ = store.Try(func() { list = append(list, c.loadAll([]string{key})...) })
+	}
+	return list
+}
+
 // OfNode returns the copies that the view has on a node.
 func (c *Catalog) OfNode(node string) []*Copy {
 	return c.loadAll(slices.DeleteFunc(copies.Names(c.tx, ""), func(key string) bool { return !strings.HasSuffix(key, "/"+node) }))

@@ -137,11 +137,7 @@ func (o *Outlook) unnamedMounts(svc *store.Service, slot uint64) (needs []Need) 
 
 // AddUnused takes in the data of a stack, and of the specs that its services had, that no service will have.
 func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
-	for _, key := range copies.Names(o.c.tx, "") {
-		var cp *Copy
-		if store.Try(func() { cp = o.c.load(key) }) != nil || cp == nil {
-			continue // a record that does not decode stops only those who use its volume
-		}
+	for _, cp := range o.c.Readable() {
 		had := slices.ContainsFunc(former, func(spec *swarm.ServiceSpec) bool { return spec != nil && len(cp.Users[spec.Name]) > 0 })
 		isOfStack := had || stack != "" && cp.Stack == stack
 		if !isOfStack || !cp.counts() || len(o.c.Users(cp)) > 0 {

@@ -132,7 +132,7 @@ func (ps *policies) expand(svc *store.Service, source string) (list []mounted) {
 // dataInUse returns each volume that holds data, once for each service that uses it. Anonymous volumes come last.
 func (ps *policies) dataInUse() []mounted {
 	var named, anonymous []mounted
-	for _, cp := range ps.catalog.All() {
+	for _, cp := range ps.catalog.Readable() {
 		for _, svc := range ps.usersByClaim(cp) {
 			if !ps.catalog.IsWorthSaving(svc, cp) {
 				continue
