@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/hostaddr"
+	"skein/manager/api/placeholder"
 	"skein/manager/control/check"
 	"skein/manager/images"
 	"skein/manager/orchestrator"
@@ -69,6 +70,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 			return err
 		}
 		warnings = append(warnings, kept...)
+		if err := refusePlaceholder(rec); err != nil {
+			return err
+		}
 		if err := check.Preview(tx, rec); err != nil {
 			return err
 		}
@@ -192,6 +196,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			return err
 		}
 		rec := put.GetPutService()
+		if err := refusePlaceholder(rec); err != nil {
+			return err
+		}
 		if err := check.Preview(tx, rec); err != nil {
 			return err
 		}
@@ -240,6 +247,9 @@ func updated(tx store.WriteTx, old *store.Service, spec *swarm.ServiceSpec, from
 	}
 	if spec.Name != old.Name {
 		return nil, nil, errkind.NotBuilt("renaming services is not supported: create service %s and remove %s", spec.Name, old.Name)
+	}
+	if placeholder.Is(old.Spec) {
+		return replacePlaceholder(tx, old, spec, fromFile)
 	}
 	if modeOf(spec) != modeOf(old.Spec) {
 		return nil, nil, errkind.NotBuilt("service mode change is not allowed: service %s is %s; remove it and create it again", old.Name, modeOf(old.Spec))

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -17,6 +18,7 @@ import (
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api"
+	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/api/runflags"
 )
@@ -34,8 +36,15 @@ func inspectCluster(ctx context.Context, c client.APIClient, o Options) (*cluste
 	return &cluster{c, list.Items, o.RunFlags, o.Managed, o.Check}, err
 }
 
-// deployed returns the services of a stack by name.
+// deployed returns the services of a stack by name. One that only has a placeholder is not deployed yet.
 func (c *cluster) deployed(stack string) map[string]swarm.Service {
+	services := c.stored(stack)
+	maps.DeleteFunc(services, func(_ string, s swarm.Service) bool { return placeholder.Is(&s.Spec) })
+	return services
+}
+
+// stored returns the services and placeholders of a stack by name.
+func (c *cluster) stored(stack string) map[string]swarm.Service {
 	services := map[string]swarm.Service{}
 	for _, s := range c.services {
 		if s.Spec.Labels[convert.LabelNamespace] == stack {

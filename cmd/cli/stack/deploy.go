@@ -101,7 +101,7 @@ func (d *Deployment) createNetworks(ctx context.Context) error {
 }
 
 func (d *Deployment) prune(ctx context.Context) error {
-	for name, s := range sorted(d.deployed(d.Name)) {
+	for name, s := range sorted(d.stored(d.Name)) {
 		if !d.Prune || d.stack.Services[strings.TrimPrefix(name, d.Name+"_")] != nil {
 			continue
 		}
@@ -114,7 +114,7 @@ func (d *Deployment) prune(ctx context.Context) error {
 }
 
 func (d *Deployment) applyServices(ctx context.Context) (err error) {
-	ids, deployed := map[string]string{}, d.deployed(d.Name)
+	ids, deployed := map[string]string{}, d.stored(d.Name)
 	// Services that give up ports go first: another may take them.
 	specs := slices.SortedFunc(maps.Values(d.stack.Services), func(a, b *swarm.ServiceSpec) int {
 		return cmp.Or(freedPorts(deployed[b.Name], b)-freedPorts(deployed[a.Name], a), cmp.Compare(a.Name, b.Name))

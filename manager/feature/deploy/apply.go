@@ -178,6 +178,8 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
 		}
+		p.dropUnwantedPlaceholders(tx)
+		p.storeDependsOn(tx, rec)
 		tx.Add(p.prepare...)
 		tx.Add(revisions.Put(rec.ID, p.target))
 		rec.save(tx)
@@ -251,7 +253,7 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 		if hasTarget && !orchestrator.SameVersion(target.Services[name].Spec, current.Services[name].Spec) {
 			return current
 		}
-		if svc := tx.ServiceByName(name); svc != nil && !svc.Job() {
+		if svc := realService(tx, name); svc != nil && !svc.Job() {
 			status := readStatus(tx, svc, time.Time{}, time.Now())
 			// With nothing to return to, tasks that run are good enough.
 			works = works && (status.Done || len(fallback.Services) == 0 && status.Ready == status.Wanted)

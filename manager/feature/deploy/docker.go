@@ -50,7 +50,7 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= maxName && len(rec.Steps) < project.MaxObjects {
 			st := rec.include(n.Service)
 			if st.Footing == nil {
-				st.Footing = footingOf(tx, tx.ServiceByName(n.Service))
+				st.Footing = footingOf(tx, realService(tx, n.Service))
 			}
 			st.Mentions = n.Mentions
 			st.Written = now
@@ -59,7 +59,7 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 				st.Action = project.Remove
 				rec.logStep(st, "")
 			}
-			if svc := tx.ServiceByName(n.Service); svc != nil {
+			if svc := realService(tx, n.Service); svc != nil {
 				st.Revision = svc.Revision
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/orchestrator"
@@ -148,6 +149,7 @@ func updatesSince(tx store.ReadTx, svc *store.Service, deployed entry) (updates 
 		version := versionInStack(update.after.Spec)
 		duringDeploy := !deployed.State.Done() || r.Created <= deployed.Ended.UnixNano()
 		switch {
+		case placeholder.Is(update.before.Spec):
 		case version == versionInStack(update.before.Spec):
 		case duringDeploy && version == versionInStack(deployed.content.Services[svc.Name].Spec):
 		case r.Author == orchestrator.AuthorSkein:

@@ -16,6 +16,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/store/dependson"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
@@ -99,6 +100,7 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 	}
 	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name), appvars.Remembered.Delete(d.Name))
 	tx.Add(revise.RoutesInTransit.Delete(d.Name))
+	tx.Add(dependson.Stacks.Delete(d.Name))
 	versions.ForgetStack(tx, d.Name)
 }
 

@@ -130,7 +130,7 @@ func (p *pass) hasStep(state project.State) bool {
 
 // service returns a service of the stack, nil if there is none.
 func (p *pass) service(name string) *store.Service {
-	if svc := p.tx.ServiceByName(name); svc != nil && svc.Spec.Labels[api.StackLabel] == p.Stack {
+	if svc := realService(p.tx, name); svc != nil && svc.Spec.Labels[api.StackLabel] == p.Stack {
 		return svc
 	}
 	return nil
@@ -189,7 +189,7 @@ func (p *pass) judgeStep(st *step) *failure {
 // judgeWaitingStep fails a step that has not begun if its service is no longer the one that the plan was made for.
 func (p *pass) judgeWaitingStep(st *step) *failure {
 	// This also finds a service of that name that somebody has created outside the stack.
-	svc := p.tx.ServiceByName(st.Name)
+	svc := realService(p.tx, st.Name)
 	var have *swarm.ServiceSpec
 	if svc != nil {
 		have = svc.Spec
@@ -259,6 +259,7 @@ func (p *pass) startSteps() {
 		}
 		st.Detail = p.awaited(st)
 		if st.Detail != "" {
+			p.writePlaceholder(st)
 			continue
 		}
 		st.State = project.Running

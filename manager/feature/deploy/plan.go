@@ -53,8 +53,9 @@ type planner struct {
 	before, target revision
 	prepare        []*api.Change // of networks, secrets and configs
 	fields         map[string][]project.Field
-	ofProject      map[string]bool // paths of the nodes that the files bind by a relative path
-	beginsHolding  bool            // see volumes.Outlook
+	ofProject      map[string]bool   // paths of the nodes that the files bind by a relative path
+	placeholderIDs map[string]string // by name
+	beginsHolding  bool              // see volumes.Outlook
 
 	variablesVersion uint64 // of the variables in force, as the plan saw them
 }
@@ -129,6 +130,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
+		p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.planBinds, p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planBackups, p.planVolumes,

@@ -111,8 +111,8 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 	p.view(func(tx store.ReadTx) {
 		svc.Rules = p.planUpdateRules(tx, want, svc.Spec)
 		if have == nil {
-			// Placement takes services in the order of their ids: a random one would make two plans differ.
-			svc.ID, st.Action = api.TaskID(tx.Cluster().GetId(), stacks.Get(tx, p.stack).Version, name, 0), project.Create
+			svc.ID = p.newServiceID(tx, svc.Spec)
+			st.Action = project.Create
 			p.target.add(tx, svc)
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/store/dependson"
 	"skein/runtime/errkind"
 )
 
@@ -60,6 +61,8 @@ type record struct {
 	Abandons map[string]string `json:",omitempty"`
 	// Policies has the backup and standby labels that the deploy found, by the name of the service, until it has handed them all over.
 	Policies map[string]map[string]string `json:",omitempty"`
+	// DependedOn is the depends_on that the deploy found, until its verdict.
+	DependedOn dependson.Graph `json:",omitempty"`
 }
 
 // written is a condition of steps beside those of projects: the other service has its new spec.
@@ -81,6 +84,8 @@ type step struct {
 	Answers *comparison `json:",omitempty"`
 	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
 	Inherited bool `json:",omitempty"`
+	// Placeholder says that this deploy has reserved the names of the service, if it has any.
+	Placeholder bool `json:",omitempty"`
 	// FailureAction is what the user said; stored specs have a default there.
 	FailureAction string `json:",omitempty"`
 	// Mentions is project.Notice.Mentions.

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/placeholder"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/versions"
@@ -49,7 +50,7 @@ type data struct {
 func capture(tx store.ReadTx, name string) revision {
 	r := revision{Services: map[string]service{}, Networks: map[string]network.CreateRequest{}, Data: map[string]data{}}
 	for _, svc := range tx.Services() {
-		if svc.Spec.Labels[api.StackLabel] == name {
+		if svc.Spec.Labels[api.StackLabel] == name && !placeholder.Is(svc.Spec) {
 			r.add(tx, service{ID: svc.Id, Spec: svc.Spec, Auth: svc.RegistryAuth(svc.Revision)})
 		}
 	}

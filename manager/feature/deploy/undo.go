@@ -44,6 +44,8 @@ func (p *pass) fail(f failure) {
 	p.log("Rolling back: %s", f.cause.Message)
 	p.dropPlan(p.tx)
 	p.undoSteps(fallback)
+	p.undoPlaceholders()
+	p.returnDependsOn()
 	p.returnVariables()
 	if p.Cancelled == "" {
 		p.tx.Add(decision.Record(api.Decision{Time: p.now, Action: "rollback", Object: p.ID, Stack: p.Stack, Reason: f.cause.Message}))

@@ -38,7 +38,7 @@ func (r *record) logRoutine(format string, args ...any) {
 
 // write carries a step out, in the cluster or in its copy.
 func (r *record) write(tx store.WriteTx, st *step, want service) {
-	have := tx.ServiceByName(st.Name)
+	have := realService(tx, st.Name)
 	if st.Action == project.Remove {
 		remove(tx, have)
 		return
@@ -93,6 +93,7 @@ func put(tx store.WriteTx, have *store.Service, want service, revised revise.Rev
 			rec.UpdateStatus = back
 		}
 	}
+	takeOverPlaceholder(tx, revised.Spec(), rec)
 	tx.Add(revised.Put(rec))
 	return rec
 }
@@ -128,6 +129,7 @@ func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause
 	if state != project.Failed {
 		r.Policies = nil
 	}
+	r.DependedOn = nil
 	r.dropPlan(tx)
 	r.endForce(tx)
 	r.settleTransit(tx)
