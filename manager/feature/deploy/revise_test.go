@@ -192,3 +192,16 @@ func TestOnlyADeployStartsAStoppedSite(t *testing.T) {
 		c.webHas("a x0 [URL=pg://new@db] rotated")
 	})
 }
+
+func TestAFailedDeployKeepsTheVariablesThatItSuperseded(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(c.fromFiles("a", "leaked"), project.Succeeded)
+		ask[project.VariableOutcome](c, post+"variables", "shop", settingOf("PASS", "new"))
+		broken := c.fromFiles("sick", "new")
+		broken.Supersede = true
+		c.deploy(broken, project.RolledBack)
+		if got := c.service("web").Spec.TaskTemplate.ContainerSpec; got.Image != "a" || !slices.Equal(got.Env, []string{"URL=pg://new@db"}) {
+			c.Errorf("web runs %s with %q", got.Image, got.Env)
+		}
+	})
+}
