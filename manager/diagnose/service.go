@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/health"
+	"skein/manager/api/placeholder"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
 )
@@ -112,6 +113,9 @@ func (s *service) isOnDownNode(t api.Task) bool {
 }
 
 func (s *service) state() string {
+	if placeholder.Is(&s.Spec) {
+		return "not started: its turn in the deploy has not come. If that deploy has failed, deploy the stack again"
+	}
 	running := where(s.running, func(t api.Task) bool { return !s.isOnDownNode(t) })
 	state := fmt.Sprintf("tasks running: %d", len(running))
 	if r := s.Spec.Mode.Replicated; r != nil {
