@@ -63,9 +63,12 @@ func (p *process) String() string {
 	return fmt.Sprintf("%s.%d (%s, task %.5s on %s)", p.service, p.slot, p.image, p.taskID, p.machine.host)
 }
 
-// crashesAfter returns 0 for a process that keeps running. The value of a variable can make it crash, as its image can.
+// crashesAfter returns 0 for a process that keeps running. The value of a variable or secret can make it crash, as its image can.
 func (p *process) crashesAfter() time.Duration {
 	if slices.ContainsFunc(p.environment, func(entry string) bool { return strings.Contains(entry, "="+crashes) }) {
+		return crashAfter[crashes]
+	}
+	if behaviour(p.secret) == crashes {
 		return crashAfter[crashes]
 	}
 	return crashAfter[behaviour(p.image)]

@@ -26,36 +26,71 @@ func generateTeamScript(seed uint64) script {
 		order:    oneOf(random, "default", "start-first", "stop-first"),
 		variant:  teamVariant,
 	}
-	for range 10 {
-		next := step{
-			after: oneOf(random, 100*time.Millisecond, 2*time.Second, 6*time.Second, 25*time.Second, 25*time.Second),
-			verb: oneOf(random, "deploy", "deploy", "deploy", "deploy", "env-set", "env-set", "env-set", "env-unset", "rotate", "rotate",
-				"password", "password", "stack-rollback", "stack-rollback", "preview", "mask", "stack-rm", "leader", "reboot", "cut"),
+	for _, trait := range []string{hasCanary, leavesReplicasOpen} {
+		if random.IntN(3) == 0 {
+			s.steps = append(s.steps, step{verb: "file", target: trait})
 		}
-		switch next.verb {
-		case "deploy":
-			next.target = oneOf(random, withEnvFile, withoutEnvFile, withoutEnvFile, slowBuild, olderClient)
-			next.value = oneOf(random, good, good, good, crashes)
-		case "env-set":
-			next.target = oneOf(random, apiKey, banner)
-			next.value = oneOf(random, good, good, good, crashes)
-		case "leader":
-			next.target = "away"
-			next.value = oneOf(random, "1", "7")
-		case "reboot", "cut":
-			next.target = fmt.Sprint("n", random.IntN(s.nodes))
-			next.value = oneOf(random, "2", "10")
+	}
+	for range 12 {
+		next := s.randomTeamStep(random)
+		if next.verb == "deploy" && seed%3 == 1 {
+			s.steps = append(s.steps, step{verb: "policy", target: web, value: oneOf(random, noKeys, noKeys, turnedOff, brief, thorough)})
 		}
 		s.steps = append(s.steps, next)
+		if s.fileHas(hasCanary) && random.IntN(3) == 0 {
+			s.steps = append(s.steps, step{after: 2 * time.Second, verb: "abort"})
+		}
 	}
 	return s
+}
+
+// teamVerbs has each verb as often as it is to be drawn.
+var teamVerbs = []string{
+	"deploy", "deploy", "deploy", "deploy", "deploy", "docker-deploy", "env-set", "env-set", "env-set", "env-unset",
+	"update", "update", "scale", "scale", "rotate", "rotate", "rotate", "bad-rotation", "password", "password", "maintenance", "maintenance",
+	"stack-rollback", "stack-rollback", "last-good", "last-good", "service-rollback",
+	"preview", "mask", "stack-rm", "leader", "reboot", "cut",
+}
+
+func (s script) randomTeamStep(random *rand.Rand) step {
+	next := step{
+		after: oneOf(random, 100*time.Millisecond, 2*time.Second, 6*time.Second, 25*time.Second, 25*time.Second),
+		verb:  oneOf(random, teamVerbs...),
+	}
+	switch next.verb {
+	case "deploy":
+		next.target = oneOf(random, withEnvFile, withoutEnvFile, withoutEnvFile, slowBuild, olderClient)
+		next.value = oneOf(random, good, good, good, crashes)
+	case "env-set":
+		next.target = oneOf(random, apiKey, banner)
+		next.value = oneOf(random, good, good, good, crashes)
+	case "update", "docker-deploy":
+		next.target = web
+		next.value = oneOf(random, good, good, crashes)
+	case "scale":
+		next.target = web
+		next.value = fmt.Sprint(random.IntN(4))
+	case "maintenance":
+		next.target = web
+		next.value = oneOf(random, "on", "on", "off")
+	case "leader":
+		next.target = "away"
+		next.value = oneOf(random, "1", "7")
+	case "reboot", "cut":
+		next.target = fmt.Sprint("n", random.IntN(s.nodes))
+		next.value = oneOf(random, "2", "10")
+	}
+	return next
 }
 
 func TestTeamHistories(t *testing.T) {
 	counts := map[string]int{}
 	seeds.Teams.Play(t, *from, *teams, judgeScripts(generateTeamScript, counts))
 	t.Logf("took place: %v", counts)
-	for _, name := range []string{"deploy", "env-set", "env-unset", "rotate", "password", "stack-rollback", "preview", "stack-rm", "variable taken back"} {
+	for _, name := range []string{
+		"deploy", "docker-deploy", "env-set", "env-unset", "update", "scale", "rotate", "bad-rotation", "password", "maintenance",
+		"stack-rollback", "last-good", "service-rollback", "abort", "preview", "stack-rm", "variable taken back",
+	} {
 		if *teams >= defaultTeams && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
 		}
@@ -69,10 +104,15 @@ const (
 	dropsPassword   defect = "a file without a password removes it"
 	masksProduction defect = "a masking hook is an ordinary one"
 	sharesVariables defect = "variables for previews are set in production"
+	returnsExactly  defect = "the last good version comes back with the values of its time"
+	endsMaintenance defect = "a file without maintenance ends it"
+	resetsReplicas  defect = "an update sets one replica"
 )
 
 func TestPlantedDefectsOfTeams(t *testing.T) {
-	for _, planted := range []defect{blanksVariables, folderWins, restoresSecret, dropsPassword, masksProduction, sharesVariables} {
+	for _, planted := range []defect{
+		blanksVariables, folderWins, restoresSecret, dropsPassword, masksProduction, sharesVariables, returnsExactly, endsMaintenance, resetsReplicas,
+	} {
 		t.Run(string(planted), func(t *testing.T) {
 			const most = 200
 			for seed := range uint64(most) {

@@ -3,6 +3,8 @@
 package data
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,18 +12,12 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
 
 const onlyWhenAsked = "production changes only when asked"
-
-// A rotated secret must never come back. Two ways in which it does have names of their own, so that test/known can mark
-// them without hiding any other.
-const (
-	outlastsCrash    = "a rotation outlasts a crashing version"
-	outlastsRollback = "a rotation outlasts a rollback by hand"
-)
 
 // The settings of production. The first three are variables.
 const (
@@ -30,6 +26,8 @@ const (
 	banner        = "BANNER" // has a default in the file
 	secretContent = "secret"
 	routePassword = "password"
+	maintenance   = "maintenance"
+	replicaCount  = "replicas"
 )
 
 // wish is a value that somebody has asked a setting to have.
@@ -37,6 +35,9 @@ type wish struct {
 	value      string
 	deployID   string // that rolls it out. If that is rolled back, so is the wish.
 	superseded bool   // that deploy was ended before it could succeed
+	// overrides are the values that Docker's commands were told to write over it. They belong to those versions until the next wish.
+	overrides []string
+	undone    bool // a rotation that has itself failed or was itself rolled back. The next deploy tries it again.
 }
 
 // ask notes a wish while a request makes it, and withdraws it if the request is refused.
@@ -54,7 +55,7 @@ func (t *team) ask(setting, value string, request func() (deployID string, _ err
 }
 
 func (t *team) findWish(setting, value string) int {
-	return slices.IndexFunc(t.wishes[setting], func(w *wish) bool { return w.value == value })
+	return slices.IndexFunc(t.wishes[setting], func(w *wish) bool { return w.value == value || slices.Contains(w.overrides, value) })
 }
 
 func (t *team) lastWish(setting string) *wish { return t.wishes[setting][len(t.wishes[setting])-1] }
@@ -77,6 +78,21 @@ func passwordOf(spec *swarm.ServiceSpec) string {
 	return ""
 }
 
+func storedSettings(tx store.ReadTx, spec *swarm.ServiceSpec) map[string]string {
+	settings := settingsOf(spec.TaskTemplate.ContainerSpec.Env, secretOf(tx, spec))
+	settings[routePassword] = passwordOf(spec)
+	settings[replicaCount] = fmt.Sprint(*spec.Mode.Replicated.Replicas)
+	settings[maintenance] = maintenanceOf(spec)
+	return settings
+}
+
+func maintenanceOf(spec *swarm.ServiceSpec) string {
+	if route.Of(spec.Labels)[0].Maintenance {
+		return "on"
+	}
+	return "off"
+}
+
 // judgeEntry runs after each entry of the log: a moment is enough to expose a route, or to start a task with a leaked key.
 func (t *team) judgeEntry(tx store.ReadTx) {
 	t.settled = false
@@ -87,8 +103,9 @@ func (t *team) judgeEntry(tx store.ReadTx) {
 		t.violate(onlyWhenAsked, "the masking hook runs on production's rows")
 	}
 	if svc := stackService(tx, web); svc != nil {
-		settings := settingsOf(svc.Spec.TaskTemplate.ContainerSpec.Env, secretOf(tx, svc.Spec))
-		settings[routePassword] = passwordOf(svc.Spec)
+		t.judgeProtection(tx)
+		settings := storedSettings(tx, svc.Spec)
+		t.judgeWrite(svc, settings)
 		for setting, value := range settings {
 			if t.findWish(setting, value) < 0 {
 				t.wrongValue("web is stored", setting, value)
@@ -101,6 +118,42 @@ func (t *team) judgeEntry(tx store.ReadTx) {
 				t.violate(onlyWhenAsked, "the preview has production's %s", setting)
 			}
 		}
+	}
+}
+
+// judgeWrite demands that a secret goes back only in a write that undoes nothing but its rotation, which has failed or which somebody
+// has asked to undo.
+func (t *team) judgeWrite(svc *store.Service, settings map[string]string) {
+	before, had := t.stored, t.storedValues
+	t.stored, t.storedValues = svc, settings
+	if settings[replicaCount] != "0" {
+		t.lastReplicas = settings[replicaCount]
+	}
+	if before == nil || before.Id != svc.Id {
+		return
+	}
+	if imageOf(before) != imageOf(svc) || !maps.Equal(had, settings) {
+		t.note("revision %d of web has %s and %v", svc.Revision, imageOf(svc), settings)
+	}
+	from, to := t.findWish(secretContent, had[secretContent]), t.findWish(secretContent, settings[secretContent])
+	if to >= from {
+		return
+	}
+	sameCode := imageOf(before) == imageOf(svc) && had[apiKey] == settings[apiKey] && had[banner] == settings[banner]
+	hasFailed := slices.ContainsFunc(t.processes, func(p *process) bool {
+		return p.crashed && p.secret == had[secretContent] && p.image == imageOf(svc)
+	})
+	wasUndone := t.wishes[secretContent][from].undone
+	if !wasUndone && !(sameCode && (hasFailed || t.askedToUndo == had[secretContent])) {
+		t.wrongValue("web is rolled back", secretContent, settings[secretContent])
+		return
+	}
+	if to < 0 && t.askedToUndo == had[secretContent] {
+		t.wishes[secretContent] = slices.Insert(t.wishes[secretContent], 0, &wish{value: settings[secretContent]})
+		to = 0
+	}
+	for _, w := range t.wishes[secretContent][to+1:] {
+		w.undone = true
 	}
 }
 
@@ -123,6 +176,11 @@ func (t *team) judgeAtRest() {
 			return
 		}
 		t.applyVerdicts(deploys)
+		if t.storedValues[replicaCount] == "0" {
+			for _, setting := range []string{region, apiKey, banner, secretContent} {
+				t.judgeSetting(setting, t.storedValues[setting])
+			}
+		}
 		for _, p := range t.serving(web) {
 			for setting, value := range settingsOf(p.environment, p.secret) {
 				t.judgeSetting(setting, value)
@@ -135,11 +193,10 @@ func (t *team) judgeSetting(setting, value string) {
 	last := t.lastWish(setting)
 	switch {
 	case value == last.value:
-		t.wishes[setting] = []*wish{{value: value}}
+		t.wishes[setting] = []*wish{{value: value, overrides: last.overrides}}
 		delete(t.metCrash, setting)
-		if setting == secretContent {
-			t.secretsAtRollbacks = nil
-		}
+	case slices.Contains(last.overrides, value):
+	case last.undone && t.findWish(setting, value) >= 0:
 	case last.superseded && t.metCrash[setting] && t.findWish(setting, value) >= 0:
 		// A variable that was rolled out together with a crashing version may be the cause. It goes back with that, until the next deploy.
 	default:
@@ -147,26 +204,10 @@ func (t *team) judgeSetting(setting, value string) {
 	}
 }
 
-// wrongValue notes the first violation of each rule by a value that nobody wants any more.
+// wrongValue notes the first value that nobody wants any more.
 func (t *team) wrongValue(where, setting, value string) {
-	rule := onlyWhenAsked
-	switch {
-	case setting != secretContent:
-	case t.metCrash[setting] && t.findWish(setting, value) >= 0:
-		rule = outlastsCrash
-		t.revertedSecret = value
-	case slices.Contains(t.secretsAtRollbacks, value):
-		rule = outlastsRollback
-	}
-	if !hasRule(t.broken, rule) {
-		t.violate(rule, "%s with %s %q, and %q was asked for", where, setting, value, t.lastWish(setting).value)
-	}
-}
-
-// noteRollback is called before a rollback by hand. That may undo the deploy which has rolled out a reverted rotation at last.
-func (t *team) noteRollback() {
-	if t.revertedSecret != "" {
-		t.secretsAtRollbacks = append(t.secretsAtRollbacks, t.revertedSecret)
+	if !hasRule(t.broken, onlyWhenAsked) {
+		t.violate(onlyWhenAsked, "%s with %s %q, and %q was asked for", where, setting, value, t.lastWish(setting).value)
 	}
 }
 
@@ -184,14 +225,17 @@ func (t *team) applyVerdicts(deploys []project.Deploy) {
 	}
 }
 
+func isUpdatePaused(svc *store.Service) bool {
+	return updateState(svc) == swarm.UpdateStatePaused || updateState(svc) == swarm.UpdateStateRollbackPaused
+}
+
 // isSteady reports whether exactly the replicas of web serve, and have proved themselves.
 func (t *team) isSteady(tx store.ReadTx) bool {
 	svc := stackService(tx, web)
 	if svc == nil || isUpdating(svc) || time.Since(t.lastStep) < time.Second {
 		return false
 	}
-	isPaused := updateState(svc) == swarm.UpdateStatePaused || updateState(svc) == swarm.UpdateStateRollbackPaused
 	serving := t.serving(web)
 	isNew := func(p *process) bool { return !p.passedBy(time.Now()) }
-	return !isPaused && len(serving) == t.replicas && !slices.ContainsFunc(serving, isNew)
+	return !isUpdatePaused(svc) && len(serving) == int(*svc.Spec.Mode.Replicated.Replicas) && !slices.ContainsFunc(serving, isNew)
 }

@@ -4,6 +4,7 @@ package data
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -16,8 +17,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
+	"skein/manager/api/protection"
 	"skein/manager/api/redact"
-	"skein/manager/api/rotation"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
@@ -44,12 +45,15 @@ type team struct {
 	earlierRecord project.Record
 	passwords     []*wish // all that the route has had
 	lastStep      time.Time
+	mayStayBroken bool // somebody has done what can leave a crashing version in force
 
-	wishes             map[string][]*wish // by setting: the value that it last had at rest, and those that were asked for since
-	metCrash           map[string]bool    // by setting: something that crashes was rolled out in that time
-	revertedSecret     string             // the content that a failed rotation has gone back to
-	secretsAtRollbacks []string           // what that was at each rollback by hand, since the secret was last right
-	busy, settled      bool
+	wishes        map[string][]*wish // by setting: the value that it last had at rest, and those that were asked for since
+	metCrash      map[string]bool    // by setting: something that crashes was rolled out in that time
+	askedToUndo   string             // the secret that web had when somebody last asked to undo exactly its last change
+	stored        *store.Service     // web after the last entry of the log
+	storedValues  map[string]string
+	lastReplicas  string // the last number other than zero
+	busy, settled bool
 }
 
 func newTeam(r *rollouts) *team {
@@ -59,6 +63,7 @@ func newTeam(r *rollouts) *team {
 		banner:        {{value: defaultBanner}},
 		secretContent: {{value: checkoutSecret}},
 		routePassword: {{value: ""}},
+		maintenance:   {{value: "off"}},
 	}}
 }
 
@@ -69,6 +74,9 @@ func (t *team) run(*people, uint64) {
 	}
 	t.earlierRecord = t.readRecord("shop")
 	for _, next := range t.steps {
+		if next.verb == "file" {
+			continue // See fileHas.
+		}
 		t.wait(next.after)
 		record := t.readRecord("shop")
 		t.locked(func() { t.note("STEP %v", next) })
@@ -81,6 +89,7 @@ func (t *team) run(*people, uint64) {
 		t.lastStep = time.Now()
 		t.locked(func() { t.settled = false })
 	}
+	t.repair()
 	if !t.waitFor(func(store.ReadTx) bool { return t.settled }) {
 		t.locked(func() { t.violate(onlyWhenAsked, "web does not come to run as it was asked to: %v", t.serving(web)) })
 	}
@@ -89,27 +98,44 @@ func (t *team) run(*people, uint64) {
 func (t *team) perform(s step) error {
 	t.serial++
 	value := fmt.Sprint(cmp.Or(s.value, s.verb), ":", t.serial)
-	if s.verb == "stack-rm" || t.options().Supersede {
+	overrulesDeploys := slices.Contains([]string{"stack-rm", "docker-deploy", "update", "scale", "last-good", "service-rollback"}, s.verb)
+	if overrulesDeploys || t.options().Supersede {
 		t.awaitBadVariables()
 	}
 	if s.value == crashes {
-		t.metCrash = map[string]bool{apiKey: true, banner: true, secretContent: true}
+		t.metCrash = map[string]bool{apiKey: true, banner: true}
 	}
 	switch s.verb {
 	case "deploy":
-		return t.deployProject("shop", t.readCheckout("shop", s.target, value))
+		return t.deployCheckout(s.target, value)
+	case "docker-deploy":
+		return t.deployWithDocker(value)
+	case "update":
+		return t.updateImage(value)
+	case "scale":
+		return t.scaleByHand(s.value)
+	case "maintenance":
+		return t.setMaintenance(s.value)
+	case "last-good":
+		return t.returnToLastGood()
+	case "service-rollback":
+		return t.undoLastWrite()
+	case "abort":
+		return t.abortCanary()
+	case "bad-rotation":
+		return t.rotateBadly()
 	case "env-set":
+		if _, has := t.readWeb(); s.value == crashes && has[replicaCount] == "0" {
+			return errors.New("no task would show that the value is bad, so it would stay set")
+		}
 		return t.changeVariable(s.target, value, project.VariableChange{Set: map[string]string{s.target: value}})
 	case "env-unset":
 		return t.changeVariable(banner, defaultBanner, project.VariableChange{Unset: []string{banner}})
 	case "rotate":
-		return t.ask(secretContent, value, func() (string, error) {
-			return "", t.call("POST /skein/secrets/{id}/update", "shop_key", rotation.Update{Data: []byte(value)}, nil)
-		})
+		return t.rotateTo(value)
 	case "password":
 		return t.setPassword()
 	case "stack-rollback":
-		t.locked(t.noteRollback)
 		return t.call("POST /skein/stacks/{id}/rollback", "shop", project.Rollback{Options: t.options()}, nil)
 	case "preview":
 		return t.deployPreview(value)
@@ -185,6 +211,12 @@ func (t *team) readCheckout(stack, checkout, image string) project.Project {
 	spec := t.fileSpec(web, image)
 	spec.Name = stack + "_web"
 	spec.Labels[api.StackLabel] = stack
+	if t.fileHas(hasCanary) {
+		maps.Copy(spec.Labels, map[string]string{"skein.canary.steps": "50", "skein.canary.interval": "8s"})
+	}
+	if t.fileHas(leavesReplicasOpen) {
+		spec.Mode.Replicated.Replicas = nil
+	}
 	container := spec.TaskTemplate.ContainerSpec
 	container.Secrets[0].SecretName = secret.Name
 	for _, v := range []struct{ name, text, byDefault string }{
@@ -203,6 +235,8 @@ func (t *team) readCheckout(stack, checkout, image string) project.Project {
 	switch t.defect {
 	case restoresSecret:
 		files.RestoreSecrets = []string{secret.Name}
+	case endsMaintenance:
+		spec.Labels["skein.routes.maintenance"] = "off"
 	case dropsPassword:
 		if t.lastWish(routePassword).value != "" {
 			spec.Labels["skein.routes.password"] = "off"
@@ -217,6 +251,8 @@ func (t *team) deployProject(stack string, files project.Project) error {
 
 // install deploys the stack while it has no services, and awaits the verdict.
 func (t *team) install(checkout string) error {
+	t.locked(func() { t.wishes[replicaCount] = []*wish{{value: fmt.Sprint(t.replicasOfFile())}} })
+	t.beginDeployOfPolicies()
 	err := t.deployProject("shop", t.readCheckout("shop", checkout, "good:0"))
 	t.waitFor(func(store.ReadTx) bool { return !t.busy })
 	return err
@@ -236,20 +272,15 @@ func (t *team) changeVariable(name, value string, change project.VariableChange)
 
 func (t *team) setPassword() error {
 	hash := fmt.Sprintf("staff:$2a$10$%053d", t.serial)
-	err := t.ask(routePassword, hash, func() (string, error) {
-		return "", t.updateService(web, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) {
-			former := passwordOf(spec)
-			maps.DeleteFunc(spec.Labels, func(_, value string) bool { return value == former })
-			spec.Labels["skein.routes.password"] = hash
-		})
+	err := t.setByHand(routePassword, hash, func(spec *swarm.ServiceSpec) {
+		former := passwordOf(spec)
+		maps.DeleteFunc(spec.Labels, func(_, value string) bool { return value == former })
+		spec.Labels["skein.routes.password"] = hash
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		t.passwords = append(t.passwords, t.lastWish(routePassword))
 	}
-	t.passwords = append(t.passwords, t.lastWish(routePassword))
-	// A password needs no rollout, so the former one may never be seen again.
-	t.locked(func() { t.wishes[routePassword] = []*wish{t.lastWish(routePassword)} })
-	return nil
+	return err
 }
 
 func (t *team) deployPreview(key string) error {
@@ -263,6 +294,8 @@ func (t *team) deployPreview(key string) error {
 	}
 	files := t.readCheckout(previewStack, withoutEnvFile, "good:0")
 	files.Services[0].Spec.Labels["skein.routes"] = opened.HostFor("shop.example")
+	files.Services[0].Spec.TaskTemplate.ContainerSpec.Mounts = nil
+	files.Services[0].Spec = *protection.Without(&files.Services[0].Spec)
 	files.Secrets[0].Data = []byte("secret-for-previews")
 	return t.deployProject(previewStack, files)
 }
@@ -287,6 +320,8 @@ func (t *team) removeAndInstall() error {
 	}
 	t.locked(func() {
 		t.wishes[secretContent] = []*wish{{value: checkoutSecret}}
+		t.wishes[maintenance] = []*wish{{value: "off"}}
+		t.policies = policies{file: t.policies.file}
 		// The route is new, and open. An earlier password may return with a rollback or an unfinished deploy, which exposes nothing.
 		t.wishes[routePassword] = append(slices.Clone(t.passwords), &wish{value: ""})
 	})
