@@ -168,8 +168,8 @@ func sameSettings(a, b *swarm.ServiceSpec) bool {
 // requestedLastGood returns the last good version if that is what a rollback asks for, and nil if it asks for a revision as it was.
 // The caller's rights were checked for the named or the previous revision, so it never returns another version.
 func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest) (*orchestrator.RollbackTarget, error) {
-	target := orchestrator.LastGood(tx, svc)
 	if r.Rollback == endpoint.RollbackLastGood {
+		target := orchestrator.LastGood(tx, svc)
 		if target == nil || target.Revision != r.RollbackTo {
 			return nil, errkind.Conflict("revision %d is not the last good one of service %s: read its history and try again", r.RollbackTo, svc.Name)
 		}
@@ -177,6 +177,7 @@ func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest
 	}
 	// Docker's rollback undoes the last write, whatever it was. It needs help only if that write fell into an unfinished update.
 	overlapped := r.RollbackTo == 0 && svc.Lineage.GetKeepsPrevious()
+	target := orchestrator.AfterFailure(tx, svc)
 	if overlapped && target != nil && orchestrator.SameVersion(target.Spec, svc.Previous) {
 		return target, nil
 	}

@@ -174,12 +174,13 @@ func (c *canaryPass) finish() {
 // abort rolls back to the spec before the canary, but not what was scaled since.
 func (c *canaryPass) abort() {
 	old := decodeSpec(c.state.OldSpec)
-	target := lastGood(c.view, c.svc, false)
+	target := AfterFailure(c.view, c.svc)
 	if target == nil || !SameVersion(target.Spec, old) {
 		// The canary began in the middle of another update. The tasks that serve beside it are the ones to keep.
 		scaled := revise.Settings{revise.ReplicasSetting: specReplicas(c.svc.Spec)}
 		settings := scaled.Undo(revise.SettingsOf(old), revise.Settings{revise.ReplicasSetting: c.state.Replicas})
-		target = &RollbackTarget{Spec: settings.ApplyTo(old)}
+		secrets := revise.SettingsOf(old).WithRotations(c.view, withoutFailedRotations(c.view, c.svc))
+		target = &RollbackTarget{Spec: settings.ApplyTo(secrets.ApplyTo(old))}
 	}
 	st := &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}
 	c.rollBack(target, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)

@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -22,21 +23,29 @@ type RollbackTarget struct {
 
 // LastGood returns the last version that worked before the current one; nil if there is none.
 func LastGood(tx store.ReadTx, svc *store.Service) *RollbackTarget {
-	return lastGood(tx, svc, Proven(tx, svc))
+	return lastGood(tx, svc, UpdateFailed(tx, svc))
 }
 
-// lastGood is LastGood for a caller that knows whether the current spec works. A change of variables that works is no version: it is
-// stepped over, and the secrets that it has rotated stay.
-func lastGood(tx store.ReadTx, svc *store.Service, works bool) *RollbackTarget {
+// AfterFailure is LastGood for a service whose unfinished update counts as failed.
+func AfterFailure(tx store.ReadTx, svc *store.Service) *RollbackTarget {
+	return lastGood(tx, svc, true)
+}
+
+// lastGood steps over rotations and changes of variables that have not failed, since they are no versions.
+func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget {
 	if svc.Job() {
 		return nil
 	}
 	settings := revise.SettingsOf(svc.Spec)
-	leftVersion := false
+	if failed {
+		settings = withoutFailedRotations(tx, svc)
+	}
+	leftVersion := failed
 	for _, change := range slices.Backward(Changes(tx, svc)) {
-		if !works || !setsVariables(tx, svc, change) {
-			settings = undoChange(tx, svc, settings, change)
-			leftVersion = true
+		if failed || !setsVariables(tx, svc, change) {
+			undone := undoChange(tx, svc, settings, change)
+			settings = undone.WithRotations(tx, settings)
+			leftVersion = leftVersion || !rotatesSecret(tx, svc, change)
 		}
 		if !change.FromGood || !leftVersion {
 			continue
@@ -124,19 +133,57 @@ func UpdateFailed(tx store.ReadTx, svc *store.Service) bool {
 
 // WorkingSettings returns the settings of a service without the rotations whose rollout has failed.
 func WorkingSettings(tx store.ReadTx, svc *store.Service) revise.Settings {
-	settings := revise.SettingsOf(svc.Spec)
 	if !UpdateFailed(tx, svc) {
+		return revise.SettingsOf(svc.Spec)
+	}
+	return withoutFailedRotations(tx, svc)
+}
+
+// withoutFailedRotations returns the settings of a service whose update has failed. The rotation of a secret has itself failed if
+// nothing else was new to the tasks. A deploy brings one only for "skein env", or to try again what the service has returned from:
+// to keep that one would replace the tasks that work by ones that cannot.
+func withoutFailedRotations(tx store.ReadTx, svc *store.Service) revise.Settings {
+	settings := revise.SettingsOf(svc.Spec)
+	unproven := sinceLastGood(Changes(tx, svc))
+	if len(unproven) == 0 {
 		return settings
 	}
-	for _, change := range slices.Backward(Changes(tx, svc)) {
-		if change.SameVersion {
-			settings = undoChange(tx, svc, settings, change)
-		}
-		if change.FromGood {
-			break
+	good := specAt(tx, svc, unproven[0].Revision-1)
+	sameTasks := good != nil && taskVersionOf(good) == taskVersionOf(svc.Spec)
+	for _, change := range slices.Backward(unproven) {
+		undone := undoChange(tx, svc, settings, change)
+		kept := undone.WithRotations(tx, settings)
+		switch {
+		case !change.SameVersion:
+			// The rest of the deploy is the caller's to undo.
+			maps.DeleteFunc(undone, func(id string, version uint64) bool { return kept[id] == version })
+			maps.Copy(settings, undone)
+		case sameTasks:
+			settings = undone
+		default:
+			settings = kept
 		}
 	}
 	return settings
+}
+
+func sinceLastGood(changes []*api.SpecChange) []*api.SpecChange {
+	for i, change := range slices.Backward(changes) {
+		if change.FromGood {
+			return changes[i:]
+		}
+	}
+	return changes
+}
+
+// rotatesSecret reports whether a change is the rotation of a secret and nothing else.
+func rotatesSecret(tx store.ReadTx, svc *store.Service, change *api.SpecChange) bool {
+	if !change.SameVersion {
+		return false
+	}
+	before := revise.SettingsOf(specAt(tx, svc, change.Revision-1))
+	after := revise.SettingsOf(specAt(tx, svc, change.Revision))
+	return !maps.Equal(before, before.WithRotations(tx, after))
 }
 
 func undoChange(tx store.ReadTx, svc *store.Service, settings revise.Settings, change *api.SpecChange) revise.Settings {

@@ -29,7 +29,7 @@ func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.
 	case len(p.svc.PreviousSpecJson) == 0:
 		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to")
 	default:
-		target := cmp.Or(lastGood(p.view, p.svc, false), &RollbackTarget{Spec: p.svc.Previous})
+		target := cmp.Or(AfterFailure(p.view, p.svc), &RollbackTarget{Spec: p.svc.Previous})
 		p.rollBack(target, st, why, because)
 		return true
 	}

@@ -28,6 +28,10 @@ type Rollback struct {
 func (b Rollback) Write(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) (put *api.Change, others []*api.Change, warnings []string) {
 	earlier := rec.SpecJson
 	want := revise.Wanted{Spec: decodeSpec(earlier)}
+	// Whoever asks for exactly a spec of the same version can only mean its replicas or secrets.
+	if b.Intent == revise.Exact && !SameVersion(want.Spec, old.Spec) {
+		want.Settings = WorkingSettings(tx, old)
+	}
 	var result revise.Result
 	decide := func() {
 		change := revise.OfService(tx, b.Intent, old, want)
@@ -37,7 +41,7 @@ func (b Rollback) Write(tx store.ReadTx, old *store.Service, rec *api.ServiceRec
 	undecodable := store.Try(func() {
 		written := revisionOf(tx, old, b.Revision)
 		want.StackRevision = stackRevisionOf(tx, old, written)
-		want.VariablesFailed = (b.Automatic || !Proven(tx, old)) && onlyVariablesDiffer(tx, old, written, old.Spec)
+		want.VariablesFailed = (b.Automatic || UpdateFailed(tx, old)) && onlyVariablesDiffer(tx, old, written, old.Spec)
 		decide()
 	})
 	if undecodable != nil {

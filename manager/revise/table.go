@@ -32,6 +32,7 @@ var table = []struct {
 		FromFile:   each(takeCurrentSecrets),
 		ByHand:     each(keepUnnamedSecrets),
 		BackToGood: each(keepRotations),
+		Exact:      each(keepOnlyRotations),
 	}},
 	{Variables, []Stage{AtOnce, Choosing}, [intents]rule{
 		// The client reads a file with the variables that are set.

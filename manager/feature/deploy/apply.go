@@ -17,6 +17,7 @@ import (
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
 	"skein/manager/orchestrator"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -264,7 +265,7 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 		return current
 	}
 	if !hasTarget {
-		return fallback
+		return fallback.with(fallback.settings().withRotations(tx, current.settings()))
 	}
 	// What was scaled since stays. A secret that was replaced since must not come back: it may have leaked.
 	return fallback.with(current.settings().undo(fallback.settings(), target.settings()))
@@ -278,10 +279,11 @@ func withoutUnproven(tx store.ReadTx, fallback revision) revision {
 		if svc == nil || fields(svc.Spec, s.Spec) != nil || orchestrator.Proven(tx, svc) {
 			continue
 		}
-		good := orchestrator.LastGood(tx, svc)
+		good := orchestrator.AfterFailure(tx, svc)
 		// A rotation that is still under way may yet succeed.
 		if good != nil && (paused(svc) || !orchestrator.SameVersion(good.Spec, svc.Spec)) {
-			fallback.Services[name] = service{ID: s.ID, Spec: good.Spec, Auth: good.RegistryAuth}
+			settings := revise.SettingsOf(good.Spec).WithRotations(tx, orchestrator.WorkingSettings(tx, svc))
+			fallback.Services[name] = service{ID: s.ID, Spec: settings.ApplyTo(good.Spec), Auth: good.RegistryAuth}
 		}
 	}
 	return fallback

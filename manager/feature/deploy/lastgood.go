@@ -61,7 +61,7 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		}
 		// The rollback of an update may be an entry too. Undoing that has made the update's changes again.
 		if e.tookEffect() || e.Source == project.FromUpdate {
-			settings = settings.undo(before, after)
+			settings = settings.undo(before, after).withRotations(tx, settings)
 		}
 	}
 	return points

@@ -27,7 +27,8 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		// The automatic rollback of a service.
 		{"deploy a replicas=3 failure=rollback; update sick &; scale 4", "a x4 key1"},
 		{"deploy a replicas=3 failure=rollback; update hang; scale 4; update sick", "a x4 key1"},
-		{"deploy a failure=rollback; update sick &; rotate", "a x1 key1"},
+		{"deploy a failure=rollback; update sick &; rotate", "a x1 key2"},
+		{"deploy a failure=rollback; rotate &; update sick", "a x1 key2"},
 		{"deploy a failure=rollback; rotate; update sick", "a x1 key2"},
 		{"deploy a failure=rollback; update sick replicas=3", "a x1 key1"},
 
@@ -70,6 +71,19 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		{"deploy a; deploy b db=hang; rotate; scale 2; cancel", "a x2 key2"},
 		{"deploy a; deploy sick failure=pause; scale 3; deploy crash", "a x3 key1"},
 		{"deploy a; update b; update sick; scale 2; deploy crash", "b x2 key1"},
+
+		// A rotation goes back only if it has itself failed, or is all that Docker's rollback can mean.
+		{"deploy a; rotate &; deploy sick", "a x1 key2"},
+		{"deploy a; rotate &; update sick; docker-rollback", "a x1 key2"},
+		{"deploy a; rotate &; deploy b; service-rollback", "a x1 key2"},
+		{"deploy a; deploy b; rotate &; service-rollback", "a x1 key2"},
+		{"deploy a; rotate &; pause; service-rollback", "a x1 key1"},
+		{"deploy a; rotate; docker-rollback", "a x1 key1"},
+		{"deploy a; rotate; docker-rollback; deploy sick", "a x1 key1"},
+		{"deploy a; rotate; docker-rollback; deploy b; rollback", "a x1 key2"},
+		{"deploy a; rotate; docker-rollback; deploy b; service-rollback", "a x1 key2"},
+		{"deploy a; rotate; docker-rollback; deploy b; docker-rollback", "a x1 key2"},
+		{"deploy a; rotate; deploy b key=new; service-rollback", "a x1 key2"},
 
 		// A file without replicas.
 		{"deploy a; scale 5; deploy b; deploy c", "c x5 key1"},

@@ -37,6 +37,15 @@ func (s stackSettings) undo(before, after stackSettings) stackSettings {
 	return undone
 }
 
+// withRotations is revise.Settings.WithRotations for a stack.
+func (s stackSettings) withRotations(tx store.ReadTx, inForce stackSettings) stackSettings {
+	kept := stackSettings{Services: map[string]revise.Settings{}, Data: s.Data.WithRotations(tx, inForce.Data)}
+	for name, settings := range s.Services {
+		kept.Services[name] = settings.WithRotations(tx, inForce.Services[name])
+	}
+	return kept
+}
+
 // with returns a copy of the revision that has the given settings.
 func (r revision) with(settings stackSettings) revision {
 	r.Services = maps.Clone(r.Services)

@@ -26,6 +26,18 @@ func Retired(tx store.ReadTx, d *store.Dependency, content []byte) bool {
 	return slices.Contains(h.Retired, contentDigest(d.Id, content)) || RetiredBeforeRemoval(tx, stackOf(d), d.Name, content)
 }
 
+// ReplacedByHand reports whether "secret update", "secret rollback" or "skein env" lies on the way from an earlier version of a secret to
+// the one in force. It is false for the current version, and for whatever is no secret.
+func ReplacedByHand(tx store.ReadTx, id string, earlier, inForce uint64) bool {
+	if earlier == inForce || tx.Dependency(id).GetKind() != store.KindSecret {
+		return false
+	}
+	h := historyOf(tx, id)
+	return earlier != h.Current && slices.ContainsFunc(h.Versions, func(v version) bool {
+		return !v.FromFiles && v.Number > min(earlier, inForce) && v.Number <= max(earlier, inForce)
+	})
+}
+
 func (h *history) newestByHand() uint64 {
 	for _, v := range slices.Backward(h.Versions) {
 		if !v.FromFiles {
