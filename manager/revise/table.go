@@ -58,6 +58,9 @@ var table = []struct {
 		FromFile:   each(keepMaintenance),
 		BackToGood: each(keepMaintenance),
 	}},
+	{Maintenance, []Stage{AtOnce}, [intents]rule{
+		BackToGood: each(keepMaintenanceAfterFailure),
+	}},
 	// A plan has decided all of the above. Only scaling and rotations can come between it and its step without failing the deploy.
 	{Replicas, []Stage{InTurn}, [intents]rule{
 		FromFile:   each(keepAdjustedSincePlan),

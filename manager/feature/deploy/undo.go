@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
+	"skein/manager/api/route"
 	"skein/manager/orchestrator"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -151,10 +152,16 @@ func (p *pass) returnOf(st *step, was service, data revise.Settings) (_ *swarm.S
 	return was.Spec, true
 }
 
-// hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes and the gates of its routes.
+// hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes and the gates and
+// maintenance of its routes.
 func (p *pass) hasReturned(have *store.Service, was service) bool {
 	gates := protection.RollBackGates(protection.Change{Before: []*swarm.ServiceSpec{have.Spec}, After: []*swarm.ServiceSpec{was.Spec}})
-	sameSpec := fields(revise.WithoutKeptLabels(have.Spec), revise.WithoutKeptLabels(gates.ApplyTo(was.Spec))) == nil
+	plain := func(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
+		spec = revise.WithoutKeptLabels(spec)
+		spec.Labels = withoutMaintenance(route.Number(spec.Labels))
+		return spec
+	}
+	sameSpec := fields(plain(have.Spec), plain(gates.ApplyTo(was.Spec))) == nil
 	return sameSpec && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
 }
 
