@@ -4,27 +4,6 @@ package known
 const scripts = "TestRolloutScripts/"
 
 var failures = []failure{{
-	limit: "a rotation goes back with a crashing version",
-	rule:  "a rotation outlasts a crashing version",
-	always: []string{
-		scripts + "rotation-meets-crash.script",            // seed 2
-		scripts + "rollback-after-late-rotation.script",    // seed 384
-		scripts + "rollback-after-env-and-rotation.script", // seed 388
-	},
-	sometimes: []string{"TestTeamHistories"},
-}, {
-	limit: "a rollback can bring a rotated secret back",
-	rule:  "a rotation outlasts a rollback by hand",
-	always: []string{
-		scripts + "rollback-after-late-rotation.script",    // seed 384
-		scripts + "rollback-after-env-and-rotation.script", // seed 388
-	},
-	sometimes: []string{"TestTeamHistories"},
-}, {
-	limit:  "a rollback can undo a rotation that overlapped two deploys",
-	rule:   "production changes only when asked",
-	always: []string{scripts + "rollback-after-superseded-crash.script"}, // seed 550700
-}, {
 	limit: "a node that is out of memory can pause a good update",
 	rule:  "every service runs in the end",
 	sometimes: []string{

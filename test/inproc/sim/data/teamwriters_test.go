@@ -202,6 +202,7 @@ func (t *team) abortCanary() error {
 	defer t.locked(func() { t.askedToUndo = "" })
 	err := t.call("POST /skein/canaries/{id}/abort", "shop_web", nil, nil)
 	if err == nil {
+		t.metCrash = map[string]bool{apiKey: true, banner: true} // To abort a version is to call it bad.
 		revision := func(tx store.ReadTx) uint64 { return stackService(tx, web).Revision }
 		aborted, _ := t.readWeb()
 		t.waitFor(func(tx store.ReadTx) bool {
