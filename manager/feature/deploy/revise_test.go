@@ -146,7 +146,7 @@ func TestAnExactRollbackWarnsOfAReplacedVariable(t *testing.T) {
 		if warnings := c.rollBackExactly(1); !slices.ContainsFunc(warnings, namesIt) {
 			c.Errorf("the revision has the old value: %q", warnings)
 		}
-		c.webHas("a x1 [URL=pg://old@db] old")
+		c.webHas("a x1 [URL=pg://old@db] new") // The secret that the variable feeds stays rotated.
 	})
 }
 
