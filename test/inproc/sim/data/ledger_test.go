@@ -243,6 +243,8 @@ func (w *world) judgeStart(m *machine, a *account, c *container, found contents)
 		return
 	case a.writer != nil && !slices.Equal(a.writer.names, c.names):
 		rule = namingKeeps
+	case len(a.open) > 0 && w.ledger.recovered && slices.ContainsFunc(w.machines, func(other *machine) bool { return other.diedInSwitch }):
+		rule = recoversPair
 	case len(a.open) > 0:
 		rule = allOrNothing
 	}
