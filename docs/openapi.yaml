@@ -1821,6 +1821,13 @@ components:
           type: string
         Current:
           type: boolean
+        FromOther:
+          description: FromOther has the changes against the other revision, if exactly two were asked for. Older managers leave it out.
+          items:
+            $ref: '#/components/schemas/jsondiff.Change'
+          type:
+            - array
+            - "null"
         LastGood:
           description: 'of the current revision: the last one that worked before it; 0: none; nil: not known'
           type: integer
@@ -2077,6 +2084,13 @@ components:
           type: string
         Traffic:
           $ref: '#/components/schemas/health.Traffic'
+        Unserved:
+          additionalProperties:
+            type: string
+          description: Unserved says, by host and path, why a route does not lead to the service. See NoReplica and PortTaken.
+          type:
+            - object
+            - "null"
         Unsure:
           description: Unsure are the codes that are no reason, and not known to be over either.
           items:
@@ -2924,6 +2938,9 @@ components:
     project.PlanNotice:
       description: PlanNotice is something that a person should read before a plan is applied.
       properties:
+        Asks:
+          description: Asks is like NeedsConsent, but --strict does not refuse the plan for it.
+          type: boolean
         NeedsConsent:
           description: NeedsConsent has a client ask before it goes on, if a person is there to answer.
           type: boolean
@@ -3077,6 +3094,12 @@ components:
           description: Source is that of the revision in force; nil if no client has sent one.
         Stack:
           type: string
+        TakesOrigins:
+          description: 'TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.'
+          type: boolean
+        TakesServices:
+          description: 'TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.'
+          type: boolean
         Variables:
           description: Variables are those that were set for the stack and those that its last deploy took from a folder, by name. A preview has those that were set for previews here, and never production's.
           items:
@@ -3200,6 +3223,13 @@ components:
           type:
             - array
             - "null"
+        Origins:
+          additionalProperties:
+            type: string
+          description: Origins says where Values came from, as far as that is known. It is nil if the client does not say (Record.TakesOrigins).
+          type:
+            - object
+            - "null"
         Outdated:
           description: 'Outdated: a client that sends no files has deployed since, such as docker stack deploy.'
           type: boolean
@@ -3235,7 +3265,7 @@ components:
         Values:
           additionalProperties:
             type: string
-          description: Values has the variables that Uses refer to, unless they were unset. A Record has them only if the request asks for credentials.
+          description: Values has the variables that Uses refer to, unless they were unset. A Record has them only if the request asks for credentials. It also has COMPOSE_PROFILES, with those of Profiles that an env file names.
           type:
             - object
             - "null"
@@ -3358,6 +3388,13 @@ components:
           type:
             - array
             - "null"
+        Services:
+          description: 'Services were named when it was set: see VariableChange.Services. The names lack the stack''s prefix.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         UsedBy:
           description: UsedBy names the services, secrets and configs that it feeds. Pending names those that do not have this value yet.
           items:
@@ -3398,6 +3435,13 @@ components:
         Protected:
           description: Protected lists the ids of secrets and configs whose content that user may not change, separated by spaces.
           type: string
+        Services:
+          description: Services get the variables of Set even if the files do not give them any, beside the services that were named for them before.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Set:
           additionalProperties:
             type: string
