@@ -34,30 +34,11 @@ var lastReleaseServices = []string{"db", "declared", "anonymous", "folder", "tra
 // TestDataOfLastRelease has the last release store each kind of data and make a backup. At each stage of an upgrade the data is there, the
 // unchanged file restarts nothing, and that backup can be restored.
 func TestDataOfLastRelease(t *testing.T) {
-	dir := os.Getenv("SKEIN_FORMER_RELEASE")
-	if dir == "" {
-		t.Skip("needs SKEIN_FORMER_RELEASE, which test/run sets")
-	}
-	const worker = 1
-	s := newSite(t, "lr", 0)
-	current := s.Binary
-	s.Binary = filepath.Join(dir, "skein")
-	s.must(dev.Down(s.Name)) // The lab has made it with this version.
-	var err error
-	s.Cluster, err = dev.Up(t.Context(), dev.Options{Name: s.Name, Managers: 1, Workers: 1, Binary: s.Binary})
-	s.must(err)
-	s.separateDisks()
+	s, current := newSiteOfLastRelease(t, "lr")
 	s.storeEachKind()
 
 	s.Binary = current
-	for _, stage := range []struct {
-		name  string
-		reach func()
-	}{
-		{"a new manager and an old worker", func() { s.install(current, s.Nodes[manager]) }},
-		{"new daemons at the former feature level", func() { s.install(current, s.Nodes[worker]) }},
-		{"the new feature level", func() { s.until(manager, "", "swarm", "upgrade", "--finish") }},
-	} {
+	for _, stage := range s.upgradeStages() {
 		t.Logf("=== %s", stage.name)
 		containers := s.allContainers()
 		stage.reach()
@@ -77,10 +58,43 @@ func TestDataOfLastRelease(t *testing.T) {
 	s.shell("", `echo 'x-skein: {backup: {to: nas, schedule: "off", freeze: 1m}}' >>compose.yaml`)
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	s.wantOwnNames()
-	s.shell("of-folder", `cat "$1/data/value"`, s.projectOn(worker))
+	s.shell("of-folder", `cat "$1/data/value"`, s.projectOn(lastReleaseWorker))
 	folder := filepath.Join(s.dir, "data")
 	s.do(manager, "backed up", "backup", "run", folder)
 	s.do(manager, "of-folder", "backup", "get", folder, "value")
+}
+
+const lastReleaseWorker = 1
+
+// newSiteOfLastRelease starts a manager and a worker of the last release, with its command line. It also returns the binary of this version.
+func newSiteOfLastRelease(t *testing.T, cluster string) (s *site, current string) {
+	dir := os.Getenv("SKEIN_FORMER_RELEASE")
+	if dir == "" {
+		t.Skip("needs SKEIN_FORMER_RELEASE, which test/run sets")
+	}
+	s = newSite(t, cluster, 0)
+	current = s.Binary
+	s.Binary = filepath.Join(dir, "skein")
+	s.must(dev.Down(s.Name)) // The lab has made it with this version.
+	var err error
+	s.Cluster, err = dev.Up(t.Context(), dev.Options{Name: s.Name, Managers: 1, Workers: 1, Binary: s.Binary})
+	s.must(err)
+	s.separateDisks()
+	return s, current
+}
+
+type upgradeStage struct {
+	name  string
+	reach func()
+}
+
+// upgradeStages lead from the last release to the version of the site's command line.
+func (s *site) upgradeStages() []upgradeStage {
+	return []upgradeStage{
+		{"a new manager and an old worker", func() { s.install(s.Binary, s.Nodes[manager]) }},
+		{"new daemons at the former feature level", func() { s.install(s.Binary, s.Nodes[lastReleaseWorker]) }},
+		{"the new feature level", func() { s.until(manager, "", "swarm", "upgrade", "--finish") }},
+	}
 }
 
 // storeEachKind deploys lastReleaseStack, has each service write its name, and backs the named volume up.

@@ -76,16 +76,20 @@ type platform interface {
 	judge(seen observation)
 }
 
-// observation is what a user can tell about the running project. To have Compose decide another question, such as the order of starts or the
-// values of variables, add a field here, fill it in observe, and compare it in skeinPlatform.judge.
+// observation is what a user can tell about the data of the running project.
 type observation struct {
 	// lines has, for each running service, the FILE:LINE that all of its replicas find in their data.
 	lines map[string][]string
 }
 
-// TestComposeIsTheOracle plays the first month of a project twice: with docker compose on one machine, and with skein deploy on three.
-// Whatever survives under Compose is in Skein's running task, or that task waits and says why.
+// TestComposeIsTheOracle plays the first month of two projects twice: with docker compose on one machine, and with skein deploy on several.
 func TestComposeIsTheOracle(t *testing.T) {
+	t.Run("storage", compareStorage)
+	t.Run("deploys", compareDeploys)
+}
+
+// compareStorage checks that whatever data survives under Compose is in Skein's running task, or that the task waits and says why.
+func compareStorage(t *testing.T) {
 	oracle := map[string]observation{}
 	t.Run("compose", func(t *testing.T) {
 		m := newMonth(t, "mc", 0)
@@ -179,11 +183,16 @@ func (m *month) nameVolume() {
 
 func (m *month) removeAndDeploy() {
 	m.platform.down()
-	m.Eventually(lab.Patience, "no container runs", func() (bool, string) {
-		left := m.replicas()
+	m.awaitNoContainers()
+	m.deployProject()
+}
+
+func (s *site) awaitNoContainers() {
+	s.t.Helper()
+	s.Eventually(lab.Patience, "no container runs", func() (bool, string) {
+		left := s.replicas()
 		return len(left) == 0, fmt.Sprint(left)
 	})
-	m.deployProject()
 }
 
 func (m *month) awaitAll() (running map[string][]replica) {

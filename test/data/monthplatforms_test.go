@@ -23,17 +23,22 @@ type composePlatform struct {
 }
 
 func newComposePlatform(m *month, oracle map[string]observation) *composePlatform {
-	if out, err := exec.Command("docker", "compose", "version").CombinedOutput(); err != nil {
-		m.t.Skipf("no docker command line with the plugin compose: %s", out)
-	}
-	m.do(manager, "", "swarm", "leave", "--force") // No rule of the cluster may shape the oracle.
+	m.useCompose()
 	m.makeExternalVolume(manager)
 	return &composePlatform{month: m, oracle: oracle}
 }
 
-func (p *composePlatform) compose(args ...string) {
-	p.t.Helper()
-	p.Must(manager, append([]string{"compose", "--project-directory", p.dir}, args...)...)
+// useCompose makes the manager a plain engine for the stock docker compose.
+func (s *site) useCompose() {
+	if out, err := exec.Command("docker", "compose", "version").CombinedOutput(); err != nil {
+		s.t.Skipf("no docker command line with the plugin compose: %s", out)
+	}
+	s.do(manager, "", "swarm", "leave", "--force") // No rule of the cluster may shape the oracle.
+}
+
+func (s *site) compose(args ...string) {
+	s.t.Helper()
+	s.Must(manager, append([]string{"compose", "--project-directory", s.dir}, args...)...)
 }
 
 func (p *composePlatform) up()   { p.compose("up", "--detach", "--pull", "never") }
