@@ -50,6 +50,9 @@ func runCanary(p *pass) bool {
 		return false
 	case s.Phase == canarystate.Rolling:
 		c.out.last = canarystate.Delete(c.svc.Id)
+	case s.Phase == canarystate.Aborted && stateOf(c.svc) == swarm.UpdateStateRollbackStarted:
+		// The rollback has kept all that was new to the tasks, such as a variable. Another one would do the same, without end.
+		c.replace()
 	case s.Phase == canarystate.Aborted && !c.standsStill():
 		c.abort()
 	case s.Phase == canarystate.Promoted && !c.awaitsMonitor() || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
@@ -179,8 +182,11 @@ func (c *canaryPass) abort() {
 		// The canary began in the middle of another update. The tasks that serve beside it are the ones to keep.
 		scaled := revise.Settings{revise.ReplicasSetting: specReplicas(c.svc.Spec)}
 		settings := scaled.Undo(revise.SettingsOf(old), revise.Settings{revise.ReplicasSetting: c.state.Replicas})
-		secrets := revise.SettingsOf(old).WithRotations(c.view, withoutFailedRotations(c.view, c.svc))
-		target = &RollbackTarget{Spec: settings.ApplyTo(secrets.ApplyTo(old))}
+		// If the canary tries nothing but a rotation, it is that which has failed.
+		if taskVersionOf(old) != taskVersionOf(c.svc.Spec) {
+			old = revise.SettingsOf(old).WithRotations(c.view, withoutFailedRotations(c.view, c.svc)).ApplyTo(old)
+		}
+		target = &RollbackTarget{Spec: settings.ApplyTo(old)}
 	}
 	st := &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}
 	c.rollBack(target, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)

@@ -5,37 +5,59 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/store/appvars"
 )
 
-// keepMaintenanceAfterFailure keeps a site closed that somebody has closed while its update was failing. A person's rollback of one
-// service can undo that command, like any other update.
+// keepMaintenanceAfterFailure leaves a site closed or open that somebody has closed or opened while its update was failing. A person's
+// rollback of one service can undo that command, like any other update.
 func keepMaintenanceAfterFailure(r *revision, d *draft) {
-	if r.Automatic {
-		keepMaintenance(r, d)
+	if !r.Automatic || d.have == nil {
+		return
+	}
+	keepMaintenance(r, d)
+	live := route.Of(d.have.Spec.Labels)
+	wasOpened := func(current route.Route) bool {
+		return hasMaintenance(d.Spec, current, true) && r.switchedByCommand(d, current)
+	}
+	allOpen := !slices.ContainsFunc(live, func(current route.Route) bool { return current.Maintenance })
+	if allOpen && slices.ContainsFunc(live, wasOpened) {
+		maps.DeleteFunc(d.Spec.Labels, func(label, _ string) bool {
+			_, option := route.SplitLabel(label)
+			return route.IsLabel(label) && option == "maintenance"
+		})
 	}
 }
 
-// maintenanceCameWithVersion reports whether the maintenance of a route was begun by a file or with a new image, and not by itself.
-func (r *revision) maintenanceCameWithVersion(d *draft, closed route.Route) (came bool) {
-	if r.Deploys != nil {
-		return r.Deploys.SetMaintenance(d.Spec.Name, closed)
+func hasMaintenance(spec *swarm.ServiceSpec, wanted route.Route, on bool) bool {
+	return slices.ContainsFunc(route.Of(spec.Labels), func(o route.Route) bool { return o.Same(wanted) && o.Maintenance == on })
+}
+
+func (r *revision) maintenanceCameWithVersion(d *draft, closed route.Route) bool {
+	if r.Automatic {
+		return !r.switchedByCommand(d, closed)
 	}
-	var began *api.Revision
+	return r.Deploys.SetMaintenance(d.Spec.Name, closed)
+}
+
+// switchedByCommand reports whether the maintenance of a route was last begun or ended by itself, not by a deploy or with a new image.
+func (r *revision) switchedByCommand(d *draft, current route.Route) (byCommand bool) {
+	var switched *api.Revision
 	r.tx.Revisions(d.have.Id, func(written *api.Revision) bool {
 		spec := decode(written.SpecJson)
-		if slices.ContainsFunc(route.Of(spec.Labels), func(o route.Route) bool { return o.Same(closed) && o.Maintenance }) {
-			began = written
+		if hasMaintenance(spec, current, current.Maintenance) {
+			switched = written
 			return true
 		}
-		sameImage := slices.Equal(api.ImagesOf(spec), api.ImagesOf(decode(began.GetSpecJson())))
-		came = !sameImage || strings.HasPrefix(began.GetNote(), appvars.DeployNote)
+		sameImage := slices.Equal(api.ImagesOf(spec), api.ImagesOf(decode(switched.GetSpecJson())))
+		byCommand = sameImage && !strings.HasPrefix(switched.GetNote(), appvars.DeployNote)
 		return false
 	})
-	return came
+	return byCommand
 }
 
 // keepMaintenance carries a maintenance that a command has set over to the spec of a deploy that does not name the option.

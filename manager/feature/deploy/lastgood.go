@@ -37,6 +37,7 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		settings.Services[service] = orchestrator.WorkingSettings(tx, tx.ServiceByName(service))
 	}
 	variablesVersion := appvars.InForce(tx, name).Version
+	scaledByHand := map[string]bool{} // An older deploy that has written the same number does not own it.
 	for i, e := range entries {
 		// Older managers did not note what a deploy found. The fallback tells for the newest one, and the revision before for the others.
 		var before stackSettings
@@ -61,7 +62,16 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		}
 		// The rollback of an update may be an entry too. Undoing that has made the update's changes again.
 		if e.tookEffect() || e.Source == project.FromUpdate {
-			settings = settings.undo(before, after).withRotations(tx, settings)
+			undone := settings.undo(before, after).withRotations(tx, settings)
+			for service := range before.Services {
+				replicas, has := settings.Services[service][revise.ReplicasSetting]
+				written, wrote := after.Services[service][revise.ReplicasSetting]
+				if has && (scaledByHand[service] || wrote && replicas != written) {
+					scaledByHand[service] = true
+					undone.Services[service][revise.ReplicasSetting] = replicas
+				}
+			}
+			settings = undone
 		}
 	}
 	return points

@@ -19,6 +19,9 @@ import (
 
 const onlyWhenAsked = "production changes only when asked"
 
+// mostWritesOfStep bounds the revisions that one step causes, with its rollbacks.
+const mostWritesOfStep = 8
+
 // The settings of production. The first three are variables.
 const (
 	region        = "REGION" // is only ever in .env
@@ -69,13 +72,10 @@ func settingsOf(environment []string, secret string) map[string]string {
 	return settings
 }
 
+// passwordOf returns the one that counts: a route's own label wins over that of all routes.
 func passwordOf(spec *swarm.ServiceSpec) string {
-	for label, value := range spec.Labels {
-		if strings.HasSuffix(label, ".password") {
-			return value
-		}
-	}
-	return ""
+	labels := route.Number(spec.Labels)
+	return labels[labels.LabelOf(0, "password")]
 }
 
 func storedSettings(tx store.ReadTx, spec *swarm.ServiceSpec) map[string]string {
@@ -104,6 +104,9 @@ func (t *team) judgeEntry(tx store.ReadTx) {
 	}
 	if svc := stackService(tx, web); svc != nil {
 		t.judgeProtection(tx)
+		if svc.Revision > uint64(mostWritesOfStep*(t.serial+1)) {
+			t.violate(onlyWhenAsked, "web is written again and again: it has revision %d", svc.Revision)
+		}
 		settings := storedSettings(tx, svc.Spec)
 		t.judgeWrite(svc, settings)
 		for setting, value := range settings {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -273,8 +274,7 @@ func (t *team) changeVariable(name, value string, change project.VariableChange)
 func (t *team) setPassword() error {
 	hash := fmt.Sprintf("staff:$2a$10$%053d", t.serial)
 	err := t.setByHand(routePassword, hash, func(spec *swarm.ServiceSpec) {
-		former := passwordOf(spec)
-		maps.DeleteFunc(spec.Labels, func(_, value string) bool { return value == former })
+		maps.DeleteFunc(spec.Labels, func(label, _ string) bool { return strings.HasSuffix(label, ".password") })
 		spec.Labels["skein.routes.password"] = hash
 	})
 	if err == nil {
