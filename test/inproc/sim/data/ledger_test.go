@@ -243,8 +243,6 @@ func (w *world) judgeStart(m *machine, a *account, c *container, found contents)
 		return
 	case a.writer != nil && !slices.Equal(a.writer.names, c.names):
 		rule = namingKeeps
-	case len(a.open) > 0 && w.ledger.recovered && slices.ContainsFunc(w.machines, func(other *machine) bool { return other.diedInSwitch }):
-		rule = recoversPair
 	case len(a.open) > 0:
 		rule = allOrNothing
 	}
@@ -281,7 +279,11 @@ func (w *world) isOutOfSight(c *container, possible []contents) bool {
 func (w *world) judgeRunning(a *account, c *container) {
 	possible := a.possible(time.Now())
 	if found := contentsOf(c); !a.disposable && !slices.Contains(possible, found) {
-		w.violate(allOrNothing, "%s runs on with %v, want one of %v", c.service, found, possible)
+		rule := allOrNothing
+		if w.ledger.recovered && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.diedInSwitch }) {
+			rule = recoversPair
+		}
+		w.violate(rule, "%s runs on with %v, want one of %v", c.service, found, possible)
 	}
 	a.open = nil
 }
