@@ -48,14 +48,30 @@ func (p *pass) dependencyStartups() []startup {
 	p.startups = []startup{}
 	for _, name := range dependson.Of(p.view, p.svc.Spec.Labels[api.StackLabel]).All(p.svc.Name) {
 		if dependency := p.view.ServiceByName(name); dependency != nil && !dependency.Job() {
-			p.startups = append(p.startups, startupsOf(p.view, dependency)...)
+			p.startups = append(p.startups, startupsOf(p.view, dependency, p.setUpTimeOf(dependency))...)
 		}
 	}
 	return p.startups
 }
 
+// unseenSetUp is how long a new service without a health check is taken to set itself up, as a database does on an empty volume.
+const unseenSetUp = 30 * time.Second
+
+// setUpTimeOf returns for how long the running tasks of a dependency still count as starting. The guess delays the verdict on a version
+// that really crashes, so it is made only in the deploy that creates the dependency.
+func (p *pass) setUpTimeOf(dependency *store.Service) time.Duration {
+	container := dependency.Spec.TaskTemplate.ContainerSpec
+	hasCheck := container != nil && container.Healthcheck != nil
+	deploy := revisionOf(p.view, dependency, dependency.Revision).GetNote()
+	isOfSameDeploy := deploy != "" && deploy == revisionOf(p.view, p.svc, p.svc.Revision).GetNote()
+	if hasCheck || dependency.Previous != nil || !isOfSameDeploy {
+		return 0
+	}
+	return unseenSetUp
+}
+
 // startupsOf returns when the tasks of a service were starting. A service that has failed or is in a crash loop is not starting.
-func startupsOf(view store.ReadTx, svc *store.Service) (startups []startup) {
+func startupsOf(view store.ReadTx, svc *store.Service, setUp time.Duration) (startups []startup) {
 	if UpdateFailed(view, svc) {
 		return nil
 	}
@@ -67,7 +83,7 @@ func startupsOf(view store.ReadTx, svc *store.Service) (startups []startup) {
 		switch {
 		case looping:
 		case t.Started != 0:
-			startups = append(startups, startup{from: t.Created, until: t.Started})
+			startups = append(startups, startup{from: t.Created, until: t.Started + int64(setUp)})
 		case t.State.Terminal():
 			startups = append(startups, startup{from: t.Created, until: t.Updated})
 		case wanted:

@@ -73,6 +73,31 @@ func TestExitsWhileADependencyStarts(t *testing.T) {
 	}
 }
 
+func TestNewDependencyWithoutHealthCheckGetsTime(t *testing.T) {
+	checked := with(`"TaskTemplate":{"ContainerSpec":{"Healthcheck":{"Test":["CMD","true"]}}}`)
+	for name, tc := range map[string]struct {
+		before []project.Service
+		db     project.Service
+		waits  bool
+	}{
+		"new":                      {db: app("db", "v1"), waits: true},
+		"new, with a health check": {db: app("db", "v1", checked)},
+		"updated":                  {before: []project.Service{app("db", "v1")}, db: app("db", "v2")},
+		"of the deploy before":     {before: []project.Service{app("db", "v1")}, db: app("db", "v1")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(shop(append(tc.before, app("web", "v1"))...), project.Succeeded)
+				began := time.Now()
+				c.deploy(shop(tc.db, app("web", "crash", after("db", project.Started))), project.RolledBack)
+				if took := time.Since(began); (took > 30*time.Second) != tc.waits {
+					c.Errorf("the crashes counted after %v", took)
+				}
+			})
+		})
+	}
+}
+
 func TestCrashLoopExcusesNothing(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(shop(app("db", "v1"), app("web", "v1", after("db", project.Started))), project.Succeeded)
