@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
+	"skein/manager/api/placeholder"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
@@ -82,9 +83,12 @@ func (s *service) lastChange() []Finding {
 	}
 	var changes []string
 	for _, c := range r.Changes {
+		if c.Path == "Labels."+placeholder.Label {
+			return nil // This revision has created the service: a placeholder is no earlier version.
+		}
 		changes = append(changes, c.Path) // no values: people pass findings on
 	}
-	fix := Fix{}.WithNote("To see the values: skein service history %s. If it worked before: skein rollback %s", quote(s.Spec.Name), quote(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name)))
+	fix := Fix{}.WithNote("To see the values: skein service history %s. %s", quote(s.Spec.Name), s.howToUndo())
 	var deploys []project.Deploy
 	if stack := s.Spec.Labels[stackLabel]; stack != "" && s.get("/skein/deploys?stack="+url.QueryEscape(stack), &deploys) == nil {
 		if change := variableChangeAt(deploys, r.CreatedAt); change != nil {
@@ -92,6 +96,15 @@ func (s *service) lastChange() []Finding {
 		}
 	}
 	return []Finding{advice("last-change", fix, "revision %d of %s changed %s", r.Number, strings.ToLower(printable.Time(r.CreatedAt)), strings.Join(checkup.Few(changes), ", "))}
+}
+
+// howToUndo says what to do if the last change of the service is at fault.
+func (s *service) howToUndo() string {
+	// A rollback would leave the hook as it is, and downgrade the services that work.
+	if s.Spec.Labels[project.LabelHook] != "" {
+		return "A rollback does not change a hook: correct it, and deploy again."
+	}
+	return "If it worked before: skein rollback " + quote(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name))
 }
 
 func (c *cluster) whyStack(name string) (checkup.Answer, error) {

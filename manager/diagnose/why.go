@@ -20,7 +20,7 @@ import (
 )
 
 // Why explains a service, a node, a task, a stack or a route, looked for in that order. The name may begin with its kind and a slash.
-// A route is named by a host or a URL.
+// A route is named by a host or a URL. The name of a stack wins over an id that only begins with it.
 func Why(ctx context.Context, src Source, dial Dial, name string) (checkup.Answer, error) {
 	kind, ref, typed := strings.Cut(name, "/")
 	if !slices.Contains([]string{"service", "node", "task", "stack", "route"}, kind) || !typed {
@@ -36,6 +36,10 @@ func Why(ctx context.Context, src Source, dial Dial, name string) (checkup.Answe
 			return checkup.Answer{Kind: "cluster", State: "does not answer", Findings: found}, nil
 		}
 		return checkup.Answer{}, err
+	}
+	if !typed && c.namesOnlyAStack(ref) {
+		kind = "stack"
+		typed = true
 	}
 	var refusal error
 	for _, k := range []struct {
@@ -57,6 +61,21 @@ func Why(ctx context.Context, src Source, dial Dial, name string) (checkup.Answe
 	}
 	return checkup.Answer{}, cmp.Or(refusal, errkind.NotFound(`no service, node or task is named %.200q, nor a stack or route%s: see "skein status" and "skein node ls"`,
 		name, spelling.Hint(ref, c.names())))
+}
+
+// namesOnlyAStack reports whether a stack has exactly this name, and no service or node has.
+func (c *cluster) namesOnlyAStack(name string) bool {
+	if slices.ContainsFunc(c.nodes, func(n swarm.Node) bool { return hostname(n) == name }) {
+		return false
+	}
+	isStack := false
+	for _, app := range c.apps() {
+		if slices.ContainsFunc(app.Services, func(s health.Service) bool { return s.Name == name }) {
+			return false
+		}
+		isStack = isStack || app.Stack == name
+	}
+	return isStack
 }
 
 func (c *cluster) readService(ref string) (*service, error) {

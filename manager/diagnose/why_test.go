@@ -1,0 +1,95 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api/endpoint"
+	"skein/manager/api/health"
+	"skein/manager/api/jsondiff"
+	"skein/manager/api/placeholder"
+	"skein/manager/api/project"
+)
+
+// whyAfterACrash returns all that Why says about web once its task has crashed.
+func (w *world) whyAfterACrash(t *testing.T) string {
+	t.Helper()
+	w.tasks = nil
+	w.task("failed", "task: non-zero exit (1)", time.Second)
+	answer, err := Why(t.Context(), w.get, nil, "web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint(answer)
+}
+
+func TestARollbackIsAdvisedOnlyWhereItHelps(t *testing.T) {
+	for name, c := range map[string]struct {
+		hook, changedLabel string
+		change, rollback   bool
+	}{
+		"an update":       {changedLabel: "version", change: true, rollback: true},
+		"a hook":          {hook: "before", changedLabel: "version", change: true},
+		"a first version": {changedLabel: placeholder.Label},
+	} {
+		changes, err := jsondiff.Compare(fmt.Appendf(nil, `{"Labels":{"a":"b",%q:"true"}}`, c.changedLabel), []byte(`{"Labels":{"a":"b"}}`), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := newWorld()
+		w.web.Spec.Labels = map[string]string{stackLabel: "shop", project.LabelHook: c.hook}
+		w.paths["/skein/services/web/revisions"] = []endpoint.Revision{{Number: 2, CreatedAt: time.Now(), Changes: changes}}
+		got := w.whyAfterACrash(t)
+		if strings.Contains(got, "last-change") != c.change || strings.Contains(got, "skein rollback shop") != c.rollback {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestANameWinsOverTheStartOfAnID(t *testing.T) {
+	for _, c := range []struct{ stack, asked, want string }{
+		{"t", "t", "stack"},
+		{"w", "w", "stack"},
+		{"i", "i", "stack"},
+		{"t", "task/t", "task"},
+		{"shop", "t", "task"},
+		{"web", "web", "service"},
+		{"a", "a", "node"},
+	} {
+		w := newWorld()
+		w.paths["/tasks/t"] = w.tasks[0]
+		w.paths["/services/w"] = w.web
+		w.paths["/nodes/i"] = w.nodes[0]
+		w.paths[endpoint.ListApps.Path] = []health.App{{Stack: c.stack, Services: []health.Service{{ID: "web", Name: "web"}}}}
+		if answer, err := Why(t.Context(), w.get, nil, c.asked); err != nil || answer.Kind != c.want {
+			t.Errorf("%+v: got %q, %v", c, answer.Kind, err)
+		}
+	}
+}
+
+func TestWhyHidesValuesInLogs(t *testing.T) {
+	for name, c := range map[string]struct {
+		record   any
+		hidesFox bool
+	}{
+		"set by hand":        {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quickfox"}}}, true},
+		"from the folder":    {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quickfox", Origin: project.OriginFolder}}}, false},
+		"the record refused": {errdefs.ErrPermissionDenied, false},
+	} {
+		w := newWorld()
+		container := w.web.Spec.TaskTemplate.ContainerSpec
+		container.TTY = true // Its log is plain text.
+		container.Labels = map[string]string{stackLabel: "shop"}
+		container.Env = []string{"DB_PASSWORD=yellowtulip"}
+		w.paths["/skein/stacks/shop/record"] = c.record
+		w.paths["/tasks/t0/logs"] = "giving up on yellowtulip and quickfox\n"
+		got := w.whyAfterACrash(t)
+		if !strings.Contains(got, "giving up") || strings.Contains(got, "yellowtulip") || strings.Contains(got, "quickfox") == c.hidesFox {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
