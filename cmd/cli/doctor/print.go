@@ -3,10 +3,12 @@ package doctor
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"skein/cmd/cli/output"
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
 )
 
@@ -50,11 +52,21 @@ func printFindings(w io.Writer, found []checkup.Finding) error {
 		lines("  ", f.Fix.Note)
 		b.WriteString("\n")
 	}
-	if !checkup.HasProblem(found) {
+	if isAllClear(found) {
 		b.WriteString("No problem found.")
 	}
 	_, err := fmt.Fprintln(w, strings.TrimSpace(b.String()))
 	return err
+}
+
+// isAllClear reports whether nothing is broken or switched off. An app that was scaled to 0 does not fail the command, but it is down.
+func isAllClear(found []checkup.Finding) bool {
+	for _, f := range found {
+		if slices.ContainsFunc(f.Conditions, func(code string) bool { return health.Code(code).IsDeliberate() }) {
+			return false
+		}
+	}
+	return !checkup.HasProblem(found)
 }
 
 func howToRun(f checkup.Fix) string {

@@ -53,7 +53,7 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 			fmt.Fprintf(w, "  %s: %s\n", printable.Time(d.Time), printable.Line(d.Reason))
 		}
 		fmt.Fprintln(w)
-		if err = printFindings(w, a.Findings); !checkup.HasProblem(a.Findings) && a.Kind != "node" {
+		if err = printFindings(w, a.Findings); isAllClear(a.Findings) && a.Kind != "node" {
 			for _, what := range a.Checked {
 				fmt.Fprintln(w, "  checked:", printable.Line(what))
 			}
