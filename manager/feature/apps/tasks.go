@@ -211,9 +211,14 @@ func (v *tally) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 		return
 	}
 	failures, cause := 0, "it exits soon after starting"
+	excused := orchestrator.ExitExcused(tx, v.svc)
 	for _, t := range slot {
 		if failed(t) && t.Status().Cause() == reason.ByApp && v.within(crashWindow, t.Updated()) {
 			failures, cause = failures+1, v.cause(tx, t)
+			// An excused exit ends a row of crashes, as in the orchestrator. A task that ran for long has not waited for a dependency.
+			if task := t.Task(); orchestrator.FailedWithin(task, int64(orchestrator.ShortLife)) && excused(task) {
+				failures = 0
+			}
 		}
 	}
 	v.doubt(health.CrashLoop)

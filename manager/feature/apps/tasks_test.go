@@ -1,0 +1,74 @@
+package apps
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/health"
+	"skein/manager/store"
+	"skein/manager/store/dependson"
+	"skein/manager/store/storetest"
+	"skein/runtime/reason"
+)
+
+// addTask gives the first slot of a service its next task, a second from now, and returns the task's id.
+func (c *cluster) addTask(service string, restarts uint32) (id string) {
+	c.now = c.now.Add(time.Second)
+	item := &api.TaskCreate_Item{Slot: 1, NodeId: "n1", Generation: restarts + 1, Restarts: &api.Restarts{Attempts: uint64(restarts)}}
+	storetest.Commit(c.t, c.store, createTask(service, 1, item))
+	c.store.View(func(tx store.ReadTx) {
+		newest, _ := tx.NewestTask(service, 1, "n1")
+		id = newest.Task().ID
+	})
+	return id
+}
+
+func (c *cluster) reportTask(id string, state api.TaskState) {
+	report := &api.TaskReport{TaskId: id, NodeId: "n1", State: uint32(state)}
+	if state == api.TaskFailed {
+		report.Err = "it failed"
+		report.Reason = reason.Reason{Code: reason.Exited}.Encode()
+	}
+	storetest.Commit(c.t, c.store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
+}
+
+func TestExcusedExitsAreNoCrashLoop(t *testing.T) {
+	for name, row := range map[string]struct {
+		before, during, after int // exits, by the time in which the database starts
+		life                  time.Duration
+		loops                 bool
+	}{
+		"while it starts":        {during: 4},
+		"until it is repaired":   {before: 3, during: 1},
+		"also when it runs":      {during: 1, after: 3, loops: true},
+		"after running for long": {during: 3, life: 2 * time.Minute, loops: true},
+	} {
+		c := newCluster(t, 0)
+		const format = `{"Name":"api","Labels":{%q:"shop"},"Mode":%s,"TaskTemplate":{"ContainerSpec":{"Image":"app:1"}}}`
+		record := &api.ServiceRecord{Id: "api", SpecJson: fmt.Appendf(nil, format, api.StackLabel, modes["db"])}
+		storetest.Commit(t, c.store, &api.Change{Kind: &api.Change_PutService{PutService: record}})
+		storetest.Commit(t, c.store, dependson.Stacks.Put("shop", dependson.Graph{"api": {"db"}}))
+		var restarts uint32
+		exit := func(times int) {
+			for range times {
+				id := c.addTask("api", restarts)
+				c.reportTask(id, api.TaskRunning)
+				c.now = c.now.Add(row.life)
+				c.reportTask(id, api.TaskFailed)
+				restarts++
+			}
+		}
+		exit(row.before)
+		database := c.addTask("db", 0)
+		exit(row.during)
+		c.now = c.now.Add(time.Second)
+		c.reportTask(database, api.TaskRunning)
+		exit(row.after)
+		c.reportTask(c.addTask("api", restarts), api.TaskRunning)
+		if got := c.newJudge().find(c.now).services["api"]; got.Has(health.CrashLoop) != row.loops {
+			t.Errorf("%s: %s", name, got.summary())
+		}
+	}
+}
