@@ -29,7 +29,7 @@ func (c *variableChange) findRecipients(tx store.ReadTx, before appvars.Set) err
 		return errkind.Invalid("services can be named only for variables that are set, and at most %d", maxVariables)
 	}
 	app := appOf(tx, capture(tx, c.stack), sourceInForce(tx, c.stack))
-	named, err := c.namedServices(app)
+	named, err := c.namedServices(tx, app)
 	if err != nil {
 		return err
 	}
@@ -53,10 +53,14 @@ func (c *variableChange) findRecipients(tx store.ReadTx, before appvars.Set) err
 }
 
 // namedServices returns the services of the request without the stack's prefix.
-func (c *variableChange) namedServices(app variables.App) (named []string, _ error) {
+func (c *variableChange) namedServices(tx store.ReadTx, app variables.App) (named []string, _ error) {
 	var deployed []string
 	for _, spec := range app.Services {
 		deployed = withName(deployed, variables.ServiceKey(spec))
+	}
+	// Such a service gets the variable from the deploy that creates it.
+	for _, svc := range placeholdersOf(tx, c.stack) {
+		deployed = withName(deployed, variables.ServiceKey(svc.Spec))
 	}
 	for _, key := range c.Services {
 		if !slices.Contains(deployed, key) {

@@ -1,9 +1,14 @@
 package deploy
 
 import (
+	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 )
 
@@ -42,5 +47,46 @@ func TestAVariableForANamedService(t *testing.T) {
 		c.deploy(c.fromFiles("c", "old"), project.Succeeded)
 		dbHas("TZ=three")
 		c.webHas("c x1 [TZ=three URL=pg://old@db] old")
+	})
+}
+
+func TestAVariableForAPlaceholder(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		version := func(image string) project.Project {
+			p := networkedShop(app("db", image), app("api", "v1", aliased("api"), after("db", project.Healthy)))
+			p.Source = c.fromFiles("a", "old").Source
+			return p
+		}
+		c.deploy(version("hang"), project.Failed)
+		c.changeVariables(settingFor("api", "TZ", "one"))
+		if !placeholder.Is(c.service("api").Spec) {
+			c.Fatal("api is no placeholder")
+		}
+		c.deploy(version("v1"), project.Succeeded)
+		if got := c.service("api").Spec.TaskTemplate.ContainerSpec.Env; !slices.Equal(got, []string{"TZ=one"}) {
+			c.Errorf("api has %v", got)
+		}
+	})
+}
+
+func TestAComparisonOfRevisionsHidesVariables(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
+		var numbers []uint64
+		for _, value := range []string{"quickfox", "sleepyfox"} {
+			c.changeVariables(settingFor("db", "MOTTO", value))
+			numbers = append(numbers, c.service("db").Revision)
+		}
+		for show, want := range map[bool]int{false: 0, true: 2} {
+			list, err := c.control.ListRevisions(c.Context(), &api.RevisionsRequest{Ref: "shop_db", Numbers: numbers, ShowCredentials: show})
+			c.must(nil, err)
+			for i := range numbers {
+				var revision endpoint.Revision
+				c.must(nil, json.Unmarshal(list.Json[i], &revision))
+				if got := string(encode(revision.FromOther)); !strings.Contains(got, "MOTTO") || strings.Count(got, "fox") != want {
+					c.Errorf("with ShowCredentials %v: %s", show, got)
+				}
+			}
+		}
 	})
 }
