@@ -3,10 +3,12 @@ package orchestrator
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -31,7 +33,7 @@ func AfterFailure(tx store.ReadTx, svc *store.Service) *RollbackTarget {
 	return lastGood(tx, svc, true)
 }
 
-// lastGood steps over rotations and changes of variables that have not failed, since they are no versions.
+// lastGood steps over maintenance by command, and over rotations and changes of variables that have not failed, since they are no versions.
 func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget {
 	if svc.Job() {
 		return nil
@@ -45,7 +47,8 @@ func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget 
 		if failed || !setsVariables(tx, svc, change) {
 			undone := undoChange(tx, svc, settings, change)
 			settings = undone.WithRotations(tx, settings)
-			leftVersion = leftVersion || !rotatesSecret(tx, svc, change)
+			isVersion := !rotatesSecret(tx, svc, change) && !switchesMaintenance(tx, svc, change)
+			leftVersion = leftVersion || isVersion
 		}
 		if !change.FromGood || !leftVersion {
 			continue
@@ -184,6 +187,28 @@ func rotatesSecret(tx store.ReadTx, svc *store.Service, change *api.SpecChange) 
 	before := revise.SettingsOf(specAt(tx, svc, change.Revision-1))
 	after := revise.SettingsOf(specAt(tx, svc, change.Revision))
 	return !maps.Equal(before, before.WithRotations(tx, after))
+}
+
+// switchesMaintenance reports whether a change is a command that has only begun or ended maintenance, with or without a page for it.
+func switchesMaintenance(tx store.ReadTx, svc *store.Service, change *api.SpecChange) bool {
+	before := specAt(tx, svc, change.Revision-1)
+	after := specAt(tx, svc, change.Revision)
+	byDeploy := strings.HasPrefix(revisionOf(tx, svc, change.Revision).GetNote(), appvars.DeployNote)
+	if before == nil || after == nil || byDeploy {
+		return false
+	}
+	sameMode := func(a, b route.Route) bool { return a.Maintenance == b.Maintenance }
+	switched := !slices.EqualFunc(route.Of(before.Labels), route.Of(after.Labels), sameMode)
+	return switched && SameVersion(withoutMaintenance(*before), withoutMaintenance(*after))
+}
+
+func withoutMaintenance(spec swarm.ServiceSpec) *swarm.ServiceSpec {
+	spec.Labels = maps.Clone(route.Number(spec.Labels))
+	maps.DeleteFunc(spec.Labels, func(label, _ string) bool {
+		_, option := route.SplitLabel(label)
+		return route.IsLabel(label) && (option == "maintenance" || option == "maintenance-page")
+	})
+	return &spec
 }
 
 func undoChange(tx store.ReadTx, svc *store.Service, settings revise.Settings, change *api.SpecChange) revise.Settings {

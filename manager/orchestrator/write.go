@@ -59,6 +59,10 @@ func (b Rollback) Write(tx store.ReadTx, old *store.Service, rec *api.ServiceRec
 		// If there is nothing else to undo, the rollback still is a revision. Otherwise the next one would stop at the same place.
 		if bytes.Equal(rec.SpecJson, old.SpecJson) {
 			rec.ForceUpdate = old.ForceUpdate + 1
+			if b.Intent == revise.BackToGood && !b.Automatic {
+				warnings = append(warnings, fmt.Sprintf(`this rollback changes nothing, since revision %d differs only in what rollbacks keep: `+
+					`to go further back, run "skein rollback %s" again`, b.Revision, old.Name))
+			}
 		}
 	}
 	NoteRollback(tx, old, rec, b.Revision)

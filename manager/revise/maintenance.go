@@ -13,10 +13,9 @@ import (
 	"skein/manager/store/appvars"
 )
 
-// keepMaintenanceAfterFailure leaves a site closed or open that somebody has closed or opened while its update was failing. A person's
-// rollback of one service can undo that command, like any other update.
-func keepMaintenanceAfterFailure(r *revision, d *draft) {
-	if !r.Automatic || d.have == nil {
+// keepSwitchedMaintenance leaves a site closed or open that somebody has closed or opened with a command.
+func keepSwitchedMaintenance(r *revision, d *draft) {
+	if d.have == nil {
 		return
 	}
 	keepMaintenance(r, d)
@@ -38,7 +37,7 @@ func hasMaintenance(spec *swarm.ServiceSpec, wanted route.Route, on bool) bool {
 }
 
 func (r *revision) maintenanceCameWithVersion(d *draft, closed route.Route) bool {
-	if r.Automatic {
+	if r.Stage == AtOnce {
 		return !r.switchedByCommand(d, closed)
 	}
 	return r.Deploys.SetMaintenance(d.Spec.Name, closed)
@@ -60,7 +59,7 @@ func (r *revision) switchedByCommand(d *draft, current route.Route) (byCommand b
 	return byCommand
 }
 
-// keepMaintenance carries a maintenance that a command has set over to the spec of a deploy that does not name the option.
+// keepMaintenance carries a maintenance that a command has set over to an earlier version, or to a file that does not name the option.
 func keepMaintenance(r *revision, d *draft) {
 	if d.have == nil {
 		return
@@ -74,8 +73,16 @@ func keepMaintenance(r *revision, d *draft) {
 			continue
 		}
 		from, to := live.Find(current), wanted.Find(current)
-		if to < 0 || wanted.LabelOf(to, "maintenance") != "" || r.maintenanceCameWithVersion(d, current) {
+		if to < 0 || r.maintenanceCameWithVersion(d, current) {
 			continue
+		}
+		if wanted.LabelOf(to, "maintenance") != "" {
+			if r.Intent == FromFile || hasMaintenance(spec, current, true) {
+				continue
+			}
+			// The "off" of an earlier version was said before this maintenance began.
+			labels = route.Number(labels)
+			labels[route.Key(to, "maintenance")] = live[live.LabelOf(from, "maintenance")]
 		}
 		for _, option := range []string{"maintenance", "maintenance-page"} {
 			switch key := live.LabelOf(from, option); {

@@ -59,7 +59,7 @@ var table = []struct {
 		BackToGood: each(keepMaintenance),
 	}},
 	{Maintenance, []Stage{AtOnce}, [intents]rule{
-		BackToGood: each(keepMaintenanceAfterFailure),
+		BackToGood: each(keepSwitchedMaintenance),
 	}},
 	// A plan has decided all of the above. Only scaling and rotations can come between it and its step without failing the deploy.
 	{Replicas, []Stage{InTurn}, [intents]rule{

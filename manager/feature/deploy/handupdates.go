@@ -220,7 +220,13 @@ func stateOfNewest(tx store.ReadTx, svc *store.Service) project.State {
 // storeUpdates writes the unstored updates of a stack, and returns their numbers in ascending order.
 func storeUpdates(tx store.WriteTx, name string, now time.Time) (numbers []uint64) {
 	for _, e := range slices.Backward(unstoredUpdates(tx, name)) {
-		if !e.State.Done() {
+		switch {
+		case e.State.Done():
+		case len(e.Abandons) > 0:
+			// A rollback that is superseded has not failed, as in the service's lineage.
+			e.State = project.Succeeded
+			e.Ended = now
+		default:
 			e.State = project.Failed
 			e.Cause = &project.Cause{Message: "superseded by the next deploy"}
 			e.Ended = now

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -79,6 +80,11 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 
 func (e entry) tookEffect() bool { return e.State != project.RolledBack }
 
+// writesJobs is false for revisions that only have the jobs which they found. Those may be left from a deploy that was rolled back.
+func (e entry) writesJobs() bool {
+	return e.Source != project.FromEnv && e.Source != project.FromUpdate && e.Source != project.FromRollback
+}
+
 // previousGood is the newest revision that succeeded, differs from the one in force, and that nobody has rolled back from; 0 if there is none.
 func previousGood(points []returnPoint, current revision) uint64 {
 	var inForce *revision
@@ -87,18 +93,24 @@ func previousGood(points []returnPoint, current revision) uint64 {
 	}
 	var abandoned abandonedVersions
 	leftByRollback := false
+	jobsAreDeployed := false // of the revision in force
 	for _, point := range points {
 		if !point.tookEffect() {
 			continue
 		}
 		if inForce == nil {
 			inForce = new(point.content.with(current.settings())) // It differs from the point after a rotation that failed.
+			jobsAreDeployed = point.writesJobs()
 		}
 		if leftByRollback {
 			abandoned.stacks = append(abandoned.stacks, point.content)
 		}
-		// A deploy that has only changed the policies of volumes is a step too. Skipping it would bring back an older version unasked.
-		differs := !alike(point.content, *inForce) || fields(policyLabels(point.content), policyLabels(*inForce)) != nil
+		// A deploy that has only changed the policies of volumes, or jobs, is a step too. Skipping it would bring back an older version unasked.
+		earlier, now := point.content, *inForce
+		if !jobsAreDeployed || !point.writesJobs() {
+			earlier, now = earlier.withoutJobs(), now.withoutJobs()
+		}
+		differs := !alike(earlier, now) || fields(policyLabels(earlier), policyLabels(now)) != nil
 		if point.State == project.Succeeded && differs {
 			// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
 			wasAbandoned := abandoned.has(point.content) || abandoned.has(point.content.withGatesOf(current))
@@ -114,6 +126,15 @@ func previousGood(points []returnPoint, current revision) uint64 {
 		abandoned.services = append(abandoned.services, point.Abandons)
 	}
 	return 0
+}
+
+// warnOfEmptyRollback keeps anybody from taking the success of such a rollback for the return of older code.
+func (p *planner) warnOfEmptyRollback(context.Context) error {
+	if p.earlier != nil && len(p.plan.Changes) == 0 {
+		p.notice(project.Warns, `this rollback changes nothing, since revision %d differs at most in what rollbacks keep: `+
+			`to go further back, run "skein rollback %s" after it, or choose a revision with --to`, p.returnsTo.Revision, p.stack)
+	}
+	return nil
 }
 
 // abandonedVersions is what people have rolled back from.

@@ -134,7 +134,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.planBinds, p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planBackups, p.planVolumes,
-		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure,
+		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

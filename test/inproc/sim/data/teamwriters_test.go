@@ -143,7 +143,7 @@ func (t *team) setMaintenance(value string) error {
 	})
 }
 
-// returnToLastGood is "skein rollback SERVICE". Of the kept values it asks only for the maintenance of that version.
+// returnToLastGood is "skein rollback SERVICE". It asks for none of the kept values.
 func (t *team) returnToLastGood() error {
 	list, err := t.term.control.ListRevisions(t.ctx, &api.RevisionsRequest{Ref: "shop_web", Limit: 1})
 	if err != nil {
@@ -156,19 +156,6 @@ func (t *team) returnToLastGood() error {
 	if newest.LastGood == nil || *newest.LastGood == 0 {
 		return errors.New("there is no earlier good version")
 	}
-	var then swarm.ServiceSpec
-	t.inspect(func(tx store.ReadTx) {
-		tx.Revisions(stackService(tx, web).Id, func(r *api.Revision) bool {
-			if r.Number == *newest.LastGood {
-				err = json.Unmarshal(r.SpecJson, &then)
-			}
-			return r.Number > *newest.LastGood
-		})
-	})
-	if err != nil {
-		panic(err)
-	}
-	t.override(maintenance, maintenanceOf(&then))
 	return t.updateService(web, func(_ *swarm.ServiceSpec, request *api.UpdateRequest) {
 		request.Rollback = endpoint.RollbackLastGood
 		request.RollbackTo = *newest.LastGood
