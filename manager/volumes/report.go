@@ -227,7 +227,8 @@ func (c *Catalog) introduce(cp *Copy) {
 func (c *Catalog) rank(cp, known *Copy) {
 	older := cp.Stamp.Generation < known.Stamp.Generation && !known.awaits(cp.Stamp)
 	newer := cp.Stamp.Generation > known.Stamp.Generation
-	knownIsGone := known.State == volume.Missing || c.tx.Node(known.Node) == nil
+	// A copy that is being switched is only stored as missing.
+	knownIsGone := known.State == volume.Missing && known.Switch == nil || c.tx.Node(known.Node) == nil
 	switch {
 	case older:
 		cp.State = volume.Spare

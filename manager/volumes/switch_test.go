@@ -65,6 +65,7 @@ func TestSwitchFollowsTheDisk(t *testing.T) {
 		"the spare was deleted":            {"later", []string{"data x 1"}, volume.Missing},
 		"called off":                       {"adopt a", untouched, volume.Ready},
 		"another node has taken over":      {"has b y 1; adopt b", untouched, volume.Spare},
+		"its stamp turns up elsewhere":     {"has b x 2", untouched, volume.Switching},
 		"a recovered state finds it done":  {"recover", done, volume.Ready},
 		"a recovered state finds it ahead": {"recover", untouched, volume.Missing},
 	} {
