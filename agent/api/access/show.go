@@ -25,7 +25,9 @@ func (q *request) show(stack string, o Object) bool {
 	if !q.user.MayRead(stack) {
 		return false
 	}
-	q.confidential(stack).Object(o)
+	if redact.HasFreeText(o) { // Otherwise the leader need not be asked.
+		q.confidential(stack).Object(o)
+	}
 	return true
 }
 

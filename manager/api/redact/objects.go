@@ -63,6 +63,25 @@ func (v *Values) findInWords(words []string, in place) [][]span {
 	return byWord
 }
 
+// HasFreeText reports whether a decoded JSON object has a text in which Object would look for values.
+func HasFreeText(object map[string]any) bool { return hasFreeTextBelow("", object) }
+
+func hasFreeTextBelow(path string, value any) bool {
+	switch value := value.(type) {
+	case string:
+		return placeOf(path) != visible
+	case []any:
+		return slices.ContainsFunc(value, func(item any) bool { return hasFreeTextBelow(path, item) })
+	case map[string]any:
+		for key, member := range value {
+			if hasFreeTextBelow(path+"."+key, member) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Object hides the values in a decoded JSON object for a reader, at any depth. Keys and the lengths of lists stay.
 // If v is nil the values are not known, so each text that could hold one is hidden whole.
 func (v *Values) Object(object map[string]any) { v.hideBelow("", object) }
