@@ -222,8 +222,8 @@ func storeUpdates(tx store.WriteTx, name string, now time.Time) (numbers []uint6
 	for _, e := range slices.Backward(unstoredUpdates(tx, name)) {
 		switch {
 		case e.State.Done():
-		case len(e.Abandons) > 0:
-			// A rollback that is superseded has not failed, as in the service's lineage.
+		case e.isRollbackInPlace(tx, now):
+			// Only its monitor time was still running.
 			e.State = project.Succeeded
 			e.Ended = now
 		default:
@@ -271,4 +271,18 @@ func withoutMaintenance(labels map[string]string) map[string]string {
 		return route.IsLabel(key) && option == "maintenance"
 	})
 	return rest
+}
+
+// isRollbackInPlace reports whether an update by hand is a rollback whose tasks all run.
+func (e entry) isRollbackInPlace(tx store.ReadTx, now time.Time) bool {
+	for name := range e.Abandons {
+		svc := realService(tx, name)
+		if svc == nil {
+			return false
+		}
+		if status := readStatus(tx, svc, time.Time{}, now); status.Failure != nil || status.Ready < status.Wanted {
+			return false
+		}
+	}
+	return len(e.Abandons) > 0
 }

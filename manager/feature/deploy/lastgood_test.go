@@ -100,7 +100,9 @@ func TestARollbackStepsOverMaintenance(t *testing.T) {
 
 func TestASupersededRollbackOfAServiceStaysGood(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		c.play("deploy a db=a; deploy b db=b; service-rollback &; deploy c db=c; rollback")
+		c.play("deploy a db=a; deploy b db=b; service-rollback &")
+		time.Sleep(2 * time.Second) // Its tasks run, and are still monitored.
+		c.play("deploy c db=c; rollback")
 		c.wantImageOf("web", "a")
 		c.wantImageOf("db", "b")
 	})
