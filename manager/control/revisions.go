@@ -246,7 +246,7 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 	if request.Rollback == endpoint.RollbackLastGood {
 		rollback.Intent = revise.BackToGood
 	}
-	put, others, warnings := rollback.Write(tx, old, rec)
+	put, others, warnings := rollback.WriteSpec(tx, old, rec)
 	tx.Add(others...)
 	if !old.Job() {
 		rec.UpdateStatus = &api.UpdateStatus{

@@ -73,7 +73,7 @@ func setsVariables(tx store.ReadTx, svc *store.Service, change *api.SpecChange) 
 
 // onlyVariablesDiffer reports whether the variables that were set since a revision are all that makes a later spec another version.
 func onlyVariablesDiffer(tx store.ReadTx, svc *store.Service, earlier *api.Revision, later *swarm.ServiceSpec) (only bool) {
-	_ = store.Try(func() { // Rollback.Write tells the user of a record that does not decode.
+	_ = store.Try(func() { // Rollback.WriteSpec tells the user of a record that does not decode.
 		since := stackRevisionOf(tx, svc, earlier)
 		if since == nil {
 			return

@@ -53,7 +53,7 @@ func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason
 	message := "update rolled back " + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
 	target.WriteTo(rec)
-	put, others, warnings := Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.Write(p.view, p.svc, rec)
+	put, others, warnings := Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.WriteSpec(p.view, p.svc, rec)
 	rec.PendingRollback = ""
 	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
 		rec.Author, rec.Note, rec.ForgetPrevious = AuthorSkein, message, true

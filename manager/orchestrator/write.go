@@ -24,8 +24,8 @@ type Rollback struct {
 	Revision  uint64 // that has the spec; 0: not known
 }
 
-// Write completes a record that has the earlier spec, and returns its write. others belong into the same transaction.
-func (b Rollback) Write(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) (put *api.Change, others []*api.Change, warnings []string) {
+// WriteSpec completes a record that has the earlier spec, and returns its write. others belong into the same transaction.
+func (b Rollback) WriteSpec(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) (put *api.Change, others []*api.Change, warnings []string) {
 	earlier := rec.SpecJson
 	want := revise.Wanted{Spec: decodeSpec(earlier)}
 	// Whoever asks for exactly a spec of the same version can only mean its replicas or secrets.
