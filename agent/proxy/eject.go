@@ -31,8 +31,9 @@ type ejection struct {
 // keepsOut reports whether the task is to get no request now. The ejection may be nil.
 func (e *ejection) keepsOut() bool { return e != nil && time.Now().Before(e.nextTry) }
 
-// endsSessions reports whether sticky clients go to another task. A slow answer is better than a lost session.
-func (e *ejection) endsSessions() bool { return e.keepsOut() && e.symptom != route.SymptomSlow }
+// endsSessions reports whether all sticky clients go to another task. A slow answer is better than a lost session, and errors may be
+// those of one client's data: see nextTaskAfterFailure.
+func (e *ejection) endsSessions() bool { return e.keepsOut() && e.symptom == route.SymptomTimeouts }
 
 // useTry notes that a request goes to the task. If that is ejected, further requests wait for the outcome, or for the next period.
 func (r *record) useTry() {
@@ -158,6 +159,9 @@ func (x *exchange) judgeTask(began time.Time, err error) {
 	}
 	if symptom := to.service.ejector.observe(b, all, o, x.proxy.trialOf(to.service).covers(b)); symptom != "" {
 		x.proxy.cfg.Logger.Warn("ejecting a task that answers worse than the others", "service", to.service.record.Name, "task", b.task, "symptom", symptom)
+	}
+	if o.result != answered {
+		x.movesTo = to.nextTaskAfterFailure(b, x.proxy.trialOf(to.service))
 	}
 }
 

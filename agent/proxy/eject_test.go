@@ -236,6 +236,48 @@ func TestStickyClientLeavesAnEjectedTask(t *testing.T) {
 	r.want(r.ask("http://shop.test/", nil), "500 first")
 }
 
+func TestWhichStickyClientsAnEjectionMoves(t *testing.T) {
+	for name, row := range map[string]struct {
+		symptom    route.Symptom
+		path, next string
+	}{
+		"the errors of others":     {route.SymptomErrors, "/", "200 first"},
+		"its own error":            {route.SymptomErrors, "/error", "200 second"},
+		"its connection breaks":    {route.SymptomErrors, "/break", "200 second"},
+		"an error but no ejection": {"", "/error", "200 first"},
+		"the task does not answer": {route.SymptomTimeouts, "/", "200 second"},
+		"the task is slow":         {route.SymptomSlow, "/", "200 first"},
+	} {
+		for _, retries := range []string{"retries=0", "retries=2"} {
+			t.Run(name+"/"+retries, func(t *testing.T) {
+				r := newRig(t)
+				r.service("web", "shop.test sticky=on "+retries, nil)
+				r.task("web", "first", 1, func(w http.ResponseWriter, req *http.Request) {
+					switch req.URL.Path {
+					case "/error":
+						w.WriteHeader(http.StatusInternalServerError)
+					case "/break":
+						panic(http.ErrAbortHandler)
+					}
+					fmt.Fprint(w, "first")
+				})
+				r.client.Jar, _ = cookiejar.New(nil)
+				r.want(r.ask("http://shop.test/", nil), "200 first")
+				to := r.table.Load().find("shop.test", "/")
+				first := to.rotation.Load().rest.backends[0]
+				r.task("web", "second", 1, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "second") })
+				if row.symptom != "" {
+					to.service.ejector.mu.Lock()
+					first.record.eject(row.symptom, time.Now())
+					to.service.ejector.mu.Unlock()
+				}
+				r.ask("http://shop.test"+row.path, nil)
+				r.want(r.ask("http://shop.test/", nil), row.next)
+			})
+		}
+	}
+}
+
 func TestRequestsAvoidABusyTaskButNotItsStreams(t *testing.T) {
 	r := newRig(t)
 	r.service("web", "shop.test", nil)

@@ -64,6 +64,7 @@ type exchange struct {
 	grpc     bool
 	body     *requestBody   // nil: there is none
 	backend  *backend       // tried last
+	movesTo  *backend       // for the next requests of a sticky client that backend has failed; nil: it stays
 	occupies bool           // it counts as an open request of backend
 	answer   *http.Response // of backend
 	err      error          // why there is none
@@ -203,6 +204,7 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	}
 	x.backend, out.URL.Host, out.Trailer = b, b.host, x.in.Trailer // a clone of the trailer would stay empty
 	began, traffic := time.Now(), x.to.service.traffic
+	x.movesTo = nil
 	x.occupy()
 	x.answer, err = transport.RoundTrip(out)
 	x.judgeTask(began, err)
@@ -313,6 +315,9 @@ func (x *exchange) refusal(err error) *refusal {
 func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 	x.err = err
 	if x.response.status != http.StatusSwitchingProtocols {
+		if x.movesTo != nil {
+			x.setCookie(w.Header(), "", x.movesTo.cookie)
+		}
 		r := x.refusal(err)
 		http.Error(w, r.text, r.status)
 	}

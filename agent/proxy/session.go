@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -51,10 +52,10 @@ func (x *exchange) cookie(suffix string) string {
 	return c.Value
 }
 
-func (x *exchange) setCookie(suffix, value string) {
+func (x *exchange) setCookie(header http.Header, suffix, value string) {
 	name := cookiePrefix + x.to.service.record.ServiceId + suffix
 	c := http.Cookie{Name: name, Value: value, Path: "/", HttpOnly: true, Secure: x.client.https, SameSite: http.SameSiteLaxMode}
-	x.answer.Header.Add("Set-Cookie", c.String())
+	header.Add("Set-Cookie", c.String())
 }
 
 func (x *exchange) session() session {
@@ -69,12 +70,22 @@ func (x *exchange) session() session {
 	return session{version: version{canary, side == "new"}}
 }
 
+// nextTaskAfterFailure returns the task for a sticky client whose own request has just failed on b; nil if the client stays. The failed
+// answer carries the new cookie, so no node has to remember who had errors. During a canary the client keeps its version.
+func (to *target) nextTaskAfterFailure(b *backend, trial trial) *backend {
+	if !to.Sticky || !b.record.ejection.Load().keepsOut() || trial.covers(b) {
+		return nil
+	}
+	return to.poolOf(b).pick(choice{tried: []*backend{b}, trial: trial})
+}
+
 // keepSession tells the client where its request went, if that is news and it should go there again.
 func (x *exchange) keepSession(s session) {
-	b, split, met := x.backend, x.to.service.Split, s.version
+	b := cmp.Or(x.movesTo, x.backend)
+	split, met := x.to.service.Split, s.version
 	switch {
 	case x.to.Sticky && s.task != b.cookie:
-		x.setCookie("", b.cookie)
+		x.setCookie(x.answer.Header, "", b.cookie)
 	case x.to.Sticky:
 	case divides(split):
 		met = version{split.Revisions[0], x.to.isCanary(b)}
@@ -88,5 +99,5 @@ func (x *exchange) keepSession(s session) {
 	if met.isNew {
 		side = "new-"
 	}
-	x.setCookie(versionSuffix, side+strconv.FormatUint(met.canary, 10))
+	x.setCookie(x.answer.Header, versionSuffix, side+strconv.FormatUint(met.canary, 10))
 }
