@@ -72,7 +72,7 @@ func (p *pass) isMovable(t *store.Task) bool {
 	return p.data.soleWriter() == "" && !holdsData(p.view, t) && !sharesNetworkWithData(p.view, t)
 }
 
-// leavesBlockedNode reports whether a running replica is to be replaced, start-first, on a node that can be reached.
+// leavesBlockedNode reports whether a running replica is to be replaced on a node that can be reached.
 func (p *pass) leavesBlockedNode(t *store.Task) bool {
 	if !p.cutOff(t) || !p.isMovable(t) {
 		return false

@@ -33,8 +33,8 @@ func (p *pass) shallLeave(t *store.Task) bool {
 	return n != nil && ((n.node.State == scheduler.Drained && p.movesGently(t, n)) || (n.node.State == scheduler.Ready && p.asked(t)))
 }
 
-// asked reports whether the task is to be replaced elsewhere to level the nodes, or because nobody reaches it. Such a task runs until
-// its successor does, however long that takes.
+// asked reports whether the task is to be replaced elsewhere to level the nodes, or because nobody reaches it. Such a task waits for
+// its successor, however long that takes.
 func (p *pass) asked(t *store.Task) bool {
 	if t.Slot == 0 || p.svc.Job() {
 		return false
@@ -68,16 +68,11 @@ func (p *pass) movesAtOnce(n *knownNode) int {
 	return max(1, p.replicas()/defaultMoves)
 }
 
-// startFirst: the new task of a slot may run beside the one it replaces.
-func (p *pass) startFirst() bool {
-	return p.data.order(cmp.Or(p.opts.drainOrder, updateConfig(p.svc.Spec.UpdateConfig).Order)) == swarm.UpdateOrderStartFirst
-}
-
 // mustWait: a task of the slot still runs on the node it leaves, and the new one must not run beside it.
 func (p *pass) mustWait(s *slot) bool {
 	for _, t := range s.leave {
 		if !s.ending[t] {
-			return s.pulling || !p.startFirst() && !p.asked(t)
+			return s.pulling || p.moveOrder(t) == swarm.UpdateOrderStopFirst
 		}
 	}
 	return false
@@ -127,7 +122,7 @@ func (p *pass) mayMove(s *slot) bool {
 		if n == nil {
 			continue
 		}
-		if p.leavesBlockedNode(t) {
+		if p.leavesBlockedNode(t) && p.moveOrder(t) == swarm.UpdateOrderStartFirst {
 			return true // it serves no other node, so its move takes nothing from the service
 		}
 		busy := p.sum.moving
@@ -181,6 +176,9 @@ func (p *pass) mayLeave(s *slot, old, next *store.Task) bool {
 	}
 	if !p.mustWait(s) {
 		return p.mayStop(s, old, next, swarm.UpdateOrderStartFirst)
+	}
+	if noRoom(next) && p.asked(old) && p.clean(old) {
+		return false // the successor could only take the old task's room, which is an outage and no move
 	}
 	if s.pulling && (p.prepared(next) || noRoom(next)) && p.othersDown(s, next) {
 		return false

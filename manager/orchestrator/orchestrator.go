@@ -128,8 +128,10 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 		for id := range o.services {
 			g.of(id).whole = true
 		}
-		for _, id := range updatestate.DefaultOrder.Names(view, "") { // its service may have been removed under the last leader
-			g.of(id).whole = true
+		for _, notes := range orderNotes {
+			for _, id := range notes.Names(view, "") { // its service may have been removed under the last leader
+				g.of(id).whole = true
+			}
 		}
 		if first {
 			for _, n := range view.Nodes() {
@@ -154,6 +156,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 				g.of(id).whole = true
 			}
 			if id, ok := updatestate.KeepsFallback.Name(k); ok {
+				g.of(id).whole = true
+			}
+			if id, ok := updatestate.NamedStopFirst.Name(k); ok {
 				g.of(id).whole = true
 			}
 			if id, ok := updatestate.Forced.Name(k); ok {
@@ -263,12 +268,20 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Cha
 	return p.out.finish()
 }
 
-// forgetOrder deletes the note on the update order of a service that is gone.
+// orderNotes say who has chosen the update order of a service. They last as long as the service.
+var orderNotes = []store.Collection[bool]{updatestate.DefaultOrder, updatestate.NamedStopFirst}
+
+// forgetOrder deletes the notes on the update order of a service that is gone.
 func forgetOrder(view store.ReadTx, service string) loop.Changes {
-	if !updatestate.Has(view, updatestate.DefaultOrder, service) {
+	txn := &api.Txn{}
+	for _, notes := range orderNotes {
+		if updatestate.Has(view, notes, service) {
+			txn.Changes = append(txn.Changes, notes.Delete(service))
+		}
+	}
+	if len(txn.Changes) == 0 {
 		return nil
 	}
-	txn := &api.Txn{Changes: []*api.Change{updatestate.DefaultOrder.Delete(service)}}
 	return loop.Changes{{Txn: txn, Key: store.Key{Kind: store.KindService, ID: service}}}
 }
 

@@ -178,7 +178,7 @@ func (p *pass) chooseTrial(tr *Triage, slots map[place][]*store.Task) {
 
 // mayTryBeside reports whether a task may be replaced start-first. During an update or a canary, a slot's second task is theirs.
 func (p *pass) mayTryBeside(t *store.Task) bool {
-	return p.startFirst() && !p.updating() && p.slotTakesTasks(t)
+	return p.drainOrder() == swarm.UpdateOrderStartFirst && !p.updating() && p.slotTakesTasks(t)
 }
 
 // slotTakesTasks is false for the task of a global service on a node that gets no new ones.

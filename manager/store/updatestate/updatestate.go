@@ -12,6 +12,10 @@ const KeepsFallback store.Collection[bool] = "update-keeps-fallback"
 // room for an extra task, they are updated stop-first. It outlasts the deploy, because rollbacks and rotations need the same room.
 const DefaultOrder store.Collection[bool] = "update-default-order"
 
+// NamedStopFirst lists, by service id, the services whose file says "order: stop-first". A stored spec cannot tell, because managers and
+// Docker's client fill that in as the default. It counts only while the spec is stop-first, and is written from api.LevelData on.
+const NamedStopFirst store.Collection[bool] = "update-named-stop-first"
+
 // Forced lists, by service id and for the length of a deploy with --force and of its rollback, the services whose members do not wait for
 // missing ones.
 const Forced store.Collection[bool] = "update-forced"
