@@ -221,15 +221,11 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 	rec.Revision = st.latest() + 1
 	rec.ID, rec.State, rec.Message, rec.Started, rec.Progress = project.ID(rec.Stack, rec.Revision), project.Running, rec.Options.Message, now, now
 	st.Revisions = append(st.Revisions, rec.Revision)
-	fallback := current
-	// An older fallback may hold what this user may not deploy. agent/api/access has checked that of the user's own deploy, for a project.
-	if last != nil && (!confined || last.Author == rec.Author && rec.Source != project.FromDocker) {
-		fallback = lastGood(tx, last, current)
-		for _, name := range differing(fallback, current) {
-			rec.include(name).Inherited = true
-		}
-		fallback = withoutUnproven(tx, fallback)
+	fallback, inherited := rec.chooseFallback(tx, current, confined)
+	for _, name := range inherited {
+		rec.include(name).Inherited = true
 	}
+	rec.noteFailingServices(tx, fallback)
 	if last != nil && !last.State.Done() {
 		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + rec.Author})
 		last.save(tx)
@@ -243,9 +239,24 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 	return nil
 }
 
+// chooseFallback returns what a deploy that begins now returns to if it fails, and the services that it inherits from a failed one.
+func (r *record) chooseFallback(tx store.ReadTx, current revision, confined bool) (fallback revision, inherited []string) {
+	last := loadLatest(tx, r.Stack)
+	if last == nil {
+		return current, nil
+	}
+	// An older fallback may hold what this user may not deploy. agent/api/access has checked that of the user's own deploy, for a project.
+	accessChecked := last.Author == r.Author && r.Source != project.FromDocker
+	if confined && !accessChecked {
+		return current, nil
+	}
+	fallback = lastGood(tx, last, current)
+	return withoutUnproven(tx, fallback), differing(fallback, current)
+}
+
 // lastGood is the stack as it is, unless the last deploy has left it broken or half done and nobody has changed it since.
 func lastGood(tx store.ReadTx, last *record, current revision) revision {
-	if last.State == project.Succeeded || last.State == project.RolledBack || len(current.Services) == 0 {
+	if last.isBaseline() || last.State == project.RolledBack || len(current.Services) == 0 {
 		return current
 	}
 	fallback, target := fallbacks.Get(tx, last.Stack).Value, revisions.Get(tx, last.ID).Value
@@ -277,6 +288,9 @@ func withoutUnproven(tx store.ReadTx, fallback revision) revision {
 	for name, s := range fallback.Services {
 		svc := tx.Service(s.ID)
 		if svc == nil || fields(svc.Spec, s.Spec) != nil || orchestrator.Proven(tx, svc) {
+			continue
+		}
+		if replacedFailingVersion(tx, svc) {
 			continue
 		}
 		good := orchestrator.AfterFailure(tx, svc)

@@ -43,7 +43,7 @@ func forget(tx store.WriteTx, id string) {
 // trimHistory makes room for one more revision, and returns those that stay.
 func trimHistory(tx store.WriteTx, name string) (kept []uint64) {
 	list := history(tx, name)
-	good := slices.IndexFunc(list, func(r *record) bool { return r.State == project.Succeeded })
+	good := slices.IndexFunc(list, (*record).isGood)
 	// Changes of variables and updates by hand go by the files of an earlier deploy.
 	withFiles, _ := appvars.FindSource(tx, name, appvars.AfterAllRevisions)
 	for i, rec := range slices.Backward(list) {

@@ -85,7 +85,7 @@ func (e entry) writesJobs() bool {
 	return e.Source != project.FromEnv && e.Source != project.FromUpdate && e.Source != project.FromRollback
 }
 
-// previousGood is the newest revision that succeeded, differs from the one in force, and that nobody has rolled back from; 0 if there is none.
+// previousGood is the newest revision that is good, differs from the one in force, and that nobody has rolled back from; 0 if there is none.
 func previousGood(points []returnPoint, current revision) uint64 {
 	var inForce *revision
 	if len(current.Services) == 0 {
@@ -111,7 +111,7 @@ func previousGood(points []returnPoint, current revision) uint64 {
 			earlier, now = earlier.withoutJobs(), now.withoutJobs()
 		}
 		differs := !alike(earlier, now) || fields(policyLabels(earlier), policyLabels(now)) != nil
-		if point.State == project.Succeeded && differs {
+		if point.isGood() && differs {
 			// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
 			wasAbandoned := abandoned.has(point.content) || abandoned.has(point.content.withGatesOf(current))
 			if !wasAbandoned {

@@ -85,9 +85,18 @@ type failure struct {
 	cause *project.Cause
 	// whyNoRollback tells the user why the stack is left as it is. It is empty if the failure calls for a rollback.
 	whyNoRollback string
+	// asBefore is the step that has failed, if its service was failing before the deploy.
+	asBefore *step
 }
 
 func (f *failure) rollsBack() bool { return f != nil && f.whyNoRollback == "" }
+
+func (f *failure) outweighs(other *failure) bool {
+	if other.asBefore != nil {
+		return f.asBefore == nil
+	}
+	return f.rollsBack() && !other.rollsBack()
+}
 
 func causef(format string, args ...any) *project.Cause {
 	return &project.Cause{Message: fmt.Sprintf(format, args...)}
@@ -136,7 +145,8 @@ func (p *pass) service(name string) *store.Service {
 	return nil
 }
 
-// judge brings the states of the steps up to date. It returns the first failure that calls for a rollback, or else the first of any kind.
+// judge brings the states of the steps up to date. It returns the first failure that calls for a rollback, or else the first that is new,
+// or else the first of any kind.
 func (p *pass) judge() (worst *failure) {
 	for _, st := range p.Steps {
 		f := p.judgeStep(st)
@@ -144,7 +154,7 @@ func (p *pass) judge() (worst *failure) {
 			continue
 		}
 		st.State = project.Failed
-		if worst == nil || f.rollsBack() && !worst.rollsBack() {
+		if worst == nil || f.outweighs(worst) {
 			worst = f
 		}
 	}
@@ -183,6 +193,9 @@ func (p *pass) judgeStep(st *step) *failure {
 		st.State = project.Succeeded
 	}
 	replaced := st.Action != "" && fields(svc.Spec.TaskTemplate, want.TaskTemplate) != nil
+	if cause := cmp.Or(status.Returned, status.Failure); cause != nil && st.wasFailing() && st.returnedByItself(svc, status) {
+		return st.failureAsBefore(cause)
+	}
 	return st.failureOf(status, replaced)
 }
 
@@ -216,6 +229,8 @@ func (st *step) failureOf(status updateStatus, replaced bool) *failure {
 		return changedByOthers("service %s was changed during the deploy", st.Name)
 	case status.Failure == nil:
 		return nil
+	case st.wasFailing():
+		return st.failureAsBefore(status.Failure)
 	case !st.changes():
 		return &failure{cause: status.Failure, whyNoRollback: "the deploy has not changed " + st.Name}
 	case ownerDeclinesRollback:
@@ -292,7 +307,7 @@ func (p *pass) mayStartAfter(st, other *step) bool {
 	// The first phase also has the services that its hooks depend on. Later phases wait for the hooks, but not for those.
 	onlyServesHook := other.Phase == phaseBefore && hookOf(p.target.Services[other.Name].Spec) == ""
 	if other.Phase < st.Phase && !onlyServesHook {
-		return other.State == project.Succeeded
+		return other.State == project.Succeeded || other.failsAsBefore()
 	}
 
 	condition := st.After[other.Name]
@@ -304,6 +319,9 @@ func (p *pass) mayStartAfter(st, other *step) bool {
 		return !other.Written.IsZero()
 	case condition != project.Completed && p.repairsMember(st):
 		return true
+	case other.failsAsBefore():
+		// New tasks that need the other service to work would fail, and take the place of tasks that may still serve.
+		return condition == project.Started || !st.changes()
 	case !observed || other.State == project.Failed:
 		return false
 	case condition == project.Completed:
@@ -349,7 +367,7 @@ func (p *pass) overdue() *failure {
 		return nil
 	}
 
-	late := unfinished[0]
+	late := stepToBlame(unfinished)
 	cause := causef("%s: service %s has %d of %d tasks ready%s", missed, late.Name, late.Ready, late.Wanted, strings.TrimSuffix(": "+late.Detail, ": "))
 	cause.Service = late.Name
 	if starting := p.status[late.Name].Assigned; len(starting) > 0 {
@@ -358,6 +376,8 @@ func (p *pass) overdue() *failure {
 		cause.Node = p.tx.Node(t.NodeID).GetHostname()
 	}
 	switch {
+	case late.wasFailing() && late.State == project.Running:
+		return late.failureAsBefore(cause)
 	case p.isStackDeploy() && p.Options.Timeout == 0:
 		// Docker leaves the tasks of a stack deploy pending for as long as it takes.
 		return &failure{cause: cause, whyNoRollback: "the tasks of a stack deploy may wait for their nodes without limit"}
@@ -365,6 +385,21 @@ func (p *pass) overdue() *failure {
 		return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name}
 	}
 	return &failure{cause: cause}
+}
+
+// stepToBlame returns the unfinished step that a missed deadline is put down to. One that was failing before excuses no other.
+func stepToBlame(unfinished []*step) *step {
+	var wasFailing *step
+	for _, st := range unfinished {
+		if st.State == project.Waiting {
+			continue
+		}
+		if !st.wasFailing() {
+			return st
+		}
+		wasFailing = st
+	}
+	return cmp.Or(wasFailing, unfinished[0])
 }
 
 // unfinishedSteps returns the steps that the deploy, or its rollback, still waits for.

@@ -130,7 +130,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
-		p.setPlaceholdersAside,
+		p.warnOfFailingServices, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.planBinds, p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planBackups, p.planVolumes,

@@ -52,6 +52,8 @@ type record struct {
 	// SupersedeAsked is set if Options.Supersede comes from the flag --supersede, and not from "stack deploy", which always sets it.
 	// Older managers did not write it, and took all that supersedes for a stack deploy.
 	SupersedeAsked bool `json:",omitempty"`
+	// Stands says that the deploy has failed only for services that were failing before it. No later failure takes its changes back.
+	Stands bool `json:",omitempty"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
 	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. Older managers wrote neither.

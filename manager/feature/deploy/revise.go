@@ -147,7 +147,7 @@ func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]
 			continue
 		}
 		if p.step(name).Inherited { // The others return to what this deploy has found.
-			want.StackRevision = new(lastSucceeded(p.tx, p.Stack))
+			want.StackRevision = new(lastBaseline(p.tx, p.Stack))
 		}
 		change.Wanted = append(change.Wanted, want)
 	}
@@ -163,9 +163,9 @@ func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]
 	return byName
 }
 
-func lastSucceeded(tx store.ReadTx, stack string) uint64 {
+func lastBaseline(tx store.ReadTx, stack string) uint64 {
 	for _, rec := range history(tx, stack) {
-		if rec.State == project.Succeeded {
+		if rec.isBaseline() {
 			return rec.Revision
 		}
 	}
@@ -217,7 +217,7 @@ func (d pastDeploys) SetMaintenance(name string, r route.Route) bool {
 		}
 		routes := route.Of(revisions.Get(d.tx, rec.ID).Value.Services[name].asked())
 		set := slices.ContainsFunc(routes, func(o route.Route) bool { return o.Same(r) && o.Maintenance })
-		if set || rec.State == project.Succeeded {
+		if set || rec.isBaseline() {
 			return set
 		}
 	}

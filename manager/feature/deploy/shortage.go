@@ -22,6 +22,8 @@ type footing struct {
 	Wanted int // slots
 	NoNode int // slots that had no node, or were about to lose it to a drain
 	Nodes  int // nodes that took tasks
+	// Failing says that its tasks kept failing, in the version that a rollback would return to: see failsInFallback.
+	Failing bool `json:",omitempty"`
 	// Fitted is set once the new version has had all the room that it needs. What it loses after that is not due to its size.
 	Fitted bool `json:",omitempty"`
 }

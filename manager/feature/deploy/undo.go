@@ -22,6 +22,9 @@ import (
 // fail begins the rollback of the stack, or ends the deploy and says why there is none.
 func (p *pass) fail(f failure) {
 	explainEnd(f.cause, p.service(f.cause.Service))
+	if f.asBefore != nil {
+		p.keepChanges(f)
+	}
 	fallback := fallbacks.Get(p.tx, p.Stack).Value
 	whyNoRollback := cmp.Or(f.whyNoRollback, p.noRollback(fallback, f.cause))
 	if whyNoRollback == "" {
@@ -209,6 +212,9 @@ func (p *pass) watchRollback() {
 		switch {
 		case status.Done || status.OnlyUnhealthy:
 			// A rollback cannot cure what the old tasks depend on, and to wait for that would keep out the deploy that does.
+			st.State = project.RolledBack
+		case status.Failure != nil && st.wasFailing():
+			// It is as the deploy found it.
 			st.State = project.RolledBack
 		case status.Failure != nil:
 			st.State = project.Failed

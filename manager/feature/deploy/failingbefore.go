@@ -1,0 +1,177 @@
+// This file keeps a deploy from being rolled back for a service that was failing before it began. The rollback would not cure that
+// service, and would take back what the deploy has done for the others.
+
+package deploy
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+)
+
+const (
+	// repeatedFailures in a row tell a slot that keeps failing from one that has crashed once.
+	repeatedFailures = 2
+	// failureMemory is for how long an ended task says something about the present.
+	failureMemory = 5 * time.Minute
+)
+
+// failsInFallback reports whether a service, which may be nil, keeps failing in the version that a rollback would return to.
+func failsInFallback(tx store.ReadTx, svc *store.Service, fallback revision, now time.Time) bool {
+	if svc == nil || svc.Job() { // each run of a job or hook has to do its own work
+		return false
+	}
+	returnsTo := fallback.Services[svc.Name].Spec
+	if returnsTo == nil || orchestrator.ReplacesTasks(svc.Spec, returnsTo) {
+		return false
+	}
+	r := &reading{tx: tx, svc: svc, since: now.Add(-failureMemory), now: now, upToDate: orchestrator.UpToDate(tx, svc)}
+	needed := repeatedFailures
+	if paused(svc) {
+		needed = 1 // the orchestrator has judged this version already
+	}
+	failing := false
+	for _, tasks := range slotsOf(tx, svc.Id) {
+		if slices.ContainsFunc(tasks, r.staysUp) {
+			return false // A bad version could take this task away, so a rollback has something to restore.
+		}
+		failing = failing || r.failuresInARow(tasks) >= needed
+	}
+	// What has replaced a failing version may hang instead of crashing.
+	return failing || !orchestrator.Proven(tx, svc) && replacedFailingVersion(tx, svc)
+}
+
+// staysUp reports whether a task runs, and for longer than a moment between two crashes.
+func (r *reading) staysUp(t *store.Task) bool {
+	return r.runs(t) && r.now.Sub(time.Unix(0, t.Started)) >= defaultMonitor
+}
+
+// failuresInARow returns how often the current spec has just failed in a slot, given its tasks with the oldest first.
+func (r *reading) failuresInARow(tasks []*store.Task) int {
+	newest := tasks[len(tasks)-1]
+	if !r.upToDate(newest) || newest.State.Terminal() && !r.failed(newest) {
+		return 0
+	}
+	failures := 0
+	for _, t := range slices.Backward(tasks) {
+		if !t.State.Terminal() {
+			continue
+		}
+		if !r.upToDate(t) || !r.failed(t) || !r.recent(t.Updated) {
+			break
+		}
+		failures++
+	}
+	// The orchestrator counts only quick crashes, but also in a cluster that keeps no ended tasks.
+	return max(failures, int(newest.Restarts.GetCrashes()))
+}
+
+// noteFailingServices records, as a deploy begins, which of its services are failing.
+func (r *record) noteFailingServices(tx store.ReadTx, fallback revision) {
+	for _, st := range r.Steps {
+		if svc := realService(tx, st.Name); failsInFallback(tx, svc, fallback, r.Started) {
+			st.Footing = footingOf(tx, svc)
+			st.Footing.Failing = true
+		}
+	}
+}
+
+// warnOfFailingServices has to run before the plan changes its copy of the cluster.
+func (p *planner) warnOfFailingServices(context.Context) error {
+	p.view(func(tx store.ReadTx) {
+		fallback, _ := p.rec.chooseFallback(tx, p.before, p.Checked != "")
+		for _, name := range keys(p.before.Services) {
+			stays := slices.ContainsFunc(p.Services, func(s project.Service) bool { return s.Spec.Name == name })
+			if stays && failsInFallback(tx, realService(tx, name), fallback, time.Now()) {
+				p.notice(project.Warns, `service %s is already failing. If it still fails, this deploy ends as failed, `+
+					`but is not rolled back for it. See "skein why %[1]s"`, name)
+			}
+		}
+	})
+	return nil
+}
+
+func (st *step) wasFailing() bool { return st.Footing != nil && st.Footing.Failing }
+
+// failsAsBefore reports whether the step has failed, as its service did before the deploy.
+func (st *step) failsAsBefore() bool { return st.wasFailing() && st.State == project.Failed }
+
+// failureAsBefore is the failure of a step whose service was failing before the deploy.
+func (st *step) failureAsBefore(cause *project.Cause) *failure {
+	why := st.Name + " was already failing before this deploy"
+	if !st.changes() {
+		why = "the deploy has not changed " + st.Name
+	}
+	return &failure{cause: cause, whyNoRollback: why, asBefore: st}
+}
+
+// returnedByItself reports whether a service's own failure_action has rolled it back. The old version may have failed again since.
+func (st *step) returnedByItself(svc *store.Service, status updateStatus) bool {
+	if st.Action == "" || st.FailureAction != string(swarm.UpdateFailureActionRollback) {
+		return false
+	}
+	return status.Returned != nil || svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackPaused)
+}
+
+// keepChanges prepares the end of a deploy that fails for a service that was failing before.
+func (p *pass) keepChanges(f failure) {
+	failsAnew := func(st *step) bool { return st.State == project.Failed && !st.wasFailing() }
+	p.Stands = !slices.ContainsFunc(p.Steps, failsAnew)
+	outcome := "nothing was rolled back"
+	if st := f.asBefore; st.returnedByItself(p.service(st.Name), p.status[st.Name]) {
+		outcome = "only its own failure_action has rolled it back, and the other services keep their changes"
+	}
+	f.cause.Message += ". It was already failing before this deploy, so " + outcome
+
+	var waiting []string
+	for _, st := range p.Steps {
+		if st.State != project.Waiting || !st.changes() {
+			continue
+		}
+		waiting = append(waiting, st.Name)
+		if st.Inherited { // it still has what an earlier failed deploy has left
+			p.Stands = false
+		}
+	}
+	if len(waiting) > 0 {
+		f.cause.Message += ". These services wait for it and were not changed: " + strings.Join(waiting, ", ")
+	}
+}
+
+// isBaseline reports whether later deploys that fail return to what this one has left.
+func (r *record) isBaseline() bool { return r.State == project.Succeeded || r.Stands }
+
+// isGood reports whether a rollback by hand may choose the revision. One that stands beside a failing service must have been written
+// whole, and have brought some service a version that works.
+func (r *record) isGood() bool {
+	if !r.Stands {
+		return r.State == project.Succeeded
+	}
+	leftOut := func(st *step) bool { return st.State == project.Waiting }
+	worked := func(st *step) bool {
+		return st.State == project.Succeeded && st.Action != "" && st.Action != project.Run
+	}
+	return slices.ContainsFunc(r.Steps, worked) && !slices.ContainsFunc(r.Steps, leftOut)
+}
+
+// replacedFailingVersion reports whether a service got its version in place of one that was failing. That one is no better to return to.
+func replacedFailingVersion(tx store.ReadTx, svc *store.Service) bool {
+	for _, rec := range history(tx, svc.Spec.Labels[api.StackLabel]) {
+		st := rec.step(svc.Name)
+		if st == nil || !rec.isBaseline() {
+			continue
+		}
+		deployed := revisions.Get(tx, rec.ID).Value.Services[svc.Name].Spec
+		leftFailing := st.wasFailing() && st.State != project.Succeeded
+		return leftFailing && deployed != nil && !orchestrator.ReplacesTasks(svc.Spec, deployed)
+	}
+	return false
+}
