@@ -234,7 +234,8 @@ func (p *pass) pauseRegressed() {
 		if svc == nil || svc.UpdateStatus.GetState() != string(swarm.UpdateStateUpdating) {
 			continue
 		}
-		if orchestrator.ReplacesTasks(svc.Spec, p.target.Services[st.Name].Spec) {
+		wrote := p.target.Services[st.Name].Spec
+		if orchestrator.ReplacesTasks(withRestarts(svc.Spec, restartsOf(wrote)), wrote) {
 			continue // the update is somebody else's
 		}
 		p.tx.Add(expectService(svc))

@@ -192,7 +192,7 @@ func (p *pass) judgeStep(st *step) *failure {
 	if status.Done {
 		st.State = project.Succeeded
 	}
-	replaced := st.Action != "" && fields(svc.Spec.TaskTemplate, want.TaskTemplate) != nil
+	replaced := st.Action != "" && !hasTemplateOf(svc.Spec, want)
 	if cause := cmp.Or(status.Returned, status.Failure); cause != nil && st.wasFailing() && st.returnedByItself(svc, status) {
 		return st.failureAsBefore(cause)
 	}
@@ -282,6 +282,7 @@ func (p *pass) startSteps() {
 		p.Progress = p.now
 		p.wakeAt(p.now)
 		p.wakeService(st)
+		noteStopFirst(p.tx, p.target.Services[st.Name])
 		if p.Options.Force {
 			force(p.tx, p.target.Services[st.Name])
 		}

@@ -47,6 +47,7 @@ func (p *planner) planServices(ctx context.Context) error {
 	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *step) bool { return st.Action != "" })
 	for _, st := range p.rec.Steps {
 		st.Base = digest(p.before.Services[st.Name].Spec)
+		st.BaseRestarts = restartsOf(p.before.Services[st.Name].Spec)
 		if changes && st.Action == "" && hookOf(p.target.Services[st.Name].Spec) != "" {
 			st.Action = project.Run
 		}
@@ -109,6 +110,7 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 		svc.NamesReplicas = p.earlier.Services[name].NamesReplicas
 	}
 	p.view(func(tx store.ReadTx) {
+		svc.NamesStopFirst = p.namesStopFirst(tx, want)
 		svc.Rules = p.planUpdateRules(tx, want, svc.Spec)
 		if have == nil {
 			svc.ID = p.newServiceID(tx, svc.Spec)

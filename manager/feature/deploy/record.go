@@ -77,9 +77,13 @@ type step struct {
 	After    map[string]string `json:",omitempty"` // conditions by the name of the service
 	Base     string            `json:",omitempty"` // digest of the spec that the plan saw
 	Revision uint64            `json:",omitempty"` // of the service before docker stack deploy wrote it
-	Written  time.Time         `json:",omitzero"`
-	Most     int               `json:",omitempty"` // the highest Ready so far
-	Patient  bool              `json:",omitempty"` // see updateStatus.Patient
+
+	// BaseRestarts is the count of forced updates in the spec of which Base is the digest. Older managers did not write it.
+	BaseRestarts uint64 `json:",omitempty"`
+
+	Written time.Time `json:",omitzero"`
+	Most    int       `json:",omitempty"` // the highest Ready so far
+	Patient bool      `json:",omitempty"` // see updateStatus.Patient
 	// Footing is how the service stood before the deploy. It is nil if an older leader has written the service.
 	Footing *footing `json:",omitempty"`
 	// Answers is nil for a service whose answers are not compared.

@@ -36,7 +36,8 @@ type service struct {
 	Batch     uint64            `json:",omitempty"`
 	Rules     updateRules       `json:",omitzero"`
 
-	NamesReplicas *bool `json:",omitempty"` // whether its file sets them; nil: not known
+	NamesStopFirst *bool `json:",omitempty"` // whether its file says so; nil: the note in force stays
+	NamesReplicas  *bool `json:",omitempty"` // whether its file sets them; nil: not known
 
 	AskedLabels map[string]string `json:",omitempty"` // those of the project, if Spec has others: see revise.Revised
 }

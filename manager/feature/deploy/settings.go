@@ -63,12 +63,17 @@ func (r revision) with(settings stackSettings) revision {
 	return r
 }
 
-// stillAsPlanned reports whether a service is what the plan saw, apart from scaling and rotations since.
+// stillAsPlanned reports whether a service is what the plan saw, apart from scaling, rotations and restarts since.
 func (r *record) stillAsPlanned(st *step, have *swarm.ServiceSpec) bool {
 	if digest(have) == st.Base {
 		return true
 	}
-	return r.Before != nil && digest(r.Before.Services[st.Name].ApplyTo(have)) == st.Base
+	if r.Before == nil {
+		return false
+	}
+	unadjusted := r.Before.Services[st.Name].ApplyTo(have)
+	// The first comparison is for a step that an older manager has planned, without BaseRestarts.
+	return digest(unadjusted) == st.Base || digest(withRestarts(unadjusted, st.BaseRestarts)) == st.Base
 }
 
 // undoneSpec is the spec that a service returns to when the deploy fails. have is nil if the deploy has removed the service. data has the

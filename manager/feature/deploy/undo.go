@@ -147,7 +147,7 @@ func (p *pass) returnOf(st *step, was service, data revise.Settings) (_ *swarm.S
 	if have == nil || st.Inherited {
 		return was.Spec, true
 	}
-	asWritten := wrote != nil && fields(have.Spec.TaskTemplate, wrote.TaskTemplate) == nil
+	asWritten := wrote != nil && hasTemplateOf(have.Spec, wrote)
 	if !asWritten && !p.hasReturned(have, was) {
 		p.log("Leaving service %s: somebody else has changed it", st.Name)
 		return nil, false

@@ -27,6 +27,30 @@ func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *s
 	return updateRules{KeepsFallback: canary == nil && !p.RunJobs && (!p.single || p.change != nil), DefaultOrder: want.DefaultOrder}
 }
 
+// namesStopFirst returns the value of service.NamesStopFirst. Only a file can tell: all other requests are made of stored specs.
+func (p *planner) namesStopFirst(tx store.ReadTx, want project.Service) *bool {
+	if p.single || p.earlier != nil || tx.Cluster().GetFeatureLevel() < api.LevelData {
+		return nil
+	}
+	config := want.Spec.UpdateConfig
+	if config != nil && config.Order == swarm.UpdateOrderStartFirst {
+		return nil // The note does not count for this spec, and a rollback needs it again.
+	}
+	return new(config != nil && config.Order == swarm.UpdateOrderStopFirst)
+}
+
+// noteStopFirst is also for a service that the deploy does not write, since to name the default order need not change its spec.
+func noteStopFirst(tx store.WriteTx, want service) {
+	noted := updatestate.Has(tx, updatestate.NamedStopFirst, want.ID)
+	switch {
+	case want.NamesStopFirst == nil || *want.NamesStopFirst == noted:
+	case noted:
+		tx.Add(updatestate.NamedStopFirst.Delete(want.ID))
+	default:
+		tx.Add(updatestate.NamedStopFirst.Put(want.ID, true))
+	}
+}
+
 // writeUpdateRules stores the rules together with the service. A rollback has no file that could change them.
 func (r *record) writeUpdateRules(tx store.WriteTx, want service) {
 	if want.Rules.KeepsFallback {

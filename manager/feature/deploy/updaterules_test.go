@@ -7,6 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 )
 
 func TestStartFirstWithoutRoomForAnExtraTask(t *testing.T) {
@@ -41,6 +42,42 @@ func TestStartFirstWithoutRoomForAnExtraTask(t *testing.T) {
 					}
 				}
 				c.await(deploy, row.verdict)
+			})
+		})
+	}
+}
+
+func TestOnlyAFileNamesStopFirst(t *testing.T) {
+	web := func(image, order string) project.Project {
+		return shop(app("web", image, with(`"UpdateConfig":{"Parallelism":1,"Order":%q}`, order)))
+	}
+	rollBack := func(c *cluster) {
+		c.deploy(web("v2", "start-first"), project.Succeeded)
+		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)
+	}
+	for name, row := range map[string]struct {
+		order string
+		then  func(*cluster)
+		want  bool
+	}{
+		"the default":             {"", func(*cluster) {}, false},
+		"named":                   {"stop-first", func(*cluster) {}, true},
+		"named later":             {"", func(c *cluster) { c.deploy(web("v1", "stop-first"), project.Succeeded) }, true},
+		"no longer named":         {"stop-first", func(c *cluster) { c.deploy(web("v1", ""), project.Succeeded) }, false},
+		"sent back by a client":   {"", func(c *cluster) { c.forceUpdate("web") }, false},
+		"rollback to the default": {"", rollBack, false},
+		"rollback to a named one": {"stop-first", rollBack, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(web("v1", row.order), project.Succeeded)
+				row.then(c)
+				id := c.service("web").Id
+				c.store.View(func(tx store.ReadTx) {
+					if got := updatestate.Has(tx, updatestate.NamedStopFirst, id); got != row.want {
+						c.Errorf("noted: %v, want %v", got, row.want)
+					}
+				})
 			})
 		})
 	}

@@ -43,6 +43,10 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 		remove(tx, have)
 		return
 	}
+	if have != nil && restartsOf(have.Spec) > restartsOf(want.Spec) {
+		// It was restarted while it waited for its turn. The planned count would replace its tasks even if nothing else does.
+		want.Spec = withRestarts(want.Spec, restartsOf(have.Spec))
+	}
 	var back *api.UpdateStatus
 	if r.Source == project.FromRollback {
 		back = rollingBack(reason.StackRollback, "on request")
