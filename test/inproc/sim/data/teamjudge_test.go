@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/feature"
@@ -236,6 +237,11 @@ func isUpdatePaused(svc *store.Service) bool {
 func (t *team) isSteady(tx store.ReadTx) bool {
 	svc := stackService(tx, web)
 	if svc == nil || isUpdating(svc) || time.Since(t.lastStep) < time.Second {
+		return false
+	}
+	// The replacement of a task on a node that is cut off can outlast the update that has ordered it.
+	isComing := func(task *store.Task) bool { return task.Desired <= api.TaskRunning && task.State < api.TaskRunning }
+	if slices.ContainsFunc(tx.TasksByService(svc.Id), isComing) {
 		return false
 	}
 	serving := t.serving(web)

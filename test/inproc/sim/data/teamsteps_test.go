@@ -45,6 +45,7 @@ type team struct {
 	*rollouts
 	earlierRecord project.Record
 	passwords     []*wish // all that the route has had
+	removedCounts []*wish // the replicas that were wanted before "stack rm", until somebody scales again
 	lastStep      time.Time
 	mayStayBroken bool // somebody has done what can leave a crashing version in force
 
@@ -137,7 +138,7 @@ func (t *team) perform(s step) error {
 	case "password":
 		return t.setPassword()
 	case "stack-rollback":
-		return t.call("POST /skein/stacks/{id}/rollback", "shop", project.Rollback{Options: t.options()}, nil)
+		return t.rollBackStack()
 	case "preview":
 		return t.deployPreview(value)
 	case "mask":
@@ -261,6 +262,9 @@ func (t *team) install(checkout string) error {
 
 func (t *team) changeVariable(name, value string, change project.VariableChange) error {
 	change.Options = t.options()
+	if svc, _ := t.readWeb(); behaviour(imageOf(svc)) == crashes {
+		t.metCrash[name] = true // A rollback may have brought that version back.
+	}
 	return t.ask(name, value, func() (string, error) {
 		var outcome project.VariableOutcome
 		err := t.call("POST /skein/stacks/{id}/variables", "shop", change, &outcome)
@@ -321,6 +325,7 @@ func (t *team) removeAndInstall() error {
 	t.locked(func() {
 		t.wishes[secretContent] = []*wish{{value: checkoutSecret}}
 		t.wishes[maintenance] = []*wish{{value: "off"}}
+		t.removedCounts = append(t.removedCounts, t.wishes[replicaCount]...)
 		t.policies = policies{file: t.policies.file}
 		// The route is new, and open. An earlier password may return with a rollback or an unfinished deploy, which exposes nothing.
 		t.wishes[routePassword] = append(slices.Clone(t.passwords), &wish{value: ""})

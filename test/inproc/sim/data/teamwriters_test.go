@@ -131,7 +131,11 @@ func (t *team) scaleByHand(count string) error {
 	if replicas == 0 {
 		t.mayStayBroken = true // Any version counts as good while it has no task.
 	}
-	return t.setByHand(replicaCount, count, func(spec *swarm.ServiceSpec) { spec.Mode.Replicated.Replicas = &replicas })
+	err = t.setByHand(replicaCount, count, func(spec *swarm.ServiceSpec) { spec.Mode.Replicated.Replicas = &replicas })
+	if err == nil {
+		t.removedCounts = nil
+	}
+	return err
 }
 
 func (t *team) setMaintenance(value string) error {
@@ -141,6 +145,14 @@ func (t *team) setMaintenance(value string) error {
 			spec.Labels["skein.routes.maintenance"] = value
 		}
 	})
+}
+
+// rollBackStack may undo a deploy from before "stack rm", since the history outlives the stack. The replicas that it found then return.
+func (t *team) rollBackStack() error {
+	for _, earlier := range t.removedCounts {
+		t.override(replicaCount, earlier.value)
+	}
+	return t.call("POST /skein/stacks/{id}/rollback", "shop", project.Rollback{Options: t.options()}, nil)
 }
 
 // returnToLastGood is "skein rollback SERVICE". It asks for none of the kept values.
