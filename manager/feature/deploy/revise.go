@@ -130,7 +130,11 @@ func (p *pass) reviseAllSent(target revision) {
 	p.tx.Add(orchestrator.WriteLabels(p.tx, result.Services, "deploy "+p.ID)...)
 	for _, revised := range result.Services {
 		svc := target.Services[revised.Spec().Name]
-		svc.Spec = revised.Protect(svc.Spec)
+		sent := svc.Spec
+		svc.Spec = revised.Protect(sent)
+		if inMaintenance(svc.Spec.Labels) && !inMaintenance(sent.Labels) { // A command has begun it since.
+			svc.AskedLabels = withoutMaintenance(svc.Spec.Labels)
+		}
 		target.Services[svc.Spec.Name] = svc
 	}
 }
