@@ -52,13 +52,23 @@ func StackRevision(tx store.ReadTx, stack string, written *api.Revision) uint64 
 	if number := deployOf(written); number != 0 {
 		return number
 	}
+	succeededSince := false
 	for d := range deploysOf(tx, stack, AfterAllRevisions) {
+		succeededSince = succeededSince || d.State == project.Succeeded
+		// A change of variables that was superseded stays set, but the rollback of its successor may have taken it from the service.
+		// It counts as later than the revision once another deploy has rolled it out.
+		superseded := d.Source == project.FromEnv && d.State == project.Failed && !failedInService(d)
+		if superseded && succeededSince {
+			continue
+		}
 		if d.State != project.RolledBack && d.Started.UnixNano() < written.Created {
 			return d.Revision
 		}
 	}
 	return 0
 }
+
+func failedInService(d project.Deploy) bool { return d.Cause != nil && d.Cause.Service != "" }
 
 // Wrote reports whether a change of variables has written a revision of a service, as far as the stack's history still tells.
 func Wrote(tx store.ReadTx, stack string, written *api.Revision) bool {
@@ -76,7 +86,7 @@ func MayHaveFailed(tx store.ReadTx, stack string, v Variable) bool {
 			return false
 		}
 		if d.Revision == v.Revision && d.Source == project.FromEnv {
-			return !d.State.Done() || d.Cause != nil && d.Cause.Service != ""
+			return !d.State.Done() || failedInService(d)
 		}
 	}
 	return false
