@@ -184,7 +184,7 @@ func (c *canaryPass) abort() {
 		settings := scaled.Undo(revise.SettingsOf(old), revise.Settings{revise.ReplicasSetting: c.state.Replicas})
 		// If the canary tries nothing but a rotation, it is that which has failed.
 		if taskVersionOf(old) != taskVersionOf(c.svc.Spec) {
-			old = revise.SettingsOf(old).WithRotations(c.view, withoutFailedRotations(c.view, c.svc)).ApplyTo(old)
+			old = revise.SettingsOf(old).WithRotations(c.view, withoutFailedRotations(c.view, c.svc, old)).ApplyTo(old)
 		}
 		target = &RollbackTarget{Spec: settings.ApplyTo(old)}
 	}

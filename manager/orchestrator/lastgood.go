@@ -40,12 +40,16 @@ func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget 
 	}
 	settings := revise.SettingsOf(svc.Spec)
 	if failed {
-		settings = withoutFailedRotations(tx, svc)
+		settings = withoutFailedRotations(tx, svc, nil)
 	}
 	leftVersion := failed
 	for _, change := range slices.Backward(Changes(tx, svc)) {
 		if failed || !setsVariables(tx, svc, change) {
 			undone := undoChange(tx, svc, settings, change)
+			replicas := settings[revise.ReplicasSetting]
+			if !failed && undone[revise.ReplicasSetting] != replicas && scaledSince(tx, svc, change.Revision) {
+				undone[revise.ReplicasSetting] = replicas // Somebody has chosen the same number as the change.
+			}
 			settings = undone.WithRotations(tx, settings)
 			isVersion := !rotatesSecret(tx, svc, change) && !switchesMaintenance(tx, svc, change)
 			leftVersion = leftVersion || isVersion
@@ -63,16 +67,30 @@ func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget 
 	return nil
 }
 
+// scaledSince reports whether somebody has scaled a service after one of its revisions.
+func scaledSince(tx store.ReadTx, svc *store.Service, number uint64) (scaled bool) {
+	var next *api.Revision
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		if next != nil && next.Note == "" { // Deploys and rollbacks leave a note.
+			before, after := decodeSpec(r.SpecJson), decodeSpec(next.SpecJson)
+			scaled = specReplicas(before) != specReplicas(after) && onlyScales(before, after)
+		}
+		next = r
+		return !scaled && r.Number > number
+	})
+	return scaled
+}
+
 // setsVariables reports whether a change has only rolled out what "skein env" has set. If the stack's records do not decode, it has not.
 func setsVariables(tx store.ReadTx, svc *store.Service, change *api.SpecChange) (sets bool) {
 	_ = store.Try(func() {
 		sets = appvars.Wrote(tx, svc.Spec.Labels[api.StackLabel], revisionOf(tx, svc, change.Revision))
 	})
-	return sets || onlyVariablesDiffer(tx, svc, revisionOf(tx, svc, change.Revision-1), specAt(tx, svc, change.Revision))
+	return sets || onlyVariablesDiffer(tx, svc, revisionOf(tx, svc, change.Revision-1), specAt(tx, svc, change.Revision), SameVersion)
 }
 
 // onlyVariablesDiffer reports whether the variables that were set since a revision are all that makes a later spec another version.
-func onlyVariablesDiffer(tx store.ReadTx, svc *store.Service, earlier *api.Revision, later *swarm.ServiceSpec) (only bool) {
+func onlyVariablesDiffer(tx store.ReadTx, svc *store.Service, earlier *api.Revision, later *swarm.ServiceSpec, same specComparison) (only bool) {
 	_ = store.Try(func() { // Rollback.WriteSpec tells the user of a record that does not decode.
 		since := stackRevisionOf(tx, svc, earlier)
 		if since == nil {
@@ -81,7 +99,7 @@ func onlyVariablesDiffer(tx store.ReadTx, svc *store.Service, earlier *api.Revis
 		spec := decodeSpec(earlier.SpecJson)
 		change := revise.OfService(tx, revise.BackToGood, svc, revise.Wanted{Spec: spec, StackRevision: since})
 		change.Stage = revise.Choosing
-		only = !SameVersion(spec, later) && SameVersion(revise.Revise(tx, change).Services[0].Spec(), later)
+		only = !same(spec, later) && same(revise.Revise(tx, change).Services[0].Spec(), later)
 	})
 	return only
 }
@@ -139,20 +157,24 @@ func WorkingSettings(tx store.ReadTx, svc *store.Service) revise.Settings {
 	if !UpdateFailed(tx, svc) {
 		return revise.SettingsOf(svc.Spec)
 	}
-	return withoutFailedRotations(tx, svc)
+	return withoutFailedRotations(tx, svc, nil)
 }
 
 // withoutFailedRotations returns the settings of a service whose update has failed. The rotation of a secret has itself failed if
 // nothing else was new to the tasks. A deploy brings one only for "skein env", or to try again what the service has returned from:
 // to keep that one would replace the tasks that work by ones that cannot.
-func withoutFailedRotations(tx store.ReadTx, svc *store.Service) revise.Settings {
+//
+// replaced is the spec of the tasks that the update was to replace; nil stands for the last good one.
+func withoutFailedRotations(tx store.ReadTx, svc *store.Service, replaced *swarm.ServiceSpec) revise.Settings {
 	settings := revise.SettingsOf(svc.Spec)
 	unproven := sinceLastGood(Changes(tx, svc))
 	if len(unproven) == 0 {
 		return settings
 	}
-	good := specAt(tx, svc, unproven[0].Revision-1)
-	sameTasks := good != nil && taskVersionOf(good) == taskVersionOf(svc.Spec)
+	if replaced == nil {
+		replaced = specAt(tx, svc, unproven[0].Revision-1)
+	}
+	sameTasks := replaced != nil && taskVersionOf(replaced) == taskVersionOf(svc.Spec)
 	for _, change := range slices.Backward(unproven) {
 		undone := undoChange(tx, svc, settings, change)
 		kept := undone.WithRotations(tx, settings)
@@ -199,14 +221,18 @@ func switchesMaintenance(tx store.ReadTx, svc *store.Service, change *api.SpecCh
 	}
 	sameMode := func(a, b route.Route) bool { return a.Maintenance == b.Maintenance }
 	switched := !slices.EqualFunc(route.Of(before.Labels), route.Of(after.Labels), sameMode)
-	return switched && SameVersion(withoutMaintenance(*before), withoutMaintenance(*after))
+	return switched && SameVersion(withoutRouteOptions(*before, isMaintenance), withoutRouteOptions(*after, isMaintenance))
 }
 
-func withoutMaintenance(spec swarm.ServiceSpec) *swarm.ServiceSpec {
+func isMaintenance(label string) bool {
+	_, option := route.SplitLabel(label)
+	return option == "maintenance" || option == "maintenance-page"
+}
+
+func withoutRouteOptions(spec swarm.ServiceSpec, drops func(label string) bool) *swarm.ServiceSpec {
 	spec.Labels = maps.Clone(route.Number(spec.Labels))
 	maps.DeleteFunc(spec.Labels, func(label, _ string) bool {
-		_, option := route.SplitLabel(label)
-		return route.IsLabel(label) && (option == "maintenance" || option == "maintenance-page")
+		return route.IsLabel(label) && drops(label)
 	})
 	return &spec
 }
@@ -217,14 +243,14 @@ func undoChange(tx store.ReadTx, svc *store.Service, settings revise.Settings, c
 	return settings.Undo(revise.SettingsOf(before), revise.SettingsOf(after))
 }
 
-// goodRevisionLike returns the newest good revision that has the version of a spec, or else the current one.
+// goodRevisionLike returns the newest good revision of which a rollback can have made a spec, or else the current one.
 func goodRevisionLike(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec) uint64 {
 	for _, change := range slices.Backward(Changes(tx, svc)) {
 		if !change.FromGood {
 			continue
 		}
 		good := revisionOf(tx, svc, change.Revision-1)
-		if good != nil && (SameVersion(decodeSpec(good.SpecJson), spec) || onlyVariablesDiffer(tx, svc, good, spec)) {
+		if good != nil && (sameApartFromAccess(decodeSpec(good.SpecJson), spec) || onlyVariablesDiffer(tx, svc, good, spec, sameApartFromAccess)) {
 			return change.Revision - 1
 		}
 	}

@@ -32,16 +32,26 @@ func NoteUpdate(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 	onlyRotates := SameVersion(old.Spec, spec) && rec.ForceUpdate == old.ForceUpdate
 	if !onlyScales(old.Spec, spec) && !(onlyRotates && HoldsRotations(tx, old)) {
 		addChange(tx, old, rec, SameVersion(old.Spec, spec))
+		// Closing a site repairs nothing. A new update might find no task to replace, and the failing version would count as good.
+		onlyChangesAccess := sameApartFromAccess(old.Spec, spec) && !ReplacesTasks(old.Spec, spec)
+		if onlyChangesAccess && !Proven(tx, old) {
+			continueUpdate(old, rec)
+		}
 		return
 	}
 	// Neither scaling nor a rotation that is held is a change that a rollback undoes. An update or rollback that has not succeeded goes on
 	// through it, or stays paused.
 	rollsBack := stateOf(old) == swarm.UpdateStateRollbackStarted || stateOf(old) == swarm.UpdateStateRollbackPaused
 	if rollsBack || !Proven(tx, old) {
-		rec.UpdateStatus = old.UpdateStatus
-		rec.Lineage.UpdateRevision = UpdateRevision(old)
-		rec.Lineage.KeepsPrevious = true
+		continueUpdate(old, rec)
 	}
+}
+
+// continueUpdate makes a record part of the update that is running or paused.
+func continueUpdate(old *store.Service, rec *api.ServiceRecord) {
+	rec.UpdateStatus = old.UpdateStatus
+	rec.Lineage.UpdateRevision = UpdateRevision(old)
+	rec.Lineage.KeepsPrevious = true
 }
 
 // HoldsRotations reports whether a new version of a secret or config must not start an update, because that would replace the good tasks
@@ -154,7 +164,7 @@ func changesFromHistory(tx store.ReadTx, svc *store.Service) (changes []*api.Spe
 	return changes
 }
 
-// UpdateRevision is the revision with which the service's newest update began. Later ones only scale it.
+// UpdateRevision is the revision with which the service's newest update began. Later ones continue it: see NoteUpdate.
 func UpdateRevision(svc *store.Service) uint64 {
 	if svc.Lineage.GetRevision() == svc.Revision {
 		return svc.Lineage.GetUpdateRevision()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/route"
 	"skein/manager/revise"
 )
 
@@ -49,6 +50,18 @@ func withoutSettings(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 
 // SameVersion reports whether two specs differ at most in settings and forced restarts.
 func SameVersion(a, b *swarm.ServiceSpec) bool { return VersionOf(a) == VersionOf(b) }
+
+// specComparison is SameVersion or sameApartFromAccess.
+type specComparison func(a, b *swarm.ServiceSpec) bool
+
+// sameApartFromAccess is SameVersion without passwords, allowlists and maintenance. Rollbacks keep those, and no task fails for them.
+func sameApartFromAccess(a, b *swarm.ServiceSpec) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	isAccess := func(label string) bool { return route.IsGate(label) || isMaintenance(label) }
+	return SameVersion(withoutRouteOptions(*a, isAccess), withoutRouteOptions(*b, isAccess))
+}
 
 // onlyScales reports whether two specs differ at most in the number of replicas and the policies of volumes.
 func onlyScales(from, to *swarm.ServiceSpec) bool {

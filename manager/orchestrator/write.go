@@ -41,7 +41,7 @@ func (b Rollback) WriteSpec(tx store.ReadTx, old *store.Service, rec *api.Servic
 	undecodable := store.Try(func() {
 		written := revisionOf(tx, old, b.Revision)
 		want.StackRevision = stackRevisionOf(tx, old, written)
-		want.VariablesFailed = (b.Automatic || UpdateFailed(tx, old)) && onlyVariablesDiffer(tx, old, written, old.Spec)
+		want.VariablesFailed = (b.Automatic || UpdateFailed(tx, old)) && onlyVariablesDiffer(tx, old, written, old.Spec, sameApartFromAccess)
 		decide()
 	})
 	if undecodable != nil {
