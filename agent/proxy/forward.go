@@ -91,6 +91,7 @@ func (x *exchange) forward() {
 
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	x.client.describe(r.Out.Header)
+	delete(r.Out.Header, route.TestRevisionHeader) // the task may pass the request on to another route
 	prefix := x.to.stripped()
 	if prefix != "" {
 		r.Out.Header.Set("X-Forwarded-Prefix", prefix)
@@ -157,7 +158,15 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		}
 		x.to = to
 		session := x.session()
-		b := to.pick(session, tried, x.proxy.trialOf(to.service))
+		var b *backend
+		if revisions := x.askedRevisions(); revisions == nil {
+			b = to.pick(session, tried, x.proxy.trialOf(to.service))
+		} else {
+			b = to.pickRevision(revisions, tried, x.proxy.trialOf(to.service))
+			if b == nil {
+				return nil, cmp.Or(err, error(errNoSuchTask))
+			}
+		}
 		if b == nil {
 			if len(tried) > 0 && !slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() }) {
 				return nil, err
@@ -248,7 +257,7 @@ func (x *exchange) isTest() bool { return !x.grpc && x.in.UserAgent() == checkup
 func (x *exchange) count(revision uint64, began time.Time, status int) {
 	if !x.isTest() {
 		frontPage := x.in.URL.Path == x.to.Path || strings.TrimSuffix(x.in.URL.Path, "/") == x.to.Path
-		x.to.service.traffic.count(revision, time.Since(began), status, frontPage)
+		x.to.service.traffic.count(revision, time.Since(began), status, x.in.URL.Path, frontPage)
 	}
 }
 
@@ -319,6 +328,9 @@ func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 			x.setCookie(w.Header(), "", x.movesTo.cookie)
 		}
 		r := x.refusal(err)
+		if r == errNoSuchTask {
+			w.Header().Set(route.NoSuchTaskHeader, "1")
+		}
 		http.Error(w, r.text, r.status)
 	}
 }

@@ -19,7 +19,8 @@ type pool struct {
 // choice is one request's search for a task.
 type choice struct {
 	tried  []*backend
-	oldest uint64 // tasks of earlier revisions are passed over
+	oldest uint64   // tasks of earlier revisions are passed over
+	only   []uint64 // and so are those of other revisions, unless it is nil
 	trial  trial
 
 	// The last resorts, in the order in which they are taken.
@@ -69,7 +70,7 @@ func (p *pool) leastBusy(list []*backend, turn uint32, c *choice) *backend {
 // admits reports whether nothing speaks against a task. One that is better than none is kept as a last resort.
 func (c *choice) admits(b *backend) bool {
 	switch {
-	case b.revision < c.oldest, slices.Contains(c.tried, b):
+	case c.excludes(b.revision), slices.Contains(c.tried, b):
 	case b.failing():
 		c.refusing = b
 	case b.node.slow():

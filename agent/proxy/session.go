@@ -87,7 +87,7 @@ func (x *exchange) keepSession(s session) {
 	case x.to.Sticky && s.task != b.cookie:
 		x.setCookie(x.answer.Header, "", b.cookie)
 	case x.to.Sticky:
-	case divides(split):
+	case divides(split) && !split.Recall:
 		met = version{split.Revisions[0], x.to.isCanary(b)}
 	case split == nil && met.canary != 0 && b.revision >= met.canary:
 		met.isNew = true

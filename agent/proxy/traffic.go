@@ -15,12 +15,16 @@ type traffic struct {
 
 	mu        sync.Mutex
 	revisions map[uint64]*route.Counters
+	failures  []route.Failure
 }
 
-func (t *traffic) count(revision uint64, latency time.Duration, status int, frontPage bool) {
+func (t *traffic) count(revision uint64, latency time.Duration, status int, path string, frontPage bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.of(revision).Observe(status, latency, frontPage)
+	if route.Failed(status, latency) && len(t.failures) < route.MaxFailures {
+		t.failures = append(t.failures, route.Failure{Revision: revision, Path: route.PathPattern(path), Status: status})
+	}
 }
 
 // countLateError is for a request that was counted as a success when its header came.
@@ -52,6 +56,8 @@ func (t *traffic) take() (r route.ServiceReport, busy bool) {
 	for n, c := range t.revisions {
 		r.Revisions[n] = *c
 	}
+	r.Failures = t.failures
 	t.revisions = nil
+	t.failures = nil
 	return r, true
 }

@@ -45,6 +45,8 @@ type outcome struct {
 	last      *url.URL   // that was asked for
 	assets    []*url.URL // scripts and styles of the same host that the page needs
 	err       error
+
+	noSuchTask bool // the node has none of the revisions that were asked for
 }
 
 // via connects to a node, whichever host is asked for.
@@ -81,7 +83,7 @@ func (c *cluster) speaksGRPC(r route.Route, get outcome) bool {
 }
 
 // request follows redirects within the route, as a browser would.
-func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
+func (c *cluster) request(n swarm.Node, r route.Route, to url.URL, revisions ...uint64) (o outcome) {
 	jar, _ := cookiejar.New(nil) // cannot fail
 	client := http.Client{Transport: c.via(n), Jar: jar, Timeout: probeWait, CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		if o.redirects = len(via); next.URL.Host != to.Host || !r.Covers(next.URL.Path) || len(via) >= maxRedirects {
@@ -91,9 +93,14 @@ func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
 		o.last = next.URL
 		return nil
 	}}
-	resp, err := client.Do((&http.Request{URL: &to, Header: http.Header{"User-Agent": {checkup.ProbeAgent}}}).WithContext(c.ctx))
+	header := http.Header{"User-Agent": {checkup.ProbeAgent}}
+	for _, revision := range revisions {
+		header.Add(route.TestRevisionHeader, fmt.Sprint(revision))
+	}
+	resp, err := client.Do((&http.Request{URL: &to, Header: header}).WithContext(c.ctx))
 	if o.node, o.err = n, err; err == nil {
 		o.status, o.assets = resp.StatusCode, assetsOf(resp)
+		o.noSuchTask = resp.Header.Get(route.NoSuchTaskHeader) != ""
 		resp.Body.Close()
 	}
 	return o
@@ -101,7 +108,7 @@ func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
 
 // TestAnswer is how a test request has ended.
 type TestAnswer struct {
-	// Reached is false if the node took no connection, or has no HTTPS to follow a redirect with.
+	// Reached is false if the node took no connection, has no task of the revisions, or has no HTTPS to follow a redirect with.
 	Reached bool
 	Status  int // 0: no answer in time
 	// Loops is set if the redirects never lead to a page.
@@ -109,12 +116,12 @@ type TestAnswer struct {
 	Took  time.Duration
 }
 
-// SendTestRequest asks for a route through the node with the given address.
-func SendTestRequest(ctx context.Context, dial Dial, address string, r route.Route) TestAnswer {
+// SendTestRequest asks for a route through the node with the given address. If revisions are given, only their tasks may answer.
+func SendTestRequest(ctx context.Context, dial Dial, address string, r route.Route, revisions []uint64) TestAnswer {
 	c := &cluster{ctx: ctx, dial: dial}
 	began := time.Now()
-	o := c.request(swarm.Node{Status: swarm.NodeStatus{Addr: address}}, r, url.URL{Scheme: "http", Host: r.Host, Path: r.Path})
-	if failed, ok := errors.AsType[*net.OpError](o.err); ok && failed.Op == "dial" {
+	o := c.request(swarm.Node{Status: swarm.NodeStatus{Addr: address}}, r, url.URL{Scheme: "http", Host: r.Host, Path: r.Path}, revisions...)
+	if failed, ok := errors.AsType[*net.OpError](o.err); ok && failed.Op == "dial" || o.noSuchTask {
 		return TestAnswer{}
 	}
 	return TestAnswer{

@@ -10,13 +10,13 @@ import (
 )
 
 // A deploy keeps an old task running until a new one has passed its monitor time. That task is out of rotation for as long as its
-// successor serves, so the new version is live at once, and it returns the moment the successor ends or the deploy is rolled back.
+// successor serves, so the new version is live at once, and it returns the moment the successor ends, looks worse, or is rolled back.
 
 // refreshFallbacks notes which services keep such a task, and marks the tasks whose rotation may have changed with another task's.
 func (d *Dispatcher) refreshFallbacks(tx store.ReadTx, x *dirty) {
 	changedTasks := x.keys[store.KindTask]
 	for _, id := range x.keys[store.KindService] {
-		keeps := updatestate.Has(tx, updatestate.KeepsFallback, id) && d.proxiesTakeTasksBack()
+		keeps := updatestate.Has(tx, updatestate.KeepsFallback, id) && !updatestate.Has(tx, updatestate.Recalled, id) && d.proxiesTakeTasksBack()
 		if keeps == d.spread.keepsFallback[id] {
 			continue
 		}

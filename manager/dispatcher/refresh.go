@@ -38,6 +38,8 @@ func (x *dirty) add(keys []store.Key, overflow bool) {
 			x.mark(store.KindService, service)
 		} else if service, ok := updatestate.KeepsFallback.Name(k); ok {
 			x.mark(store.KindService, service)
+		} else if service, ok := updatestate.Recalled.Name(k); ok {
+			x.mark(store.KindService, service)
 		} else if _, ok := dependson.Stacks.Name(k); ok {
 			x.graphs = true
 		} else if _, ok := routestate.Pages.Name(k); ok {

@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 )
 
 const splits store.Collection[route.Split] = route.SplitCollection
@@ -79,7 +80,11 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 		return r
 	}
 	var split store.Document[route.Split]
-	if err := store.Try(func() { split = splits.Get(tx, svc.Id) }); err != nil {
+	from := splits
+	if !updatestate.Has(tx, splits, svc.Id) {
+		from = updatestate.Recalled
+	}
+	if err := store.Try(func() { split = from.Get(tx, svc.Id) }); err != nil {
 		slog.Error("requests go to all ready tasks of a service", "service", svc.Name, "err", err)
 	}
 	if split.Version != 0 {

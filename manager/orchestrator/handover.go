@@ -77,9 +77,20 @@ func (p *pass) keepsFallback() bool {
 	return p.rolling && !p.rollsBack() && p.order() == swarm.UpdateOrderStartFirst && updatestate.Has(p.view, updatestate.KeepsFallback, p.svc.Id)
 }
 
+// awaitsAnswers reports whether a passed monitor time does not yet prove the update in progress.
+func (p *pass) awaitsAnswers() bool {
+	return !p.rollsBack() && updatestate.Has(p.view, updatestate.AwaitsAnswers, p.svc.Id)
+}
+
+// oldTasksRecalled reports whether the old tasks serve in place of a new version that looks worse.
+func (p *pass) oldTasksRecalled() bool {
+	return !p.rollsBack() && updatestate.Has(p.view, updatestate.Recalled, p.svc.Id)
+}
+
 // isFallback reports whether old is the task that such an update keeps.
 func (p *pass) isFallback(s *slot, old *store.Task) bool {
-	if p.sum.passed > 0 || !p.isLastOld(s, old) || !p.keepsFallback() {
+	proven := p.sum.passed > 0 && !p.awaitsAnswers()
+	if proven || !p.isLastOld(s, old) || !p.keepsFallback() {
 		return false
 	}
 	s.blocked = true
@@ -167,7 +178,8 @@ func (p *pass) survivor(s *slot) *store.Task {
 	if i := slices.IndexFunc(s.wanted, p.servesLastGood); i >= 0 {
 		bestOld = s.wanted[i]
 	}
-	if p.failedUpdate && p.sum.passed == 0 && p.isLastOld(s, bestOld) {
+	unproven := p.sum.passed == 0 || p.svc.UpdateStatus.Why().Code == reason.DeployFailed
+	if p.failedUpdate && unproven && p.isLastOld(s, bestOld) {
 		return bestOld // the only task of a version that is known to work
 	}
 	if isStandIn(newest) && (p.clean(newest) || !p.clean(bestOld)) {

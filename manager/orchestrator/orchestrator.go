@@ -158,6 +158,12 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			if id, ok := updatestate.KeepsFallback.Name(k); ok {
 				g.of(id).whole = true
 			}
+			if id, ok := updatestate.AwaitsAnswers.Name(k); ok {
+				g.of(id).whole = true
+			}
+			if id, ok := updatestate.Recalled.Name(k); ok {
+				g.of(id).whole = true
+			}
 			if id, ok := updatestate.NamedStopFirst.Name(k); ok {
 				g.of(id).whole = true
 			}

@@ -47,7 +47,9 @@ func (p *pass) rollout() bool {
 	p.rolling = true
 	cfg.Parallelism = p.parallelism(&cfg, state)
 	p.repairMembers()
-	p.startSlots(&cfg)
+	if !p.oldTasksRecalled() {
+		p.startSlots(&cfg)
+	}
 	p.complete(&cfg, st, state)
 	return false
 }
@@ -329,6 +331,9 @@ func (p *pass) complete(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swa
 		return
 	}
 	if p.sum.watched > 0 && (cfg.FailureAction != swarm.UpdateFailureActionContinue || p.keepsFallback()) {
+		return
+	}
+	if p.sum.passed > 0 && p.awaitsAnswers() {
 		return
 	}
 	if p.sum.stranded > 0 && p.sum.serving == 0 {

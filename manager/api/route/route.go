@@ -88,6 +88,9 @@ const DefaultStreamGrace = 15 * time.Second
 type Split struct {
 	Revisions []uint64
 	Percent   int
+	// Recall says that the other tasks were called back because these look worse. No cookie keeps a client with one side, since both are
+	// to get the same traffic.
+	Recall bool `json:",omitempty"`
 }
 
 // The collections of documents that nodes follow.

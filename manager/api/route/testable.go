@@ -19,3 +19,10 @@ func (s Status) Testable() bool {
 func TestableThrough(node netip.Addr, clusterSize int) bool {
 	return node.IsGlobalUnicast() || clusterSize == 1
 }
+
+const (
+	// TestRevisionHeader of a test request, which may be repeated, names the revisions whose tasks may answer it.
+	TestRevisionHeader = "Skein-Test-Revision"
+	// NoSuchTaskHeader marks a proxy's answer that no such task is in rotation.
+	NoSuchTaskHeader = "Skein-Test-No-Task"
+)

@@ -46,6 +46,7 @@ type Counters struct {
 	Latency  Histogram // until the header of the response, without the wait for a task
 
 	Redirects uint64 `json:",omitempty"`
+	GaveUp    uint64 `json:",omitempty"` // clients that waited and left without an answer
 	// The front page is the route's own path. These count its answers with a status below 300, and with 404.
 	FrontServed, FrontMissing uint64 `json:",omitempty"`
 }
@@ -58,6 +59,8 @@ func (c *Counters) Observe(status int, latency time.Duration, frontPage bool) {
 	switch {
 	case status >= http.StatusInternalServerError:
 		c.Errors++
+	case gaveUp(status, latency):
+		c.GaveUp++
 	case status/100 == 3 && status != http.StatusNotModified:
 		c.Redirects++
 	case frontPage && status < http.StatusMultipleChoices:
@@ -71,6 +74,7 @@ func (c *Counters) Observe(status int, latency time.Duration, frontPage bool) {
 func (c Counters) Add(d Counters) Counters {
 	c.Requests += d.Requests
 	c.Errors += d.Errors
+	c.GaveUp += d.GaveUp
 	c.Redirects += d.Redirects
 	c.FrontServed += d.FrontServed
 	c.FrontMissing += d.FrontMissing
@@ -87,6 +91,7 @@ func (c Counters) Add(d Counters) Counters {
 func (c Counters) Sub(earlier Counters) Counters {
 	c.Requests -= min(c.Requests, earlier.Requests)
 	c.Errors -= min(c.Errors, earlier.Errors)
+	c.GaveUp -= min(c.GaveUp, earlier.GaveUp)
 	c.Redirects -= min(c.Redirects, earlier.Redirects)
 	c.FrontServed -= min(c.FrontServed, earlier.FrontServed)
 	c.FrontMissing -= min(c.FrontMissing, earlier.FrontMissing)
@@ -109,7 +114,10 @@ type Traffic struct {
 	Held      int                 // requests that wait for a task
 
 	// Earlier is Revisions as it was some seconds ago, or on a quiet site some requests ago. It is shared, and must not be changed.
-	Earlier map[uint64]Counters `json:"-"`
+	Earlier   map[uint64]Counters `json:"-"`
+	EarlierAt time.Time           `json:"-"`
+	// Failures are the latest examples, the oldest first. They are shared too.
+	Failures []Failure `json:"-"`
 	// Silence is the age of the oldest among the last reports of the ready nodes. Any of them may have been dead for so long.
 	Silence time.Duration `json:"-"`
 }
@@ -134,4 +142,5 @@ type ServiceReport struct {
 	Revisions      map[uint64]Counters
 	InFlight, Held int
 	Ejected        []Ejection `json:",omitempty"`
+	Failures       []Failure  `json:",omitempty"`
 }

@@ -2,7 +2,6 @@ package answers
 
 import (
 	"math"
-	"time"
 
 	"skein/manager/api/route"
 )
@@ -10,35 +9,12 @@ import (
 // Count is a number of requests, and how many of them got a server error or no answer.
 type Count struct{ Requests, Failed uint64 }
 
-// gaveUp is the wait after which a client that leaves has missed its answer. One that leaves earlier says nothing about the service.
-const gaveUp = time.Second
-
-// CountOf reads the counters of proxies.
+// CountOf reads the counters of proxies. A client that left early is no request.
 func CountOf(c route.Counters) Count {
-	var slow uint64
-	for bucket, n := range c.Latency {
-		if route.Bound(bucket) > gaveUp {
-			slow += n
-		}
-	}
 	left := min(c.Statuses.Map()[route.ClientGone], c.Requests)
-	missed := min(left, slow)
-	failed := c.Errors + missed
+	failed := c.Errors + c.GaveUp
 	// The error of a gRPC call can be reported later than its request.
-	return Count{Requests: max(c.Requests-left+missed, failed), Failed: failed}
-}
-
-// Baseline returns what the given revisions have answered lately.
-func Baseline(traffic route.Traffic, revisions []uint64) Count {
-	return CountOf(countedSince(traffic.Earlier, traffic, revisions))
-}
-
-func countedSince(earlier map[uint64]route.Counters, traffic route.Traffic, revisions []uint64) route.Counters {
-	var total route.Counters
-	for _, revision := range revisions {
-		total = total.Add(traffic.Revisions[revision].Sub(earlier[revision]))
-	}
-	return total
+	return Count{Requests: max(c.Requests-left+c.GaveUp, failed), Failed: failed}
 }
 
 func (c Count) plus(d Count) Count { return Count{c.Requests + d.Requests, c.Failed + d.Failed} }

@@ -2,76 +2,104 @@ package answers
 
 import (
 	"maps"
-	"math"
 	"slices"
+	"time"
 
 	"skein/manager/api/route"
 )
 
-// Series collects the samples of one comparison, and excuses the failures that their circumstances explain.
-type Series struct {
-	Samples []Sample
-	// Literal counts as max-errors is documented to: a cold start is no excuse, and a client that leaves is no error.
-	Literal bool
+// keptApart is the age up to which a rule may look at single samples.
+const keptApart = 2 * time.Minute
 
+// Sample is what both versions answered between two readings.
+type Sample struct {
+	At       time.Time
+	Old, New route.Counters
+	// merged says that it is the sum of many aged samples, and so no single burst.
+	merged bool
+}
+
+// Samples are in the order of time.
+type Samples []Sample
+
+// Series turns the proxies' growing counters into samples.
+type Series struct {
+	Samples Samples
 	counted map[uint64]route.Counters // at the last reading; nil before the first
 }
 
 // Read adds what the proxies have counted for the old and the new revisions since the last call.
-func (s *Series) Read(traffic route.Traffic, old, next []uint64, c Circumstances) {
-	count := func(revisions []uint64) Count {
-		counters := countedSince(s.counted, traffic, revisions)
-		if s.Literal {
-			counters.Statuses = route.Statuses{}
-		}
-		return CountOf(counters)
-	}
+func (s *Series) Read(traffic route.Traffic, old, next []uint64, now time.Time) {
 	if s.counted != nil {
-		s.Add(count(old), count(next), c)
+		s.add(Sample{At: now, Old: countedSince(s.counted, traffic, old), New: countedSince(s.counted, traffic, next)})
 	}
 	s.counted = map[uint64]route.Counters{}
 	maps.Copy(s.counted, traffic.Revisions)
 }
 
-// Add adds answers. Without any it still takes note of a node's fault, which is known only after the failures that it has caused.
-func (s *Series) Add(old, next Count, c Circumstances) {
-	for i, earlier := range s.Samples {
-		if c.nodeExplains(earlier.At) {
-			s.Samples[i] = Sample{At: earlier.At, Excused: earlier.Excused.plus(earlier.New)}
-		}
-	}
-	if old.Requests+next.Requests == 0 {
+func (s *Series) add(sample Sample) {
+	if sample.Old == (route.Counters{}) && sample.New == (route.Counters{}) {
 		return
 	}
-	sample := Sample{At: c.Now, Old: old, New: next}
-	switch {
-	case c.Disturbed():
-		// The old version's failures are left out too. They would hide a new version that goes on failing afterwards.
-		sample = Sample{At: c.Now, Excused: next}
-	case c.Cold > 0 && !s.Literal:
-		sample.New = beyondColdStart(next, c.Cold)
-		sample.Excused = next.minus(sample.New)
-	}
 	s.Samples = append(s.Samples, sample)
-	// A canary may last for days, so samples that no rule looks at one by one any more are merged.
-	if aged := countUntil(s.Samples, c.Now.Add(-2*window)); aged > 2 {
-		s.Samples = slices.Replace(s.Samples, 0, aged, halves(sum(s.Samples[:aged]))...)
+	// A canary may last for days. Its first samples stay apart, since they may be those of a cold start.
+	first := len(s.Samples.until(s.Samples[0].At.Add(keptApart)))
+	if aged := s.Samples[first:].until(sample.At.Add(-keptApart)); len(aged) > 1 {
+		total := aged.sum()
+		total.At = aged[0].At // so that no part of it counts as later than it was
+		total.merged = true
+		s.Samples = slices.Replace(s.Samples, first, first+len(aged), total)
 	}
 }
 
-// halves spreads a merged sample over two moments, so that it does not pass for a single burst.
-func halves(merged Sample) []Sample {
-	first := Sample{At: merged.At.Add(-window), Old: merged.Old, New: Count{merged.New.Requests / 2, merged.New.Failed / 2}}
-	second := Sample{At: merged.At, New: merged.New.minus(first.New), Excused: merged.Excused}
-	return []Sample{first, second}
+func countedSince(earlier map[uint64]route.Counters, traffic route.Traffic, revisions []uint64) route.Counters {
+	var total route.Counters
+	for _, revision := range revisions {
+		total = total.Add(traffic.Revisions[revision].Sub(earlier[revision]))
+	}
+	return total
 }
 
-// beyondColdStart returns the failures that must have been those of warm tasks. Proxies count by revision and not by task, so that is
-// only known when all requests have failed.
-func beyondColdStart(c Count, cold float64) Count {
-	if c.Failed < c.Requests || c.Requests < Enough {
-		return Count{}
+// Lately returns what the given revisions have answered in the last seconds, or on a quiet site in the last requests.
+func Lately(traffic route.Traffic, revisions []uint64) route.Counters {
+	return countedSince(traffic.Earlier, traffic, revisions)
+}
+
+func (all Samples) sum() Sample {
+	var total Sample
+	for _, s := range all {
+		total.Old = total.Old.Add(s.Old)
+		total.New = total.New.Add(s.New)
 	}
-	warm := uint64(math.Floor(float64(c.Requests) * (1 - cold)))
-	return Count{warm, warm}
+	return total
+}
+
+func (all Samples) until(t time.Time) Samples {
+	n, _ := slices.BinarySearchFunc(all, t.Add(time.Nanosecond), func(s Sample, t time.Time) int { return s.At.Compare(t) })
+	return all[:n]
+}
+
+func (all Samples) after(t time.Time) Samples { return all[len(all.until(t)):] }
+
+// latest returns the fewest last samples that have a number of requests to the new version, and two reports of each proxy.
+func (all Samples) latest(requests uint64) Samples {
+	var seen uint64
+	last := all.lastTime(func(c route.Counters) bool { return c.Requests > 0 })
+	for i, s := range slices.Backward(all) {
+		if seen >= requests && last.Sub(s.At) >= 2*route.ReportBusy {
+			return all[i+1:]
+		}
+		seen += s.New.Requests
+	}
+	return all
+}
+
+// lastTime returns when the answers of the new version last met a condition; zero if they never have.
+func (all Samples) lastTime(meets func(route.Counters) bool) time.Time {
+	for _, s := range slices.Backward(all) {
+		if meets(s.New) {
+			return s.At
+		}
+	}
+	return time.Time{}
 }

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/health"
 	"skein/manager/api/route"
+	"skein/manager/feature/answers"
 	"skein/manager/store"
 	"skein/runtime/aligned"
 )
@@ -74,8 +75,8 @@ func (j *Judge) watchSites(ctx context.Context) error {
 		var tests sync.WaitGroup
 		for _, due := range j.sites.read(latest, updated) {
 			tests.Go(func() {
-				answers := j.Test(ctx, due.serviceID)
-				j.sites.noteTest(due.serviceID, confirms(answers, symptomOf(due.counted), due.counted))
+				tested := j.Test(ctx, due.serviceID)
+				j.sites.noteTest(due.serviceID, confirms(tested, answers.SymptomOf(due.counted), due.counted))
 			})
 		}
 		tests.Wait()
@@ -102,7 +103,7 @@ func (all *sites) read(latest reading, updated map[string]time.Time) (due []susp
 		s := all.byID[id]
 		counted := s.observe(historyOf(all.readings, id, latest.counted[id]), lastUpdate, latest.at)
 		undecided := s.badTests > 0 && !s.confirmed()
-		wantsTest := symptomOf(counted) != "" && (undecided || latest.at.Sub(s.tested) >= testEvery)
+		wantsTest := answers.SymptomOf(counted) != "" && (undecided || latest.at.Sub(s.tested) >= testEvery)
 		if wantsTest && len(due) < maxTestsAtOnce {
 			s.tested = latest.at
 			due = append(due, suspect{id, counted})
@@ -123,11 +124,11 @@ func (s *site) observe(h history, updated, now time.Time) route.Counters {
 	current := h.since(updated)
 	if len(current) > 0 {
 		newest := current[0].Counters
-		s.served = s.served || 2*good(newest) > newest.Requests
+		s.served = s.served || 2*answers.Good(newest) > newest.Requests
 		s.frontServed = s.frontServed || newest.FrontServed > 0
 	}
 	counted := current.latest(enough, now).sum()
-	symptom := symptomOf(counted)
+	symptom := answers.SymptomOf(counted)
 	tooEarly := symptom == "" && counted.Requests < enough && now.Sub(updated) < longWindow
 	if symptom != s.symptom && !tooEarly {
 		s.symptom = symptom

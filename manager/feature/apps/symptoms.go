@@ -2,9 +2,7 @@ package apps
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"time"
 
 	"skein/manager/api/health"
@@ -13,59 +11,7 @@ import (
 	"skein/manager/feature/answers"
 )
 
-// A symptom is a pattern in the counts that dead sites share with healthy ones: long polls look like a hang, scanners like a site that
-// refuses everybody, a link shortener like a redirect loop. It becomes a condition only with further evidence.
-
-const (
-	slow = 2 * time.Second
-	// fewestAnswers of one kind, such as redirects, are a symptom.
-	fewestAnswers = 10
-)
-
-// symptomOf returns the condition that the counts point to, or "".
-func symptomOf(c route.Counters) health.Code {
-	switch {
-	case abandoned(c) >= fewest && 2*abandoned(c) >= c.Requests:
-		return health.Hangs
-	case refused(c) >= fewestAnswers && 100*refused(c) >= downPercent*c.Requests:
-		return health.Refuses
-	case c.Redirects >= fewestAnswers && 2*c.Redirects >= c.Requests:
-		return health.RedirectLoop
-	case c.Requests >= fewest && c.Latency.Quantile(0.5) >= slow:
-		return health.Slow
-	}
-	return ""
-}
-
-// abandoned counts the clients that waited and left without an answer, as deploys count them.
-func abandoned(c route.Counters) uint64 { return answers.CountOf(c).Failed - c.Errors }
-
-func refusals(c route.Counters) map[int]uint64 {
-	counts := c.Statuses.Map()
-	maps.DeleteFunc(counts, func(status int, _ uint64) bool { return status >= route.ClientGone })
-	return counts
-}
-
-func refused(c route.Counters) (sum uint64) {
-	for _, n := range refusals(c) {
-		sum += n
-	}
-	return sum
-}
-
-func commonestRefusal(c route.Counters) (commonest int) {
-	counts := refusals(c)
-	for _, status := range slices.Sorted(maps.Keys(counts)) {
-		if counts[status] > counts[commonest] {
-			commonest = status
-		}
-	}
-	return commonest
-}
-
-func good(c route.Counters) uint64 {
-	return c.Requests - min(c.Requests, c.Errors+refused(c)+c.Statuses.Map()[route.ClientGone])
-}
+// This file finds the second witness that makes a condition of a symptom. Package answers defines the symptoms.
 
 // cameSuddenly reports whether a symptom has taken the place of steady, good traffic that did not have it.
 func cameSuddenly(symptom health.Code, h history, now time.Time) bool {
@@ -75,21 +21,21 @@ func cameSuddenly(symptom health.Code, h history, now time.Time) bool {
 	var before route.Counters
 	for n := firstMinute; n < firstMinute+minutes; n++ {
 		minute := lastMinutes(n + 1).Sub(lastMinutes(n))
-		if good(minute) < fewest {
+		if answers.Good(minute) < fewest {
 			return false
 		}
 		before = before.Add(minute)
 	}
 	switch symptom {
 	case health.Hangs:
-		return 50*abandoned(before) < before.Requests
+		return 50*before.GaveUp < before.Requests
 	case health.Slow:
-		return before.Latency.Quantile(0.98) < slow
+		return before.Latency.Quantile(0.98) < answers.Slow
 	case health.Refuses:
 		// The refused clients must be about as many as those who were served, and those must be gone. A scanner comes on top of them.
-		usual, latest := good(before)/minutes, lastMinutes(1)
-		moreRefused := refused(latest) - min(refused(latest), refused(before)/minutes)
-		return 2*moreRefused >= usual && 4*good(latest) <= usual
+		usual, latest := answers.Good(before)/minutes, lastMinutes(1)
+		moreRefused := answers.Refused(latest) - min(answers.Refused(latest), answers.Refused(before)/minutes)
+		return 2*moreRefused >= usual && answers.GoodTrafficCeased(float64(usual), float64(answers.Good(latest)))
 	}
 	return false
 }
@@ -98,11 +44,8 @@ func cameSuddenly(symptom health.Code, h history, now time.Time) bool {
 func confirms(tests []diagnose.TestAnswer, symptom health.Code, c route.Counters) bool {
 	matching := 0
 	for _, a := range tests {
-		switch {
-		case symptom == health.Hangs && a.Status == 0 && !a.Loops,
-			symptom == health.Slow && a.Took >= slow,
-			symptom == health.RedirectLoop && a.Loops,
-			symptom == health.Refuses && a.Status == commonestRefusal(c):
+		sameRefusal := symptom != health.Refuses || a.Status == answers.CommonestRefusal(c)
+		if answers.SymptomOfTest(a) == symptom && sameRefusal || symptom == health.Slow && a.Took >= answers.Slow {
 			matching++
 		}
 	}
@@ -114,7 +57,7 @@ func confirms(tests []diagnose.TestAnswer, symptom health.Code, c route.Counters
 
 // refusesEverybody tells a site that turns its users away from one that only scanners and strangers are calling.
 func (s site) refusesEverybody(c route.Counters) bool {
-	switch commonestRefusal(c) {
+	switch answers.CommonestRefusal(c) {
 	case http.StatusBadRequest, http.StatusMisdirectedRequest:
 		return s.sudden || s.confirmed() && (s.frontServed || !s.served)
 	case http.StatusNotFound:
@@ -139,7 +82,7 @@ func (v *verdict) limits(c route.Counters) {
 
 // symptom makes a condition of a site's symptom, if the evidence is there.
 func (v *verdict) symptom(s site, c route.Counters) {
-	symptom := symptomOf(c)
+	symptom := answers.SymptomOf(c)
 	if symptom == "" {
 		return
 	}
@@ -147,15 +90,15 @@ func (v *verdict) symptom(s site, c route.Counters) {
 		v.doubt(symptom)
 		return
 	}
-	nearlyAllLeft := 100*abandoned(c) >= downPercent*c.Requests
+	nearlyAllLeft := answers.NearlyAll(c.GaveUp, c)
 	switch {
 	case symptom == health.Hangs && (s.confirmed() || s.sudden && nearlyAllLeft):
-		v.add(health.Down, symptom, "requests hang: %d of the last %d clients gave up waiting", abandoned(c), c.Requests)
+		v.add(health.Down, symptom, "requests hang: %d of the last %d clients gave up waiting", c.GaveUp, c.Requests)
 	case symptom == health.RedirectLoop && s.confirmed():
 		v.add(health.Down, symptom, "redirect loop: %d of the last %d requests were redirected, and a test request never reaches a page", c.Redirects, c.Requests)
 	case symptom == health.Refuses && s.refusesEverybody(c):
-		status := commonestRefusal(c)
-		v.add(health.Down, symptom, "requests are refused: %d of the last %d got %d %s", refusals(c)[status], c.Requests, status, http.StatusText(status))
+		status := answers.CommonestRefusal(c)
+		v.add(health.Down, symptom, "requests are refused: %d of the last %d got %d %s", c.Statuses.Map()[status], c.Requests, status, http.StatusText(status))
 	case symptom == health.Slow && (s.confirmed() || s.sudden):
 		v.add(health.Degraded, symptom, "requests are slow: half of the last %d took about %v or more", c.Requests, c.Latency.Quantile(0.5).Round(100*time.Millisecond))
 	case !s.served:

@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api/health"
 	"skein/manager/api/route"
+	"skein/manager/feature/answers"
 )
 
 const (
@@ -17,9 +18,8 @@ const (
 	// enoughForRate requests measure a low rate of errors well enough for the judgement not to flap.
 	enoughForRate = 300
 
-	fewest          = 5 // errors or slow requests that mean something
+	fewest          = answers.Fewest
 	degradedPercent = 5
-	downPercent     = 90
 )
 
 type reading struct {
@@ -118,7 +118,7 @@ func (v *verdict) requests(h history) {
 	v.Traffic = health.Traffic{Requests: c.Requests, Errors: c.Errors, Statuses: c.Statuses.Map(), Median: c.Latency.Quantile(0.5)}
 	longer := h.latest(enoughForRate, v.now).sinceFirstError()
 	switch {
-	case tooManyErrors(c) && 100*c.Errors >= downPercent*c.Requests:
+	case answers.FailsEverybody(c):
 		v.add(health.Down, health.Requests, text, c.Errors, c.Requests)
 	case tooManyErrors(c):
 		v.add(health.Degraded, health.Requests, text, c.Errors, c.Requests)

@@ -71,10 +71,10 @@ type observation struct {
 
 	baseline     answers.Count // of the old version before the step
 	answers      answers.Series
-	surroundings answers.Surroundings
+	literal      bool      // the user has set max-errors
 	heard        time.Time // when all nodes were last known to be alive
-	disturbed    time.Time // when failures last had another explanation
-	disturbedNow bool      // a node's fault or a missing service would explain them now
+	settled      time.Time // from when failures count
+	disturbedNow bool      // a node or another service of the stack has not settled
 }
 
 func (o *observation) add(s sample) {

@@ -69,10 +69,10 @@ func (c *Controller) look(tx store.ReadTx, id string, traffic route.Traffic, now
 	before := doc.Value
 	s, at := sampleOf(traffic, before, now), step{before.Started.UnixNano(), before.Target, before.Percent}
 	if o := c.seen[id]; o == nil || o.step != at {
-		c.seen[id] = &observation{step: at, first: s, baseline: answers.Baseline(traffic, before.Old)}
+		c.seen[id] = &observation{step: at, first: s, baseline: answers.CountOf(answers.Lately(traffic, before.Old))}
 	}
 	c.seen[id].add(s)
-	c.seen[id].answers.Literal = rollout.HasMaxErrors(svc.Spec.Labels, set)
+	c.seen[id].literal = rollout.HasMaxErrors(svc.Spec.Labels, set)
 	c.seen[id].readAnswers(tx, svc, before, traffic, now)
 	reason := review{tx, svc, set, &doc.Value, c.seen[id], traffic.Complete, now}.decide()
 	switch {

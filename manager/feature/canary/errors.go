@@ -2,6 +2,7 @@ package canary
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"skein/manager/api/rollout"
@@ -11,24 +12,36 @@ import (
 	"skein/manager/store/canarystate"
 )
 
-// maxDoubt is by how much undisturbed time a step is extended while the new version looks worse, but not clearly so.
-const maxDoubt = 30 * time.Second
+const (
+	// maxDoubt is by how much settled time a step is extended while the new version looks worse, but not clearly so.
+	maxDoubt = 30 * time.Second
+	// coldStart is the least time in which a new task may fail requests. Half of a long monitor time replaces it.
+	coldStart = 2 * time.Second
+	// recovery is the time that an app gets to connect again once the stack around it has settled.
+	recovery = 5 * time.Second
+)
 
 func (o *observation) readAnswers(tx store.ReadTx, svc *store.Service, state canarystate.State, traffic route.Traffic, now time.Time) {
-	circumstances := o.surroundings.Look(tx, svc, state.New, now)
-	o.answers.Read(traffic, state.Old, state.New, circumstances)
+	o.answers.Read(traffic, state.Old, state.New, now)
 	o.heard = now.Add(-traffic.Silence)
-	o.disturbedNow = circumstances.Disturbed()
-	if o.disturbedNow || circumstances.Cold > 0 {
-		o.disturbed = now
+	o.settled = answers.SettledAround(tx, svc, now).Add(recovery)
+	o.disturbedNow = o.settled.After(now)
+	if o.literal { // max-errors allows nothing for a cold start
+		return
+	}
+	grace := coldStart
+	if config := svc.Spec.UpdateConfig; config != nil {
+		grace = max(grace, config.Monitor/2)
+	}
+	next := answers.VersionOf(tx, svc.Id, func(t *store.Task) bool { return slices.Contains(state.New, t.Revision) })
+	if warm := next.LastStart.Add(grace + route.ReportBusy); warm.After(o.settled) {
+		o.settled = warm
 	}
 }
 
 // judgeAnswers compares the failed requests of both versions. At the end of a step, which final stands for, it needs less evidence.
 func (r review) judgeAnswers(final bool) answers.Verdict {
-	rule := answers.DeployRule
-	rule.Margin = r.set.MaxErrors / 100
-	rule.Literal = r.seen.answers.Literal
+	rule := answers.Rule{Margin: r.set.MaxErrors / 100, Failures: answers.Fewest, Chance: 1e-4, Literal: r.seen.literal}
 	switch {
 	case !rule.Literal && !rollout.ComparesAnswers(r.svc.Spec.Labels):
 		return answers.Verdict{}
@@ -38,13 +51,15 @@ func (r review) judgeAnswers(final bool) answers.Verdict {
 		rule.Failures = 3
 		rule.Chance = 1e-3
 	}
-	verdict := answers.Judge(rule, r.seen.baseline, r.seen.answers.Samples, r.seen.heard)
-	if old := verdict.Old; old.Requests < answers.Enough && old.Failed == 0 {
-		// The old version gets no requests after a blue/green switch, and a new leader has none from before. Whoever asks for a canary
-		// still wants a failing version stopped, so the old one is taken to be sound, on evidence too thin to blame a few percent on the new one.
-		const assumedRequests = 100
-		verdict = answers.Judge(rule, answers.Count{Requests: assumedRequests}, r.seen.answers.Samples, r.seen.heard)
-		verdict.Old = old
+	// The old version gets no requests after a blue/green switch, so those from before stand in. A new leader has none. Whoever asks for
+	// a canary still wants a failing version stopped, so the old one is then taken to be sound, on evidence too thin to blame a few percent.
+	rule.Assumed = r.seen.baseline
+	if rule.Assumed.Requests < answers.Enough && rule.Assumed.Failed == 0 {
+		rule.Assumed = answers.Count{Requests: 100}
+	}
+	verdict := answers.Compare(rule, r.seen.answers.Samples, r.seen.settled, r.seen.heard)
+	if verdict.Old.Requests == 0 {
+		verdict.Old = r.seen.baseline
 	}
 	return verdict
 }
@@ -55,25 +70,25 @@ func (r review) tooManyErrors(final bool) string {
 	if verdict.Finding != answers.Worse {
 		return ""
 	}
-	return fmt.Sprintf("%s; max-errors is %v%%", verdict.Describe("requests"), r.set.MaxErrors)
+	return fmt.Sprintf("%s; max-errors is %v%%", verdict, r.set.MaxErrors)
 }
 
 // inDoubt reports whether a step that has had its time should go on, because more answers may show a regression.
 func (r review) inDoubt() bool {
 	extended := r.now.Sub(r.seen.first.at) - r.set.Interval
-	patient := min(extended, r.now.Sub(r.seen.disturbed)) < maxDoubt && extended < r.set.Timeout
+	patient := min(extended, r.now.Sub(r.seen.settled)) < maxDoubt && extended < r.set.Timeout
 	finding := r.judgeAnswers(true).Finding
 	// A fault may have kept all requests from the new version for the whole step.
 	unheard := finding == answers.NotCompared && r.seen.disturbedNow
 	return patient && (finding == answers.Suspect || unheard)
 }
 
-// lackingEvidence says so if the new version has failed most of its requests, and only had an excuse for that. One failure of one
+// lackingEvidence says so if the new version has failed most of its requests, and only before things had settled. One failure of one
 // request is chance.
 func (r review) lackingEvidence() string {
 	verdict := r.judgeAnswers(true)
-	if !verdict.MostlyFails() || verdict.New.Failed < answers.DeployRule.Failures {
+	if !verdict.MostlyFails() || verdict.New.Failed < answers.Fewest {
 		return ""
 	}
-	return "nothing shows that it works: " + verdict.Describe("requests")
+	return "nothing shows that it works: " + verdict.String()
 }

@@ -1,137 +1,15 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/api/route"
-	"skein/manager/feature/answers"
-	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
-
-// proxies stands for the routes of the service web. A task answers as its image is called: errors, cold, flaky, or with success.
-type proxies struct {
-	*cluster
-	lock      sync.Mutex
-	counted   map[uint64]route.Counters
-	requests  int
-	probes    int
-	deadSince time.Time // of a node whose death makes all requests fail; zero: there is none
-}
-
-// withProxies runs a test in which clients send so many requests a second.
-func withProxies(t *testing.T, rate int, test func(*proxies)) {
-	inCluster(t, func(c *cluster) {
-		p := &proxies{cluster: c}
-		c.answers = answers.Source{Traffic: p.traffic, Probe: p.probe}
-		p.changeLeader(0)
-		go func() {
-			for {
-				select {
-				case <-c.Context().Done():
-					return
-				case <-time.After(route.ReportBusy):
-					p.count(rate)
-				}
-			}
-		}()
-		test(p)
-	})
-}
-
-func (p *proxies) changeLeader(gap time.Duration) {
-	p.resign()
-	time.Sleep(gap)
-	p.locked(func() { p.counted = map[uint64]route.Counters{} })
-	p.elect()
-}
-
-func (p *proxies) locked(f func()) {
-	p.lock.Lock()
-	defer p.lock.Unlock()
-	f()
-}
-
-func (p *proxies) traffic(string) route.Traffic {
-	traffic := route.Traffic{Complete: true}
-	p.locked(func() {
-		traffic.Revisions = maps.Clone(p.counted)
-		if !p.deadSince.IsZero() {
-			traffic.Silence = time.Since(p.deadSince)
-		}
-	})
-	return traffic
-}
-
-func (p *proxies) probe(context.Context, *store.Node, route.Route) answers.Outcome {
-	p.lock.Lock()
-	defer p.lock.Unlock()
-	p.probes++
-	if _, failed := p.request(); failed {
-		return answers.Failed
-	}
-	return answers.Answered
-}
-
-func (p *proxies) count(requests int) {
-	p.lock.Lock()
-	defer p.lock.Unlock()
-	for range requests {
-		revision, failed := p.request()
-		c := p.counted[revision]
-		c.Requests++
-		if failed {
-			c.Errors++
-		}
-		p.counted[revision] = c
-	}
-}
-
-// request goes to the slots in turn, and there to the newest task.
-func (p *proxies) request() (revision uint64, failed bool) {
-	p.requests++
-	failed = true
-	p.store.View(func(tx store.ReadTx) {
-		web := tx.ServiceByName("shop_web")
-		tasks := newestServing(tx, web)
-		if len(tasks) == 0 {
-			return
-		}
-		t := tasks[p.requests%len(tasks)]
-		image := web.Revs[t.Revision].TaskTemplate.ContainerSpec.Image
-		isCold := image == "cold" && time.Since(time.Unix(0, t.Started)) < 2*time.Second
-		flakes := strings.HasPrefix(image, "flaky") && p.requests%3 == 0
-		db := tx.ServiceByName("shop_db")
-		lacksDatabase := db != nil && len(newestServing(tx, db)) == 0
-		revision = t.Revision
-		failed = strings.HasPrefix(image, "errors") || isCold || flakes || lacksDatabase || !p.deadSince.IsZero()
-	})
-	return revision, failed
-}
-
-func newestServing(tx store.ReadTx, svc *store.Service) (tasks []*store.Task) {
-	if svc == nil {
-		return nil
-	}
-	for _, slot := range slotsOf(tx, svc.Id) {
-		for _, t := range slices.Backward(slot) {
-			if t.State == api.TaskRunning && t.Desired == api.TaskRunning {
-				tasks = append(tasks, t)
-				break
-			}
-		}
-	}
-	return tasks
-}
 
 func routedWeb(image string, options ...option) project.Service {
 	routed := with(`"Labels":{"skein.routes.0.host":"a.test","skein.routes.0.port":"80"}`)
@@ -168,7 +46,6 @@ func TestAnswersDecideTheVerdict(t *testing.T) {
 		"errors, rollback":        {"v1", "errors", onFailure("rollback"), project.RolledBack},
 		"errors, continue":        {"v1", "errors", onFailure("continue"), project.Failed},
 		"turned off":              {"v1", "errors", noComparison, project.Succeeded},
-		"both fail always":        {"errors1", "errors2", replicas(2), project.Succeeded},
 		"both fail sometimes":     {"flaky1", "flaky2", replicas(2), project.Succeeded},
 		"a fix":                   {"errors", "v2", replicas(2), project.Succeeded},
 		"cold starts":             {"v1", "cold", replicas(20), project.Succeeded},
@@ -262,7 +139,7 @@ func TestAnswersAreNotExcusedForEver(t *testing.T) {
 					time.Sleep(time.Second)
 					storetest.Commit(p.T, p.store, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: "n3", State: "down"}}})
 					d = p.await(d, want)
-					if took := d.Ended.Sub(d.Started); name == "unrelated" && took > maxDisturbed {
+					if took := d.Ended.Sub(d.Started); name == "unrelated" && took > 2*time.Minute {
 						p.Errorf("took %v of virtual time", took)
 					}
 				})

@@ -18,6 +18,9 @@ import (
 // minPause lies between two looks at a deploy, so that a thousand tasks that start cost a few entries of the log.
 const minPause = 100 * time.Millisecond
 
+// maxSendings bounds how often one pass is repeated for test requests. Those of many services could follow each other without end.
+const maxSendings = 3
+
 // drive takes a deploy to its verdict.
 func (s *server) drive(ctx context.Context, id string) error {
 	var target store.Document[revision]
@@ -70,15 +73,15 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 	case <-ctx.Done():
 		return time.Time{}, ctx.Err()
 	}
+	stack, _ := project.ParseID(id)
+	sent := 0
 	var refusals []error
 	var logs project.Cause
 	var started map[string]bool
 	for range maxAttempts {
 		var p *pass
 		var source logSource
-		if err := heard.readTraffic(s.Store, id); err != nil {
-			return time.Time{}, err
-		}
+		heard.Read(s.Store, stack)
 		undecodable := s.Store.View(func(tx store.ReadTx) {
 			if p = decide(tx, id, target, heard, started, refusals); p != nil {
 				err = claimHosts(p.tx)
@@ -88,7 +91,8 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 		if p == nil || undecodable != nil {
 			return time.Time{}, undecodable
 		}
-		if heard.sendQueued(ctx) { // before this pass is committed, since it may replace the version that is to be asked
+		if sent < maxSendings && heard.Send(ctx) {
+			sent++
 			continue
 		}
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/answers"
 	"skein/manager/store"
 )
 
@@ -32,6 +33,7 @@ type pass struct {
 	started map[string]bool         // tasks that run, but are not healthy yet
 
 	listener *listener
+	heard    answers.Outcome
 
 	starting []string  // tasks whose start a step waits for
 	wake     time.Time // when the next pass is due, even if the store does not change
@@ -64,12 +66,12 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], heard 
 	case !p.Sending.IsZero() && refusals == nil:
 		p.closeSending()
 	default:
-		p.noteBaselines()
-		p.listen()
+		p.openSite()
 		p.run(refusals)
 		p.pauseRegressed()
+		p.holdOldTasks()
 	}
-	p.changed = !bytes.Equal(encode(rec), recordBefore)
+	p.changed = !bytes.Equal(encode(rec), recordBefore) || len(p.tx.changes) > 0
 	p.newCause = !hadCause && rec.Cause != nil
 	return p
 }
@@ -87,6 +89,8 @@ type failure struct {
 	whyNoRollback string
 	// asBefore is the step that has failed, if its service was failing before the deploy.
 	asBefore *step
+	// stands says that the site is down through no fault of the deploy: see record.Stands.
+	stands bool
 }
 
 func (f *failure) rollsBack() bool { return f != nil && f.whyNoRollback == "" }
@@ -108,6 +112,9 @@ func causef(format string, args ...any) *project.Cause {
 // the rollback too. The deploy then ends as failed, because every later pass would be rejected in the same way.
 func (p *pass) run(refusals []error) {
 	f := p.judge()
+	if ofSite := p.judgeSite(); ofSite != nil && (f == nil || ofSite.outweighs(f)) {
+		f = ofSite
+	}
 	switch {
 	case p.Cancelled != "":
 		f = &failure{cause: causef("cancelled by %s", p.Cancelled)}
@@ -119,7 +126,7 @@ func (p *pass) run(refusals []error) {
 	default:
 		p.startSteps()
 		// A failure that rolls nothing back lets the other services finish. A later pass finds it again.
-		if f == nil || p.hasStep(project.Running) {
+		if f == nil || p.hasStep(project.Running) || p.awaitsAnswers() {
 			f = p.overdue()
 		}
 	}
@@ -128,7 +135,10 @@ func (p *pass) run(refusals []error) {
 		p.fail(failure{cause: f.cause, whyNoRollback: refusals[0].Error()})
 	case f != nil:
 		p.fail(*f)
-	case !p.hasStep(project.Running) && !p.hasStep(project.Waiting):
+	case !p.hasStep(project.Running) && !p.hasStep(project.Waiting) && !p.awaitsAnswers():
+		for _, note := range p.heard.Notes {
+			p.log("%s", note)
+		}
 		p.end(p.tx, project.Succeeded, nil)
 	}
 }
@@ -220,7 +230,6 @@ func (p *pass) judgeWaitingStep(st *step) *failure {
 // failureOf says what the status of its service means for a step that has begun. replaced says that the service no longer has the
 // task template that the deploy wrote.
 func (st *step) failureOf(status updateStatus, replaced bool) *failure {
-	ownerDeclinesRollback := st.FailureAction != "" && st.FailureAction != string(swarm.UpdateFailureActionRollback)
 	switch {
 	case status.Returned != nil && st.Action != "":
 		// The service has rolled back by itself, which also replaces its template. The rest of the stack follows it.
@@ -233,10 +242,14 @@ func (st *step) failureOf(status updateStatus, replaced bool) *failure {
 		return st.failureAsBefore(status.Failure)
 	case !st.changes():
 		return &failure{cause: status.Failure, whyNoRollback: "the deploy has not changed " + st.Name}
-	case ownerDeclinesRollback:
+	case st.declinesRollback():
 		return &failure{cause: status.Failure, whyNoRollback: st.Name + " has failure_action: " + st.FailureAction}
 	}
 	return &failure{cause: status.Failure}
+}
+
+func (st *step) declinesRollback() bool {
+	return st.FailureAction != "" && st.FailureAction != string(swarm.UpdateFailureActionRollback)
 }
 
 // observe reads the status of a step's service, and copies its progress into the step. Crashes before since do not count.
@@ -248,7 +261,6 @@ func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStat
 		status.excuse(needsProof)
 	}
 	p.explainHold(svc, &status)
-	p.judgeAnswers(st, svc, &status)
 	p.status[st.Name] = status
 	p.wakeAt(status.Wake)
 
@@ -299,6 +311,9 @@ func (p *pass) awaited(st *step) string {
 		if !p.mayStartAfter(st, other) {
 			return strings.TrimSuffix("waits for "+other.Name+": "+st.After[other.Name], ": ")
 		}
+	}
+	if st.Phase > phaseMain && p.awaitsAnswers() {
+		return "waits for the answers of the site"
 	}
 	return ""
 }

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/answers"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/manager/store/dependson"
@@ -52,8 +53,10 @@ type record struct {
 	// SupersedeAsked is set if Options.Supersede comes from the flag --supersede, and not from "stack deploy", which always sets it.
 	// Older managers did not write it, and took all that supersedes for a stack deploy.
 	SupersedeAsked bool `json:",omitempty"`
-	// Stands says that the deploy has failed only for services that were failing before it. No later failure takes its changes back.
+	// Stands says that the deploy has failed only for what it has not caused. No later failure takes its changes back.
 	Stands bool `json:",omitempty"`
+	// Site is nil if no answers are judged.
+	Site *answers.Record `json:",omitempty"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
 	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. Older managers wrote neither.
@@ -86,7 +89,7 @@ type step struct {
 	Patient bool      `json:",omitempty"` // see updateStatus.Patient
 	// Footing is how the service stood before the deploy. It is nil if an older leader has written the service.
 	Footing *footing `json:",omitempty"`
-	// Answers is nil for a service whose answers are not compared.
+	// Answers was written by older managers: see record.site.
 	Answers *comparison `json:",omitempty"`
 	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
 	Inherited bool `json:",omitempty"`

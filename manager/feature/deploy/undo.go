@@ -22,6 +22,7 @@ import (
 // fail begins the rollback of the stack, or ends the deploy and says why there is none.
 func (p *pass) fail(f failure) {
 	explainEnd(f.cause, p.service(f.cause.Service))
+	p.Stands = f.stands
 	if f.asBefore != nil {
 		p.keepChanges(f)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/feature/answers"
 	"skein/manager/feature/webhook"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
@@ -135,6 +136,7 @@ func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause
 	}
 	r.DependedOn = nil
 	r.dropPlan(tx)
+	answers.Release(tx, revisions.Get(tx, r.ID).Value.serviceIDs())
 	r.endForce(tx)
 	r.settleTransit(tx)
 	tx.Add(active.Delete(r.ID))

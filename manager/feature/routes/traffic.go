@@ -47,6 +47,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 		for id, s := range rep.Services {
 			if svc := tx.Service(id); svc != nil {
 				t.count(svc, s.Revisions)
+				t.traffic[id].addFailures(s.Failures)
 				open[id] = route.ServiceReport{
 					InFlight: min(max(s.InFlight, 0), maxOpen),
 					Held:     min(max(s.Held, 0), maxOpen),
@@ -84,9 +85,24 @@ func (t *tally) moveMark(now time.Time) {
 		return
 	}
 	t.Earlier = t.mark
+	t.EarlierAt = t.markTime
 	t.mark = maps.Clone(t.Revisions)
 	t.markTime = now
 	t.markRequests = t.Total.Requests
+}
+
+// addFailures makes a new list, since readers share the old one.
+func (t *tally) addFailures(reported []route.Failure) {
+	const kept = 4 * route.MaxFailures
+	if len(reported) == 0 {
+		return
+	}
+	all := slices.Clone(t.Failures)
+	for _, f := range reported[:min(len(reported), route.MaxFailures)] {
+		f.Path = route.PathPattern(f.Path) // a worker's text is not trusted
+		all = append(all, f)
+	}
+	t.Failures = all[max(0, len(all)-kept):]
 }
 
 // silenceOf returns for how long a ready node has not reported. One that has stayed ready beyond the life of a report is alive.
@@ -102,6 +118,8 @@ func (t *term) count(svc *store.Service, revisions map[uint64]route.Counters) {
 	sum := t.traffic[svc.Id]
 	if sum == nil {
 		sum = &tally{Traffic: route.Traffic{Revisions: map[uint64]route.Counters{}}}
+		sum.markTime = time.Now()
+		sum.EarlierAt = sum.markTime
 		t.traffic[svc.Id] = sum
 	}
 	sum.moveMark(time.Now())
@@ -124,6 +142,8 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 		if counted := t.traffic[serviceID]; counted != nil {
 			sum.Total, sum.Revisions = counted.Total, maps.Clone(counted.Revisions)
 			sum.Earlier = counted.Earlier
+			sum.EarlierAt = counted.EarlierAt
+			sum.Failures = counted.Failures
 		}
 		sum.Since, sum.Complete = t.since, true
 		for _, n := range tx.Nodes() {

@@ -5,6 +5,7 @@ package data
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -15,8 +16,9 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
-	"skein/manager/feature/answers"
+	"skein/manager/diagnose"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 	"skein/manager/store/versions"
 	"skein/runtime/reason"
 )
@@ -240,7 +242,7 @@ func (r *rollouts) sendTraffic() {
 				reports[m.id] = route.Report{}
 			}
 		}
-		targets := r.inRotation(tx)
+		targets := forClients(tx, r.inRotation(tx))
 		if len(targets) == 0 || stackService(tx, web) == nil {
 			return
 		}
@@ -265,35 +267,48 @@ func (r *rollouts) sendTraffic() {
 }
 
 // probe answers a test request that the leader sends through a node's proxy.
-func (r *rollouts) probe(ctx context.Context, node *store.Node, _ route.Route) (outcome answers.Outcome) {
+func (r *rollouts) probe(ctx context.Context, node *store.Node, _ route.Route, revisions []uint64) (answer diagnose.TestAnswer) {
 	// Without a duration, a new leader's first answers would be no younger than its term.
 	if r.takes(ctx, 10*time.Millisecond) != nil {
-		return answers.Unreached
+		return answer
 	}
 	r.inspect(func(tx store.ReadTx) {
-		targets := r.inRotation(tx)
+		targets := slices.DeleteFunc(r.inRotation(tx), func(p *process) bool { return !slices.Contains(revisions, tx.Task(p.taskID).Revision) })
 		switch {
-		case !r.machine(node.Id).reaches():
-			outcome = answers.Unreached
-		case len(targets) == 0 || r.nextTarget(targets).failsRequests():
-			outcome = answers.Failed
+		case !r.machine(node.Id).reaches(), len(targets) == 0:
+		case r.nextTarget(targets).failsRequests():
+			answer = diagnose.TestAnswer{Reached: true, Status: http.StatusInternalServerError}
 		default:
-			outcome = answers.Answered
+			answer = diagnose.TestAnswer{Reached: true, Status: http.StatusOK}
 		}
 	})
-	return outcome
+	return answer
 }
 
-// inRotation returns the processes that get requests: the newest of each slot, or all in a canary. The caller has the lock.
+// inRotation returns the processes that can get requests: the newest of each slot, or all in a canary and while old tasks are recalled.
+// The caller has the lock.
 func (r *rollouts) inRotation(tx store.ReadTx) (list []*process) {
 	for _, p := range r.serving(web) {
 		if !p.machine.reaches() || p.machine.suffers(api.NodeCondition_OVERLAY_BLOCKED) || !believedRunning(tx, p) {
 			continue
 		}
-		if r.variant != "canary" {
+		if r.variant != "canary" && !updatestate.Has(tx, updatestate.Recalled, tx.Task(p.taskID).ServiceID) {
 			list = slices.DeleteFunc(list, func(older *process) bool { return older.slot == p.slot })
 		}
 		list = append(list, p)
 	}
 	return list
+}
+
+// forClients leaves out the processes of a version that is to get no clients, unless no other is left.
+func forClients(tx store.ReadTx, inRotation []*process) []*process {
+	others := slices.DeleteFunc(slices.Clone(inRotation), func(p *process) bool {
+		t := tx.Task(p.taskID)
+		recall := updatestate.Recalled.Get(tx, t.ServiceID).Value
+		return recall.Percent == 0 && slices.Contains(recall.Revisions, t.Revision)
+	})
+	if len(others) == 0 {
+		return inRotation
+	}
+	return others
 }

@@ -1,0 +1,124 @@
+package answers
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/rollout"
+	"skein/manager/api/route"
+	"skein/manager/store"
+	"skein/manager/store/canarystate"
+	"skein/manager/store/dependson"
+)
+
+// Change is a deploy or a rotation, as far as it has come.
+type Change struct {
+	Stack    string
+	Services map[string]Phase // those that it changes, by name
+}
+
+// Phase is how far a change is with the tasks of one service.
+type Phase int
+
+// The phases.
+const (
+	Unchanged Phase = iota
+	Planned         // the service is not written yet
+	Starting        // no new task serves yet, or a job or a canary is running
+	Rolling         // some new tasks serve
+	Ready           // all do, and are being monitored
+	Done
+	Left // it has failed by its tasks, or somebody else has changed it, so its own routes say nothing
+)
+
+// stage is a point of a change at which each route is tested once.
+type stage struct {
+	ready bool // all new tasks serve
+	done  int  // how many services are done, once all are; hooks and removals may add to them
+}
+
+func (c Change) stage() stage {
+	switch {
+	case c.has(Planned, Starting, Rolling):
+		return stage{}
+	case c.has(Ready):
+		return stage{ready: true}
+	}
+	return stage{ready: true, done: len(c.Services)}
+}
+
+func (c Change) has(phases ...Phase) bool {
+	for _, phase := range c.Services {
+		if slices.Contains(phases, phase) {
+			return true
+		}
+	}
+	return false
+}
+
+// written returns the sorted names of the services that have been changed so far.
+func (c Change) written() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Services)), func(name string) bool { return c.Services[name] == Planned })
+}
+
+// IsRouted reports whether a route leads to the tasks of a service.
+func IsRouted(spec *swarm.ServiceSpec) bool {
+	return slices.ContainsFunc(route.OfSpec(spec), func(r route.Route) bool { return r.Redirect == "" })
+}
+
+func hasCanary(spec *swarm.ServiceSpec) bool {
+	canary, _ := rollout.Parse(spec.Labels) // control has checked them
+	return canary != nil
+}
+
+// Judges reports whether the verdict on the change depends on the answers of a routed service.
+func (c Change) Judges(tx store.ReadTx, svc *store.Service) bool {
+	phase := c.Services[svc.Name]
+	if phase == Left || !rollout.ComparesAnswers(svc.Spec.Labels) {
+		return false
+	}
+	if canary, _ := rollout.Parse(svc.Spec.Labels); canary != nil && phase != Unchanged {
+		// Until its promotion a canary judges for itself. With the user's own limit it has the last word.
+		running := canarystate.States.Get(tx, svc.Id).Value.Phase == canarystate.Running
+		if running || rollout.HasMaxErrors(svc.Spec.Labels, canary) {
+			return false
+		}
+	}
+	if phase != Unchanged {
+		return true
+	}
+	meantToFail := func(name string) bool {
+		other := tx.ServiceByName(name)
+		return other != nil && !rollout.ComparesAnswers(other.Spec.Labels)
+	}
+	return len(c.written()) > 0 && !slices.ContainsFunc(c.backendsOf(tx, svc), meantToFail)
+}
+
+// backendsOf returns the other changed or removed services that a routed one may pass requests on to. If the file does not say, that
+// is any but a job, or a worker that is changed with it to the same image.
+func (c Change) backendsOf(tx store.ReadTx, svc *store.Service) []string {
+	dependencies := dependson.Of(tx, c.Stack).All(svc.Name)
+	var declared, possible []string
+	for _, name := range c.written() {
+		switch other := tx.ServiceByName(name); {
+		case name == svc.Name, other != nil && other.Job():
+		case slices.Contains(dependencies, name):
+			declared = append(declared, name)
+		case other == nil, c.Services[svc.Name] == Unchanged, imageOf(other) != imageOf(svc):
+			possible = append(possible, name)
+		}
+	}
+	if len(declared) > 0 {
+		return declared
+	}
+	return possible
+}
+
+func imageOf(svc *store.Service) string {
+	if c := svc.Spec.TaskTemplate.ContainerSpec; c != nil {
+		return c.Image
+	}
+	return ""
+}

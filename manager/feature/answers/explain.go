@@ -1,0 +1,148 @@
+package answers
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/diagnose"
+)
+
+// This file says who is to blame, and tells the user what has failed and which setting would change the outcome.
+
+const (
+	maxNamedPaths = 3
+	ifIntended    = `If these answers are intended, set x-skein: {compare-answers: "off"}`
+)
+
+func (r *review) faultOfOutage(seen outage) *Fault {
+	what := r.describeOutage()
+	suspects := r.suspects()
+	switch backends := r.change.backendsOf(r.tx, r.svc); {
+	case r.wasDown():
+		return r.excused(what, r.svc.Name+" was already down before this change")
+	case seen.oldFails && len(backends) == 0:
+		return r.excused(what, "the old version fails the same requests")
+	case seen.oldFails:
+		// The old task of a front server passes its requests on to the new version behind it, so it acquits only its own successor.
+		suspects = backends
+	case seen.oldServes:
+		suspects = []string{r.svc.Name}
+		what += ", while the old version answers"
+	}
+	advice := ifIntended
+	if seen.mayBeStarting {
+		advice = "If it needs longer to start, give it a health check that passes only once it is ready, or a longer update_config.monitor"
+		if seen.oldServes {
+			advice += ". If it waits for a lock that the old task holds, set update_config to order: stop-first"
+		}
+	}
+	return r.blame(suspects, what+". "+advice)
+}
+
+func (r *review) faultOfRegression(v Verdict) *Fault {
+	return r.blame([]string{r.svc.Name}, v.String()+r.failedPaths()+". "+ifIntended)
+}
+
+func (r *review) blame(suspects []string, details string) *Fault {
+	text := fmt.Sprintf("the new version of service %s returns errors or does not respond: %s", r.svc.Name, details)
+	if !slices.Equal(suspects, []string{r.svc.Name}) {
+		text = fmt.Sprintf("the site is down since the change of %s: %s", strings.Join(suspects, ", "), details)
+	}
+	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects}
+}
+
+func (r *review) excused(what, excuse string) *Fault {
+	text := fmt.Sprintf(`the site is down: %s. Nothing was rolled back, since %s. See "skein why %s"`, what, excuse, r.svc.Name)
+	suspects := r.suspects()
+	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse}
+}
+
+// cause names the oldest new task of a service, whose log is the likeliest to explain the failure.
+func (r *review) cause(service, message string) project.Cause {
+	cause := project.Cause{Service: service, Message: message}
+	if svc := r.tx.ServiceByName(service); svc != nil {
+		if t := VersionOf(r.tx, svc.Id, r.site.upToDate(r.tx, svc)).oldest; t != nil {
+			cause.Task = t.ID
+			cause.Node = r.tx.Node(t.NodeID).GetHostname()
+		}
+	}
+	return cause
+}
+
+func (r *review) describeOutage() string {
+	var failures []string
+	for _, name := range r.failingRoutes() {
+		failures = append(failures, describeTest(name, r.routes[name].next.answer))
+	}
+	if len(failures) > 0 {
+		return strings.Join(failures, ", ")
+	}
+	recent := r.recent()
+	if refused := Refused(recent); 2*refused > recent.Requests {
+		return fmt.Sprintf("%d of the last %d requests to %s were refused, most with %s",
+			refused, recent.Requests, r.svc.Name, describeStatus(CommonestRefusal(recent)))
+	}
+	return fmt.Sprintf("%d of the last %d requests to %s failed%s", CountOf(recent).Failed, recent.Requests, r.svc.Name, r.failedPaths())
+}
+
+func describeTest(routeName string, a diagnose.TestAnswer) string {
+	if !strings.Contains(routeName, "/") {
+		routeName += "/"
+	}
+	if a.Loops {
+		return "GET " + routeName + " is redirected in a loop"
+	}
+	return "GET " + routeName + " gets " + describeStatus(a.Status)
+}
+
+func describeStatus(status int) string {
+	if status == 0 || status == route.ClientGone {
+		return "no answer in time"
+	}
+	return strings.TrimSpace(fmt.Sprint(status, " ", http.StatusText(status)))
+}
+
+// failedPaths returns, in brackets, the requests that the new version has failed most often. It is empty if no proxy has named any.
+func (r *review) failedPaths() string {
+	counts := map[string]int{}
+	for _, f := range r.traffic.Failures {
+		if slices.Contains(r.next.Revisions, f.Revision) {
+			counts[f.Path+" gets "+describeStatus(f.Status)]++
+		}
+	}
+	if len(counts) == 0 {
+		return ""
+	}
+	paths := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) })
+	return " (" + strings.Join(paths[:min(len(paths), maxNamedPaths)], ", ") + ")"
+}
+
+func describeDoubt(recall *route.Split) string {
+	switch {
+	case recall == nil:
+		return "requests fail; waiting for the site to recover"
+	case recall.Percent == 0:
+		return "the new version fails its requests; the old one serves meanwhile"
+	}
+	return "some requests fail; comparing with the old version"
+}
+
+// notes returns what the user of a change that succeeds should know about the service.
+func (r *review) notes() []string {
+	total := CountOf(r.clients.Samples.sum().New)
+	replaced := len(r.before.Old) > 0 && !slices.Contains(r.before.Old, r.next.Revisions[0])
+	switch {
+	case r.hadErrors:
+		const text = "%d of %d requests to %s failed during this change%s. Nothing shows that the new version keeps causing that. Check it with: skein why %[3]s"
+		return []string{fmt.Sprintf(text, total.Failed, total.Requests, r.svc.Name, r.failedPaths())}
+	case replaced && total.Requests == 0 && !r.passesSomeTest():
+		return []string{"Did not compare the error rate of " + r.svc.Name + ": no request has reached the new version"}
+	}
+	return nil
+}

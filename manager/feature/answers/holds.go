@@ -1,0 +1,59 @@
+package answers
+
+import (
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/store"
+	"skein/manager/store/updatestate"
+)
+
+// This file tells the orchestrator and the proxies what to do with old tasks while answers are judged: see package updatestate.
+
+// hold is what the old tasks of one service are needed for.
+type hold struct {
+	keeps  bool
+	recall *route.Split // nil: they get no requests beside their successors
+}
+
+// Hold writes what the outcome asks of the old tasks of a change's services, where the store says otherwise.
+func (o Outcome) Hold(tx store.WriteTx, serviceIDs []string) {
+	for _, id := range serviceIDs {
+		want := o.holds[id]
+		switch keeps := updatestate.Has(tx, updatestate.AwaitsAnswers, id); {
+		case want.keeps && !keeps:
+			tx.Add(updatestate.AwaitsAnswers.Put(id, true))
+		case !want.keeps && keeps:
+			tx.Add(updatestate.AwaitsAnswers.Delete(id))
+		}
+		tx.Add(changeRecall(tx, id, want.recall)...)
+	}
+}
+
+func changeRecall(tx store.ReadTx, serviceID string, want *route.Split) []*api.Change {
+	have := updatestate.Recalled.Get(tx, serviceID)
+	switch {
+	case want == nil && have.Version == 0:
+		return nil
+	case want == nil:
+		return []*api.Change{updatestate.Recalled.Delete(serviceID)}
+	case have.Value.Percent == want.Percent && slices.Equal(have.Value.Revisions, want.Revisions):
+		return nil
+	}
+	return []*api.Change{updatestate.Recalled.Put(serviceID, *want)}
+}
+
+// Release lets the old tasks of services go. Each end of a change must call it.
+func Release(tx store.WriteTx, serviceIDs []string) { Outcome{}.Hold(tx, serviceIDs) }
+
+// HoldForRollback keeps all requests from a version that gets none, while a rollback replaces its tasks. A share would not shrink with them.
+func HoldForRollback(tx store.WriteTx, serviceIDs []string) {
+	rest := Outcome{holds: map[string]hold{}}
+	for _, id := range serviceIDs {
+		if have := updatestate.Recalled.Get(tx, id); have.Version != 0 && have.Value.Percent == 0 {
+			rest.holds[id] = hold{recall: &have.Value}
+		}
+	}
+	rest.Hold(tx, serviceIDs)
+}

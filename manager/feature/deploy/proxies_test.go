@@ -1,0 +1,233 @@
+package deploy
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"skein/manager/api/route"
+	"skein/manager/diagnose"
+	"skein/manager/feature/answers"
+	"skein/manager/store"
+	"skein/manager/store/routestate"
+	"skein/manager/store/updatestate"
+	"skein/runtime/backoff"
+)
+
+// proxies stands for the routes of the service web, and for the app behind them. A task whose image begins with "front" passes its
+// requests on to the service app.
+type proxies struct {
+	*cluster
+	lock      sync.Mutex
+	random    *rand.Rand
+	respond   func(visit) reply
+	clients   []client
+	counted   route.Traffic
+	probes    int
+	deadSince time.Time // of a node whose death makes all requests fail; zero: there is none
+	// badSeconds counts the reports in which a client got no good answer.
+	badSeconds int
+}
+
+// client sends so many requests a second, on average.
+type client struct {
+	path      string
+	perSecond float64
+	// patience is after how long it leaves; 0: it waits for ever.
+	patience time.Duration
+}
+
+// visit is a request as a task sees it.
+type visit struct {
+	host, path string
+	image      string
+	age        time.Duration // of the task
+	chance     float64       // from 0 to 1
+	alone      bool          // no task of another revision runs
+}
+
+// reply is a task's answer. A redirect with status 307 leads to itself.
+type reply struct {
+	status int
+	took   time.Duration
+}
+
+var (
+	okay        = reply{status: http.StatusOK}
+	serverError = reply{status: http.StatusInternalServerError}
+)
+
+// byImage answers as the task's image is called: errors, cold, flaky, or with success.
+func byImage(v visit) reply {
+	isCold := v.image == "cold" && v.age < 2*time.Second
+	flakes := strings.HasPrefix(v.image, "flaky") && v.chance < 1.0/3
+	if strings.HasPrefix(v.image, "errors") || isCold || flakes {
+		return serverError
+	}
+	return okay
+}
+
+// withProxies runs a test in which clients send so many requests a second.
+func withProxies(t *testing.T, rate int, test func(*proxies)) {
+	inCluster(t, func(c *cluster) {
+		p := &proxies{cluster: c, random: rand.New(rand.NewPCG(1, 0)), respond: byImage, clients: []client{{path: "/", perSecond: float64(rate)}}}
+		c.answers = answers.Source{Traffic: p.traffic, Probe: p.probe}
+		p.changeLeader(0)
+		go func() {
+			for backoff.Sleep(c.Context(), route.ReportBusy) == nil {
+				p.locked(p.report)
+			}
+		}()
+		test(p)
+	})
+}
+
+func (p *proxies) changeLeader(gap time.Duration) {
+	p.resign()
+	time.Sleep(gap)
+	p.locked(func() {
+		p.counted = route.Traffic{Since: time.Now(), Complete: true, Revisions: map[uint64]route.Counters{}}
+	})
+	p.elect()
+}
+
+func (p *proxies) locked(f func()) {
+	p.lock.Lock()
+	defer p.lock.Unlock()
+	f()
+}
+
+func (p *proxies) traffic(string) (traffic route.Traffic) {
+	p.locked(func() {
+		traffic = p.counted
+		traffic.Revisions = maps.Clone(traffic.Revisions)
+		if !p.deadSince.IsZero() {
+			traffic.Silence = time.Since(p.deadSince)
+		}
+	})
+	return traffic
+}
+
+func (p *proxies) probe(ctx context.Context, _ *store.Node, r route.Route, revisions []uint64) diagnose.TestAnswer {
+	const timeout = 5 * time.Second
+	var got reply
+	p.locked(func() {
+		p.probes++
+		p.store.View(func(tx store.ReadTx) {
+			if tasks, _ := partition(inRotation(tx, "shop_web"), revisions); len(tasks) > 0 {
+				_, got = p.serve(tx, tasks, visit{host: r.Host, path: r.Path})
+			}
+		})
+	})
+	if got.status == 0 || backoff.Sleep(ctx, min(got.took, timeout)) != nil {
+		return diagnose.TestAnswer{}
+	}
+	if got.took >= timeout {
+		return diagnose.TestAnswer{Reached: true}
+	}
+	return diagnose.TestAnswer{Reached: true, Status: got.status, Loops: got.status == http.StatusTemporaryRedirect}
+}
+
+// report counts the requests of one second.
+func (p *proxies) report() {
+	isBad := false
+	p.store.View(func(tx store.ReadTx) {
+		tasks := inRotation(tx, "shop_web")
+		if len(tasks) == 0 {
+			return
+		}
+		split := splitOf(tx, tasks[0].ServiceID)
+		named, rest := partition(tasks, split.Revisions)
+		for _, c := range p.clients {
+			for range int(c.perSecond + p.random.Float64()) {
+				side := rest
+				if len(rest) == 0 || len(named) > 0 && p.random.IntN(100) < split.Percent {
+					side = named
+				}
+				revision, got := p.serve(tx, side, visit{host: "a.test", path: c.path})
+				p.count(revision, c, got)
+				isBad = isBad || got.status >= http.StatusTemporaryRedirect
+			}
+		}
+	})
+	if isBad {
+		p.badSeconds++
+	}
+}
+
+func (p *proxies) count(revision uint64, c client, got reply) {
+	if c.patience > 0 && got.took > c.patience {
+		got = reply{route.ClientGone, c.patience}
+	}
+	counters := p.counted.Revisions[revision]
+	counters.Observe(got.status, got.took, c.path == "/")
+	p.counted.Revisions[revision] = counters
+	if route.Failed(got.status, got.took) {
+		p.counted.Failures = append(p.counted.Failures, route.Failure{Revision: revision, Path: c.path, Status: got.status})
+	}
+}
+
+// serve has one of the tasks answer.
+func (p *proxies) serve(tx store.ReadTx, tasks []*store.Task, v visit) (revision uint64, _ reply) {
+	if len(tasks) == 0 {
+		return 0, reply{status: http.StatusBadGateway}
+	}
+	t := tasks[p.random.IntN(len(tasks))]
+	v.image = tx.Service(t.ServiceID).Revs[t.Revision].TaskTemplate.ContainerSpec.Image
+	if strings.HasPrefix(v.image, "front") {
+		_, got := p.serve(tx, inRotation(tx, "shop_app"), v)
+		return t.Revision, got
+	}
+	lacksDatabase := tx.ServiceByName("shop_db") != nil && len(inRotation(tx, "shop_db")) == 0
+	if lacksDatabase || !p.deadSince.IsZero() {
+		return t.Revision, serverError
+	}
+	v.age = time.Since(time.Unix(0, t.Started))
+	v.chance = p.random.Float64()
+	v.alone = answers.VersionOf(tx, t.ServiceID, func(other *store.Task) bool { return other.Revision != t.Revision }).Tasks == 0
+	return t.Revision, p.respond(v)
+}
+
+func splitOf(tx store.ReadTx, serviceID string) route.Split {
+	if canary := routestate.Splits.Get(tx, serviceID); canary.Version != 0 {
+		return canary.Value
+	}
+	return updatestate.Recalled.Get(tx, serviceID).Value
+}
+
+// inRotation returns the newest serving task of each slot, and the older ones too while requests are split.
+func inRotation(tx store.ReadTx, service string) (tasks []*store.Task) {
+	svc := tx.ServiceByName(service)
+	if svc == nil {
+		return nil
+	}
+	isSplit := len(splitOf(tx, svc.Id).Revisions) > 0
+	for _, slot := range slotsOf(tx, svc.Id) {
+		slot = slices.DeleteFunc(slot, func(t *store.Task) bool {
+			ref, _ := tx.TaskRef(t.ID)
+			return !answers.Serves(tx, ref)
+		})
+		if !isSplit && len(slot) > 0 {
+			slot = slot[len(slot)-1:]
+		}
+		tasks = append(tasks, slot...)
+	}
+	return tasks
+}
+
+func partition(tasks []*store.Task, revisions []uint64) (named, rest []*store.Task) {
+	for _, t := range tasks {
+		if slices.Contains(revisions, t.Revision) {
+			named = append(named, t)
+		} else {
+			rest = append(rest, t)
+		}
+	}
+	return named, rest
+}
