@@ -68,12 +68,15 @@ func Compare(rule Rule, samples Samples, settled, heard time.Time) Verdict {
 		return Verdict{}
 	}
 	telling := samples.after(settled)
+	verdict := rule.compare(telling, heard)
+	if verdict.Finding == Worse {
+		return verdict
+	}
 	latest := telling.after(samples[len(samples)-1].At.Add(-window))
 	if lately := rule.compare(latest, heard); lately.Finding == Worse {
 		return lately
 	}
-	verdict := rule.compare(telling, heard)
-	if verdict.Finding >= Suspect || verdict.New.Requests >= Enough {
+	if verdict.Finding == Suspect || verdict.New.Requests >= Enough {
 		return verdict
 	}
 	verdict = rule.compare(samples, heard)
