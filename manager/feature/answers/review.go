@@ -195,6 +195,7 @@ func (r *review) judgeOutage() {
 	// No more answers come, so the last ones stand, unless they were few or those of a start.
 	if stillDown || seen.certain && !seen.mayBeStarting {
 		r.rec.Fault = r.faultOfOutage(seen)
+		r.rec.Fault.Down = r.down()
 	} else {
 		r.endDoubt()
 	}

@@ -43,6 +43,8 @@ type Fault struct {
 	Services []string
 	// Excuse says why a rollback would not help. It is empty if the change is to blame.
 	Excuse string `json:",omitempty"`
+	// Down is nil if the service only fails some requests.
+	Down *Down `json:",omitempty"`
 }
 
 // Unproven reports whether answers speak against the version that the change gave a service, or have yet to speak for it.
