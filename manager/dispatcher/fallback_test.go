@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
@@ -14,6 +15,7 @@ func TestKeptTaskIsOutOfRotationWhileItsSuccessorServes(t *testing.T) {
 	next := api.TaskID(id("web"), 1, "", 2)
 	for name, event := range map[string]*api.Change{
 		"the successor crashes":     {Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: next, NodeId: id("w1"), State: uint32(api.TaskFailed)}}},
+		"the successor looks worse": updatestate.Recalled.Put(id("web"), route.Split{Revisions: []uint64{2}, Recall: true}),
 		"the deploy is rolled back": updatestate.KeepsFallback.Delete(id("web")),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -12,7 +13,35 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/manager/store/updatestate"
 )
+
+func TestRoutesCarryTheSplitOfARecall(t *testing.T) {
+	s, service := storetest.NewCluster(t, nil), api.NewID()
+	spec := []byte(`{"Name":"web","Labels":{"skein.routes":"a.test"},"TaskTemplate":{"ContainerSpec":{"Image":"v1"}}}`)
+	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: service, SpecJson: spec}}})
+	recall := route.Split{Revisions: []uint64{2}, Percent: 50, Recall: true}
+	canary := route.Split{Revisions: []uint64{3}, Percent: 10}
+	for _, step := range []struct {
+		name   string
+		change *api.Change
+		want   *route.Split
+	}{
+		{"old tasks are recalled", updatestate.Recalled.Put(service, recall), &recall},
+		{"a canary begins", splits.Put(service, canary), &canary},
+		{"the canary ends", splits.Delete(service), &recall},
+		{"the recall ends", updatestate.Recalled.Delete(service), nil},
+	} {
+		storetest.Commit(t, s, step.change)
+		s.View(func(tx store.ReadTx) {
+			var got route.Service
+			err := json.Unmarshal(routesOf(tx, tx.Service(service), &sharedByRoutes{}).json, &got)
+			if err != nil || !reflect.DeepEqual(got.Split, step.want) {
+				t.Errorf("%s: got %+v and %v, want %+v", step.name, got.Split, err, step.want)
+			}
+		})
+	}
+}
 
 func TestRoutePortsFollowTheTemplate(t *testing.T) {
 	s, service := storetest.NewCluster(t, nil), api.NewID()

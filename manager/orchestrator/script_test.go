@@ -17,9 +17,11 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
+	"skein/runtime/reason"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the observed output into testdata")
@@ -32,6 +34,8 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 //	rollback NAME        as control does it by hand
 //	remove NAME
 //	fallback NAME, defaultorder NAME   what a deploy notes in package updatestate
+//	awaits NAME, recall NAME, release NAME   what the judge of answers notes there, and takes back
+//	convict NAME         a deploy pauses the update for its answers, and ends
 //	secret NAME, rmsecret NAME
 //	history N            retention limit
 //	status TASK STATE [text]   what the agent says; TASK is web.1 (newest) or web.1#2
@@ -108,6 +112,14 @@ func (sc *script) command(line string) {
 		sc.rollback(args[1])
 	case "fallback":
 		sc.do(updatestate.KeepsFallback.Put(args[1], true))
+	case "awaits":
+		sc.do(updatestate.AwaitsAnswers.Put(args[1], true))
+	case "recall":
+		sc.do(updatestate.Recalled.Put(args[1], route.Split{Recall: true}))
+	case "release":
+		sc.do(updatestate.AwaitsAnswers.Delete(args[1]), updatestate.Recalled.Delete(args[1]))
+	case "convict":
+		sc.convict(args[1])
 	case "defaultorder":
 		sc.do(updatestate.DefaultOrder.Put(args[1], true))
 	case "secret":
@@ -340,6 +352,13 @@ func (sc *script) rollback(name string) {
 	if err := sc.putService(name, &prev, st); err != nil {
 		sc.t.Fatal(err)
 	}
+}
+
+func (sc *script) convict(name string) {
+	paused := &api.UpdateStatus{ServiceId: name, State: string(swarm.UpdateStatePaused), Reason: reason.Reason{Code: reason.DeployFailed}.Encode()}
+	sc.view(func(tx store.ReadTx) { paused.Started = tx.Service(name).UpdateStatus.Started })
+	sc.do(&api.Change{Kind: &api.Change_UpdateStatus{UpdateStatus: paused}},
+		updatestate.KeepsFallback.Delete(name), updatestate.AwaitsAnswers.Delete(name), updatestate.Recalled.Delete(name))
 }
 
 func (sc *script) status(ref, state, text string) {
