@@ -30,7 +30,7 @@ func failsInFallback(tx store.ReadTx, svc *store.Service, fallback revision, now
 		return false
 	}
 	returnsTo := fallback.Services[svc.Name].Spec
-	if returnsTo == nil || orchestrator.ReplacesTasks(svc.Spec, returnsTo) {
+	if returnsTo == nil || !runsTasksOf(svc.Spec, returnsTo) {
 		return false
 	}
 	r := &reading{tx: tx, svc: svc, since: now.Add(-failureMemory), now: now, upToDate: orchestrator.UpToDate(tx, svc)}
@@ -171,7 +171,7 @@ func replacedFailingVersion(tx store.ReadTx, svc *store.Service) bool {
 		}
 		deployed := revisions.Get(tx, rec.ID).Value.Services[svc.Name].Spec
 		leftFailing := st.wasFailing() && st.State != project.Succeeded
-		return leftFailing && deployed != nil && !orchestrator.ReplacesTasks(svc.Spec, deployed)
+		return leftFailing && deployed != nil && runsTasksOf(svc.Spec, deployed)
 	}
 	return false
 }

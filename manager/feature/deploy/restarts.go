@@ -1,6 +1,10 @@
 package deploy
 
-import "github.com/moby/moby/api/types/swarm"
+import (
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/orchestrator"
+)
 
 // A restart is a forced update that changes nothing else. It brings no other version, so a deploy goes on through it as through scaling.
 
@@ -20,6 +24,11 @@ func withRestarts(spec *swarm.ServiceSpec, count uint64) *swarm.ServiceSpec {
 	changed := *spec
 	changed.TaskTemplate.ForceUpdate = count
 	return &changed
+}
+
+// runsTasksOf reports whether a service asks for the same tasks as a spec that a deploy wrote, apart from restarts.
+func runsTasksOf(have, wrote *swarm.ServiceSpec) bool {
+	return !orchestrator.ReplacesTasks(withRestarts(have, restartsOf(wrote)), wrote)
 }
 
 // hasTemplateOf reports whether a service still has the task template that a deploy wrote, apart from restarts.

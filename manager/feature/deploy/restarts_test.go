@@ -66,3 +66,16 @@ func TestRestartDuringADeploy(t *testing.T) {
 		})
 	}
 }
+
+func TestRestartDoesNotHideThatAServiceWasFailing(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deployWithDatabase(besideWorker("v1"))
+		c.breakWorker()
+		for _, release := range []string{"v2", "v3"} {
+			c.forceUpdate("worker")
+			time.Sleep(time.Minute)
+			c.deploy(besideWorker(release), project.Failed)
+			c.wantWebImage(release)
+		}
+	})
+}
