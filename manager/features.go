@@ -67,6 +67,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	copies := standbys.New(env, writers, deploy.StandbysInTransit)
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
+	siteAnswers := answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
@@ -84,11 +85,11 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		cron.New(env),
 		autoscaler.Feature,
 		decisions.New(env),
-		deploy.New(env, controlConfig, answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}),
+		deploy.New(env, controlConfig, siteAnswers),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
 		page.New(env, outbound.ProxyClient(m.store, outbound.Options{ReadInternal: true})),
-		secrets.New(env),
+		secrets.New(env, siteAnswers, deploy.Idle),
 		canary.New(env, proxies.Traffic),
 	}
 	m.srv.local[&api.Features_ServiceDesc] = feature.NewServer(env, m.features...)

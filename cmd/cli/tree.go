@@ -76,7 +76,7 @@ func extendServices(root *cobra.Command, d daemon.Client, docker *command.Docker
 	deploy.ReplaceStackConfig(child(stack, "config"))
 	stack.AddCommand(deploy.StackCommands(d)...)
 	for _, kind := range []string{"secret", "config"} {
-		child(root, kind).AddCommand(verbs.VersionCommands(d, kind)...)
+		child(root, kind).AddCommand(verbs.VersionCommands(d, kind, deploy.AwaitUpdates)...)
 	}
 }
 

@@ -19,8 +19,12 @@ import (
 
 // react pauses, or rolls back. A rollback is never rolled back.
 func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState) bool {
+	return p.reactTo(cfg, st, state, reason.TaskFailed.About(p.sum.failedTask), "due to "+failureOf(p.view, p.sum.failedTask))
+}
+
+// reactTo is react for any cause. It reports whether a rollback begins.
+func (p *pass) reactTo(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState, why reason.Reason, because string) bool {
 	p.paused = true
-	why, because := reason.TaskFailed.About(p.sum.failedTask), "due to "+failureOf(p.view, p.sum.failedTask)
 	switch {
 	case state == swarm.UpdateStateRollbackStarted:
 		p.setStatus(st, swarm.UpdateStateRollbackPaused, why, "rollback paused "+because)

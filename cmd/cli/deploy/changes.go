@@ -39,6 +39,9 @@ func (r *run) printPlan(w io.Writer, p project.Plan) {
 		}
 	}
 	fmt.Fprintf(w, "\nPlan: %s.\n", strings.Join(sums, ", "))
+	if p.Rollout != "" {
+		fmt.Fprintln(w, "Rollout:", printable.Line(p.Rollout))
+	}
 }
 
 // printNotices notes what it has said, since the deploy's record repeats it.

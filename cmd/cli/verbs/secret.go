@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
@@ -23,11 +24,15 @@ const maxVersion = 1 << 20
 type versionVerbs struct {
 	daemon daemon.Client
 	kind   string
+	await  AwaitUpdates
 }
 
+// AwaitUpdates waits for the verdicts on the updates of services, and returns the first that is no success.
+type AwaitUpdates func(d daemon.Client, cmd *cobra.Command, services []string) error
+
 // VersionCommands returns update, history and rollback for a kind, "secret" or "config".
-func VersionCommands(d daemon.Client, kind string) []*cobra.Command {
-	c := versionVerbs{d, kind}
+func VersionCommands(d daemon.Client, kind string, await AwaitUpdates) []*cobra.Command {
+	c := versionVerbs{d, kind, await}
 	return []*cobra.Command{c.update(), c.history(), c.rollback()}
 }
 
@@ -47,14 +52,18 @@ func (c versionVerbs) path(name, verb string) string {
 }
 
 func (c versionVerbs) update() *cobra.Command {
-	cmd := c.command("update NAME FILE|-", "Make the next version of a "+c.kind+" from a file or STDIN", 2)
+	cmd := c.command("update [OPTIONS] NAME FILE|-", "Make the next version of a "+c.kind+" from a file or STDIN", 2)
 	cmd.Long = cmd.Short + ".\n\nServices that use it restart, unless their label skein." + c.kind + "s.on-change says signal or file."
+	wait := cmd.Flags().Bool("wait", false, "Wait for the services that restart, and fail if they do (default on a terminal)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !cmd.Flags().Changed("wait") { // A script may have to go on at once, to give a database the same password.
+			*wait = term.IsTerminal(int(os.Stdout.Fd()))
+		}
 		data, err := readInput(cmd, args[1], maxVersion)
 		if err != nil {
 			return fmt.Errorf("read the content of %s %s: %w", c.kind, args[0], err)
 		}
-		return c.change(cmd, c.path(args[0], "update"), rotation.Update{Data: data})
+		return c.change(cmd, c.path(args[0], "update"), rotation.Update{Data: data}, *wait)
 	}
 	return cmd
 }
@@ -80,12 +89,12 @@ func (c versionVerbs) rollback() *cobra.Command {
 		if cmd.Flags().Changed("to") && *to == 0 {
 			return fmt.Errorf("--to 0: versions of a %s begin at 1", c.kind)
 		}
-		return c.change(cmd, c.path(args[0], "rollback"), rotation.Rollback{To: *to})
+		return c.change(cmd, c.path(args[0], "rollback"), rotation.Rollback{To: *to}, false)
 	}
 	return cmd
 }
 
-func (c versionVerbs) change(cmd *cobra.Command, path string, body any) error {
+func (c versionVerbs) change(cmd *cobra.Command, path string, body any, wait bool) error {
 	var r rotation.Result
 	if err := c.daemon.Ask(cmd, http.MethodPost, path, body, &r); err != nil {
 		return err
@@ -102,6 +111,9 @@ func (c versionVerbs) change(cmd *cobra.Command, path string, body any) error {
 		const warning = `warning: service %s keeps the former content, because its last update has failed and is paused. ` +
 			`It gets the new one with "skein rollback %[1]s" or the next deploy`
 		fmt.Fprintf(cmd.ErrOrStderr(), warning+"\n", printable.Line(name))
+	}
+	if wait && len(r.Restarting) > 0 {
+		return c.await(c.daemon, cmd, r.Restarting)
 	}
 	return nil
 }

@@ -25,6 +25,8 @@ type Plan struct {
 	Volumes []volume.Planned `json:",omitempty"`
 	// Held says, in the plan of a drain, why members of sets would stay on the node unless it is forced. Warnings has these too.
 	Held []string `json:",omitempty"`
+	// Rollout says in words in which order running tasks are replaced, for how long two versions run, and which paths get test requests.
+	Rollout string `json:",omitempty"`
 	// WaitForAnonymous lists the services whose tasks wait for what they write to anonymous volumes, other than caches.
 	WaitForAnonymous []string `json:",omitempty"`
 }

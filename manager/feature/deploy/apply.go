@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/feature/answers"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
 	"skein/manager/orchestrator"
@@ -179,6 +180,9 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
 		}
+		if req.change != nil && p.plan.Rollout != "" { // A change of variables shows no plan.
+			rec.log("Rollout: %.2000s", p.plan.Rollout)
+		}
 		p.dropUnwantedPlaceholders(tx)
 		p.storeDependsOn(tx, rec)
 		tx.Add(p.prepare...)
@@ -230,6 +234,7 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + rec.Author})
 		last.save(tx)
 	}
+	answers.EndRotation(tx, rec.Stack)
 	tx.Add(stacks.Expect(rec.Stack, doc.Version))
 	tx.Add(stacks.Put(rec.Stack, *st))
 	tx.Add(fallbacks.Put(rec.Stack, fallback))

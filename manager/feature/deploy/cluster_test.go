@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/url"
@@ -26,6 +27,7 @@ import (
 	"skein/manager/dispatcher"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/secrets"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -90,6 +92,9 @@ func (c *cluster) elect() {
 	ctx, cancel := context.WithCancel(c.Context())
 	var term sync.WaitGroup
 	term.Go(func() { _ = f.Run(ctx, c.store) })
+	rotations := secrets.New(feature.Env{Store: c.store}, c.answers, Idle)
+	maps.Copy(f.Routes, rotations.Routes)
+	term.Go(func() { _ = rotations.Run(ctx, c.store) })
 	for _, ctl := range orchestrator.Controllers() {
 		term.Go(func() { _ = loop.Run(ctx, c.store, ctl) })
 	}

@@ -135,6 +135,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.planBinds, p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planBackups, p.planVolumes,
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback,
+		p.describeRollout,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

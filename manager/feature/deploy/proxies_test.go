@@ -50,6 +50,8 @@ type visit struct {
 	age        time.Duration // of the task
 	chance     float64       // from 0 to 1
 	alone      bool          // no task of another revision runs
+	task       *store.Task
+	tx         store.ReadTx
 }
 
 // reply is a task's answer. A redirect with status 307 leads to itself.
@@ -190,6 +192,8 @@ func (p *proxies) serve(tx store.ReadTx, tasks []*store.Task, v visit) (revision
 	}
 	v.age = time.Since(time.Unix(0, t.Started))
 	v.chance = p.random.Float64()
+	v.task = t
+	v.tx = tx
 	v.alone = answers.VersionOf(tx, t.ServiceID, func(other *store.Task) bool { return other.Revision != t.Revision }).Tasks == 0
 	return t.Revision, p.respond(v)
 }

@@ -29,7 +29,7 @@ func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.
 	})
 }
 
-// serviceVerdict answers how the newest update of one service stands. It is read from the service and its tasks; nothing is stored.
+// serviceVerdict answers how the newest update of one service stands. It is read from the service, its tasks and a rotation; nothing is stored.
 func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project.Verdict, error) {
 	var since time.Time
 	if text := r.Query.Get("since"); text != "" && since.UnmarshalText([]byte(text)) != nil {
@@ -47,6 +47,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 				if !svc.Job() && (status.Returned != nil || !addsReplicas(svc)) {
 					status.excuse(status.Returned == nil)
 				}
+				status.addRotation(tx, svc, since)
 				v, wake = verdictOf(status), status.Wake
 				explainEnd(v.Cause, svc)
 				logs = logSourceOf(tx, v.Cause)

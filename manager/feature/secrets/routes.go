@@ -1,4 +1,5 @@
 // Package secrets answers the routes that list, update and roll back the versions of secrets and configs.
+// It has package answers judge the rollout of an update.
 package secrets
 
 import (
@@ -12,6 +13,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/rotation"
 	"skein/manager/feature"
+	"skein/manager/feature/answers"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/versions"
@@ -21,10 +23,11 @@ import (
 // maxTries bounds the tries of a write that meets others, such as the progress of a service's update.
 const maxTries = 10
 
-// New returns the feature with the routes of versions.
-func New(env feature.Env) feature.Feature {
-	secret, config := routes{env.Store, store.KindSecret}, routes{env.Store, store.KindConfig}
-	return feature.Feature{Name: "secrets", Routes: feature.Routes(
+// New returns the feature with the routes of versions. Without a source, rotations go by their tasks alone.
+func New(env feature.Env, source answers.Source, idle Idle) feature.Feature {
+	j := &judge{store: env.Store, source: source, idle: idle, handed: map[string]*openSite{}}
+	secret, config := routes{env.Store, store.KindSecret, j}, routes{env.Store, store.KindConfig, j}
+	return feature.Feature{Name: "secrets", Lead: j.lead, Routes: feature.Routes(
 		endpoint.Bind(endpoint.ListSecretVersions, secret.history),
 		endpoint.BindBody(endpoint.UpdateSecret, secret.update),
 		endpoint.BindBody(endpoint.RollBackSecret, secret.rollBack),
@@ -37,6 +40,7 @@ func New(env feature.Env) feature.Feature {
 type routes struct {
 	store *store.Store
 	kind  string
+	judge *judge
 }
 
 func (s routes) history(_ context.Context, r feature.Request) (list []rotation.Entry, err error) {
@@ -49,14 +53,20 @@ func (s routes) history(_ context.Context, r feature.Request) (list []rotation.E
 	return list, cmp.Or(undecodable, err)
 }
 
-func (s routes) update(ctx context.Context, r feature.Request, body rotation.Update) (rotation.Result, error) {
-	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
+func (s routes) update(ctx context.Context, r feature.Request, body rotation.Update) (result rotation.Result, err error) {
+	rotate := func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
 		return versions.Rotate(tx, d.Id, body.Data, r.Author.String(), time.Now())
+	}
+	sites := s.judge.openSites(ctx, s.kind, r.Ref)
+	err = s.judge.handOver(sites, func() error {
+		result, err = s.change(ctx, r, sites, rotate)
+		return err
 	})
+	return result, err
 }
 
 func (s routes) rollBack(ctx context.Context, r feature.Request, body rotation.Rollback) (rotation.Result, error) {
-	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
+	return s.change(ctx, r, nil, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
 		to := cmp.Or(body.To, versions.Previous(tx, d.Id))
 		if to == 0 {
 			return 0, errkind.Conflict("%s %s has no previous version: it was never updated", d.Kind, d.Name)
@@ -65,8 +75,11 @@ func (s routes) rollBack(ctx context.Context, r feature.Request, body rotation.R
 	})
 }
 
+// chooser makes a version current, and returns its number.
+type chooser func(store.WriteTx, *store.Dependency) (uint64, error)
+
 // change has choose make a version current, and updates the services in the same transaction: a leader that dies leaves nothing half done.
-func (s routes) change(ctx context.Context, r feature.Request, choose func(store.WriteTx, *store.Dependency) (uint64, error)) (result rotation.Result, err error) {
+func (s routes) change(ctx context.Context, r feature.Request, sites map[string]*openSite, choose chooser) (result rotation.Result, err error) {
 	for range maxTries {
 		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
 			d, err := tx.FindDependency(s.kind, r.Ref)
@@ -85,6 +98,9 @@ func (s routes) change(ctx context.Context, r feature.Request, choose func(store
 				} else {
 					result.Restarting = append(result.Restarting, name)
 				}
+			}
+			for stack, site := range sites {
+				s.judge.begin(tx, stack, site, d, result.Restarting)
 			}
 			return nil
 		})

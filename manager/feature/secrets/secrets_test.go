@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/rotation"
 	"skein/manager/feature"
+	"skein/manager/feature/answers"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
@@ -35,7 +36,7 @@ type cluster struct {
 func newCluster(t *testing.T) cluster {
 	s := storetest.NewCluster(t, nil)
 	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutDependency{PutDependency: &api.DependencyRecord{Id: "id", Name: "pw", Kind: store.KindSecret, Data: []byte("1")}}})
-	return cluster{routes{s, store.KindSecret}, t}
+	return cluster{routes{store: s, kind: store.KindSecret}, t}
 }
 
 // service writes one that uses pw, as control does. more is JSON of its spec.
@@ -55,7 +56,7 @@ const rollBack = "POST /skein/secrets/{id}/rollback"
 
 func (c cluster) ask(pattern string, body any) error {
 	text, _ := json.Marshal(body)
-	_, err := New(feature.Env{Store: c.store}).Routes[pattern](c.t.Context(), feature.Request{Ref: "pw", Body: text})
+	_, err := New(feature.Env{Store: c.store}, answers.Source{}, nil).Routes[pattern](c.t.Context(), feature.Request{Ref: "pw", Body: text})
 	return err
 }
 

@@ -193,7 +193,7 @@ func (w *world) elect() {
 	}
 	features := []feature.Feature{deploy.New(env, cfg, source), canary.New(env, t.proxies.Traffic)}
 	if w.rollouts != nil {
-		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env))
+		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env, source, deploy.Idle))
 		maps.Copy(t.routes, previews.Previews{Env: env}.Feature().Routes) // Previews neither sleep nor end here.
 	} else {
 		features = append(features, cron.New(env), t.volumes.Feature(), t.leases.Feature(), t.disks.Feature(), copies.Feature())

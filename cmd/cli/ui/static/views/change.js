@@ -48,6 +48,9 @@ function propose(service, spec, verb, {warnings, send = version => post(url`/api
 /** @param {docker.Service} s */
 const undone = s => (stackOf(s) ? [`The next deploy of stack ${stackOf(s)} takes this back: change its file too.`] : []);
 
+/** @param {docker.Service} s */
+const unjudged = s => (stackOf(s) ? ["Like 'service update', this is not rolled back if the site answers with errors. A change of the app's file or variables is."] : []);
+
 /**
  * @param {string} verb
  * @param {docker.Service} service
@@ -108,7 +111,7 @@ export const update = service => open('Update', service, s => {
         ContainerSpec: {...old, Image: pinned.Image, Env},
         Placement: pinned.Platforms ? {...Placement, Platforms: pinned.Platforms} : Placement,
       });
-      return propose(s, spec, 'Update', {warnings: [...pinned.Warnings ?? [], ...undone(s)]});
+      return propose(s, spec, 'Update', {warnings: [...pinned.Warnings ?? [], ...undone(s), ...unjudged(s)]});
     },
   };
 });

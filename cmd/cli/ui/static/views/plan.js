@@ -82,6 +82,7 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
       plan.Changes && h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
       notices.map(drawNotice),
       plan.Changes && (plan.Changes.length ? changes(plan.Changes) : h('p', none)),
+      plan.Rollout && h('p.muted', `Rollout: ${plain(plan.Rollout)}`),
     ],
     verb: danger ? `${verb} anyway` : verb,
     danger: danger || plan.Changes?.some(c => c.Kind === 'service' && c.Action === 'remove'),

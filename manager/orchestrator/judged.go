@@ -1,0 +1,42 @@
+package orchestrator
+
+import (
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/store"
+	"skein/runtime/reason"
+)
+
+// This file is for features that judge an update by more than its tasks.
+
+// UpdateConfigOf returns the settings of a spec's updates, with the defaults filled in.
+func UpdateConfigOf(spec *swarm.ServiceSpec) swarm.UpdateConfig {
+	return updateConfig(spec.UpdateConfig)
+}
+
+// StartsFirst reports whether the updates of a service are start-first, and its data allows that.
+func StartsFirst(view store.ReadTx, svc *store.Service) bool {
+	data := dataRules{view: view, svc: svc}
+	return data.order(UpdateConfigOf(svc.Spec).Order) == swarm.UpdateOrderStartFirst
+}
+
+// FailUpdate does to an update in progress what its failure_action says, as if its tasks had crashed, and reports whether that stops it.
+// If the store has refused the rollback, pass its error: the update then pauses.
+func FailUpdate(tx store.WriteTx, svc *store.Service, because string, refused error, now time.Time) bool {
+	cfg := UpdateConfigOf(svc.Spec)
+	if stateOf(svc) != swarm.UpdateStateUpdating || cfg.FailureAction == swarm.UpdateFailureActionContinue {
+		return false
+	}
+	p := &pass{view: tx, svc: svc, now: now.UnixNano(), counts: true}
+	rollsBack := p.reactTo(&cfg, svc.UpdateStatus, swarm.UpdateStateUpdating, reason.Reason{Code: reason.DeployFailed}, because)
+	tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
+	if rollsBack && refused != nil {
+		tx.Add(p.out.instead(refused)...)
+	} else {
+		tx.Add(p.out.last...)
+	}
+	return true
+}
