@@ -77,7 +77,7 @@ func allSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: ". test/setup base kernel machines swarm postgresql " + strings.Join(formerReleases(), " "),
+		command: ". test/setup base kernel machines swarm postgresql apps " + strings.Join(formerReleases(), " "),
 	}
 	suites := step{
 		name:    "suites",
@@ -186,6 +186,11 @@ func clusterSteps(o options) []step {
 		about: "each former release takes its cluster back after a crash of this one",
 		command: ". test/setup " + strings.Join(formerReleases(), " ") +
 			`; go run ./test/soak chaos back -name relb -binary "$SKEIN_TEST_BINARY" ` + strings.Join(binaries, " "),
+	}, step{
+		name:     "verdicts",
+		about:    "gunicorn, routed and behind nginx: 20 bad deploys of each layout are rolled back, and none of 100 good ones",
+		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestVerdictsOnAnswers$' -bad 20 -good 100 -stacks 5 -error-span 5s",
+		evidence: goTests("TestVerdictsOnAnswers"),
 	})
 	return inLane(laneClusters, steps)
 }

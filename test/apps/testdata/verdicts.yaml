@@ -14,6 +14,6 @@ services:
   django:
     image: verdicts-django
     environment: {SITE: "${SITE}", VERSION: "${VERSION}", COLUMN: "${COLUMN}", ERROR_RATE: "0.02"}
-    routes: [{host: "${SITE}"}]
+    deploy: {update_config: {monitor: "${MONITOR}"}}
 
 volumes: {postgres: {}}

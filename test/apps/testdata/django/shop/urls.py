@@ -16,10 +16,14 @@ def orders(request):
     return HttpResponse(bytes(order.content), headers={"X-Order": order.id, "X-Version": os.environ["VERSION"]})
 
 
+def handler500(request):
+    return HttpResponse("server error", status=500, headers={"X-Version": os.environ["VERSION"]})
+
+
 def front_page(request):
     """Fails now and then by chance, and always if COLUMN names none."""
     if random.random() < float(os.environ.get("ERROR_RATE", 0)):
-        return HttpResponse("background error", status=500)
+        return handler500(request)
     list(Order.objects.values_list(os.environ.get("COLUMN", "id"))[:1])
     return HttpResponse(os.environ["VERSION"])
 
@@ -37,6 +41,7 @@ def state(request):
 
 urlpatterns = [
     path("", front_page),
+    path("feed", handler500),
     path("orders", orders),
     path("state", state),
     path("health", lambda request: HttpResponse(Order.objects.exists())),

@@ -1,0 +1,6 @@
+# Goes with verdicts.yaml.
+services:
+  nginx:
+    image: verdicts-nginx
+    depends_on: [django]
+    routes: [{host: "${SITE}"}]

@@ -1,0 +1,4 @@
+# Goes with verdicts.yaml.
+services:
+  django:
+    routes: [{host: "${SITE}"}]
