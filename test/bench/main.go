@@ -32,7 +32,7 @@
 //
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services) with swarm.go, managers.go, deploy.go, rollouts.go, route.go with proxies.go, nodes.go with trial.go, alarms.go and
+// service.go (services) with swarm.go, managers.go, deploy.go, rollouts.go, gooddeploys.go, route.go with proxies.go, nodes.go with trial.go, alarms.go and
 // machine.go, onemore.go, bystander.go, site.go and visitor.go (the routed service), compare.go (two builds, targets),
 // routecost.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
@@ -114,6 +114,7 @@ func steps() []step {
 		{"snapshot", "the pause of a volume that gets 1,000 pages a second", noCluster, (*bench).snapshots},
 		{"growth", "costs at the usual size and at ten times that", ownClusters, (*bench).growth},
 		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", ownClusters, (*bench).rollouts},
+		{"good-deploys", "when a good deploy returns, and how long two versions run side by side, beside -old", ownClusters, (*bench).goodDeploys},
 		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
 		{"one-more", "what one more task of a small service costs a node that does not run it", ownClusters, (*bench).oneMore},
@@ -172,11 +173,11 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, route-cost, nodes, one-more, bystander, managers, swarm and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, route-cost, nodes, one-more, bystander, managers, swarm and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
-	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts (0: two), and of nodes, one-more and bystander (0: one)")
+	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts and good-deploys (0: two), and of nodes, one-more and bystander (0: one)")
 	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")
 	flag.BoolVar(&o.equalShares, "equal-shares", false, "give a manager the processor share of one worker, not of 16")
 	flag.StringVar(&o.nodes, "nodes", "4,40", "sizes of the clusters of the nodes measurement")

@@ -39,8 +39,13 @@ func (b *bench) report(name string, walls []time.Duration, cpu time.Duration) {
 	}
 }
 
-// rollouts measures scaling, updates and deploys, in turns with the build that -old names. Each turn has a new cluster.
+// rollouts measures scaling, updates and deploys, in turns with the build that -old names.
 func (b *bench) rollouts(ctx context.Context) error {
+	return b.compareTimings(ctx, (*bench).rolloutTurn)
+}
+
+// compareTimings gives each build its turns, and prints the medians of what they report. Each turn has a new cluster.
+func (b *bench) compareTimings(ctx context.Context, turn func(*bench, context.Context) error) error {
 	passes := 2
 	if b.opts.passes > 0 {
 		passes = b.opts.passes
@@ -50,7 +55,7 @@ func (b *bench) rollouts(ctx context.Context) error {
 		err := b.inTurns(pass, func(c *bench, v build) error {
 			fmt.Printf(" pass %d with %s\n", pass+1, v)
 			c.timings = &results[v]
-			return c.rolloutTurn(ctx)
+			return turn(c, ctx)
 		})
 		if err != nil {
 			return err
