@@ -48,6 +48,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	judge := &apps.Judge{
 		Store:         m.store,
 		Counted:       proxies.Totals,
+		Open:          proxies.Open,
 		Test:          answers.Source{Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}.FrontPages(m.store),
 		LastKill:      history.LastKill,
 		FailedLookups: history.FailedLookups,

@@ -113,7 +113,7 @@ func (c *cluster) whyStack(name string) (checkup.Answer, error) {
 		return checkup.Answer{}, errdefs.ErrNotFound
 	}
 	app := c.apps()[i]
-	a := checkup.Answer{Name: name, State: string(app.State)}
+	a := checkup.Answer{Name: name}
 	var mu sync.Mutex
 	a.Findings = each(app.Services, func(h health.Service) []Finding {
 		one, err := c.whyService(h.ID)
@@ -130,10 +130,28 @@ func (c *cluster) whyStack(name string) (checkup.Answer, error) {
 		// The others have come with their services.
 		return c.State == health.Healthy || c.ObjectType != "service" && !slices.ContainsFunc(app.Conditions, func(o health.Condition) bool { return o.Cause == c.Subject() })
 	}))
-	if app.State == health.Healthy && checkup.HasProblem(a.Findings) {
-		a.State = "its tasks are running, but there are problems"
-	}
+	a.State = stateOfApp(app, a.Findings)
 	return a, nil
+}
+
+// stateOfApp begins with the leader's word, which "skein status" shows. Problems that are no matter of health only add to it.
+func stateOfApp(app health.App, found []Finding) string {
+	state := string(app.State)
+	switch {
+	case app.State != health.Healthy || !checkup.HasProblem(found):
+		return state
+	case slices.ContainsFunc(app.Conditions, func(c health.Condition) bool { return c.Code == health.FailedDeploy }):
+		return state + ", but its last deploy has failed"
+	}
+	return state + " as far as its tasks and its clients' requests show, but further checks have found a problem"
+}
+
+// checkStarting explains a service that is down although nothing is wrong with it.
+func (s *service) checkStarting() []Finding {
+	if !s.health().Has(health.Starting) {
+		return nil
+	}
+	return about("service "+s.Spec.Name, advice(string(health.Starting), Fix{}, "it is down until one of its tasks has started"))
 }
 
 // whyRoute explains the service that gets the requests for HOST[/PATH] or a URL.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
 	"skein/manager/api/jsondiff"
@@ -67,6 +68,35 @@ func TestANameWinsOverTheStartOfAnID(t *testing.T) {
 		w.paths[endpoint.ListApps.Path] = []health.App{{Stack: c.stack, Services: []health.Service{{ID: "web", Name: "web"}}}}
 		if answer, err := Why(t.Context(), w.get, nil, c.asked); err != nil || answer.Kind != c.want {
 			t.Errorf("%+v: got %q, %v", c, answer.Kind, err)
+		}
+	}
+}
+
+func TestWhyRepeatsTheHealthOfStatus(t *testing.T) {
+	for name, c := range map[string]struct {
+		health.Reason
+		hookFailed, problem bool
+	}{
+		"all is well":       {Reason: health.Reason{State: health.Healthy}},
+		"a hook has failed": {Reason: health.Reason{State: health.Healthy}, hookFailed: true, problem: true},
+		"requests fail":     {Reason: health.Reason{State: health.Degraded, Code: health.Requests}, problem: true},
+		"it is starting":    {Reason: health.Reason{State: health.Down, Code: health.Starting}},
+	} {
+		w := newWorld()
+		judged := health.Service{ID: "web", Name: "web", State: c.State}
+		if c.Code != "" {
+			judged.Reasons = []health.Reason{c.Reason}
+		}
+		if c.hookFailed {
+			w.web.Spec.Labels = map[string]string{project.LabelHook: "before"}
+			w.tasks = nil
+			w.task("failed", "task: non-zero exit (1)", time.Second)
+		}
+		w.paths[endpoint.ListApps.Path] = []health.App{{Stack: "shop", State: c.State, Services: []health.Service{judged}}}
+		answer, err := Why(t.Context(), w.get, nil, "shop")
+		explained := c.Code == "" || hasCheck(answer.Findings, string(c.Code))
+		if err != nil || !strings.HasPrefix(answer.State, string(c.State)) || !explained || checkup.HasProblem(answer.Findings) != c.problem {
+			t.Errorf("%s: %+v, %v", name, answer, err)
 		}
 	}
 }

@@ -59,10 +59,11 @@ func printFindings(w io.Writer, found []checkup.Finding) error {
 	return err
 }
 
-// isAllClear reports whether nothing is broken or switched off. An app that was scaled to 0 does not fail the command, but it is down.
+// isAllClear reports whether nothing is broken or switched off. An app that was scaled to 0 or is starting does not fail the command, but it is down.
 func isAllClear(found []checkup.Finding) bool {
 	for _, f := range found {
-		if slices.ContainsFunc(f.Conditions, func(code string) bool { return health.Code(code).IsDeliberate() }) {
+		switchedOff := slices.ContainsFunc(f.Conditions, func(code string) bool { return health.Code(code).IsDeliberate() })
+		if switchedOff || f.Check == string(health.Starting) {
 			return false
 		}
 	}

@@ -59,6 +59,7 @@ func simulate(t *testing.T, test func(*world)) {
 		w.latestText = new(sync.Map)
 		w.judge = &apps.Judge{
 			Store:         s,
+			Open:          func(string) int { return 0 },
 			FailedLookups: func(string) []string { return nil },
 			MetricError:   func(string) error { return nil },
 			Log:           func(context.Context, string, string, time.Time) []string { return nil },

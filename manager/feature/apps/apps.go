@@ -31,6 +31,8 @@ type Judge struct {
 	Store *store.Store
 	// Counted returns what the proxies have counted in this term, by the service's id.
 	Counted func() map[string]route.Counters
+	// Open returns how many requests the tasks of a service have open, WebSockets included.
+	Open func(serviceID string) int
 	// Test asks for the front page of each route of a service that can be tested.
 	Test func(ctx context.Context, serviceID string) []diagnose.TestAnswer
 	// LastKill says when the kernel last killed a process in one of a service's running tasks, and whether all were measured.
@@ -138,9 +140,11 @@ func (j *Judge) find(now time.Time) *findings {
 	f := &findings{now: now, services: map[string]*verdict{}}
 	services := j.judgeTasks(f)
 	counted := j.Counted()
+	var changes map[string]change
+	j.Store.View(func(tx store.ReadTx) { changes = lastChanges(tx) })
 	for _, svc := range services {
 		v := f.services[svc.Name]
-		j.sites.judge(v, counted[svc.Id])
+		j.sites.judge(v, counted[svc.Id], changes[svc.Id])
 		v.explainClosedPort()
 		lastKill, measured := j.LastKill(svc.Id)
 		v.kills(lastKill, measured)

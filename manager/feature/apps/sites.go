@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/health"
 	"skein/manager/api/route"
+	"skein/manager/diagnose"
 	"skein/manager/feature/answers"
 	"skein/manager/store"
 	"skein/runtime/aligned"
@@ -27,6 +28,7 @@ const (
 // site is what the leader remembers of a service that gets requests.
 type site struct {
 	// served and frontServed say that most requests of some period got a good answer, and that the front page did, since updated.
+	// Clients that stay connected count as served.
 	served, frontServed bool
 	updated             time.Time
 
@@ -34,6 +36,10 @@ type site struct {
 	sudden   bool // see cameSuddenly
 	badTests int  // in a row
 	tested   time.Time
+	// connected says that clients had lasting connections at the last test.
+	connected bool
+
+	outage outageTests
 }
 
 func (s site) confirmed() bool { return s.badTests >= testsToConfirm }
@@ -50,9 +56,10 @@ type sites struct {
 type suspect struct {
 	serviceID string
 	counted   route.Counters
+	outage    *outage // may be nil
 }
 
-// watchSites reads the proxies' counters, and tests the sites that have a symptom. Others get no test request.
+// watchSites reads the proxies' counters, and tests the sites that have a symptom or that a deploy has left down. Others get no test request.
 func (j *Judge) watchSites(ctx context.Context) error {
 	j.sites.reset(time.Now())
 	defer j.sites.reset(time.Time{})
@@ -64,27 +71,18 @@ func (j *Judge) watchSites(ctx context.Context) error {
 		case <-aligned.After(readEvery):
 		}
 		latest := reading{time.Now(), j.Counted()}
-		updated := map[string]time.Time{}
-		j.Store.View(func(tx store.ReadTx) {
-			for id := range latest.counted {
-				if svc := tx.Service(id); svc != nil {
-					updated[id] = lastUpdate(svc)
-				}
-			}
-		})
+		var changes map[string]change
+		j.Store.View(func(tx store.ReadTx) { changes = lastChanges(tx) })
 		var tests sync.WaitGroup
-		for _, due := range j.sites.read(latest, updated) {
+		for _, due := range j.sites.read(latest, changes) {
 			tests.Go(func() {
-				tested := j.Test(ctx, due.serviceID)
-				j.sites.noteTest(due.serviceID, confirms(tested, answers.SymptomOf(due.counted), due.counted))
+				open := j.Open(due.serviceID)
+				j.sites.noteTests(due, j.Test(ctx, due.serviceID), open, latest.at)
 			})
 		}
 		tests.Wait()
 	}
 }
-
-// lastUpdate may have been the fix, so what was counted before it does not speak against a service.
-func lastUpdate(svc *store.Service) time.Time { return time.Unix(0, svc.UpdateStatus.GetCompleted()) }
 
 func (all *sites) reset(now time.Time) {
 	all.mu.Lock()
@@ -94,19 +92,26 @@ func (all *sites) reset(now time.Time) {
 	all.byID = map[string]site{}
 }
 
-// read takes a reading, and the last update of each service in it that still exists.
-func (all *sites) read(latest reading, updated map[string]time.Time) (due []suspect) {
+// read takes a reading, and the last change of each service.
+func (all *sites) read(latest reading, changes map[string]change) (due []suspect) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	maps.DeleteFunc(all.byID, func(id string, _ site) bool { return updated[id].IsZero() })
-	for id, lastUpdate := range updated {
+	maps.DeleteFunc(all.byID, func(id string, _ site) bool {
+		_, exists := changes[id]
+		return !exists
+	})
+	for id, last := range changes {
+		if latest.counted[id].Requests == 0 && last.outage == nil {
+			continue
+		}
 		s := all.byID[id]
-		counted := s.observe(historyOf(all.readings, id, latest.counted[id]), lastUpdate, latest.at)
+		counted := s.observe(historyOf(all.readings, id, latest.counted[id]), last.ended, latest.at)
 		undecided := s.badTests > 0 && !s.confirmed()
-		wantsTest := answers.SymptomOf(counted) != "" && (undecided || latest.at.Sub(s.tested) >= testEvery)
+		suspicious := answers.SymptomOf(counted) != "" || last.outage.needsTests(s.outage)
+		wantsTest := suspicious && (undecided || latest.at.Sub(s.tested) >= testEvery)
 		if wantsTest && len(due) < maxTestsAtOnce {
 			s.tested = latest.at
-			due = append(due, suspect{id, counted})
+			due = append(due, suspect{id, counted, last.outage})
 		}
 		all.byID[id] = s
 	}
@@ -119,7 +124,7 @@ func (all *sites) read(latest reading, updated map[string]time.Time) (due []susp
 func (s *site) observe(h history, updated, now time.Time) route.Counters {
 	if !updated.Equal(s.updated) {
 		// How the symptom began still counts, since the update may not have cured it.
-		*s = site{updated: updated, symptom: s.symptom, sudden: s.sudden}
+		*s = site{updated: updated, symptom: s.symptom, sudden: s.sudden, outage: s.outage}
 	}
 	current := h.since(updated)
 	if len(current) > 0 {
@@ -139,28 +144,44 @@ func (s *site) observe(h history, updated, now time.Time) route.Counters {
 	return counted
 }
 
-func (all *sites) noteTest(serviceID string, bad bool) {
+// noteTests takes the answers to the test requests of a site, and the number of requests that its tasks had open.
+func (all *sites) noteTests(of suspect, tests []diagnose.TestAnswer, open int, now time.Time) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	s := all.byID[serviceID]
+	s := all.byID[of.serviceID]
+	symptom := answers.SymptomOf(of.counted)
 	s.badTests++
-	if !bad {
+	if symptom == "" || !confirms(tests, symptom, of.counted) {
 		s.badTests = 0
 	}
-	all.byID[serviceID] = s
+	connected := symptom == health.Refuses && hasLastingConnections(open, of.counted)
+	s.served = s.served || connected && s.connected
+	s.connected = connected
+	if of.outage.needsTests(s.outage) {
+		s.outage.note(of.outage, tests, now)
+	}
+	all.byID[of.serviceID] = s
 }
 
 // judge adds the conditions that the requests to a service show. total is what has been counted until now.
-func (all *sites) judge(v *verdict, total route.Counters) {
+func (all *sites) judge(v *verdict, total route.Counters, last change) {
 	all.mu.Lock()
 	readings, s, began := all.readings, all.byID[v.ID], all.began
 	all.mu.Unlock()
 
-	h := historyOf(readings, v.ID, total).since(lastUpdate(v.svc))
+	whole := historyOf(readings, v.ID, total)
+	h := whole.since(last.ended)
 	v.requests(h)
 	counted := h.latest(enough, v.now).sum()
 	v.symptom(s, counted)
+	v.leftDown(last.outage, s.outage, whole)
 	v.limits(counted)
+	if counted.Requests < fewest && answers.Good(counted) == 0 && !v.Has(health.Requests) {
+		// The change of another service ends no alert until answers show that it was the fix.
+		if tooManyErrors(whole.since(lastUpdate(v.svc)).latest(enough, v.now).sum()) {
+			v.doubt(health.Requests)
+		}
+	}
 	if v.now.Sub(began) < newLeaderDoubt && total.Requests < enough && v.routed() {
 		for _, code := range []health.Code{health.Requests, health.Hangs, health.RedirectLoop, health.Refuses} {
 			v.doubt(code)

@@ -55,6 +55,14 @@ func confirms(tests []diagnose.TestAnswer, symptom health.Code, c route.Counters
 	return matching > 0
 }
 
+// hasLastingConnections reports whether far more requests are open than the counted ones explain. The others are WebSockets or streams,
+// which were counted once, maybe hours ago. A service that has only those refuses every plain request.
+func hasLastingConnections(open int, c route.Counters) bool {
+	const margin = 100
+	usuallyOpen := float64(c.Requests) / shortWindow.Seconds() * c.Latency.Quantile(0.5).Seconds()
+	return float64(open) > margin*usuallyOpen
+}
+
 // refusesEverybody tells a site that turns its users away from one that only scanners and strangers are calling.
 func (s site) refusesEverybody(c route.Counters) bool {
 	switch answers.CommonestRefusal(c) {

@@ -159,6 +159,12 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 	return sum
 }
 
+// Open returns how many requests the tasks of a service have open, WebSockets included.
+func (p *Proxies) Open(serviceID string) int {
+	traffic := p.Traffic(serviceID)
+	return traffic.InFlight - traffic.Held
+}
+
 // Totals is Traffic's Total of each service that had requests.
 func (p *Proxies) Totals() map[string]route.Counters {
 	totals := map[string]route.Counters{}

@@ -1,0 +1,152 @@
+package apps
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/health"
+	"skein/manager/api/route"
+	"skein/manager/diagnose"
+	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy"
+	"skein/manager/store"
+)
+
+// This file makes the health of a site start from the last change of its stack, so that it contradicts no verdict without a new cause.
+
+const (
+	// reportLag is how long after its answer a request may be counted.
+	reportLag = 2 * route.ReportBusy
+	// outageLife is how long the outage of a verdict stands without a further test request that fails.
+	outageLife = 2 * testEvery
+)
+
+// change is the last one that may have altered the answers of a service. A front server answers for the services behind it, so the
+// changes of its whole stack count.
+type change struct {
+	// What was counted before ended does not speak against the service, since the change may have been the fix.
+	ended  time.Time
+	outage *outage // nil unless a deploy has left the service down
+}
+
+type outage struct {
+	answers.Down
+	found time.Time
+	// partial says that a paused update has left old tasks, which may serve some clients.
+	partial bool
+}
+
+// lastChanges returns that of each service, by id.
+func lastChanges(tx store.ReadTx) map[string]change {
+	changes := map[string]change{}
+	stacks := map[string][]*store.Service{}
+	for _, svc := range tx.Services() {
+		changes[svc.Id] = change{ended: lastUpdate(svc)}
+		if stack := svc.Spec.Labels[api.StackLabel]; stack != "" && !svc.Job() {
+			stacks[stack] = append(stacks[stack], svc)
+		}
+	}
+	for stack, services := range stacks {
+		var last deploy.Ending
+		// Without the record the counts still decide. The rule for failed deploys reports the error.
+		_ = store.Try(func() { last = lastVerdict(tx, stack) })
+		ofStack := changeOfStack(tx, services, last)
+		for _, svc := range services {
+			if ofStack.outage != nil && ofStack.outage.Service == svc.Name {
+				changes[svc.Id] = ofStack
+			} else {
+				changes[svc.Id] = change{ended: ofStack.ended}
+			}
+		}
+	}
+	return changes
+}
+
+func lastVerdict(tx store.ReadTx, stack string) deploy.Ending {
+	// A rotation that is to blame shows in the updates that it has paused or rolled back.
+	rotation := answers.Rotations.Get(tx, stack).Value
+	if fault := rotation.Site.Fault; fault != nil && fault.Excuse != "" {
+		return deploy.Ending{At: rotation.Failed, Down: fault.Down}
+	}
+	return deploy.LastChange(tx, stack)
+}
+
+func lastUpdate(svc *store.Service) time.Time { return time.Unix(0, svc.UpdateStatus.GetCompleted()) }
+
+func changeOfStack(tx store.ReadTx, services []*store.Service, last deploy.Ending) (c change) {
+	if last.Settled {
+		c.ended = last.At.Add(reportLag)
+	}
+	for _, svc := range services {
+		if lastUpdate(svc).After(c.ended) {
+			c.ended = lastUpdate(svc)
+		}
+	}
+	updatedSince := func(svc *store.Service) bool {
+		return time.Unix(0, svc.UpdateStatus.GetStarted()).After(last.At) && lastUpdate(svc).After(last.At)
+	}
+	pausedHalfway := func(svc *store.Service) bool {
+		paused := svc.UpdateStatus.GetState() == string(swarm.UpdateStatePaused)
+		return paused && len(answers.VersionOf(tx, svc.Id, func(*store.Task) bool { return true }).Revisions) > 1
+	}
+	if last.Down != nil && !slices.ContainsFunc(services, updatedSince) {
+		c.outage = &outage{Down: *last.Down, found: last.At, partial: slices.ContainsFunc(services, pausedHalfway)}
+	}
+	return c
+}
+
+// outageTests has the times at which test requests last showed the outage of a verdict, and last did not.
+type outageTests struct{ failed, passed time.Time }
+
+func (t *outageTests) note(o *outage, tests []diagnose.TestAnswer, now time.Time) {
+	switch {
+	case len(tests) == 0:
+	case o.showsIn(tests):
+		t.failed = now
+	default:
+		t.passed = now
+	}
+}
+
+func (o *outage) showsIn(tests []diagnose.TestAnswer) bool {
+	refused := 0
+	for _, a := range tests {
+		if symptom := answers.SymptomOfTest(a); symptom == health.Refuses {
+			refused++
+		} else if symptom != "" {
+			return true
+		}
+	}
+	return o.Symptom == health.Refuses && refused == len(tests) // A route such as /static has no front page.
+}
+
+// needsTests reports whether test requests have yet to show the end of the outage, which may be nil.
+func (o *outage) needsTests(t outageTests) bool {
+	return o != nil && o.Tested && !t.passed.After(o.found)
+}
+
+// leftDown keeps up the outage that a deploy has found, until the kind of request that showed it is answered well.
+func (v *verdict) leftDown(o *outage, tests outageTests, h history) {
+	if o == nil {
+		return
+	}
+	clients := h.since(o.found).latest(enough, v.now).sum()
+	served := answers.Good(clients)
+	if o.Symptom == health.RedirectLoop {
+		served -= min(served, clients.Redirects)
+	}
+	servesMost := 2*served > clients.Requests
+	isOver := tests.passed.After(o.found) || !o.Tested && servesMost
+	isFresh := v.now.Sub(o.found) < outageLife || v.now.Sub(tests.failed) < outageLife
+	if isOver || !isFresh {
+		return
+	}
+	state := health.Down
+	if o.partial || servesMost {
+		state = health.Degraded
+	}
+	v.add(state, o.Symptom, "the last change ended with failing requests: %s", o.Text)
+}

@@ -1,0 +1,81 @@
+package apps
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/health"
+	"skein/manager/api/route"
+	"skein/manager/diagnose"
+	"skein/manager/feature/answers"
+	"skein/manager/feature/deploy"
+	"skein/manager/store"
+)
+
+// A front server answers in one way for five minutes. Then a change of the app behind it ends, and it answers in another.
+func TestHealthStartsFromTheLastChange(t *testing.T) {
+	end := time.Unix(1e9, 0)
+	settled := deploy.Ending{At: end, Settled: true}
+	leftDown := func(symptom health.Code, tested bool) deploy.Ending {
+		return deploy.Ending{At: end, Down: &answers.Down{Service: "front", Symptom: symptom, Tested: tested}}
+	}
+	failsTests, failsClients := leftDown(health.Requests, true), leftDown(health.Requests, false)
+	longAgo := deploy.Ending{At: end.Add(-day), Down: failsTests.Down}
+	for name, c := range map[string]struct {
+		last                deploy.Ending
+		appUpdated          bool
+		before, after, test int // statuses; 0: no requests
+		atOnce, later       health.State
+		keepsAlert          bool
+	}{
+		"a fix, a rollback or a slow start": {last: settled, before: 502, after: 200, atOnce: health.Healthy, later: health.Healthy},
+		"a fix by service update":           {appUpdated: true, before: 500, after: 200, atOnce: health.Healthy, later: health.Healthy},
+		"a change that fixes nothing":       {last: settled, before: 500, after: 500, atOnce: health.Healthy, later: health.Down},
+		"nobody has tried the fix":          {last: settled, before: 500, atOnce: health.Healthy, later: health.Healthy, keepsAlert: true},
+		"a failed deploy excuses nothing":   {last: deploy.Ending{At: end}, before: 500, atOnce: health.Down, later: health.Down},
+		"a quiet site stays down":           {last: failsTests, test: 500, atOnce: health.Down, later: health.Down},
+		"a quiet site recovers":             {last: failsTests, test: 200, atOnce: health.Down, later: health.Healthy},
+		"an API recovers":                   {last: failsTests, test: 404, atOnce: health.Down, later: health.Healthy},
+		"a quiet site keeps refusing":       {last: leftDown(health.Refuses, true), test: 400, atOnce: health.Down, later: health.Down},
+		"other routes work":                 {last: failsTests, after: 200, test: 500, atOnce: health.Down, later: health.Degraded},
+		"only clients showed it":            {last: failsClients, after: 200, test: 500, atOnce: health.Down, later: health.Healthy},
+		"an update follows the verdict":     {last: failsTests, appUpdated: true, atOnce: health.Healthy, later: health.Healthy},
+		"a new leader, and it is over":      {last: longAgo, test: 200, atOnce: health.Healthy, later: health.Healthy},
+		"a new leader, and it lasts":        {last: longAgo, test: 500, atOnce: health.Healthy, later: health.Down},
+	} {
+		front := &store.Service{ServiceRecord: &api.ServiceRecord{Id: "front"}, Spec: &swarm.ServiceSpec{}}
+		app := &store.Service{ServiceRecord: &api.ServiceRecord{}}
+		if c.appUpdated {
+			app.UpdateStatus = &api.UpdateStatus{Started: end.UnixNano() + 1, Completed: end.UnixNano() + 2}
+		}
+		var all sites
+		var total route.Counters
+		now := end.Add(-5 * time.Minute)
+		all.reset(now)
+		live := func(status int, last change) {
+			for range 5 * time.Minute / readEvery {
+				now = now.Add(readEvery)
+				for range min(status, enough) {
+					total.Observe(status, time.Millisecond, true)
+				}
+				for _, due := range all.read(reading{now, map[string]route.Counters{"front": total}}, map[string]change{"front": last}) {
+					all.noteTests(due, []diagnose.TestAnswer{{Status: c.test}}, 0, now)
+				}
+			}
+		}
+		live(c.before, change{})
+		last := changeOfStack(nil, []*store.Service{front, app}, c.last)
+		atOnce := newVerdict(front, now)
+		all.judge(atOnce, total, last)
+		live(c.after, last)
+		later := newVerdict(front, now)
+		all.judge(later, total, last)
+		if atOnce.State != c.atOnce || later.State != c.later || slices.Contains(later.Unsure, health.Requests) != c.keepsAlert {
+			t.Errorf("%s: %s, then %s and unsure of %v; want %s, then %s", name, atOnce.State, later.State, later.Unsure, c.atOnce, c.later)
+		}
+	}
+}

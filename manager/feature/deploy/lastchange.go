@@ -1,0 +1,35 @@
+package deploy
+
+import (
+	"slices"
+	"time"
+
+	"skein/manager/api/project"
+	"skein/manager/feature/answers"
+	"skein/manager/store"
+)
+
+// Ending is what the verdict of a deploy says about the health of its stack.
+type Ending struct {
+	At time.Time // zero: there is no such deploy
+	// Settled says that the stack runs a version that was found to work: the new one, or the one that a rollback has brought back.
+	Settled bool
+	// Down is set if the deploy has left a routed service down.
+	Down *answers.Down
+}
+
+// LastChange returns the ending of the newest deploy that has changed a service of the stack, and is over.
+func LastChange(tx store.ReadTx, stack string) Ending {
+	for _, revision := range slices.Backward(stacks.Get(tx, stack).Value.Revisions) {
+		r := load(tx, project.ID(stack, revision))
+		if r == nil || !r.State.Done() || !slices.ContainsFunc(r.Steps, (*step).changes) {
+			continue
+		}
+		ending := Ending{At: r.Ended, Settled: r.State == project.Succeeded || r.State == project.RolledBack}
+		if !ending.Settled && r.Site != nil && r.Site.Fault != nil {
+			ending.Down = r.Site.Fault.Down
+		}
+		return ending
+	}
+	return Ending{}
+}
