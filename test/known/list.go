@@ -16,10 +16,6 @@ var failures = []failure{{
 	rule:   "I10",
 	always: []string{"TestSeeds/seed=551449"},
 }, {
-	limit:     "a version that fails every request can succeed",
-	rule:      "4 success needs evidence",
-	sometimes: []string{"TestRollouts/seed=1947", scripts + "old-replica-fails-too.script"},
-}, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
 	always:    []string{"TestStorageStories/disaster-within-pair"},

@@ -273,7 +273,9 @@ func (r *rollouts) probe(ctx context.Context, node *store.Node, _ route.Route, r
 		return answer
 	}
 	r.inspect(func(tx store.ReadTx) {
-		targets := slices.DeleteFunc(r.inRotation(tx), func(p *process) bool { return !slices.Contains(revisions, tx.Task(p.taskID).Revision) })
+		targets := slices.DeleteFunc(r.inRotation(tx), func(p *process) bool {
+			return revisions != nil && !slices.Contains(revisions, tx.Task(p.taskID).Revision)
+		})
 		switch {
 		case !r.machine(node.Id).reaches(), len(targets) == 0:
 		case r.nextTarget(targets).failsRequests():

@@ -46,6 +46,7 @@ type expectations struct {
 	secret    string         // content that was rolled out, and must stay
 	balance   map[string]balance
 	lastFault time.Time
+	verdict   lastVerdict
 }
 
 // change is a new image for one service.
@@ -269,6 +270,9 @@ func (r *rollouts) followChange(tx store.ReadTx, c *change, deploy project.Deplo
 		return
 	}
 	r.open = nil
+	if c.deployID != "" {
+		r.verdict = lastVerdict{Deploy: deploy, well: r.isWell(tx), looks: healthLooks}
+	}
 	r.note("the change to %s: %s %s", c.image, deploy.State, encode(deploy.Cause))
 	r.counts[behaviour(c.image)+" "+string(deploy.State)]++
 	if deploy.State == project.Succeeded {

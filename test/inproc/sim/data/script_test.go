@@ -81,7 +81,25 @@ func generateScript(seed uint64) script {
 			s.steps = append(s.steps, s.randomDisturbance(random))
 		}
 	}
-	return s.withPartialFaults().withPolicies()
+	return s.withPartialFaults().withPolicies().withRestarts()
+}
+
+// withRestarts has somebody run "skein restart" during each deploy, in every fifth history. The other seeds keep their scripts.
+func (s script) withRestarts() script {
+	if s.seed%5 != 4 {
+		return s
+	}
+	random := rand.New(rand.NewPCG(s.seed, 6))
+	var steps []step
+	for _, next := range s.steps {
+		steps = append(steps, next)
+		if next.verb == "deploy" {
+			after := time.Duration(random.IntN(100)) * 100 * time.Millisecond
+			steps = append(steps, step{after: after, verb: "service-restart", target: oneOf(random, next.target, web)})
+		}
+	}
+	s.steps = steps
+	return s
 }
 
 // randomChange returns a step that starts a rollout. Most come late enough for the one before to be over.

@@ -110,6 +110,7 @@ func (r *rollouts) run(*people, uint64) {
 		} else {
 			r.locked(func() { r.counts[next.verb]++ })
 		}
+		r.verdict = lastVerdict{} // Any step may be a new cause.
 	}
 	r.finish()
 }
@@ -125,6 +126,7 @@ func (r *rollouts) wait(d time.Duration) {
 			r.team.judgeAtRest()
 		} else {
 			r.judge()
+			r.judgeHealth()
 		}
 		r.sendTraffic()
 	}
@@ -157,6 +159,12 @@ func (r *rollouts) finish() {
 		if !r.waitFor(func(tx store.ReadTx) bool { return r.hasEnded(tx, service) }) {
 			r.locked(func() { r.violate(comesBack, "%s does not settle: %v", service, r.serving(service)) })
 		}
+	}
+	released := func(tx store.ReadTx) bool {
+		return len(heldServices(tx)) == 0 || !r.atRest(tx, web) || !r.atRest(tx, worker)
+	}
+	if !r.waitFor(released) {
+		r.locked(func() { r.violate(holdsEnd, "the stack is at rest, and a hold stays") })
 	}
 }
 
@@ -193,6 +201,8 @@ func (r *rollouts) perform(s step) error {
 		return r.undoService(s.target)
 	case "scale":
 		return r.scaleTo(s.target, number)
+	case "service-restart":
+		return r.restartService(s.target)
 	case "rotate":
 		return r.rotate()
 	case "drain", "reboot", "restart", "cut", "disk-full", "disk-hung", "disk-dead", "supervisor", "tunnel", "memory":
@@ -358,6 +368,15 @@ func (r *rollouts) undoService(service string) error {
 		}
 	})
 	return err
+}
+
+// restartService is "skein restart" during a deploy. All that was expected of the deploy still is.
+func (r *rollouts) restartService(service string) error {
+	r.judge()
+	if r.open == nil || r.open.deployID == "" {
+		return errNothing
+	}
+	return r.updateService(service, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) { spec.TaskTemplate.ForceUpdate++ })
 }
 
 func (r *rollouts) scaleTo(service string, replicas int) error {

@@ -135,6 +135,9 @@ func (p *proposer) Propose(ctx context.Context, txns []*api.Txn) (uint64, []erro
 	}
 	p.w.index++
 	results := p.store.Apply(p.w.index, entry)
+	if r := p.w.rollouts; r != nil {
+		r.inspect(r.judgeHolds)
+	}
 	if r := p.w.rollouts; r != nil && r.team != nil {
 		r.inspect(r.team.judgeEntry)
 	} else if r != nil {
@@ -194,6 +197,7 @@ func (w *world) elect() {
 	features := []feature.Feature{deploy.New(env, cfg, source), canary.New(env, t.proxies.Traffic)}
 	if w.rollouts != nil {
 		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env, source, deploy.Idle))
+		features = append(features, newHealthJudge(t, source).Feature())
 		maps.Copy(t.routes, previews.Previews{Env: env}.Feature().Routes) // Previews neither sleep nor end here.
 	} else {
 		features = append(features, cron.New(env), t.volumes.Feature(), t.leases.Feature(), t.disks.Feature(), copies.Feature())
