@@ -63,6 +63,6 @@ func (s *spread) setIngress(id string, rec *store.Network) {
 	}
 	if mesh := s.tables[api.MeshTable]; !proto.Equal(mesh.network, rec) {
 		mesh.network = rec
-		mesh.changed.any, mesh.changed.network = true, true
+		mesh.changed.urgent, mesh.changed.network = true, true
 	}
 }

@@ -47,12 +47,6 @@ const (
 	gatherLimit = 250 * time.Millisecond
 	lateFactor  = 4
 	lateLimit   = time.Second
-	// Each holder wakes, writes and answers for a delta, whether it carries one endpoint or a hundred. So each endpoint in it lengthens
-	// the pause, by holderCost for each holder beyond a few, up to endpointCost: a single change hardly waits, and a flood goes in few deltas.
-	fewHolders   = 8
-	holderCost   = 1500 * time.Microsecond
-	endpointCost = 50 * time.Millisecond
-	floodLimit   = time.Second
 	// tellBound and greetsBound are how many nodes are sent changes, and everything, in one round: a burst to thousands would come before
 	// everything else that this process has to do, and before its word to the other managers.
 	tellBound   = 256
@@ -141,11 +135,11 @@ type Dispatcher struct {
 	switchAt     <-chan time.Time // when a switch of encryption is looked at
 	switchBegan  time.Time
 	flushAt      *time.Timer
-	flood        time.Duration // the pause that the round's deltas ask for
-	told         int           // nodes that the round sent something
-	flushed      time.Time     // when the last round ended
-	pause        time.Duration // before the next one
-	due          time.Time     // when flushAt is to fire
+	gatheredAt   <-chan time.Time // when the changes that tables have gathered are due
+	told         int              // nodes that the round sent something
+	flushed      time.Time        // when the last round ended
+	pause        time.Duration    // before the next one
+	due          time.Time        // when flushAt is to fire
 }
 
 // New returns a dispatcher that does nothing before Run.
@@ -202,6 +196,9 @@ func (d *Dispatcher) loop(ctx context.Context) {
 			d.schedule()
 		case <-d.flushAt.C:
 			d.flush()
+		case <-d.gatheredAt:
+			d.dirty.gathered = true
+			d.schedule()
 		case <-d.switchAt:
 			d.advanceSwitch()
 		case <-d.turn.C:

@@ -36,13 +36,16 @@ type spread struct {
 
 	keepsFallback map[string]bool // services whose old tasks stand by, out of rotation
 	unhealthy     unhealthyOrders
+
+	underWay map[string]time.Time // since when tasks start or drain
+	sent     time.Time            // of the last delta
 }
 
 func newSpread() *spread {
 	s := &spread{
 		tables: map[string]*table{}, nodes: map[uint32]*api.NodeEndpoint{}, services: map[string]map[string]*api.ServiceEndpoint{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
-		keepsFallback: map[string]bool{}, unhealthy: unhealthyOrders{},
+		keepsFallback: map[string]bool{}, unhealthy: unhealthyOrders{}, underWay: map[string]time.Time{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s
@@ -59,6 +62,7 @@ type table struct {
 	services  map[string]*api.ServiceEndpoint
 	endpoints map[string]*api.TaskEndpoint
 	draining  map[string]uint64 // endpoint → version since which it is out of rotation; 0: with the next one
+	ready     map[string]int    // endpoints by service
 	changed   tableChanges
 	wide      bool              // the mesh: something is published or all is encrypted, so that every node has to know all nodes
 	sums      map[string]uint64 // of each record that was sent
@@ -67,7 +71,7 @@ type table struct {
 }
 
 type tableChanges struct {
-	any       bool
+	urgent    bool // set by every change but some of endpoints: see noteEndpoint
 	network   bool
 	nodes     map[uint32]struct{}
 	services  map[string]struct{}
@@ -81,7 +85,7 @@ func newTableChanges() tableChanges {
 func newTable(id string) *table {
 	return &table{
 		id: id, nodes: map[uint32]int{}, services: map[string]*api.ServiceEndpoint{}, endpoints: map[string]*api.TaskEndpoint{},
-		draining: map[string]uint64{}, changed: newTableChanges(), sums: map[string]uint64{},
+		draining: map[string]uint64{}, changed: newTableChanges(), sums: map[string]uint64{}, ready: map[string]int{},
 	}
 }
 
@@ -101,7 +105,7 @@ func (t *table) changeNode(index uint32) {
 	if t.id == api.MeshTable && !t.wide {
 		return // it lists no nodes
 	}
-	t.changed.any = true
+	t.changed.urgent = true
 	t.changed.nodes[index] = struct{}{}
 }
 
@@ -139,7 +143,7 @@ func (s *spread) setNetwork(id string, rec *store.Network) {
 	}
 	if !proto.Equal(t.network, rec) {
 		t.network = rec
-		t.changed.any, t.changed.network = true, true
+		t.changed.urgent, t.changed.network = true, true
 	}
 }
 
@@ -187,14 +191,14 @@ func (s *spread) setRecords(id string, now map[string]*api.ServiceEndpoint) bool
 	for table := range old {
 		if t := s.tables[table]; t != nil && now[table] == nil {
 			delete(t.services, id)
-			t.changed.any = true
+			t.changed.urgent = true
 			t.changed.services[id] = struct{}{}
 		}
 	}
 	for table, rec := range now {
 		if t := s.tables[table]; t != nil && !proto.Equal(t.services[id], rec) {
 			t.services[id] = rec
-			t.changed.any = true
+			t.changed.urgent = true
 			t.changed.services[id] = struct{}{}
 		}
 	}
@@ -253,8 +257,7 @@ func (s *spread) setEndpoint(id string, e *api.TaskEndpoint) {
 		t.ref(old.NodeIndex, -1)
 	}
 	t.endpoints[e.TaskId] = e
-	t.changed.any = true
-	t.changed.endpoints[e.TaskId] = struct{}{}
+	s.noteEndpoint(t, e.TaskId, old, e)
 	if e.State != stateDraining && e.State != stateLost {
 		delete(t.draining, e.TaskId)
 	} else if _, since := t.draining[e.TaskId]; !since {
@@ -268,10 +271,9 @@ func (s *spread) removeEndpoint(id, task string) {
 		return
 	}
 	t.ref(t.endpoints[task].NodeIndex, -1)
+	s.noteEndpoint(t, task, t.endpoints[task], nil)
 	delete(t.endpoints, task)
 	delete(t.draining, task)
-	t.changed.any = true
-	t.changed.endpoints[task] = struct{}{}
 }
 
 // States of an endpoint in a table.

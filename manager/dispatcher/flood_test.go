@@ -9,14 +9,16 @@ import (
 	"skein/manager/api"
 )
 
-// Tasks of a network with 40 nodes become ready, all within a second or one after another.
+// Tasks of a network with 40 nodes become ready, all within a second or one after another. The others stay in "starting".
 func TestFloodOfEndpointsGoesInFewDeltas(t *testing.T) {
 	for _, c := range []struct {
-		tasks, mostDeltas int
-		apart, mostDelay  time.Duration
+		tasks, mostDeltas         int
+		stalled, apart, mostDelay time.Duration
 	}{
 		{tasks: 200, apart: 5 * time.Millisecond, mostDeltas: 6, mostDelay: time.Second},
-		{tasks: 10, apart: 50 * time.Millisecond, mostDeltas: 10, mostDelay: 50 * time.Millisecond},
+		{tasks: 20, apart: 5 * time.Millisecond, mostDeltas: 3, mostDelay: time.Second},
+		{tasks: 1, apart: 50 * time.Millisecond, mostDeltas: 1},
+		{tasks: 10, stalled: 10 * time.Second, apart: 50 * time.Millisecond, mostDeltas: 10, mostDelay: 50 * time.Millisecond},
 	} {
 		bubble(t, func(l *lab) {
 			var nodes []string
@@ -32,6 +34,12 @@ func TestFloodOfEndpointsGoesInFewDeltas(t *testing.T) {
 			for _, p := range peers {
 				defer p.cancel()
 				table(p, id("net"))
+			}
+			for range c.stalled / time.Second {
+				time.Sleep(time.Second)
+				for _, p := range peers {
+					p.send(&api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: &api.Heartbeat{}}})
+				}
 			}
 			for i, task := range tasks[:c.tasks] {
 				time.Sleep(c.apart)

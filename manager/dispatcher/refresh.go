@@ -15,11 +15,12 @@ import (
 
 // dirty is what must be looked at in the next round.
 type dirty struct {
-	all    bool
-	drains bool
-	graphs bool                               // of package dependson
-	keys   [store.KindAttachment + 1][]string // by kind; an object may be in it twice
-	count  int
+	all      bool
+	drains   bool
+	gathered bool                               // changes of tables are due
+	graphs   bool                               // of package dependson
+	keys     [store.KindAttachment + 1][]string // by kind; an object may be in it twice
+	count    int
 }
 
 func (x *dirty) mark(kind store.Kind, id string) {
@@ -114,15 +115,15 @@ type taskEntry struct {
 // flush is one round: look at what changed, tell tables before the assignments that need them, then greet some of the new sessions.
 func (d *Dispatcher) flush() {
 	began := time.Now()
-	d.told, d.flood = 0, 0
+	d.told = 0
 	d.dirty.add(d.watcher.Take())
 	x := d.dirty
-	if x.all || x.drains || x.graphs || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
+	if x.all || x.drains || x.graphs || x.gathered || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
 		d.dirty = dirty{}
 		d.cfg.Store.View(func(tx store.ReadTx) { d.round(tx, &x) })
 	}
 	d.flushed = time.Now()
-	d.pause = max(pauseAfter(began.Sub(d.due), d.flushed.Sub(began), d.told), min(d.flood, floodLimit))
+	d.pause = pauseAfter(began.Sub(d.due), d.flushed.Sub(began), d.told)
 	if len(d.greets)+len(d.spread.reassign) > 0 {
 		d.schedule()
 	}

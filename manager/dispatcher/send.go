@@ -22,7 +22,13 @@ const partBytes = api.MaxMessageBytes / 8
 func (d *Dispatcher) sendTables(version uint64) {
 	for _, t := range d.spread.tables {
 		d.spread.widen(t)
-		if !t.changed.any {
+	}
+	wait := d.spread.gatherTime()
+	if d.gathers(wait) {
+		return
+	}
+	for _, t := range d.spread.tables {
+		if !t.changed.urgent && len(t.changed.endpoints) == 0 {
 			continue
 		}
 		t.version, t.at = version, time.Now()
@@ -31,9 +37,13 @@ func (d *Dispatcher) sendTables(version uint64) {
 				t.draining[id] = version
 			}
 		}
-		delta, endpoints := t.delta(d.spread.nodes), len(t.changed.endpoints)
+		delta := t.delta(d.spread.nodes)
 		t.changed, t.encoded = newTableChanges(), nil
-		d.flood += time.Duration(endpoints) * d.sendDelta(t, delta)
+		holders := d.sendDelta(t, delta)
+		d.spread.sent = t.at
+		if wait == maxGathering { // Urgent changes may come in a flood too, and must leave the leader time for other work.
+			d.told += holders
+		}
 	}
 	for n := range d.spread.resubscribe {
 		if n.session != nil && n.session.greeted {
@@ -44,8 +54,8 @@ func (d *Dispatcher) sendTables(version uint64) {
 }
 
 // sendDelta tells a table's holders what changed; what is too large for one message is told as the whole table, in parts. It returns
-// the pause for each endpoint.
-func (d *Dispatcher) sendDelta(t *table, delta *api.TableUpdate) time.Duration {
+// how many they are.
+func (d *Dispatcher) sendDelta(t *table, delta *api.TableUpdate) int {
 	var parts []part
 	holders := 0
 	for _, n := range d.nodes {
@@ -62,7 +72,7 @@ func (d *Dispatcher) sendDelta(t *table, delta *api.TableUpdate) time.Duration {
 		n.session.pushAll(parts)
 		holders++
 	}
-	return min(time.Duration(max(0, holders-fewHolders))*holderCost, endpointCost)
+	return holders
 }
 
 // subscribe sends a node the tables that it needs and does not hold, and takes back the others.

@@ -25,7 +25,7 @@ func (d *Dispatcher) refreshUnderlay(tx store.ReadTx) {
 	}
 	u := &api.Underlay{Encryption: encryption.Of(tx), PlainSites: site.List(store.ClusterLabels(tx)[site.LabelPlain])}
 	if t := d.spread.tables[api.MeshTable]; !proto.Equal(u, t.underlay) {
-		t.underlay, t.changed.any = u, true
+		t.underlay, t.changed.urgent = u, true
 		d.switchAt, d.switchBegan = time.After(0), time.Now()
 	}
 }
