@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -33,6 +35,9 @@ whole copy. A folder also stays on its former node, as a spare.`,
 			if live {
 				return moveRunning(d, cmd, move.Volumes, move.To)
 			}
+			if err := reviewTarget(d, cmd, move.To); err != nil {
+				return err
+			}
 			if err := d.Ask(cmd, http.MethodPost, "/skein/volumes/move", move, &move); err != nil {
 				return err
 			}
@@ -45,6 +50,18 @@ whole copy. A folder also stays on its former node, as a spare.`,
 	cmd.Flags().BoolVar(&live, "live", false, "Copy while the tasks run, and stop them only for the last changes")
 	cmd.MarkFlagsMutuallyExclusive("from", "live")
 	return cmd
+}
+
+// reviewTarget warns of a drained node, and asks on a terminal. A script may fill a node on purpose before it activates it.
+func reviewTarget(d daemon.Client, cmd *cobra.Command, name string) error {
+	var node swarm.Node
+	err := d.Ask(cmd, http.MethodGet, "/nodes/"+url.PathEscape(name), nil, &node)
+	if err != nil || node.Spec.Availability != swarm.NodeAvailabilityDrain {
+		return cmd.Context().Err() // The move reports what is wrong with the name.
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: node %s is drained, so tasks that need these volumes wait for \"skein node update --availability active %[1]s\".\n", name)
+	_, err = askOnTerminal(d, cmd)
+	return err
 }
 
 // moveRunning moves volumes to a node, or with "" to any that fits. Those that another has taken along are left out.

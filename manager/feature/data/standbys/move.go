@@ -64,6 +64,14 @@ func (s *volumeSet) checkInOrder(source primary) error {
 	return nil
 }
 
+// checkTarget refuses a node that was drained after the move was planned: the tasks could not start there, and it may be about to leave.
+func (s *volumeSet) checkTarget(m *move) error {
+	if m.to.Availability != "drain" && s.tx.Node(m.to.Id).GetAvailability() == "drain" {
+		return errkind.Precondition("node %s was drained meanwhile: move the volume to another node", m.to.Hostname)
+	}
+	return nil
+}
+
 // planMove returns the move to a node, or with "" to the one that suits best.
 func (s *volumeSet) planMove(source primary, node string, now time.Time) (*move, error) {
 	if err := s.checkInOrder(source); err != nil {
@@ -174,6 +182,9 @@ func (s *Server) stopTasks(ctx context.Context, m *move) error {
 			if !set.isUp(current.nodeID()) || !set.isUp(m.to.Id) {
 				return errkind.Unavailable("node %s or node %s has gone down", current.hostname(), m.to.Hostname)
 			}
+			if err := set.checkTarget(m); err != nil {
+				return err
+			}
 			allEnded = true
 			for _, cp := range current {
 				set.records[cp.Name].Move = m.id
@@ -211,6 +222,9 @@ func (s *Server) finishMove(ctx context.Context, m *move, last *volumepb.Round) 
 			if set.records[cp.Name].Move != m.id || cp.Leaving == "" {
 				return errkind.Unavailable("the leader has changed meanwhile: try again")
 			}
+		}
+		if err := set.checkTarget(m); err != nil {
+			return err
 		}
 		leftBehind := set.leftBehind(m)
 		out, err = set.handOver(current, m.to.Id, last)
