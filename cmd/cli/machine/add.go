@@ -33,6 +33,11 @@ type addition struct {
 	leftovers []swarm.Node
 	// addresses are those of all nodes, old and new.
 	addresses []netip.Addr
+	moves     []addressMove
+	// privateByDefault is set if the founder comes alone, and takes its private address although it has a public one.
+	privateByDefault bool
+	// down are machines whose nodes are down, and whose firewalls are updated all the same.
+	down      []*host
 	encrypted bool
 	roles     roleChanges
 	// inherited are labels that the named machines get before they take tasks.
@@ -96,13 +101,17 @@ func (v *addVerb) decide(ctx context.Context, p *planner, named []*host, staying
 	if err := a.checkCollisions(); err != nil {
 		return nil, err
 	}
-	a.addresses = addressesOf(a.staying, named)
+	a.addresses = a.finalAddresses()
 	p.reachNodes(ctx)
+	a.down = a.reachDownNodes(ctx)
 	a.roles = p.planRoles(a.staying, named, v.managers)
 	if p.via == nil {
 		// The first machine that can manage founds the cluster, so never one behind NAT.
 		a.founder = a.roles.promote[0]
 		a.roles.promote = a.roles.promote[1:]
+		if err := a.founder.checkPools(); err != nil {
+			return nil, err
+		}
 	}
 	if err := a.chooseEncryption(); err != nil {
 		return nil, err
@@ -139,16 +148,17 @@ func (a *addition) recognizeMembers() error {
 
 func (a *addition) assignAddresses(ctx context.Context, given map[remote.Machine]netip.Addr) (err error) {
 	for _, h := range a.named {
-		address, ok := given[h.Machine]
-		if !ok {
-			continue
+		if h.nodeID == "" {
+			h.address = given[h.Machine]
+		} else if err := a.planMemberAddress(ctx, h, given[h.Machine]); err != nil {
+			return err
 		}
-		if h.nodeID != "" && address != h.address {
-			return fmt.Errorf("machine %s is a node at %s, and --address cannot change that: %s", h, h.address, addressAdvice)
-		}
-		h.address = address
 	}
 	if a.via == nil {
+		if first := a.named[0]; len(a.named) == 1 && !first.address.IsValid() {
+			first.address = first.privateAlternative(first.outside(ctx))
+			a.privateByDefault = first.address.IsValid()
+		}
 		return chooseAddresses(ctx, a.named[0], a.named)
 	}
 	a.avoid(ctx, "")
@@ -159,6 +169,11 @@ func (a *addition) assignAddresses(ctx context.Context, given map[remote.Machine
 	}
 	if err := manager.readFacts(ctx); err != nil {
 		return err
+	}
+	if a.outgrowsPrivateNetwork(ctx, manager) {
+		if err := a.planPublicAddresses(ctx); err != nil {
+			return err
+		}
 	}
 	if err := chooseAddresses(ctx, manager, a.named); err != nil {
 		return err

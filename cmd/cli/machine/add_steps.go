@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -15,7 +16,7 @@ import (
 // With broken paths, a machine that took tasks would lose requests, and a manager could cost the quorum.
 func (a *addition) extend(pl *plan) {
 	a.describe(pl)
-	pl.then(a.openFirewalls)
+	pl.then(a.moveNodes, a.openFirewalls)
 	if a.founder != nil {
 		pl.then(a.found)
 	}
@@ -29,7 +30,11 @@ func (a *addition) installAll(ctx context.Context) error {
 }
 
 func (a *addition) openFirewalls(ctx context.Context) error {
-	return openFirewalls(ctx, a.allHosts(), a.addresses, a.encrypted)
+	return a.openFirewallsTo(ctx, a.addresses)
+}
+
+func (a *addition) openFirewallsTo(ctx context.Context, addresses []netip.Addr) error {
+	return openFirewalls(ctx, append(a.allHosts(), a.down...), addresses, a.encrypted)
 }
 
 func (a *addition) found(ctx context.Context) error {
@@ -39,6 +44,9 @@ func (a *addition) found(ctx context.Context) error {
 		labels[site.LabelEncryption] = encryptionOff
 	} else if a.encrypted {
 		labels[site.LabelEncryption] = encryptionOn
+	}
+	if a.privateByDefault {
+		labels[labelPrivateByDefault] = "yes"
 	}
 	a.say(h.String(), "creating the cluster")
 	if err := h.act(ctx, "create the cluster", func(ctx context.Context) error { return h.daemon.found(ctx, h.address, labels) }); err != nil {

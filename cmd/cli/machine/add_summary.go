@@ -21,6 +21,9 @@ func (a *addition) describe(pl *plan) {
 		pl.describe("The cluster of %s has %d nodes.\n", a.via, len(a.nodes))
 	}
 	pl.describe("%s", a.table())
+	for _, move := range a.moves {
+		pl.describe("Machine %s moves from the address %s to %s. Its daemon restarts for that.", move.host, move.from, move.to)
+	}
 	a.roles.describeDemotions(pl)
 	for _, n := range a.leftovers {
 		pl.describe("Node %s (%s) never finished joining, and is removed.", nameOf(n), n.ID)

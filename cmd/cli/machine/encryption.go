@@ -36,7 +36,8 @@ func (a *addition) chooseEncryption() error {
 	a.encrypted = a.encrypts()
 	alternative := `run "skein cluster set encryption=off"`
 	if a.founder != nil {
-		a.encrypted = public && !chosePlain
+		// A cluster that may move to public addresses later is ready for that.
+		a.encrypted = (public || a.privateByDefault) && !chosePlain
 		alternative = "pass --plain-text"
 	}
 	if a.encrypted && a.plainText {
@@ -44,7 +45,8 @@ func (a *addition) chooseEncryption() error {
 	}
 	var refusals []error
 	for _, h := range a.named {
-		if !a.isNew(h) {
+		turnsPublic := slices.ContainsFunc(a.moves, func(m addressMove) bool { return m.host == h && !site.Public(m.from) && site.Public(m.to) })
+		if !a.isNew(h) && !turnsPublic {
 			continue
 		}
 		if public && !a.encrypted && !chosePlain {

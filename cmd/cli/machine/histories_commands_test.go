@@ -52,6 +52,8 @@ func (h *history) chooseCommand() *simCommand {
 		return h.reboot(n)
 	case 4:
 		return h.upgrade()
+	case 5:
+		return h.changeAddress(n)
 	}
 	return h.add()
 }
@@ -76,7 +78,7 @@ func (h *history) isSound() bool {
 			continue
 		}
 		changesRole := n.votes != (n.spec.Role == swarm.NodeRoleManager)
-		if changesRole || !hasLogin(n) || !h.reaches(n.server) || !c.hears(n) {
+		if changesRole || !hasLogin(n) || !h.reaches(n.server) || !c.hears(n) || n.address != n.server.address {
 			return false
 		}
 		for _, other := range c.nodes {

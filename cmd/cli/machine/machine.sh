@@ -3,6 +3,7 @@ set -eu
 export PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin LC_ALL=C
 has() { command -v "$1" >/dev/null; }
 opened=/etc/skein/firewall # what we have added to the firewall, one rule a line
+config_file=/etc/skein/daemon.json
 node_file=/var/lib/skein/cluster/certificates/node.pem
 
 firewall_kind() {
@@ -59,7 +60,8 @@ facts() {
 	has_memory_controller || echo nomemory=yes
 	echo "webserver=$(web_server)"
 	! grep -qs ':0949 0*:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo port2377=yes
-	! has ip || ip -o -4 addr show scope global | awk '$2 !~ /^(docker|br-|skein|skgw|virbr|cni|podman|lxc|lxd)/ { sub("/.*", "", $4); print "address=" $4 }'
+	! has ip || ip -o -4 addr show scope global | awk '$2 !~ /^(docker|br-|skein|skgw|virbr|cni|podman|lxc|lxd)/ { sub("/.*", "", $4); print "address=" $4; print "device." $4 "=" $2 }'
+	! has ip || ip -o -4 route show table all | awk '!/ dev (skein|skgw-)/ && NR <= 10000 { print "route=" $1 }'
 }
 
 # reach PORT ADDRESS... prints the addresses that take no connection.
@@ -113,6 +115,23 @@ install_restic() {
 
 start() {
 	timeout 120 systemctl -q enable --now skein || { journalctl -qu skein -n 10 -o cat >&2; exit 1; }
+}
+
+read_config() {
+	[ -e $config_file ] || return 0
+	encoded=$(base64 -w 0 $config_file)
+	echo "config=$encoded"
+}
+
+# reconfigure SIZE restarts the daemon with the standard input as its configuration.
+reconfigure() {
+	mkdir -p /etc/skein
+	[ ! -e $config_file ] || cp -p $config_file $config_file.new # for its owner and mode
+	cat >$config_file.new
+	[ "$(wc -c <$config_file.new)" = "$1" ] # or else the login was cut off
+	sync $config_file.new
+	mv $config_file.new $config_file
+	timeout 120 systemctl restart skein || { journalctl -qu skein -n 10 -o cat >&2; exit 1; }
 }
 
 # rules prints, for the nodes at these addresses, lines of: source, protocol, ports.
@@ -197,7 +216,7 @@ reboot() { systemd-run -q --on-active=1 --timer-property=AccuracySec=100ms syste
 verb() { skein -H unix:///run/skein/skein.sock "$@"; }
 
 case $1 in
-install | install_restic | firewall | admit | uninstall) # not beside one that was cut off, and goes on
+install | install_restic | reconfigure | firewall | admit | uninstall) # not beside one that was cut off, and goes on
 	exec 9>/run/skein-machine.lock
 	flock 9
 	;;

@@ -35,6 +35,7 @@ type simCluster struct {
 type simNode struct {
 	id       string
 	server   *server
+	address  netip.Addr
 	spec     swarm.NodeSpec
 	revision uint64
 	version  string
@@ -59,7 +60,8 @@ func (c *simCluster) node(id string) *simNode {
 }
 
 func (c *simCluster) enroll(s *server, id string) *simNode {
-	n := &simNode{id: id, server: s, version: s.version}
+	n := &simNode{id: id, server: s, address: s.address, version: s.version}
+	s.lostAddress = netip.Addr{}
 	n.spec.Role = swarm.NodeRoleWorker
 	n.spec.Availability = swarm.NodeAvailabilityPause
 	c.nodes = append(c.nodes, n)
@@ -129,6 +131,7 @@ func (c *simCluster) advance() {
 	for _, n := range c.nodes {
 		if c.hears(n) {
 			n.reported = true
+			n.address = n.server.advertised()
 			n.heardAt = now
 			n.version = n.server.version
 		}
@@ -182,14 +185,14 @@ func (c *simCluster) show(n *simNode) swarm.Node {
 	shown.Description.Hostname = n.server.name
 	shown.Description.Platform.Architecture = "x86_64"
 	shown.Description.Engine.EngineVersion = n.version
-	shown.Status = swarm.NodeStatus{State: swarm.NodeStateDown, Addr: n.server.address.String()}
+	shown.Status = swarm.NodeStatus{State: swarm.NodeStateDown, Addr: n.address.String()}
 	if n.ready {
 		shown.Status.State = swarm.NodeStateReady
 	}
 	if n.votes {
 		shown.ManagerStatus = &swarm.ManagerStatus{
 			Leader:       n == c.leader,
-			Addr:         netip.AddrPortFrom(n.server.address, clusterPort).String(),
+			Addr:         netip.AddrPortFrom(n.address, clusterPort).String(),
 			Reachability: swarm.ReachabilityUnreachable,
 		}
 		if c.replicates(c.leader, n) {

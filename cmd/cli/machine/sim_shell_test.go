@@ -16,7 +16,7 @@ type simShell struct{ simLink }
 func (s *server) identity() identity {
 	found := identity{nodeID: s.nodeID}
 	if s.cluster != nil && s.serves() {
-		found.address = s.address
+		found.address = s.advertised()
 		found.manages = s.manages()
 		found.recovered = s.cluster.generation()
 		if s.hasQuorum() {
@@ -77,7 +77,7 @@ func (sh simShell) closed(ctx context.Context, port string, addresses ...string)
 		return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
 			to := sh.serverAt(address)
 			if port == "22" {
-				return to.online() && !to.behindNAT
+				return to != nil && to.online() && !to.behindNAT
 			}
 			return s.calls(to)
 		}), nil

@@ -74,6 +74,8 @@ type system struct {
 	allowed  []string
 	cluster  *simCluster
 	nodeID   string
+	// lostAddress is set while the daemon advertises a former address.
+	lostAddress netip.Addr
 }
 
 const bootTime = 20 * time.Second
@@ -101,7 +103,7 @@ func (s *server) calls(to *server) bool {
 	if to == nil || to.cluster == nil || !s.online() || !to.serves() {
 		return false
 	}
-	return s == to || !to.behindNAT && to.admits(s)
+	return s == to || !to.behindNAT && !to.lostAddress.IsValid() && to.admits(s)
 }
 
 func (w *simWorld) serverAt(address string) *server {

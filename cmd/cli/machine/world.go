@@ -8,6 +8,7 @@ import (
 
 	"skein/cmd/cli/remote"
 	"skein/manager/api/backup"
+	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/volume"
 )
@@ -81,14 +82,18 @@ type shell interface {
 	start(ctx context.Context) error
 	// setFirewall opens the cluster's ports to exactly these sources: addresses, or "any".
 	setFirewall(ctx context.Context, sources []string) error
+	// advertise sets the address in the daemon's configuration, and restarts the daemon.
+	advertise(ctx context.Context, address netip.Addr) error
 	// reboot returns before the machine goes down.
 	reboot(ctx context.Context) error
 	uninstall(ctx context.Context) error
 }
 
-// daemonAPI is a machine's daemon. All but the first four methods need a manager with a quorum.
+// daemonAPI is a machine's daemon. All but the first five methods need a manager with a quorum.
 type daemonAPI interface {
 	identify(ctx context.Context) (identity, error)
+	// lostAddress returns nil unless the machine has lost the address that its node advertises.
+	lostAddress(ctx context.Context) (*checkup.LostAddress, error)
 	// found begins a cluster with these labels.
 	found(ctx context.Context, address netip.Addr, labels map[string]string) error
 	// join makes the machine a worker with the availability "pause".

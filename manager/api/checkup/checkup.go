@@ -56,4 +56,6 @@ type Member struct {
 	Managers map[string]string
 	// Gossip has for a sample of node ids whether they answered by UDP.
 	Gossip map[string]bool
+	// LostAddress is nil while the machine has the address that the node advertises, and behind NAT.
+	LostAddress *LostAddress `json:",omitempty"`
 }

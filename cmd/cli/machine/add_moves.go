@@ -1,0 +1,172 @@
+package machine
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/site"
+)
+
+// labelPrivateByDefault marks a cluster whose first machine took its private address before it was known where the others would be.
+// Only such a cluster moves to public addresses for a machine outside that network.
+const labelPrivateByDefault = "machine.private-by-default"
+
+// addressMove gives a node another address, by a restart of its daemon.
+type addressMove struct {
+	host     *host
+	from, to netip.Addr
+}
+
+func (a *addition) planMove(h *host, to netip.Addr) {
+	a.moves = append(a.moves, addressMove{host: h, from: h.address, to: to})
+	h.address = to
+}
+
+// planMemberAddress moves a named node to the address that the user has given, or away from one that its machine has lost.
+func (a *addition) planMemberAddress(ctx context.Context, h *host, given netip.Addr) error {
+	if given.IsValid() {
+		if given == h.address {
+			return nil
+		}
+		// A mistyped address would cut a working node off.
+		if !h.answersAt(ctx, given) || given.Is4() != h.address.Is4() {
+			return fmt.Errorf("machine %s is a node at %s, and %s is not one of its addresses of that IP version: %s", h, h.address, given, addressAdvice)
+		}
+		a.planMove(h, given)
+		return nil
+	}
+	if h.answersAt(ctx, h.address) || !h.facts.is("running") {
+		return nil
+	}
+	// Only the daemon can tell a lost address from one behind NAT.
+	lost, err := h.daemon.lostAddress(ctx)
+	if err != nil || lost == nil {
+		return h.failed("inspect it", err)
+	}
+	if !lost.Successor.IsValid() {
+		return fmt.Errorf("machine %s no longer has its node's address %s: give it back, or choose another with --address %[1]s=ADDRESS", h, h.address)
+	}
+	a.planMove(h, lost.Successor)
+	return nil
+}
+
+func (h *host) answersAt(ctx context.Context, address netip.Addr) bool {
+	return slices.Contains(h.ownAddresses(), address) || h.outside(ctx) == address
+}
+
+// outgrowsPrivateNetwork reports whether a new machine is outside the network that the first machine took by default.
+func (a *addition) outgrowsPrivateNetwork(ctx context.Context, manager *host) bool {
+	newcomers := slices.DeleteFunc(slices.Clone(a.named), func(h *host) bool { return h.nodeID != "" })
+	if a.swarm.Spec.Labels[labelPrivateByDefault] == "" || len(newcomers) == 0 {
+		return false
+	}
+	// The user has chosen a public address, or an interrupted run has moved some nodes already.
+	if slices.ContainsFunc(addressesOf(a.staying, newcomers), site.Public) {
+		return true
+	}
+	undecided := slices.DeleteFunc(newcomers, func(h *host) bool { return h.address.IsValid() })
+	return len(undecided) > 0 && neighbours(ctx, manager, manager.address, undecided) == nil
+}
+
+// planPublicAddresses moves the nodes to the addresses at which SSH reaches them. A worker without a public one connects outbound.
+func (a *addition) planPublicAddresses(ctx context.Context) error {
+	for _, n := range a.staying {
+		if site.Public(addressOf(n)) {
+			continue
+		}
+		h, err := a.hostOf(ctx, n)
+		if err == nil && site.Public(h.address) {
+			continue
+		}
+		if err == nil && site.Public(h.outside(ctx)) {
+			a.planMove(h, h.outside(ctx))
+		} else if isManager(n) {
+			return fmt.Errorf("a new machine is outside the cluster's private network, and SSH does not reach the manager %s at a public address: "+
+				"attach the machine to that network, or give the manager a public address (%s)", nameOf(n), addressAdvice)
+		}
+	}
+	return nil
+}
+
+// finalAddresses returns the addresses of all nodes after the plan. It leaves out former ones, which a provider may give to a stranger.
+func (a *addition) finalAddresses() []netip.Addr {
+	hosts := slices.Clone(a.named)
+	for _, move := range a.moves {
+		hosts = append(hosts, move.host)
+	}
+	// While firewalls keep a node out, its record still has the former address.
+	nodes := a.staying
+	for _, h := range hosts {
+		nodes = without(nodes, h.nodeID)
+	}
+	return addressesOf(nodes, hosts)
+}
+
+// reachDownNodes logs in at the nodes that may be down only because their firewalls do not know a named manager's new address.
+func (a *addition) reachDownNodes(ctx context.Context) (reached []*host) {
+	if !slices.ContainsFunc(a.named, func(h *host) bool { return h.manages }) {
+		return nil
+	}
+	for _, n := range a.staying {
+		if isReady(n) || a.hosts[n.ID] != nil {
+			continue
+		}
+		// The last lines of the command name each node that stays down.
+		if h, err := a.hostOf(ctx, n); err == nil {
+			delete(a.hosts, n.ID) // only its firewall is part of the plan
+			reached = append(reached, h)
+		}
+	}
+	return reached
+}
+
+// moveNodes moves one node at a time, so that the managers keep their quorum.
+func (a *addition) moveNodes(ctx context.Context) error {
+	if len(a.moves) == 0 {
+		return nil
+	}
+	meanwhile := slices.Clone(a.addresses)
+	for _, move := range a.moves {
+		meanwhile = append(meanwhile, move.from)
+	}
+	if err := a.openFirewallsTo(ctx, meanwhile); err != nil {
+		return err
+	}
+	for _, move := range a.moves {
+		if err := a.moveNode(ctx, move.host, move.to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *addition) moveNode(ctx context.Context, h *host, to netip.Addr) error {
+	a.say(h.String(), "moving to %s", to)
+	if err := h.act(ctx, "change its address", func(ctx context.Context) error { return h.shell.advertise(ctx, to) }); err != nil {
+		return err
+	}
+	if a.via.nodeID == h.nodeID {
+		a.via.address = to
+	}
+	err := await(ctx, time.Minute, func(ctx context.Context) error {
+		found, err := h.daemon.identify(ctx)
+		if err == nil && found.address != to {
+			return fmt.Errorf("its daemon still advertises %s: %s", found.address, addressAdvice)
+		}
+		return err
+	})
+	if err != nil {
+		return h.failed("change its address", err)
+	}
+	return h.failed("wait for its node", a.awaitNode(ctx, h.nodeID, time.Minute, func(n swarm.Node) error {
+		if isManager(n) && addressOf(n) != to {
+			return fmt.Errorf("the managers still know it at %s", addressOf(n))
+		}
+		return trouble(n)
+	}))
+}
