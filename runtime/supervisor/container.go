@@ -352,12 +352,18 @@ func (c *container) signal(execID string, sig int) error {
 	if err != nil {
 		return err
 	}
-	if err := sendSignal(p.fd, sig); errors.Is(err, os.ErrProcessDone) {
+	if execID != "" && sig == int(unix.SIGKILL) {
+		err = p.killWithChildren()
+	} else {
+		err = sendSignal(p.fd, sig)
+	}
+	if errors.Is(err, os.ErrProcessDone) {
 		return c.errf(errdefs.ErrFailedPrecondition, "not running")
 	} else if err != nil {
 		return c.wrap(fmt.Sprintf("signal %d", sig), err)
 	}
-	if sig == int(unix.SIGKILL) && c.state().Status == runtime.Paused {
+	// The end of an exec must not end a pause, which may be that of a backup.
+	if execID == "" && sig == int(unix.SIGKILL) && c.state().Status == runtime.Paused {
 		_ = c.group.Thaw() // the frozen of cgroup v1 die only when they move again
 	}
 	return nil

@@ -1,7 +1,7 @@
 // Package supervisor is the process that is the parent of a node's containers, and the daemon's client of it.
 //
 // The supervisor outlives the daemon: containers, their logs and exits do not depend on the daemon being there. It serves only its own
-// user on a socket of mode 0600, holds no network connection, and is not dumpable. An exit is appended to a journal and synced before
+// user on a socket of mode 0600, holds no network connection, and is not dumpable. A container's exit is appended to a journal and synced before
 // anybody is told; clients follow the journal by number and miss nothing over restarts of either side. A supervisor that starts finds
 // the records of an earlier one and adopts what still runs: it waits on process handles, and reads exit codes from the kernel where it
 // keeps them (6.15), otherwise they are unknown. The client that Ensure returns keeps duplicates of handles, pipes and terminals and gives them to

@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,15 +21,18 @@ import (
 )
 
 // journal is the durable list of exits: one line {checksum event} each, with growing numbers. An exit is told after its record is on
-// disk, or after the disk has refused it. Records that a reader has passed may be dropped when the file is large.
+// disk, or after the disk has refused it; needsSync has the exception.
+// Records that a reader has passed may be dropped when the file is large.
 type journal struct {
 	path string
 	log  *slog.Logger
+	sync func(*os.File) error
 
 	mu      sync.Mutex
 	f       *os.File
 	size    int64
 	next    uint64
+	synced  uint64        // number of the last record that flush has synced; 0 before the first
 	first   uint64        // number of the first record kept
 	changed chan struct{} // closed at each append and replaced
 	epoch   int           // counts replacements of the file
@@ -51,12 +55,15 @@ const (
 	maxRecord = 64 << 10
 )
 
+// maxUnsynced bounds how many records a power cut can take from the end of the journal.
+const maxUnsynced = 4096
+
 func openJournal(path string, log *slog.Logger) (*journal, []runtime.Event, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, nil, fmt.Errorf("open exit journal: %w", err)
 	}
-	j := &journal{path: path, log: log, f: f, changed: make(chan struct{})}
+	j := &journal{path: path, log: log, sync: (*os.File).Sync, f: f, changed: make(chan struct{})}
 	j.first = unseen()
 	j.next = j.first
 	var events []runtime.Event
@@ -70,11 +77,11 @@ func openJournal(path string, log *slog.Logger) (*journal, []runtime.Event, erro
 	})
 	if damaged > 0 {
 		log.Warn("exit journal: left out damaged records", "path", path, "records", damaged)
-		j.next = unseen()
+		j.next = max(j.next, unseen())
 	}
 	switch {
 	case err != nil:
-	case torn || damaged > 0: // a crash tore the last record before anybody was told: it never happened
+	case torn || damaged > 0: // a crash tore a record that nobody was told of, or the end of an exec
 		err = j.replace(events)
 	default:
 		j.size, err = f.Seek(0, io.SeekEnd)
@@ -163,11 +170,15 @@ func (j *journal) flush(batch []*pending) {
 	// Records are saved in their order, so these wait if earlier ones do.
 	if j.unsaved == 0 {
 		f, size := j.f, j.size
+		durable := j.needsSync(events)
 		j.mu.Unlock()
-		written, err := appendRecords(f, size, events)
+		written, err := j.appendRecords(f, size, events, durable)
 		j.mu.Lock()
 		j.size += written
 		saved = err == nil
+		if saved && durable {
+			j.synced = events[len(events)-1].Seq
+		}
 		if !saved {
 			j.log.Error("exit journal: exits are kept in memory until the disk takes writes again", "path", j.path, "err", err)
 			j.saveLater()
@@ -185,15 +196,22 @@ func (j *journal) flush(batch []*pending) {
 	}
 }
 
-// appendRecords adds records to a file of a size, durably, and returns by how much it has grown.
-func appendRecords(f *os.File, size int64, events []runtime.Event) (int64, error) {
+// needsSync reports whether a batch must survive a power cut. The end of an exec need not, because nobody asks for it after a reboot, and
+// each health check is an exec. But a reader may remember its number, so skipToldNumbers must know how far such numbers can have gone.
+func (j *journal) needsSync(events []runtime.Event) bool {
+	endsContainer := slices.ContainsFunc(events, func(ev runtime.Event) bool { return ev.ExecID == "" })
+	return endsContainer || events[len(events)-1].Seq > j.synced+maxUnsynced
+}
+
+// appendRecords adds records to a file of a size, and returns by how much it has grown.
+func (j *journal) appendRecords(f *os.File, size int64, events []runtime.Event, durable bool) (int64, error) {
 	buf, err := encodeEvents(events)
 	if err != nil {
 		return 0, err
 	}
 	_, err = f.Write(buf)
-	if err == nil {
-		err = f.Sync()
+	if err == nil && durable {
+		err = j.sync(f)
 	}
 	if err != nil {
 		// The next supervisor would need free space to get rid of a torn record.

@@ -66,7 +66,7 @@ func (j *journal) saveUnsaved() error {
 	if err := j.f.Truncate(j.size); err != nil {
 		return err
 	}
-	written, err := appendRecords(j.f, j.size, j.recent[len(j.recent)-j.unsaved:])
+	written, err := j.appendRecords(j.f, j.size, j.recent[len(j.recent)-j.unsaved:], true)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (j *journal) saveUnsaved() error {
 }
 
 // skipToldNumbers keeps a new supervisor from using a number again that the last one has told and could not save. A reader would take
-// that record for one that it has seen.
+// that record for one that it has seen. The clock alone does not cover what a power cut took, because a machine may boot with an earlier time.
 func (j *journal) skipToldNumbers() {
-	j.next = max(j.next, unseen())
+	j.next = max(j.next+maxUnsynced, unseen())
 }

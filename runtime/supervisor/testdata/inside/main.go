@@ -232,6 +232,13 @@ func run(cmd string, a []string) int {
 			}
 		}
 		fmt.Println("forked", n < 1000)
+	case "child": // runs the remaining arguments in a process, and waits for it as a shell does
+		p, err := os.StartProcess("/inside", append([]string{"inside"}, a...), &os.ProcAttr{})
+		if err == nil {
+			_, err = p.Wait()
+		}
+		fmt.Println("child", err)
+		return len(a)
 	case "spawn": // a process that outlives this one
 		p, err := os.StartProcess("/inside", []string{"inside", "sleep"}, &os.ProcAttr{})
 		fmt.Println("spawn", p != nil, err)
