@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -139,7 +140,9 @@ func (l *login) connect(ctx context.Context) (p *process, restricted bool, err e
 	if err != nil {
 		return nil, false, err
 	}
+	stopNotices := l.showNotices(ctx, &p.stderr)
 	restricted, err = p.greet()
+	stopNotices()
 	if err != nil {
 		exitCode, output := p.wait()
 		return nil, false, loginError(l.machine, exitCode, output)
@@ -150,7 +153,11 @@ func (l *login) connect(ctx context.Context) (p *process, restricted bool, err e
 
 func (l *login) serveRelay(ctx context.Context, p *process) {
 	go l.relay.writeRequests(p.stdin, ctx.Done())
-	err := l.relay.readFrames(p.stdout)
+	watch := &silenceWatch{from: p.stdout}
+	if p.needsHeartbeat {
+		go watch.run(ctx, l.stop)
+	}
+	err := l.relay.readFrames(bufio.NewReaderSize(watch, p.stdout.Size()))
 	l.retire()
 	garbled := errors.Is(err, errGarbled)
 	if garbled {
@@ -159,6 +166,9 @@ func (l *login) serveRelay(ctx context.Context, p *process) {
 	exitCode, output := p.wait()
 	if garbled {
 		output = err.Error()
+	}
+	if watch.expired.Load() {
+		output = "the machine has stopped answering"
 	}
 	l.relay.fail(l.lost(exitCode, output))
 }

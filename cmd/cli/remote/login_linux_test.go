@@ -214,3 +214,22 @@ func TestSilentMachine(t *testing.T) {
 	s.await("the connection", func() bool { return s.connections() > 0 })
 	s.wantConnections(1)
 }
+
+func TestIdleRelaySendsHeartbeats(t *testing.T) {
+	s := newSite(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	p, _, err := (&login{machine: prod}).connect(ctx)
+	s.check(err)
+	defer p.wait()
+	if !p.needsHeartbeat {
+		t.Error("nobody would miss the heartbeat under the default configuration")
+	}
+	r := newRelay()
+	go r.writeRequests(p.stdin, ctx.Done())
+	for range 2 {
+		if f, err := readFrame(p.stdout, r.boundary); f.kind != "alive" {
+			t.Fatalf("got %+v, %v", f, err)
+		}
+	}
+}

@@ -26,7 +26,7 @@ func WithTimeout(parent context.Context, limit time.Duration) (context.Context, 
 			case <-timeout.C:
 				cancel(context.DeadlineExceeded)
 			case <-check:
-				if len(terminalTurn) > 0 {
+				if len(terminalTurn) > 0 || pendingApprovals.Load() > 0 {
 					timeout.Reset(limit)
 				}
 			}

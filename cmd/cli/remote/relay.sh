@@ -89,6 +89,12 @@ close_stream() {
 	rm -rf "$dir"
 } 2>/dev/null
 
+# The heartbeat comes unasked, because a question could wait for long behind an upload.
+id=0
+while sleep 1 && kill -0 $$; do
+	send alive 0
+done 2>/dev/null &
+
 trap 'for dir in "$root"/*/; do close_stream; done; rm -rf "$root"' EXIT
 trap 'exit 1' HUP TERM PIPE
 

@@ -25,9 +25,10 @@ func TestParse(t *testing.T) {
 
 func TestOptionsYieldToTheConfiguration(t *testing.T) {
 	for want, settings := range map[string]map[string]string{
-		"-o ConnectTimeout=20 -o ServerAliveInterval=5": {"connecttimeout": "none", "serveraliveinterval": "0"},
-		"-o ServerAliveInterval=5":                      {"connecttimeout": "3", "serveraliveinterval": "300", "batchmode": "yes"},
-		"":                                              {"connecttimeout": "60", "serveraliveinterval": "300", "controlpath": "/tmp/mine"},
+		"-o ServerAliveInterval=5 -o ServerAliveCountMax=24": {"serveraliveinterval": "0", "serveralivecountmax": "3"},
+		"-o ConnectTimeout=20 -o ServerAliveInterval=5":      {"connecttimeout": "none", "serveraliveinterval": "0"},
+		"-o ServerAliveInterval=5":                           {"connecttimeout": "3", "serveraliveinterval": "300", "batchmode": "yes"},
+		"":                                                   {"connecttimeout": "60", "serveraliveinterval": "300", "controlpath": "/tmp/mine"},
 	} {
 		if got := strings.Join(optionsFor(settings), " "); got != want {
 			t.Errorf("%v: got %q, want %q", settings, got, want)

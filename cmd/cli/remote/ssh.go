@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,8 @@ type process struct {
 	stderr tail
 
 	loggedIn atomic.Bool
+	// needsHeartbeat is false if the user has chosen when ssh gives up on a silent machine.
+	needsHeartbeat bool
 }
 
 func (m Machine) args(options ...string) []string {
@@ -55,6 +58,10 @@ func (m Machine) settings(ctx context.Context) map[string]string {
 	return settings
 }
 
+// patientLogin gives a person two minutes to approve a login, as sshd does: ssh applies its limit for a silent server to the login too.
+// After the login, the relay's heartbeat shows a dead machine sooner.
+const patientLogin = "ServerAliveCountMax=24"
+
 // optionsFor adds time limits only where the user has set none, since options override the configuration.
 func optionsFor(settings map[string]string) []string {
 	var options []string
@@ -65,6 +72,9 @@ func optionsFor(settings map[string]string) []string {
 	interval := settings["serveraliveinterval"]
 	if interval == "0" || interval == "300" && settings["batchmode"] == "yes" {
 		options = append(options, "-o", "ServerAliveInterval=5")
+		if settings["serveralivecountmax"] == "3" {
+			options = append(options, "-o", patientLogin)
+		}
 	}
 	if settings["remotecommand"] != "" { // ssh refuses a second command.
 		options = append(options, "-o", "RemoteCommand=none")
@@ -95,7 +105,7 @@ func startSSH(ctx context.Context, m Machine, env []string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &process{cmd: uninterruptible(ctx, line)}
+	p := &process{cmd: uninterruptible(ctx, line), needsHeartbeat: slices.Contains(line, patientLogin)}
 	p.cmd.Env = append(os.Environ(), env...)
 	p.cmd.Stderr = &p.stderr
 	p.cmd.Cancel = p.terminate

@@ -142,3 +142,15 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 	_ = term.cmd.Wait()
 	s.awaitNothingLeft()
 }
+
+func TestLoginThatWaitsForApproval(t *testing.T) {
+	s := newSite(t)
+	s.write("gate", `echo visit https://login.example/a >&2; read -r _ <"${0%/*}/approval"; exec "$@"`)
+	s.shell(`mkfifo approval; sed -i "s|ProxyCommand|& sh $PWD/gate|" config`)
+	term := s.onTerminal("prod")
+	term.awaitText("https://login.example/a", 1)
+	s.write("approval", "yes")
+	term.awaitText("connected", 1)
+	term.press(ctrlC)
+	s.check(term.cmd.Wait())
+}
