@@ -56,7 +56,8 @@ func (h *history) changeAddress(n *simNode) *simCommand {
 	c.done = func() bool {
 		return n.address == s.address && every(h.ours.nodes, func(other *simNode) bool {
 			mended := other.server.admits(s) && !slices.Contains(other.server.allowed, former.String())
-			return mended || !c.mustSucceed || other.server.login() == h.lostLogin
+			outOfReach := other.gone() || other.server.login() == h.lostLogin
+			return mended || outOfReach || !c.mustSucceed
 		})
 	}
 	return c
