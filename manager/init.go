@@ -67,6 +67,8 @@ type InitSpec struct {
 	MeshPool     netip.Prefix
 	OverlayBits  uint32
 	DataPort     uint32 // of VXLAN
+	// Avoid are the node's routes inside the overlay pools, which it has not reported yet when the ingress network is made.
+	Avoid []netip.Prefix
 
 	Hostname     string
 	UnderlayAddr string
@@ -118,6 +120,9 @@ func (m *Manager) initCluster(ctx context.Context, s InitSpec) error {
 	first := &api.NodeRecord{Id: m.cfg.NodeID, Hostname: s.Hostname, Role: api.RoleManager, Availability: cmp.Or(s.Availability, "active"),
 		UnderlayAddr: s.UnderlayAddr, RpcAddr: m.cfg.RPCAddr, FeatureLevel: m.cfg.Level, Status: &api.NodeStatus{State: "unknown"}}
 	ingress := &api.NetworkRecord{Id: api.NewID(), Name: ingressName, Driver: "overlay", Ingress: true}
+	for _, route := range s.Avoid {
+		ingress.Avoid = append(ingress.Avoid, route.String())
+	}
 	_, err = m.store.Update(ctx, func(tx store.WriteTx) error {
 		tx.Add(api.Expecting("cluster", c.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})

@@ -105,32 +105,47 @@ func deviceAddress(name, flag string) (netip.Addr, error) {
 type deviceAddr struct {
 	addr   netip.Addr
 	device string
+	flags  net.Flags
 }
 
-// globalAddresses lists IPv4 addresses, or on a machine that has none the IPv6 addresses, of devices that are up and not ours.
-func globalAddresses() ([]deviceAddr, error) {
-	ifs, err := net.Interfaces()
+// machineAddresses lists the addresses of all devices except the containers' ends, which may be thousands.
+func machineAddresses() (all []deviceAddr, _ error) {
+	devices, err := net.Interfaces()
 	if err != nil {
 		return nil, err
 	}
-	var out, six []deviceAddr
-	for _, i := range ifs {
-		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0 || ownDevice(i.Name) {
+	for _, device := range devices {
+		if strings.HasPrefix(device.Name, "skgw-") || strings.HasPrefix(device.Name, "skbp-") {
 			continue
 		}
-		addrs, err := i.Addrs()
+		addrs, err := device.Addrs()
 		if err != nil {
 			return nil, err
 		}
 		for _, a := range addrs {
-			p, err := netip.ParsePrefix(a.String())
-			switch {
-			case err != nil || !p.Addr().IsGlobalUnicast():
-			case p.Addr().Is4():
-				out = append(out, deviceAddr{p.Addr(), i.Name})
-			default:
-				six = append(six, deviceAddr{p.Addr(), i.Name})
+			if p, err := netip.ParsePrefix(a.String()); err == nil {
+				all = append(all, deviceAddr{addr: p.Addr().Unmap(), device: device.Name, flags: device.Flags})
 			}
+		}
+	}
+	return all, nil
+}
+
+// globalAddresses lists IPv4 addresses, or on a machine that has none the IPv6 addresses, of devices that are up and not ours.
+func globalAddresses() ([]deviceAddr, error) {
+	all, err := machineAddresses()
+	if err != nil {
+		return nil, err
+	}
+	var out, six []deviceAddr
+	for _, a := range all {
+		isUplink := a.flags&net.FlagUp != 0 && a.flags&net.FlagLoopback == 0 && !ownDevice(a.device)
+		switch {
+		case !isUplink || !a.addr.IsGlobalUnicast():
+		case a.addr.Is4():
+			out = append(out, a)
+		default:
+			six = append(six, a)
 		}
 	}
 	if len(out) == 0 {

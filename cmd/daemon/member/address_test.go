@@ -97,25 +97,6 @@ func TestOwnDevices(t *testing.T) {
 	}
 }
 
-func TestPools(t *testing.T) {
-	prefix := netip.MustParsePrefix
-	busy := busyRoutes{{prefix("10.1.0.0/16"), "the route to 10.1.0.0/16"}}
-	if p, err := busy.choose("h", overlayPools); err != nil || p != prefix("10.128.0.0/10") {
-		t.Errorf("with a route in the default pool: %v, %v", p, err)
-	}
-	busy = append(busy, route{prefix("10.128.0.0/9"), "the route to 10.128.0.0/9"})
-	if p, err := busy.choose("h", overlayPools); err != nil || p != prefix("172.24.0.0/13") {
-		t.Errorf("with 10.0.0.0/8 in use: %v, %v", p, err)
-	}
-	if p, err := busy.choose("h", meshPools); err != nil || p != prefix("100.64.0.0/10") {
-		t.Errorf("mesh: %v, %v", p, err)
-	}
-	busy = append(busy, route{prefix("172.16.0.0/12"), "the route to 172.16.0.0/12"})
-	if _, err := busy.choose("h", overlayPools); err == nil || !strings.Contains(err.Error(), "overlaps with the route to 172.16.0.0/12 of node h") {
-		t.Errorf("all in use: %v", err)
-	}
-}
-
 func TestFoundingPools(t *testing.T) {
 	for _, tc := range []struct {
 		pool string

@@ -19,7 +19,7 @@ func (c *Cluster) Checkup(ctx context.Context) (m *checkup.Member, underlay stri
 	if n == nil {
 		return nil, "", false
 	}
-	m = &checkup.Member{Port: n.addr.Port(), Managers: map[string]string{}}
+	m = &checkup.Member{Port: n.addr.Port(), Managers: map[string]string{}, LostAddress: n.settings.lostAddress()}
 	m.NotBefore, m.NotAfter = n.id.Validity()
 	if st := n.agent.Status(); !st.Connected {
 		m.SessionError = st.Err

@@ -2,12 +2,14 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/cluster/identity"
 	"skein/manager"
+	"skein/manager/api/addresspool"
 	"skein/runtime/errkind"
 )
 
@@ -17,12 +19,6 @@ type founding struct {
 	req  *identity.Request
 	spec manager.InitSpec
 }
-
-// Pools to choose from when the user names none. The mesh needs a /10: a /22 for each of 4,096 nodes.
-var (
-	overlayPools = []string{manager.DefaultOverlayPool, "10.128.0.0/10", "172.24.0.0/13"}
-	meshPools    = []string{manager.DefaultMeshPool, "100.64.0.0/10"}
-)
 
 // newFounding checks the request and makes root and certificate. Nothing is written.
 func (m *Member) newFounding(ctx context.Context, s settings, req swarm.InitRequest) (*founding, error) {
@@ -73,56 +69,46 @@ func checkInit(req swarm.InitRequest) error {
 	return errkind.Invalid("invalid Availability: %q: want active, pause or drain", req.Availability)
 }
 
-// pools chooses the cluster's address pools: the user's, else the first that no route of this node overlaps.
-func (f *founding) pools(hostname string, routes []netip.Prefix, req swarm.InitRequest) (err error) {
-	var busy busyRoutes
-	for _, p := range routes {
-		busy = append(busy, route{p, "the route to " + p.String()})
-	}
-	bits := req.SubnetSize
-	pools := req.DefaultAddrPool
-	if len(pools) == 0 {
-		if bits == clientSubnetBits {
-			bits = 0 // docker's default, not a wish
-		}
-		p, err := busy.choose(hostname, overlayPools)
-		if err != nil {
-			return err
-		}
-		pools = []netip.Prefix{p}
-	} else if err := checkPools(pools, hostname, busy); err != nil {
+// pools chooses the cluster's address pools, and the size of its networks.
+func (f *founding) pools(hostname string, routes []netip.Prefix, req swarm.InitRequest) error {
+	if err := checkPools(req.DefaultAddrPool); err != nil {
 		return err
 	}
-	f.spec.OverlayPools = pools
-	for _, p := range pools {
+	choice, err := addresspool.Choose(routes, req.DefaultAddrPool)
+	if err != nil {
+		return fmt.Errorf("node %s: %w", hostname, err)
+	}
+	f.spec.OverlayPools = choice.Overlay
+	f.spec.MeshPool = choice.Mesh
+	f.spec.Avoid = choice.Avoid
+	bits := req.SubnetSize
+	if len(req.DefaultAddrPool) == 0 && bits == clientSubnetBits {
+		bits = 0 // docker's default, not a wish
+	}
+	for _, p := range choice.Overlay {
 		if bits != 0 && (bits < uint32(p.Bits()) || bits > maxSubnetBits) {
 			return errkind.Invalid("--default-addr-pool-mask-length %d: networks cut from the pool %s need a mask length from %d to %d", bits, p, p.Bits(), maxSubnetBits)
 		}
 		if bits == 0 && p.Bits() >= manager.DefaultOverlayBits {
 			f.spec.OverlayBits = max(f.spec.OverlayBits, uint32(min(p.Bits()+4, maxSubnetBits)))
 		}
-		busy = append(busy, route{p, "the cluster's own --default-addr-pool"})
 	}
 	if bits != 0 {
 		f.spec.OverlayBits = bits
 	}
-	f.spec.MeshPool, err = busy.choose(hostname, meshPools)
-	return err
+	return nil
 }
 
 // maxPools bounds the pools of a cluster.
 const maxPools = 64
 
 // checkPools refuses pools that the user cannot mean.
-func checkPools(pools []netip.Prefix, hostname string, busy busyRoutes) error {
+func checkPools(pools []netip.Prefix) error {
 	if len(pools) > maxPools {
 		return errkind.Invalid("--default-addr-pool is given %d times, %d pools are possible", len(pools), maxPools)
 	}
 	for i, p := range pools {
 		if err := checkPool(p); err != nil {
-			return err
-		}
-		if err := busy.check(hostname, p); err != nil {
 			return err
 		}
 		for _, q := range pools[:i] {
@@ -144,36 +130,6 @@ func checkPool(p netip.Prefix) error {
 		return errkind.Invalid("--default-addr-pool %s: want a prefix length from 8 to 24", p)
 	case !p.Addr().IsGlobalUnicast() || p.Addr().IsLoopback():
 		return errkind.Invalid("--default-addr-pool %s: these are no addresses for containers", p)
-	}
-	return nil
-}
-
-// route is a prefix that is in use, and by what.
-type route struct {
-	prefix netip.Prefix
-	what   string
-}
-
-type busyRoutes []route
-
-// choose returns the first pool that is free.
-func (b busyRoutes) choose(hostname string, pools []string) (netip.Prefix, error) {
-	var last error
-	for _, s := range pools {
-		p := netip.MustParsePrefix(s)
-		if last = b.check(hostname, p); last == nil {
-			return p, nil
-		}
-	}
-	return netip.Prefix{}, last
-}
-
-// check refuses a pool that is in use on this node.
-func (b busyRoutes) check(hostname string, pool netip.Prefix) error {
-	for _, r := range b {
-		if r.prefix.Overlaps(pool) {
-			return errkind.Invalid("address pool %s overlaps with %s of node %s: name another pool with --default-addr-pool", pool, r.what, hostname)
-		}
 	}
 	return nil
 }

@@ -86,6 +86,7 @@ func (m *Member) Resume() {
 		}
 		return
 	}
+	m.watchAddress()
 	if pause, reason := readManagerEnd(m.dir).hold(time.Now()); pause > 0 {
 		m.log.Error("cannot take part in the cluster", "err", reason)
 		m.keepTrying(reason, pause)

@@ -23,6 +23,8 @@ type settings struct {
 	Seeds    []string // managers to begin with
 	// Flag is the daemon's --advertise-addr when the addresses were chosen; nil: an older version did not note it.
 	Flag *string `json:",omitempty"`
+	// Home is zero until the address of RPCAddr has been seen on a device.
+	Home addressHome `json:",omitzero"`
 }
 
 // settingsFormat is that of settings on disk; see statefile.Decode.
@@ -51,7 +53,9 @@ func (m *Member) settingsFor(listen, advertise, dataPath string) (settings, erro
 	if port == "" {
 		_, port, _ = net.SplitHostPort(l) // checked by listenAddress
 	}
-	return settings{Listen: l, RPCAddr: net.JoinHostPort(a.String(), port), Underlay: d.String(), Flag: &m.cfg.AdvertiseAddr}, nil
+	s := settings{Listen: l, RPCAddr: net.JoinHostPort(a.String(), port), Underlay: d.String(), Flag: &m.cfg.AdvertiseAddr}
+	s.Home = s.judge(0).home
+	return s, nil
 }
 
 // moved gives a node that starts again the address that the daemon's --advertise-addr says by now. An address that was named at init or join
@@ -93,11 +97,8 @@ func (m *Member) moved(s settings) (settings, error) {
 
 // ownAddress reports whether a device of this machine has the address.
 func ownAddress(a netip.Addr) bool {
-	all, err := net.InterfaceAddrs()
-	return err != nil || slices.ContainsFunc(all, func(n net.Addr) bool {
-		p, err := netip.ParsePrefix(n.String())
-		return err == nil && p.Addr().Unmap() == a.Unmap()
-	})
+	all, err := machineAddresses()
+	return err != nil || slices.ContainsFunc(all, func(own deviceAddr) bool { return own.addr == a.Unmap() })
 }
 
 // loadSettings reads them back. They were written before the identity, so a node with an identity has them.
