@@ -63,6 +63,9 @@ func (c *cluster) checkNetworks() (found []Finding) {
 		for _, d := range n.Differences {
 			if d.Table == "paths" {
 				why := cmp.Or(d.Reason, older.FromPathText(d.Object, d.State))
+				if c.hasLostAddress(host) || c.hasLostAddress(why.Node) {
+					continue
+				}
 				tunnels.add(host, why.Node)
 				addr, port, _ = net.SplitHostPort(why.Name)
 			} else {
@@ -93,7 +96,7 @@ func (c *cluster) checkGossip(nodes []swarm.Node) []Finding {
 	for _, n := range nodes {
 		byName[hostname(n)] = n
 		for id, answered := range c.report(n.ID).Member.Gossip {
-			if peer, known := c.byID[id]; known && !answered {
+			if peer, known := c.byID[id]; known && !answered && !c.report(id).hasLostAddress() {
 				if r := c.report(id); r.err == nil && r.Member != nil && !r.Member.Gossip[n.ID] {
 					paths.add(hostname(n), hostname(peer))
 				}
@@ -137,13 +140,15 @@ func (c *cluster) checkMTU(nodes []swarm.Node) (found []Finding) {
 	small := where(nodes, func(n swarm.Node) bool { m := c.report(n.ID).Member; return m.MTU > 0 && m.MTU < usual })
 	for _, n := range small {
 		m, host := c.report(n.ID).Member, hostname(n)
-		fix := run("ip link set dev {} mtu {}", m.Device, usual).On(host).WithNote("Only if its network carries that size.")
-		found = append(found, about("node "+host, advice("mtu", fix, "%s has MTU %d, while %d of %d nodes have %d: overlay networks shrink to the lowest", m.Device, m.MTU, count[usual], len(nodes), usual))...)
+		fix, device := setMTU(host, m.Device, usual)
+		fix = fix.WithNote("Only if its network carries that size.")
+		found = append(found, about("node "+host, advice("mtu", fix, "%s has MTU %d, while %d of %d nodes have %d: overlay networks shrink to the lowest", device, m.MTU, count[usual], len(nodes), usual))...)
 	}
 	for _, n := range nodes {
 		if m, host := c.report(n.ID).Member, hostname(n); len(small) == 0 && m.PathMTU > 0 && m.PathMTU < m.MTU {
-			fix := run("ip link set dev {} mtu {}", m.Device, m.PathMTU).On(host).WithNote("Paths are measured once a minute.")
-			f := advice("path-mtu", fix, "%s has MTU %d, but a path to another node carries only %d bytes", m.Device, m.MTU, m.PathMTU)
+			fix, device := setMTU(host, m.Device, m.PathMTU)
+			fix = fix.WithNote("Paths are measured once a minute.")
+			f := advice("path-mtu", fix, "%s has MTU %d, but a path to another node carries only %d bytes", device, m.MTU, m.PathMTU)
 			if m.PathMTU < minPathMTU {
 				f = f.With(fmt.Sprintf("below %d bytes, encrypted networks lose large packets", minPathMTU))
 			}

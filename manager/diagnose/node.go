@@ -92,6 +92,9 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 	}
 	f, r := problem("node-down", restart(host), "node %s is %s (%s)", host, n.Status.State, n.Status.Message), c.report(n.ID)
 	switch why := reason.Of(r.err).Code; {
+	case c.report("").hasLostAddress():
+		f.Fix = Fix{}.WithNote("This manager has lost its own address: mend that first.")
+		return f
 	case r.err == nil:
 		f.Cause, f.Fix = f.Cause+": its daemon runs, but has no session with the leader", readLog(host)
 		return f
@@ -102,7 +105,7 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, why)
 	case why == reason.HostUnreachable:
 		f.Cause += ": the machine is off or unreachable"
-		f.Fix = f.Fix.WithNote("Look at its power, network and firewall first.")
+		f.Fix = f.Fix.WithNote("Look at its power, network and firewall first. %s", newAddressNote)
 	default:
 		f.Cause += ": the machine accepts connections, but its daemon hangs"
 	}
@@ -131,7 +134,9 @@ func (c *cluster) checkNodes() []Finding {
 		return about("node "+host, found...)
 	})
 	members := where(c.nodes, func(n swarm.Node) bool { return c.report(n.ID).err == nil && c.report(n.ID).Member != nil })
-	return slices.Concat(found, c.checkClocks(members), c.checkGossip(members), c.checkManagerPorts(members), c.checkMTU(members))
+	// The paths of a node that has lost its address say nothing about firewalls or MTUs.
+	addressed := where(members, func(n swarm.Node) bool { return !c.report(n.ID).hasLostAddress() })
+	return slices.Concat(found, c.checkClocks(members), c.checkGossip(addressed), c.checkManagerPorts(addressed), c.checkMTU(addressed))
 }
 
 // check finds what needs no comparison with other nodes.
@@ -147,6 +152,9 @@ func (r report) check(host string, diskPercent int) (found []Finding) {
 	}
 	found = append(found, r.checkKernel(host)...)
 	if m := r.Member; m != nil {
+		if m.LostAddress != nil {
+			found = append(found, lostAddress(m.LostAddress))
+		}
 		if m.SessionError != "" {
 			found = append(found, problem("session", sessionFix(host, cmp.Or(m.SessionReason, older.FromErrorText(m.SessionError)).Code), "no session with the leader: %s", m.SessionError))
 		}
@@ -170,7 +178,7 @@ func unanswered(host string, err error) Finding {
 		return problem("refused", restart(host), "the node is listed as ready, but %s refuses connections: its daemon has stopped, or a firewall rejects them", addr)
 	case why.Code == reason.HostUnreachable:
 		port := addr[strings.LastIndexByte(addr, ':')+1:]
-		return problem("firewall", openPort(host, addr, "tcp", port), "TCP port %s of %s cannot be reached, though the node is ready: logs and exec of its tasks fail", port, host).With(text)
+		return problem("firewall", openPort(host, addr, "tcp", port).WithNote(newAddressNote), "TCP port %s of %s cannot be reached, though the node is ready: logs and exec of its tasks fail", port, host).With(text)
 	}
 	return problem("unchecked", sessionFix(host, why.Code), "the node does not answer: %s", text)
 }
