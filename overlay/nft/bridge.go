@@ -169,6 +169,9 @@ func (f family) bridgeForward(bridges []BridgeParams) *Chain {
 	add(from, to, in("separate", reg0), drop)
 	add(from, in("internal", reg0), drop)
 	add(loadOif(reg0), in("internal", reg0), drop)
+	// The machine's network may carry less than a bridge, and drop larger packets in silence. The kernel reads the routes at each handshake.
+	add(isSYN, from, in("bridges", reg0), clampMSS)
+	add(isSYN, loadOif(reg0), in("bridges", reg0), clampMSS)
 	add(ctEstablished, accept)
 	for _, b := range bridges {
 		for _, t := range strings.Split(b.Trusted, ":") {
