@@ -37,9 +37,9 @@ const (
 
 // layout is a way to run gunicorn.
 type layout struct {
-	name    string
-	nginx   bool
-	monitor time.Duration
+	name             string
+	nginx, keepalive bool
+	monitor          time.Duration
 }
 
 // Good deploys are dealt out in this order, so the short form waits for no long monitor time.
@@ -48,10 +48,14 @@ var layouts = []layout{
 	{name: "nginx", nginx: true, monitor: shortMonitor},
 	{name: "routed-long", monitor: longMonitor},
 	{name: "nginx-long", nginx: true, monitor: longMonitor},
+	{name: "keepalive", nginx: true, keepalive: true, monitor: shortMonitor},
 }
 
 func (layout layout) fileFlags() []string {
-	if layout.nginx {
+	switch {
+	case layout.keepalive:
+		return []string{"-f", "verdicts.yaml", "-f", "verdicts-nginx.yaml", "-f", "verdicts-keepalive.yaml"}
+	case layout.nginx:
 		return []string{"-f", "verdicts.yaml", "-f", "verdicts-nginx.yaml"}
 	}
 	return []string{"-f", "verdicts.yaml", "-f", "verdicts-routed.yaml"}

@@ -105,7 +105,7 @@ func (r *review) decide(out *Outcome) {
 		r.rec.Doubted = append(r.rec.Doubted, r.svc.Name)
 		out.Waits[r.svc.Name] = describeDoubt(recall)
 		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0, recall: recall}
-	case awaitsTests || r.awaitsCounts():
+	case awaitsTests || r.awaitsOldBackends() || r.awaitsCounts():
 		r.rec.Unheard = append(r.rec.Unheard, r.svc.Name)
 		out.Waits[r.svc.Name] = ""
 		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0}

@@ -116,6 +116,9 @@ func (s *Site) takeAnswers(w *watch, rec *Record, now time.Time) {
 func (r *review) askRoutes() (awaited bool) {
 	testable, nodes := r.site.source.targets(r.tx, r.svc.Id)
 	stage := r.change.stage()
+	if r.awaitsOldBackends() {
+		stage.done = 0
+	}
 	// A front server has nothing new to show until the services behind it are ready.
 	hasNews := stage.ready || r.change.Services[r.svc.Name] != Unchanged
 	current := map[string]*routeTests{}
@@ -135,7 +138,7 @@ func (r *review) askRoutes() (awaited bool) {
 		outdated := tested.next.at.IsZero() || tested.stage != stage
 		askedSinceDoubt := r.doubt == nil || !tested.next.at.Before(r.doubt.since)
 		// Clients that are served well save the last test, and with it the time that a slow page would add to the change.
-		needless := stage.done > 0 && tested.stage.ready && r.servesClients()
+		needless := stage.done > 0 && tested.stage.ready && r.servesClients() && len(r.overlappingBackends()) == 0
 		if failed || !askedSinceDoubt || outdated && hasNews && !needless {
 			due = append(due, test{route: to, side: newVersion, revisions: r.next.Revisions, stage: stage})
 		}

@@ -1,4 +1,5 @@
-# Passes all requests on to Django.
+# Passes all requests on to Django. With KEEPALIVE=true it reuses its connections.
+[ "$KEEPALIVE" = true ] && pool='keepalive 8;'
 cat >/tmp/nginx.conf <<END
 daemon off;
 pid /tmp/nginx.pid;
@@ -7,7 +8,7 @@ events {}
 http {
     access_log off;
     $(for kind in client_body proxy fastcgi uwsgi scgi; do echo "${kind}_temp_path /tmp/$kind;"; done)
-    upstream app { server django:8000; }
+    upstream app { server django:8000; $pool }
     server {
         listen 8000;
         location / {

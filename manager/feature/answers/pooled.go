@@ -1,0 +1,46 @@
+package answers
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+// A front server may keep its connections to an old task for as long as that runs, as nginx does with "keepalive". Until then the site's
+// answers say nothing about the new version behind it.
+
+// maxStopping covers the default times for draining and stopping a task.
+const maxStopping = 30 * time.Second
+
+// overlappingBackends returns the changed services behind the routed one whose old tasks outlast their update. Those with routes are
+// judged by their own.
+func (r *review) overlappingBackends() (backends []*store.Service) {
+	for _, name := range r.change.backendsOf(r.tx, r.svc) {
+		svc := r.tx.ServiceByName(name)
+		if svc == nil || IsRouted(svc.Spec) {
+			continue
+		}
+		if config := svc.Spec.UpdateConfig; config != nil && config.Order == swarm.UpdateOrderStartFirst {
+			backends = append(backends, svc)
+		}
+	}
+	return backends
+}
+
+// awaitsOldBackends reports whether the last test request has to wait for such a task to stop.
+func (r *review) awaitsOldBackends() bool {
+	if r.change.stage().done == 0 || len(r.routes) == 0 {
+		return false
+	}
+	isStopping := func(t *store.Task) bool {
+		stops := t.State == api.TaskRunning && t.Desired > api.TaskRunning && !isDown(r.tx.Node(t.NodeID))
+		return stops && r.now.Sub(time.Unix(0, t.Updated)) < maxStopping
+	}
+	return slices.ContainsFunc(r.overlappingBackends(), func(svc *store.Service) bool {
+		return slices.ContainsFunc(r.tx.TasksByService(svc.Id), isStopping)
+	})
+}
