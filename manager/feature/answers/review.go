@@ -184,6 +184,10 @@ func (r *review) judgeOutage() {
 	if seen.mayBeStarting {
 		deadline = latestOf(deadline, d.settled.Add(r.timeToStart()))
 	}
+	if config := r.svc.Spec.UpdateConfig; config != nil && r.change.Services[r.svc.Name] != Unchanged {
+		// A long monitor time is how owners allow for a start that fails with any status.
+		deadline = latestOf(deadline, time.Unix(0, r.next.oldest.Started).Add(config.Monitor/2))
+	}
 	if r.now.Before(deadline) || !r.heard().After(d.settled) {
 		return
 	}

@@ -180,6 +180,7 @@ func goodReleases() []release {
 		{name: "a start page for 40 s", layout: routed(), clients: users, next: always(503).untilAge(40), maxBadSeconds: 2},
 		{name: "a start page on many replicas", layout: routed(replicas(4)), clients: crowd, next: always(503).untilAge(8)},
 		{name: "a start page, stop-first", layout: routed(stopsFirst), clients: users, next: always(503).untilAge(25)},
+		{name: "errors for a third of a long monitor time", layout: routed(stopsFirst, monitorOf(time.Minute)), clients: users, next: always(500).untilAge(20)},
 		{name: "a start page behind an allowlist", layout: routed(allowlisted), clients: users, next: always(503).untilAge(25)},
 		{name: "a slow start behind a front server", layout: behindFront(), clients: users, next: always(502).untilAge(45)},
 		{name: "listens before it answers", layout: routed(), clients: users, next: takes(time.Minute).untilAge(25)},
