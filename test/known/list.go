@@ -25,8 +25,4 @@ var failures = []failure{{
 	rule:      "the copy of an unfinished move holds no task",
 	always:    []string{"TestStorageStories/outage-after-unfinished-move"},
 	sometimes: []string{"TestStorageHistories"},
-}, {
-	limit:  "a slow upgrade replaces containers",
-	rule:   "containers survive an upgrade",
-	always: []string{"TestMachines/slow-upgrade"},
 }}

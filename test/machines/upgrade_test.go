@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-
-	"skein/test/known"
 )
 
 const formerURL = releaseURL + "/former"
@@ -86,6 +84,7 @@ func slowUpgrade(t *testing.T) {
 		systemctl daemon-reload`)
 	requireSameContainers := r.noteContainers(a, b, c)
 	r.ann("skein upgrade --monitor 2s "+nextReleaseURL, true)
+	r.ann("skein node inspect a b c >nodes && ! grep -e down-grace -e machine.upgrading nodes", true)
 	r.healthy()
 	requireSameContainers()
 }
@@ -100,15 +99,10 @@ func (r *rig) noteContainers(machines ...*machine) (requireSame func()) {
 	}
 	return func() {
 		r.Helper()
-		var broken []string
 		for _, m := range machines {
 			if now := m.must(listContainers); now != before[m] {
-				r.Logf("%s had the containers %q, and has %q", m.name, before[m], now)
-				broken = append(broken, "containers survive an upgrade")
+				r.Errorf("%s had the containers %q, and has %q", m.name, before[m], now)
 			}
-		}
-		if len(known.Unexpected(r.T, broken...)) > 0 {
-			r.Error("the upgrade has replaced containers")
 		}
 	}
 }

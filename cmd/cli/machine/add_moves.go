@@ -146,6 +146,9 @@ func (a *addition) moveNodes(ctx context.Context) error {
 }
 
 func (a *addition) moveNode(ctx context.Context, h *host, to netip.Addr) error {
+	if err := a.confirmLock(ctx); err != nil {
+		return err
+	}
 	a.say(h.String(), "moving to %s", to)
 	if err := h.act(ctx, "change its address", func(ctx context.Context) error { return h.shell.advertise(ctx, to) }); err != nil {
 		return err

@@ -22,9 +22,27 @@ var errNoManager = errors.New("no manager of the cluster answers")
 
 func (p *planner) cluster() daemonAPI { return p.via.daemon }
 
-// connect finds a manager of the selected cluster, and reads the cluster through it.
-// It tries the context's managers, then the machines that the user has named, then all other logins.
+// connect finds the selected cluster and locks it, so that the plan is made from what no other command changes.
 func (p *planner) connect(ctx context.Context, named ...*host) error {
+	find := func(ctx context.Context) error { return p.findManager(ctx, named) }
+	if err := find(ctx); err != nil {
+		return err
+	}
+	if err := p.awaitLock(ctx, find); err != nil {
+		return err
+	}
+	// These were surveyed before the lock was ours.
+	return each(named, func(h *host) error {
+		if err := h.readIdentity(ctx); err != nil {
+			return err
+		}
+		return h.readFacts(ctx)
+	})
+}
+
+// findManager finds a manager of the selected cluster, and reads the cluster through it.
+// It tries the context's managers, then the machines that the user has named, then all other logins.
+func (p *planner) findManager(ctx context.Context, named []*host) error {
 	candidates := slices.Clone(p.context.managers)
 	for _, h := range named {
 		if h.manages {
@@ -33,6 +51,12 @@ func (p *planner) connect(ctx context.Context, named ...*host) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.context.logins)) {
 		candidates = append(candidates, p.context.logins[id])
+	}
+	// A command that has waited for the lock also knows the nodes, of which any may manage by now.
+	for _, n := range p.nodes {
+		if login, known := p.loginOf(n); known {
+			candidates = append(candidates, login)
+		}
 	}
 	var causes []error
 	for i, login := range candidates {
@@ -135,6 +159,9 @@ func (p *planner) avoid(ctx context.Context, nodeID string) {
 		}
 		if h, err := p.hostOf(ctx, n); err == nil && !p.isOtherCopy(h) {
 			p.via = h
+			if p.lock != nil {
+				p.lock.via.Store(h)
+			}
 			return
 		}
 	}
@@ -146,9 +173,24 @@ func (p *planner) setClusterLabel(ctx context.Context, key, value string) error 
 		if err := p.readCluster(ctx); err != nil {
 			return err
 		}
-		return p.cluster().setLabel(ctx, key, value)
+		if p.swarm.Spec.Labels[key] == value {
+			return nil
+		}
+		return p.cluster().updateCluster(ctx, withLabel(p.swarm, key, value))
 	})
 	return p.via.failed("set the cluster's label "+key, err)
+}
+
+// withLabel returns a copy of the cluster with a label set. An empty value removes it.
+func withLabel(cluster swarm.Swarm, key, value string) swarm.Swarm {
+	labels := map[string]string{}
+	maps.Copy(labels, cluster.Spec.Labels)
+	labels[key] = value
+	if value == "" {
+		delete(labels, key)
+	}
+	cluster.Spec.Labels = labels
+	return cluster
 }
 
 // saveContext makes the context lead to the managers that the cluster has now.

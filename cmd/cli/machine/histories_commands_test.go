@@ -189,7 +189,8 @@ func (h *history) remove(n *simNode) *simCommand {
 		possible: func() bool {
 			hasHeir := slices.ContainsFunc(h.ours.nodes, func(other *simNode) bool { return other != n && h.canManage(other) })
 			losesData := n.gone() && len(n.volumes) > 0
-			return h.isWhole(n) && hasHeir && (force || !losesData)
+			hasRoom := len(n.volumes) == 0 || slices.ContainsFunc(h.ours.nodes, func(other *simNode) bool { return other != n && other.takesTasks() })
+			return h.isWhole(n) && hasHeir && (force || !losesData && hasRoom)
 		},
 		done: func() bool {
 			uninstalled := s.version == "" && s.cluster == nil

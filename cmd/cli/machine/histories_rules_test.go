@@ -19,6 +19,9 @@ const (
 	pathsBeforeTasks     rule = "a new node takes no task before its paths have passed"
 	unreachableIsNotDead rule = "no running machine is taken for dead"
 	lostDataIsNamed      rule = "data is moved, or named as lost"
+	dataStaysUsable      rule = "no volume moves to a drained node"
+	oneAtATime           rule = "the changes of two commands do not interleave"
+	keepsItsTurn         rule = "a running command does not lose its lock"
 	worksWhenPossible    rule = "a command succeeds if nothing is in its way"
 )
 

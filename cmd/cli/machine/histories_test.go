@@ -5,8 +5,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,7 +33,7 @@ func TestHistories(t *testing.T) {
 		}
 	})
 	t.Log(outcomes)
-	for _, verb := range []string{"add", "replace", "rm", "reboot", "upgrade", "restore"} {
+	for _, verb := range []string{"add", "replace", "rm", "reboot", "upgrade", "restore", "both"} {
 		if outcomes[verb+" succeeded"] < int(*seedCount/20) {
 			t.Errorf("%s succeeds too seldom for the histories to say much about it", verb)
 		}
@@ -51,6 +53,9 @@ const (
 	takesYesForOff       defect = "--yes confirms that machines are off"
 	overlooksVolumes     defect = "volumes are overlooked"
 	uninstallsNothing    defect = "the package stays"
+	sharesNoLock         defect = "each command sees only its own lock"
+	renewsNoLock         defect = "the lock is not renewed"
+	comparesNoVersion    defect = "the lock is written without a comparison"
 	refusesEverything    defect = "every machine is refused"
 )
 
@@ -66,6 +71,9 @@ func TestHistoriesFindPlantedDefects(t *testing.T) {
 		takesYesForOff:       unreachableIsNotDead,
 		overlooksVolumes:     lostDataIsNamed,
 		uninstallsNothing:    doesItsJob,
+		sharesNoLock:         oneAtATime,
+		renewsNoLock:         keepsItsTurn,
+		comparesNoVersion:    keepsItsTurn,
 		refusesEverything:    worksWhenPossible,
 	} {
 		t.Run(string(planted), func(t *testing.T) {
@@ -94,6 +102,8 @@ type history struct {
 	writtenOff []*server
 	// lostLogin is the one whose connection broke during the latest attempt.
 	lostLogin remote.Machine
+	// reported is set once the command has printed its result, and only has its lock to release. The result is judged, so no machine fails then.
+	reported bool
 }
 
 const historyLength = 14
@@ -119,7 +129,9 @@ func runHistory(t *testing.T, release upgrade.Release, seed uint64, planted defe
 			if h.chance(70) {
 				h.settle()
 			}
-			if c := h.chooseCommand(); c != nil {
+			if h.ours != nil && h.isWhole(nil) && h.chance(20) {
+				h.runTwoAtOnce(t.Context())
+			} else if c := h.chooseCommand(); c != nil {
 				h.pursue(t.Context(), c)
 			}
 		}
@@ -194,10 +206,12 @@ func (h *history) attempt(ctx context.Context, c *simCommand, repeated bool) err
 	before := h.observe()
 	agreed := consent{yes: true, off: h.knownOff(c)}
 	h.note("%s\n$ %s %s --confirm-off %v", h.describeNodes(), c.name, c.arguments, agreed.off)
-	start := h.log.Len()
+	h.reported = false
+	var printed strings.Builder
+	out := io.MultiWriter(&printed, cue{h, "managers reachable, on version", func() { h.reported = true }})
 
-	err := newPlanner(h.simWorld, h.simWorld, agreed).run(ctx, c.verb())
-	output := h.log.String()[start:]
+	err := newPlanner(h.simWorld, out, agreed).run(ctx, c.verb())
+	output := printed.String()
 	h.noteChoices(c, err)
 	if c.name != "restore" {
 		h.checkData(before, output)
@@ -229,7 +243,7 @@ func (h *history) chooseMishap(c *simCommand) *mishap {
 		h.lostLogin = login
 		h.note("the reply of %s is lost (the request arrived: %t)", login, m.arrives)
 		switch {
-		case kind < 6 || h.ours == nil || h.isUnrecorded():
+		case kind < 6 || h.reported || h.ours == nil || h.isUnrecorded():
 			h.note("the command is killed")
 			h.killed = true
 			h.kill()

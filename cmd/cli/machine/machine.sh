@@ -87,19 +87,6 @@ quietly() {
 # A new machine often installs updates, and has the lock.
 apt() { quietly env DEBIAN_FRONTEND=noninteractive apt-get -y -o DPkg::Lock::Timeout=300 "$@"; }
 
-# install FORMAT SHA256 installs the standard input.
-install() {
-	dir=$(mktemp -d /var/tmp/skein.XXXXXX)
-	trap 'rm -rf "$dir"' EXIT
-	chmod 755 "$dir"
-	cat >"$dir/skein.$1"
-	echo "$2  $dir/skein.$1" | sha256sum -c >/dev/null
-	case $1 in
-	deb) apt install --reinstall --no-install-recommends --no-remove "$dir/skein.deb" ;;
-	rpm) quietly rpm -U --replacepkgs "$dir/skein.rpm" ;;
-	esac
-}
-
 # install_restic installs what the package recommends for incremental backups. A new machine may have no package lists yet.
 install_restic() {
 	if has restic; then
@@ -205,7 +192,8 @@ uninstall() {
 	elif rpm -q skein >/dev/null 2>&1; then
 		quietly rpm -e skein
 	elif has skein; then
-		systemctl -q disable --now skein
+		# An earlier run may have removed the unit already.
+		! systemctl cat skein >/dev/null 2>&1 || systemctl -q disable --now skein
 		skein daemon uninstall
 	fi
 }
@@ -216,7 +204,7 @@ reboot() { systemd-run -q --on-active=1 --timer-property=AccuracySec=100ms syste
 verb() { skein -H unix:///run/skein/skein.sock "$@"; }
 
 case $1 in
-install | install_restic | reconfigure | firewall | admit | uninstall) # not beside one that was cut off, and goes on
+install_restic | reconfigure | firewall | admit | uninstall) # not beside one that was cut off, and goes on
 	exec 9>/run/skein-machine.lock
 	flock 9
 	;;

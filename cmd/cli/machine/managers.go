@@ -136,7 +136,7 @@ func (p *planner) demotionCost(n swarm.Node) int {
 
 func (c roleChanges) describeDemotions(pl *plan) {
 	for _, n := range c.demote {
-		pl.describe("Machine %s becomes a worker: the number of managers is to be %d.", nameOf(n), c.living)
+		pl.describe("Machine %s becomes a worker: the number of managers is to be %d. Point any DOCKER_HOST or SKEIN_HOST that names it at a manager.", nameOf(n), c.living)
 	}
 }
 
@@ -189,6 +189,9 @@ func (p *planner) demote(ctx context.Context, nodes ...swarm.Node) error {
 }
 
 func (p *planner) setRole(ctx context.Context, id string, role swarm.NodeRole) error {
+	if err := p.confirmLock(ctx); err != nil {
+		return err
+	}
 	if err := p.updateNode(ctx, id, func(s *swarm.NodeSpec) { s.Role = role }); err != nil {
 		return err
 	}

@@ -66,6 +66,11 @@ type planner struct {
 	// hosts are the machines that have proved to be the cluster's nodes, by node ID.
 	hosts map[string]*host
 
+	// lock is nil until the command has tried to take it.
+	lock         *clusterLock
+	holdsLock    bool
+	stopRenewing func()
+
 	// The cluster as refresh has last read it.
 	swarm   swarm.Swarm
 	nodes   []swarm.Node
@@ -73,7 +78,7 @@ type planner struct {
 }
 
 func newPlanner(w world, out io.Writer, agreed consent) *planner {
-	return &planner{world: w, out: out, consent: agreed, hosts: map[string]*host{}}
+	return &planner{world: w, out: out, consent: agreed, hosts: map[string]*host{}, stopRenewing: func() {}}
 }
 
 func (p *planner) run(ctx context.Context, v verb) (err error) {
@@ -83,6 +88,7 @@ func (p *planner) run(ctx context.Context, v verb) (err error) {
 	if p.context.logins == nil {
 		p.context.logins = map[string]remote.Machine{}
 	}
+	defer p.releaseLock(ctx)
 	pl, err := v.plan(ctx, p)
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
@@ -93,7 +99,7 @@ func (p *planner) run(ctx context.Context, v verb) (err error) {
 	if p.consent.planOnly {
 		return nil
 	}
-	if err := p.askConsent(pl); err != nil {
+	if err := p.askConsent(ctx, pl); err != nil {
 		return err
 	}
 	p.print("")
@@ -103,14 +109,14 @@ func (p *planner) run(ctx context.Context, v verb) (err error) {
 	return nil
 }
 
-func (p *planner) askConsent(pl *plan) error {
+func (p *planner) askConsent(ctx context.Context, pl *plan) error {
 	// A machine that nobody reaches may still serve clients and write to its volumes.
 	// Only its owner can know, so --yes does not answer this question.
 	for _, name := range pl.mustBeOff {
 		if slices.Contains(p.consent.off, name) {
 			continue
 		}
-		answer, err := p.world.ask(fmt.Sprintf("\nThe old machine %s is unreachable, but may still run. If it is switched off or wiped, type its name: ", name))
+		answer, err := p.ask(ctx, fmt.Sprintf("\nThe old machine %s is unreachable, but may still run. If it is switched off or wiped, type its name: ", name))
 		if err != nil {
 			return err
 		}
@@ -121,7 +127,7 @@ func (p *planner) askConsent(pl *plan) error {
 	if p.consent.yes || len(pl.steps) == 0 {
 		return nil
 	}
-	answer, err := p.world.ask("\nContinue? [y/N] ")
+	answer, err := p.ask(ctx, "\nContinue? [y/N] ")
 	if err != nil {
 		return err
 	}
@@ -133,10 +139,14 @@ func (p *planner) askConsent(pl *plan) error {
 
 func (p *planner) carryOut(ctx context.Context, pl *plan) error {
 	for _, step := range pl.steps {
+		if err := p.lockForStep(ctx); err != nil {
+			return err
+		}
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
+	p.restoreGraces(ctx)
 	return p.readBack(ctx, pl)
 }
 

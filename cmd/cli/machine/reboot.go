@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -148,6 +149,9 @@ func (r *rebooting) reboot(ctx context.Context) error {
 		if err := r.drain(ctx, before); err != nil {
 			return h.failed("it was not rebooted", err)
 		}
+		if err := r.checkAfterDrain(ctx); err != nil {
+			return h.failed("it was not rebooted", err)
+		}
 		if err := r.restart(ctx); err != nil {
 			return err
 		}
@@ -155,12 +159,7 @@ func (r *rebooting) reboot(ctx context.Context) error {
 	if err := r.awaitNode(ctx, h.nodeID, r.options.timeout, trouble); err != nil {
 		return h.failed(`wait for its node (a locked manager needs "skein swarm unlock")`, err)
 	}
-	err = r.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) {
-		s.Availability = cmp.Or(swarm.NodeAvailability(s.Labels[labelRebooting]), s.Availability)
-		delete(s.Labels, labelRebooting)
-		delete(s.Labels, labelBoot)
-	})
-	if err != nil {
+	if err := r.endDrain(ctx); err != nil {
 		return h.failed("end its drain", err)
 	}
 	r.say(r.name, "back; waiting for the services")
@@ -174,10 +173,8 @@ func (r *rebooting) drain(ctx context.Context, services []swarm.Service) error {
 	if len(r.nodes) == 1 {
 		return nil
 	}
-	for _, other := range without(r.nodes, id) {
-		if err := trouble(other); err != nil && (isManager(other) || other.Spec.Labels[labelRebooting] != "") {
-			return err
-		}
+	if err := r.checkOthers(); err != nil {
+		return err
 	}
 	// A cluster without member sets may be too old to be asked about them.
 	hasSets := slices.ContainsFunc(services, func(s swarm.Service) bool { return s.Spec.Labels[memberset.Label] != "" })
@@ -203,6 +200,42 @@ func (r *rebooting) drain(ctx context.Context, services []swarm.Service) error {
 		return err
 	}
 	return r.awaitEmpty(ctx, id)
+}
+
+// checkOthers refuses while another manager is missing, or another machine has not come back from its reboot.
+func (r *rebooting) checkOthers() error {
+	for _, other := range without(r.nodes, r.host.nodeID) {
+		if err := trouble(other); err != nil && (isManager(other) || other.Spec.Labels[labelRebooting] != "") {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkAfterDrain looks again, because a drain can take minutes. A machine that may not reboot gets its tasks back.
+func (r *rebooting) checkAfterDrain(ctx context.Context) error {
+	if err := r.confirmLock(ctx); err != nil {
+		return err
+	}
+	if err := r.refresh(ctx); err != nil {
+		return err
+	}
+	if err := r.checkOthers(); err != nil {
+		return errors.Join(err, r.endDrain(ctx))
+	}
+	return nil
+}
+
+func (r *rebooting) endDrain(ctx context.Context) error {
+	// The lock may have expired while the only manager was away.
+	if err := r.confirmLock(ctx); err != nil {
+		return err
+	}
+	return r.updateNode(ctx, r.host.nodeID, func(s *swarm.NodeSpec) {
+		s.Availability = cmp.Or(swarm.NodeAvailability(s.Labels[labelRebooting]), s.Availability)
+		delete(s.Labels, labelRebooting)
+		delete(s.Labels, labelBoot)
+	})
 }
 
 func (r *rebooting) restart(ctx context.Context) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +27,8 @@ type removal struct {
 	// host is nil if the machine is dead.
 	host  *host
 	roles roleChanges
+	// settled names the data that may still be listed on the node when it leaves.
+	settled []string
 }
 
 // plan removes the node's record last: it is what the next run goes on from.
@@ -207,7 +210,18 @@ func (r *removal) moveRest(ctx context.Context) error {
 		err := errors.New("only named volumes and project folders are moved")
 		if v.Kind == volume.Named || v.Folder {
 			r.say(nameOf(r.leaving), "moving volume %s", v.Name)
-			err = r.cluster().moveVolume(ctx, v.Name, r.leaving.ID, r.via.nodeID)
+			heir, found := r.volumeHeir()
+			if !found && !r.force {
+				return fmt.Errorf(`volume %s cannot move, because all other nodes are drained or down: run "skein node update --availability active NODE"`, v.Name)
+			}
+			err = errors.New("all other nodes are drained or down")
+			if found {
+				err = r.cluster().moveVolume(ctx, v.Name, r.leaving.ID, heir.ID)
+			}
+		}
+		// The cluster learns that a spare has moved only from the node's next report.
+		if _, _, isSpare := volume.ParseKeptName(v.Name); isSpare || err != nil {
+			r.settled = append(r.settled, v.Name)
 		}
 		if err != nil && r.force {
 			r.say(nameOf(r.leaving), "%s stays behind: %v", v.Name, err)
@@ -218,12 +232,44 @@ func (r *removal) moveRest(ctx context.Context) error {
 	return errors.Join(refusals...)
 }
 
+// volumeHeir returns the node for the volumes that no service has taken along: the command's manager, or else any that is not drained.
+func (r *removal) volumeHeir() (swarm.Node, bool) {
+	manager, _ := r.node(r.via.nodeID)
+	for _, n := range append([]swarm.Node{manager}, r.nodes...) {
+		isDrained := n.Spec.Availability == swarm.NodeAvailabilityDrain
+		if n.ID != r.leaving.ID && isReady(n) && !isDrained && !isJoining(n) {
+			return n, true
+		}
+	}
+	return swarm.Node{}, false
+}
+
+// checkBeforeLeaving looks at the data once more, because nothing can be moved from a machine that has left.
+func (r *removal) checkBeforeLeaving(ctx context.Context) error {
+	if err := r.confirmLock(ctx); err != nil {
+		return err
+	}
+	data, err := r.dataOn(ctx, r.leaving)
+	if err != nil {
+		return err
+	}
+	for _, v := range data {
+		if !slices.Contains(r.settled, v.Name) {
+			return fmt.Errorf("it has got the data %q since its volumes were moved", v.Name)
+		}
+	}
+	return nil
+}
+
 func (r *removal) leave(ctx context.Context) error {
 	h := r.host
 	if isManager(r.leaving) {
 		if err := r.demote(ctx, r.leaving); err != nil {
 			return err
 		}
+	}
+	if err := r.checkBeforeLeaving(ctx); err != nil {
+		return h.failed("it stays in the cluster, drained", err)
 	}
 	r.say(nameOf(r.leaving), "leaving the cluster")
 	// Once it has left, the machine has no node ID by which the next run could know it.

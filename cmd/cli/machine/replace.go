@@ -222,8 +222,10 @@ func (p *planner) awaitDown(ctx context.Context, n swarm.Node) error {
 
 // labelsFor returns the owner's labels, on which placement constraints depend.
 func (v vacancy) labelsFor(h *host) map[string]string {
+	former := maps.Clone(v.Labels)
+	restoreGrace(former)
 	labels := map[string]string{}
-	for key, value := range v.Labels {
+	for key, value := range former {
 		if !strings.HasPrefix(key, "machine.") && key != memberset.LabelForceDrain {
 			labels[key] = value
 		}

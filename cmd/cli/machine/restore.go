@@ -112,10 +112,13 @@ func (r *restoration) surveyManager(ctx context.Context) error {
 		return err
 	}
 	status, err := r.outside.recovery(ctx, r.login)
-	if err == nil && !status.Recovered.After(r.saved.recovered) {
+	if err != nil {
+		return r.manager.failed("ask its daemon", err)
+	}
+	if !status.Recovered.After(r.saved.recovered) {
 		return taken
 	}
-	return r.manager.failed("ask its daemon", err)
+	return r.awaitLock(ctx, r.readCluster)
 }
 
 // enterRecovered has the planner work on the recovered cluster. It does not save the context yet.

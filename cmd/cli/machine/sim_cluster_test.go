@@ -21,6 +21,7 @@ const (
 type simCluster struct {
 	id        string
 	labels    map[string]string
+	version   uint64
 	encrypted bool
 	nodes     []*simNode
 	// leader is nil without a quorum, and during an election.

@@ -133,20 +133,45 @@ func (d simDaemon) inspect(ctx context.Context) (swarm.Swarm, error) {
 	return readSim(ctx, d, func(c *simCluster) (shown swarm.Swarm) {
 		shown.ID = c.id
 		shown.Spec.Labels = maps.Clone(c.labels)
+		shown.Version.Index = c.version
+		if d.defect == sharesNoLock {
+			shown = withLabel(shown, labelLock, c.labels[labelLock+terminalOf(ctx)])
+		}
 		shown.JoinTokens.Worker = c.id
 		return shown
 	})
 }
 
-func (d simDaemon) setLabel(ctx context.Context, key, value string) error {
-	return d.write(ctx, func(c *simCluster) error {
-		c.labels[key] = value
-		if value == "" || d.defect == forgetsTheNumber && key == labelManagers {
-			delete(c.labels, key)
+func (d simDaemon) clock(ctx context.Context) (time.Time, error) {
+	// The managers' clocks differ from the laptop's.
+	return readSim(ctx, d, func(*simCluster) time.Time { return time.Now().Add(-time.Hour) })
+}
+
+func (d simDaemon) updateCluster(ctx context.Context, wanted swarm.Swarm) error {
+	// Commands that wait for their turn compete for the lock, so this write does not count as a turn.
+	return d.write(inTerminal(ctx, ""), func(c *simCluster) error {
+		if d.refusesLabels {
+			return errors.New("no space left on device")
 		}
-		if key == site.LabelEncryption {
-			c.encrypted = value == encryptionOn
+		if wanted.ID != c.id || wanted.Version.Index != c.version && d.defect != comparesNoVersion {
+			return errors.New("update out of sequence")
 		}
+		labels := maps.Clone(wanted.Spec.Labels)
+		switch d.defect {
+		case forgetsTheNumber:
+			delete(labels, labelManagers)
+		case sharesNoLock:
+			labels[labelLock+terminalOf(ctx)] = labels[labelLock]
+		case renewsNoLock:
+			if parseLock(labels[labelLock]).ID == parseLock(c.labels[labelLock]).ID {
+				labels[labelLock] = c.labels[labelLock]
+			}
+		}
+		if choice := labels[site.LabelEncryption]; choice != c.labels[site.LabelEncryption] {
+			c.encrypted = choice == encryptionOn
+		}
+		c.labels = labels
+		c.version++
 		return nil
 	})
 }
@@ -302,6 +327,9 @@ func (d simDaemon) moveVolume(ctx context.Context, name, fromID, toID string) er
 		to, i := c.node(toID), slices.Index(from.volumes, name)
 		if i < 0 || !c.hears(from) || !c.hears(to) {
 			return errors.New("the volume or a node is not there")
+		}
+		if to.spec.Availability == swarm.NodeAvailabilityDrain {
+			d.violate(dataStaysUsable, "volume %s moves to the drained node %s", name, to.id)
 		}
 		from.volumes = slices.Delete(from.volumes, i, i+1)
 		to.volumes = append(to.volumes, name)

@@ -39,6 +39,11 @@ type simWorld struct {
 	kill   context.CancelFunc
 	killed bool
 
+	// turns are the terminals whose commands have changed something, in that order.
+	turns []string
+	// refusesLabels makes the cluster refuse each change of its own labels.
+	refusesLabels bool
+
 	defect defect
 	broken rule
 	log    strings.Builder
@@ -212,6 +217,9 @@ func (l simLink) call(ctx context.Context, kind access, request func(*server) er
 		}
 	}
 	l.connections[l.login.Host] = s
+	if kind == writes {
+		l.noteTurn(terminalOf(ctx))
+	}
 	return request(s)
 }
 
@@ -249,6 +257,8 @@ func cloneRecord(record contextRecord) contextRecord {
 }
 
 func (w *simWorld) loadContext() (contextRecord, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.defect == forgetsTheCluster {
 		return contextRecord{name: w.context.name}, nil
 	}
@@ -256,6 +266,8 @@ func (w *simWorld) loadContext() (contextRecord, error) {
 }
 
 func (w *simWorld) saveContext(record contextRecord) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.killed {
 		return context.Canceled
 	}
@@ -271,6 +283,8 @@ func (w *simWorld) findPackage(_ context.Context, _, format string) (packageFile
 	}
 	return packageFile{path: "skein." + format, format: format, version: w.release.Version}, nil
 }
+
+func (*simWorld) caller() (owner, command string) { return "ann@laptop", "skein machine" }
 
 // ask stands for an owner who agrees without reading.
 func (w *simWorld) ask(string) (string, error) { return "yes", nil }

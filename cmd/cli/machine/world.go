@@ -3,6 +3,7 @@ package machine
 import (
 	"context"
 	"net/netip"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -28,6 +29,8 @@ type world interface {
 
 	// findPackage returns the package of the release that new machines get.
 	findPackage(ctx context.Context, arch, format string) (packageFile, error)
+	// caller tells colleagues who runs which command.
+	caller() (owner, command string)
 	// ask returns the line that the user types after a prompt.
 	ask(prompt string) (string, error)
 }
@@ -102,8 +105,10 @@ type daemonAPI interface {
 
 	// inspect returns the cluster's ID, labels and join tokens.
 	inspect(ctx context.Context) (swarm.Swarm, error)
-	// setLabel sets a label of the cluster. An empty value removes it.
-	setLabel(ctx context.Context, key, value string) error
+	// updateCluster stores the cluster's Spec, unless its Version is outdated.
+	updateCluster(ctx context.Context, cluster swarm.Swarm) error
+	// clock returns the manager's time.
+	clock(ctx context.Context) (time.Time, error)
 	nodes(ctx context.Context) ([]swarm.Node, error)
 	// updateNode stores the node's Spec, unless its Version is outdated.
 	updateNode(ctx context.Context, node swarm.Node) error

@@ -125,19 +125,14 @@ func (d httpDaemon) inspect(ctx context.Context) (cluster swarm.Swarm, _ error) 
 	return cluster, err
 }
 
-func (d httpDaemon) setLabel(ctx context.Context, key, value string) error {
-	cluster, err := d.inspect(ctx)
-	if err != nil || cluster.Spec.Labels[key] == value {
-		return err
-	}
-	if cluster.Spec.Labels == nil {
-		cluster.Spec.Labels = map[string]string{}
-	}
-	cluster.Spec.Labels[key] = value
-	if value == "" {
-		delete(cluster.Spec.Labels, key)
-	}
-	_, err = d.api.SwarmUpdate(ctx, client.SwarmUpdateOptions{Version: cluster.Version, Spec: cluster.Spec})
+func (d httpDaemon) clock(ctx context.Context) (time.Time, error) {
+	var info struct{ SystemTime time.Time }
+	err := d.get(ctx, "/info", &info)
+	return info.SystemTime, err
+}
+
+func (d httpDaemon) updateCluster(ctx context.Context, cluster swarm.Swarm) error {
+	_, err := d.api.SwarmUpdate(ctx, client.SwarmUpdateOptions{Version: cluster.Version, Spec: cluster.Spec})
 	return err
 }
 

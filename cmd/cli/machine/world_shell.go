@@ -10,12 +10,12 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"skein/cmd/cli/remote"
+	"skein/cmd/cli/upgrade"
 )
 
 //go:embed machine.sh
@@ -104,13 +104,7 @@ func (sshShell) silentWebPorts(ctx context.Context, at netip.Addr) (silent []str
 }
 
 func (s sshShell) install(ctx context.Context, file packageFile) error {
-	content, err := os.Open(file.path)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	_, err = s.run(ctx, content, "install", file.format, file.sum)
-	return err
+	return upgrade.Shell(s.Run).InstallFirst(ctx, upgrade.Package{Path: file.path, SHA256: file.sum}, file.format)
 }
 
 func (s sshShell) setFirewall(ctx context.Context, sources []string) error {

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
@@ -156,6 +158,22 @@ func (w *sshWorld) findPackage(ctx context.Context, arch, format string) (_ pack
 	}
 	path, sum, err := w.release.Package(ctx, arch, format)
 	return packageFile{path: path, sum: sum, format: format, version: w.release.Version}, err
+}
+
+// caller leaves out flags and whatever looks like a URL or a path, because those may have credentials.
+func (w *sshWorld) caller() (owner, command string) {
+	computer, _ := os.Hostname() // The name is only shown.
+	account := "somebody"
+	if current, err := user.Current(); err == nil {
+		account = current.Username
+	}
+	words := []string{w.cmd.CommandPath()}
+	for _, argument := range w.cmd.Flags().Args() {
+		if !strings.Contains(argument, "/") {
+			words = append(words, argument)
+		}
+	}
+	return account + "@" + computer, fmt.Sprintf("%.200s", strings.Join(words, " "))
 }
 
 func (w *sshWorld) ask(prompt string) (string, error) { return output.Ask(w.cmd, prompt) }

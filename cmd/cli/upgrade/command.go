@@ -1,6 +1,6 @@
 // Package upgrade is "skein upgrade": it takes a cluster to another version, one node at a time.
 //
-// It only reads the API. Files reach the nodes by the administrator's own SSH login or command, so daemons have no route that replaces their
+// Through the API it only reads, and sets labels. Files reach the nodes by the administrator's own SSH login or command, so daemons have no route that replaces their
 // program, and need not know this command. This package has the releases, the order of the nodes and the rules of health. The planner in
 // package machine finds the cluster, knows the logins, and reads the result back.
 package upgrade

@@ -42,12 +42,21 @@ func (s Shell) Format(ctx context.Context) (string, error) {
 
 // Install implements Target.
 func (s Shell) Install(ctx context.Context, file Package) error {
-	content, err := os.Open(file.Path)
+	return s.upload(ctx, file.Path, file.SHA256)
+}
+
+// InstallFirst installs a "deb" or an "rpm" on a machine that does not have Skein yet.
+func (s Shell) InstallFirst(ctx context.Context, file Package, format string) error {
+	return s.upload(ctx, file.Path, file.SHA256, format)
+}
+
+func (s Shell) upload(ctx context.Context, path string, args ...string) error {
+	content, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer content.Close()
-	_, err = s.runScript(ctx, content, file.SHA256)
+	_, err = s.runScript(ctx, content, args...)
 	return err
 }
 
@@ -109,6 +118,9 @@ func (u *Upgrade) prepare(ctx context.Context, cluster Cluster, n node) (Target,
 func (u *Upgrade) install(ctx context.Context, cluster Cluster, n node) error {
 	target, file, err := u.prepare(ctx, cluster, n)
 	if err != nil {
+		return err
+	}
+	if err := cluster.BeforeRestart(ctx, n.ID); err != nil {
 		return err
 	}
 	if err := target.Install(ctx, file); err != nil {

@@ -18,6 +18,8 @@ type Cluster interface {
 	Read(ctx context.Context) (Snapshot, error)
 	// Target returns a machine that has proved to be the node. With sshCommand it logs in by that, at the node's address.
 	Target(ctx context.Context, nodeID, sshCommand string) (Target, error)
+	// BeforeRestart fails if another command has come between, and has the node keep its tasks while its daemon is away.
+	BeforeRestart(ctx context.Context, nodeID string) error
 }
 
 // Upgrade is what the user has asked for.

@@ -95,6 +95,11 @@ func TestRollout(t *testing.T) {
 	}
 }
 
+// willingCluster lets every node restart.
+type willingCluster struct{ Cluster }
+
+func (willingCluster) BeforeRestart(context.Context, string) error { return nil }
+
 func TestInstallByCommand(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "skein"), []byte("program"), 0o600); err != nil {
@@ -112,7 +117,7 @@ func TestInstallByCommand(t *testing.T) {
 	} {
 		u := Upgrade{exec: `printf '%s \033' "$NODE_NAME"; cat "$RELEASE_BINARY"; exit 3`, Timeout: time.Minute,
 			Release: &Release{dir: dir, Manifest: manifest.Manifest{Files: []manifest.File{{Name: "skein", Arch: "amd64", Format: "binary", SHA256: c.sum}}}}}
-		if err := u.install(t.Context(), nil, node{Name: c.name, Address: c.address, Arch: "amd64"}); !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := u.install(t.Context(), willingCluster{}, node{Name: c.name, Address: c.address, Arch: "amd64"}); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
