@@ -53,6 +53,7 @@ func ServerOptions() []grpc.ServerOption {
 func ClientOptions(conf *tls.Config) []grpc.DialOption {
 	return []grpc.DialOption{
 		telemetry.TraceDialOption(),
+		grpc.WithNoProxy(), // The daemon's HTTPS_PROXY is for registries and other outside servers.
 		grpc.WithTransportCredentials(muxCredentials{client: conf}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(api.MaxMessageBytes), grpc.MaxCallSendMsgSize(api.MaxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout}),
