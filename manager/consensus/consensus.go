@@ -28,6 +28,8 @@ import (
 
 // Exit codes for Config.Fatal.
 const (
+	// ExitStuck: this manager leads, but Raft will take no write until it is started again.
+	ExitStuck = 70
 	// ExitStorage: the raft log could not be written, synced or read back as it was written.
 	ExitStorage = 74
 	// ExitTooOld: an entry or snapshot needs a newer version of Skein.
@@ -127,7 +129,7 @@ type Node struct {
 	contacts  contacts
 
 	withdrawal    *withdrawal
-	received      chan raft.RPC      // what receiveLoop lets through
+	received      chan raft.RPC      // what passToRaft lets through
 	trialSlot     chan struct{}      // full while a trial write is under way
 	noSuccessorAt time.Time          // when handOver last found no manager with room
 	endReviews    context.CancelFunc // ends stepDownLoop
@@ -203,7 +205,7 @@ func (n *Node) start() error {
 	conf.NotifyCh = n.notify
 	conf.Logger = logger
 	conf.NoLegacyTelemetry = true
-	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, n.logs, n.snaps, quietTransport{n.transport, n})
+	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, gatedTerms{n.logs, &n.beats}, n.snaps, quietTransport{n.transport, n})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft in %s: %w", n.cfg.Dir, err), n.transport.Close())
 	}

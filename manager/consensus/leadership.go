@@ -137,15 +137,28 @@ func (n *Node) leaderLoop() {
 	}
 }
 
+var errTransferStuck = errors.New("this manager leads but cannot write, because an earlier transfer of the leadership never ended: a restart of the daemon clears that")
+
 // termBarrier waits until the store shows everything of earlier terms.
+//
+// Raft refuses the barrier during a transfer of the leadership, and one of an earlier term can hang for ever (hashicorp/raft#696).
+// This leader could then neither write nor hand over, while its heartbeats prevent an election. So the process ends.
 func (n *Node) termBarrier() error {
-	for {
+	// A sound transfer waits for two election timeouts, a connection and a request at most. The third round trip is a margin.
+	longestTransfer := 2*n.raft.ReloadableConfig().ElectionTimeout + 3*n.cfg.Timing.RPC
+	pause := n.cfg.Timing.Heartbeat / 4
+	// Adding up the pauses leaves out any time in which the process did not run.
+	for waited := time.Duration(0); ; waited += pause {
 		err := n.askRaft(context.Background(), func() raft.Future { return n.raft.Barrier(0) })
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return err
 		}
+		if waited > longestTransfer {
+			n.die(ExitStuck, errTransferStuck)
+			return err
+		}
 		select { // raft has no event for the end of a hand-over that failed
-		case <-time.After(n.cfg.Timing.Heartbeat / 4):
+		case <-time.After(pause):
 		case <-n.closed:
 			return err
 		}

@@ -1,8 +1,10 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -74,8 +76,8 @@ func (n *Node) rejoin() {
 // transferToBetter hands the leadership to a manager that is strictly better off, so it never goes around among equals. It reports
 // whether the leadership has gone, or is on its way.
 func (n *Node) transferToBetter(ctx context.Context, own api.LogHealth_State, why string) bool {
-	successor := n.surveyOthers(ctx).best()
-	if successor.health <= own {
+	successor, found := n.chooseSuccessor(ctx, own)
+	if !found {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferWait)
@@ -85,6 +87,26 @@ func (n *Node) transferToBetter(ctx context.Context, own api.LogHealth_State, wh
 		n.log.Warn("handed the leadership to a manager with a better disk", "manager", successor.ID, "why", why)
 	}
 	return !n.IsLeader() || errors.Is(err, raft.ErrLeadershipTransferInProgress)
+}
+
+// chooseSuccessor returns the healthiest manager that is better off than this one and keeps up with the log. A transfer to one that lags
+// would only hold up the writes, and a second one can hang for ever: see termBarrier.
+func (n *Node) chooseSuccessor(ctx context.Context, own api.LogHealth_State) (successor Peer, found bool) {
+	others := n.surveyOthers(ctx)
+	slices.SortStableFunc(others, func(a, b peerHealth) int { return cmp.Compare(b.health, a.health) })
+	for _, other := range others {
+		if other.health > own && n.keepsUp(ctx, other.Peer) {
+			return other.Peer, true
+		}
+	}
+	return Peer{}, false
+}
+
+// keepsUp reports whether a follower gets the whole log in the time that Raft allows for a transfer.
+func (n *Node) keepsUp(ctx context.Context, follower Peer) bool {
+	ctx, cancel := context.WithTimeout(ctx, n.raft.ReloadableConfig().ElectionTimeout)
+	defer cancel()
+	return n.catchUp(ctx, "hand over the leadership", follower.ID, follower.Addr) == nil
 }
 
 // handOver answers a write that the reserve refused with the error full. That happens before the node counts as full. If another manager

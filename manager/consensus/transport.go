@@ -1,9 +1,6 @@
 package consensus
 
 import (
-	"errors"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,42 +17,6 @@ const (
 type quietTransport struct {
 	*raft.NetworkTransport
 	node *Node
-}
-
-// SetHeartbeatHandler implements raft.Transport.
-func (t quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		t.node.stalls.heard()
-		t.node.beats.pass(func() {
-			if t.node.beats.foreign(rpc, t.node.logs) {
-				rpc.Respond(nil, errForeign)
-				return
-			}
-			if t.node.withdrawal.active() {
-				t.node.withdrawal.overhear(rpc)
-				refuse(rpc)
-				return
-			}
-			handle(rpc)
-		})
-	})
-}
-
-// maxTermJump is more elections than a manager usually misses. One that did learns the term from the leader's entries, which take another way.
-const maxTermJump = 100
-
-var errForeign = errors.New("the heartbeat is of another raft group")
-
-// foreign reports whether a heartbeat comes from a recovered cluster, whose terms begin at the time of the recovery. Its managers, if they are
-// of an older version, send some to depose the leader of the cluster that they were made of.
-func (g *heartbeatGate) foreign(rpc raft.RPC, logs raft.StableStore) bool {
-	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
-	if !ok || req.Term <= g.term.Load()+maxTermJump {
-		return false
-	}
-	term, _ := logs.GetUint64([]byte("CurrentTerm")) // a new manager has none
-	g.term.Store(term)
-	return term != 0 && req.Term > term+maxTermJump
 }
 
 // AppendEntries implements raft.Transport. Heartbeats take this way.
@@ -76,29 +37,6 @@ func (t quietTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		t.node.logs.idleBeats.noteActivity()
 	}
 	return err
-}
-
-// heartbeatGate ends heartbeats before raft stops. Raft handles them on the transport's goroutines and does not wait for those, so one
-// could write its term to a log that is closed, and panic.
-type heartbeatGate struct {
-	mu     sync.RWMutex
-	closed bool
-	term   atomic.Uint64 // as last read from the log
-}
-
-func (g *heartbeatGate) pass(handle func()) {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	if !g.closed {
-		handle()
-	}
-}
-
-// close waits for the heartbeats under way. Later ones get no answer.
-func (g *heartbeatGate) close() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.closed = true
 }
 
 // AppendEntriesPipeline implements raft.Transport.

@@ -50,12 +50,12 @@ func TestOnlyRepeatsAreDropped(t *testing.T) {
 func TestHeartbeatsEndBeforeTheLog(t *testing.T) {
 	var g heartbeatGate
 	holdsClose := false
-	g.pass(func() { holdsClose = !g.mu.TryLock() })
+	g.pass(0, func() { holdsClose = !g.mu.TryLock() })
 	if !holdsClose {
 		t.Fatal("close would not wait for a heartbeat under way")
 	}
 	g.close()
-	g.pass(func() { t.Error("a heartbeat is handled after close") })
+	g.pass(0, func() { t.Error("a heartbeat is handled after close") })
 }
 
 func TestRestDelaysNoEntryAndNoCommit(t *testing.T) {

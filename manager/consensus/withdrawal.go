@@ -107,7 +107,7 @@ func (n *Node) askRaft(ctx context.Context, request func() raft.Future) error {
 	}
 }
 
-// receiveLoop passes the requests of other managers to Raft's main goroutine. Heartbeats take another way.
+// receiveLoop passes the requests of other managers to Raft's main goroutine. Heartbeats arrive at receiveHeartbeat instead.
 func (n *Node) receiveLoop() {
 	for {
 		select {
