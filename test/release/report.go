@@ -57,10 +57,10 @@ func (r *run) printSteps(out io.Writer) {
 		last := r.resultOf(st)
 		outcome, duration := string(last.Verdict), last.Duration.String()
 		switch {
+		case last.Reason != "":
+			outcome += ": " + last.Reason
 		case last.Verdict == notRun:
 			duration = ""
-		case last.Verdict == failed:
-			outcome += ": " + last.Reason
 		case last.Failures > 0:
 			outcome += fmt.Sprintf(", but failed before (%d×)", last.Failures)
 		}

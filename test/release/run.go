@@ -129,11 +129,16 @@ func (r *run) doIfDue(ctx context.Context, st step) error {
 		Commit:      r.source.commit,
 		Duration:    time.Since(began).Round(time.Second),
 	}
-	if failure != nil {
+	switch {
+	case st.missedServer(failure):
+		latest.Verdict = notRun
+		latest.Reason = st.server + " could not be reached"
+		r.say("%s was NOT RUN: %s: see %s", st.name, latest.Reason, logPath)
+	case failure != nil:
 		latest.Verdict = failed
 		latest.Reason = failure.Error()
 		r.say("%s FAILED after %v: %v: see %s", st.name, latest.Duration, failure, logPath)
-	} else {
+	default:
 		r.say("%s is done after %v", st.name, latest.Duration)
 	}
 	if err := r.save(st.name, latest); err != nil {

@@ -21,6 +21,8 @@ type step struct {
 	inputs []string
 	// evidence must occur in the step's output. Without it, a pattern that matches no test would pass.
 	evidence []string
+	// server names what the step must reach outside this machine, if anything: see exitUnavailable.
+	server string
 }
 
 // A lane is a queue of steps that run one after the other.
@@ -84,7 +86,7 @@ func allSteps(o options) []step {
 		about:   "the tests that CI leaves to the release, apart from those of machines",
 		command: "test/run -tier=release -count=1 -skip='^TestMachines$'",
 	}
-	return slices.Concat([]step{build, prepare}, sourceSteps(o), []step{suites, kernelStep(o.scale)}, clusterSteps(o), machineSteps(o))
+	return slices.Concat([]step{build, prepare, checkVulnerabilities()}, sourceSteps(o), []step{suites, kernelStep(o.scale)}, clusterSteps(o), machineSteps(o))
 }
 
 func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
