@@ -36,6 +36,7 @@ import (
 	"time"
 
 	"skein/test/soak/program"
+	"skein/test/soak/stores"
 )
 
 // options of a run.
@@ -119,7 +120,18 @@ func run(ctx context.Context, o options) (broken int, err error) {
 		broken = w.broken
 	}()
 	w.rounds(ctx, o, chosen)
+	w.compareStores(ctx)
 	return w.broken, nil
+}
+
+// compareStores checks that the faults have left all managers with the same state.
+func (w *world) compareStores(ctx context.Context) {
+	index, err := stores.Compare(ctx, w.managers())
+	if err == nil {
+		w.say("the stores of %d managers have the same hash at index %d", len(w.managers()), index)
+	} else if ctx.Err() == nil {
+		w.violate("at the end: %v", err)
+	}
 }
 
 // finish takes the cluster down, unless it is to be looked at.

@@ -23,6 +23,7 @@ import (
 
 	"skein/test/soak/nemesis"
 	"skein/test/soak/program"
+	"skein/test/soak/stores"
 )
 
 type options struct {
@@ -88,7 +89,18 @@ func run(ctx context.Context, o options) (broken int, err error) {
 			return 0, nil
 		}
 	}
+	w.compareStores(ctx)
 	return 0, nil
+}
+
+// compareStores checks that the faults have left all managers with the same state.
+func (w *world) compareStores(ctx context.Context) {
+	index, err := stores.Compare(ctx, w.Managers())
+	if err == nil {
+		w.Say("the stores of %d managers have the same hash at index %d", len(w.Managers()), index)
+	} else if ctx.Err() == nil {
+		w.violate("at the end: %v", err)
+	}
 }
 
 func (w *world) violate(format string, args ...any) {
