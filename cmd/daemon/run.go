@@ -49,6 +49,11 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	if err := errors.Join(protect.Memory(), protect.Processor(cfg.CgroupParent)); err != nil {
 		log.Info("this host does not allow every protection of the daemon from greedy containers", "err", err)
 	}
+	destination.OnResticStart(func(restic *os.Process) {
+		if err := protect.Yield(cfg.CgroupParent, restic); err != nil {
+			log.Info("this host does not let restic yield to the containers in every way", "err", err)
+		}
+	})
 	sup, err := ensureSupervisor(ctx, cfg, host, log)
 	if err != nil {
 		return err

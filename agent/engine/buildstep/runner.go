@@ -24,6 +24,7 @@ import (
 	"skein/agent/engine/transient"
 	"skein/runtime"
 	"skein/runtime/build"
+	"skein/runtime/protect"
 )
 
 // defaultHostname is what steps find in the field's builders, too.
@@ -94,6 +95,7 @@ func containerOf(s build.Step) (transient.Container, error) {
 	l := s.Resources
 	hc.Memory, hc.MemorySwap, hc.CPUShares, hc.CPUPeriod, hc.CPUQuota = l.MemoryBytes, l.MemorySwapBytes, int64(l.CPUShares), int64(l.CPUPeriod), l.CPUQuota
 	hc.CpusetCpus, hc.CpusetMems = l.CPUs, l.MemNodes
+	hc.OomScoreAdj = protect.YieldingOOMScore
 	for _, h := range s.ExtraHosts {
 		hc.ExtraHosts = append(hc.ExtraHosts, h.Name+":"+h.Addr.String())
 	}
@@ -101,6 +103,18 @@ func containerOf(s build.Step) (transient.Container, error) {
 		hc.Ulimits = append(hc.Ulimits, &container.Ulimit{Name: u.Name, Soft: u.Soft, Hard: u.Hard})
 	}
 	return t, nil
+}
+
+// yieldProcessor lowers the weight of a created step, unless its build has chosen one. The weight is not among the step's limits, because
+// a host without the cpu controller would then refuse to build.
+func (c *step) yieldProcessor(ctx context.Context) {
+	if c.spec.Host.CPUShares != 0 {
+		return
+	}
+	weight := &specs.LinuxResources{CPU: &specs.LinuxCPU{Shares: new(uint64(protect.YieldingCPUShares))}}
+	if err := c.runner.supervisor.Update(ctx, c.spec.ID, weight); err != nil {
+		c.runner.log.Info("a build step keeps the processor weight of a task", "step", c.spec.ID, "err", err)
+	}
 }
 
 func processConfig(p build.Process) container.Config {

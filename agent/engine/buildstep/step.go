@@ -48,6 +48,7 @@ func (c *step) start(ctx context.Context, s build.Step) (output <-chan error, er
 	if err := c.runner.supervisor.Create(ctx, cfg); err != nil {
 		return nil, err
 	}
+	c.yieldProcessor(ctx)
 	output = c.attach(ctx, "", s.Process)
 	if _, err := c.runner.supervisor.Start(ctx, c.spec.ID); err != nil {
 		st, serr := c.runner.supervisor.State(ctx, c.spec.ID)

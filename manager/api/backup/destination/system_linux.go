@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -18,8 +19,22 @@ func runTied(cmd *exec.Cmd, d disguise) error {
 		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWPID
 	}
 	// The signal comes when the thread ends, so the thread has to outlive the program.
-	return withHostname(d.hostname, cmd.Run)
+	return withHostname(d.hostname, func() error {
+		if err := cmd.Start(); err != nil {
+			return err
+		}
+		if started := resticStarted.Load(); started != nil {
+			(*started)(cmd.Process)
+		}
+		return cmd.Wait()
+	})
 }
+
+var resticStarted atomic.Pointer[func(*os.Process)]
+
+// OnResticStart has started called with each restic that this process runs on a repository. It holds for the whole process, as do the
+// protections of a daemon that restic must not inherit.
+func OnResticStart(started func(*os.Process)) { resticStarted.Store(&started) }
 
 // withHostname calls f on a thread of its own, whose children see another host name. An empty name leaves it as it is.
 func withHostname(name string, f func() error) error {
