@@ -47,13 +47,10 @@ func checkResources(hc *container.HostConfig) (warnings []string, err error) {
 	if r.MemorySwappiness != nil && *r.MemorySwappiness == -1 {
 		r.MemorySwappiness = nil
 	}
-	if v2 := kernel.CgroupVersion() != "1"; v2 && r.MemorySwappiness != nil {
-		warnings = append(warnings, "Your kernel does not support memory swappiness capabilities or the cgroup is not mounted. Memory swappiness discarded.")
-		r.MemorySwappiness = nil
-	} else if disabled := r.OomKillDisable != nil && *r.OomKillDisable; disabled && v2 {
-		warnings = append(warnings, "Your kernel does not support OomKillDisable. OomKillDisable discarded.")
-		r.OomKillDisable = nil
-	} else if disabled && r.Memory == 0 {
+	if kernel.CgroupVersion() != "1" {
+		warnings = dropV1Settings(r)
+	}
+	if disablesOOMKiller(r) && r.Memory == 0 {
 		warnings = append(warnings, "OOM killer is disabled for the container, but no memory limit is set, this can result in the system running out of resources.")
 	}
 	if r.Memory > 0 && r.MemorySwap != -1 && !kernel.SwapLimit() {
@@ -64,6 +61,23 @@ func checkResources(hc *container.HostConfig) (warnings []string, err error) {
 		r.MemorySwap = 2 * r.Memory // docker's default: as much swap as memory
 	}
 	return warnings, nil
+}
+
+// dropV1Settings removes each setting that cgroup v2 lacks.
+func dropV1Settings(r *container.Resources) (warnings []string) {
+	if r.MemorySwappiness != nil {
+		warnings = append(warnings, "Your kernel does not support memory swappiness capabilities or the cgroup is not mounted. Memory swappiness discarded.")
+		r.MemorySwappiness = nil
+	}
+	if disablesOOMKiller(r) {
+		warnings = append(warnings, "Your kernel does not support OomKillDisable. OomKillDisable discarded.")
+		r.OomKillDisable = nil
+	}
+	return warnings
+}
+
+func disablesOOMKiller(r *container.Resources) bool {
+	return r.OomKillDisable != nil && *r.OomKillDisable
 }
 
 func checkMemory(r *container.Resources) error {
