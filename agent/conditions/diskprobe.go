@@ -98,12 +98,30 @@ func blockDevice(dir string) uint64 {
 	if unix.Major(stat.Dev) != 0 {
 		return stat.Dev
 	}
-	// btrfs gives its files a made-up device number. The mount names the real device.
-	mounts, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
-		return unix.Mkdev(uint32(m.Major), uint32(m.Minor)) != stat.Dev, false
-	})
-	if err != nil || len(mounts) == 0 || unix.Stat(mounts[0].Source, &stat) != nil {
+	// btrfs makes up a device number for each subvolume, and yet another for the table of mounts. So only the path leads to the mount,
+	// which names the real device.
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return 0
+	}
+	mounts, err := mountinfo.GetMounts(nil)
+	if err != nil || unix.Stat(mountedDevice(mounts, dir), &stat) != nil {
 		return 0
 	}
 	return stat.Rdev
+}
+
+// mountedDevice returns the path of the device whose mount holds dir, or "" if that mount has no device.
+func mountedDevice(mounts []*mountinfo.Info, dir string) string {
+	innermost := &mountinfo.Info{}
+	for _, m := range mounts {
+		holdsDir := strings.HasPrefix(dir+"/", strings.TrimSuffix(m.Mountpoint, "/")+"/")
+		if holdsDir && len(m.Mountpoint) >= len(innermost.Mountpoint) {
+			innermost = m
+		}
+	}
+	if !filepath.IsAbs(innermost.Source) {
+		return ""
+	}
+	return innermost.Source
 }
