@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -54,8 +55,12 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 // readSeeds fills in the files that git tracks in a writable folder. The others may be the data of a run on this machine.
 func readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	tracked, err := gitFiles(ctx, b.Source, "--cached")
-	if err != nil {
+	if err != nil && !inCheckout(b.Source) {
 		b.Why = "it has no :ro, and without a git checkout its files cannot be told from data"
+		return
+	}
+	if err != nil {
+		b.Why = "git cannot list it: " + err.Error()
 		return
 	}
 	untracked, err := gitFiles(ctx, b.Source, "--others", "--directory", "--no-empty-directory")
@@ -85,7 +90,16 @@ func readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	b.Untracked = untracked
 }
 
-// gitFiles lists files below a folder.
+// inCheckout does not ask git, which has one exit code for a missing checkout and for one that it refuses.
+func inCheckout(folder string) bool {
+	if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {
+		return true
+	}
+	parent := filepath.Dir(folder)
+	return parent != folder && inCheckout(parent)
+}
+
+// gitFiles lists files below a folder. An error has git's own words, which often name the fix.
 func gitFiles(ctx context.Context, folder string, which ...string) ([]string, error) {
 	// The monitor is a program that the repository's own settings name.
 	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", folder, "-c", "core.fsmonitor=", "ls-files", "-z"}, which...)...)
@@ -95,6 +109,9 @@ func gitFiles(ctx context.Context, folder string, which ...string) ([]string, er
 		return name == "GIT_DIR" || name == "GIT_WORK_TREE" || name == "GIT_INDEX_FILE"
 	})
 	out, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
+		return nil, fmt.Errorf("%.500q", strings.Join(strings.Fields(string(exit.Stderr)), " "))
+	}
 	return slices.Compact(strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })), err
 }
 

@@ -44,3 +44,25 @@ func TestWhatIsCopiedIntoAWritableFolder(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyGitCannotListAFolder(t *testing.T) {
+	for _, c := range []struct{ name, variable, value, want string }{
+		{"another owner", "GIT_TEST_ASSUME_DIFFERENT_OWNER", "1", "safe.directory"},
+		{"no git", "PATH", "", exec.ErrNotFound.Error()},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			writeTree(t, map[string]string{"conf/a": "a"})
+			must(exec.Command("git", "init").Output())
+			t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+			t.Setenv("GIT_CONFIG_SYSTEM", os.DevNull)
+			t.Setenv("GIT_CONFIG_COUNT", "0")
+			t.Setenv(c.variable, c.value)
+			s := readText(t, "services: {a: {image: a, volumes: [./conf:/c]}}")
+			binds := s.readBinds()
+			s.addSeeds(t.Context(), binds)
+			if !strings.Contains(binds[0].Why, c.want) {
+				t.Errorf("the reason lacks %q: %s", c.want, binds[0].Why)
+			}
+		})
+	}
+}

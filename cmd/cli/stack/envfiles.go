@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -9,12 +10,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
 	"skein/manager/api/variables"
 )
@@ -32,23 +35,46 @@ type serviceEnvFile struct {
 }
 
 // ReadVariables reads a file in the format of .env. It refuses a reference to a variable that the file does not define, which is more
-// likely a $ in a password.
+// likely a $ in a password, unless the reference says what holds then, as ${NAME:-default} does.
 func ReadVariables(name string, r io.Reader) (map[string]string, error) {
-	const undefined = "\x00" // No text file has this byte.
-	values := map[string]string{}
-	lookup := func(key string) (string, bool) {
-		_, defined := values[key]
-		return undefined, !defined
-	}
-	if err := parseEnv(r, name, values, lookup); err != nil {
+	text, err := stackfile.Text(name, r)
+	if err != nil {
 		return nil, err
 	}
-	for key, value := range sorted(values) {
-		if strings.Contains(value, undefined) {
-			return nil, fmt.Errorf("%s: %s has no value, or refers to a variable that is not defined above it: put a value with $ in single quotes", name, key)
-		}
+	if key, found := keyWithUndefinedReference(text); found {
+		return nil, fmt.Errorf("%s: %s has no value, or refers to a variable that is not defined above it: put a value with $ in single quotes", name, key)
+	}
+	values := map[string]string{}
+	if err := parseEnv(bytes.NewReader(text), name, values, nil); err != nil {
+		return nil, err
 	}
 	return values, nil
+}
+
+// optionalReference matches the start of ${NAME-x}, ${NAME:-x}, ${NAME+x} and ${NAME:+x}.
+var optionalReference = regexp.MustCompile(`(\$\{\w+)(:?[-+])`)
+
+// keyWithUndefinedReference parses an env file on trial. The parser tells a lookup only a name, so optional references get a suffix.
+func keyWithUndefinedReference(text []byte) (key string, found bool) {
+	const undefined = "\x00" // No text file has this byte.
+	const optionalSuffix = "__skein_optional"
+	values := map[string]string{}
+	lookup := func(reference string) (string, bool) {
+		name, optional := strings.CutSuffix(reference, optionalSuffix)
+		value, defined := values[name]
+		if !defined && !optional {
+			return undefined, true
+		}
+		return value, defined
+	}
+	marked := optionalReference.ReplaceAll(text, []byte("${1}"+optionalSuffix+"${2}"))
+	_ = parseEnv(bytes.NewReader(marked), "", values, lookup) // The real text has the same syntax errors.
+	for key, value := range sorted(values) {
+		if strings.Contains(value, undefined) {
+			return key, true
+		}
+	}
+	return "", false
 }
 
 // noteEnvFiles takes the env files out of a project that are missing and whose values the cluster has.

@@ -177,7 +177,22 @@ func TestReadVariables(t *testing.T) {
 			t.Errorf("%q: got %q, %v", encoded, got, err)
 		}
 	}
-	for _, line := range []string{"A=pa$word\n", "A\n"} {
+	for text, want := range map[string]string{
+		"A=${B:-x}":       "x",
+		"A=${B-x}":        "x",
+		"A=${B:+x}":       "",
+		"A=${B+$B}":       "",
+		"A=${B:-${C:-x}}": "x",
+		"A='${B:-x}'":     "${B:-x}",
+		"B=\nA=${B:-x}":   "x",
+		"B=b\nA=${B:-$C}": "b",
+		"B=b\nA=${B:+x}":  "x",
+	} {
+		if got, err := ReadVariables("f", strings.NewReader(text)); err != nil || got["A"] != want {
+			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+	for _, line := range []string{"A=pa$word\n", "A\n", "A=${B:-$C}", "A=${B:-x}$B", "A=${B:?needed}", "A=\"${B:-x}"} {
 		if got, err := ReadVariables("f", strings.NewReader(line)); err == nil {
 			t.Errorf("%q: got %q", line, got)
 		}
