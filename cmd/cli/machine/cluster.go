@@ -126,19 +126,20 @@ func (p *planner) refresh(ctx context.Context) error {
 }
 
 func (p *planner) readCluster(ctx context.Context) error {
-	cluster, err := p.cluster().inspect(ctx)
-	if err != nil {
-		return err
-	}
-	if err := p.checkCluster(cluster.ID); err != nil {
-		return err
-	}
 	nodes, err := p.cluster().nodes(ctx)
 	if err != nil {
 		return err
 	}
 	network, err := p.cluster().network(ctx)
 	if err != nil {
+		return err
+	}
+	// This comes last, because a login that was made again between the reads may lead to another cluster.
+	cluster, err := p.cluster().inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := p.checkCluster(cluster.ID); err != nil {
 		return err
 	}
 	slices.SortStableFunc(nodes, func(a, b swarm.Node) int { return cmp.Compare(nameOf(a), nameOf(b)) })

@@ -70,7 +70,9 @@ func (h *history) restoreCluster() *simCommand {
 	c.verb = func() verb { return &restoreVerb{saved: saved, login: heir.login(), outside: h.simWorld} }
 	works := func(s *server) bool { return h.reaches(s) && !s.dropsUDP && !(s.behindNAT && !old.encrypted) }
 	c.possible = func() bool {
-		survivorsWork := every(h.own, func(s *server) bool { return s.off || s.cluster == nil || works(s) && s.running })
+		survivorsWork := every(h.own, func(s *server) bool {
+			return s.off || s.cluster == nil || works(s) && s.running && !s.lostAddress.IsValid()
+		})
 		loginsKnown := every(h.backup.nodes, func(n *simNode) bool { return n.gone() || hasLogin(n) })
 		return allLost && survivorsWork && loginsKnown && works(heir) && !(heir.lacksTun && old.encrypted)
 	}

@@ -15,9 +15,14 @@ import (
 // labelManagers is the cluster's label with the number of managers that its owner has asked for.
 const labelManagers = "machine.managers"
 
+// noneRequested is the value of labelManagers while a command's own promotions could be taken for the owner's.
+const noneRequested = "0"
+
 const (
 	usualManagers = 3
-	maxManagers   = 7
+	// handOverManagers occur while one takes over from another. More were promoted on purpose.
+	handOverManagers = usualManagers + 1
+	maxManagers      = 7
 )
 
 // roleChanges bring a cluster to the right number of living managers.
@@ -47,20 +52,22 @@ func wantedManagers(requested, capable int) int {
 
 // requestedManagers is the number that the cluster remembers, or 0.
 func (p *planner) requestedManagers() int {
-	if count, err := strconv.Atoi(p.swarm.Spec.Labels[labelManagers]); err == nil && count > 0 {
+	if count, err := strconv.Atoi(p.swarm.Spec.Labels[labelManagers]); err == nil && count >= 0 {
 		return count
 	}
-	// Four managers occur while one takes over from another. More were promoted on purpose.
-	count := 0
+	if count := p.listedManagers(); count > handOverManagers {
+		return count
+	}
+	return 0
+}
+
+func (p *planner) listedManagers() (count int) {
 	for _, n := range p.nodes {
 		if isManager(n) {
 			count++
 		}
 	}
-	if count > usualManagers+1 {
-		return count
-	}
-	return 0
+	return count
 }
 
 func (p *planner) workingManagers() (count int) {
@@ -151,10 +158,20 @@ func (c roleChanges) warnOfShortfall(pl *plan) {
 // rememberManagers comes before any change of roles, so that the next run aims at the same number.
 func (p *planner) rememberManagers(ctx context.Context, changes roleChanges) error {
 	value := strconv.Itoa(changes.requested)
-	if changes.requested == 0 || p.swarm.Spec.Labels[labelManagers] == value {
+	// Beside a dead manager, a hand-over takes five.
+	looksRequested := p.listedManagers()+len(changes.promote) > handOverManagers
+	if value == noneRequested && !looksRequested || p.swarm.Spec.Labels[labelManagers] == value {
 		return nil
 	}
 	return p.setClusterLabel(ctx, labelManagers, value)
+}
+
+// forgetHandOver lets managers that the owner promotes by hand count again.
+func (p *planner) forgetHandOver(ctx context.Context) error {
+	if p.swarm.Spec.Labels[labelManagers] != noneRequested || p.listedManagers() > handOverManagers {
+		return nil
+	}
+	return p.setClusterLabel(ctx, labelManagers, "")
 }
 
 func (p *planner) promote(ctx context.Context, hosts []*host) error {

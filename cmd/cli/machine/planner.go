@@ -146,6 +146,9 @@ func (p *planner) carryOut(ctx context.Context, pl *plan) error {
 			return err
 		}
 	}
+	if err := p.forgetHandOver(ctx); err != nil {
+		return err
+	}
 	p.restoreGraces(ctx)
 	return p.readBack(ctx, pl)
 }
