@@ -111,6 +111,8 @@ func TestMachines(t *testing.T) {
 		t.Run("migration", migration)
 		t.Run("upgrade", upgradeFromFormer)
 		t.Run("slow-upgrade", slowUpgrade)
+		t.Run("floating", floatingAddress)
+		t.Run("addresses", changingAddresses)
 		t.Run("restore", restoreFromLaptop)
 	}
 }

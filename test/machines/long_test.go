@@ -22,20 +22,25 @@ import (
 
 // traffic asks each node that is not down for the app, by its route and by a published port, each time on a new connection.
 func (r *rig) traffic(down *atomic.Int32) (stop func()) {
+	return r.trafficTo(down, "203.0.113.1", "203.0.113.2", "203.0.113.3")
+}
+
+// trafficTo leaves out the address whose position, counted from 1, is in down.
+func (r *rig) trafficTo(down *atomic.Int32, addresses ...string) (stop func()) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(r.trust))
 	client := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "shop.example.com"}}}
 	ctx, cancel := context.WithCancel(r.Context())
 	var all sync.WaitGroup
 	var made atomic.Int64
-	for node := range int32(3) {
-		for _, format := range []string{"https://203.0.113.%d/", "http://203.0.113.%d:8080/"} {
+	for node := range int32(len(addresses)) {
+		for _, format := range []string{"https://%s/", "http://%s:8080/"} {
 			all.Go(func() {
 				for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 					if down.Load() == node+1 {
 						continue
 					}
-					req, _ := http.NewRequest(http.MethodGet, fmt.Sprintf(format, node+1), nil) // the URL is valid
+					req, _ := http.NewRequest(http.MethodGet, fmt.Sprintf(format, addresses[node]), nil) // the URL is valid
 					req.Host = "shop.example.com"
 					var body []byte
 					resp, err := client.Do(req)

@@ -15,6 +15,7 @@ type machine struct {
 	*rig
 	name    string
 	address string
+	tree    string    // its clean system
 	layer   string    // a directory of files that come with its system
 	dir     string    // holds its disk
 	power   *exec.Cmd // the script "boot"; nil while the machine is off
@@ -26,11 +27,16 @@ func (r *rig) boot(name, address string) *machine {
 }
 
 func (r *rig) bootWith(layer, name, address string) *machine {
-	m := &machine{rig: r, name: name, address: address, layer: layer, dir: r.TempDir()}
+	return r.start(&machine{name: name, address: address, tree: os.Getenv("SKEIN_MACHINE_TREE"), layer: layer})
+}
+
+func (r *rig) start(m *machine) *machine {
+	m.rig = r
+	m.dir = r.TempDir()
 	r.Cleanup(func() {
 		if r.Failed() && m.isOn() && m != r.laptop {
 			out, _ := m.try("journalctl -qu skein -o cat | grep -v level=INFO | tail -n 30")
-			r.Logf("log of %s:\n%s", name, out)
+			r.Logf("log of %s:\n%s", m.name, out)
 		}
 		m.powerOff()
 	})
@@ -84,7 +90,7 @@ func (m *machine) powerOn() {
 	script, err := filepath.Abs("boot")
 	m.check(err)
 	bridge, _ := m.network()
-	cmd := exec.Command(script, os.Getenv("SKEIN_MACHINE_TREE"), m.dir, m.name)
+	cmd := exec.Command(script, m.tree, m.dir, m.name)
 	cmd.Env = append(os.Environ(), "switch="+bridge, "layer="+m.layer)
 	cmd.Stdout, cmd.Stderr = m.Output(), m.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
