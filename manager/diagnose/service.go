@@ -144,6 +144,9 @@ func (s *service) check() []Finding {
 		found = append(found, s.noNode(s.eligible()))
 	}
 	switch u := orZero(s.UpdateStatus); {
+	case u.State == swarm.UpdateStatePaused && len(found) == 0 && !s.taskEndedSince(orZero(u.StartedAt)):
+		// It was paused for its answers. A forced update would find its tasks healthy, and replace those that work.
+		found = append(found, problem("update-paused", run("skein service rollback {}", s.Spec.Name), "%s", u.Message))
 	case u.State == swarm.UpdateStatePaused && len(found) == 0:
 		found = append(found, problem("update-paused", s.update("--force").WithNote("Or roll back: skein service rollback %s", quote(s.Spec.Name)), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackPaused && len(found) == 0:
@@ -152,6 +155,14 @@ func (s *service) check() []Finding {
 		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was rolled back: %s", u.Message))
 	}
 	return about("service "+s.Spec.Name, slices.Concat(s.checkMembers(), found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
+}
+
+// taskEndedSince reports whether a task that was made after a time has ended by itself.
+func (s *service) taskEndedSince(since time.Time) bool {
+	byItself := []swarm.TaskState{swarm.TaskStateFailed, swarm.TaskStateRejected, swarm.TaskStateComplete}
+	return slices.ContainsFunc(slices.Concat(s.slots...), func(t api.Task) bool {
+		return !t.CreatedAt.Before(since) && slices.Contains(byItself, t.Status.State)
+	})
 }
 
 // wanted reports whether a slot is more than history.

@@ -12,6 +12,7 @@ import (
 	"skein/manager/diagnose"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -92,7 +93,11 @@ func changeOfStack(tx store.ReadTx, services []*store.Service, last deploy.Endin
 		paused := svc.UpdateStatus.GetState() == string(swarm.UpdateStatePaused)
 		return paused && len(answers.VersionOf(tx, svc.Id, func(*store.Task) bool { return true }).Revisions) > 1
 	}
-	if last.Down != nil && !slices.ContainsFunc(services, updatedSince) {
+	leftToOldTask := func(svc *store.Service) bool {
+		paused := svc.UpdateStatus.GetState() == string(swarm.UpdateStatePaused)
+		return paused && svc.Name == last.Down.Service && answers.VersionOf(tx, svc.Id, orchestrator.UpToDate(tx, svc)).Tasks == 0
+	}
+	if last.Down != nil && !slices.ContainsFunc(services, updatedSince) && !slices.ContainsFunc(services, leftToOldTask) {
 		c.outage = &outage{Down: *last.Down, found: last.At, partial: slices.ContainsFunc(services, pausedHalfway)}
 	}
 	return c
