@@ -84,7 +84,10 @@ func (p *pass) awaitsAnswers() bool {
 
 // oldTasksRecalled reports whether the old tasks serve in place of a new version that looks worse.
 func (p *pass) oldTasksRecalled() bool {
-	return !p.rollsBack() && updatestate.Has(p.view, updatestate.Recalled, p.svc.Id)
+	var doubted []uint64
+	_ = store.Try(func() { doubted = updatestate.Recalled.Get(p.view, p.svc.Id).Value.Revisions }) // The dispatcher logs the error.
+	// A later update, which replaces that version, goes on.
+	return !p.rollsBack() && len(doubted) > 0 && slices.Max(doubted) >= UpdateRevision(p.svc)
 }
 
 // isFallback reports whether old is the task that such an update keeps.

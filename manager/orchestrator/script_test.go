@@ -115,7 +115,9 @@ func (sc *script) command(line string) {
 	case "awaits":
 		sc.do(updatestate.AwaitsAnswers.Put(args[1], true))
 	case "recall":
-		sc.do(updatestate.Recalled.Put(args[1], route.Split{Recall: true}))
+		split := route.Split{Recall: true}
+		sc.store.View(func(tx store.ReadTx) { split.Revisions = []uint64{tx.Service(args[1]).Revision} })
+		sc.do(updatestate.Recalled.Put(args[1], split))
 	case "release":
 		sc.do(updatestate.AwaitsAnswers.Delete(args[1]), updatestate.Recalled.Delete(args[1]))
 	case "convict":

@@ -41,6 +41,7 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 		if seen.oldServes {
 			advice += ". If it waits for a lock that the old task holds, set update_config to order: stop-first"
 		}
+		advice += ". " + ifIntended
 	}
 	return r.blame(suspects, what+". "+advice)
 }
@@ -139,7 +140,7 @@ func (r *review) notes() []string {
 	replaced := len(r.before.Old) > 0 && !slices.Contains(r.before.Old, r.next.Revisions[0])
 	switch {
 	case r.hadErrors:
-		const text = "%d of %d requests to %s failed during this change%s. Nothing shows that the new version keeps causing that. Check it with: skein why %[3]s"
+		const text = "%d of %d requests to %s failed during this change%s. Nothing shows that the new version keeps causing that. Check it with: skein logs %[3]s"
 		return []string{fmt.Sprintf(text, total.Failed, total.Requests, r.svc.Name, r.failedPaths())}
 	case replaced && total.Requests == 0 && !r.passesSomeTest():
 		return []string{"Did not compare the error rate of " + r.svc.Name + ": no request has reached the new version"}

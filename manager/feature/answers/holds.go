@@ -57,3 +57,29 @@ func HoldForRollback(tx store.WriteTx, serviceIDs []string) {
 	}
 	rest.Hold(tx, serviceIDs)
 }
+
+// HandOver undoes the release of a service's old task in the transaction in which one change supersedes another. That task may be the
+// only one that works.
+func HandOver(tx store.WriteTx, serviceID string) {
+	if !updatestate.Has(tx, updatestate.AwaitsAnswers, serviceID) {
+		return
+	}
+	tx.Add(updatestate.AwaitsAnswers.Put(serviceID, true))
+	if updatestate.Has(tx, updatestate.KeepsFallback, serviceID) {
+		tx.Add(updatestate.KeepsFallback.Put(serviceID, true))
+	}
+	if recall := updatestate.Recalled.Get(tx, serviceID); recall.Version != 0 {
+		tx.Add(updatestate.Recalled.Put(serviceID, recall.Value))
+	}
+}
+
+// inheritedRecall returns the recall that a superseded change has left, for as long as tasks of its version serve beside old ones.
+func (r *review) inheritedRecall() *route.Split {
+	split := updatestate.Recalled.Get(r.tx, r.svc.Id).Value
+	doubted := VersionOf(r.tx, r.svc.Id, func(t *store.Task) bool { return slices.Contains(split.Revisions, t.Revision) })
+	if doubted.Tasks == 0 || r.old.Tasks == 0 {
+		return nil
+	}
+	split.Revisions = doubted.Revisions
+	return &split
+}

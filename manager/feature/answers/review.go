@@ -83,7 +83,7 @@ func (r *review) decide(out *Outcome) {
 	if r.next.Tasks == 0 { // Its tasks decide meanwhile.
 		if phase != Unchanged && phase != Done && len(r.before.Old) > 0 {
 			r.rec.Unheard = append(r.rec.Unheard, r.svc.Name)
-			out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0}
+			out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0, recall: r.inheritedRecall()}
 		}
 		return
 	}

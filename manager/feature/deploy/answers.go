@@ -11,7 +11,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
-	"skein/manager/orchestrator"
 	"skein/runtime/reason"
 )
 
@@ -121,11 +120,10 @@ func (p *pass) awaitsAnswers() bool { return len(p.heard.Waits) > 0 }
 
 // holdOldTasks tells the orchestrator and the proxies what the judge of the site needs.
 func (p *pass) holdOldTasks() {
-	switch {
-	case p.Site == nil:
-	case p.State == project.Running:
+	switch p.State {
+	case project.Running:
 		p.heard.Hold(p.tx, p.target.serviceIDs())
-	case p.State == project.RollingBack:
+	case project.RollingBack:
 		answers.HoldForRollback(p.tx, p.target.serviceIDs())
 	}
 }
@@ -156,7 +154,7 @@ func (p *pass) pauseRegressed() {
 			continue
 		}
 		wrote := p.target.Services[st.Name].Spec
-		if wrote == nil || orchestrator.ReplacesTasks(withRestarts(svc.Spec, restartsOf(wrote)), wrote) {
+		if wrote == nil || !runsTasksOf(svc.Spec, wrote) {
 			continue // the update is somebody else's
 		}
 		p.tx.Add(expectService(svc))

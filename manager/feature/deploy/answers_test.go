@@ -207,3 +207,24 @@ func TestAnswersBehindAnAllowlist(t *testing.T) {
 		})
 	}
 }
+
+func TestOldTaskOutlastsASupersededDeploy(t *testing.T) {
+	for image, want := range map[string]project.State{"errors": project.RolledBack, "errors2": project.RolledBack, "v2": project.Succeeded} {
+		t.Run(image, func(t *testing.T) {
+			withProxies(t, 10, func(p *proxies) {
+				p.establish(routedWeb("v1"))
+				p.apply(shop(routedWeb("errors")))
+				time.Sleep(8 * time.Second)
+				// The hook keeps the second deploy from writing the service at once.
+				next := shop(routedWeb(image), app("migrate", "exit", hook(project.HookBefore)))
+				next.Supersede = true
+				p.deploy(next, want)
+				p.locked(func() {
+					if p.badSeconds > 2 {
+						p.Errorf("clients got bad answers for %d s", p.badSeconds)
+					}
+				})
+			})
+		})
+	}
+}

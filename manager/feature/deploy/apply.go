@@ -183,6 +183,11 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 		if req.change != nil && p.plan.Rollout != "" { // A change of variables shows no plan.
 			rec.log("Rollout: %.2000s", p.plan.Rollout)
 		}
+		if rec.judgesSite() {
+			for _, id := range p.target.serviceIDs() {
+				answers.HandOver(tx, id)
+			}
+		}
 		p.dropUnwantedPlaceholders(tx)
 		p.storeDependsOn(tx, rec)
 		tx.Add(p.prepare...)

@@ -106,7 +106,7 @@ func put(tx store.WriteTx, have *store.Service, want service, revised revise.Rev
 // dropPlan lets placement choose freely again, and updates go by their specs.
 func (r *record) dropPlan(tx store.WriteTx) {
 	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
-		if svc.Rules.KeepsFallback {
+		if svc.Rules.KeepsFallback || updatestate.Has(tx, updatestate.KeepsFallback, svc.ID) {
 			tx.Add(updatestate.KeepsFallback.Delete(svc.ID))
 		}
 		if svc.Batch > 0 {
