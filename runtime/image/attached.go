@@ -145,6 +145,9 @@ func readAll(ctx context.Context, f remotes.Fetcher, d ocispec.Descriptor) ([]by
 	}
 	defer rc.Close()
 	b, err := io.ReadAll(io.LimitReader(rc, maxAttachedBytes))
+	if isOverlong(err) {
+		return nil, errkind.DataLoss("document %s has more than its %d bytes", d.Digest, d.Size)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -140,6 +140,13 @@ func wrongBytes(host string, got digest.Digest) error {
 	return kind(errdefs.ErrDataLoss, "registry %s served wrong bytes, whose digest is %s: pull again; if that does not help, the registry or a proxy on the way is damaged", host, got)
 }
 
+// isOverlong reports whether a read from containerd's fetcher has failed because the body is longer than its descriptor says.
+func isOverlong(readErr error) bool { return errdefs.IsFailedPrecondition(readErr) }
+
+func tooManyBytes(host string, d ocispec.Descriptor) error {
+	return kind(errdefs.ErrDataLoss, "registry %s sends more than the %d bytes of %s", host, d.Size, d.Digest)
+}
+
 // noted are the options that note where a blob is from, so that a push to the same registry need not send it.
 func (src source) noted() []content.Opt {
 	if src.repository == "" {
@@ -192,8 +199,9 @@ func (s *store) copyBlob(ctx context.Context, src source, w content.Writer, d oc
 	for at := offset; ; {
 		n, err := in.Read(buf)
 		watch.Reset(stallAfter)
-		if at += int64(n); at > d.Size {
-			return at - offset, kind(errdefs.ErrDataLoss, "registry %s sends more than the %d bytes of %s", src.host, d.Size, d.Digest)
+		at += int64(n)
+		if at > d.Size || isOverlong(err) {
+			return at - offset, tooManyBytes(src.host, d)
 		}
 		if n > 0 {
 			if _, e := w.Write(buf[:n]); e != nil {

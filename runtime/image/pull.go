@@ -296,6 +296,9 @@ func fetchDocument(ctx context.Context, src source, d ocispec.Descriptor) (b []b
 		}
 		defer rc.Close()
 		b, err = io.ReadAll(io.LimitReader(rc, d.Size+1))
+		if isOverlong(err) {
+			return false, tooManyBytes(src.host, d)
+		}
 		if err == nil && int64(len(b)) < d.Size {
 			err = io.ErrUnexpectedEOF
 		}
