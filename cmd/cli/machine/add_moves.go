@@ -150,6 +150,10 @@ func (a *addition) moveNode(ctx context.Context, h *host, to netip.Addr) error {
 		return err
 	}
 	a.say(h.String(), "moving to %s", to)
+	// As in an upgrade, a slow restart must not cost the node its tasks. The planner ends the grace.
+	if err := a.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) { raiseGrace(s.Labels, a.swarm.Spec.Labels) }); err != nil {
+		return h.failed("label its node", err)
+	}
 	if err := h.act(ctx, "change its address", func(ctx context.Context) error { return h.shell.advertise(ctx, to) }); err != nil {
 		return err
 	}
