@@ -15,7 +15,8 @@ import (
 func TestTrimDropsKeysOfDeletedResults(t *testing.T) {
 	dir := t.TempDir()
 	n := newNodeWith(t, dir, build.Config{MaxCacheBytes: 1})
-	n.must(t, files{"Dockerfile": "FROM scratch\nCOPY a /", "a": "content"}, client.Options{Outputs: []string{"type=cacheonly"}})
+	// Without a .dockerignore, the record that holds it has no size on tmpfs, and may rightly stay within the limit.
+	n.must(t, files{"Dockerfile": "FROM scratch\nCOPY a /", "a": "content", ".dockerignore": "b"}, client.Options{Outputs: []string{"type=cacheonly"}})
 	// BuildKit lets go of a build's results a moment after the build.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		left, err := n.Usage(t.Context())
