@@ -48,6 +48,11 @@ type Change struct {
 	StopFirst bool `json:",omitempty"`
 	// AlreadyUnfit is how many of the tasks that no node takes are in slots that have no node before the deploy either.
 	AlreadyUnfit int `json:",omitempty"`
+	// Summary says what Fields says in the words of the Compose file, such as "image 1.21 → 1.22".
+	// Older managers leave it empty: show Fields then.
+	Summary []string `json:",omitempty"`
+	// Internal marks a change that people are not shown, such as that of a secret that stands for a project file.
+	Internal bool `json:",omitempty"`
 }
 
 // Field is a changed field of a spec. Old or New is empty where there is none. The content of secrets and configs is never shown.
