@@ -62,8 +62,11 @@ type App struct {
 
 // Deploy is the short form of a project.Deploy.
 type Deploy struct {
-	Revision uint64
-	State    project.State
-	Author   string
-	Started  time.Time
+	Revision  uint64
+	State     project.State
+	Author    string
+	Started   time.Time
+	ClaimedBy string `json:",omitempty"`
+	// Stuck says what a deploy waits for that has stopped making progress.
+	Stuck string `json:",omitempty"`
 }

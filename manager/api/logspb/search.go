@@ -86,6 +86,8 @@ type AuditEntry struct {
 	Request string // method and path
 	Object  string `json:",omitempty"` // its name then
 	Status  int
+	// ClaimedBy is who the client says it is, where Author is no user. It is not verified.
+	ClaimedBy string `json:",omitempty"`
 }
 
 // Lines returns the matches of a search in the logs of tasks.

@@ -72,6 +72,8 @@ type Deploy struct {
 	Services        []Progress `json:",omitempty"`
 	Events          []Event    `json:",omitempty"` // only ever appended to
 	Warnings        []string   `json:",omitempty"`
+	// ClaimedBy is shown in the place of an Author that is only a node. It is not verified: see ClaimHeader.
+	ClaimedBy string `json:",omitempty"`
 }
 
 // Progress is how far one service of a deploy is.
