@@ -1034,6 +1034,18 @@ components:
           description: Safe is a path of the API. A POST to it does what Command does, and neither restarts a task nor loses data.
           type: string
       type: object
+    checkup.LostAddress:
+      description: LostAddress describes an address that a node advertises, although its machine no longer has it.
+      properties:
+        Address:
+          type: string
+        Device:
+          description: that had it
+          type: string
+        Successor:
+          description: Successor is the address that has clearly taken its place, if any.
+          type: string
+      type: object
     checkup.Member:
       description: Member is a node's view of its cluster.
       properties:
@@ -1047,6 +1059,9 @@ components:
           type:
             - object
             - "null"
+        LostAddress:
+          $ref: '#/components/schemas/checkup.LostAddress'
+          description: LostAddress is nil while the machine has the address that the node advertises, and behind NAT.
         MTU:
           description: of the device, and the lowest to any peer in the last minute
           type: integer
@@ -2031,12 +2046,17 @@ components:
       properties:
         Author:
           type: string
+        ClaimedBy:
+          type: string
         Revision:
           type: integer
         Started:
           format: date-time
           type: string
         State:
+          type: string
+        Stuck:
+          description: Stuck says what a deploy waits for that has stopped making progress.
           type: string
       type: object
     health.Reason:
@@ -2268,6 +2288,9 @@ components:
       description: AuditEntry is a request that changes something, or was refused. Without Time and Node it is a line of the audit log.
       properties:
         Author:
+          type: string
+        ClaimedBy:
+          description: ClaimedBy is who the client says it is, where Author is no user. It is not verified.
           type: string
         Node:
           type: string
@@ -2737,6 +2760,9 @@ components:
         Image:
           description: Image is that of a new service.
           type: string
+        Internal:
+          description: Internal marks a change that people are not shown, such as that of a secret that stands for a project file.
+          type: boolean
         Kind:
           description: network, secret, config, file, service, or backups for the settings of the whole stack
           type: string
@@ -2759,6 +2785,13 @@ components:
         StopFirst:
           description: 'StopFirst: the order is start-first, but tasks stop before their successors start, since there is no room for an extra one.'
           type: boolean
+        Summary:
+          description: 'Summary says what Fields says in the words of the Compose file, such as "image 1.21 → 1.22". Older managers leave it empty: show Fields then.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Tasks:
           items:
             $ref: '#/components/schemas/project.TaskChange'
@@ -2790,6 +2823,9 @@ components:
           type: string
         Cause:
           $ref: '#/components/schemas/project.Cause'
+        ClaimedBy:
+          description: 'ClaimedBy is shown in the place of an Author that is only a node. It is not verified: see ClaimHeader.'
+          type: string
         Ended:
           format: date-time
           type: string
@@ -2912,6 +2948,9 @@ components:
           type:
             - array
             - "null"
+        Rollout:
+          description: Rollout says in words in which order running tasks are replaced, for how long two versions run, and which paths get test requests.
+          type: string
         Stack:
           type: string
         Volumes:
@@ -3675,6 +3714,9 @@ components:
         FrontServed:
           description: The front page is the route's own path. These count its answers with a status below 300, and with 404.
           type: integer
+        GaveUp:
+          description: clients that waited and left without an answer
+          type: integer
         Latency:
           description: until the header of the response, without the wait for a task
           items:
@@ -3706,6 +3748,9 @@ components:
       properties:
         Percent:
           type: integer
+        Recall:
+          description: Recall says that the other tasks were called back because these look worse. No cookie keeps a client with one side, since both are to get the same traffic.
+          type: boolean
         Revisions:
           items:
             type: integer
