@@ -250,7 +250,7 @@ func innocentReleases() []release {
 	})
 }
 
-// ambiguousReleases look like releases of the other kind. docs/reference/answers.md lists them.
+// ambiguousReleases look like releases of the other kind. docs/reference/deploy.md lists them.
 func ambiguousReleases() []release {
 	return slices.Concat(wanting(project.RolledBack, []release{
 		{name: "waits for the old task's lock", layout: routed(), clients: users, next: always(503).when(func(v visit) bool { return !v.alone }),
