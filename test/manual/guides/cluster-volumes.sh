@@ -23,7 +23,7 @@ await ' (19|20)\..G .*G ' size
 prints '^42$' sql 'table orders'
 await '^shop_pg .*20GiB +attached' skein volume ls --cluster
 
-# The same with Docker's commands, as docs/guides/cluster-volumes.md has them.
+# The same with Docker's commands.
 docker volume create --driver hetzner --type mount --required-bytes 10G pg
 docker service create --quiet --name db -e POSTGRES_PASSWORD="$DB_PASSWORD" --mount type=cluster,src=pg,dst=/var/lib/postgresql/data postgres:17
 await '^1$' sql 'select 1' db

@@ -13,7 +13,7 @@ awk -v RS='```' 'sub(/^json\n/, "")' "$PAGE" >/etc/skein/daemon.json
 cluster 0 --config=/etc/skein/daemon.json
 @run skein info
 
-# The commands without @run are those of docs/guides/gpus-and-plugins.md.
+# The commands without @run do the same without a Compose file.
 image app 'echo found /dev/nvidia* /data/* /tools/sh*'
 prints 'nvidia0 /dev/nvidia1' docker run --gpus all app
 prints 'nvidia0 /data' docker run --device nvidia.com/gpu=0 app

@@ -23,7 +23,7 @@ prints shop_db skein volume inspect --cluster shop_pg
 @run pg_dumpall
 prints '^42$' cat shop.sql
 
-# These forms of "volume restore" are in docs/reference/backups.md.
+# The forms of "volume restore" that the page only describes.
 remove() {
 	skein service scale -d shop_db=0
 	await shop_pg skein volume rm --node "$CLUSTER-n1" shop_pg
