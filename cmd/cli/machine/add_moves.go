@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/cmd/cli/remote"
 	"skein/manager/api/site"
 )
 
@@ -57,6 +58,19 @@ func (a *addition) planMemberAddress(ctx context.Context, h *host, given netip.A
 
 func (h *host) answersAt(ctx context.Context, address netip.Addr) bool {
 	return slices.Contains(h.ownAddresses(), address) || h.outside(ctx) == address
+}
+
+// hasLeftStoredLogin reports whether the login in a node's label names a former address, as after the daemon has moved by itself.
+func (a *addition) hasLeftStoredLogin(ctx context.Context, h *host) bool {
+	n, _ := a.node(h.nodeID)
+	stored, err := remote.Parse(n.Spec.Labels[labelSSH])
+	if err != nil || stored.Host == h.Host || h.outside(ctx) != h.address {
+		return false
+	}
+	former := a.world.shell(stored).resolve(ctx)
+	// A daemon only moves between addresses of one kind. One of another kind may still lead there through NAT.
+	sameKind := site.Public(former) == site.Public(h.address) && former.Is4() == h.address.Is4()
+	return former.IsGlobalUnicast() && sameKind && !h.answersAt(ctx, former)
 }
 
 // outgrowsPrivateNetwork reports whether a new machine is outside the network that the first machine took by default.
@@ -150,8 +164,15 @@ func (a *addition) moveNode(ctx context.Context, h *host, to netip.Addr) error {
 		return err
 	}
 	a.say(h.String(), "moving to %s", to)
-	// As in an upgrade, a slow restart must not cost the node its tasks. The planner ends the grace.
-	if err := a.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) { raiseGrace(s.Labels, a.swarm.Spec.Labels) }); err != nil {
+	err := a.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) {
+		// As in an upgrade, a slow restart must not cost the node its tasks. The planner ends the grace.
+		raiseGrace(s.Labels, a.swarm.Spec.Labels)
+		// The login is stored first, because the run after an interruption may find nothing left to move.
+		if slices.Contains(a.named, h) {
+			s.Labels[labelSSH] = h.String()
+		}
+	})
+	if err != nil {
 		return h.failed("label its node", err)
 	}
 	if err := h.act(ctx, "change its address", func(ctx context.Context) error { return h.shell.advertise(ctx, to) }); err != nil {
@@ -160,7 +181,7 @@ func (a *addition) moveNode(ctx context.Context, h *host, to netip.Addr) error {
 	if a.via.nodeID == h.nodeID {
 		a.via.address = to
 	}
-	err := await(ctx, time.Minute, func(ctx context.Context) error {
+	err = await(ctx, time.Minute, func(ctx context.Context) error {
 		found, err := h.daemon.identify(ctx)
 		if err == nil && found.address != to {
 			return fmt.Errorf("its daemon still advertises %s: %s", found.address, addressAdvice)

@@ -109,9 +109,10 @@ func (a *addition) join(ctx context.Context, h *host) error {
 			return err
 		}
 	}
+	hasMoved := a.hasLeftStoredLogin(ctx, h)
 	err := a.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) {
 		// A colleague's login goes into the colleague's context. Without a context, the label is its only place.
-		if s.Labels[labelSSH] == "" || a.context.name == "" {
+		if s.Labels[labelSSH] == "" || a.context.name == "" || hasMoved {
 			s.Labels[labelSSH] = h.String()
 		}
 		if isNew {

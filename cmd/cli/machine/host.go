@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,15 +132,45 @@ func (p *planner) hostOf(ctx context.Context, n swarm.Node) (*host, error) {
 	if !ok {
 		return nil, fmt.Errorf(`no SSH login is known for node %s: run "skein machine add USER@HOST" for it`, nameOf(n))
 	}
-	h := p.hostAt(login)
-	h.address = addressOf(n)
-	if err := h.readIdentity(ctx); err != nil {
+	h, err := p.logIn(n, login, func(h *host) error {
+		h.address = addressOf(n)
+		if err := h.readIdentity(ctx); err != nil {
+			return err
+		}
+		if h.nodeID != n.ID {
+			return fmt.Errorf(`machine %s is not node %s (%s): %w. Give the right login with "skein machine add USER@HOST"`, h, nameOf(n), n.ID, errOtherMachine)
+		}
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
-	if h.nodeID != n.ID {
-		return nil, fmt.Errorf(`machine %s is not node %s (%s): %w. Give the right login with "skein machine add USER@HOST"`, h, nameOf(n), n.ID, errOtherMachine)
-	}
 	p.hosts[n.ID] = h
+	return h, nil
+}
+
+// logIn returns the machine at a login if it proves to be the node. Otherwise it tries the same account
+// at the host in the node's label, because a colleague may have moved the machine.
+func (p *planner) logIn(n swarm.Node, login remote.Machine, checkIsNode func(*host) error) (*host, error) {
+	h := p.hostAt(login)
+	failure := checkIsNode(h)
+	if failure == nil {
+		return h, nil
+	}
+	stored, err := remote.Parse(n.Spec.Labels[labelSSH])
+	// The user's own SSH command is promised the node's address.
+	if err != nil || stored.Host == login.Host || login.Command != "" {
+		return nil, failure
+	}
+	stored.User = cmp.Or(login.User, stored.User)
+	h = p.hostAt(stored)
+	err = checkIsNode(h)
+	if errors.Is(err, errDaemonSilent) {
+		return nil, err // the machine must not be taken for dead
+	}
+	if err != nil {
+		return nil, failure
+	}
 	return h, nil
 }
 

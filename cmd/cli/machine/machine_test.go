@@ -161,6 +161,7 @@ func TestContextKeepsItsHomeWhileThatManages(t *testing.T) {
 func TestRebootOrder(t *testing.T) {
 	p := plannerOf("A B c d")
 	p.nodes[3].Spec.Labels[labelRebooting] = "active"
+	p.nodes[3].Spec.Availability = swarm.NodeAvailabilityDrain
 	order, err := p.rebootOrder(nil)
 	got := ""
 	for _, n := range order {

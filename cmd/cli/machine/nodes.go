@@ -18,7 +18,7 @@ import (
 
 // Labels of nodes. All but the first let the next run go on where a command was cut off.
 const (
-	labelSSH       = daemon.LabelSSH      // the login of whoever added it
+	labelSSH       = daemon.LabelSSH      // the login of whoever added or moved it
 	labelJoining   = "machine.joining"    // it is paused until its paths have passed
 	labelLeaving   = "machine.leaving"    // the ID of its machine, which has handed over its data
 	labelReplaces  = "machine.replaces"   // the ID, name and login of the node whose place it took
@@ -51,6 +51,12 @@ func isLeader(n swarm.Node) bool { return n.ManagerStatus != nil && n.ManagerSta
 func isJoining(n swarm.Node) bool {
 	paused := n.Spec.Availability == swarm.NodeAvailabilityPause
 	return paused && (n.Spec.Labels[labelJoining] != "" || n.Spec.Labels[labelSSH] == "")
+}
+
+// isDrainedForReboot reports whether a node is as an unfinished reboot has left it.
+// Once its owner has ended the drain, the labels of that reboot are void.
+func isDrainedForReboot(s swarm.NodeSpec) bool {
+	return s.Labels[labelRebooting] != "" && s.Availability == swarm.NodeAvailabilityDrain
 }
 
 // trouble says why a node does not do its part, or is nil.

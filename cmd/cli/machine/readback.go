@@ -47,11 +47,11 @@ func unfinished(n swarm.Node) string {
 	switch {
 	case n.Spec.Labels[labelLeaving] != "":
 		return fmt.Sprintf(`the removal of %s was interrupted: finish it with "skein machine rm %[1]s"`, name)
-	case !isReady(n) && n.Spec.Labels[labelRebooting] != "":
+	case !isReady(n) && isDrainedForReboot(n.Spec):
 		return fmt.Sprintf(`%s has not come back from its reboot yet. Once it has, run "skein machine reboot %[1]s" to end its drain`, name)
 	case !isReady(n):
 		return fmt.Sprintf(`%s is %s. If it comes back, add it again to update its firewall; if not, run "skein machine replace %[1]s"`, name, n.Status.State)
-	case n.Spec.Labels[labelRebooting] != "":
+	case isDrainedForReboot(n.Spec):
 		return fmt.Sprintf(`the reboot of %s was interrupted: finish it with "skein machine reboot %[1]s"`, name)
 	case isJoining(n) && n.Spec.Labels[labelJoining] != "":
 		return fmt.Sprintf("%s gets no tasks, because it has not passed the connectivity test: add it again", name)

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,10 +62,18 @@ func (v *rebootVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	}
 	warnOfOutages(pl, order, volumes)
 	pl.describe(`Tasks do not move back by themselves: run "skein rebalance --apply" afterwards.`)
-	if slices.ContainsFunc(order, isManager) && p.workingManagers() < usualManagers {
+	p.warnOfQuorum(pl, order)
+	return pl, nil
+}
+
+// warnOfQuorum says whether the first reboot would be refused now, and whether one takes the quorum away.
+func (p *planner) warnOfQuorum(pl *plan, order []swarm.Node) {
+	if err := p.checkOthers(order[0].ID); err != nil {
+		pl.describe("WARNING: %v.", err)
+	}
+	if slices.ContainsFunc(order, isManager) && p.listedManagers() < usualManagers {
 		pl.describe("WARNING: with fewer than three managers there is no quorum while one reboots. Apps keep running, but nothing is deployed or rescheduled.")
 	}
-	return pl, nil
 }
 
 // warnOfOutages names the services whose tasks cannot move away, because their data is on a machine that reboots.
@@ -106,7 +113,7 @@ func (p *planner) rebootOrder(names []string) (order []swarm.Node, _ error) {
 	}
 	rank := func(n swarm.Node) int {
 		switch {
-		case n.Spec.Labels[labelRebooting] != "":
+		case isDrainedForReboot(n.Spec):
 			return 0
 		case isLeader(n):
 			return 2
@@ -143,8 +150,8 @@ func (r *rebooting) reboot(ctx context.Context) error {
 		return r.via.failed("list the services", err)
 	}
 	n, _ := r.node(h.nodeID)
-	if boot := n.Spec.Labels[labelBoot]; boot != "" && boot != h.facts.get("boot") {
-		r.say(r.name, "it has rebooted since the command was interrupted")
+	if boot := n.Spec.Labels[labelBoot]; isDrainedForReboot(n.Spec) && boot != "" && boot != h.facts.get("boot") {
+		r.say(r.name, "it has rebooted since the command was interrupted; for another reboot, run the command again")
 	} else {
 		if err := r.drain(ctx, before); err != nil {
 			return h.failed("it was not rebooted", err)
@@ -173,7 +180,7 @@ func (r *rebooting) drain(ctx context.Context, services []swarm.Service) error {
 	if len(r.nodes) == 1 {
 		return nil
 	}
-	if err := r.checkOthers(); err != nil {
+	if err := r.checkOthers(r.host.nodeID); err != nil {
 		return err
 	}
 	// A cluster without member sets may be too old to be asked about them.
@@ -189,7 +196,9 @@ func (r *rebooting) drain(ctx context.Context, services []swarm.Service) error {
 	}
 	r.say(r.name, "draining")
 	err := r.updateNode(ctx, id, func(s *swarm.NodeSpec) {
-		s.Labels[labelRebooting] = cmp.Or(s.Labels[labelRebooting], string(s.Availability))
+		if !isDrainedForReboot(*s) {
+			s.Labels[labelRebooting] = string(s.Availability)
+		}
 		s.Labels[labelBoot] = r.host.facts.get("boot")
 		s.Availability = swarm.NodeAvailabilityDrain
 		if hasSets && r.options.force {
@@ -203,10 +212,10 @@ func (r *rebooting) drain(ctx context.Context, services []swarm.Service) error {
 }
 
 // checkOthers refuses while another manager is missing, or another machine has not come back from its reboot.
-func (r *rebooting) checkOthers() error {
-	for _, other := range without(r.nodes, r.host.nodeID) {
-		if err := trouble(other); err != nil && (isManager(other) || other.Spec.Labels[labelRebooting] != "") {
-			return err
+func (p *planner) checkOthers(nodeID string) error {
+	for _, other := range without(p.nodes, nodeID) {
+		if err := trouble(other); err != nil && (isManager(other) || isDrainedForReboot(other.Spec)) {
+			return fmt.Errorf("%w, and no other machine is rebooted until it is back, replaced or removed", err)
 		}
 	}
 	return nil
@@ -220,7 +229,7 @@ func (r *rebooting) checkAfterDrain(ctx context.Context) error {
 	if err := r.refresh(ctx); err != nil {
 		return err
 	}
-	if err := r.checkOthers(); err != nil {
+	if err := r.checkOthers(r.host.nodeID); err != nil {
 		return errors.Join(err, r.endDrain(ctx))
 	}
 	return nil
@@ -232,7 +241,9 @@ func (r *rebooting) endDrain(ctx context.Context) error {
 		return err
 	}
 	return r.updateNode(ctx, r.host.nodeID, func(s *swarm.NodeSpec) {
-		s.Availability = cmp.Or(swarm.NodeAvailability(s.Labels[labelRebooting]), s.Availability)
+		if isDrainedForReboot(*s) {
+			s.Availability = swarm.NodeAvailability(s.Labels[labelRebooting])
+		}
 		delete(s.Labels, labelRebooting)
 		delete(s.Labels, labelBoot)
 	})

@@ -98,11 +98,11 @@ func (c upgradingCluster) Target(ctx context.Context, nodeID, sshCommand string)
 		}
 		login = remote.Machine{Host: addressOf(n).String(), Command: sshCommand}
 	}
-	h := c.hostAt(login)
-	if err := h.checkIsNode(ctx, n); err != nil {
+	h, err := c.logIn(n, login, func(h *host) error { return h.checkIsNode(ctx, n) })
+	if err != nil {
 		return nil, fmt.Errorf("%w\nGive the right login with \"skein machine add USER@HOST\", or use --ssh 'ssh -l USER' or --exec", err)
 	}
-	return checkedTarget{Target: c.outside.target(login), host: h, node: n}, nil
+	return checkedTarget{Target: c.outside.target(h.Machine), host: h, node: n}, nil
 }
 
 // checkIsNode compares node IDs. A manager whose daemon does not run cannot tell its own, and installing
