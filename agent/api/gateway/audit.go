@@ -64,6 +64,7 @@ func (c *call) audit() (done func()) {
 		var spec struct{ Name string } // a follower does not know a new object by its id yet
 		_ = json.Unmarshal(body.Bytes(), &spec)
 		e.Author = cmp.Or(api.AuthorFrom(c.r.Context()).String(), c.r.RemoteAddr)
+		e.ClaimedBy = c.claim()
 		e.Object = fmt.Sprintf("%.256s", cmp.Or(c.subject, e.Object, spec.Name, created.ID))
 		c.Audit.Audit(e)
 	}

@@ -32,6 +32,9 @@ func askLeader(ctx context.Context, c *call) (any, error) {
 	if err != nil {
 		return nil, errkind.Invalid("read the request, of at most %d bytes: %v", maxFeatureBody, err)
 	}
+	if c.r.Method != http.MethodGet {
+		c.passClaimOn()
+	}
 	req := &api.FeatureRequest{Route: c.route.Row.Pattern(), Ref: c.route.Ref, Query: c.r.URL.RawQuery, Body: body}
 	var reply *api.FeatureReply
 	switch {

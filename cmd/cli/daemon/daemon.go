@@ -25,6 +25,7 @@ import (
 
 	"skein/manager/api/account"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/project"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -129,6 +130,7 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("Content-Type", contentType)
+	req.Header.Set(project.ClaimHeader, ownClaim())
 	if token, ok := Token(docker); ok {
 		req.Header.Set(account.TokenHeader, token)
 	}

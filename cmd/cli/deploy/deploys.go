@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -34,7 +35,7 @@ func cells(d project.Deploy) []string {
 	if r := []rune(comment); len(r) > 100 {
 		comment = string(r[:99]) + "…"
 	}
-	return []string{string(d.State), printable.Time(d.Started), took, d.Author, d.Source, comment}
+	return []string{string(d.State), printable.Time(d.Started), took, cmp.Or(d.ClaimedBy, d.Author), d.Source, comment}
 }
 
 func completeStacks(c daemon.Client) cobra.CompletionFunc {

@@ -36,11 +36,11 @@ func GrepCommand(d daemon.Client) *cobra.Command {
 func AuditCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "audit [PATTERN]", Short: "Show who changed what, and who was refused", Args: cobra.MaximumNArgs(1), ValidArgsFunction: d.CompleteSpecs("/services")}
 	return searching(cmd, d, "/skein/audit", func([]string) url.Values { return url.Values{} }, output.Table[logspb.AuditEntry]{
-		Header: []string{"TIME", "AUTHOR", "ACTION", "OBJECT", "RESULT", "NODE", "REQUEST"}, Unprinted: 1,
+		Header: []string{"TIME", "AUTHOR", "ACTION", "OBJECT", "RESULT", "NODE", "CLAIMS TO BE", "REQUEST"}, Unprinted: 1,
 		Row: func(e logspb.AuditEntry) []string {
 			did, object := action(e.Request)
 			result := strings.ToLower(http.StatusText(e.Status))
-			return []string{stamp(e.Time), e.Author, did, cmp.Or(e.Object, fmt.Sprintf("%.40s", object)), result, e.Node, e.Request}
+			return []string{stamp(e.Time), e.Author, did, cmp.Or(e.Object, fmt.Sprintf("%.40s", object)), result, e.Node, e.ClaimedBy, e.Request}
 		},
 		ID: func(e logspb.AuditEntry) string { return e.Request },
 	})

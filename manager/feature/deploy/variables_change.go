@@ -31,17 +31,18 @@ var variableName = regexp.MustCompile(`^[_a-zA-Z][\w.-]{0,199}$`)
 // variableChange is a request to change variables, with what it was worked out from.
 type variableChange struct {
 	project.VariableChange
-	stack    string
-	author   api.Author
-	stackWas string // digest of what ran
-	version  uint64 // of the variables in force
-	warnings []string
+	stack     string
+	author    api.Author
+	claimedBy string
+	stackWas  string // digest of what ran
+	version   uint64 // of the variables in force
+	warnings  []string
 	// recipients has, by variable, the services that get it by name after the change.
 	recipients map[string][]string
 }
 
 func (s *server) changeVariables(ctx context.Context, r feature.Request, body project.VariableChange) (out project.VariableOutcome, _ error) {
-	change := &variableChange{VariableChange: body, stack: r.Ref, author: r.Author}
+	change := &variableChange{VariableChange: body, stack: r.Ref, author: r.Author, claimedBy: claimOf(r)}
 	if err := cmp.Or(needRecords(s.Store.Level()), checkOptions(r.Ref, body.Options), change.check()); err != nil {
 		return out, err
 	}
@@ -169,7 +170,7 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
 	now := time.Now().UTC()
 	stored.Log = append(stored.Log[max(0, len(stored.Log)+1-keptRevisions):], appvars.Entry{Key: c.Key, Deploy: project.Deploy{
 		Stack: c.stack, Verdict: project.Verdict{State: project.Succeeded}, Source: project.FromEnv,
-		Author: c.author.String(), Message: c.Message, Started: now, Ended: now,
+		Author: c.author.String(), ClaimedBy: c.claimedBy, Message: c.Message, Started: now, Ended: now,
 	}})
 	tx.Add(ExpectNone(tx, c.stack))
 	tx.Add(appvars.Stacks.Expect(c.stack, doc.Version), appvars.Stacks.Put(c.stack, stored))
