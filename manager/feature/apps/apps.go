@@ -198,7 +198,7 @@ func group(verdicts map[string]*verdict, deploys map[string]project.Deploy) []he
 	list := []health.App{}
 	for k, of := range members {
 		d := deploys[k.stack]
-		app := health.App{Name: k.name, Stack: k.stack, State: stateOf(of), Deploy: health.Deploy{Revision: d.Revision, State: d.State, Author: d.Author, Started: d.Started}}
+		app := health.App{Name: k.name, Stack: k.stack, State: stateOf(of), Deploy: health.Deploy{Revision: d.Revision, State: d.State, Author: d.Author, ClaimedBy: d.ClaimedBy, Started: d.Started}}
 		slices.SortFunc(of, func(a, b *verdict) int { return cmp.Compare(a.Name, b.Name) })
 		var backups []time.Time
 		for _, v := range of {

@@ -54,6 +54,7 @@ func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID st
 	f.try(func() { f.addresses(tx, ofRoutes) }, health.NoReplica, health.PortTaken)
 	f.try(func() {
 		f.latestDeploys = deploy.Latest(tx)
+		f.stuckDeploys = deploy.Stuck(tx, f.latestDeploys, f.now)
 		f.deploys(f.latestDeploys, tx.Services())
 	}, health.FailedDeploy)
 }

@@ -18,6 +18,7 @@ type findings struct {
 	now           time.Time
 	services      map[string]*verdict // by name
 	latestDeploys map[string]project.Deploy
+	stuckDeploys  map[string]string // by stack: what its deploy waits for
 
 	raised, unsure []health.Condition // beyond those in the verdicts
 	unchecked      []health.Code
@@ -69,6 +70,9 @@ func (f *findings) try(rule func(), codes ...health.Code) {
 
 func (f *findings) report() Report {
 	r := Report{Apps: group(f.services, f.latestDeploys), Conditions: []health.Condition{}, Unsure: f.unsure, Unchecked: f.unchecked}
+	for i, app := range r.Apps {
+		r.Apps[i].Deploy.Stuck = f.stuckDeploys[app.Stack]
+	}
 	logOf := map[string]string{} // by subject
 	for _, v := range f.services {
 		for _, reason := range v.Reasons {

@@ -7,6 +7,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
@@ -24,6 +26,7 @@ const (
 type logSource struct {
 	node, addr string // "": there are none
 	hidden     *redact.Values
+	notStarted bool // the task may have no container yet
 }
 
 // logSourceOf needs the view in which the cause was found: in a later one its task may be gone.
@@ -35,7 +38,7 @@ func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
 	if t == nil || t.State == api.TaskRejected {
 		return logSource{}
 	}
-	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialOf(tx, tx.Service(t.ServiceID))}
+	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialOf(tx, tx.Service(t.ServiceID)), t.State < api.TaskRunning}
 }
 
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.
@@ -44,7 +47,10 @@ func (s *server) readLogs(ctx context.Context, c *project.Cause, from logSource)
 		return
 	}
 	var err error
-	if c.Logs, err = s.tail(ctx, from, c.Task); err != nil && !errors.Is(err, io.EOF) {
+	c.Logs, err = s.tail(ctx, from, c.Task)
+	// A missing container follows from the cause, such as a failed pull, and would be taken for it.
+	hasNoLog := from.notStarted && errdefs.IsNotFound(api.FromGRPC(err))
+	if err != nil && !errors.Is(err, io.EOF) && !hasNoLog {
 		c.LogsError = fmt.Sprintf("node %s: %.500s", c.Node, api.FromGRPC(err).Error())
 	}
 	for i, line := range c.Logs {

@@ -384,7 +384,7 @@ func (p *pass) overdue() *failure {
 	}
 
 	late := stepToBlame(unfinished)
-	cause := causef("%s: service %s has %d of %d tasks ready%s", missed, late.Name, late.Ready, late.Wanted, strings.TrimSuffix(": "+late.Detail, ": "))
+	cause := causef("%s: %s", missed, late.describeWait())
 	cause.Service = late.Name
 	if starting := p.status[late.Name].Assigned; len(starting) > 0 {
 		t := p.tx.Task(starting[0])
@@ -436,15 +436,23 @@ func (p *pass) deadline(unfinished []*step) (deadline time.Time, missed string, 
 	if timeout := p.Options.Timeout; timeout > 0 && p.State == project.Running {
 		return p.Started.Add(timeout), fmt.Sprint("timed out after ", timeout), true
 	}
-	var longestPause time.Duration
-	for _, st := range unfinished {
-		if st.Patient {
-			return time.Time{}, "", false
-		}
-		longestPause = max(longestPause, allowedPause(p.service(st.Name)))
+	pause, limited := p.longestPause(unfinished)
+	if !limited {
+		return time.Time{}, "", false
 	}
-	limit := maxStall + longestPause
+	limit := maxStall + pause
 	return p.Progress.Add(limit), fmt.Sprint("no progress for ", limit), true
+}
+
+// longestPause is the longest allowedPause of the steps. limited is false if one of them may take any time.
+func (p *pass) longestPause(steps []*step) (longest time.Duration, limited bool) {
+	for _, st := range steps {
+		if st.Patient {
+			return 0, false
+		}
+		longest = max(longest, allowedPause(p.service(st.Name)))
+	}
+	return longest, true
 }
 
 // allowedPause is how long a service may make no progress because of the delays and periods in its own spec.

@@ -219,10 +219,23 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Detail = cmp.Or(t.Status.GetErr(), r.Detail)
 	case t.State < api.TaskRunning && t.Desired == api.TaskRunning:
 		r.Assigned = append(r.Assigned, t.ID)
-		if t.Status.Why().Code == reason.WaitsForVolume || unreachable(t) {
-			r.Detail = t.Status.Err
-		}
+		r.Detail = cmp.Or(obstacleToStart(t, tasks), r.Detail)
 	}
+}
+
+// obstacleToStart returns why a task that has a node does not run yet, such as the error of its pull; "" if nothing is known to be wrong.
+func obstacleToStart(t *store.Task, slot []*store.Task) string {
+	if t.Status.Why().Code == reason.WaitsForVolume || unreachable(t) {
+		return t.Status.Err
+	}
+	if err := t.Status.GetErr(); err != "" {
+		return "last error: " + err // The store keeps it until the task runs, also if a later attempt has got further.
+	}
+	// A node rejects a task after a minute of failed pulls. The first pull of its successor may take as long to fail.
+	if i := slices.Index(slot, t); i > 0 && slot[i-1].State == api.TaskRejected {
+		return "last error: " + slot[i-1].Status.GetErr()
+	}
+	return ""
 }
 
 // tasksOfCurrentSpec drops the tasks of a slot that say nothing about the current spec. It overwrites its argument.

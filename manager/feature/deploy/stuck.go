@@ -1,0 +1,45 @@
+package deploy
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// stuckAfter is how long a deploy may make no progress before "skein status" says so. It leaves time for an ordinary pull and a first
+// health check. Only maxStall or the user's timeout ends the deploy.
+const stuckAfter = 2 * time.Minute
+
+// Stuck returns, by stack, what each deploy waits for that has stopped making progress.
+func Stuck(tx store.ReadTx, latest map[string]project.Deploy, now time.Time) map[string]string {
+	stuck := map[string]string{}
+	for stack, d := range latest {
+		if d.State.Done() {
+			continue
+		}
+		if rec := load(tx, d.ID); rec != nil {
+			p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: now}
+			stuck[stack] = p.whyStuck()
+		}
+	}
+	return stuck
+}
+
+// whyStuck returns "" for a deploy that moves on, or that waits as its owner has asked.
+func (p *pass) whyStuck() string {
+	unfinished := p.unfinishedSteps()
+	pause, limited := p.longestPause(unfinished)
+	idle := p.now.Sub(p.Progress)
+	if len(unfinished) == 0 || !limited || idle < stuckAfter+pause {
+		return ""
+	}
+	return fmt.Sprintf("no progress for %v: %s", idle.Round(time.Second), stepToBlame(unfinished).describeWait())
+}
+
+// describeWait says how far the service of an unfinished step is, and what it waits for.
+func (st *step) describeWait() string {
+	return strings.TrimSuffix(fmt.Sprintf("service %s has %d of %d tasks ready: %s", st.Name, st.Ready, st.Wanted, st.Detail), ": ")
+}
