@@ -46,7 +46,7 @@ var serviceTable = output.Table[service]{
 		if s.job {
 			tasks = "job"
 		}
-		return []string{s.Name, string(s.State), tasks, cmp.Or(strings.Join(s.Addresses, ", "), "-"), s.Image, ago(s.LastBackup)}
+		return []string{s.Name, string(s.State), tasks, cmp.Or(strings.Join(s.addresses(), ", "), "-"), s.Image, ago(s.LastBackup)}
 	},
 }
 
@@ -54,22 +54,68 @@ var appTable = output.Table[app]{
 	Header: []string{"APP", "HEALTH", "TASKS", "ADDRESS", "VERSION", "LAST DEPLOY", "LAST BACKUP"},
 	Row: func(a app) []string {
 		var running, wanted int
-		var addresses []string
 		for _, s := range a.Services {
-			running, wanted, addresses = running+s.Running, wanted+s.Wanted, append(addresses, s.Addresses...)
+			running += s.Running
+			wanted += s.Wanted
 		}
-		address := append(addresses, "-")[max(0, slices.IndexFunc(addresses, func(a string) bool { return strings.HasPrefix(a, "http") }))]
-		if len(addresses) > 1 {
-			address += fmt.Sprintf(" +%d", len(addresses)-1)
-		}
+		address := cmp.Or(strings.Join(a.mainAddress(), ""), "-")
 		version, deployed := a.Services[0].Image, ago(a.Services[0].UpdatedAt)
 		if d := a.Deploy; d.Revision != 0 {
 			if version, deployed = fmt.Sprint("revision ", d.Revision), ago(d.Started); d.State != project.Succeeded {
-				version += ", " + string(d.State)
+				version += ", " + stateOfDeploy(d)
 			}
 		}
 		return []string{a.Name, string(a.State), fmt.Sprintf("%d/%d", running, wanted), address, version, deployed, ago(a.LastBackup)}
 	},
+}
+
+func (s service) addresses() []string { return distinct(s.Addresses) }
+
+// mainAddress returns the app's first URL, or else its first port, with the number of its other addresses. It is nil without any.
+func (a app) mainAddress() []string {
+	var all []string
+	for _, s := range a.Services {
+		all = append(all, s.Addresses...)
+	}
+	all = distinct(all)
+	if len(all) <= 1 {
+		return all
+	}
+	firstURL := slices.IndexFunc(all, func(address string) bool { return strings.HasPrefix(address, "http") })
+	return []string{fmt.Sprintf("%s +%d", all[max(0, firstURL)], len(all)-1)}
+}
+
+func distinct(list []string) (kept []string) {
+	for _, item := range list {
+		if !slices.Contains(kept, item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}
+
+func stateOfDeploy(d health.Deploy) string {
+	if d.Stuck != "" {
+		return "stuck"
+	}
+	return string(d.State)
+}
+
+func printStuckDeploys(w io.Writer, apps []app, shown []service) {
+	for _, a := range apps {
+		isOfApp := func(s service) bool {
+			return slices.ContainsFunc(a.Services, func(own service) bool { return own.Name == s.Name })
+		}
+		if a.Deploy.Stuck == "" || !slices.ContainsFunc(shown, isOfApp) {
+			continue
+		}
+		fmt.Fprintln(w)
+		printWrapped(w, fmt.Sprintf("Deploy %s is stuck: %s", project.ID(a.Stack, a.Deploy.Revision), a.Deploy.Stuck))
+		printWrapped(w, "  See: skein why "+a.Stack)
+		if a.Deploy.State == project.Running {
+			printWrapped(w, "  To give it up: skein deploy cancel "+a.Stack)
+		}
+	}
 }
 
 func ago(t time.Time) string {
@@ -97,6 +143,7 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 		if err != nil || !o.IsTable() {
 			return err
 		}
+		printStuckDeploys(cmd.OutOrStdout(), apps, shown)
 		for _, s := range shown {
 			printReasons(cmd.OutOrStdout(), s.Service)
 		}
@@ -115,15 +162,15 @@ func printReasons(w io.Writer, s health.Service) {
 	var log, cause string
 	fmt.Fprintln(w)
 	for _, r := range s.Reasons {
-		fmt.Fprintln(w, printable.Line(s.Name+": "+r.Text))
+		printWrapped(w, s.Name+": "+r.Text)
 		log = cmp.Or(log, r.Log)
 		cause = cmp.Or(cause, r.Cause)
 	}
 	if log != "" {
-		fmt.Fprintln(w, "  Log:", printable.Line(log))
+		printWrapped(w, "  Log: "+log)
 	}
 	if cause != "" {
-		fmt.Fprintln(w, "  Cause:", printable.Line(cause))
+		printWrapped(w, "  Cause: "+cause)
 	}
 	fmt.Fprintln(w, "  See: skein why", printable.Line(s.Name))
 }
@@ -144,7 +191,7 @@ func warnOfOtherConditions(d daemon.Client, cmd *cobra.Command) error {
 	}
 	for _, c := range conditions {
 		if !shown[c.Text] && c.State != health.Healthy {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable.Line(c.Text))
+			printWrapped(cmd.ErrOrStderr(), "warning: "+c.Text)
 		}
 	}
 	return err
@@ -158,14 +205,16 @@ func showAll(cmd *cobra.Command, o *output.Options, apps []app) (shown []service
 	for _, a := range apps {
 		shown = append(shown, a.Services...)
 	}
-	return shown, appTable.Print(cmd.OutOrStdout(), o, apps)
+	return shown, printFitted(cmd.OutOrStdout(), o, appTable, apps, app.mainAddress)
 }
 
 func showOne(cmd *cobra.Command, o *output.Options, apps []app, name string) (shown []service, _ error) {
 	var names []string
 	for _, a := range apps {
 		if d := a.Deploy; a.Stack == name && d.Revision != 0 && o.IsTable() {
-			fmt.Fprint(cmd.OutOrStdout(), printable.Line(fmt.Sprintf("Stack %s is %s. Last deploy: revision %d, %s, %s by %s.", name, a.State, d.Revision, d.State, strings.ToLower(ago(d.Started)), d.Author)), "\n\n")
+			printWrapped(cmd.OutOrStdout(), fmt.Sprintf("Stack %s is %s. Last deploy: revision %d, %s, %s by %s.",
+				name, a.State, d.Revision, stateOfDeploy(d), strings.ToLower(ago(d.Started)), cmp.Or(d.ClaimedBy, d.Author)))
+			fmt.Fprintln(cmd.OutOrStdout())
 		}
 		for _, s := range a.Services {
 			if names = append(names, a.Name, s.Name); a.Name == name || s.Name == name {
@@ -180,7 +229,7 @@ func showOne(cmd *cobra.Command, o *output.Options, apps []app, name string) (sh
 	if err != nil {
 		return nil, err
 	}
-	return shown, serviceTable.Print(cmd.OutOrStdout(), o, shown)
+	return shown, printFitted(cmd.OutOrStdout(), o, serviceTable, shown, service.addresses)
 }
 
 func read(d daemon.Client, cmd *cobra.Command) (apps []app, _ error) {

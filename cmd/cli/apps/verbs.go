@@ -25,6 +25,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
 	"skein/manager/api/spelling"
+	"skein/runtime/reason"
 )
 
 // target is what a name stands for.
@@ -109,6 +110,8 @@ func orApp(d daemon.Client, c *cobra.Command, do func(*cobra.Command, target) er
 				errs = append(errs, do(cmd, t))
 			case t.stack:
 				errs = append(errs, err)
+			case failed != nil && reason.Is(err, reason.NoLeader):
+				errs = append(errs, err) // The name may well be that of a service.
 			case unknown.hint != "" && failed != nil:
 				errs = append(errs, fmt.Errorf("%w%s", failed, unknown.hint))
 			default:
