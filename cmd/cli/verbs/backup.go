@@ -12,6 +12,7 @@ import (
 
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/volumes"
@@ -44,6 +45,11 @@ func recoveryKeyCommand() *cobra.Command {
 				return fmt.Errorf("make a recovery key: %w", err)
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), public)
+			// Only a person is told, because scripts take the key from both streams together, as with 2>&1.
+			if term.IsTerminal(int(os.Stderr.Fd())) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "That is the public key, which is no secret. The secret key is in %s.\n"+
+					"Keep that file outside the cluster: if the cluster is lost, no backup opens without it.\n", args[0])
+			}
 			return err
 		},
 	}

@@ -73,7 +73,9 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 			if err := d.Get(cmd, endpoint.ListBackupTargets.Path, &existing); err != nil {
 				return err
 			}
-			if i := slices.IndexFunc(existing, func(old backup.Target) bool { return old.Name == args[0] }); i >= 0 {
+			i := slices.IndexFunc(existing, func(old backup.Target) bool { return old.Name == args[0] })
+			isNew := i < 0
+			if !isNew {
 				keepSettings(&t, existing[i], cmd.Flags().Changed)
 			}
 			if t.RecoveryKey, err = PublicKey(cmp.Or(key, t.RecoveryKey)); err != nil {
@@ -92,6 +94,10 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 			}
 			printTargetWarning(d, cmd, args[0])
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), args[0])
+			if isNew {
+				fmt.Fprintf(cmd.ErrOrStderr(), "Added the backup target %q. To back up an app there, add this at the top of its Compose file:\n"+
+					"  x-skein: {backup: {to: %[1]s}}\n", args[0])
+			}
 			return err
 		},
 	}
