@@ -13,8 +13,10 @@ import (
 var shortNames = map[string]folder.ShortNames{
 	"alert silence add": {Also: folder.Stacks | folder.Nodes | folder.Hosts | folder.Volumes},
 	"autoscale inspect": {All: true},
+	"container cp":      {All: true, WithPath: true, Also: folder.Containers},
 	"container exec":    {Also: folder.Containers},
 	"container run":     {Flag: "like"},
+	"cp":                {All: true, WithPath: true, Also: folder.Containers},
 	"cron history":      {},
 	"cron inspect":      {All: true},
 	"cron logs":         {},

@@ -85,6 +85,7 @@ func extendContainers(root *cobra.Command, d daemon.Client) {
 	containers := child(root, "container")
 	for _, parent := range []*cobra.Command{root, containers} {
 		verbs.AddServiceExec(d, child(parent, "exec"))
+		verbs.AddServiceCopy(d, child(parent, "cp"))
 		verbs.AddRunLike(d, child(parent, "run"))
 	}
 	verbs.AddAllNodes(d, child(root, "ps"))

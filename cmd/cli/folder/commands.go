@@ -2,6 +2,7 @@ package folder
 
 import (
 	"net/url"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/runtime/reason"
 )
 
 // DefaultToApp lets a command that needs a name do without arguments. It then calls withApp.
@@ -56,6 +58,8 @@ type ShortNames struct {
 	// From is the first argument that may be a service. With All, those behind it may be too.
 	From int
 	All  bool
+	// WithPath: an argument is NAME:PATH, or a local path.
+	WithPath bool
 	// Flag has the service, instead of an argument.
 	Flag string
 	// Also has what else the command takes there.
@@ -93,12 +97,26 @@ func (n ShortNames) expandFlag(d daemon.Client, cmd *cobra.Command) error {
 func (n ShortNames) expandArgs(d daemon.Client, cmd *cobra.Command, args []string) (_ []string, err error) {
 	args = slices.Clone(args)
 	for i := n.From; i < len(args) && (n.All || i == n.From); i++ {
-		args[i], err = n.expand(d, cmd, args[i])
+		name, path := args[i], ""
+		if n.WithPath {
+			name, path = SplitCopyOperand(args[i])
+		}
+		name, err = n.expand(d, cmd, name)
 		if err != nil {
 			return nil, err
 		}
+		args[i] = name + path
 	}
 	return args, nil
+}
+
+// SplitCopyOperand splits web:/data into "web" and ":/data", by the rule of docker cp. A local path has no name.
+func SplitCopyOperand(operand string) (name, rest string) {
+	colon := strings.Index(operand, ":")
+	if colon < 0 || filepath.IsAbs(operand) || operand[0] == '.' || operand[0] == filepath.Separator {
+		return "", operand
+	}
+	return operand[:colon], operand[colon:]
 }
 
 // nameSuffix is the slot in web.2, or the replicas in web=3.
@@ -110,8 +128,8 @@ func (n ShortNames) expand(d daemon.Client, cmd *cobra.Command, word string) (st
 	if word == "" || n.Also&Containers != 0 && isContainer(d, cmd, word) {
 		return word, nil
 	}
-	var services []swarm.Service
-	if err := d.Get(cmd, "/services", &services); err != nil {
+	services, err := listServices(d, cmd)
+	if err != nil {
 		return word, nil
 	}
 	suffix := nameSuffix.FindString(word)
@@ -139,6 +157,22 @@ func (n ShortNames) expand(d daemon.Client, cmd *cobra.Command, word string) (st
 	// The question is asked even if only one of the folder's apps has the service: that one may be production.
 	app, err := choose(d, cmd, deployedAmong(names, services), "use the service's full name, such as "+names[owner]+"_"+name)
 	return app + "_" + word, err
+}
+
+// listServices returns at least the names and stacks of services. Without a leader, a manager still knows those that have containers,
+// and exec and cp still reach them.
+func listServices(d daemon.Client, cmd *cobra.Command) (services []swarm.Service, _ error) {
+	err := d.Get(cmd, "/services", &services)
+	if !reason.Is(err, reason.NoLeader) {
+		return services, err
+	}
+	var containers []api.TaskContainer
+	err = d.Get(cmd, endpoint.ListContainers.Path+"?all=true", &containers)
+	for _, c := range containers {
+		named := swarm.Annotations{Name: c.Service, Labels: map[string]string{api.StackLabel: c.Stack}}
+		services = append(services, swarm.Service{Spec: swarm.ServiceSpec{Annotations: named}})
+	}
+	return services, err
 }
 
 func isContainer(d daemon.Client, cmd *cobra.Command, word string) bool {

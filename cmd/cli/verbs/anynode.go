@@ -19,6 +19,7 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api"
 	"skein/manager/api/printable"
+	"skein/runtime/reason"
 )
 
 // taskContainers lists the containers of a service, or with "" of the cluster.
@@ -48,40 +49,59 @@ func AddServiceExec(d daemon.Client, c *cobra.Command) {
 	c.Use, c.Short = "exec [OPTIONS] CONTAINER|SERVICE [--] COMMAND [ARG...]", "Execute a command in a container, or in a healthy task of a service"
 	exec := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		docker, err := d.Docker(cmd)
-		if err != nil {
-			return err
-		}
 		name, command := args[0], args[1:]
 		if command[0] == "--" {
 			command = command[1:]
 		}
 		in := func(container string) error { return exec(cmd, append([]string{container}, command...)) }
-		var noContainer error
 		switch {
-		case name == "":
-			return in(name)
-		case !*all:
-			found, err := docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{})
-			if noContainer = err; !errdefs.IsNotFound(err) && (err != nil || !hidesService(cmd, docker.Client(), name, found)) {
-				return in(name)
+		case !*all || name == "":
+			container, err := containerFor(d, cmd, name)
+			if err != nil {
+				return err
 			}
+			return in(container)
 		case cmd.Flags().Changed("interactive"):
 			return errors.New("--interactive does not go with --all: only one task could read the input")
 		}
 		tasks, err := readyContainers(d, cmd, name)
-		switch {
-		case noContainer != nil && err != nil && !errdefs.IsPermissionDenied(err):
-			return noContainer
-		case err != nil:
-			return errors.Join(noContainer, err)
-		case len(tasks) == 0:
-			return fmt.Errorf(`service %s has no healthy task that you may see: look at "skein service ps %[1]s"`, name)
-		case !*all:
-			return in(tasks[0].Name)
+		if err != nil {
+			return err
+		}
+		if len(tasks) == 0 {
+			return noHealthyTask(name)
 		}
 		return execEach(cmd, tasks, in)
 	}
+}
+
+// containerFor returns the name of a container as it is, and for that of a service the container of one of its healthy tasks.
+func containerFor(d daemon.Client, cmd *cobra.Command, name string) (string, error) {
+	docker, err := d.Docker(cmd)
+	if err != nil || name == "" {
+		return name, err
+	}
+	found, noContainer := docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{})
+	mayBeService := errdefs.IsNotFound(noContainer) || noContainer == nil && hidesService(cmd, docker.Client(), name, found)
+	if !mayBeService {
+		return name, nil
+	}
+	tasks, err := readyContainers(d, cmd, name)
+	switch {
+	case reason.Is(err, reason.NoLeader):
+		return "", err
+	case noContainer != nil && err != nil && !errdefs.IsPermissionDenied(err):
+		return "", noContainer
+	case err != nil:
+		return "", errors.Join(noContainer, err)
+	case len(tasks) == 0:
+		return "", noHealthyTask(name)
+	}
+	return tasks[0].Name, nil
+}
+
+func noHealthyTask(service string) error {
+	return fmt.Errorf(`service %s has no healthy task that you may see: look at "skein service ps %[1]s"`, service)
 }
 
 // hidesService reports whether a word is the name of a service, and only by chance the beginning of a container's id.
