@@ -22,6 +22,17 @@ func lostAddress(lost *checkup.LostAddress) Finding {
 	return problem("address", fix, "the node advertises %s, but %s no longer has that address: other nodes cannot reach it", lost.Address, lost.Device)
 }
 
+// lostAddressFirst puts that finding before those that follow from it.
+func lostAddressFirst(found []Finding) []Finding {
+	isLoss := func(f Finding) bool { return f.Check == "address" }
+	i := slices.IndexFunc(found, isLoss)
+	if i < 0 {
+		return found
+	}
+	loss := found[i]
+	return append([]Finding{loss}, slices.DeleteFunc(found, isLoss)...)
+}
+
 func (r report) hasLostAddress() bool { return orZero(r.Member).LostAddress != nil }
 
 // hasLostAddress reports whether that loss, and no firewall, explains a host's broken paths.

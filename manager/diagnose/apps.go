@@ -78,15 +78,14 @@ func (s *service) lastChange() []Finding {
 		return nil
 	}
 	r := revisions[0]
-	if len(r.Changes) == 0 || s.now.Sub(r.CreatedAt) > 24*time.Hour {
+	changes := suspectChanges(r.Changes)
+	if len(changes) == 0 || s.now.Sub(r.CreatedAt) > 24*time.Hour {
 		return nil
 	}
-	var changes []string
 	for _, c := range r.Changes {
 		if c.Path == "Labels."+placeholder.Label {
 			return nil // This revision has created the service: a placeholder is no earlier version.
 		}
-		changes = append(changes, c.Path) // no values: people pass findings on
 	}
 	fix := Fix{}.WithNote("To see the values: skein service history %s. %s", quote(s.Spec.Name), s.howToUndo())
 	var deploys []project.Deploy

@@ -209,6 +209,10 @@ func TestDoctor(t *testing.T) {
 			set(&w.nodes[2], `{"Description":{"Hostname":"--role=x"},"Spec":{"Availability":"pause"}}`)
 		},
 			"advice node-availability $ skein node update --availability active id-c"},
+		"manager switched off": {func(w *world) {
+			set(&w.nodes[2], `{"Status":{"State":"down"},"ManagerStatus":{"Reachability":"unreachable"}}`)
+			w.paths[checkup.Path+"/id-c"] = errkind.Unavailable("no connection to c:2377: dial tcp: i/o timeout")
+		}, "problem node-down $\nproblem quorum-margin $"},
 		"manager down": {func(w *world) {
 			set(&w.nodes[2], `{"Status":{"State":"down"},"ManagerStatus":{"Reachability":"unreachable"}}`)
 			w.paths[checkup.Path+"/id-c"] = errdefs.ErrUnavailable

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -66,7 +65,7 @@ func (e *examination) examine(offline bool) []Finding {
 		if found == nil {
 			found = about("cluster", problem("unchecked", Fix{}, "%v", err))
 		}
-		return slices.Concat(found, alone(), e.checkLocal(""))
+		return lostAddressFirst(slices.Concat(found, alone(), e.checkLocal("")))
 	}
 	e.services = e.allServices()
 	slices.SortFunc(e.services, func(a, b swarm.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
@@ -79,26 +78,6 @@ func (e *examination) examine(offline bool) []Finding {
 	}
 	conditions := slices.DeleteFunc(e.conditions(), repeatsItsCause)
 	return withConditions(together(checks...), conditions)
-}
-
-// refused explains why the cluster answers no request, or returns nil.
-func (c *cluster) refused(err error) []Finding {
-	if !reason.Is(err, reason.NoLeader) {
-		return nil
-	}
-	f := problem("quorum", Fix{}, "the cluster has no leader and accepts no changes")
-	managers := orZero(c.report("").Member).Managers
-	for _, addr := range slices.Sorted(maps.Keys(managers)) {
-		if why := managers[addr]; why != "" {
-			host, _, _ := net.SplitHostPort(addr)
-			f.Details, f.Fix = append(f.Details, addr+": "+why), restart(host)
-		}
-	}
-	if len(managers) > 0 {
-		f.Cause += fmt.Sprintf(": %d of %d managers answer, and %d must", len(managers)-len(f.Details), len(managers), len(managers)/2+1)
-	}
-	f.Fix = f.Fix.WithNote("Only if the managers are lost for good: skein swarm init --force-new-cluster")
-	return about("cluster", f.With(err.Error()))
 }
 
 // checkLocal has what only the node that answers can say.
@@ -146,11 +125,23 @@ func (c *cluster) checkQuorum() []Finding {
 	case !health.LacksQuorumMargin(len(managers), up):
 		return nil
 	case len(away) > 0:
-		fix = restart(hostname(away[0]))
+		fix = c.bringBack(away[0])
 	case len(workers) > 0:
 		fix = run("skein node promote {}", c.ref(workers[0]))
 	}
 	return about("cluster", problem("quorum-margin", fix, "%d of %d managers are up: if one more fails, the cluster loses its quorum", up, len(managers)))
+}
+
+// bringBack is the fix for a manager that the leader does not reach.
+func (c *cluster) bringBack(manager swarm.Node) Fix {
+	host := hostname(manager)
+	switch {
+	case !reason.Is(c.report(manager.ID).err, reason.HostUnreachable):
+		return restart(host)
+	case manager.Status.State == swarm.NodeStateReady:
+		return Fix{}.WithNote("%s runs, but cannot be reached: check its address and firewall.", host)
+	}
+	return switchOn(host)
 }
 
 // checkCoverage keeps a new cluster from looking tested: nodes have tunnels to all others only while a port is published.
@@ -217,7 +208,9 @@ func checkCertificate(c certificate.Status) []Finding {
 	}
 	switch c.State {
 	case certificate.Missing:
-		f = advice("certificate", run("skein certificate acme set {}", need("DIRECTORY_URL")), "the host has no certificate, and no CA is set")
+		f = advice("certificate", run("skein certificate acme set --accept-terms {}", need("DIRECTORY_URL")), "the host has no certificate, and no CA is set")
+		f.Fix = f.Fix.WithNote("That agrees to the CA's terms. Let's Encrypt has the URL https://acme-v02.api.letsencrypt.org/directory.")
+		return about("certificate "+c.Name, f) // Its reason would give the same advice again.
 	case certificate.Failed:
 		f.Cause = fmt.Sprintf("the last order failed (%d in a row); the next is %s", c.Failures, printable.Time(c.NextAttempt))
 	case certificate.Expired, certificate.Expiring:

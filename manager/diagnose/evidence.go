@@ -104,7 +104,9 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 			effects = append(effects, f)
 		}
 	}
-	if found = slices.Concat(found, s.compareBinds(inquiries, ailing), causes, effects); checkup.HasProblem(found) {
+	found = slices.Concat(found, s.compareBinds(inquiries, ailing), causes, effects)
+	// No change of a service takes a node down, and no rollback brings one back.
+	if checkup.HasProblem(where(found, func(f Finding) bool { return f.Check != "node-down" })) {
 		found = append(found, s.lastChange()...)
 	}
 	return about("service "+s.Spec.Name, found...), s.checked(sent, inquiries)
@@ -113,7 +115,10 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 func (s *service) checked(probes int, tasks []*inquiry) []string {
 	list := []string{"tasks and their placement", "volumes"}
 	if h := s.health(); h.State != "" {
-		list = append(list, "backups", fmt.Sprintf("errors and latency of the last %d requests to routes", h.Traffic.Requests))
+		list = append(list, "backups")
+		if h.Traffic.Requests > 0 {
+			list = append(list, fmt.Sprintf("errors and latency of the last %d requests to routes", h.Traffic.Requests))
+		}
 	}
 	if probes > 0 {
 		list = append(list, fmt.Sprintf("%d test requests through the nodes", probes))

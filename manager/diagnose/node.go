@@ -84,6 +84,11 @@ func nodeState(n swarm.Node) string {
 	return "set to " + string(n.Spec.Availability)
 }
 
+// switchOn is the fix for a machine that does not answer. It has no command, because nobody can run one there.
+func switchOn(host string) Fix {
+	return Fix{}.WithNote("Switch %s on, or check its network and firewall.", host)
+}
+
 // unavailable explains a node that takes no tasks.
 func (c *cluster) unavailable(n swarm.Node) Finding {
 	host := hostname(n)
@@ -105,7 +110,7 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, why)
 	case why == reason.HostUnreachable:
 		f.Cause += ": the machine is off or unreachable"
-		f.Fix = f.Fix.WithNote("Look at its power, network and firewall first. %s", newAddressNote)
+		f.Fix = switchOn(host).WithNote(newAddressNote)
 	default:
 		f.Cause += ": the machine accepts connections, but its daemon hangs"
 	}

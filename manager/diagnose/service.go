@@ -152,7 +152,7 @@ func (s *service) check() []Finding {
 	case u.State == swarm.UpdateStateRollbackPaused && len(found) == 0:
 		found = append(found, problem("update-paused", s.update("--force"), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackCompleted:
-		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was rolled back: %s", u.Message))
+		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "%s", describeRollback(u.Message)))
 	}
 	return about("service "+s.Spec.Name, slices.Concat(s.checkMembers(), found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
 }

@@ -35,6 +35,7 @@ func TestARollbackIsAdvisedOnlyWhereItHelps(t *testing.T) {
 	}{
 		"an update":       {changedLabel: "version", change: true, rollback: true},
 		"a hook":          {hook: "before", changedLabel: "version", change: true},
+		"a backup policy": {changedLabel: "skein.backup.pg.to"},
 		"a first version": {changedLabel: placeholder.Label},
 	} {
 		changes, err := jsondiff.Compare(fmt.Appendf(nil, `{"Labels":{"a":"b",%q:"true"}}`, c.changedLabel), []byte(`{"Labels":{"a":"b"}}`), nil)

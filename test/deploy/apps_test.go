@@ -26,6 +26,7 @@ services:
 	u.await("skein why https://kiosk.test/cart?x=1", "routed to service kiosk_web", "No problem found", "test requests through the nodes", "1 of 1 running tasks")
 	u.run("skein status kiosk_web --format {{.Traffic.Requests}}.", 0, "0.")
 	u.await("skein logs kiosk", "serving v1", "serving v2")
+	u.run("skein cp compose.yaml kiosk_store:/copied && skein cp kiosk_store:/copied back && cmp compose.yaml back", 0)
 	for _, verb := range []string{"status", "why", "logs", "restart", "rollback"} {
 		u.run("skein "+verb+" kiosk_wbe", 1, `did you mean "kiosk_web"`)
 	}
@@ -41,7 +42,7 @@ services:
 		out, _ := u.try("skein status kiosk")
 		return containsAll(out, []string{"Stack kiosk is down", "requests failed"}), out
 	})
-	t.Log("\n" + u.run("skein status; skein status kiosk; skein why kiosk", 1, "502 Bad Gateway", "Env", "skein rollback kiosk"))
+	t.Log("\n" + u.run("skein status; skein status kiosk; skein why kiosk", 1, "502 Bad Gateway", "environment (STATUS)", "skein rollback kiosk"))
 	u.run("skein user create kiosk-stranger --role read:elsewhere", 0)
 	if out := u.run("export SKEIN_TOKEN=$(skein token create kiosk-stranger); skein status; skein why kiosk.tes", 1); strings.Contains(out, "kiosk_") || strings.Contains(out, "kiosk.test") {
 		t.Errorf("a stranger sees the app:\n%s", out)
