@@ -17,8 +17,13 @@ func (m *Manager) advice() string {
 	if err != nil {
 		return ""
 	}
-	if peers, err := node.Peers(); err != nil || len(peers) < 2 {
+	peers, err := node.Peers()
+	if err != nil || len(peers) < 2 {
 		return ""
+	}
+	if node.QuorumAnswers(peers) {
+		// The others may well have a leader, and a forced cluster would be a second one.
+		return ". Enough managers answer this one, so it may be that they cannot reach it: try another manager"
 	}
 	e := node.Extent()
 	age := "of an unknown time"

@@ -127,6 +127,7 @@ type Node struct {
 	stalls    stalls
 	pulseNow  chan struct{} // ends the rest of pulseLoop
 	contacts  contacts
+	preVotes  contacts // who has answered this manager as a candidate
 
 	withdrawal    *withdrawal
 	received      chan raft.RPC      // what passToRaft lets through
@@ -159,6 +160,7 @@ func Open(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, log: cfg.Logger, notify: make(chan bool, 16), closed: make(chan struct{}), ended: make(chan struct{})}
 	n.stalls.due = make(chan struct{}, 1)
 	n.contacts.byManager = map[string]contact{}
+	n.preVotes.byManager = map[string]contact{}
 	n.withdrawal = newWithdrawal()
 	n.received = make(chan raft.RPC)
 	n.trialSlot = make(chan struct{}, 1)

@@ -63,6 +63,23 @@ func (n *Node) recordContact(id string, sent time.Time, err error) {
 	}
 }
 
+// QuorumAnswers reports whether a manager without a leader reaches more than half of the voters, itself included. It sends nothing:
+// such a manager asks all others for their vote at least once in two election timeouts, and a refusal is an answer too.
+func (n *Node) QuorumAnswers(peers []Peer) bool {
+	maxAge := 3 * n.raft.ReloadableConfig().ElectionTimeout
+	var voters, answering int
+	for _, peer := range peers {
+		if !peer.Voter {
+			continue
+		}
+		voters++
+		if peer.ID == n.cfg.NodeID || n.preVotes.recent(peer.ID, maxAge) {
+			answering++
+		}
+	}
+	return answering > voters/2
+}
+
 // Reachable reports whether another manager has answered lately, and has failed no request since. Only a leader can tell: any other
 // manager says true.
 func (n *Node) Reachable(id string) bool {

@@ -38,6 +38,24 @@ func TestReachabilityFollowsRecentContact(t *testing.T) {
 	})
 }
 
+func TestAManagerThatNobodyReachesKnowsThatAQuorumAnswers(t *testing.T) {
+	bubble(t, func(t *testing.T, h *hub) {
+		m3 := h.three(t)[2]
+		peers := []Peer{{ID: "m1", Voter: true}, {ID: "m2", Voter: true}, {ID: "m3", Voter: true}}
+		eventually(t, "m3 votes", func() bool {
+			known, err := m3.Peers()
+			return err == nil && len(known) == 3 && known[2].Voter
+		})
+		h.setDeaf("m3", true)
+		h.setCut("m3", true) // ends the connections that it has
+		h.setCut("m3", false)
+		eventually(t, "a quorum answers", func() bool { return m3.LeaderID() == "" && m3.QuorumAnswers(peers) })
+		h.setCut("m1", true)
+		h.setCut("m2", true)
+		eventually(t, "no quorum answers", func() bool { return !m3.QuorumAnswers(peers) })
+	})
+}
+
 func TestManagerAddedAgainIsReachable(t *testing.T) {
 	bubble(t, func(t *testing.T, h *hub) {
 		l := h.three(t)[0]

@@ -152,7 +152,10 @@ func (t quietTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddre
 	if t.node.withdrawal.active() || t.node.abstains() {
 		return errUnfit
 	}
-	return t.NetworkTransport.RequestPreVote(id, target, req, resp)
+	sent := time.Now()
+	err := t.NetworkTransport.RequestPreVote(id, target, req, resp)
+	t.node.preVotes.record(string(id), sent, err == nil)
+	return err
 }
 
 // RequestVote implements raft.Transport.
