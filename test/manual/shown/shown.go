@@ -1,6 +1,7 @@
 // Package shown compares the output that the manual shows with what a command has really printed.
 //
-// A page may leave lines out. What differs from run to run is compared only by its kind: numbers, durations, sizes, dates, versions and IDs.
+// A page may leave lines out. What differs from run to run is compared only by its kind: numbers, durations, sizes, dates, versions, IDs
+// and who deployed.
 package shown
 
 import (
@@ -31,6 +32,7 @@ var kinds = []struct {
 	inRun  string
 }{
 	{atStart(`\s+`), `\s+`},
+	{atStart(`ann@laptop`), `\S+@\S+`}, // whoever runs the test
 	{atStart(duration), duration},
 	{atStart(size), size},
 	{atStart(weekday), weekday},

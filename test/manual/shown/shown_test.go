@@ -18,6 +18,8 @@ func TestCheck(t *testing.T) {
 		{"durations", "done in 1.2s, paused for 10 ms", "done in 1m3s, paused for 1.5 s", true},
 		{"ages", "Running 3 seconds ago", "Running less than a second ago", true},
 		{"a word for a duration", "done in 1.2s", "done in vain", false},
+		{"a person", "by ann@laptop.", "by root@ci-7.", true},
+		{"a node for a person", "by ann@laptop.", "by node n1.", false},
 		{"sizes", "Backed up 3.5 MB.", "Backed up 512 kB.", true},
 		{"dates", "Tue Dec 29 21:00", "Fri Jan 1 03:10", true},
 		{"an ID without digits", "task 3f9a1c0b77de runs", "task abcdefabcdef runs", true},
