@@ -220,6 +220,8 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	case t.State < api.TaskRunning && t.Desired == api.TaskRunning:
 		r.Assigned = append(r.Assigned, t.ID)
 		r.Detail = cmp.Or(obstacleToStart(t, tasks), r.Detail)
+	case t.State < api.TaskRunning, t.State == api.TaskRejected: // between two attempts
+		r.Detail = cmp.Or(obstacleToStart(t, tasks), r.Detail)
 	}
 }
 
