@@ -30,6 +30,7 @@ const (
 func fill(ctx context.Context, c *cluster, f *fleet, o options) error {
 	total := int64(o.services) * int64(o.replicas)
 	began, cpu := time.Now(), cpuTime()
+	shareSoFar := measureShare()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	failed := make(chan error, 2)
@@ -63,6 +64,9 @@ func fill(ctx context.Context, c *cluster, f *fleet, o options) error {
 			return err
 		case <-tick.C:
 			curve.print(o)
+			if err := shareSoFar().check(); err != nil {
+				return err
+			}
 			if !killed && f.running.Load() >= total/2 {
 				killed = true
 				fmt.Println("-- the leader is killed")
@@ -78,8 +82,8 @@ func fill(ctx context.Context, c *cluster, f *fleet, o options) error {
 			}
 			curve.print(o)
 			wall, used := time.Since(began), cpuTime()-cpu
-			fmt.Printf("%d tasks on %d nodes run after %v: %.0f/s; CPU %v, %.1f µs per task, %s; %d sessions were lost\n", total, o.agents, wall.Round(time.Millisecond),
-				float64(total)/wall.Seconds(), used.Round(time.Millisecond), float64(used.Microseconds())/float64(total), usage(), f.losses.Load())
+			fmt.Printf("%d tasks on %d nodes run after %v: %.0f/s; CPU %v, %.1f µs per task, %s; %d sessions were lost; %s\n", total, o.agents, wall.Round(time.Millisecond),
+				float64(total)/wall.Seconds(), used.Round(time.Millisecond), float64(used.Microseconds())/float64(total), usage(), f.losses.Load(), shareSoFar())
 			return nil
 		}
 	}

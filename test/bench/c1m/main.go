@@ -14,6 +14,8 @@
 // reads all tasks through the API and all containers from the agents: each slot exactly once, no container twice, no node
 // over its capacity, the managers' stores equal.
 //
+// A run that loses its leader or gets too little of the processors would measure the machine, so it ends with an error (validity.go).
+//
 // Files: main.go (flags, order of events), managers.go, link.go (connections), agent.go and fleet.go (simulated nodes), curve.go, check.go.
 package c1m
 
@@ -64,12 +66,12 @@ func Main(args []string) error {
 	fs.StringVar(&o.dir, "dir", "", "directory of the managers' disks (default: a temporary one)")
 	fs.StringVar(&o.cpu, "cpuprofile", "", "write CPU profiles to this path with .sessions (until all sessions stand) and .tasks (until all containers run)")
 	fs.StringVar(&o.mem, "memprofile", "", "write a heap profile at the end")
-	fs.IntVar(&o.timing, "raft-timing", 4, "the managers' election times as multiples of the defaults: here they share their processors with all nodes")
+	fs.IntVar(&o.timing, "raft-timing", 0, fmt.Sprintf("the managers' election times as multiples of the product's (default %d, or %d with -kill-leader)", longElections, shortElections))
 	fs.BoolVar(&o.verbose, "v", false, "show the managers' log")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	if o.timing < 1 || o.agents < 1 || o.services < 1 || o.replicas < 1 {
+	if o.timing < 0 || o.agents < 1 || o.services < 1 || o.replicas < 1 {
 		return errors.New("c1m: agents, services, replicas and raft-timing must be at least 1")
 	}
 	debug.SetGCPercent(o.gc)
@@ -92,11 +94,28 @@ func run(ctx context.Context, o options) (err error) {
 	if o.verbose {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
-	c, err := newCluster(ctx, o.dir, o.timing, log)
+	fmt.Printf("waiting for the first election, which takes %d times as long as usual and is not measured\n", o.raftTiming())
+	c, err := newCluster(ctx, o.dir, o.raftTiming(), log)
 	if err != nil {
 		return err
 	}
 	defer c.stop()
+	leader, err := c.leader(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	go func() { abort(c.watchLeader(ctx, leader)) }()
+	err = measure(ctx, c, o)
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errLeaderLost) {
+		return cause
+	}
+	return err
+}
+
+// measure joins the agents, starts the tasks and checks the result.
+func measure(ctx context.Context, c *cluster, o options) error {
 	f := newFleet(c, o)
 	defer f.stop()
 	began := time.Now()
