@@ -177,11 +177,10 @@ func (e engine) copyImage(ctx context.Context, to engine, ref string) error {
 
 // dockerd starts the installed engine of that name, nil without one, on files and in namespaces of its own.
 func (b *bench) dockerd(ctx context.Context) (e *engine, stop func(), err error) {
-	path, err := exec.LookPath(b.opts.dockerd)
-	if err != nil {
-		fmt.Println("  no dockerd to compare with: name one by -dockerd")
+	if !b.hasDockerd() {
 		return nil, func() {}, nil
 	}
+	path, _ := exec.LookPath(b.opts.dockerd) // it was just found
 	dir, err := os.MkdirTemp(b.dir, "d")
 	if err != nil {
 		return nil, nil, err
@@ -218,9 +217,9 @@ func (b *bench) dockerd(ctx context.Context) (e *engine, stop func(), err error)
 	}
 	e = &engine{name: "dockerd", socket: sock, http: overSocket(sock), cpu: func() time.Duration { return usage(groupPath("cpuacct", group)) }}
 	for limit := time.Now().Add(upTime); ; time.Sleep(50 * time.Millisecond) {
-		body, err := e.call(ctx, http.MethodGet, "/info", nil, nil)
+		err := printDockerVersion(ctx, "unix://"+sock)
 		if err == nil {
-			return e, stop, body.Close()
+			return e, stop, nil
 		}
 		if ctx.Err() != nil || time.Now().After(limit) {
 			stop()

@@ -74,6 +74,11 @@ func (b *bench) deploys(ctx context.Context) error {
 		return err
 	}
 	defer stop()
+	if docker != nil {
+		if err := docker.printComposeVersion(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.loop(ctx, docker, "interval: 2s", 3); err != nil {
 		return err
 	}
@@ -114,8 +119,8 @@ func (s *shop) compose(ctx context.Context, docker *engine, check string) (time.
 	if err := s.edit("network_mode: none", check, "replicas: 2"); err != nil {
 		return 0, err
 	}
-	cmd := exec.CommandContext(ctx, "docker", "compose", "up", "--build", "--wait")
-	cmd.Dir, cmd.Env = s.folder, append(os.Environ(), "DOCKER_HOST=unix://"+docker.socket, "DOCKER_BUILDKIT=0", "DOCKER_API_VERSION=1.41")
+	cmd := docker.composeCommand(ctx, "up", "--build", "--wait")
+	cmd.Dir = s.folder
 	return timed(cmd)
 }
 

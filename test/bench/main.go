@@ -25,6 +25,8 @@
 // The others start a development cluster of three managers, taken down at the end, and measure it through its API; CPU is that of
 // everything in the nodes' cgroups: daemons, supervisors, containers.
 //
+// Swarm, Compose, the classic builder and containerd are Debian 13's after ". test/setup docker-peer". Each step prints their versions.
+//
 // build asks the first node as docker does without buildx, in turns with the classic builder of a dockerd that it starts in namespaces and on files
 // of its own, where one is installed or named by -dockerd. Steps of both have no network.
 //
@@ -33,7 +35,7 @@
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services) with swarm.go, managers.go, deploy.go, rollouts.go, gooddeploys.go, route.go with proxies.go, nodes.go with trial.go, alarms.go and
-// machine.go, onemore.go, bystander.go, site.go and visitor.go (the routed service), compare.go (two builds, targets),
+// machine.go, onemore.go, bystander.go, site.go and visitor.go (the routed service), compare.go (two builds, targets), peer.go (Docker),
 // routecost.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
@@ -171,8 +173,8 @@ func byFlags() error {
 	flag.IntVar(&o.crowd, "crowd", 1000, "containers of the crowd measurement")
 	flag.StringVar(&o.crun, "crun", "", "further crun executables, separated by commas")
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
-	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy, managers and swarm, where it is installed")
-	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
+	flag.StringVar(&o.dockerd, "dockerd", peerProgram("dockerd"), "docker engine of the steps build, deploy, managers and swarm, where it is installed")
+	flag.StringVar(&o.containerd, "containerd", peerProgram("containerd"), "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, route-cost, nodes, one-more, bystander, managers, swarm and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")

@@ -41,6 +41,9 @@ func (b *bench) pulls(ctx context.Context) error {
 		return err
 	}
 	b.Cluster, b.apis, b.images = nil, nil, nil
+	if version := versionOf(b.opts.containerd); version != "" {
+		fmt.Println("  peer:", version)
+	}
 	files, err := newCorpus(ctx)
 	if err != nil {
 		return err

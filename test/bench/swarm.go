@@ -55,7 +55,7 @@ func (b *bench) swarmTurn(ctx context.Context) error {
 	return nil
 }
 
-func (b *bench) hasSwarm() bool { return installed(b.opts.dockerd) && installed("iptables") }
+func (b *bench) hasSwarm() bool { return b.hasDockerd() && installed("iptables") }
 
 // withSwarm returns a bench whose cluster will run Docker Swarm.
 func (b *bench) withSwarm() *bench { return &bench{opts: b.opts, dir: b.dir, isSwarm: true} }
@@ -74,7 +74,7 @@ func (b *bench) becomeSwarm(ctx context.Context) error {
 			return fmt.Errorf("join %s: %w", n.Name, err)
 		}
 	}
-	return nil
+	return printDockerVersion(ctx, b.apis[0].DaemonHost())
 }
 
 // startDockerd starts a node's daemon with an empty /run, as after a boot.
