@@ -9,8 +9,8 @@ import (
 	"skein/manager/api/project"
 )
 
-// ownClaim names the person who runs this client, for the history of deploys.
-func ownClaim() string {
+// OwnClaim names the person who runs this client, for the history of deploys.
+func OwnClaim() string {
 	var account string
 	if current, err := user.Current(); err == nil {
 		account = current.Username

@@ -130,7 +130,7 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("Content-Type", contentType)
-	req.Header.Set(project.ClaimHeader, ownClaim())
+	req.Header.Set(project.ClaimHeader, OwnClaim())
 	if token, ok := Token(docker); ok {
 		req.Header.Set(account.TokenHeader, token)
 	}

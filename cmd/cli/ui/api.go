@@ -9,8 +9,10 @@ import (
 	"net/http"
 	"strings"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api/account"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/project"
 	"skein/runtime/errkind"
 )
 
@@ -53,6 +55,9 @@ func (s *server) ask(ctx context.Context, method, path string, header http.Heade
 	req.Header.Set("Content-Type", "application/json")
 	if s.token != "" {
 		req.Header.Set(account.TokenHeader, s.token)
+	} else {
+		// Without a user, the history names the person who has started "skein ui".
+		req.Header.Set(project.ClaimHeader, daemon.OwnClaim())
 	}
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {

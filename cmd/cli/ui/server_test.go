@@ -22,6 +22,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"skein/manager/api/account"
+	"skein/manager/api/project"
 )
 
 // browser keeps what a browser would send.
@@ -74,6 +75,10 @@ func echoServer(t *testing.T) *server {
 			http.Error(w, `{"message":"token revoked"}`, http.StatusUnauthorized)
 			return
 		}
+		if r.URL.Path == "/skein/whoami" {
+			fmt.Fprint(w, r.Header.Get(project.ClaimHeader))
+			return
+		}
 		fmt.Fprintf(flushing{w}, "%s token=%s session=[%s]", r.URL, r.Header.Get(account.TokenHeader), r.Header.Get("Cookie")+r.Header.Get(keyName))
 		if r.URL.Path == "/events" {
 			<-r.Context().Done()
@@ -114,6 +119,20 @@ func TestRequests(t *testing.T) {
 		check(line, keyName+": ", 401, "not logged in")
 		check(line, "Origin: http://127.0.0.1:7001", 403, "origin")
 		check(line, "Host: other.test:7000", 403, "host")
+	}
+}
+
+func TestClaimNamesWhoStartedTheWebUI(t *testing.T) {
+	t.Setenv("GITHUB_ACTOR", "bob")
+	for token, want := range map[string]string{"": "bob", "ann": ""} {
+		s := echoServer(t)
+		s.token = token
+		b := newBrowser(s, nil, "http://127.0.0.1:7000")
+		b.login(b.token)
+		got := b.do("GET /api/skein/whoami", project.ClaimHeader+": browser", "").Body.String()
+		if got != want {
+			t.Errorf("with token %q the daemon gets the claim %q, want %q", token, got, want)
+		}
 	}
 }
 
