@@ -8,7 +8,7 @@ import {redraw} from './store.js';
 
 /**
  * @typedef {object} View what one chart keeps between two draws
- * @property {[number[], number[]]} data
+ * @property {[number[], (number | null)[]]} data
  * @property {number} [total]
  * @property {number[]} marks
  * @property {number | null} [cursor] the index of the point under the pointer
@@ -24,8 +24,9 @@ const clock = seconds => new Date(seconds * 1000).toLocaleTimeString('en-GB');
 
 /**
  * data is [seconds, values]. The scale goes up to total, if there is one; marks are seconds. A screen reader gets the figures in words.
+ * A value that is null was not measured, and leaves a gap.
  * @param {string} title
- * @param {[number[], number[]]} data
+ * @param {[number[], (number | null)[]]} data
  * @param {(value: number) => string} format
  * @param {{total?: number, steps?: number[], marks?: number[]}} [options]
  */
@@ -34,13 +35,30 @@ export function chart(title, data, format, {total, steps, marks = []} = {}) {
   const view = Object.assign(state(`chart ${title}`, {}), {data, total, marks});
   const [times, values] = data;
   const at = Math.min(view.cursor ?? Infinity, times.length - 1);
-  const summary = `${format(Math.min(...values))} to ${format(Math.max(...values))} in the last ${duration((times.at(-1) - times[0]) * 1000)}`;
+  const measured = values.filter(value => value !== null);
+  if (!measured.length) return h('figure.card', {key: title}, h('figcaption', h('span.muted', title)), h('p.empty.plot', 'Not measured'));
+  const reading = values[at] === null ? 'not measured' : [h('b', format(values[at])), total && h('span.muted', ` of ${format(total)}`)];
+  const summary = `${format(Math.min(...measured))} to ${format(Math.max(...measured))} in the last ${duration((times.at(-1) - times[0]) * 1000)}`;
   view.update?.();
   return h('figure.card', {key: title},
-    h('figcaption', h('span.muted', title, view.cursor != null && ` at ${clock(times[at])}`), h('span', h('b', format(values[at])), total && h('span.muted', ` of ${format(total)}`))),
+    h('figcaption', h('span.muted', title, view.cursor != null && ` at ${clock(times[at])}`), h('span', reading)),
     times.length < 2 ? h('p.empty.plot', 'Measuring…')
       : session.Libraries ? h('div.plot', {role: 'img', 'aria-label': summary, mount: (element, signal) => plot(element, signal, view, format, steps)})
         : [line(view), h('small.muted', summary)]);
+}
+
+/**
+ * @param {(number | null)[]} values
+ * @returns {number[][]} the indexes of each stretch without a gap
+ */
+function measuredRuns(values) {
+  /** @type {number[][]} */
+  const runs = [[]];
+  for (const [index, value] of values.entries()) {
+    if (value === null) runs.push([]);
+    else runs.at(-1).push(index);
+  }
+  return runs.filter(run => run.length > 0);
 }
 
 /** @param {View} view */
@@ -48,11 +66,15 @@ function line({data: [times, values], total = 0, marks}) {
   const top = Math.max(minTop, total, ...values);
   /** @param {number} t */
   const x = t => (100 * (t - times[0])) / (times.at(-1) - times[0]);
-  const points = times.map((t, i) => `${x(t)},${98 - (90 * values[i]) / top}`).join(' ');
+  const runs = measuredRuns(values);
+  /** @param {number[]} run */
+  const points = run => run.map(i => `${x(times[i])},${98 - (90 * values[i]) / top}`).join(' ');
+  /** @param {number[]} run */
+  const area = run => `M${x(times[run[0]])},100 ${points(run)}V100`;
   return h('svg.plot', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
-    h('path', {d: `M0,100 ${points} 100,100`, fill: ink.fill}),
+    h('path', {d: runs.map(area).join(''), fill: ink.fill}),
     h('path', {d: `${total ? `M0,${98 - (90 * total) / top}H100` : ''}${marks.map(t => `M${x(t)},0V100`).join('')}`, stroke: ink.mark, 'stroke-dasharray': 4, 'vector-effect': 'non-scaling-stroke'}),
-    h('path', {d: `M${points}`, fill: 'none', stroke: ink.line, 'stroke-width': 2, 'vector-effect': 'non-scaling-stroke'}));
+    h('path', {d: runs.map(run => `M${points(run)}`).join(''), fill: 'none', stroke: ink.line, 'stroke-width': 2, 'vector-effect': 'non-scaling-stroke'}));
 }
 
 /**

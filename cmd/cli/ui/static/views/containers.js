@@ -97,7 +97,7 @@ function container(c, id, tab) {
  * @param {string} id
  */
 const usage = id => card('Usage', load(url`/api/containers/${id}/stats?stream=0`, (/** @type {docker.Stats} */ {memory_stats: m, ...s}) => facts({
-  CPU: `${number((s.cpu_stats.cpu_usage.total_usage - s.precpu_stats.cpu_usage.total_usage) / (Date.parse(s.read) - Date.parse(s.preread)) / 1e4 || 0)} % of a core`,
-  Memory: m.usage && `${bytes(Math.max(0, m.usage - (m.stats?.total_inactive_file ?? m.stats?.inactive_file ?? 0)))} of ${bytes(m.limit)}`,
+  CPU: !s.cpu_stats.cpu_usage.total_usage ? 'not measured' : `${number((s.cpu_stats.cpu_usage.total_usage - s.precpu_stats.cpu_usage.total_usage) / (Date.parse(s.read) - Date.parse(s.preread)) / 1e4 || 0)} % of a core`,
+  Memory: !m.usage ? 'not measured' : `${bytes(Math.max(0, m.usage - (m.stats?.total_inactive_file ?? m.stats?.inactive_file ?? 0)))} of ${bytes(m.limit)}`,
   Processes: s.pids_stats?.current,
 }), {slow: true}));

@@ -3,6 +3,7 @@
 import {url} from '../api.js';
 import {chart} from '../chart.js';
 import {h} from '../dom.js';
+import {valuesOf} from '../figures.js';
 import {bytes, number, plain} from '../format.js';
 import {badge, empty, linkTo, load, muted, note, optional, select, time} from '../parts.js';
 import {state} from '../route.js';
@@ -57,18 +58,18 @@ function chartsOf(series, limits = {}) {
     .map(d => Date.parse(d.Started) / 1000).filter(t => t >= times[0] && t <= times.at(-1));
   /**
    * @param {string} title
-   * @param {Exclude<keyof series.Point, 'Time'>} field
+   * @param {import('../figures.js').Figure} field
    * @param {(value: number) => string} format
    * @param {number} [total]
    * @param {number[]} [steps]
    */
-  const draw = (title, field, format, total, steps) => chart(title, [times, points.map(p => p[field] ?? 0)], format, {total: total || undefined, steps, marks});
+  const draw = (title, field, format, total, steps) => chart(title, [times, valuesOf(series, field)], format, {total: total || undefined, steps, marks});
   return [
     problem,
     h('div.charts', {key: 'charts'},
       draw('CPU of tasks', 'CPUs', n => `${number(n * 100)} %`, last.TotalCPUs || (last.Tasks * limits.NanoCPUs) / 1e9),
       draw('Memory of tasks', 'MemoryBytes', bytes, last.TotalMemoryBytes || last.Tasks * limits.MemoryBytes, byteSteps),
-      last.TotalDiskBytes && draw('Disk', 'DiskBytes', bytes, last.TotalDiskBytes, byteSteps),
+      points.some(p => p.TotalDiskBytes) && draw('Disk', 'DiskBytes', bytes, last.TotalDiskBytes, byteSteps),
       points.some(p => p.RequestsPerSecond) && [
         draw('Requests', 'RequestsPerSecond', n => `${number(n)}/s`),
         draw('Errors', 'ErrorsPerSecond', n => `${number(n)}/s`),

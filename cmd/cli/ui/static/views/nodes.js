@@ -1,7 +1,7 @@
 import {get, post, url} from '../api.js';
 import {action, dialog, notify} from '../dialog.js';
 import {bytes, count, sortBy} from '../format.js';
-import {badge, button, card, code, facts, heading, json, link, load, note, pairs, tabs, time} from '../parts.js';
+import {badge, button, card, code, facts, heading, json, link, load, muted, note, pairs, tabs, time} from '../parts.js';
 import {me} from '../store.js';
 import {size, table} from '../table.js';
 import {charts} from './metrics.js';
@@ -32,8 +32,8 @@ export const nodeTable = (list, {brief} = {}) => table('nodes', list, {
   State: nodeBadges,
   Role: role,
   Address: !brief && (n => code(n.Status.Addr)),
-  CPUs: !brief && cpus,
-  Memory: !brief && (n => size(memory(n))),
+  CPUs: !brief && (n => cpus(n) || muted('not measured')),
+  Memory: !brief && (n => (memory(n) ? size(memory(n)) : muted('not measured'))),
   Version: !brief && (n => n.Description?.Engine?.EngineVersion),
   Message: list.some(n => n.Status.Message) && (n => n.Status.Message),
 });
@@ -72,7 +72,7 @@ function node(n, id, tab) {
   return [
     heading(hostname(n), {
       status: nodeBadges(n),
-      about: `${role(n)} · ${n.Status.Addr} · ${count(cpus(n), 'CPU')} · ${bytes(memory(n))}`,
+      about: [role(n), n.Status.Addr, cpus(n) && count(cpus(n), 'CPU'), memory(n) && bytes(memory(n))].filter(Boolean).join(' · '),
       actions: me().admin && [
         why('node', n.ID),
         Availability === 'active'
