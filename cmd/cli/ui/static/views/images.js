@@ -6,9 +6,19 @@ import {me} from '../store.js';
 import {size, table} from '../table.js';
 import {build, builds} from './builds.js';
 import {containersPath} from './containers.js';
+import {servicesPath} from './tasks.js';
 
-/** @param {docker.ListedImage | docker.Image} i */
-const untagged = i => (i.RepoDigests?.length ? imageName(i.RepoDigests[0]) : 'untagged');
+/**
+ * A node pulls a service's image by its digest, so it has no tag. The service knows the tag, and the digest tells two versions apart.
+ * @param {docker.ListedImage | docker.Image} image
+ */
+function untagged({RepoDigests}) {
+  if (!RepoDigests?.length) return 'untagged';
+  const [repository, digest] = RepoDigests[0].split('@');
+  const services = me().cluster ? optional(servicesPath) : [];
+  const pinned = services.map(s => s.Spec.TaskTemplate.ContainerSpec?.Image).find(name => name?.endsWith(`@${digest}`));
+  return `${imageName(pinned ?? repository)}@${shortID(digest)}`;
+}
 
 const pull = () => dialog('Pull an image', () => ({
   body: [field('Image', 'image', {required: true, placeholder: 'nginx:alpine'}), me().cluster && field('On all nodes', 'all', {type: 'checkbox'})],

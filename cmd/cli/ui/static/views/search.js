@@ -7,6 +7,7 @@ import {badge, code, empty, failure, note, time} from '../parts.js';
 import {state} from '../route.js';
 import {redraw} from '../store.js';
 import {table} from '../table.js';
+import {withoutTaskID} from './tasks.js';
 
 const limit = 1000;
 
@@ -41,7 +42,7 @@ function searchAll(name, path, hint, columns) {
 }
 
 /** @type {Columns<logspb.Line>} */
-const lineColumns = {Time: l => time(l.Time), Task: l => l.Task, Node: l => l.Node, Line: l => code(plain(l.Text))};
+const lineColumns = {Time: l => time(l.Time), Task: l => withoutTaskID(l.Task), Node: l => l.Node, Line: l => code(plain(l.Text))};
 
 /** @param {string} service */
 export const keptLogs = service => searchAll('lines', url`/api/skein/logs?service=${service}&`,
@@ -52,7 +53,7 @@ const auditColumns = {
   Request: c => code(plain(c.Request)),
   State: c => badge(c.Status, c.Status < 400 ? 'good' : 'bad'),
   Object: c => plain(c.Object ?? ''),
-  Author: c => c.Author,
+  Author: c => [c.Author, c.ClaimedBy && h('div.muted', `claims to be ${plain(c.ClaimedBy)}`)],
   Node: c => c.Node,
   Time: c => time(c.Time),
 };

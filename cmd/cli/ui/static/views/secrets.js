@@ -18,6 +18,15 @@ export const secrets = (kind, name) => (name ? versions(kind, name) : [
   card('Configs', list('configs', c => c?.Configs?.map(r => r.ConfigID))),
 ]);
 
+/**
+ * The managers keep each uploaded file of a project as a secret. To its user it is none.
+ * @param {docker.Secret} secret
+ */
+export const isProjectFile = secret => Boolean(secret.Spec.Labels?.['io.skein.stack.file']);
+
+/** @param {docker.Secret[]} all */
+const listed = all => sortBy(all.filter(o => !isProjectFile(o)), o => o.Spec.Name);
+
 /** @param {string} text */
 const base64 = text => btoa(Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join(''));
 
@@ -40,7 +49,7 @@ const add = () => dialog('Add a secret', () => ({
  * @param {'secrets' | 'configs'} kind
  * @param {(container?: swarm.ContainerSpec) => string[] | undefined} usedIDs
  */
-const list = (kind, usedIDs) => load([`/api/${kind}`, servicesPath], (all, services) => table(kind, sortBy(all, o => o.Spec.Name), {
+const list = (kind, usedIDs) => load([`/api/${kind}`, servicesPath], (all, services) => table(kind, listed(all), {
   Name: o => link(o.Spec.Name, 'secrets', kind, o.Spec.Name),
   'Used by': o => lines(services.filter(s => usedIDs(s.Spec.TaskTemplate.ContainerSpec)?.includes(o.ID)).map(s => link(s.Spec.Name, 'services', s.Spec.Name))),
   Created: o => time(o.CreatedAt),

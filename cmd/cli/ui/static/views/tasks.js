@@ -10,6 +10,20 @@ import {why} from './why.js';
 
 export const servicesPath = '/api/services?status=true';
 
+/** @type {WeakMap<docker.Service[], Map<string, docker.Service>>} */
+const indexes = new WeakMap(); // a table asks for each of its rows
+
+/**
+ * Returns a service with all its ports, and without ServiceStatus. The list of servicesPath omits ports that have a host address.
+ * @param {string} id
+ * @returns {docker.Service | undefined} nothing until the list of services has arrived
+ */
+export function serviceByID(id) {
+  const list = optional('/api/services');
+  if (!indexes.has(list)) indexes.set(list, new Map(list.map(s => [s.ID, s])));
+  return indexes.get(list).get(id);
+}
+
 /**
  * @param {'service' | 'node'} kind
  * @param {string} id
@@ -32,8 +46,22 @@ const ended = task => ['complete', 'shutdown', 'failed', 'rejected', 'remove', '
 /** @param {docker.Task} task */
 const taskBadge = task => (task.Status.State === 'ready' ? badge('ready', 'busy') : badge(task.Status.State));
 
-// The managers record a node's id where a person wants its name.
-export const withHostnames = (text = '') => text.replace(/(?<=node )\w{25}/g, id => hostname(optional('/api/nodes').find(n => n.ID === id) ?? {ID: id}));
+/**
+ * The managers record the ids of nodes and of their accounts, where a person wants names.
+ * @param {string} [text]
+ */
+export const withHostnames = (text = '') => text
+  .replace(/(?<=node )\w{25}/g, id => hostname(optional('/api/nodes').find(n => n.ID === id) ?? {ID: id}))
+  .replace(/\buid (\d+) on node /g, (_, uid) => (uid === '0' ? 'root on ' : `local user ${uid} on `));
+
+/** @param {string} [name] of a task's container, such as shop_web.1.ID */
+export const withoutTaskID = (name = '') => name.replace(/\.[0-9a-z]{25}$/, '');
+
+/**
+ * Names the person behind a deploy. Without a user of the cluster, that is who the client said it was.
+ * @param {{Author?: string, ClaimedBy?: string}} deploy
+ */
+export const deployedBy = ({Author, ClaimedBy}) => ClaimedBy || withHostnames(Author);
 
 /**
  * Returns functions that name a task of the services, and its node.
