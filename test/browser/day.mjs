@@ -92,6 +92,10 @@ export function teamDay({admin, deployer, reader}) {
 
     async 'rotate a secret'() {
       production.salt = 'hunter2-rotated';
+      await admin.go('secrets');
+      await admin.row('notes_salt').waitFor();
+      assert.match(await skein('secret ls'), /motd/);
+      assert.equal(await admin.row('motd').count(), 0, 'a project file is listed as a secret');
       await admin.go('secrets/secrets/notes_salt');
       await admin.press('Rotate');
       await admin.fill('value', production.salt);
@@ -111,14 +115,14 @@ export function teamDay({admin, deployer, reader}) {
       await deployer.answer('Show plan');
       await deployer.see('The plan of the managers', 'dialog');
       // A user's first deploy labels the database's volumes with their stack, which replaces no task.
-      const changes = await deployer.page.locator('dialog .change').allInnerTexts();
+      const changes = await deployer.page.locator('dialog .change').allTextContents();
       assert.doesNotMatch(changes.join(), /notes_web|Secret|File|Restart/);
       await deployer.answer('Back');
 
       production.theme = 'dark';
       await deployer.fill('text', file.replace('THEME: plain', 'THEME: dark'));
       await deployer.answer('Show plan');
-      await deployer.see('Env.THEME', 'dialog');
+      await deployer.see('THEME', 'dialog .change');
       await deployer.check('app-plan');
       await deployer.finish('Deploy');
       await deploySucceeds(deployer);
@@ -161,6 +165,32 @@ export function teamDay({admin, deployer, reader}) {
       await deployer.see('backed up', volume('rows'));
       assert.match(await skein('backup ls'), /notes_rows/);
       await deployer.check('app-data');
+      const [answer] = await Promise.all([deployer.page.waitForResponse(/backups\/run/), deployer.press('Back up')]);
+      assert.deepEqual((await answer.json()).map(o => [o.Subjects, Boolean(o.Failed)]), [[['notes_rows'], false]]);
+    },
+
+    async "open a terminal, scale and restart on the app's page"() {
+      const runningTasks = async () => (await skein('service ps -q --filter desired-state=running notes_web')).split('\n');
+      await deployer.follow('Overview');
+      await deployer.press('Terminal', deployer.row('web'));
+      await deployer.press('Connect');
+      await deployer.see('/ #');
+      await deployer.page.getByLabel('Terminal input').pressSequentially('echo in-$ZONE\n');
+      await deployer.see(`in-${production.zone}`);
+      await deployer.check('app-terminal');
+
+      await deployer.follow('Overview');
+      const [first] = await runningTasks();
+      await deployer.press('Restart', deployer.row('web'));
+      await deployer.finish('Restart');
+      await eventually(async () => assert.ok(!(await runningTasks()).includes(first)));
+      await deployer.press('Scale', deployer.row('web'));
+      await deployer.fill('replicas', '2');
+      await deployer.answer('Show plan');
+      await deployer.finish('Scale');
+      await deployer.row('web', '2/2').waitFor();
+      await deployer.check('app-actions');
+      assert.equal(await databaseTasks(), firstDatabaseTasks);
     },
 
     async 'a reader gets none of the values'() {
@@ -174,7 +204,7 @@ export function teamDay({admin, deployer, reader}) {
       })) {
         await reader.go(place);
         await reader.see(text, 'main');
-        assert.equal(await reader.page.getByRole('button', {name: /Edit|Remove|Roll back|Back up|Show/}).count(), 0);
+        assert.equal(await reader.page.getByRole('button', {name: /Edit|Remove|Roll back|Back up|Show|Restart|Scale|Terminal/}).count(), 0);
       }
       reader.page.off('request', notePath);
       assert.ok(paths.size > 0);

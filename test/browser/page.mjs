@@ -7,7 +7,7 @@ import {newPage, serve} from './driver.mjs';
 import {markup, person, skein, walk} from './walk.mjs';
 
 const {env} = process;
-const {page, go, see, row, press, follow, answer, finish, fill, check} = await person('127.0.0.1');
+const {page, go, see, row, press, follow, answer, finish, fill, ask, check} = await person('127.0.0.1');
 let changeNotices = 0;
 
 page.on('websocket', socket => socket.url().includes('/changes') && socket.on('framereceived', ({payload}) => typeof payload !== 'string' && changeNotices++));
@@ -25,11 +25,38 @@ async function busyWorker() {
   return nodes.split('\n')[0];
 }
 
+async function rolloutEnds() {
+  await page.locator('.heading .title', {hasText: /^shop_web\s*healthy$/}).waitFor();
+}
+
+// Opens the fields behind a plan's summary.
+async function unfoldPlan() {
+  await see('The plan of the managers', 'dialog');
+  for (const summary of await page.locator('dialog summary').all()) await summary.click();
+}
+
+/**
+ * Gives the page a fixed answer while look runs, for what this cluster cannot bring about.
+ * @param {RegExp} path
+ * @param {unknown} json
+ * @param {() => Promise<void>} look
+ */
+async function withAnswer(path, json, look) {
+  await page.route(path, route => route.fulfill({json}));
+  await look();
+  await page.unroute(path);
+}
+
 const steps = {
   async 'log in once'() {
     const address = await serve();
     await page.goto(address);
-    await see('1 of 1 manager up, none may fail');
+    await see('No apps yet');
+    const menu = page.getByRole('navigation', {name: 'Main'}).getByRole('link');
+    assert.deepEqual(await menu.allInnerTexts(), ['Apps', 'Deploys', 'Routes', 'Volumes', 'Events', 'Cluster']);
+    await see(/^root\b/, '.account');
+    await follow('Cluster', page);
+    await see('None may fail');
     assert.doesNotMatch(page.url(), /login/);
     assert.equal(await page.evaluate(() => document.cookie), '');
     const other = await newPage();
@@ -73,6 +100,7 @@ const steps = {
     await press('Update');
     await fill('env', 'NODE={{.Node.Hostname}}\n# pasted\nexport VERSION=v2');
     await answer('Show plan');
+    await unfoldPlan();
     await see('v2', 'ins');
     await see('The next deploy of stack shop takes this back', 'dialog');
     await check('plan');
@@ -81,7 +109,7 @@ const steps = {
     await see('1 of 3 tasks up to date');
     await check('rollout');
     await skein('service update -d --update-delay 0s --update-parallelism 0 shop_web');
-    await see('running', '.heading .badge');
+    await rolloutEnds();
     assert.ok(changeNotices > 1, 'the page hears of changes');
   },
 
@@ -98,9 +126,12 @@ const steps = {
   async 'find a service by its app'() {
     await follow('Apps', page);
     await row('shop', 'healthy').waitFor();
+    const published = `${await skein('info -f {{.Swarm.NodeAddr}}')}:8081`;
+    await row('shop.test', published, 'port 8082 only on 127.0.0.1').waitFor();
+    assert.deepEqual(await row('shop').getByRole('link').allInnerTexts(), ['shop', 'shop.test', published]);
     await check('apps');
     await follow('shop');
-    await row('web', '5/5').waitFor();
+    await row('web', '5/5', published).waitFor();
     await check('app');
     await press('Why?');
     await see('shop: healthy', 'dialog');
@@ -111,6 +142,24 @@ const steps = {
     await answer('Show plan');
     await see('"HOME" variable is not set', 'dialog');
     await finish('Cancel');
+  },
+
+  async "read a plan's summary, and its fields on request"() {
+    const Changes = [
+      {Kind: 'service', Name: 'shop_web', Action: 'update', Summary: [`${markup} changed`], Fields: [{Path: 'Raw', New: 'raw'}]},
+      {Kind: 'secret', Name: 'copy', Action: 'create', Internal: true},
+      {Kind: 'service', Name: 'of_older_manager', Action: 'update', Fields: [{Path: 'Image', New: 'box:2'}]},
+    ];
+    await withAnswer(/\/plan$/, {Changes}, async () => {
+      await press('Restart', row('web'));
+      await see(`${markup} changed`, 'dialog');
+      await see('box:2', 'dialog');
+      assert.doesNotMatch(await page.locator('dialog').innerText(), /raw|copy/);
+      await check('plan-summary');
+      await unfoldPlan();
+      assert.match(await page.locator('dialog').innerText(), /raw[^]*copy/);
+      await finish('Cancel');
+    });
     await follow('web');
   },
 
@@ -146,12 +195,14 @@ const steps = {
   async 'refuse a plan that is out of date, roll back and restart'() {
     await go('services/shop_web/revisions');
     await press('Restart');
+    await unfoldPlan();
     await see('ForceUpdate', 'dialog');
     await skein('service scale -d shop_web=3');
     await answer('Restart');
     await see('changed meanwhile');
     await finish('Cancel');
     await press('Roll back');
+    await unfoldPlan();
     await see('+ 5', 'dialog');
     await finish('Roll back');
     assert.equal(await skein('service inspect -f {{.Spec.Mode.Replicated.Replicas}} shop_web'), '5');
@@ -159,7 +210,7 @@ const steps = {
     await finish('Restart');
     await row('current', 'ForceUpdate').waitFor();
     await check('revisions');
-    await see('running', '.heading .badge');
+    await rolloutEnds();
   },
 
   async 'see why a deploy has failed, and why a task waits'() {
@@ -194,14 +245,75 @@ const steps = {
     assert.equal(await fs.readFile(await download.path(), 'utf8'), `${markup} ü\n`);
   },
 
-  async 'open the other views'() {
-    for (const [place, text] of Object.entries({
-      overview: 'Memory of tasks', map: 'shop_web.', jobs: '30 2 29 2 *', nodes: 'leader', routes: 'shop.test', secrets: 'shop_password',
-      'networks/shop_default': 'Paths between its nodes', events: 'volume create', containers: 'writer',
-    })) {
+  async 'open the addresses that releases have had'() {
+    const [task] = (await skein('service ps -q --no-trunc --filter desired-state=running shop_web')).split('\n');
+    const image = await skein('image inspect -f {{.Id}} box:1');
+    for (const [place, title, text, entry] of [
+      ['overview', 'Cluster', 'Memory of tasks'],
+      ['apps/shop/history', 'shop', 'shop.1', 'Apps'],
+      ['map', 'Map', 'shop_web.'],
+      ['services', 'Services', 'healthy'],
+      ['deploys', 'Deploys', 'shop.1'],
+      ['jobs', 'Jobs', '30 2 29 2 *'],
+      ['nodes', 'Nodes', 'leader'],
+      ['routes', 'Routes', 'shop.test'],
+      ['secrets', 'Secrets', 'shop_password'],
+      ['volumes', 'Volumes', 'kept'],
+      ['networks/shop_default', 'shop_default', 'Paths between its nodes', 'Networks'],
+      ['events', 'Events', 'volume create'],
+      ['containers', 'Containers', 'writer'],
+      ['images/cluster', 'Images', 'box:1'],
+      [`image/${image}`, 'box:1', 'COPY', 'Images'],
+      [`task/${task}/details`, 'shop_web.', 'Desired state', 'Services'],
+    ]) {
       await go(place);
+      await see(title, 'h1');
       await see(text, 'main');
-      await check(place.split('/')[0]);
+      await see(entry ?? title, '.sidebar [aria-current]');
+      await check(`at-${place.split('/')[0]}`);
+    }
+  },
+
+  async 'see that a deploy is stuck, and who started it'() {
+    const running = {Revision: 9, State: 'running', Author: 'node a', ClaimedBy: 'ann@laptop', Started: new Date()};
+    const apps = JSON.parse((await ask('GET', '/api/skein/apps')).text);
+    apps.find(app => app.Stack === 'shop').Deploy = {...running, Stuck: 'no progress for 2m0s'};
+    const history = [{...running, ID: 'shop.9', Stack: 'shop', Source: 'deploy'}];
+    await withAnswer(/skein\/apps$/, apps, () => withAnswer(/skein\/deploys\?/, history, async () => {
+      await go('apps');
+      await row('shop', 'stuck').waitFor();
+      await go('apps/shop/history');
+      await row('shop.9', 'stuck', 'ann@laptop').waitFor();
+      await see('no progress for 2m0s');
+      await check('app-stuck');
+    }));
+  },
+
+  async 'tell untagged images apart'() {
+    const untagged = ['a', 'b'].map(digit => `sha256:${digit.repeat(64)}`)
+      .map(Id => ({Id, RepoDigests: [`mariadb@${Id}`], Size: 1, Created: 1}));
+    await withAnswer(/images\/json/, untagged, async () => {
+      await go('images');
+      await row('mariadb@aaaa').waitFor();
+      await row('mariadb@bbbb').waitFor();
+    });
+  },
+
+  async 'see no zero for a figure that was not measured'() {
+    const ago = minutes => new Date(Date.now() - minutes * 60_000);
+    for (const {name, before, now, cpu, memory} of [
+      {name: 'no-cgroup', before: {CPUs: 0.5}, now: {}, cpu: /^0 %$/, memory: 'not measured'},
+      {name: 'no-answer', before: {CPUs: 0.5, MemoryBytes: 1024}, now: {}, cpu: 'not measured', memory: 'not measured'},
+      {name: 'no-task', before: {MemoryBytes: 1024}, now: {Tasks: 0}, cpu: /^0 %$/, memory: /^0 B$/},
+    ]) {
+      const Points = [before, before, now].map((use, i) => ({Time: ago(3 - i), Tasks: 1, CPUs: 0, MemoryBytes: 0, ...use}));
+      await go('nodes');
+      await withAnswer(/skein\/series/, [{Points}], async () => {
+        await go('services/shop_web/usage');
+        await see(cpu, 'figure:has-text("CPU")');
+        await see(memory, 'figure:has-text("Memory")');
+        await check(`usage-${name}`);
+      });
     }
   },
 
@@ -238,7 +350,10 @@ const steps = {
     await see('Log in', 'h1');
     await skein('user create ann --role read:shop');
     await page.goto(await serve({SKEIN_TOKEN: await skein('token create ann')}));
-    await follow('shop_web');
+    await follow('shop');
+    await row('web', '8081').waitFor();
+    assert.equal(await page.locator('main').getByText(/^(Restart|Scale|Terminal)$/).count(), 0);
+    await follow('web');
     await see('tasks running');
     assert.deepEqual(await page.locator('.heading button').allInnerTexts(), ['Why?']);
     await go('services/hungry');

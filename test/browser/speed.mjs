@@ -39,7 +39,7 @@ await once(daemon.listen(0, '127.0.0.1'), 'listening');
 
 const page = await newPage();
 await page.goto(await serve({SKEIN_HOST: `tcp://127.0.0.1:${daemon.address().port}`}));
-await page.locator('.tiles').waitFor();
+await page.getByText('No apps yet').waitFor();
 const tools = await page.context().newCDPSession(page);
 await tools.send('Performance.enable', {timeDomain: 'threadTicks'});
 const busy = async () => (await tools.send('Performance.getMetrics')).metrics.find(m => m.name === 'TaskDuration').value * 1000;

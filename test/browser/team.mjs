@@ -201,7 +201,9 @@ await walk({
   ...teamDay({admin: root, deployer: ann, reader: bob}),
 
   async 'revoke a session, and log out'() {
+    await root.follow('Cluster', root.page);
     await root.follow('Sessions', root.page);
+    assert.equal(new URL(root.page.url()).hash, '#/sessions');
     await root.row('bob').waitFor();
     await root.check('team-sessions');
     await root.press('Revoke', root.row('bob'));

@@ -77,6 +77,7 @@ async function faults() {
   return [
     ...violations.map(({id, nodes: [node]}) => `${id}: ${node.html} ${node.failureSummary}`),
     document.documentElement.scrollWidth > innerWidth && 'the page is wider than the screen',
+    [...document.querySelectorAll('.table')].some(table => table.scrollWidth > table.clientWidth) && 'a table is cut off',
     document.querySelector('img[src=x]') && 'text has become markup',
     document.body.innerText.match(/.*(\bundefined\b|\bNaN\b|\[object |hunter2).*/)?.[0],
   ].filter(Boolean);

@@ -13,6 +13,7 @@ services:
     command: [sh, -c, 'echo "serving $$VERSION on $$NODE"; printf "\033[31m<img src=x>\033[0m\n" >&2; exec httpd -f -p 8080']
     environment: {VERSION: v1, NODE: "{{.Node.Hostname}}"}
     secrets: [password]
+    ports: ["8081:8080", "127.0.0.1:8082:8080"]
     routes: ["shop.test:8080"]
     deploy:
       <<: *deploy

@@ -5,7 +5,7 @@ declare namespace docker {
 
   interface Info {
     Name: string;
-    Swarm?: {NodeID: string; ControlAvailable: boolean; LocalNodeState: string};
+    Swarm?: {NodeID: string; NodeAddr?: string; ControlAvailable: boolean; LocalNodeState: string};
   }
 
   interface SwarmObject<Spec> {

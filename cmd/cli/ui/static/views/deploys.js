@@ -7,11 +7,30 @@ import {go} from '../route.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 import {editFile} from './app/editor.js';
+import {appsPath} from './app/model.js';
 import {cause, changes, planStep} from './plan.js';
-import {withHostnames} from './tasks.js';
+import {deployedBy} from './tasks.js';
 
-/** @param {{State?: string}} deploy */
-export const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
+/** @param {{State?: string}} step a deploy, or one of its services */
+const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
+
+/** @typedef {{Stack?: string, Revision?: number, State?: string}} DeployState */
+
+/**
+ * A deploy's own record does not say that it is stuck. The health report of its app does.
+ * @param {DeployState} deploy
+ * @returns {string | undefined} what it waits for
+ */
+function whyStuck({Stack, Revision, State}) {
+  if (State !== 'running') return undefined;
+  return optional(appsPath).find(app => app.Stack === Stack && app.Deploy?.Revision === Revision)?.Deploy.Stuck;
+}
+
+/** @param {DeployState} deploy */
+export const deployBadge = deploy => (whyStuck(deploy) ? badge('stuck', 'warn') : stateBadge(deploy));
+
+/** @param {string} [reason] */
+export const stuckNote = reason => reason && note('warn', `The deploy is stuck: ${plain(reason)}`);
 
 /** @param {project.Deploy} d */
 const isLatest = d => /** @type {project.Stack} */ (optional(url`/api/skein/stacks/${d.Stack}`)).Latest === d.ID;
@@ -25,10 +44,10 @@ const took = d => d.Ended && duration(Date.parse(d.Ended) - Date.parse(d.Started
  */
 export const deployTable = (list, {brief} = {}) => table('deploys', list, {
   Deploy: d => link(d.ID, 'deploys', d.ID),
-  State: stateBadge,
+  State: deployBadge,
   Started: d => time(d.Started),
   Took: !brief && took,
-  Author: !brief && (d => withHostnames(d.Author)),
+  Author: !brief && deployedBy,
   Message: d => plain(d.Cause?.Message ?? d.Message ?? ''),
 }, {none: ['No deploys yet. ', code('skein deploy'), ' starts one from a Compose file.']});
 
@@ -62,8 +81,8 @@ function deploy(d, tab) {
   const mine = me().mayDeploy(d.Stack);
   return [
     heading(`Deploy ${d.ID}`, {
-      status: h('span', {role: 'status'}, stateBadge(d)),
-      about: [link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${withHostnames(d.Author)}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
+      status: h('span', {role: 'status'}, deployBadge(d)),
+      about: [link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${deployedBy(d)}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
       actions: mine && [
         d.State === 'running' && confirmed('Stop', `deploy ${d.ID}`, 'It is cancelled, and ends as a failed deploy does.', () => post(url`/api/skein/deploys/${d.ID}/cancel`)),
         d.State === 'succeeded' && button('Roll back to this', () => rollBack(d)),
@@ -71,6 +90,7 @@ function deploy(d, tab) {
         d.Cause && isLatest(d) && button('Edit file', () => editFile(d.Stack)),
       ],
     }),
+    stuckNote(whyStuck(d)),
     cause(d.Cause),
     d.Warnings?.map(text => note('warn', text)),
     tabs(['deploys', d.ID], tab, {

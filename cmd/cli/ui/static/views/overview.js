@@ -1,10 +1,8 @@
 import {h} from '../dom.js';
-import {count, number, sortBy, sum} from '../format.js';
+import {number, sortBy, sum} from '../format.js';
 import {card, heading, link, load, optional} from '../parts.js';
 import {href} from '../route.js';
-import {conditionsCard} from './app/health.js';
-import {appsPath} from './app/model.js';
-import {appTable, worstFirst} from './apps.js';
+import {clusterConditions, conditionsCard} from './app/health.js';
 import {deployTable} from './deploys.js';
 import {alertTable, clusterCharts} from './metrics.js';
 import {nodeTable} from './nodes.js';
@@ -37,10 +35,7 @@ const share = (part, whole) => [number(part), h('small', ` of ${number(whole)}`)
 const more = (list, name) => list.length > maxRows && link(`All ${number(list.length)} ${name}`, name);
 
 /** @param {docker.Service} s */
-const isWell = s => ['running', 'stopped'].includes(health(s));
-
-/** @param {health.Condition} condition */
-const isOutsideApps = condition => !condition.Stack && condition.ObjectType !== 'service';
+const isWell = s => health(s) === 'healthy';
 
 /** @param {docker.Node} n */
 const isReady = n => n.Status.State === 'ready';
@@ -50,8 +45,8 @@ function quorum(nodes) {
   const managers = nodes.filter(n => n.ManagerStatus);
   const reachable = managers.filter(n => n.ManagerStatus.Reachability === 'reachable' && n.Status.State !== 'down').length;
   const margin = reachable - Math.floor(managers.length / 2) - 1;
-  const [tone, text] = margin > 0 ? ['good', `${margin} may fail`] : margin === 0 ? ['warn', 'none may fail'] : ['bad', 'no quorum'];
-  return tile('Quorum margin', 'nodes', tone, margin, `${reachable} of ${count(managers.length, 'manager')} up, ${text}`);
+  const [tone, text] = margin > 0 ? ['good', `${margin} may fail`] : margin === 0 ? ['warn', 'None may fail'] : ['bad', 'No quorum'];
+  return tile('Managers', 'nodes', tone, share(reachable, managers.length), text);
 }
 
 /**
@@ -61,26 +56,24 @@ function quorum(nodes) {
 function tiles(nodes, services) {
   const down = nodes.filter(n => !isReady(n)).length;
   const rolling = services.filter(isRolling).length;
-  const ill = services.filter(s => !isWell(s)).length - rolling;
+  const ill = services.filter(s => !isWell(s)).length;
   const desired = sum(services, s => s.ServiceStatus.DesiredTasks);
   const missing = sum(services, s => Math.max(0, s.ServiceStatus.DesiredTasks - s.ServiceStatus.RunningTasks));
   return h('div.tiles',
-    quorum(nodes),
     tile('Nodes', 'nodes', down ? 'bad' : 'good', share(nodes.length - down, nodes.length), down ? `${down} not ready` : 'All ready'),
+    quorum(nodes),
     tile('Services', 'services', ill ? 'warn' : rolling ? 'busy' : 'good', share(services.length - ill, services.length),
-      ill ? `${ill} in trouble` : rolling ? `${rolling} updating` : 'All well'),
+      ill ? `${ill} not healthy` : rolling ? `${rolling} updating` : 'All healthy'),
     tile('Tasks', 'map', missing ? 'warn' : 'good', share(desired - missing, desired), missing ? `${number(missing)} not running` : 'All running'));
 }
 
 export const overview = () => [
-  heading('Overview', {actions: doctor()}),
+  heading('Cluster', {actions: doctor()}),
   load(['/api/nodes', servicesPath], (nodes, all) => {
     const services = all.filter(s => !isJob(s));
     const alerts = optional('/api/skein/alerts');
-    const apps = optional(appsPath);
     return [
-      apps.length > 0 && card('Apps', appTable(worstFirst(apps).slice(0, maxRows)), more(apps, 'apps')),
-      conditionsCard('Cluster health', optional('/api/skein/conditions').filter(isOutsideApps)),
+      conditionsCard('Cluster health', clusterConditions()),
       alerts.length > 0 && card('Alerts', alertTable(alerts)),
       tiles(nodes, services),
       clusterCharts(),

@@ -2,7 +2,7 @@
 
 import {isTooOld} from '../api.js';
 import {h} from '../dom.js';
-import {count, plain, sentence} from '../format.js';
+import {count, plain, sentence, shortID} from '../format.js';
 import {badge, code, facts, lines, link, note, output} from '../parts.js';
 
 /** @param {string} text */
@@ -19,12 +19,35 @@ function taskChange(t) {
   return t.Unfit ? note('bad', `No node takes ${count(t.Count, 'task')}: ${t.Unfit}`) : h('div', `${sentence(t.Action)} ${count(t.Count, 'task')} ${where}`);
 }
 
-/** @param {project.Change[]} list */
-export const changes = list => list.map(c => h('div.change',
+/**
+ * An older manager sends no summary, so its fields are all there is to show.
+ * @param {project.Change} change
+ */
+function differences({Summary, Fields}) {
+  if (!Summary?.length) return fieldChanges(Fields);
+  return [
+    h('ul', Summary.map(line => h('li', plain(line)))),
+    Fields?.length > 0 && h('details', h('summary.muted', 'Changed fields'), fieldChanges(Fields)),
+  ];
+}
+
+/** @param {project.Change} c */
+const drawChange = c => h('div.change',
   h('div.title', h('b', `${sentence(c.Kind)} ${c.Name}`), badge(c.Action, c.Action === 'remove' && 'bad')),
   c.Image && facts({Image: code(shortDigest(c.Image)), 'Public ports': lines(c.Ports), Routes: lines(c.Routes)}),
-  fieldChanges(c.Fields),
-  (c.Tasks ?? []).map(taskChange)));
+  differences(c),
+  (c.Tasks ?? []).map(taskChange));
+
+/** @param {project.Change[]} list */
+export function changes(list) {
+  const {shown = [], internal} = Object.groupBy(list, c => (c.Internal ? 'internal' : 'shown'));
+  return [
+    shown.map(drawChange),
+    internal && h('details',
+      h('summary.muted', count(internal.length, 'internal change')),
+      h('div.stack', internal.map(drawChange))),
+  ];
+}
 
 /**
  * The gravest comes first. A severity that a later version has added is shown before them all.
@@ -97,7 +120,7 @@ export function cause(c) {
     h('p', plain(c.Message)),
     facts({
       Service: c.Service && link(c.Service, 'services', c.Service),
-      Task: c.Task && link(c.Task, 'task', c.Task),
+      Task: c.Task && link(shortID(c.Task), 'task', c.Task),
       Node: c.Node && link(c.Node, 'nodes', c.Node),
       'Exit code': c.ExitCode,
       'No log': c.LogsError,

@@ -1,7 +1,7 @@
 import {post, url} from '../api.js';
 import {action} from '../dialog.js';
 import {h} from '../dom.js';
-import {badge, card, heading, lines, link, load, optional, time} from '../parts.js';
+import {badge, card, heading, lines, link, load, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 
@@ -9,21 +9,15 @@ export const routesPath = '/api/skein/routes';
 
 /**
  * A route that has a certificate redirects to HTTPS by itself.
- * @param {string} address HOST or HOST/PATH
+ * @param {string} address HOST, HOST:PORT or HOST/PATH
  */
 export function siteLink(address) {
   if (address.includes('*')) return address;
   return h('a', {href: `http://${address}`, target: '_blank', rel: 'noreferrer'}, address);
 }
 
-/** @param {health.Service[]} services */
-export function addresses(services) {
-  const own = optional(routesPath).filter(route => services.some(s => s.ID === route.ServiceID));
-  return lines(own.map(route => siteLink(route.Name)));
-}
-
 /** @param {route.Status} r */
-const condition = r => (r.Maintenance ? 'maintenance' : r.Problems ? 'degraded' : r.Tasks || r.Redirect ? 'ok' : 'no tasks');
+const condition = r => (r.Maintenance ? 'maintenance' : r.Problems ? 'degraded' : r.Tasks || r.Redirect ? 'healthy' : 'no tasks');
 
 export const routes = () => [
   heading('Routes and certificates'),

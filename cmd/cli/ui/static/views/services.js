@@ -12,6 +12,7 @@ import {decisionTable} from './events.js';
 import {charts} from './metrics.js';
 import {cause, fieldChanges} from './plan.js';
 import {keptLogs} from './search.js';
+import {isProjectFile} from './secrets.js';
 import {naming, runs, servicesPath, stackOf, tasksPath, taskTable, taskTerminal, withHostnames} from './tasks.js';
 import {why} from './why.js';
 
@@ -27,12 +28,25 @@ const ports = s => s.Endpoint?.Ports?.map(p => `${p.PublishedPort ?? '*'} → ${
 /** @type {Record<string, string>} */
 const updateWords = {updating: 'updating', paused: 'paused', rollback_started: 'rolling back', rollback_paused: 'paused'};
 
-/** @param {docker.Service} s */
+/**
+ * The word of the health report. Where the managers are too old to make one, the count of tasks decides.
+ * @param {docker.Service} s
+ */
 export function health(s) {
+  const reported = judgement(s.ID)?.State;
+  if (reported) return reported;
   const {RunningTasks: running, DesiredTasks: desired} = s.ServiceStatus;
-  if (isJob(s)) return running ? 'running' : 'idle';
-  const state = judgement(s.ID)?.State ?? (running >= desired ? 'healthy' : running ? 'degraded' : 'down');
-  return updateWords[s.UpdateStatus?.State] ?? (state !== 'healthy' ? state : desired ? 'running' : 'stopped');
+  if (isJob(s) || running >= desired) return 'healthy';
+  return running ? 'degraded' : 'down';
+}
+
+/**
+ * A rollout is no state of health, so it stands beside that.
+ * @param {docker.Service} [s]
+ */
+export function rolloutBadge(s) {
+  const word = updateWords[s?.UpdateStatus?.State];
+  return word && [' ', badge(word)];
 }
 
 /**
@@ -41,7 +55,7 @@ export function health(s) {
  */
 export const serviceTable = (list, {brief} = {}) => table('services', list, {
   Service: s => link(s.Spec.Name, 'services', s.Spec.Name),
-  State: s => badge(health(s)),
+  State: s => [badge(health(s)), rolloutBadge(s)],
   Tasks: ({ServiceStatus: n}) => h('span.measure', meter('Running tasks', n.RunningTasks, n.DesiredTasks), `${number(n.RunningTasks)}/${number(n.DesiredTasks)}`),
   Image: !brief && (s => code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))),
   Ports: !brief && (s => lines(ports(s))),
@@ -70,8 +84,9 @@ function service(s, tab) {
   const path = tasksPath('service', s.ID);
   return [
     heading(s.Spec.Name, {
-      status: badge(health(s)),
-      about: [`${number(s.ServiceStatus.RunningTasks)} of ${count(s.ServiceStatus.DesiredTasks, 'task')} running · `, code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))],
+      status: [badge(health(s)), rolloutBadge(s)],
+      about: [stackOf(s) && ['Service of ', link(stackOf(s), 'apps', stackOf(s)), ' · '],
+        `${number(s.ServiceStatus.RunningTasks)} of ${count(s.ServiceStatus.DesiredTasks, 'task')} running · `, code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))],
       actions: [why('service', s.ID), mine && [
         s.Spec.Mode.Replicated && button('Scale', () => scale(s)),
         !isJob(s) && button('Add route', () => addRoute(s)),
@@ -81,7 +96,7 @@ function service(s, tab) {
       ]],
     }),
     rollout(s, optional(path), mine),
-    health(s) !== 'running' && !isJob(s) && reasons(optional(path)),
+    !isJob(s) && (health(s) !== 'healthy' || rolloutBadge(s)) && reasons(optional(path)),
     judgement(s.ID)?.Reasons?.filter(r => !['starting', 'no-task', 'few-tasks'].includes(r.Code)).map(r => note('warn', sentence(plain(r.Text)))),
     tabs(['services', s.Spec.Name], tab, {
       Tasks: () => load(path, (/** @type {docker.Task[]} */ tasks) => taskTable(tasks, names, {all: isJob(s)})),
@@ -148,6 +163,8 @@ function details(s) {
   const {ContainerSpec: c = {}, Resources, Placement, Networks} = s.Spec.TaskTemplate;
   /** @param {swarm.Limit | swarm.Resources} [r] */
   const amount = r => [r?.NanoCPUs && count(r.NanoCPUs / 1e9, 'CPU'), r?.MemoryBytes && bytes(r.MemoryBytes)].filter(Boolean).join(', ');
+  const fileIDs = new Set(optional('/api/secrets').filter(isProjectFile).map(secret => secret.ID));
+  const {files = [], secrets = []} = Object.groupBy(c.Secrets ?? [], r => (fileIDs.has(r.SecretID) ? 'files' : 'secrets'));
   const sized = optional('/api/skein/load').find(l => l.ID === s.ID);
   return [
     card('Service', facts({
@@ -159,7 +176,8 @@ function details(s) {
       Ports: lines(ports(s)),
       Networks: lines(Networks?.map(({Target}) => link(optional('/api/networks').find(n => n.Id === Target)?.Name ?? Target, 'networks', Target))),
       Mounts: lines(c.Mounts?.map(m => `${m.Type} ${m.Source ?? ''} at ${m.Target}`)),
-      Secrets: lines(c.Secrets?.map(r => r.SecretName)),
+      'Project files': lines(files.map(r => code(r.File?.Name))),
+      Secrets: lines(secrets.map(r => r.SecretName)),
       Configs: lines(c.Configs?.map(r => r.ConfigName)),
       Reservations: amount(Resources?.Reservations),
       Limits: amount(Resources?.Limits),

@@ -4,15 +4,17 @@ import {post, url} from '../../api.js';
 import {action, notify} from '../../dialog.js';
 import {h} from '../../dom.js';
 import {bytes, duration, plain, sentence} from '../../format.js';
-import {badge, button, code, empty, facts, lines, link, load, note, time} from '../../parts.js';
+import {badge, button, code, empty, facts, lines, link, load, note, optional, time} from '../../parts.js';
 import {me} from '../../store.js';
 import {restore} from '../backups.js';
 import {shortName} from './model.js';
 
+const statusPath = '/api/skein/backups/status';
+
 /** @param {string} stack */
 export function dataTab(stack) {
   const volumesPath = url`/api/skein/clustervolumes?stack=${stack}`;
-  return load([volumesPath, '/api/skein/backups/status'], (/** @type {volume.Volume[]} */ volumes, statuses) => {
+  return load([volumesPath, statusPath], (/** @type {volume.Volume[]} */ volumes, statuses) => {
     if (!volumes.length) return empty('This app has no volumes.');
     /** @param {volume.Volume} volume */
     const backupsOf = volume => statuses.find(status => status.Service && status.Name === volume.Name);
@@ -46,7 +48,7 @@ function volumeCard(stack, volume, backups) {
     }),
     inUse && !backups && h('p.muted', adviceWithoutBackup(volume)),
     h('div.actions',
-      backups && me().mayDeploy(stack) && action('Back up now', () => backUpNow(volume)),
+      backups && me().mayDeploy(stack) && action('Back up', () => backUpNow(volume.Name, {Volumes: [volume.Name]})),
       me().admin && volume.Kind === 'volume' && button('Restore', () => restore(volume))));
 }
 
@@ -80,11 +82,23 @@ function describeStandby(standby) {
   return [`on ${plain(standby.Node)}, as of `, time(standby.Time), `; ${failover}`];
 }
 
-/** @param {volume.Volume} volume */
-async function backUpNow(volume) {
-  notify(`Backing up ${volume.Name}…`, 'busy');
+/**
+ * Backs up the volumes of an app that have a target. An app without any gets no button; its Data tab says what to add.
+ * @param {string} stack
+ */
+export function backUpButton(stack) {
+  const hasTarget = optional(statusPath).some(status => status.Stack === stack && status.Target);
+  return hasTarget && action('Back up now', () => backUpNow(stack, {Stack: stack}));
+}
+
+/**
+ * @param {string} name of the app or the volume
+ * @param {{Stack: string} | {Volumes: string[]}} selection
+ */
+async function backUpNow(name, selection) {
+  notify(`Backing up ${name}…`, 'busy');
   /** @type {backup.Outcome[]} */
-  const outcomes = await post('/api/skein/backups/run', {Volumes: [volume.Name]});
+  const outcomes = await post('/api/skein/backups/run', selection);
   const text = outcomes.map(outcome => `${outcome.Subjects.join(', ')}: ${plain(outcome.Message)}`).join(' ');
   notify(text, outcomes.some(outcome => outcome.Failed) ? 'bad' : 'good');
 }

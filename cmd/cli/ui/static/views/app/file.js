@@ -1,9 +1,10 @@
 // The Compose files of an app, as they were deployed.
 
+import {url} from '../../api.js';
 import {h} from '../../dom.js';
 import {plain} from '../../format.js';
-import {card, code, empty, link, load, note, output, time} from '../../parts.js';
-import {withHostnames} from '../tasks.js';
+import {card, code, empty, link, load, note, optional, output, time} from '../../parts.js';
+import {deployedBy} from '../tasks.js';
 import {recordPath} from './model.js';
 
 /** @param {string} stack */
@@ -24,8 +25,10 @@ const numberedLines = text => plain(text).trimEnd().split('\n').map(line => h('s
  * @param {project.Source} source
  */
 export function origin({Deploy, Author, Time, Profiles, Outdated}) {
+  // Only the history knows the person, and it may have dropped an old deploy.
+  const {ClaimedBy} = /** @type {project.Deploy} */ (optional(url`/api/skein/deploys/${Deploy}`));
   const sent = [
-    'Deployed ', time(Time), ` by ${withHostnames(Author)}, as `, link(Deploy, 'deploys', Deploy), '.',
+    'Deployed ', time(Time), ` by ${deployedBy({Author, ClaimedBy})}, as `, link(Deploy, 'deploys', Deploy), '.',
     Profiles?.length > 0 && ` Profiles: ${Profiles.join(', ')}.`,
   ];
   if (!Outdated) return h('p.muted', sent);

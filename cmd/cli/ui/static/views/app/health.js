@@ -2,7 +2,7 @@
 
 import {h} from '../../dom.js';
 import {count, plain, sentence} from '../../format.js';
-import {badge, card, linkTo, muted, output} from '../../parts.js';
+import {badge, card, linkTo, muted, optional, output} from '../../parts.js';
 import {shortName} from './model.js';
 
 /**
@@ -29,6 +29,9 @@ function separateCauses(conditions) {
     effects: conditions.filter(c => subjects.has(c.Cause)),
   };
 }
+
+/** @returns {health.Condition[]} those that belong to no app */
+export const clusterConditions = () => optional('/api/skein/conditions').filter(c => !c.Stack && c.ObjectType !== 'service');
 
 /** @param {health.App} app */
 export const healthCard = app => conditionsCard('Health', conditionsOf(app), app.Stack);

@@ -6,8 +6,8 @@ import {plain, sentence} from '../../format.js';
 import {button, link, load, muted, time} from '../../parts.js';
 import {me} from '../../store.js';
 import {table} from '../../table.js';
-import {rollBack, stateBadge} from '../deploys.js';
-import {withHostnames} from '../tasks.js';
+import {deployBadge, rollBack} from '../deploys.js';
+import {deployedBy} from '../tasks.js';
 
 /** @param {string} stack */
 export function historyTab(stack) {
@@ -23,9 +23,9 @@ export function historyTab(stack) {
     ];
     return table('changes', changes.map(change => ({...change, ID: change.ID || change.Started})), {
       Revision: r => (r.Revision ? link(r.ID, 'deploys', r.ID) : muted('no deploy')),
-      State: stateBadge,
+      State: deployBadge,
       Change: describe,
-      Author: r => withHostnames(r.Author),
+      Author: deployedBy,
       Started: r => time(r.Started),
       Actions: mayRollBack && (r => isTarget(r) && button(`Roll back to ${r.Revision}`, () => rollBack(r))),
     }, {tools, none: 'No change is recorded yet.'});

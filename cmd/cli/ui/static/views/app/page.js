@@ -3,9 +3,10 @@
 import {plain} from '../../format.js';
 import {badge, button, heading, link, note, optional, tabs, time} from '../../parts.js';
 import {me} from '../../store.js';
-import {withHostnames} from '../tasks.js';
+import {stuckNote} from '../deploys.js';
+import {deployedBy, withHostnames} from '../tasks.js';
 import {why} from '../why.js';
-import {dataTab} from './data.js';
+import {backUpButton, dataTab} from './data.js';
 import {editFile} from './editor.js';
 import {fileTab} from './file.js';
 import {historyTab} from './history.js';
@@ -14,16 +15,19 @@ import {stackPath} from './model.js';
 import {overviewTab} from './overview.js';
 import {previewsPath, previewsTab, removePreviewButton} from './previews.js';
 import {removeStack} from './removal.js';
+import {terminalTab} from './terminal.js';
 import {variablesTab} from './variables.js';
 
 /**
  * @param {health.App} app
  * @param {string} [tab]
+ * @param {string} [service] the one that the tab is about
  */
-export function appPage(app, tab) {
+export function appPage(app, tab, service) {
   const mayDeploy = me().mayDeploy(app.Name);
   const preview = optional(previewsPath).find(p => p.Stack === app.Name);
   const productionActions = mayDeploy && [
+    backUpButton(app.Name),
     button('Remove', () => removeStack(app.Name)),
     button('Edit file', () => editFile(app.Name), 'primary'),
   ];
@@ -34,9 +38,11 @@ export function appPage(app, tab) {
       actions: [why('stack', app.Name), preview ? removePreviewButton(preview) : productionActions],
     }),
     lockNote(app.Name),
+    stuckNote(app.Deploy?.Stuck),
     tabs(['apps', app.Name], tab, {
       Overview: () => overviewTab(app),
       Logs: () => logsTab(app),
+      Terminal: mayDeploy && (() => terminalTab(app, service)),
       Variables: !preview && (() => variablesTab(app.Name)),
       File: mayDeploy && (() => fileTab(app.Name)),
       History: () => historyTab(app.Name),
@@ -56,7 +62,7 @@ function summary({Name, Deploy: latest}, preview) {
     latest && [
       link(`Revision ${latest.Revision}`, 'deploys', `${Name}.${latest.Revision}`),
       ` ${latest.State === 'running' ? 'started' : latest.State} `, time(latest.Started),
-      latest.Author && ` · ${withHostnames(latest.Author)}`,
+      latest.Author && ` · ${deployedBy(latest)}`,
     ],
   ];
 }

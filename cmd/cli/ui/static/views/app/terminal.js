@@ -1,0 +1,30 @@
+// A terminal in a task of one of the app's services.
+
+import {h} from '../../dom.js';
+import {load, note, select} from '../../parts.js';
+import {go} from '../../route.js';
+import {naming, servicesPath, tasksPath, taskTerminal} from '../tasks.js';
+import {shortName} from './model.js';
+
+/**
+ * @param {health.App} app
+ * @param {string} service its full name
+ */
+export const openTerminal = (app, service) => go('apps', app.Name, 'terminal', service);
+
+/**
+ * @param {health.App} app
+ * @param {string} [name] the full name of a service
+ */
+export function terminalTab(app, name) {
+  // The default does not go by running tasks, or it could change under an open terminal.
+  const byDefault = app.Services.find(s => s.Wanted > 0) ?? app.Services[0];
+  const service = name ? app.Services.find(s => s.Name === name) : byDefault;
+  if (!service) return note('warn', `This app has no service ${name}.`);
+  const options = app.Services.map(s => [s.Name, shortName(app.Name, s.Name)]);
+  return [
+    h('div.tools', select('Service', options, service.Name, chosen => openTerminal(app, chosen))),
+    load([tasksPath('service', service.ID), servicesPath],
+      (/** @type {docker.Task[]} */ tasks, services) => taskTerminal(tasks, naming(services))),
+  ];
+}
