@@ -2977,11 +2977,17 @@ components:
     project.PlanNotice:
       description: PlanNotice is something that a person should read before a plan is applied.
       properties:
+        AboutData:
+          description: AboutData marks a notice about volumes, bound paths or backups.
+          type: boolean
         Asks:
           description: Asks is like NeedsConsent, but --strict does not refuse the plan for it.
           type: boolean
         NeedsConsent:
           description: NeedsConsent has a client ask before it goes on, if a person is there to answer.
+          type: boolean
+        Routine:
+          description: Routine marks a note about something that the plan leaves as it is. People are shown it only if they ask.
           type: boolean
         Severity:
           type: string

@@ -21,6 +21,10 @@ type PlanNotice struct {
 	NeedsConsent bool `json:",omitempty"`
 	// Asks is like NeedsConsent, but --strict does not refuse the plan for it.
 	Asks bool `json:",omitempty"`
+	// AboutData marks a notice about volumes, bound paths or backups.
+	AboutData bool `json:",omitempty"`
+	// Routine marks a note about something that the plan leaves as it is. People are shown it only if they ask.
+	Routine bool `json:",omitempty"`
 }
 
 // rank orders severities. One that a later version has added comes first, since it may be grave.

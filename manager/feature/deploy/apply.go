@@ -56,6 +56,7 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 		return project.Plan{}, err
 	}
 	p.view(func(tx store.ReadTx) { hideInChanges(r, req.confidential(tx), p.plan.Changes, p.before, p.target) })
+	summarize(p.plan.Changes, p.before, p.target, p.files())
 	return p.plan, nil
 }
 

@@ -19,14 +19,15 @@ func TestCredentialsAreHidden(t *testing.T) {
 			const spec = `"TaskTemplate":{"ContainerSpec":{"Env":["DB_PASSWORD=%s","URL=pg://shop:%[1]s@db"],"Args":["--requirepass",%[1]q]}}`
 			return shop(app("web", "v1", with(spec, password)))
 		}
+		const places = 2 // a change is among the fields, and in the summary
 		hidden := func(route, ref string, body any) {
 			c.Helper()
 			text := string(encode(ask[any](c, route, ref, body)))
-			if strings.Contains(text, "hunter") || strings.Count(text, "(hidden, changed)") != 3 {
+			if strings.Contains(text, "hunter") || strings.Count(text, "(hidden, changed)") != 3*places {
 				c.Errorf("%s: want three hidden changes: %s", route, text)
 			}
 			text = string(encode(ask[any](c, route, ref+"&show-credentials", body)))
-			if strings.Count(text, "hunter") != 6 {
+			if strings.Count(text, "hunter") != 6*places {
 				c.Errorf("%s with show-credentials: %s", route, text)
 			}
 		}

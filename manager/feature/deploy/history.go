@@ -163,7 +163,9 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	}
 	var a, b revision
 	var hidden *redact.Values
+	var files map[string]file
 	err := s.Store.View(func(tx store.ReadTx) {
+		files = storedFiles(tx, r.Ref)
 		hidden = appvars.Confidential(tx, r.Ref)
 		appvars.AddPublic(tx, r.Ref, hidden)
 		st := stacks.Get(tx, r.Ref).Value
@@ -183,6 +185,7 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	}
 	changes := compare(a, b)
 	hideInChanges(r, hidden, changes, a, b)
+	summarize(changes, a, b, files)
 	return changes, cmp.Or(errFrom, errTo)
 }
 

@@ -132,8 +132,8 @@ func (p *planner) run(ctx context.Context) error {
 	parts := []func(context.Context) error{
 		p.warnOfFailingServices, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
-		p.planBinds, p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
-		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planBackups, p.planVolumes,
+		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
+		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback,
 		p.describeRollout,
 	}

@@ -32,16 +32,19 @@ type file struct {
 }
 
 // files returns those of the stack by the names of their secrets.
-func (p *planner) files() map[string]file {
+func (p *planner) files() (all map[string]file) {
+	p.view(func(tx store.ReadTx) { all = storedFiles(tx, p.stack) })
+	return all
+}
+
+func storedFiles(tx store.ReadTx, stack string) map[string]file {
 	all := map[string]file{}
-	p.view(func(tx store.ReadTx) {
-		for _, d := range tx.Dependencies(store.KindSecret) {
-			labels := specOf(d).Labels
-			if labels[api.StackLabel] == p.stack && labels[project.LabelFile] != "" {
-				all[d.Name] = file{d.Id, labels[project.LabelBind], labels[project.LabelFile], d.Data}
-			}
+	for _, d := range tx.Dependencies(store.KindSecret) {
+		labels := specOf(d).Labels
+		if labels[api.StackLabel] == stack && labels[project.LabelFile] != "" {
+			all[d.Name] = file{d.Id, labels[project.LabelBind], labels[project.LabelFile], d.Data}
 		}
-	})
+	}
 	return all
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -33,6 +34,24 @@ func TestAPlanLeadsWithWhatMatters(t *testing.T) {
 			c.Errorf("plan: %s", encode(plan))
 		}
 	})
+}
+
+func TestWhichSubjectsAPlanTouches(t *testing.T) {
+	withAliases := func(aliases ...string) revision {
+		spec := &swarm.ServiceSpec{}
+		spec.TaskTemplate.Networks = []swarm.NetworkAttachmentConfig{{Aliases: aliases}}
+		return revision{Services: map[string]service{"shop_web": {Spec: spec}}}
+	}
+	var p planner
+	p.request = &request{}
+	p.before = withAliases("web")
+	p.target = withAliases("web", "WWW")
+	p.plan.Changes = []project.Change{{Name: "shop_web"}, {Name: "./conf/a"}}
+	for subject, want := range map[string]bool{"shop_web": true, "shop_db": false, "./conf": true, "./con": false, `"www"`: true, `"web"`: false} {
+		if got := p.touches(subject); got != want {
+			t.Errorf("%s: got %v, want %v", subject, got, want)
+		}
+	}
 }
 
 func TestAPlanNamesTheRouteThatItOpens(t *testing.T) {

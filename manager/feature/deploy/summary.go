@@ -1,0 +1,164 @@
+package deploy
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/hostaddr"
+	"skein/manager/api/project"
+	"skein/manager/api/setting"
+	"skein/manager/store"
+)
+
+// summarize fills in Summary and Internal of the changes between two revisions. files has the stack's project files by the names of
+// their secrets. It quotes the values of fields, so it must run after hideInChanges.
+func summarize(changes []project.Change, from, to revision, files map[string]file) {
+	namedByService := map[string]bool{} // paths of files
+	for i, c := range changes {
+		before, after := from.Services[c.Name].Spec, to.Services[c.Name].Spec
+		if c.Kind != kindService || c.Action != project.Update || before == nil || after == nil {
+			continue
+		}
+		changes[i].Summary = summarizeService(c.Fields, before, after, files)
+		for _, ref := range slices.Concat(before.TaskTemplate.ContainerSpec.Secrets, after.TaskTemplate.ContainerSpec.Secrets) {
+			namedByService[files[ref.SecretName].path] = true
+		}
+	}
+	for i, c := range changes {
+		switch {
+		case c.Kind == kindService:
+		case c.Kind == project.KindFile:
+			changes[i].Internal = namedByService[c.Name]
+		case c.Kind == store.KindSecret && files[c.Name].path != "" && c.Action != project.Update:
+			changes[i].Internal = true
+		default:
+			for _, f := range c.Fields {
+				changes[i].Summary = append(changes[i].Summary, describeField(f))
+			}
+		}
+	}
+}
+
+// summarizeService never returns an empty list, which clients would take for the answer of an older manager.
+func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec, files map[string]file) []string {
+	summary := describeSecrets(before, after, files)
+	oldPorts, newPorts := strings.Join(describePorts(before), ", "), strings.Join(describePorts(after), ", ")
+	if oldPorts != newPorts {
+		summary = append(summary, fromTo("ports", oldPorts, newPorts))
+	}
+	for _, f := range changed {
+		if isFolderOfFiles(before, f.Path) {
+			f.Old = ""
+		}
+		if isFolderOfFiles(after, f.Path) {
+			f.New = ""
+		}
+		isPort := strings.HasPrefix(f.Path, "EndpointSpec.Ports") || strings.HasPrefix(f.Path, "Labels."+hostaddr.Label+".")
+		described := strings.HasPrefix(f.Path, inContainer+"Secrets") || isPort && oldPorts != newPorts
+		if described || f.Old+f.New == "" || isInternal(f.Path) || keepsSetting(f, changed) {
+			continue
+		}
+		summary = append(summary, describeField(f))
+	}
+	if len(summary) == 0 {
+		return []string{"the same settings, written differently"}
+	}
+	return summary
+}
+
+// isFolderOfFiles reports whether a field belongs to the mount that replaceBind puts below the files of a folder.
+func isFolderOfFiles(spec *swarm.ServiceSpec, field string) bool {
+	for i, m := range spec.TaskTemplate.ContainerSpec.Mounts {
+		if strings.HasPrefix(field, fmt.Sprintf("%sMounts[%d]", inContainer, i)) {
+			return m.Type == mount.TypeTmpfs && m.TmpfsOptions != nil && m.TmpfsOptions.Mode == project.FolderMode && m.TmpfsOptions.SizeBytes == 1
+		}
+	}
+	return false
+}
+
+// isInternal reports whether a field is one that Skein derives, and no Compose file has.
+func isInternal(field string) bool {
+	_, label, _ := strings.Cut(field, "Labels.")
+	isOwnLabel := strings.HasPrefix(label, "com.docker.stack.") || strings.HasPrefix(label, "io.skein.")
+	return isOwnLabel || strings.HasPrefix(field, "TaskTemplate.Placement.Platforms") || strings.HasSuffix(field, "].ConfigID")
+}
+
+func matchSetting(f project.Field) (setting.Match, bool) {
+	return setting.Find(setting.Service, strings.TrimPrefix(f.Path, "Labels."))
+}
+
+// keepsSetting reports whether a setting has the same value as before: it only spells out its default, or moves to another label.
+func keepsSetting(f project.Field, all []project.Field) bool {
+	match, known := matchSetting(f)
+	if !known || match.Secret || f.Old == f.New { // Two hidden values look the same, and may not be.
+		return false
+	}
+	undoes := func(other project.Field) bool {
+		return other.Title == f.Title && other.Old == f.New && other.New == f.Old
+	}
+	return cmp.Or(f.Old, match.Default) == cmp.Or(f.New, match.Default) || slices.ContainsFunc(all, undoes)
+}
+
+func describeField(f project.Field) string {
+	if match, known := matchSetting(f); known && f.Title != "" {
+		return fromTo(f.Title+":", cmp.Or(f.Old, match.Show("")), cmp.Or(f.New, match.Show("")))
+	}
+	switch f.Path {
+	case inContainer + "Image":
+		return describeImage(f.Old, f.New)
+	case "RegistryAuth":
+		return "registry login changed"
+	case "TaskTemplate.ForceUpdate":
+		return "restarted"
+	}
+	return fromTo(composeKey(f.Path), composeValue(f.Path, f.Old), composeValue(f.Path, f.New))
+}
+
+func fromTo(subject, before, after string) string {
+	return subject + " " + cmp.Or(before, "(none)") + " → " + cmp.Or(after, "(none)")
+}
+
+// describeImage names the part that differs: the repository, the tag, or only the digest.
+func describeImage(before, after string) string {
+	oldName, oldDigest, _ := strings.Cut(before, "@sha256:")
+	newName, newDigest, _ := strings.Cut(after, "@sha256:")
+	if oldName == newName {
+		return fmt.Sprintf("image %s changed (%.12s → %.12s)", newName, cmp.Or(oldDigest, "unpinned"), cmp.Or(newDigest, "unpinned"))
+	}
+	_, oldTag, _ := strings.Cut(path.Base(oldName), ":")
+	_, newTag, _ := strings.Cut(path.Base(newName), ":")
+	if strings.TrimSuffix(oldName, oldTag) == strings.TrimSuffix(newName, newTag) {
+		return fromTo("image", oldTag, newTag)
+	}
+	return fromTo("image", oldName, newName)
+}
+
+// describeSecrets names the project files and the secrets that a service gains, loses, or gets in another form.
+func describeSecrets(before, after *swarm.ServiceSpec, files map[string]file) (summary []string) {
+	byName := func(spec *swarm.ServiceSpec) map[string]string {
+		uses := map[string]string{}
+		for _, ref := range spec.TaskTemplate.ContainerSpec.Secrets {
+			name := cmp.Or(strings.TrimPrefix(files[ref.SecretName].path, "./"), "secret "+ref.SecretName)
+			uses[name] += string(encode(ref))
+		}
+		return uses
+	}
+	was, is := byName(before), byName(after)
+	for _, name := range keys(was, is) {
+		switch {
+		case was[name] == "":
+			summary = append(summary, name+" added")
+		case is[name] == "":
+			summary = append(summary, name+" removed")
+		case was[name] != is[name]:
+			summary = append(summary, name+" changed")
+		}
+	}
+	return summary
+}

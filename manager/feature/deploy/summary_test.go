@@ -1,0 +1,61 @@
+package deploy
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+)
+
+func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
+	container := func(fields string) string { return `"TaskTemplate":{"ContainerSpec":{` + fields + `}}` }
+	image := func(name string) string {
+		return `"Labels":{"com.docker.stack.image":"` + name + `"},` + container(`"Image":"`+name+`"`)
+	}
+	secret := func(name string) string { return container(`"Secrets":[{"SecretName":"` + name + `"}]`) }
+	revisionOf := func(fields string) revision {
+		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{}}}
+		if err := json.Unmarshal([]byte("{"+fields+"}"), spec); err != nil {
+			t.Fatal(err)
+		}
+		return revision{Services: map[string]service{"web": {Spec: spec}}}
+	}
+	files := map[string]file{"conf-1": {path: "./app.conf"}, "conf-2": {path: "./app.conf"}}
+	for _, row := range []struct{ before, after, want string }{
+		{image("host:5000/nginx:1.21@sha256:a"), image("host:5000/nginx:1.22@sha256:b"), "image 1.21 → 1.22"},
+		{image("nginx:1"), image("caddy:2"), "image nginx:1 → caddy:2"},
+		{image("web:1@sha256:a"), image("web:1@sha256:b"), "image web:1 changed (a → b)"},
+		{secret("conf-1"), secret("conf-2"), "app.conf changed"},
+		{secret("conf-1"), secret("key"), "app.conf removed; secret key added"},
+		{"", container(`"Env":["logLevel=debug"]`), "environment.logLevel (none) → debug"},
+		{"", `"Labels":{"myTeam":"a"}`, "labels.myTeam (none) → a"},
+		{"", `"TaskTemplate":{"Resources":{"Limits":{"MemoryBytes":67108864}}}`, "resources.limits.memory (none) → 64M"},
+		{"", `"EndpointSpec":{"Ports":[{"PublishedPort":80,"TargetPort":81}]}`, "ports (none) → 80:81/tcp (public on every node)"},
+		{"", `"Labels":{"skein.routes.0.retries":"5"}`, "request retries of route 0: 2 (default) → 5"},
+		{"", `"Labels":{"skein.backup.pg.schedule":"@daily"}`, "the same settings, written differently"},
+	} {
+		from, to := revisionOf(row.before), revisionOf(row.after)
+		changes := compare(from, to)
+		summarize(changes, from, to, files)
+		if got := strings.Join(changes[0].Summary, "; "); got != row.want {
+			t.Errorf("%s: got %q, want %q", row.after, got, row.want)
+		}
+	}
+
+	from, to := revisionOf(secret("conf-1")), revisionOf(secret("conf-2"))
+	for _, want := range []project.Change{
+		{Kind: "secret", Name: "conf-2", Action: project.Create, Internal: true},
+		{Kind: "secret", Name: "key", Action: project.Create},
+		{Kind: project.KindFile, Name: "./app.conf", Action: project.Update, Internal: true},
+		{Kind: project.KindFile, Name: "./of-a-new-service", Action: project.Create},
+	} {
+		changes := append(compare(from, to), project.Change{Kind: want.Kind, Name: want.Name, Action: want.Action})
+		summarize(changes, from, to, files)
+		if changes[1].Internal != want.Internal {
+			t.Errorf("%s: Internal is %v", want.Name, changes[1].Internal)
+		}
+	}
+}
