@@ -87,7 +87,7 @@ services:
 
 	u.write("web/page", "second")
 	u.run("skein apply", 1, "no plan")
-	u.run("skein plan", 0, "~ service "+name+"_web", "Image: ", "restart 1 task on")
+	u.run("skein plan --verbose", 0, "~ service "+name+"_web", "Image: ", "restart 1 task on")
 	u.run("skein apply --prune=false --no-build", 1, "changed")
 	u.run("skein stack lock -m holiday $NAME && skein apply", 1, "holiday")
 	u.run("skein stack unlock $NAME && skein apply -d -m again && skein deploy attach $NAME", 0, name+".2 succeeded")

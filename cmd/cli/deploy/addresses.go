@@ -50,11 +50,11 @@ func (r *run) showAddresses(d project.Deploy) {
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(s.Endpoint.Ports) > 0 }) {
 		info, _ = daemon.Info(ctx, client.InfoOptions{})
 	}
-	printAddresses(r.log(), services.Items, apps, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"))
+	printAddresses(r.log(), services.Items, apps, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"), r.verbose)
 }
 
 // printAddresses names published ports at the address of one node.
-func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, certificates []certificate.Status, node string) {
+func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, certificates []certificate.Status, node string, verbose bool) {
 	judged := map[string]health.Service{}
 	for _, app := range apps {
 		for _, s := range app.Services {
@@ -65,10 +65,37 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, c
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	defer w.Flush()
 	for _, s := range services {
-		for _, address := range judgedAddresses(s, judged[s.Spec.Name], certificates, node) {
+		addresses := judgedAddresses(s, judged[s.Spec.Name], certificates, node)
+		if !verbose {
+			addresses = joinIngressPorts(addresses)
+		}
+		for _, address := range addresses {
 			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}
+}
+
+// onEveryNode ends the address of a port of the routing mesh.
+const onEveryNode = " (every node)"
+
+// joinIngressPorts puts several ports of the routing mesh on a line.
+func joinIngressPorts(addresses []string) (lines []string) {
+	const perLine = 3
+	var ports []string
+	for _, address := range addresses {
+		if port, isIngress := strings.CutSuffix(address, onEveryNode); isIngress {
+			ports = append(ports, port)
+		} else {
+			lines = append(lines, address)
+		}
+	}
+	var joined []string
+	for some := range slices.Chunk(ports, perLine) {
+		joined = append(joined, strings.Join(some, ", ")+onEveryNode)
+	}
+	// They stay in the place of the first of them: after the routes, and before "and 5 more".
+	first := slices.IndexFunc(addresses, func(address string) bool { return strings.HasSuffix(address, onEveryNode) })
+	return slices.Insert(lines, max(first, 0), joined...)
 }
 
 // Addresses are where a service answers.
@@ -119,7 +146,7 @@ func portAddress(s swarm.Service, p swarm.PortConfig, node string, bound []strin
 	case bound != nil && p.PublishedPort != 0:
 		return "port " + port + " (only on " + strings.Join(bound, ", ") + " of the nodes)"
 	case p.PublishMode != swarm.PortConfigPublishModeHost:
-		return net.JoinHostPort(node, port) + " (every node)"
+		return net.JoinHostPort(node, port) + onEveryNode
 	case p.PublishedPort != 0:
 		return "port " + port + " (the nodes of its tasks)"
 	}

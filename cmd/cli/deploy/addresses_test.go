@@ -26,7 +26,7 @@ func TestPrintAddresses(t *testing.T) {
 		{Details: certificate.Details{Hosts: []string{"a.test", "*.d.test"}, NotAfter: time.Now().Add(time.Hour)}},
 		{Name: "b.test", State: certificate.Ordering},
 		{Details: certificate.Details{Hosts: []string{"c.test"}, NotAfter: time.Now().Add(-time.Hour)}},
-	}, "fd00::1")
+	}, "fd00::1", false)
 	const want = `  db   [fd00::1]:5432/tcp (every node)
   db   port 53/udp (the nodes of its tasks)
   web  https://a.test/api

@@ -15,6 +15,10 @@ import (
 )
 
 func (r *run) printPlan(w io.Writer, p project.Plan) {
+	if !r.verbose {
+		r.printBriefPlan(w, p)
+		return
+	}
 	notices := p.RankedNotices()
 	notes := slices.IndexFunc(notices, func(n project.PlanNotice) bool { return n.Severity == project.Informs })
 	if notes < 0 {
@@ -109,8 +113,10 @@ func withoutRespellings(fields []project.Field) []project.Field {
 	return fields
 }
 
+// signs begin the lines of changes. An update has "~".
+var signs = map[string]string{project.Create: "+", project.Remove: "-", project.Run: ">"}
+
 func printChanges(w io.Writer, changes []project.Change) {
-	signs := map[string]string{project.Create: "+", project.Remove: "-", project.Run: ">"}
 	digest := regexp.MustCompile(`(@sha256:[0-9a-f]{12})[0-9a-f]{52}`)
 	value := func(s string) string { return cmp.Or(digest.ReplaceAllString(s, "$1"), "(none)") }
 	for _, c := range foldNewFiles(changes) {

@@ -100,6 +100,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 		f.Build = stack.BuildNone
 	}
 	f.Quiet, f.RunFlags, f.Managed, f.ComposeFirst = r.quiet, true, true, true
+	f.Brief = !r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
 	r.connect(&f.Options)
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)

@@ -23,9 +23,10 @@ const (
 
 // liveTable shows a deploy on a terminal as one table, which it draws again in place. All other output goes above it.
 type liveTable struct {
-	out  io.Writer
-	size func() (columns, rows int)
-	warn func([]string)
+	out   io.Writer
+	size  func() (columns, rows int)
+	warn  func([]string)
+	brief bool
 
 	deploy     project.Deploy
 	seenEvents int
@@ -43,9 +44,12 @@ func (r *run) newDisplay() (_ display, finish func()) {
 	}
 	columns, rows := size()
 	if columns < minColumns || rows < minRows || os.Getenv("TERM") == "dumb" || r.detach {
+		if !r.verbose {
+			return newBriefView(out, r.warn), func() {}
+		}
 		return &view{events: out, progress: out, warn: r.warn}, func() {}
 	}
-	table := &liveTable{out: out, size: size, warn: r.warn}
+	table := &liveTable{out: out, size: size, warn: r.warn, brief: !r.verbose}
 	r.cmd.SetOut(aboveTable{table, out})
 	r.cmd.SetErr(aboveTable{table, errOut})
 	return table, func() {
@@ -71,6 +75,9 @@ func (t *liveTable) show(d project.Deploy) {
 	t.warn(d.Warnings)
 	for ; t.seenEvents < len(d.Events); t.seenEvents++ {
 		if event := d.Events[t.seenEvents]; !event.Routine {
+			if t.brief {
+				event.Message = withoutCause(event.Message, d.Cause)
+			}
 			fmt.Fprintln(aboveTable{t, t.out}, printable.Line(event.Message))
 		}
 	}
@@ -88,8 +95,14 @@ func (t *liveTable) show(d project.Deploy) {
 	t.draw(lines)
 }
 
-// finish leaves all services on the screen with their whole status, since nothing is drawn over them any more.
+// finish leaves the services on the screen with their whole status, since nothing is drawn over them any more.
 func (t *liveTable) finish() {
+	if t.brief && t.deploy.State.Done() {
+		// The verdict follows, so only the services that add something to it stay.
+		t.deploy.Services = slices.DeleteFunc(slices.Clone(t.deploy.Services), func(p project.Progress) bool {
+			return t.deploy.State != project.Failed && !hasOwnDetail(p, t.deploy.Cause)
+		})
+	}
 	columns, _ := t.size()
 	t.draw(tableLines(t.deploy.Services, t.deploy.Stack, max(columns, minColumns)-1))
 }

@@ -43,6 +43,10 @@ type run struct {
 	warned        map[string]bool
 	hostsBefore   map[string]bool // of all routes, before the deploy; nil: nobody is there to be asked
 
+	verbose       bool // always so for commands without the flag, which keep the output that they share with Docker
+	planShown     bool
+	graveWarnings int // how many warnings of the plan were about data or exposure
+
 	noticesOfFiles []project.PlanNotice // see stack.Deployment.Notices
 
 	started func() // if set, is called when the managers have accepted the deploy
@@ -51,11 +55,12 @@ type run struct {
 }
 
 func newRun(c daemon.Client, cmd *cobra.Command) *run {
-	return &run{Client: c, cmd: cmd, format: "table", warned: map[string]bool{}}
+	return &run{Client: c, cmd: cmd, format: "table", verbose: true, warned: map[string]bool{}}
 }
 
 func (r *run) withOutputFlags(quiet string) *run {
 	r.cmd.Flags().BoolVarP(&r.quiet, "quiet", "q", false, quiet)
+	r.cmd.Flags().BoolVar(&r.verbose, "verbose", false, "Show every field, note and step")
 	r.cmd.Flags().StringVar(&r.format, "format", "table", "Format of the result: table, json or a Go template")
 	r.cmd.PreRunE = func(*cobra.Command, []string) error { // a wrong one must not show only after the deploy
 		return output.Table[any]{}.Print(io.Discard, &output.Options{Format: r.format}, nil)

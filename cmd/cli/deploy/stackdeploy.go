@@ -175,7 +175,7 @@ func (r *run) followAsDocker(d project.Deploy, o stack.Options) error {
 		return nil
 	}
 	if d.State.Done() {
-		return conclude(v.progress, d)
+		return r.conclude(v.progress, d)
 	}
 	if err != nil {
 		goesOn(r.cmd.ErrOrStderr(), d)

@@ -16,6 +16,9 @@ import (
 
 // attach shows a deploy from its beginning, and returns its verdict unless the flags say to detach.
 func (r *run) attach(d project.Deploy) error {
+	if !r.verbose && !r.planShown {
+		printChangedServices(r.log(), d)
+	}
 	v, finish := r.newDisplay()
 	troubled := false // a task whose wait for its port is over counts as ready, until its node repeats the complaint
 	d, err := r.follow(d, v, func(d project.Deploy) bool {
@@ -28,7 +31,9 @@ func (r *run) attach(d project.Deploy) error {
 			version = "earlier"
 		}
 		fmt.Fprintf(r.log(), "The %s version is running. Watching it for failures.\n", version)
-		r.showAddresses(d)
+		if r.verbose {
+			r.showAddresses(d)
+		}
 		d, err = r.follow(d, v, func(project.Deploy) bool { return false })
 	}
 	finish()
@@ -39,12 +44,14 @@ func (r *run) attach(d project.Deploy) error {
 	if err := r.result(d, d.ID); err != nil {
 		return err
 	}
-	fmt.Fprintln(r.log())
+	if r.verbose {
+		fmt.Fprintln(r.log())
+	}
 	if !d.State.Done() {
 		goesOn(r.log(), d)
 		return nil
 	}
-	if err = conclude(r.log(), d); err == nil {
+	if err = r.conclude(r.log(), d); err == nil {
 		r.showAddresses(d)
 	}
 	return err
@@ -77,8 +84,11 @@ func goesOn(w io.Writer, d project.Deploy) {
 	fmt.Fprintf(w, "Deploy %s is still in progress. To wait for it: skein deploy attach %[1]s\n", printable.Line(d.ID))
 }
 
-func conclude(w io.Writer, d project.Deploy) error {
+func (r *run) conclude(w io.Writer, d project.Deploy) error {
 	headline := fmt.Sprintf("Deploy %s %s after %s", printable.Line(d.ID), d.State, printable.Duration(d.Ended.Sub(d.Started)))
+	if r.graveWarnings > 0 {
+		headline += " (" + counted(r.graveWarnings, "warning") + " above about data or exposure)"
+	}
 	if d.State != project.Succeeded {
 		return failure(headline, d.Verdict)
 	}

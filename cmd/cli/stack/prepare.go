@@ -28,6 +28,8 @@ type Options struct {
 	Build                              BuildMode
 	// RunFlags: the cluster takes options of docker run in a service. Managed: its managers carry out deploys.
 	RunFlags, Managed bool
+	// Brief names an ignored key that needs no decision only while its service or network is new.
+	Brief bool
 	// ComposeFirst: a new stack is never read as by docker stack deploy unasked.
 	ComposeFirst bool
 	// TakesBinds asks whether the leader takes the files of binds, and TakesAddresses whether it takes the host addresses of ports.
@@ -99,7 +101,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		err = cmp.Or(d.addBinds(ctx), d.checkAddresses())
 	}
 	if d.stack != nil {
-		fmt.Fprint(notices, stackfile.Format(d.stack.Ignored))
+		fmt.Fprint(notices, stackfile.Format(d.ignoredToShow(ctx)))
 	}
 	switch {
 	case err != nil:

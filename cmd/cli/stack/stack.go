@@ -27,6 +27,7 @@ type Stack struct {
 	Ignored, Refused []stackfile.Note
 	warnings         []stackfile.Note
 	notices          []project.PlanNotice
+	harmless         []harmlessKey // among Ignored
 	files            []stackfile.File
 	source           *project.Source // for the cluster's record, if it keeps one
 
@@ -78,7 +79,11 @@ func (s *Source) newStack(name string) *Stack {
 }
 
 func (s *Stack) ignore(advice string, path ...string) {
-	s.Ignored = append(s.Ignored, stackfile.At(s.files, "ignored: "+advice, path...))
+	note := stackfile.At(s.files, "ignored: "+advice, path...)
+	s.Ignored = append(s.Ignored, note)
+	if isHarmless(path) {
+		s.harmless = append(s.harmless, harmlessKey{note: note, section: path[0], owner: path[1]})
+	}
 }
 
 func (s *Stack) warn(text string, path ...string) {

@@ -1,0 +1,89 @@
+package deploy
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+)
+
+func TestWhatABriefPlanShows(t *testing.T) {
+	const marker = "MARKER"
+	change := func(c project.Change) project.Plan { return project.Plan{Changes: []project.Change{c}} }
+	notice := func(n project.PlanNotice) project.Plan {
+		n.Text = marker
+		return project.Plan{Notices: []project.PlanNotice{n}, Warnings: []string{marker}}
+	}
+	data := func(effect volume.Effect, nodes ...string) project.Plan {
+		return project.Plan{Volumes: []volume.Planned{{Name: marker, Effect: effect, Nodes: nodes}}}
+	}
+	fields := []project.Field{{Path: marker, New: "1"}}
+	for name, row := range map[string]struct {
+		plan  project.Plan
+		shown bool
+		grave int
+	}{
+		"fields of an older manager":   {change(project.Change{Fields: fields}), true, 0},
+		"fields with a summary":        {change(project.Change{Fields: fields, Summary: []string{"edited"}}), false, 0},
+		"an internal change":           {change(project.Change{Name: marker, Internal: true}), false, 0},
+		"a task that does not fit":     {change(project.Change{Tasks: []project.TaskChange{{Count: 1, Unfit: marker}}}), true, 0},
+		"a routine note":               {notice(project.PlanNotice{Severity: project.Informs, Routine: true}), false, 0},
+		"a note about data":            {notice(project.PlanNotice{Severity: project.Informs, AboutData: true}), true, 0},
+		"a warning":                    {notice(project.PlanNotice{Severity: project.Warns}), true, 0},
+		"a warning about data":         {notice(project.PlanNotice{Severity: project.Warns, AboutData: true}), true, 1},
+		"an exposure":                  {notice(project.PlanNotice{Severity: project.Exposes}), true, 1},
+		"a volume that stays":          {data(volume.Kept, "a"), false, 0},
+		"a split volume":               {data(volume.Kept, "a", "b"), true, 0},
+		"a volume that is left unused": {data(volume.LeftUnused, "a"), true, 1},
+	} {
+		for _, verbose := range []bool{false, true} {
+			var out strings.Builder
+			r := newRun(daemon.Client{}, &cobra.Command{})
+			r.cmd.SetErr(&out)
+			r.verbose = verbose
+			r.printPlan(&out, row.plan)
+			r.warn(row.plan.Warnings) // as the deploy's record repeats them
+			if strings.Contains(out.String(), marker) != (row.shown || verbose) {
+				t.Errorf("%s, verbose %v: got\n%s", name, verbose, &out)
+			}
+			if !verbose && r.graveWarnings != row.grave {
+				t.Errorf("%s: the verdict counts %d warnings, want %d", name, r.graveWarnings, row.grave)
+			}
+		}
+	}
+}
+
+func TestBriefProgressSaysOnlyNews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		v := newBriefView(&out, func([]string) {})
+		for _, step := range []struct {
+			name    string
+			after   time.Duration
+			detail  string
+			cause   *project.Cause
+			printed bool
+		}{
+			{name: "an early count"},
+			{name: "a count of a slow deploy", after: slowAfter, printed: true},
+			{name: "the same count", after: slowAfter},
+			{name: "a reason to wait", detail: "no node", printed: true},
+			{name: "the same reason", detail: "no node"},
+			{name: "the verdict's cause", detail: "exit 3", cause: &project.Cause{Message: "web failed: exit 3"}},
+		} {
+			out.Reset()
+			time.Sleep(step.after)
+			web := project.Progress{Name: "web", State: project.Running, Wanted: 2, Detail: step.detail}
+			v.show(project.Deploy{Verdict: project.Verdict{State: project.Running, Cause: step.cause}, Services: []project.Progress{web}})
+			if (out.Len() > 0) != step.printed {
+				t.Errorf("%s: got %q", step.name, &out)
+			}
+		}
+	})
+}

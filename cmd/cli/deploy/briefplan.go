@@ -1,0 +1,203 @@
+package deploy
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"skein/cmd/cli/volumes"
+	"skein/manager/api/printable"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+)
+
+// printBriefPlan is printPlan without --verbose: what will change, how, and then what needs attention.
+func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
+	printBriefChanges(w, misfitsFirst(p.Changes))
+	notable := notableVolumes(p)
+	volumes.PrintPlanned(w, withoutBackupNotes(notable))
+	if p.Rollout != "" {
+		fmt.Fprintln(w, "Rollout:", printable.Line(p.Rollout))
+	}
+	p.Notices = slices.Concat(p.Notices, backupWarning(notable))
+	notices := p.RankedNotices()
+	for _, n := range notices {
+		if n.Routine {
+			r.warned[n.Text] = true // also keeps the deploy's record from repeating it
+		}
+	}
+	r.printNotices(notices)
+	if len(p.Changes) == 0 {
+		fmt.Fprintln(w, "No changes.")
+	}
+	r.planShown = true
+	r.graveWarnings = countGrave(notices, p.Volumes)
+}
+
+// countGrave counts the warnings about data or exposure. The volumes that a plan marks with "!" are among them.
+func countGrave(notices []project.PlanNotice, planned []volume.Planned) (count int) {
+	for _, n := range notices {
+		warnsOfData := n.AboutData && n.Severity != project.Informs
+		if warnsOfData || n.NeedsConsent || n.Severity == project.Exposes {
+			count++
+		}
+	}
+	for _, v := range planned {
+		if !slices.Contains([]volume.Effect{volume.CreatedEmpty, volume.Kept, volume.Bound}, v.Effect) {
+			count++
+		}
+	}
+	return count
+}
+
+func backupWarning(planned []volume.Planned) []project.PlanNotice {
+	var names []string
+	for _, v := range planned {
+		if v.NoBackup && !slices.Contains(names, v.Name) {
+			names = append(names, v.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	text := "no backup of " + strings.Join(names, ", ") + `: add "x-skein: {backup: {to: TARGET}}" to the file`
+	return []project.PlanNotice{{Severity: project.Warns, Text: text, AboutData: true}}
+}
+
+// notableVolumes leaves out the volumes that stay with their services on their one node.
+func notableVolumes(p project.Plan) (notable []volume.Planned) {
+	mountsChange := slices.ContainsFunc(p.Changes, changesMounts)
+	copies := map[string]int{}
+	for _, v := range p.Volumes {
+		copies[v.Name] += len(v.Nodes)
+	}
+	for _, v := range p.Volumes {
+		if v.Effect != volume.Kept || copies[v.Name] > 1 || mountsChange {
+			notable = append(notable, v)
+		}
+	}
+	return notable
+}
+
+// withoutBackupNotes leaves out what backupWarning says.
+func withoutBackupNotes(planned []volume.Planned) (shown []volume.Planned) {
+	for _, v := range planned {
+		if v.NoBackup && v.Note == volume.NoteNoBackup {
+			v.Note = ""
+		}
+		v.NoBackup = false
+		shown = append(shown, v)
+	}
+	return shown
+}
+
+func changesMounts(c project.Change) bool {
+	isMount := func(f project.Field) bool { return strings.HasPrefix(f.Path, "TaskTemplate.ContainerSpec.Mounts") }
+	addsTask := func(t project.TaskChange) bool { return t.Action == project.Create }
+	if c.Kind != "service" || c.Action == project.Run {
+		return false
+	}
+	return c.Action == project.Create || slices.ContainsFunc(c.Fields, isMount) || slices.ContainsFunc(c.Tasks, addsTask)
+}
+
+func printBriefChanges(w io.Writer, changes []project.Change) {
+	changes = slices.DeleteFunc(slices.Clone(changes), func(c project.Change) bool { return c.Internal })
+	for _, c := range joinNewFiles(changes) {
+		fromOlderManager := len(c.Summary) == 0 && len(c.Fields) > 0 && c.Image == ""
+		if fromOlderManager {
+			printChanges(w, []project.Change{c})
+			continue
+		}
+		printFacts(w, cmp.Or(signs[c.Action], "~")+" "+c.Kind+" "+c.Name, factsOf(c))
+		for _, t := range c.Tasks {
+			if t.Unfit != "" {
+				fmt.Fprintln(w, printable.Line(taskLine(t)))
+			}
+		}
+	}
+}
+
+// joinNewFiles puts one change in the place of all new files.
+func joinNewFiles(changes []project.Change) (joined []project.Change) {
+	first := -1
+	for _, c := range foldNewFiles(changes) {
+		switch {
+		case c.Kind != project.KindFile || c.Action != project.Create:
+			joined = append(joined, c)
+		case first < 0:
+			first = len(joined)
+			joined = append(joined, c)
+		default:
+			joined[first].Kind = "files"
+			joined[first].Name += ", " + c.Name
+		}
+	}
+	return joined
+}
+
+// printFacts uses one line if that fits a terminal, and otherwise one for each fact.
+func printFacts(w io.Writer, heading string, facts []string) {
+	const columns = 100
+	line := heading + ": " + strings.Join(facts, "; ")
+	if len(facts) > 0 && utf8.RuneCountInString(line) <= columns {
+		fmt.Fprintln(w, printable.Line(line))
+		return
+	}
+	fmt.Fprintln(w, printable.Line(heading))
+	for _, fact := range facts {
+		fmt.Fprintln(w, "    "+printable.Line(fact))
+	}
+}
+
+func factsOf(c project.Change) []string {
+	facts := slices.Clone(c.Summary)
+	if c.Image != "" {
+		name, _, _ := strings.Cut(c.Image, "@")
+		facts = append(facts, name)
+	}
+	for _, ports := range c.Ports {
+		facts = append(facts, "ports "+ports)
+	}
+	if len(c.Routes) > 0 {
+		facts = append(facts, "routes "+strings.Join(c.Routes, ", "))
+	}
+	tasks := map[string]int{}
+	for _, t := range c.Tasks {
+		if t.Unfit == "" {
+			tasks[t.Action] += t.Count
+		}
+	}
+	// To the user a task that is replaced is the same on any node. The lines on volumes say where data is.
+	tasks[project.Restart] += tasks[project.Move]
+	for _, action := range []string{project.Create, project.Restart, project.Remove} {
+		if tasks[action] > 0 && c.Action != project.Run {
+			facts = append(facts, action+" "+counted(tasks[action], "task"))
+		}
+	}
+	if c.Action == project.Run {
+		facts = append(facts, "runs again")
+	}
+	if c.StopFirst {
+		facts = append(facts, "stop-first, since there is no room for an extra task")
+	}
+	return facts
+}
+
+// printChangedServices stands in for the plan where a command has none, as "env set".
+func printChangedServices(w io.Writer, d project.Deploy) {
+	for _, p := range d.Services {
+		if p.Action != "" {
+			printBriefChanges(w, []project.Change{{Kind: "service", Name: p.Name, Action: p.Action}})
+		}
+	}
+}
+
+func counted(count int, noun string) string {
+	if count == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", count, noun)
+}
