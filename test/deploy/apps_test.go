@@ -21,7 +21,8 @@ services:
     image: $APP:v2
     deploy: {update_config: {monitor: 1ms}}
 `)
-	u.run("skein deploy", 0)
+	u.run("GITHUB_ACTOR=ann-in-ci skein deploy", 0)
+	u.run("skein stack history kiosk", 0, "ann-in-ci")
 	u.run("skein status --filter app=kiosk", 0, "healthy", "2/2", "http://kiosk.test", "revision 1")
 	u.await("skein why https://kiosk.test/cart?x=1", "routed to service kiosk_web", "No problem found", "test requests through the nodes", "1 of 1 running tasks")
 	u.run("skein status kiosk_web --format {{.Traffic.Requests}}.", 0, "0.")

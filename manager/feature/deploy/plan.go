@@ -36,6 +36,7 @@ type request struct {
 	settings stackSettings // that the rollback leaves
 	single   bool          // stored specs, as "service update" would write them
 
+	claimedBy string          // see project.ClaimHeader
 	returnsTo returnPoint     // of a rollback
 	change    *variableChange // that the deploy rolls out
 }
@@ -124,6 +125,7 @@ func (p *planner) run(ctx context.Context) error {
 		return errChanged(req.stack)
 	}
 	p.rec = &record{Deploy: project.Deploy{Stack: req.stack, Source: project.FromProject, Author: req.author.String()}, Options: req.Options}
+	p.rec.ClaimedBy = req.claimedBy
 	// Of the commands that supersede, only "stack deploy" sets RunJobs.
 	p.rec.SupersedeAsked = req.Supersede && !req.RunJobs
 	if req.earlier != nil {

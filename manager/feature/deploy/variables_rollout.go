@@ -23,7 +23,7 @@ import (
 
 // request returns the deploy of a change. It has the services as they run, so it undoes nothing that was done by hand.
 func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []variables.Effect) *request {
-	req := &request{Project: project.Project{Options: c.Options}, stack: c.stack, author: c.author, change: c, single: true}
+	req := &request{Project: project.Project{Options: c.Options}, stack: c.stack, author: c.author, claimedBy: c.claimedBy, change: c, single: true}
 	deployed := lastDeployed(tx, c.stack)
 	for _, name := range keys(app.Services) {
 		spec, ofFile := app.Services[name], deployed.Services[name]
