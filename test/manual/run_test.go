@@ -35,6 +35,9 @@ const balancersPage = "guides/high-availability"
 // tutorialPage makes an image of Python from the Debian packages that test/run downloads.
 const tutorialPage = "start/tutorial"
 
+// transcriptsPage has the whole output of deploys of the tutorial's app, and of a larger stack.
+const transcriptsPage = "guides/deploy-output"
+
 // pageEnv names the page in the process that runs it.
 const pageEnv = "MANUAL_PAGE"
 
@@ -127,7 +130,7 @@ func runApart(t *testing.T, name, tools string) {
 	cmd.Env = []string{pageEnv + "=" + name, "PAGE=" + page, "CLUSTER=" + cluster, "TOOLS=" + tools, "HOME=" + home, "TMPDIR=" + home,
 		"PATH=" + path, "SKEIN_DEV_DIR=" + dev.Root(), "GORACE=" + os.Getenv("GORACE"), "REPLICATED_IMAGES=" + replicatedImages,
 		"DOCKER_HOST=unix://" + home + "/no-cluster-yet", "PLUGINS=" + os.Getenv("DOCKER_CONFIG"), fmt.Sprint("PATIENCE=", lab.Patience.Seconds())}
-	if name == tutorialPage {
+	if name == tutorialPage || name == transcriptsPage {
 		for _, variable := range []string{"SKEIN_APPS_PACKAGES", "SKEIN_PYTHON_PACKAGES"} {
 			if os.Getenv(variable) == "" {
 				t.Skip("needs " + variable + ", which test/run sets")
