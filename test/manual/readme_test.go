@@ -2,39 +2,22 @@ package manual
 
 import (
 	"os"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
-
-	"skein/test/manual/shown"
 )
 
-// firstOutputOf returns the lines of output that a file shows where it first has the command.
-func firstOutputOf(t *testing.T, file, line string) []string {
-	page, err := os.ReadFile(file)
+// TestReadmeShowsAWholeDeploy keeps README's example true without a cluster of its own, since TestPages runs the page of transcripts.
+func TestReadmeShowsAWholeDeploy(t *testing.T) {
+	readme, err := os.ReadFile("../../README.md")
 	check(t, err)
-	blocks, err := commandBlocks(string(page))
+	page, err := os.ReadFile("../../docs/" + transcriptsPage + ".md")
 	check(t, err)
-	for _, c := range slices.Concat(blocks...) {
-		if c.line == line && c.output != "" {
-			return strings.Split(strings.TrimSpace(c.output), "\n")
-		}
+	fileCommandAndOutput := regexp.MustCompile("(?s)```yaml\n.*?```output\n.*?```").Find(readme)
+	if fileCommandAndOutput == nil {
+		t.Fatal("README.md shows no Compose file with the output of its deploy")
 	}
-	t.Fatalf("%s shows no output of %q", file, line)
-	return nil
-}
-
-// TestReadmeShowsTheTutorialsDeploy keeps README's output true without a cluster of its own, since TestPages runs the tutorial.
-func TestReadmeShowsTheTutorialsDeploy(t *testing.T) {
-	remaining := firstOutputOf(t, "../../docs/start/tutorial.md", "skein deploy")
-	for _, line := range firstOutputOf(t, "../../README.md", "skein deploy") {
-		if line == "" || line == shown.Omission {
-			continue
-		}
-		at := slices.Index(remaining, line)
-		if at < 0 {
-			t.Fatalf("README.md shows a line that the tutorial's first deploy lacks, or has in another order: %s", line)
-		}
-		remaining = remaining[at+1:]
+	if !strings.Contains(string(page), string(fileCommandAndOutput)) {
+		t.Errorf("docs/%s.md lacks the example of README.md:\n%s", transcriptsPage, fileCommandAndOutput)
 	}
 }
