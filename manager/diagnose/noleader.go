@@ -5,9 +5,8 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strings"
-	"syscall"
 
+	"skein/manager/api/checkup"
 	"skein/runtime/reason"
 )
 
@@ -20,7 +19,7 @@ func (c *cluster) refused(err error) []Finding {
 		return nil
 	}
 	member := orZero(c.report("").Member)
-	silent, fix := silentManagers(member.Managers)
+	silent, fix := silentManagers(member)
 	all := len(member.Managers)
 	answering := all - len(silent)
 	quorum := all/2 + 1
@@ -45,16 +44,15 @@ func (c *cluster) refused(err error) []Finding {
 }
 
 // silentManagers returns a line for each manager that does not answer, and how to bring one of them back.
-func silentManagers(errorByAddress map[string]string) (lines []string, fix Fix) {
-	for _, addr := range slices.Sorted(maps.Keys(errorByAddress)) {
-		why := errorByAddress[addr]
+func silentManagers(member checkup.Member) (lines []string, fix Fix) {
+	for _, addr := range slices.Sorted(maps.Keys(member.Managers)) {
+		why := member.Managers[addr]
 		if why == "" {
 			continue
 		}
 		lines = append(lines, addr+": "+why)
 		host, _, _ := net.SplitHostPort(addr)
-		// A report has only the text of the system's error. A machine that refuses the connection is on.
-		if strings.Contains(why, syscall.ECONNREFUSED.Error()) {
+		if slices.Contains(member.StoppedManagers, addr) {
 			fix = restart(host)
 		} else if fix.Command == "" {
 			fix = switchOn(host).WithNote("If it is on and reachable, restart its daemon.")

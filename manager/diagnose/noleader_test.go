@@ -28,6 +28,9 @@ func TestANewClusterIsOfferedOnlyWithoutAQuorum(t *testing.T) {
 		w := newWorld()
 		own := w.reports["a"]
 		own.Member.Managers = map[string]string{"a:2377": "", "b:2377": c.second, "c:2377": c.third}
+		if c.second == stopped {
+			own.Member.StoppedManagers = []string{"b:2377"}
+		}
 		if c.lostAddress {
 			set(own, `{"Member":{"LostAddress":{"Address":"10.0.0.2","Device":"eth0"}}}`)
 		}

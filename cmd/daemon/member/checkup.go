@@ -2,7 +2,9 @@ package member
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"syscall"
 	"time"
 
 	"skein/manager/api"
@@ -40,6 +42,9 @@ func (c *Cluster) Checkup(ctx context.Context) (m *checkup.Member, underlay stri
 				return
 			}
 			m.Managers[addr] = err.Error()
+			if errors.Is(err, syscall.ECONNREFUSED) {
+				m.StoppedManagers = append(m.StoppedManagers, addr)
+			}
 			if reason.Is(err, reason.CertificateExpired) && m.SessionError != "" { // gRPC keeps only the text of the session's own error
 				m.SessionReason = reason.Of(err)
 			}

@@ -54,6 +54,8 @@ type Member struct {
 	MTU, PathMTU        int           // of the device, and the lowest to any peer in the last minute
 	// Managers has by address why no connection could be made, or "".
 	Managers map[string]string
+	// StoppedManagers has those of these addresses that refused the connection: the machine is on, and no daemon listens.
+	StoppedManagers []string `json:",omitempty"`
 	// Gossip has for a sample of node ids whether they answered by UDP.
 	Gossip map[string]bool
 	// LostAddress is nil while the machine has the address that the node advertises, and behind NAT.

@@ -245,7 +245,7 @@ func (s *site) moveData(sub subject) error {
 	})
 }
 
-// moveStopped takes the steps of agent/volumes/volumemove.
+// moveStopped takes the steps of manager/volumes/volumemove.
 func (s *site) moveStopped(ctx context.Context, names []string, from, to *machine) error {
 	r := &api.VolumeMoveRequest{Volumes: names, From: from.id, To: to.id, Here: to.id}
 	ask := func(ctx context.Context, t *term) error {
