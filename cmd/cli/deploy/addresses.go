@@ -64,52 +64,53 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, c
 	slices.SortFunc(services, func(a, b swarm.Service) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	defer w.Flush()
+	portsPerLine := 3
+	if verbose {
+		portsPerLine = 1
+	}
 	for _, s := range services {
-		addresses := judgedAddresses(s, judged[s.Spec.Name], certificates, node)
-		if !verbose {
-			addresses = joinIngressPorts(addresses)
-		}
-		for _, address := range addresses {
+		for _, address := range addressLines(judgedAddresses(s, judged[s.Spec.Name], certificates, node), portsPerLine) {
 			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}
 }
 
-// onEveryNode ends the address of a port of the routing mesh.
-const onEveryNode = " (every node)"
+// serviceAddress is a URL or a port of a service, or what stands in its place.
+type serviceAddress struct {
+	text        string
+	onEveryNode bool // a port of the routing mesh
+}
 
-// joinIngressPorts puts several ports of the routing mesh on a line.
-func joinIngressPorts(addresses []string) (lines []string) {
-	const perLine = 3
+// addressLines gives each address a line, except that successive ports of the routing mesh share one.
+func addressLines(addresses []serviceAddress, portsPerLine int) (lines []string) {
 	var ports []string
-	for _, address := range addresses {
-		if port, isIngress := strings.CutSuffix(address, onEveryNode); isIngress {
-			ports = append(ports, port)
-		} else {
-			lines = append(lines, address)
+	for i, address := range addresses {
+		if !address.onEveryNode {
+			lines = append(lines, address.text)
+			continue
+		}
+		ports = append(ports, address.text)
+		anotherFollows := i+1 < len(addresses) && addresses[i+1].onEveryNode
+		if !anotherFollows || len(ports) == portsPerLine {
+			lines = append(lines, strings.Join(ports, ", ")+" (every node)")
+			ports = nil
 		}
 	}
-	var joined []string
-	for some := range slices.Chunk(ports, perLine) {
-		joined = append(joined, strings.Join(some, ", ")+onEveryNode)
-	}
-	// They stay in the place of the first of them: after the routes, and before "and 5 more".
-	first := slices.IndexFunc(addresses, func(address string) bool { return strings.HasSuffix(address, onEveryNode) })
-	return slices.Insert(lines, max(first, 0), joined...)
+	return lines
 }
 
 // Addresses are where a service answers.
 func Addresses(s swarm.Service, certificates []certificate.Status, node string) []string {
-	return judgedAddresses(s, health.Service{}, certificates, node)
+	return addressLines(judgedAddresses(s, health.Service{}, certificates, node), 1)
 }
 
 // judgedAddresses has the reason in the place of each address that the leader knows not to work.
-func judgedAddresses(s swarm.Service, judged health.Service, certificates []certificate.Status, node string) (list []string) {
+func judgedAddresses(s swarm.Service, judged health.Service, certificates []certificate.Status, node string) (list []serviceAddress) {
 	for _, r := range route.Of(s.Spec.Labels) {
 		if why := judged.Unserved[r.String()]; why != "" {
-			list = append(list, fmt.Sprintf("%s is NOT SERVED: %s", r, why))
+			list = append(list, serviceAddress{text: fmt.Sprintf("%s is NOT SERVED: %s", r, why)})
 		} else if r.Host != route.AnyHost {
-			list = append(list, routeURL(r, certificates))
+			list = append(list, serviceAddress{text: routeURL(r, certificates)})
 		}
 	}
 	if judged.Has(health.NoReplica) {
@@ -119,7 +120,7 @@ func judgedAddresses(s swarm.Service, judged health.Service, certificates []cert
 		list = append(list, portAddress(s, p, node, hostaddr.At(&s.Spec, i)))
 	}
 	if n := len(list); n > maxAddresses {
-		list = append(list[:maxAddresses-1], fmt.Sprintf("and %d more", n-maxAddresses+1))
+		list = append(list[:maxAddresses-1], serviceAddress{text: fmt.Sprintf("and %d more", n-maxAddresses+1)})
 	}
 	return list
 }
@@ -141,14 +142,14 @@ func routeURL(r route.Route, certificates []certificate.Status) string {
 	return strings.TrimSuffix(fmt.Sprintf("%s://%s (%s)", scheme, r, strings.Join(notes, "; ")), " ()")
 }
 
-func portAddress(s swarm.Service, p swarm.PortConfig, node string, bound []string) string {
+func portAddress(s swarm.Service, p swarm.PortConfig, node string, bound []string) serviceAddress {
 	switch port := fmt.Sprintf("%d/%s", p.PublishedPort, p.Protocol); {
 	case bound != nil && p.PublishedPort != 0:
-		return "port " + port + " (only on " + strings.Join(bound, ", ") + " of the nodes)"
+		return serviceAddress{text: "port " + port + " (only on " + strings.Join(bound, ", ") + " of the nodes)"}
 	case p.PublishMode != swarm.PortConfigPublishModeHost:
-		return net.JoinHostPort(node, port) + onEveryNode
+		return serviceAddress{text: net.JoinHostPort(node, port), onEveryNode: true}
 	case p.PublishedPort != 0:
-		return "port " + port + " (the nodes of its tasks)"
+		return serviceAddress{text: "port " + port + " (the nodes of its tasks)"}
 	}
-	return fmt.Sprintf("a free port for %d/%s (see \"skein service ps %s\")", p.TargetPort, p.Protocol, s.Spec.Name)
+	return serviceAddress{text: fmt.Sprintf("a free port for %d/%s (see \"skein service ps %s\")", p.TargetPort, p.Protocol, s.Spec.Name)}
 }
