@@ -1090,6 +1090,13 @@ components:
           type: string
         SessionReason:
           $ref: '#/components/schemas/reason.Reason'
+        StoppedManagers:
+          description: 'StoppedManagers has those of these addresses that refused the connection: the machine is on, and no daemon listens.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     checkup.Mount:
       description: Mount is a mount as the task sees it.

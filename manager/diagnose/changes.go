@@ -7,59 +7,26 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/api/checkup"
+	"skein/manager/api/composekey"
 	"skein/manager/api/jsondiff"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
 )
 
-// settingNames has the user's words for the fields of a spec, by the beginning of their paths. The first match counts. A field without
-// a name cannot break a service, or only repeats another field.
-var settingNames = []struct{ path, name string }{
-	{"Labels." + backup.Label, ""},
-	{"Labels." + volume.LabelStandby, ""},
-	{"Labels.skein.comment", ""},
-	{"Labels.com.docker.stack.", ""},
-	{"ForceUpdate", ""},
-	{"RollbackConfig", ""},
-	{"Labels." + route.Label, "routes"},
-	{"Labels.skein.", "x-skein settings"},
-	{"Labels", "labels"},
-	{"Image", "image"},
-	{"Command", "entrypoint"},
-	{"Args", "command"},
-	{"Dir", "working_dir"},
-	{"User", "user"},
-	{"Hostname", "hostname"},
-	{"Hosts", "extra_hosts"},
-	{"DNSConfig", "dns"},
-	{"Mounts", "volumes"},
-	{"Secrets", "secrets or project files"},
-	{"Configs", "configs"},
-	{"Healthcheck", "healthcheck"},
-	{"ReadOnly", "read_only"},
-	{"Capability", "capabilities"},
-	{"Sysctls", "sysctls"},
-	{"Ulimits", "ulimits"},
-	{"Resources", "resources"},
-	{"Placement", "placement"},
-	{"RestartPolicy", "restart_policy"},
-	{"Networks", "networks"},
-	{"LogDriver", "logging"},
-	{"Mode", "replicas"},
-	{"UpdateConfig", "update_config"},
-	{"EndpointSpec.Mode", "endpoint_mode"},
-	{"EndpointSpec", "ports"},
+// harmlessKeys begin the keys that cannot break a service, or only repeat another key.
+var harmlessKeys = []string{
+	"labels." + backup.Label, "labels." + volume.LabelStandby, "labels.skein.comment", "labels.com.docker.stack.", "force_update", "rollback_config",
 }
 
 // suspectChanges names the changes that may have broken a service. It gives no values, because people pass findings on.
 func suspectChanges(changes []jsondiff.Change) (names []string) {
 	var environment []jsondiff.Change
 	for _, c := range changes {
-		path := strings.TrimPrefix(c.Path, "TaskTemplate.")
-		path = strings.TrimPrefix(path, "ContainerSpec.")
-		if strings.HasPrefix(path, "Env[") {
+		switch name := settingName(c.Path); name {
+		case "":
+		case "environment":
 			environment = append(environment, c)
-		} else if name := settingName(path); name != "" {
+		default:
 			names = append(names, name)
 		}
 	}
@@ -70,13 +37,24 @@ func suspectChanges(changes []jsondiff.Change) (names []string) {
 	return slices.Compact(names)
 }
 
-func settingName(path string) string {
-	for _, setting := range settingNames {
-		if strings.HasPrefix(path, setting.path) {
-			return setting.name
-		}
+// settingName returns the section of a Compose file that has a field, or "" for a harmless one.
+func settingName(field string) string {
+	key := composekey.Of(field)
+	beginsWith := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
+	switch {
+	case slices.ContainsFunc(harmlessKeys, beginsWith):
+		return ""
+	case beginsWith("labels." + route.Label):
+		return "routes"
+	case beginsWith("labels.skein."):
+		return "x-skein settings"
+	case beginsWith("secrets"):
+		return "secrets or project files"
 	}
-	return "other settings"
+	if end := strings.IndexAny(key, ".["); end >= 0 {
+		return key[:end]
+	}
+	return key
 }
 
 // changedVariables returns a text such as "environment (A, B)", or "" if the entries do not tell the names.

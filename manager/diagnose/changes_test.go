@@ -13,7 +13,7 @@ func TestChangesHaveTheUsersWords(t *testing.T) {
 		{container(`"Env":["A=1","B=1"]`), container(`"Env":["A=2","B=2"]`), "environment (A, B)"},
 		{container(`"Env":["B=1","C=1"]`), container(`"Env":["A=1","B=1","C=1"]`), "environment (A)"},
 		{`{}`, container(`"Image":"web:2","Args":["a","b"]`), "command, image"},
-		{`{}`, container(`"TTY":true`), "other settings"},
+		{`{}`, container(`"TTY":true`), "tty"},
 		{`{}`, `{"Labels":{"skein.backup.pg.to":"safe"}}`, ""},
 		{`{}`, `{"Labels":{"skein.backup.pg.to":"safe","skein.routes.0.host":"a.test"}}`, "routes"},
 	} {

@@ -10,9 +10,11 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/composekey"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/project"
 	"skein/manager/api/setting"
+	"skein/manager/api/stackvolume"
 	"skein/manager/store"
 )
 
@@ -60,7 +62,7 @@ func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec,
 			f.New = ""
 		}
 		isPort := strings.HasPrefix(f.Path, "EndpointSpec.Ports") || strings.HasPrefix(f.Path, "Labels."+hostaddr.Label+".")
-		described := strings.HasPrefix(f.Path, inContainer+"Secrets") || isPort && oldPorts != newPorts
+		described := strings.HasPrefix(f.Path, composekey.InContainer+"Secrets") || isPort && oldPorts != newPorts
 		if described || f.Old+f.New == "" || isInternal(f.Path) || keepsSetting(f, changed) {
 			continue
 		}
@@ -75,7 +77,7 @@ func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec,
 // isFolderOfFiles reports whether a field belongs to the mount that replaceBind puts below the files of a folder.
 func isFolderOfFiles(spec *swarm.ServiceSpec, field string) bool {
 	for i, m := range spec.TaskTemplate.ContainerSpec.Mounts {
-		if strings.HasPrefix(field, fmt.Sprintf("%sMounts[%d]", inContainer, i)) {
+		if strings.HasPrefix(field, fmt.Sprintf("%sMounts[%d]", composekey.InContainer, i)) {
 			return m.Type == mount.TypeTmpfs && m.TmpfsOptions != nil && m.TmpfsOptions.Mode == project.FolderMode && m.TmpfsOptions.SizeBytes == 1
 		}
 	}
@@ -85,7 +87,7 @@ func isFolderOfFiles(spec *swarm.ServiceSpec, field string) bool {
 // isInternal reports whether a field is one that Skein derives, and no Compose file has.
 func isInternal(field string) bool {
 	_, label, _ := strings.Cut(field, "Labels.")
-	isOwnLabel := strings.HasPrefix(label, "com.docker.stack.") || strings.HasPrefix(label, "io.skein.")
+	isOwnLabel := strings.HasPrefix(label, "com.docker.stack.") || strings.HasPrefix(label, "io.skein.") || label == stackvolume.Label
 	return isOwnLabel || strings.HasPrefix(field, "TaskTemplate.Placement.Platforms") || strings.HasSuffix(field, "].ConfigID")
 }
 
@@ -110,14 +112,14 @@ func describeField(f project.Field) string {
 		return fromTo(f.Title+":", cmp.Or(f.Old, match.Show("")), cmp.Or(f.New, match.Show("")))
 	}
 	switch f.Path {
-	case inContainer + "Image":
+	case composekey.InContainer + "Image":
 		return describeImage(f.Old, f.New)
 	case "RegistryAuth":
 		return "registry login changed"
 	case "TaskTemplate.ForceUpdate":
 		return "restarted"
 	}
-	return fromTo(composeKey(f.Path), composeValue(f.Path, f.Old), composeValue(f.Path, f.New))
+	return fromTo(composekey.Of(f.Path), composekey.Value(f.Path, f.Old), composekey.Value(f.Path, f.New))
 }
 
 func fromTo(subject, before, after string) string {

@@ -31,6 +31,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		{secret("conf-1"), secret("conf-2"), "app.conf changed"},
 		{secret("conf-1"), secret("key"), "app.conf removed; secret key added"},
 		{"", container(`"Env":["logLevel=debug"]`), "environment.logLevel (none) → debug"},
+		{container(`"Mounts":[{"Target":"/a"}]`), container(`"Mounts":[{"Target":"/b","VolumeOptions":{"Labels":{"skein.volume.stack":"shop"}}}]`), "volumes[0].target /a → /b"},
 		{"", `"Labels":{"myTeam":"a"}`, "labels.myTeam (none) → a"},
 		{"", `"TaskTemplate":{"Resources":{"Limits":{"MemoryBytes":67108864}}}`, "resources.limits.memory (none) → 64M"},
 		{"", `"EndpointSpec":{"Ports":[{"PublishedPort":80,"TargetPort":81}]}`, "ports (none) → 80:81/tcp (public on every node)"},

@@ -1,4 +1,5 @@
-package deploy
+// Package composekey gives the fields of a service's spec the names and units that they have in a Compose file.
+package composekey
 
 import (
 	"fmt"
@@ -7,27 +8,27 @@ import (
 	"strings"
 )
 
-// inContainer begins the paths of the fields of a service's container.
-const inContainer = "TaskTemplate.ContainerSpec."
+// InContainer begins the paths of the fields of a service's container.
+const InContainer = "TaskTemplate.ContainerSpec."
 
-// composeKeys has the beginnings of paths that a Compose file spells differently. The first that fits counts.
-var composeKeys = []struct{ path, key string }{
-	{inContainer + "Args", "command"},
-	{inContainer + "Command", "entrypoint"},
-	{inContainer + "CapabilityAdd", "cap_add"},
-	{inContainer + "CapabilityDrop", "cap_drop"},
-	{inContainer + "Dir", "working_dir"},
-	{inContainer + "DNSConfig.Nameservers", "dns"},
-	{inContainer + "DNSConfig.Options", "dns_opt"},
-	{inContainer + "DNSConfig.Search", "dns_search"},
-	{inContainer + "Env", "environment"},
-	{inContainer + "Groups", "group_add"},
-	{inContainer + "Hosts", "extra_hosts"},
-	{inContainer + "Labels.skein.run", "container options"},
-	{inContainer + "Mounts", "volumes"},
-	{inContainer + "OpenStdin", "stdin_open"},
-	{inContainer + "Privileges", "security_opt"},
-	{inContainer, ""},
+// spellings has the beginnings of paths that a Compose file spells differently. The first that fits counts.
+var spellings = []struct{ path, key string }{
+	{InContainer + "Args", "command"},
+	{InContainer + "Command", "entrypoint"},
+	{InContainer + "CapabilityAdd", "cap_add"},
+	{InContainer + "CapabilityDrop", "cap_drop"},
+	{InContainer + "Dir", "working_dir"},
+	{InContainer + "DNSConfig.Nameservers", "dns"},
+	{InContainer + "DNSConfig.Options", "dns_opt"},
+	{InContainer + "DNSConfig.Search", "dns_search"},
+	{InContainer + "Env", "environment"},
+	{InContainer + "Groups", "group_add"},
+	{InContainer + "Hosts", "extra_hosts"},
+	{InContainer + "Labels.skein.run", "container options"},
+	{InContainer + "Mounts", "volumes"},
+	{InContainer + "OpenStdin", "stdin_open"},
+	{InContainer + "Privileges", "security_opt"},
+	{InContainer, ""},
 	{"TaskTemplate.LogDriver.Name", "logging.driver"},
 	{"TaskTemplate.LogDriver", "logging"},
 	{"TaskTemplate.Resources.Limits.MemoryBytes", "resources.limits.memory"},
@@ -46,9 +47,9 @@ var (
 	wordBreak = regexp.MustCompile(`([a-z])([A-Z])`)
 )
 
-// composeKey returns the path of a field as a Compose file has it, such as update_config.failure_action.
-func composeKey(field string) string {
-	for _, row := range composeKeys {
+// Of returns the path of a field as a Compose file has it, such as update_config.failure_action.
+func Of(field string) string {
+	for _, row := range spellings {
 		if rest, fits := strings.CutPrefix(field, row.path); fits {
 			field = row.key + rest
 			break
@@ -62,8 +63,8 @@ func composeKey(field string) string {
 	return strings.ToLower(wordBreak.ReplaceAllString(field, "${1}_$2")) + verbatim
 }
 
-// composeValue gives memory and processors the units of a Compose file.
-func composeValue(field, value string) string {
+// Value gives memory and processors the units of a Compose file.
+func Value(field, value string) string {
 	const mebibyte = 1 << 20
 	number, err := strconv.ParseInt(value, 10, 64)
 	switch {
