@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/cmd/cli/remote"
 	"skein/manager/api/volume"
 )
 
@@ -122,6 +123,15 @@ func (r *removal) checkBackupTargets(ctx context.Context, pl *plan) error {
 	return errors.Join(refusals...)
 }
 
+// causeOfFailedLogin leaves out the advice to switch an unreachable machine on, since the user is about to confirm that it is off.
+func causeOfFailedLogin(err error) string {
+	var failure *remote.Error
+	if errors.As(err, &failure) && errors.Is(failure, remote.ErrUnreachable) {
+		return failure.Detail
+	}
+	return err.Error()
+}
+
 // planForDead plans the removal of a node that SSH does not reach. A failed login proves nothing, so the cluster must see the node as
 // down too, and the user must confirm that the machine is off.
 func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) error {
@@ -136,7 +146,7 @@ func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) err
 	if err != nil {
 		return err
 	}
-	pl.describe("Node %s is down. It is taken out of the cluster and the firewalls, and nothing is uninstalled.\nThe login failed too: %v", name, loginErr)
+	pl.describe("Node %s is down. It is taken out of the cluster and the firewalls, and nothing is uninstalled.\nThe login failed too: %s", name, causeOfFailedLogin(loginErr))
 	var losses []string
 	for _, lost := range data {
 		losses = append(losses, lost.Name)
