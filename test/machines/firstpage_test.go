@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const firstPageFile = "getting-started.md"
+const firstPageFile = "start/getting-started.md"
 
 // ownAppFile returns the Compose file that the manual's first page proposes for the reader's own app.
 func (r *rig) ownAppFile() string {
@@ -104,6 +104,8 @@ func TestMachines(t *testing.T) {
 	t.Run("bad", badMachines)
 	if *long {
 		t.Run("tutorial", tutorial)
+		t.Run("machines-page", machinesPage)
+		t.Run("recovery-page", recoveryPage)
 		t.Run("private", privateNetwork)
 		t.Run("limit", limitedLogins)
 		t.Run("twins", sameAddressInTwoClusters)

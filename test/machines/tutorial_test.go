@@ -40,7 +40,7 @@ func tutorial(t *testing.T) {
 		return strings.ReplaceAll(printed, "c1-", ""), ok // the page shortens the nodes' names
 	}
 	var listings int
-	for _, step := range r.stepsOf("tutorial.md") {
+	for _, step := range r.stepsOf("start/tutorial.md") {
 		printed := r.follow(step, overSSH)
 		if !strings.HasSuffix(step.command, `/orders"`) {
 			continue
@@ -63,9 +63,9 @@ type step struct{ command, output string }
 // fencedBlock is a block of code in a page.
 type fencedBlock struct{ language, text string }
 
-// blocksOf reads a page of docs/start.
+// blocksOf reads a page, which is named by its path below docs.
 func (r *rig) blocksOf(page string) (blocks []fencedBlock) {
-	parts := strings.Split(r.read("../../docs/start/"+page), "```")
+	parts := strings.Split(r.read("../../docs/"+page), "```")
 	for i := 1; i < len(parts); i += 2 {
 		language, text, _ := strings.Cut(parts[i], "\n")
 		blocks = append(blocks, fencedBlock{language, text})
@@ -90,7 +90,7 @@ func (r *rig) stepsOf(page string) (steps []step) {
 
 // onlyLooks says whether the command changes nothing, so that a reader can repeat it until the cluster has settled.
 func (s step) onlyLooks() bool {
-	for _, prefix := range []string{"skein status", "skein why", "skein node ls"} {
+	for _, prefix := range []string{"skein status", "skein why", "skein node ls", "skein machine ls"} {
 		if strings.HasPrefix(s.command, prefix) {
 			return true
 		}

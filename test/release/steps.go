@@ -211,6 +211,8 @@ func machineSteps(o options) []step {
 	firstPage.inputs = append(firstPage.inputs, "docs/start/getting-started.md", "docs/example")
 	tutorial := long(machineCases("machines-tutorial", "the tutorial on a clean machine", "tutorial"))
 	tutorial.inputs = append(tutorial.inputs, tutorialInputs...)
+	operate := long(machineCases("machines-operate", "the manual's pages on machines and disaster recovery", "machines-page", "recovery-page"))
+	operate.inputs = append(operate.inputs, "docs/operate/machines.md", "docs/operate/recovery.md")
 	historyCount := o.scale.of(1)
 	histories := long(machineCases("machines-histories", fmt.Sprintf("random lives of a cluster, with interrupted commands: %d", historyCount), "histories"))
 	histories.command += fmt.Sprintf(" -histories %d -from %d", historyCount, o.firstSeed)
@@ -218,6 +220,7 @@ func machineSteps(o options) []step {
 	steps := []step{
 		firstPage,
 		tutorial,
+		operate,
 		long(machineCases("machines-slow-upgrade", "an upgrade in which a daemon takes long to start", "slow-upgrade")),
 		histories,
 		{
