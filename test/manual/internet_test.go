@@ -16,6 +16,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ const (
 	internet  = "192.168.77.1" // not in the cluster's subnet, where nodes would trust any registry
 	firstNode = "198.18.0.1"   // of the only cluster in a network namespace
 	hosts     = "127.0.0.1 localhost\n" + firstNode + " shop.example.com\n" +
-		internet + " acme-v02.api.letsencrypt.org registry.example.com registry.example logs.example.com nas.example.com\n"
+		internet + " acme-v02.api.letsencrypt.org registry.example.com registry.example logs.example.com nas.example.com chat.example.com watch.example.com\n"
 )
 
 // serveInternet starts the servers that the pages name, and returns the environment that leads to them.
@@ -40,7 +41,8 @@ func serveInternet(t *testing.T) []string {
 	public := http.NewServeMux()
 	public.Handle("registry.example.com/", images)
 	public.Handle("acme-v02.api.letsencrypt.org/", acme)
-	trusted := serve(t, "443", public, "registry.example.com", "acme-v02.api.letsencrypt.org")
+	public.Handle("POST /{kind}/{token}", recordWebhooks(t))
+	trusted := serve(t, "443", public, "registry.example.com", "acme-v02.api.letsencrypt.org", "chat.example.com", "watch.example.com")
 	untrusted := serve(t, "5000", withPassword(images), "registry.example")
 	bucket := s3test.Start(t)
 	serve(t, "9000", bucket)
@@ -91,6 +93,21 @@ func letsEncrypt(t *testing.T) (_ http.Handler, issuer []byte) {
 			}
 		},
 	}, ca.IssuerRoot
+}
+
+// recordWebhooks keeps the last message to each webhook in ~/webhooks/TOKEN@HOST.
+func recordWebhooks(t *testing.T) http.Handler {
+	dir := filepath.Join(os.Getenv("HOME"), "webhooks")
+	check(t, os.Mkdir(dir, 0o700))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		message, err := io.ReadAll(r.Body)
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, r.PathValue("token")+"@"+r.Host), message, 0o600)
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	})
 }
 
 // withPassword lets in any user who says "sesame".

@@ -1,0 +1,35 @@
+# The daemon reads these files when it starts.
+@run metrics.token
+grep '^{"metrics-addr"' "$PAGE" >/etc/skein/daemon.json
+cluster 0
+
+# The chat server of these tests has an internal address.
+refused 'outbound.allow' sh -c 'skein alert receiver set chat https://chat.example.com/hooks/TOKEN && skein alert receiver test chat'
+@run outbound.allow
+@run receiver test
+prints '"text"' cat ~/webhooks/TOKEN@chat.example.com
+echo smtp://ops:sesame@localhost:587 >smtp-url
+@run receiver set ops
+@run --heartbeat
+
+image shop-web
+image shop-worker 'echo "KeyError: QUEUE_URL" >&2; exit 1'
+in_shop=(-d --label com.docker.stack.namespace=shop)
+skein service create "${in_shop[@]}" --name shop_worker --restart-delay 1s shop-worker
+skein service create "${in_shop[@]}" --name shop_web --route shop.example.com:8080 shop-web
+await QUEUE_URL cat ~/webhooks/TOKEN@chat.example.com
+await QUEUE_URL cat ~/webhooks/OTHER@chat.example.com
+await . ls ~/webhooks/TOKEN@watch.example.com
+@run skein status
+said 'shop +degraded'
+@run alert ls
+said crash-loop
+@run silence add
+await '^0$' sh -c 'skein alert ls -q | wc -l'
+
+await shop_web skein top --by service --since 1h
+@run skein top
+
+metrics=http://$NODE_ADDRESS:9323/metrics
+prints '^401$' status "$metrics"
+prints '^skein_stack_health.*"shop".* 0.5$' curl -fsS -H "Authorization: Bearer $(</etc/skein/metrics.token)" "$metrics"
