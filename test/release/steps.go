@@ -86,7 +86,14 @@ func allSteps(o options) []step {
 		about:   "the tests that CI leaves to the release, apart from those of machines",
 		command: "test/run -tier=release -count=1 -skip='^TestMachines$'",
 	}
-	return slices.Concat([]step{build, prepare, checkVulnerabilities()}, sourceSteps(o), []step{suites, kernelStep(o.scale)}, clusterSteps(o), machineSteps(o))
+	manual := step{
+		name:     "manual",
+		about:    "the commands of the manual's pages, also of the slow ones that CI leaves out",
+		command:  "test/run ./test/manual -v -count=1 -timeout 0 -run '^TestPages$' -long",
+		inputs:   []string{"docs/start", "docs/guides", "docs/operate", "docs/example", "test/manual"},
+		evidence: goTests("TestPages/backups", "TestPages/volumes"),
+	}
+	return slices.Concat([]step{build, prepare, checkVulnerabilities()}, sourceSteps(o), []step{suites, manual, kernelStep(o.scale)}, clusterSteps(o), machineSteps(o))
 }
 
 func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
