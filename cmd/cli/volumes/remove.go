@@ -202,7 +202,33 @@ func announceStackVolumes(c daemon.Client, cmd *cobra.Command, stack string, ser
 			fmt.Fprintln(cmd.ErrOrStderr(), verb, "volume", text)
 		}
 	}
+	if deletes && len(all) > 0 {
+		err = announceSparesLeft(c, cmd, all)
+	}
 	return toDelete, err
+}
+
+// announceSparesLeft names the spares of a stack's volumes that belong to no stack, and so outlive it.
+func announceSparesLeft(c daemon.Client, cmd *cobra.Command, ofStack []volume.Volume) error {
+	isOfStack := map[string]bool{}
+	for _, v := range ofStack {
+		isOfStack[v.Name] = true
+	}
+	all, err := list(c, cmd, nil)
+	for _, v := range all {
+		original, _, isSpare := volume.ParseKeptName(v.Name)
+		if !isSpare || !isOfStack[original] || isOfStack[v.Name] {
+			continue
+		}
+		for _, cp := range v.Copies {
+			advice := fmt.Sprintf(`delete it with "skein volume rm --node %s %s"`, cp.Node, v.Name)
+			if v.Kind == volume.Bind {
+				advice = "Skein deletes no folder"
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "Keeping volume %s: %s\n", describe(v, cp), printable.Line(advice))
+		}
+	}
+	return err
 }
 
 // removeWhenFree deletes one copy of a volume, or a cluster volume if the request names no node. It never forces: a volume that is in

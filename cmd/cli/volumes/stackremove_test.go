@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -47,6 +48,28 @@ func TestWhichCopiesGoWithAStack(t *testing.T) {
 		}
 		if !slices.Equal(nodes, c.want) {
 			t.Errorf("%s: deletes on %q, want %q", name, nodes, c.want)
+		}
+	}
+}
+
+func TestWhichSparesARemovalNames(t *testing.T) {
+	for spare, named := range map[string]bool{
+		"shop_pg.before-20260101-000000": true, "shop_pg.standby-20260101-000000": true, "blog_pg.before-20260101-000000": false, "shop_pg2": false,
+	} {
+		manager := daemontest.Client(t, func(r *http.Request) (any, error) {
+			all := []volume.Volume{{Name: "shop_pg", Copies: []volume.Copy{{NodeID: "a"}}}, {Name: spare, Copies: []volume.Copy{{NodeID: "a"}}}}
+			if r.URL.Query().Has("stack") {
+				return all[:1], nil
+			}
+			return all, nil
+		})
+		var said strings.Builder
+		cmd := &cobra.Command{}
+		cmd.SetContext(t.Context())
+		cmd.SetErr(&said)
+		deleted, err := announceStackVolumes(manager, cmd, "shop", nil, true)
+		if err != nil || len(deleted) != 1 || strings.Contains(said.String(), spare) != named {
+			t.Errorf("%s: deletes %v, says %q, error %v", spare, deleted, said.String(), err)
 		}
 	}
 }
