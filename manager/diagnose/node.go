@@ -114,13 +114,11 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 	default:
 		f.Cause += ": the machine accepts connections, but its daemon hangs"
 	}
-	waiting := "Services with volumes there"
 	for _, name := range c.volumesToFailOver(n.ID) {
 		f.Fix = f.Fix.WithNote("If it does not come back soon, start the tasks on their standby copy: skein volume failover %s.", quote(name))
-		waiting = "Services with volumes there that have no standby copy"
 	}
-	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s. "+
-		"%[2]s then wait for \"skein backup restore\".", quote(c.ref(n)), waiting)
+	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s.", quote(c.ref(n)))
+	f.Fix = c.withRestores(f.Fix, n.ID)
 	return f.With(r.err.Error())
 }
 

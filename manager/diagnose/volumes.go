@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"slices"
+	"strings"
 
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
@@ -45,8 +46,7 @@ func (c *cluster) replaceVolume(v volume.Volume) Fix {
 	if hasStandby(v) {
 		return run("skein volume failover {}", v.Name)
 	}
-	isBackedUp := func(s backup.Status) bool { return s.Kind != backup.Cluster && s.Name == v.Name && !s.Last.IsZero() }
-	if slices.ContainsFunc(c.backups(), isBackedUp) {
+	if c.hasBackup(v.Name) {
 		return run("skein backup restore {}", v.Name)
 	}
 	fromFile := run("skein volume restore {} {}", v.Name, need("BACKUP"))
@@ -55,6 +55,32 @@ func (c *cluster) replaceVolume(v volume.Volume) Fix {
 	}
 	// The target may have backups that the cluster has no record of, as after a restore of its state.
 	return fromFile.WithNote("BACKUP is a file. If the volume once had scheduled backups, run this instead: skein backup restore %s.", quote(v.Name))
+}
+
+func (c *cluster) hasBackup(name string) bool {
+	return slices.ContainsFunc(c.backups(), func(s backup.Status) bool { return s.Kind != backup.Cluster && s.Name == name && !s.Last.IsZero() })
+}
+
+// withRestores adds to the fix for a lost node what to do for the data there that has no standby copy.
+func (c *cluster) withRestores(fix Fix, nodeID string) Fix {
+	var saved, unsaved []string
+	for _, v := range c.volumes() {
+		holdsTask := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID == nodeID && cp.Bound })
+		switch {
+		case !holdsTask || hasStandby(v):
+		case c.hasBackup(v.Name):
+			saved = append(saved, quote(v.Name))
+		default:
+			unsaved = append(unsaved, v.Name)
+		}
+	}
+	if len(saved) > 0 {
+		fix = fix.WithNote(`Then run "skein backup restore %s".`, strings.Join(saved, " "))
+	}
+	if len(unsaved) > 0 {
+		fix = fix.WithNote("No backup of %s is on record: see docs/guides/volumes.md#a-task-waits.", strings.Join(unsaved, ", "))
+	}
+	return fix
 }
 
 // checkData finds the volumes that a service waits for and that only a person can replace. A node that is down or drained is another cause.

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +22,12 @@ func TestFixForALostVolume(t *testing.T) {
 		known := &cluster{backups: func() []backup.Status { return []backup.Status{c.status} }}
 		if got := known.replaceVolume(volume.Volume{Name: "pg", Kind: volume.Named}).Command; got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+		known.volumes = func() []volume.Volume {
+			return []volume.Volume{{Name: "pg", Copies: []volume.Copy{{NodeID: "a", Bound: true}}}}
+		}
+		if note := known.withRestores(Fix{}, "a").Note; strings.Contains(note, "backup restore pg") == (c.want == fromFile) {
+			t.Errorf("%s: for its node: %q", name, note)
 		}
 	}
 }

@@ -348,13 +348,14 @@ func TestVolumeOfLostNode(t *testing.T) {
 		&api.Change{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{api.TaskID("db", 1, "", 1)}, Desired: uint32(api.TaskShutdown)}}},
 		&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: 2}}}}})
 	w.settle()
-	want := `("skein volume adopt data NODE") or start empty ("skein volume reset data"))`
+	want := "docs/guides/volumes.md#a-task-waits)"
 	if got := w.show("db"); !strings.HasSuffix(got, want) {
 		t.Errorf("while the machine is down: %s, want %s", got, want)
 	}
 	w.do(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: "a"}})
 	w.now = w.now.Add(explainEvery)
 	w.settle()
+	want = `("skein volume adopt data NODE") or start empty ("skein volume reset data"))`
 	if got := w.show("db"); !strings.HasSuffix(got, want) || !strings.Contains(got, "which was removed") {
 		t.Errorf("without the machine: %s, want %s", got, want)
 	}

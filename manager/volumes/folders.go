@@ -70,7 +70,7 @@ func (c *Catalog) CheckFoldersMove(m *api.VolumeMove) error {
 		}
 		c.eachReplicaMoved(&api.VolumeMove{Volumes: []string{name}, FromNode: m.FromNode}, func(service string, slot uint64) {
 			if stays := c.namedLeftBehind(m, service, slot); stays != "" {
-				err = errkind.Conflict("%s.%d has %s beside %s there: move them with one command", service, slot, stays, name)
+				err = errkind.Conflict("%s.%d has %s beside %s there: move them with one command: %s", service, slot, stays, name, c.wholeMoveCommand(m))
 			}
 		})
 		if err != nil {
@@ -89,7 +89,8 @@ func isForeignFolder(here *Copy, copies []*Copy) bool {
 }
 
 func foreignFolderError(cp *Copy) error {
-	return errkind.Conflict("%s has files on node %s that are not recorded as this volume: move them away, or name another node", cp.Name, cp.Hostname)
+	return errkind.Conflict("%s has files on node %s that are not recorded as this volume. If the nodes share a file system, as in a development cluster, "+
+		"these are the live data: leave them, and use a named volume for data that must move. Otherwise move them away, or name another node", cp.Name, cp.Hostname)
 }
 
 // readersOf returns the tasks on a folder's node that bind it, or a part of it, read-only. They claim no data, so tasksOn does not know them.

@@ -26,7 +26,7 @@ func (c *Catalog) List() []volume.Volume {
 	}
 	for _, cp := range c.All() {
 		v := of(cp.Name)
-		v.Kind, v.Stack = cp.Kind, cmp.Or(v.Stack, cp.Stack)
+		v.Kind, v.Stack = cp.Kind, cmp.Or(v.Stack, c.StackOf(cp))
 		v.Copies = append(v.Copies, volume.Copy{Node: cp.Hostname, NodeID: cp.Node, ID: cp.Stamp.ID, Generation: cp.Stamp.Generation, State: c.State(cp),
 			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp)), Unwritten: c.IsUnwritten(cp), WrittenLate: cp.WrittenLate,
 			Bound: slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return c.holdsDuringReboot(svc, cp) })})

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -107,9 +108,39 @@ func (c *Catalog) namedLeftBehind(m *api.VolumeMove, service string, slot uint64
 	return ""
 }
 
+// wholeMove returns the volumes of a move, and after them those that their replicas cannot leave behind.
+func (c *Catalog) wholeMove(m *api.VolumeMove) []string {
+	whole := &api.VolumeMove{Volumes: slices.Clone(m.Volumes), FromNode: m.FromNode}
+	for known := 0; known < len(whole.Volumes); {
+		known = len(whole.Volumes)
+		c.eachReplicaMoved(whole, func(service string, slot uint64) {
+			if stays := c.namedLeftBehind(whole, service, slot); stays != "" {
+				whole.Volumes = append(whole.Volumes, stays)
+			}
+		})
+	}
+	return whole.Volumes
+}
+
+// wholeMoveCommand returns the command to run in place of a move that names too few volumes.
+func (c *Catalog) wholeMoveCommand(m *api.VolumeMove) string {
+	option := "--from " + c.tx.Node(m.FromNode).GetHostname()
+	var quoted []string
+	for _, name := range c.wholeMove(m) {
+		quoted = append(quoted, volume.Quote(name))
+		if cp := c.On(name, m.FromNode); cp != nil && len(c.tasksOn(cp)) > 0 {
+			option = "--live"
+		}
+	}
+	return fmt.Sprintf("skein volume mv %s %s %s", option, strings.Join(quoted, " "), c.tx.Node(m.ToNode).GetHostname())
+}
+
 // Move records that the caller has copied volumes to another node. It is refused while a task has one of them.
 func (c *Catalog) Move(m *api.VolumeMove) error {
 	if err := c.tx.CheckVolumeMove(m); err != nil {
+		if len(c.wholeMove(m)) > len(m.Volumes) {
+			return fmt.Errorf("%w: %s", err, c.wholeMoveCommand(m))
+		}
 		return err
 	}
 	if err := c.CheckFoldersMove(m); err != nil {

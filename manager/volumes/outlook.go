@@ -139,7 +139,7 @@ func (o *Outlook) unnamedMounts(svc *store.Service, slot uint64) (needs []Need) 
 func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
 	for _, cp := range o.c.Readable() {
 		had := slices.ContainsFunc(former, func(spec *swarm.ServiceSpec) bool { return spec != nil && len(cp.Users[spec.Name]) > 0 })
-		isOfStack := had || stack != "" && cp.Stack == stack
+		isOfStack := had || stack != "" && o.c.StackOf(cp) == stack
 		if !isOfStack || !cp.counts() || len(o.c.Users(cp)) > 0 {
 			continue
 		}
@@ -165,6 +165,9 @@ func (o *Outlook) Planned() (list []volume.Planned) {
 			v := volume.Planned{Name: name, Kind: p.kind, Effect: effect, Nodes: slices.Compact(slices.Sorted(slices.Values(p.nodes[effect])))}
 			switch {
 			case effect == volume.LeftUnused:
+				if o.createsData() {
+					v.Note = "the data is still there, and is not copied to a new volume. To go back to it, mount it as before and deploy again"
+				}
 			case effect == volume.Unavailable:
 				v.Note = p.wait
 			case p.changes || always:
@@ -176,6 +179,18 @@ func (o *Outlook) Planned() (list []volume.Planned) {
 		}
 	}
 	return list
+}
+
+// createsData reports whether a task gets a new volume or path, which its user may expect to have the data of one that is left unused.
+func (o *Outlook) createsData() bool {
+	for _, p := range o.volumes {
+		_, isEmpty := p.nodes[volume.CreatedEmpty]
+		_, isNewPath := p.nodes[volume.Bound]
+		if isEmpty || isNewPath {
+			return true
+		}
+	}
+	return false
 }
 
 // note returns what a person should know of a volume, and whether to say so even if nothing changes.

@@ -279,10 +279,7 @@ func (c *Catalog) Stays(svc *store.Service, t *store.Task) bool {
 	if grouped(svc) && !c.GroupMayLeave(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 {
 		return true
 	}
-	return slices.ContainsFunc(c.needsOf(svc, svc.Revs[t.Revision], t.Slot), func(n Need) bool {
-		cp := c.On(n.Name, t.NodeID)
-		return cp != nil && slices.Contains(cp.Users[svc.Name], t.Slot) && c.holds(svc, cp)
-	})
+	return len(c.HeldBy(svc, t)) > 0
 }
 
 // HasData reports whether a service has had data on a node, which a move of its tasks would leave behind.
@@ -296,7 +293,7 @@ func (c *Catalog) Why(cp *Copy) string {
 	if wait := c.heldBack(cp); wait != "" && (state.Usable() || state == volume.Switching) {
 		return wait
 	}
-	if n := c.tx.Node(cp.Standby); n != nil && !state.Usable() && state != volume.Conflict {
+	if n := c.tx.Node(cp.Standby); n != nil && !state.Usable() && state != volume.Conflict && state != volume.Away {
 		return fmt.Sprintf(`volume %s on node %s is %s: "skein volume failover %[1]s" starts its tasks on the standby copy on node %[4]s`, cp.Name, c.nodeName(cp), state, n.Hostname)
 	}
 	switch state {
@@ -320,7 +317,7 @@ func (c *Catalog) Why(cp *Copy) string {
 func (c *Catalog) WaysOut(name string, nodeDown bool) string {
 	switch {
 	case nodeDown:
-		return "if that machine is lost for good, " + c.replacements(name)
+		return c.adviceWhileAway(name)
 	case c.isLeftToOwner(name):
 		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, volume.Quote(name))
 	}

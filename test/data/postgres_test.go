@@ -173,7 +173,7 @@ func loseMachine(s *shop, node int) {
 	id := strings.TrimSpace(s.do(node, "", "info", "--format", "{{.Swarm.NodeID}}"))
 	s.do(manager, "", "volume", "backup", "--pause", volume, "pg.tar.zst")
 	s.must(s.Kill(s.Nodes[node]))
-	s.until(manager, "skein volume restore "+volume, "alert", "ls")
+	s.until(manager, "volume "+volume+" is on node "+s.hostname(node), "alert", "ls")
 	s.do(manager, s.hostname(otherWorker(node)), "volume", "restore", volume, "pg.tar.zst")
 	s.do(manager, "", "node", "rm", "--force", id)
 }

@@ -66,7 +66,8 @@ func (s folderStorage) checkRenamable(name string) error {
 }
 
 func foreignFilesError(name string) error {
-	return errkind.Conflict("%s has files on this node that are not recorded as this volume: move them away, or name another node", name)
+	return errkind.Conflict("%s has files on this node that are not recorded as this volume. If the nodes share a file system, as in a development cluster, "+
+		"these are the live data: leave them, and use a named volume for data that must move. Otherwise move them away, or name another node", name)
 }
 
 // whyFixed says why there is more to a folder than the data of one volume, "" if there is not. dir is its path without links.

@@ -17,6 +17,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
+	"skein/manager/volumes"
 	"skein/runtime/reason"
 )
 
@@ -167,7 +168,7 @@ func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 	case failed(t):
 		return v.cause(tx, t)
 	case lost(tx, t):
-		return "node " + tx.Node(t.NodeID()).Hostname + " is down"
+		return v.downNode(tx, t)
 	case t.State() == api.TaskRunning:
 		return "a task is paused"
 	case t.Complaint().GetErr() != "" && t.State() < api.TaskAssigned:
@@ -180,6 +181,19 @@ func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 		return cmp.Or(t.Status().GetErr(), "a task is not becoming ready")
 	}
 	return ""
+}
+
+// downNode names the node of a lost task, and the data there that the task waits for.
+func (v *tally) downNode(tx store.ReadTx, t store.TaskRef) string {
+	text := "node " + tx.Node(t.NodeID()).Hostname + " is down"
+	var held []string
+	// The node is the cause even if the record of a volume does not decode.
+	_ = store.Try(func() { held = volumes.Open(tx, nil).HeldBy(v.svc, t.Task()) })
+	if len(held) == 0 {
+		return text
+	}
+	v.doNotKeep()
+	return text + ", and has its data (" + strings.Join(held, ", ") + ")"
 }
 
 // volumePatience covers the usual wait for a volume, which is for a predecessor to end.

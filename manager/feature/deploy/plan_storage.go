@@ -18,6 +18,7 @@ import (
 // recordStorage makes the anonymous volumes and the writable folders of a project volumes of its stack. The rest of the plan sees the
 // records, and the deploy stores them even if it changes nothing else.
 func (p *planner) recordStorage(ctx context.Context) error {
+	p.warnOfSharedFolders()
 	if p.single || p.earlier != nil || p.change != nil { // Stored specs do not say what belongs to the project.
 		return nil
 	}
@@ -32,12 +33,13 @@ func (p *planner) recordStorage(ctx context.Context) error {
 			return
 		}
 		p.beginsHolding = !volumes.IsDeployRecorded(tx, p.stack)
-		changes = append(changes, volumes.Open(tx, nil).RecordFile(p.stack, specs))
+		catalog := volumes.Open(tx, nil)
+		changes = append(changes, catalog.RecordFile(p.stack, specs))
 		if _, isPreview := previewstate.Get(tx, p.stack); isPreview {
 			return // A path that it binds is another stack's.
 		}
 		for _, path := range folders {
-			changes = append(changes, volumes.RecordFolder(p.stack, path))
+			changes = append(changes, volumes.RecordFolder(catalog.OwnerAfterDeploy(p.stack, path), path))
 		}
 	})
 	if changes == nil {

@@ -50,10 +50,14 @@ said 'as trial'
 prints PG_VERSION skein run --rm -v trial:/trial app ls /trial
 sed '/^  web:/,$d' compose.yaml >staging.yaml
 echo 'volumes: {pg: {}}' >>staging.yaml
-skein deploy -f staging.yaml staging
+mkdir unchanged
+mv staging.yaml unchanged/compose.yaml
+yaml '{to: offsite}}' >unchanged/compose.override.yaml
+(cd unchanged && skein deploy staging)
+await 'staging_pg +offsite +@daily' skein backup status
 @run --into
 await '^42$' skein exec staging_db -- psql -XAt -U postgres -c 'table orders'
-skein stack rm --volumes staging
+prints 'Keeping volume staging_pg.before' skein stack rm --volumes staging
 
 skein backup run --all
 dev down

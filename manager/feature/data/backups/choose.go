@@ -41,8 +41,9 @@ func (b *Backups) selectedJobs(sel backup.Selection) (list []*job, err error) {
 			withoutJob = slices.DeleteFunc(withoutJob, saves)
 		}
 		if sel.Stack != "" && len(list) == 0 {
-			for _, cp := range volumes.Open(tx, nil).All() {
-				if cp.Stack == sel.Stack {
+			catalog := volumes.Open(tx, nil)
+			for _, cp := range catalog.All() {
+				if catalog.StackOf(cp) == sel.Stack {
 					withoutJob = append(withoutJob, cp.Name)
 				}
 			}

@@ -125,7 +125,7 @@ func (r *restoration) savedOfStack(tx store.ReadTx) []string {
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
 		if known := catalog.Copies(name); len(known) > 0 {
-			return known[0].Stack != r.Stack
+			return catalog.StackOf(known[0]) != r.Stack
 		}
 		// The name is all that is left to go by, and no data is replaced if it misleads.
 		return !strings.HasPrefix(name, r.Stack+"_")

@@ -31,7 +31,7 @@ type mounted struct {
 	kind    volume.Kind
 	service *store.Service
 	slot    uint64 // 0: all slots have the same volume
-	// foreign: the volume is another stack's, and the service only reads it.
+	// foreign: the volume is another stack's, and the service only reads it, or it is that stack's project folder.
 	foreign bool
 	// singleFile: it is a bind of a file. No snapshot can hold one, and trying would fail that of the task's other volumes.
 	singleFile bool
@@ -129,9 +129,10 @@ func (ps *policies) expand(svc *store.Service, source string) (list []mounted) {
 	return list
 }
 
-// dataInUse returns each volume that holds data, once for each service that uses it. Anonymous volumes come last.
+// dataInUse returns each volume that holds data, once for each service that uses it. Its own stack's services come before
+// those of others, and anonymous volumes last.
 func (ps *policies) dataInUse() []mounted {
-	var named, anonymous []mounted
+	var named, foreign, anonymous []mounted
 	for _, cp := range ps.catalog.Readable() {
 		for _, svc := range ps.usersByClaim(cp) {
 			if !ps.catalog.IsWorthSaving(svc, cp) {
@@ -146,11 +147,16 @@ func (ps *policies) dataInUse() []mounted {
 				anonymous = append(anonymous, m)
 				continue
 			}
-			m.foreign = cp.Stack != "" && cp.Stack != m.stack() && !need.Writes
-			named = append(named, m)
+			owner := ps.catalog.StackOf(cp)
+			m.foreign = owner != "" && owner != m.stack() && (!need.Writes || ps.catalog.IsFolder(cp.Name))
+			if m.foreign {
+				foreign = append(foreign, m)
+			} else {
+				named = append(named, m)
+			}
 		}
 	}
-	return append(named, anonymous...)
+	return slices.Concat(named, foreign, anonymous)
 }
 
 // usersByClaim returns the services that use a copy. First comes the one with whose other volumes it is best saved and verified.

@@ -33,6 +33,8 @@ func TestWhichPolicyAVolumeHas(t *testing.T) {
 		{"default; web v enabled=off", "v:off"},
 		{"default; web v; worker v", "web[v]>stack"},
 		{"default; web v; rm web", ""},
+		{"default; default beta; web v /shop/up; beta_web /shop/up", "web[/shop/up v]>stack"},
+		{"default beta; web /shop/up; beta_web /shop/up", "/shop/up:no-setting"},
 		{"default; web v to=own; worker v; rm web", "worker[v]>own"},
 		{"default; web v enabled=off; worker v; rm web", "v:off"},
 		{"web v to=own dump=x; worker v; rm web", "worker[v]>own"},
@@ -69,7 +71,11 @@ func TestWhichPolicyAVolumeHas(t *testing.T) {
 func (w *world) changeShop(words []string) {
 	switch words[0] {
 	case "default":
-		w.commit(StackDefaults.Put("shop", backup.Settings{"to": "stack"}))
+		stack := "shop"
+		if len(words) > 1 {
+			stack = words[1]
+		}
+		w.commit(StackDefaults.Put(stack, backup.Settings{"to": "stack"}))
 	case "rm":
 		w.withCatalog(func(tx store.WriteTx, _ *volumes.Catalog) {
 			svc := tx.ServiceByName(words[1])
@@ -96,6 +102,9 @@ func (w *world) withCatalog(change func(store.WriteTx, *volumes.Catalog)) {
 // runService starts a service of shop. A word is a named volume, a path, @TARGET for an anonymous volume, or a setting of the volume v.
 func (w *world) runService(name string, words ...string) {
 	labels := map[string]string{api.StackLabel: "shop", project.LabelReader: project.ReaderCompose}
+	if stack, _, ofOther := strings.Cut(name, "_"); ofOther {
+		labels[api.StackLabel] = stack
+	}
 	container := &swarm.ContainerSpec{Image: name}
 	var found []*volumepb.Found
 	for _, word := range words {
@@ -202,5 +211,25 @@ func TestWhichTargetsMayShareADisk(t *testing.T) {
 		if got := stored.directoryOn("n"); got != row.want {
 			t.Errorf("got %q, want %+v", got, row)
 		}
+	}
+}
+
+func TestARestoreIsAdvisedOnlyWithABackup(t *testing.T) {
+	at := time.Unix(1e9, 0)
+	for _, row := range []struct {
+		saved string
+		save  track
+		want  bool
+	}{
+		{"/shop/up", track{Good: at}, true}, {"/shop/up", track{Tried: at}, false}, {"up", track{Good: at}, false},
+	} {
+		w := newWorld(t)
+		j := job{Policy: backup.Policy{To: "nas"}, policies: []backup.Policy{{Volume: row.saved}}, service: &store.Service{}}
+		w.commit(states.Put(j.keys()[0], state{Save: row.save}))
+		w.must(w.Store.View(func(tx store.ReadTx) {
+			if got := volumes.Open(tx, nil).WaysOut("/shop/up", true); strings.Contains(got, "skein backup restore /shop/up") != row.want {
+				t.Errorf("%+v: %s", row, got)
+			}
+		}))
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"skein/manager/store"
 )
 
-// states are by "TARGET/VOLUME", and by "TARGET/" for the cluster's state.
+// states are by "TARGET/VOLUME", and by "TARGET/" for the cluster's state. Package volumes reads Save.Good, to advise a restore.
 const states store.Collection[state] = "backups"
 
 const keptRuns = 20
