@@ -112,9 +112,12 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 
 // madeSince reports whether the target has all that a run makes from a time on: its leader died before it could say so.
 func (s *saver) madeSince(ctx context.Context, since time.Time) bool {
-	byNode, err := s.places()
-	if s.job.service == nil || err != nil {
+	if s.job.service == nil {
 		return false // the state is saved last in its run, and one more of it does no harm
+	}
+	byNode, err := s.places()
+	if err != nil {
+		return false
 	}
 	for _, place := range byNode {
 		for _, name := range place.volumes {
