@@ -221,7 +221,7 @@ func newSolver(ctx context.Context, b *Builder, w *nodeWorker, links *bboltcache
 	if !b.isConfined() {
 		entitled = []string{string(entitlements.EntitlementNetworkHost)} // as docker: host network yes, no sandbox no
 	}
-	keys := bksolver.NewCacheManager(ctx, "local", links, worker.NewCacheResultStorage(workers))
+	keys := bksolver.NewCacheManager(ctx, "local", boundedKeys{links}, worker.NewCacheResultStorage(workers))
 	c, err := control.NewController(control.Opt{
 		SessionManager:   b.sessions,
 		WorkerController: workers,
