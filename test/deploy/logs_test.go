@@ -12,6 +12,7 @@ func TestKeptLogsAndAudit(t *testing.T) {
 		u.run("skein service create -d --no-resolve-image --mode global-job --entrypoint /app -e KEY=hunter2 --name "+stack+"_job --"+label+" --container-"+label+" $APP:v1 exit 0 needle of "+stack, 0)
 	}
 	u.await("skein grep '^needle' -q | wc -l", "6")
+	u.run("skein grep needle logsb", 0, "needle of logsb")
 	u.run("skein service rm logsa_job", 0)
 	u.await("skein ps -aq -f name=logsa_job | wc -l", "0")
 	u.await("skein grep -i NEEDLE logsa_job --since 1h --format {{.Node}} | sort -u | wc -l", "3")

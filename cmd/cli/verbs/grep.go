@@ -6,14 +6,17 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api"
 	"skein/manager/api/logspb"
 	"skein/manager/api/printable"
 )
@@ -21,15 +24,44 @@ import (
 // GrepCommand is `skein grep`.
 func GrepCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "grep PATTERN [SERVICE...]", Short: "Search the logs of running and ended tasks on all nodes", Args: cobra.MinimumNArgs(1),
+		Use: "grep PATTERN [SERVICE|STACK...]", Short: "Search the logs of running and ended tasks on all nodes", Args: cobra.MinimumNArgs(1),
 		Example: "skein grep -i 'panic|timeout' shop_web --since 2h", ValidArgsFunction: d.CompleteSpecs("/services"),
 	}
 	stacks := cmd.Flags().StringArray("stack", nil, "Only the tasks of this stack")
-	return searching(cmd, d, "/skein/logs", func(args []string) url.Values { return url.Values{"service": args[1:], "stack": *stacks} }, output.Table[logspb.Line]{
+	scope := func(args []string) url.Values {
+		return url.Values{"service": servicesToSearch(cmd, d, args[1:]), "stack": *stacks}
+	}
+	return searching(cmd, d, "/skein/logs", scope, output.Table[logspb.Line]{
 		Header: []string{"TIME", "TASK", "NODE", "LINE"},
 		Row:    func(l logspb.Line) []string { return []string{stamp(l.Time), l.Task, l.Node, l.Text} },
 		ID:     func(l logspb.Line) string { return l.Task },
 	})
+}
+
+// servicesToSearch adds the services of the stacks among the names. An unknown name stays, since logs outlive their service.
+func servicesToSearch(cmd *cobra.Command, d daemon.Client, names []string) []string {
+	var services []swarm.Service
+	// The search may work without the list. If it does not, it says why.
+	if len(names) == 0 || d.Get(cmd, "/services", &services) != nil {
+		return names
+	}
+	searched := slices.Clone(names)
+	for _, name := range names {
+		if slices.ContainsFunc(services, func(s swarm.Service) bool { return s.Spec.Name == name }) {
+			continue
+		}
+		isStack := false
+		for _, s := range services {
+			if stack, ok := s.Spec.Labels[api.StackLabel]; ok && stack == name {
+				isStack = true
+				searched = append(searched, s.Spec.Name)
+			}
+		}
+		if !isStack {
+			fmt.Fprintf(cmd.ErrOrStderr(), "No service or stack is named %q. Looking for the logs of a removed service.\n", name)
+		}
+	}
+	return searched
 }
 
 // AuditCommand is `skein audit`.
