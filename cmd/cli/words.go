@@ -2,7 +2,6 @@ package cli
 
 import (
 	"regexp"
-	"strings"
 
 	"skein/cmd/cli/daemon"
 )
@@ -21,5 +20,5 @@ func ourWords(text string) string {
 		}
 		return text[:m[0]] + daemon.CannotConnect(text[m[2]:m[3]], cause)
 	}
-	return strings.NewReplacer("docker swarm ", "skein swarm ", "docker service ", "skein service ").Replace(text)
+	return daemon.WithOwnCommands(text)
 }

@@ -87,3 +87,25 @@ func TestBriefProgressSaysOnlyNews(t *testing.T) {
 		}
 	})
 }
+
+func TestAServiceThatLacksTasksHasNotSucceeded(t *testing.T) {
+	for p, short := range map[project.Progress]bool{
+		{State: project.Succeeded, Wanted: 1}:           true,
+		{State: project.Succeeded, Ready: 2, Wanted: 3}: true,
+		{State: project.Succeeded, Ready: 1, Wanted: 1}: false,
+		{State: project.Succeeded}:                      false,
+	} {
+		warnings := shortageWarnings(project.Deploy{Services: []project.Progress{p}})
+		if (len(warnings) == 1) != short || strings.Contains(describe(p), string(project.Succeeded)) == short {
+			t.Errorf("%+v: shown as %q, with the warnings %q", p, describe(p), warnings)
+		}
+	}
+}
+
+func TestRepeatedLogLinesAreCounted(t *testing.T) {
+	for lines, want := range map[string]string{"a,b,a": "a,b,a", "a,a,a,b": "a (3 times),b", "a,,,b,b": "a,,b (2 times)"} {
+		if got := strings.Join(foldRepeats(strings.Split(lines, ",")), ","); got != want {
+			t.Errorf("%s: got %s, want %s", lines, got, want)
+		}
+	}
+}

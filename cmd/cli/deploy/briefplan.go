@@ -30,7 +30,7 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 		}
 	}
 	r.printNotices(notices)
-	if len(p.Changes) == 0 {
+	if !slices.ContainsFunc(p.Changes, func(c project.Change) bool { return !c.Internal }) {
 		fmt.Fprintln(w, "No changes.")
 	}
 	r.planShown = true
@@ -97,7 +97,7 @@ func withoutBackupNotes(planned []volume.Planned) (shown []volume.Planned) {
 func changesMounts(c project.Change) bool {
 	isMount := func(f project.Field) bool { return strings.HasPrefix(f.Path, "TaskTemplate.ContainerSpec.Mounts") }
 	addsTask := func(t project.TaskChange) bool { return t.Action == project.Create }
-	if c.Kind != "service" || c.Action == project.Run {
+	if c.Kind != "service" || c.Action == project.Run || c.Internal {
 		return false
 	}
 	return c.Action == project.Create || slices.ContainsFunc(c.Fields, isMount) || slices.ContainsFunc(c.Tasks, addsTask)
@@ -153,11 +153,12 @@ func printFacts(w io.Writer, heading string, facts []string) {
 }
 
 func factsOf(c project.Change) []string {
-	facts := slices.Clone(c.Summary)
+	var facts []string
 	if c.Image != "" {
 		name, _, _ := strings.Cut(c.Image, "@")
 		facts = append(facts, name)
 	}
+	facts = append(facts, c.Summary...)
 	for _, ports := range c.Ports {
 		facts = append(facts, "ports "+ports)
 	}

@@ -16,7 +16,7 @@ import (
 func (r *run) connect(o *stack.Options) {
 	leader := sync.OnceValues(func() (answer project.Stack, _ error) {
 		err := r.read(http.MethodGet, "/skein/stacks/"+url.PathEscape(o.Name), nil, &answer)
-		return answer, err
+		return answer, r.refusalToDeploy(o.Name, err)
 	})
 	o.Builder = r.build
 	o.Record = func() (record *project.Record, _ error) {
@@ -65,4 +65,15 @@ func (r *run) connect(o *stack.Options) {
 		answer, err := leader()
 		return answer.TakesAddresses, err
 	}
+}
+
+// refusalToDeploy replaces the refusal of a read, which names the role for reading, by that of a plan, which names the role for deploying.
+func (r *run) refusalToDeploy(stack string, readErr error) error {
+	if !errdefs.IsPermissionDenied(readErr) {
+		return readErr
+	}
+	if err := r.Ask(r.cmd, http.MethodPost, stackPath(stack, "plan"), project.Project{}, nil); errdefs.IsPermissionDenied(err) {
+		return err
+	}
+	return readErr
 }

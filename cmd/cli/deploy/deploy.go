@@ -87,7 +87,8 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 // isRisky reports whether a person at a terminal is asked before a plan is deployed.
 func isRisky(plan project.Plan) bool {
 	asks := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Asks })
-	return asks || removesServices(plan) || len(misfits(plan)) > 0 || needsConsent(plan) != ""
+	unfit, _ := misfits(plan)
+	return asks || removesServices(plan) || len(unfit) > 0 || needsConsent(plan) != ""
 }
 
 func removesServices(plan project.Plan) bool {

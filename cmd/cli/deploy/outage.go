@@ -9,6 +9,7 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/moby/moby/client"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api/printable"
 	"skein/runtime/backoff"
 	"skein/runtime/reason"
@@ -41,7 +42,7 @@ func (r *run) retryRead(request func() error) error {
 		}
 		if since.IsZero() {
 			since = time.Now()
-			fmt.Fprintf(r.cmd.ErrOrStderr(), "%s\nTrying again for up to %v.\n", printable.Text(err.Error()), outageLimit)
+			r.announceRetries(err)
 		}
 		if time.Since(since) > outageLimit {
 			return err
@@ -50,6 +51,10 @@ func (r *run) retryRead(request func() error) error {
 			return err
 		}
 	}
+}
+
+func (r *run) announceRetries(err error) {
+	fmt.Fprintf(r.cmd.ErrOrStderr(), "%s\nTrying again for up to %v.\n", printable.Text(daemon.WithOwnCommands(err.Error())), outageLimit)
 }
 
 // isOutage reports whether waiting may help. A wrong host fails at once, and so does a node that is no manager, although Docker's API

@@ -59,3 +59,17 @@ func TestFirstRequestOutlastsALeaderChange(t *testing.T) {
 		})
 	}
 }
+
+func TestARefusalNamesTheRoleForDeploying(t *testing.T) {
+	read, deploy := errdefs.ErrPermissionDenied.WithMessage("read:shop"), errdefs.ErrPermissionDenied.WithMessage("deploy:shop")
+	for _, row := range []struct{ read, plan, want error }{
+		{read, deploy, deploy},
+		{read, errdefs.ErrInvalidArgument, read},
+		{errdefs.ErrUnavailable, deploy, errdefs.ErrUnavailable},
+	} {
+		r, _ := script{stackPath("shop", "plan"): {row.plan}}.run(t)
+		if got := r.refusalToDeploy("shop", row.read); !strings.Contains(got.Error(), row.want.Error()) {
+			t.Errorf("%v: got %v", row, got)
+		}
+	}
+}

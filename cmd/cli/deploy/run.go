@@ -157,7 +157,7 @@ func (r *run) persist(method, path string, body, into any) error {
 			return ctx.Err()
 		case since.IsZero():
 			since = time.Now()
-			fmt.Fprintf(r.cmd.ErrOrStderr(), "%s\nTrying again for up to %v.\n", printable.Text(err.Error()), outageLimit)
+			r.announceRetries(err)
 		case time.Since(since) > outageLimit:
 			return err
 		}

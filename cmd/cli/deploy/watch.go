@@ -51,10 +51,26 @@ func (r *run) attach(d project.Deploy) error {
 		goesOn(r.log(), d)
 		return nil
 	}
+	r.warn(shortageWarnings(d))
 	if err = r.conclude(r.log(), d); err == nil {
 		r.showAddresses(d)
 	}
 	return err
+}
+
+// isLeftShort reports whether a deploy has accepted a service that lacks tasks, as it does if the service's node is down.
+func isLeftShort(p project.Progress) bool {
+	return p.State == project.Succeeded && p.Ready < p.Wanted
+}
+
+// shortageWarnings keeps a verdict from being read as "everything else runs".
+func shortageWarnings(d project.Deploy) (warnings []string) {
+	for _, p := range d.Services {
+		if isLeftShort(p) {
+			warnings = append(warnings, fmt.Sprintf("warning: service %s has %d of %d tasks ready. See: skein why %[1]s", p.Name, p.Ready, p.Wanted))
+		}
+	}
+	return warnings
 }
 
 // serves reports whether all tasks that a deploy starts are ready, so that only its verdict is left.
@@ -114,11 +130,28 @@ func failure(headline string, v project.Verdict) error {
 		if len(c.Logs) > 0 {
 			b.WriteString("\n  last log lines:")
 		}
-		for _, line := range c.Logs {
+		for _, line := range foldRepeats(c.Logs) {
 			b.WriteString("\n  | " + printable.Line(strings.ReplaceAll(line, "\t", "    ")))
 		}
 	}
 	return dockercli.StatusError{Status: b.String(), StatusCode: v.State.ExitCode()}
+}
+
+// foldRepeats puts one line with a count in the place of identical lines that follow each other.
+func foldRepeats(lines []string) (folded []string) {
+	count := 0
+	for i, line := range lines {
+		count++
+		if i+1 < len(lines) && lines[i+1] == line {
+			continue
+		}
+		if count > 1 && line != "" {
+			line += fmt.Sprintf(" (%d times)", count)
+		}
+		folded = append(folded, line)
+		count = 0
+	}
+	return folded
 }
 
 // display shows each new state of a deploy.
@@ -168,7 +201,7 @@ func describe(p project.Progress) string {
 		return p.Detail
 	case p.State == project.Running && p.Ready >= p.Wanted && p.Detail == "":
 		text = "ready, watching for failures"
-	case p.State == project.Running:
+	case p.State == project.Running, isLeftShort(p):
 		text = "ready"
 	}
 	if p.Wanted > 0 {
