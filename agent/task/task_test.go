@@ -142,7 +142,7 @@ func TestEnds(t *testing.T) {
 		{"out of memory", tasktest.Script{RunTime: time.Second, Exit: task.Exit{Code: 137, OOM: true}}, `err="task: non-zero exit (137): out of memory: its limit is too low for what it does"`, 1},
 		{"fatal", tasktest.Script{PrepareErrs: []error{task.Fatal{Err: errors.New("no such image")}}}, `rejected "rejected" err="prepare task: no such image"`, 0},
 		{"heals", tasktest.Script{PrepareErrs: []error{down, down, nil}}, `running "started"`, 1},
-		{"never heals", tasktest.Script{PrepareErrs: slices.Repeat([]error{down}, 1000)}, `failed "failed" err="prepare task: gave up after 1m0s: pull \"web\": registry does not answer"`, 0},
+		{"never heals", tasktest.Script{PrepareErrs: slices.Repeat([]error{down}, 1000)}, `failed "failed" err="prepare task: gave up retrying: pull \"web\": registry does not answer"`, 0},
 		{"start", tasktest.Script{StartErr: errors.New("exec: no such file")}, `failed "failed" err="start task: exec: no such file"`, 0},
 		{"unready", tasktest.Script{ReadyErr: errors.New("unhealthy")}, `failed "failed" err="wait until ready: unhealthy"`, 1},
 		{"ends early", tasktest.Script{ReadyTime: 5 * time.Second, RunTime: time.Second, Exit: task.Exit{Code: 1}}, `failed "failed" err="task: non-zero exit (1)"`, 1},

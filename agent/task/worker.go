@@ -368,7 +368,7 @@ func (w *worker) attempt(ctx context.Context, f func(context.Context) error) err
 		}
 		delay := retryPause(tries)
 		if time.Now().Add(delay).After(deadline) {
-			return fmt.Errorf("gave up after %v: %w", prepareBound, err)
+			return fmt.Errorf("gave up retrying: %w", err)
 		}
 		w.log.Warn("task is delayed", "err", err, "retry", delay)
 		w.report(w.state(), "retrying", err)

@@ -70,42 +70,70 @@ func DropStaleTag(tx store.ReadTx, spec *swarm.ServiceSpec) {
 // Pin gives an image of a service's spec the digest that its name has in the cluster, so that all tasks run the same one. note says so to the
 // user; it is empty where the cluster has no say. Names that workers gave do not count here: their registry is asked first.
 func Pin(tx store.ReadTx, image string) (pinned, note string) {
+	pinned, rec := PinToName(tx, image)
+	if rec == nil {
+		return pinned, ""
+	}
+	return pinned, Origin(tx, rec)
+}
+
+// PinToName is Pin with the cluster's record of the name, or nil, in the place of the note.
+func PinToName(tx store.ReadTx, image string) (string, *store.ImageName) {
 	n, err := reference.ParseNormalizedNamed(image)
 	if err != nil {
-		return image, ""
+		return image, nil
 	}
 	tag := "latest"
 	if t, ok := n.(reference.Tagged); ok {
 		tag = t.Tag()
 	} else if !reference.IsNameOnly(n) {
-		return image, "" // a digest alone
+		return image, nil // a digest alone
 	}
 	rec := tx.ImageName(n.Name() + ":" + tag)
 	if rec == nil {
-		return image, ""
+		return image, nil
 	}
 	switch d, ok := n.(reference.Digested); {
 	case ok && d.Digest() != digestOf(rec):
-		return image, ""
+		return image, nil
 	case !ok && !rec.ByManager:
-		return image, ""
+		return image, nil
 	case !ok:
 		image = reference.FamiliarName(n) + ":" + tag + "@" + rec.Digest
 	}
-	return image, Origin(tx, rec)
+	return image, rec
 }
 
 // Origin says where a name of the cluster is from.
 func Origin(tx store.ReadTx, rec *store.ImageName) string {
-	node := rec.NodeId
-	if n := tx.Node(rec.NodeId); n != nil {
-		node = n.Hostname
-	}
 	registry := "its registry was not asked"
 	if !rec.ByManager {
 		registry = "its registry does not give one of this name" // it was asked first
 	}
-	return fmt.Sprintf("image %s is %s of this cluster (docker %s on node %s); %s", familiar(rec.Name), short(rec.Digest), rec.How, node, registry)
+	return fmt.Sprintf("image %s is %s of this cluster (%s); %s", familiar(rec.Name), short(rec.Digest), madeBy(tx, rec), registry)
+}
+
+// Origins is Origin in one line for one or more names that managers gave.
+func Origins(tx store.ReadTx, recs []*store.ImageName) string {
+	if len(recs) == 1 {
+		return Origin(tx, recs[0])
+	}
+	var names, makers []string
+	for _, rec := range recs {
+		names = append(names, familiar(rec.Name))
+		if maker := madeBy(tx, rec); !slices.Contains(makers, maker) {
+			makers = append(makers, maker)
+		}
+	}
+	return fmt.Sprintf("images %s are those of this cluster (%s); their registry was not asked", strings.Join(names, ", "), strings.Join(makers, ", "))
+}
+
+func madeBy(tx store.ReadTx, rec *store.ImageName) string {
+	node := rec.NodeId
+	if n := tx.Node(rec.NodeId); n != nil {
+		node = n.Hostname
+	}
+	return fmt.Sprintf("docker %s on node %s", rec.How, node)
 }
 
 func familiar(name string) string {

@@ -55,6 +55,7 @@ func Of(field string) string {
 			break
 		}
 	}
+	field = strings.Replace(field, "].BindOptions.CreateMountpoint", "].bind.create_host_path", 1)
 	var verbatim string
 	if match := usersKey.FindStringSubmatch(field); match != nil {
 		verbatim = match[1]
@@ -65,12 +66,14 @@ func Of(field string) string {
 
 // Value gives memory and processors the units of a Compose file.
 func Value(field, value string) string {
-	const mebibyte = 1 << 20
+	const mebibyte, gibibyte = 1 << 20, 1 << 30
 	number, err := strconv.ParseInt(value, 10, 64)
 	switch {
 	case err != nil || !strings.HasPrefix(field, "TaskTemplate.Resources."):
 	case strings.HasSuffix(field, ".NanoCPUs"):
 		return fmt.Sprint(float64(number) / 1e9)
+	case strings.HasSuffix(field, "Bytes") && number%gibibyte == 0:
+		return fmt.Sprintf("%dG", number/gibibyte)
 	case strings.HasSuffix(field, "Bytes") && number%mebibyte == 0:
 		return fmt.Sprintf("%dM", number/mebibyte)
 	}

@@ -43,14 +43,16 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 		}
 		advice += ". " + ifIntended
 	}
-	return r.blame(suspects, what+". "+advice)
+	return r.blame(suspects, what, advice)
 }
 
 func (r *review) faultOfRegression(v Verdict) *Fault {
-	return r.blame([]string{r.svc.Name}, v.String()+r.failedPaths()+". "+ifIntended)
+	return r.blame([]string{r.svc.Name}, v.String()+r.failedPaths(), ifIntended)
 }
 
-func (r *review) blame(suspects []string, details string) *Fault {
+func (r *review) blame(suspects []string, what, advice string) *Fault {
+	// Unlike "skein logs", grep also finds the tasks and services that the rollback removes.
+	details := fmt.Sprintf(`%s. Look for the cause in the logs: "skein grep '' %s". %s`, what, strings.Join(suspects, " "), advice)
 	text := fmt.Sprintf("the new version of service %s returns errors or does not respond: %s", r.svc.Name, details)
 	if !slices.Equal(suspects, []string{r.svc.Name}) {
 		text = fmt.Sprintf("the site is down since the change of %s: %s", strings.Join(suspects, ", "), details)

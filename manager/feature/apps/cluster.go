@@ -164,7 +164,7 @@ func (f *findings) deploys(latest map[string]project.Deploy, services []*store.S
 			if v := f.services[cause.Service]; v != nil && v.State != health.Healthy {
 				a.Cause = cmp.Or(v.Reasons[0].Cause, v.subject())
 			}
-			f.raise(a, "deploy %s %s: %.600s. See: skein stack history %s", d.ID, d.State, cause.Message, name)
+			f.raise(a, "deploy %s %s: %.600s. See: skein deploy inspect %s", d.ID, d.State, cause.Message, d.ID)
 		}
 	}
 }

@@ -206,7 +206,7 @@ func admit(tx store.ReadTx, name string, supersede bool) error {
 		return errLocked(name, l)
 	}
 	if last := loadLatest(tx, name); last != nil && !last.State.Done() && !supersede {
-		return errkind.Conflict("stack %s is being deployed by %s (deploy %s): queue behind it with --wait-turn 30m, take over with --supersede, or cancel it with \"skein deploy cancel %[1]s\"", name, last.Author, last.ID)
+		return errkind.Conflict("stack %s is being deployed by %s (deploy %s): queue behind it with --wait-turn 30m, take over with --supersede, or cancel it with \"skein deploy cancel %[1]s\"", name, cmp.Or(last.ClaimedBy, last.Author), last.ID)
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 	}
 	rec.noteFailingServices(tx, fallback)
 	if last != nil && !last.State.Done() {
-		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + rec.Author})
+		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + cmp.Or(rec.ClaimedBy, rec.Author)})
 		last.save(tx)
 	}
 	answers.EndRotation(tx, rec.Stack)

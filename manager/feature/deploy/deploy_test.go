@@ -19,7 +19,7 @@ import (
 func TestBadVersionRollsTheStackBack(t *testing.T) {
 	for image, texts := range map[string][]string{
 		"crash":   {`"ExitCode":3`, "line 11", "line 30"},
-		"sick":    {`"ExitCode":137`, "unhealthy"},
+		"sick":    {`"ExitCode":137`, "unhealthy", "health check"},
 		"missing": {"no such image"},
 		"exit":    {`"ExitCode":0`},
 		"hang":    {"no progress for 10m", "line 30"},

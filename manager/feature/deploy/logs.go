@@ -26,7 +26,7 @@ const (
 type logSource struct {
 	node, addr string // "": there are none
 	hidden     *redact.Values
-	notStarted bool // the task may have no container yet
+	notStarted bool // the task has never run, so it may have no container
 }
 
 // logSourceOf needs the view in which the cause was found: in a later one its task may be gone.
@@ -38,7 +38,7 @@ func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
 	if t == nil || t.State == api.TaskRejected {
 		return logSource{}
 	}
-	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialOf(tx, tx.Service(t.ServiceID)), t.State < api.TaskRunning}
+	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialOf(tx, tx.Service(t.ServiceID)), t.Started == 0}
 }
 
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.

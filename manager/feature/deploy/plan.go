@@ -50,6 +50,7 @@ type planner struct {
 
 	plan           project.Plan
 	shared         []sharedNotice
+	clusterImages  []*store.ImageName // see warnOfClusterImages
 	rec            *record
 	before, target revision
 	prepare        []*api.Change // of networks, secrets and configs
@@ -134,7 +135,8 @@ func (p *planner) run(ctx context.Context) error {
 	parts := []func(context.Context) error{
 		p.warnOfFailingServices, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
-		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
+		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
+		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback,
 		p.describeRollout,
@@ -195,7 +197,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 				StopFirst:    p.cluster.StopFirst[ids[st.Name]],
 				AlreadyUnfit: forecast.AlreadyUnfit(tx, before[st.Name], after),
 			})
-			if slices.ContainsFunc(tasks, func(t project.TaskChange) bool { return t.Unfit != "" && t.Action == project.Restart }) {
+			if stopsEarly(tasks, len(after)) {
 				p.warn("the update of service " + st.Name + " stops at the tasks that do not fit: later ones are not listed")
 			}
 			if svc, ok := p.target.Services[st.Name]; ok && len(nodes) <= room {
@@ -212,6 +214,18 @@ func (p *planner) planTasks(ctx context.Context) error {
 		p.warn(fmt.Sprintf("%d tasks of %s have a lower priority and end to make room", p.cluster.Preempted[name], which))
 	}
 	return nil
+}
+
+// stopsEarly reports whether an update gets stuck at a task that does not fit before it has reached all slots.
+func stopsEarly(tasks []project.TaskChange, slots int) bool {
+	reached := 0
+	for _, t := range tasks {
+		if t.Action != project.Remove {
+			reached += t.Count
+		}
+	}
+	isStuck := slices.ContainsFunc(tasks, func(t project.TaskChange) bool { return t.Unfit != "" && t.Action == project.Restart })
+	return isStuck && reached < slots
 }
 
 func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]string) error {

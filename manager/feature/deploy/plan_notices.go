@@ -7,12 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/moby/moby/api/types/swarm"
-
-	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/images"
-	"skein/manager/store"
 )
 
 // sharedNotice is one sentence that holds for several objects.
@@ -119,17 +114,4 @@ func (p *planner) rankNotices() {
 	for _, n := range p.plan.Notices {
 		p.plan.Warnings = append(p.plan.Warnings, n.Text)
 	}
-}
-
-// withoutOwnOrigin drops the warning on where an image is from if it is named as a deploy names its builds. Nobody expects those from a registry.
-func withoutOwnOrigin(tx store.ReadTx, spec *swarm.ServiceSpec, warnings []string) []string {
-	image, stack := spec.TaskTemplate.ContainerSpec.Image, spec.Labels[api.StackLabel]
-	name, _, _ := strings.Cut(image, ":")
-	// A service may also run the build of another one, as a migration does.
-	isBuildOfStack := strings.HasPrefix(name, stack+"-") && !strings.Contains(name, "/")
-	if !isBuildOfStack && name != spec.Name {
-		return warnings
-	}
-	_, origin := images.Pin(tx, image)
-	return slices.DeleteFunc(warnings, func(text string) bool { return text == origin })
 }

@@ -120,3 +120,31 @@ func (c *cluster) turnUnhealthy(serviceID string, slot uint64) {
 		return nil
 	}))
 }
+
+func TestWhenAnUpdateLeavesTasksUnlisted(t *testing.T) {
+	stuck := []project.TaskChange{{Action: project.Restart, Count: 1, Unfit: "no memory"}, {Action: project.Remove, Count: 1}}
+	for slots, want := range map[int]bool{1: false, 2: true} {
+		if got := stopsEarly(stuck, slots); got != want {
+			t.Errorf("%d slots: got %v, want %v", slots, got, want)
+		}
+	}
+}
+
+func TestImagesOfTheClusterShareAWarning(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		mentions := map[string]int{"redis:1": 1, "nginx:1": 1, "shop-api:1": 0}
+		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
+			for image := range mentions {
+				name := &api.ImageNameRecord{Name: "docker.io/library/" + image, Digest: "sha256:" + strings.Repeat("a", 64), NodeId: "n0", ByManager: true}
+				tx.Add(&api.Change{Kind: &api.Change_PutImageName{PutImageName: name}})
+			}
+			return nil
+		}))
+		warnings := c.plan(shop(app("a", "redis:1"), app("b", "redis:1"), app("web", "nginx:1"), app("api", "shop-api:1"))).Warnings
+		for image, want := range mentions {
+			if len(warnings) != 1 || strings.Count(warnings[0], image) != want {
+				c.Errorf("want one warning that names %s %d times: %q", image, want, warnings)
+			}
+		}
+	})
+}

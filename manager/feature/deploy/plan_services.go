@@ -218,7 +218,7 @@ func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth strin
 	if err != nil {
 		return svc, err
 	}
-	p.view(func(tx store.ReadTx) { p.warn(withoutOwnOrigin(tx, spec, reply.GetWarnings())...) })
+	p.view(func(tx store.ReadTx) { p.warn(p.setOriginAside(tx, spec, reply.GetWarnings())...) })
 	rec := p.writes.changes[slices.IndexFunc(p.writes.changes, func(c *api.Change) bool { return c.GetPutService() != nil })].GetPutService()
 	if svc.ID, svc.Avoid = rec.Id, rec.Avoid; string(rec.RegistryAuth) == noAuth {
 		svc.Auth = nil

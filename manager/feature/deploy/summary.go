@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/composekey"
+	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/project"
 	"skein/manager/api/setting"
@@ -24,10 +25,14 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 	namedByService := map[string]bool{} // paths of files
 	for i, c := range changes {
 		before, after := from.Services[c.Name].Spec, to.Services[c.Name].Spec
+		if c.Kind == kindService && c.Action == project.Create && after != nil && cronjob.Is(after) {
+			changes[i].Summary = []string{fmt.Sprintf("schedule %q", after.Labels[cronjob.LabelSchedule])}
+		}
 		if c.Kind != kindService || c.Action != project.Update || before == nil || after == nil {
 			continue
 		}
 		changes[i].Summary = summarizeService(c.Fields, before, after, files)
+		changes[i].Internal = onlyDeployerDiffers(c)
 		for _, ref := range slices.Concat(before.TaskTemplate.ContainerSpec.Secrets, after.TaskTemplate.ContainerSpec.Secrets) {
 			namedByService[files[ref.SecretName].path] = true
 		}
@@ -47,6 +52,14 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 	}
 }
 
+// onlyDeployerDiffers reports whether a change is nothing but the label that volumes get when a deployer, and not an admin, sends the files.
+func onlyDeployerDiffers(c project.Change) bool {
+	isOther := func(f project.Field) bool {
+		return !strings.HasSuffix(f.Path, ".VolumeOptions.Labels."+stackvolume.Label)
+	}
+	return len(c.Tasks) == 0 && len(c.Fields) > 0 && !slices.ContainsFunc(c.Fields, isOther)
+}
+
 // summarizeService never returns an empty list, which clients would take for the answer of an older manager.
 func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec, files map[string]file) []string {
 	summary := describeSecrets(before, after, files)
@@ -54,6 +67,9 @@ func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec,
 	if oldPorts != newPorts {
 		summary = append(summary, fromTo("ports", oldPorts, newPorts))
 	}
+	was, is := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
+	changed = joinWords(changed, composekey.InContainer+"Command", max(len(was.Command), len(is.Command)))
+	changed = joinWords(changed, composekey.InContainer+"Args", max(len(was.Args), len(is.Args)))
 	for _, f := range changed {
 		if isFolderOfFiles(before, f.Path) {
 			f.Old = ""
@@ -63,7 +79,8 @@ func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec,
 		}
 		isPort := strings.HasPrefix(f.Path, "EndpointSpec.Ports") || strings.HasPrefix(f.Path, "Labels."+hostaddr.Label+".")
 		described := strings.HasPrefix(f.Path, composekey.InContainer+"Secrets") || isPort && oldPorts != newPorts
-		if described || f.Old+f.New == "" || isInternal(f.Path) || keepsSetting(f, changed) {
+		isDerived := isInternal(f.Path) || followsFromSource(f, changed)
+		if described || f.Old+f.New == "" || isDerived || keepsSetting(f, changed) {
 			continue
 		}
 		summary = append(summary, describeField(f))
@@ -72,6 +89,41 @@ func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec,
 		return []string{"the same settings, written differently"}
 	}
 	return summary
+}
+
+// joinWords puts one field in the place of those for the words of a command line. Words that stay become "…": they may be credentials,
+// which are hidden only in the fields that change.
+func joinWords(changed []project.Field, list string, length int) (joined []project.Field) {
+	const unchanged = "…"
+	words := map[string]project.Field{}
+	for _, f := range changed {
+		if strings.HasPrefix(f.Path, list+"[") {
+			words[f.Path] = f
+		} else {
+			joined = append(joined, f)
+		}
+	}
+	if len(words) == 0 {
+		return changed
+	}
+	var before, after string
+	for i := range length {
+		if word, differs := words[fmt.Sprintf("%s[%d]", list, i)]; differs {
+			before += " " + quoteIfSpaced(word.Old)
+			after += " " + quoteIfSpaced(word.New)
+		} else if !strings.HasSuffix(before, unchanged) {
+			before += " " + unchanged
+			after += " " + unchanged
+		}
+	}
+	return append(joined, project.Field{Path: list, Old: strings.TrimSpace(before), New: strings.TrimSpace(after)})
+}
+
+func quoteIfSpaced(word string) string {
+	if strings.Contains(word, " ") {
+		return "'" + word + "'"
+	}
+	return word
 }
 
 // isFolderOfFiles reports whether a field belongs to the mount that replaceBind puts below the files of a folder.
@@ -89,6 +141,12 @@ func isInternal(field string) bool {
 	_, label, _ := strings.Cut(field, "Labels.")
 	isOwnLabel := strings.HasPrefix(label, "com.docker.stack.") || strings.HasPrefix(label, "io.skein.") || label == stackvolume.Label
 	return isOwnLabel || strings.HasPrefix(field, "TaskTemplate.Placement.Platforms") || strings.HasSuffix(field, "].ConfigID")
+}
+
+// followsFromSource reports whether a field is the option that a bind has by default, and comes or goes with the bind.
+func followsFromSource(f project.Field, all []project.Field) bool {
+	volume, isOption := strings.CutSuffix(f.Path, ".BindOptions.CreateMountpoint")
+	return isOption && slices.ContainsFunc(all, func(other project.Field) bool { return other.Path == volume+".Source" })
 }
 
 func matchSetting(f project.Field) (setting.Match, bool) {

@@ -23,6 +23,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		}
 		return revision{Services: map[string]service{"web": {Spec: spec}}}
 	}
+	bind := container(`"Mounts":[{"Source":"/a","BindOptions":{"CreateMountpoint":true}}]`)
 	files := map[string]file{"conf-1": {path: "./app.conf"}, "conf-2": {path: "./app.conf"}}
 	for _, row := range []struct{ before, after, want string }{
 		{image("host:5000/nginx:1.21@sha256:a"), image("host:5000/nginx:1.22@sha256:b"), "image 1.21 → 1.22"},
@@ -34,6 +35,11 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		{container(`"Mounts":[{"Target":"/a"}]`), container(`"Mounts":[{"Target":"/b","VolumeOptions":{"Labels":{"skein.volume.stack":"shop"}}}]`), "volumes[0].target /a → /b"},
 		{"", `"Labels":{"myTeam":"a"}`, "labels.myTeam (none) → a"},
 		{"", `"TaskTemplate":{"Resources":{"Limits":{"MemoryBytes":67108864}}}`, "resources.limits.memory (none) → 64M"},
+		{"", `"TaskTemplate":{"Resources":{"Limits":{"MemoryBytes":549755813888}}}`, "resources.limits.memory (none) → 512G"},
+		{container(`"Args":["db","-psecret","-c","a"]`), container(`"Args":["db","-psecret","-e"]`), "command … -c a → … -e"},
+		{"", container(`"Command":["sh","-c","a b"]`), "entrypoint (none) → sh -c 'a b'"},
+		{bind, container(`"Mounts":[{"Source":"data"}]`), "volumes[0].source /a → data"},
+		{bind, container(`"Mounts":[{"Source":"/a"}]`), "volumes[0].bind.create_host_path true → (none)"},
 		{"", `"EndpointSpec":{"Ports":[{"PublishedPort":80,"TargetPort":81}]}`, "ports (none) → 80:81/tcp (public on every node)"},
 		{"", `"Labels":{"skein.routes.0.retries":"5"}`, "request retries of route 0: 2 (default) → 5"},
 		{"", `"Labels":{"skein.backup.pg.schedule":"@daily"}`, "the same settings, written differently"},
@@ -43,6 +49,21 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		summarize(changes, from, to, files)
 		if got := strings.Join(changes[0].Summary, "; "); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.after, got, row.want)
+		}
+	}
+
+	changeOf := func(from, to revision) project.Change {
+		changes := compare(from, to)
+		summarize(changes, from, to, files)
+		return changes[0]
+	}
+	if c := changeOf(revision{}, revisionOf(`"Labels":{"skein.cron.schedule":"@daily"}`)); !strings.Contains(strings.Join(c.Summary, ""), "@daily") {
+		t.Errorf("a new cron job lacks its schedule: %+v", c)
+	}
+	byDeployer := revisionOf(container(`"Mounts":[{"Target":"/a","VolumeOptions":{"Labels":{"skein.volume.stack":"shop"}}}]`))
+	for target, want := range map[string]bool{"/a": true, "/b": false} {
+		if c := changeOf(revisionOf(container(`"Mounts":[{"Target":"`+target+`"}]`)), byDeployer); c.Internal != want {
+			t.Errorf("a deployer follows an admin: %+v", c)
 		}
 	}
 

@@ -420,6 +420,12 @@ func (r *reading) cause(t *store.Task) *project.Cause {
 		c.ExitCode = &code
 		why = cmp.Or(t.Status.GetErr(), fmt.Sprint("it ended with exit code ", code))
 	}
-	c.Message = fmt.Sprintf("service %s failed on node %s: %.500s", c.Service, c.Node, strings.TrimPrefix(why, "task: "))
+	failed := "failed"
+	switch t.Status.Why().Code {
+	case reason.Unhealthy, reason.ProbeNotRun, reason.ProbeTimeout:
+		failed = "failed its health check"
+		why = strings.TrimPrefix(why, "wait until ready: ")
+	}
+	c.Message = fmt.Sprintf("service %s %s on node %s: %.500s", c.Service, failed, c.Node, strings.TrimPrefix(why, "task: "))
 	return c
 }

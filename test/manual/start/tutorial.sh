@@ -21,7 +21,7 @@ skein cluster set node.down-grace=1h # a busy machine can silence a node
 await '^3$' eval "skein node ls | grep -c Ready"
 @run skein node ls
 @run skein deploy
-! grep 'image shop-web.*registry was not asked' ~/said || fail "the deploy warns about its own image"
+! grep 'shop-web.*registry was not asked' ~/said || fail "the deploy warns about its own image"
 prints 3/3 replicas shop_web
 @run item=needles
 @run /orders
