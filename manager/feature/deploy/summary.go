@@ -31,7 +31,13 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 		if c.Kind != kindService || c.Action != project.Update || before == nil || after == nil {
 			continue
 		}
-		changes[i].Summary = summarizeService(c.Fields, before, after, files)
+		stated := slices.DeleteFunc(slices.Clone(c.Fields), func(f project.Field) bool {
+			return f.Path == "Labels."+store.LabelVolumeGroup && isDerivedGroup(f.Old, from) && isDerivedGroup(f.New, to)
+		})
+		changes[i].Summary = summarizeService(stated, before, after, files)
+		if len(stated) == 0 && len(c.Fields) > 0 {
+			changes[i].Summary = []string{"follows a change in how its data is shared"}
+		}
 		changes[i].Internal = onlyDeployerDiffers(c)
 		for _, ref := range slices.Concat(before.TaskTemplate.ContainerSpec.Secrets, after.TaskTemplate.ContainerSpec.Secrets) {
 			namedByService[files[ref.SecretName].path] = true
@@ -58,6 +64,16 @@ func onlyDeployerDiffers(c project.Change) bool {
 		return !strings.HasSuffix(f.Path, ".VolumeOptions.Labels."+stackvolume.Label)
 	}
 	return len(c.Tasks) == 0 && len(c.Fields) > 0 && !slices.ContainsFunc(c.Fields, isOther)
+}
+
+// isDerivedGroup reports whether nobody chose the name of a volume group: it is empty, or one that group.ownName gives.
+func isDerivedGroup(group string, r revision) bool {
+	for name, s := range r.Services {
+		if name == group || s.Spec != nil && slices.Contains(store.LocalVolumes(s.Spec), group) {
+			return true
+		}
+	}
+	return group == ""
 }
 
 // summarizeService never returns an empty list, which clients would take for the answer of an older manager.

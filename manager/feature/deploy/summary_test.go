@@ -16,6 +16,9 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		return `"Labels":{"com.docker.stack.image":"` + name + `"},` + container(`"Image":"`+name+`"`)
 	}
 	secret := func(name string) string { return container(`"Secrets":[{"SecretName":"` + name + `"}]`) }
+	grouped := func(group, volume string) string {
+		return `"Labels":{"skein.volume.group":"` + group + `"},` + container(`"Mounts":[{"Type":"volume","Source":"`+volume+`"}]`)
+	}
 	revisionOf := func(fields string) revision {
 		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{}}}
 		if err := json.Unmarshal([]byte("{"+fields+"}"), spec); err != nil {
@@ -27,6 +30,8 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 	files := map[string]file{"conf-1": {path: "./app.conf"}, "conf-2": {path: "./app.conf"}}
 	for _, row := range []struct{ before, after, want string }{
 		{image("host:5000/nginx:1.21@sha256:a"), image("host:5000/nginx:1.22@sha256:b"), "image 1.21 → 1.22"},
+		{grouped("a", "a"), grouped("b", "b"), "volumes[0].source a → b"},
+		{grouped("a", "a"), grouped("mine", "a"), "volume group: a → mine"},
 		{image("nginx:1"), image("caddy:2"), "image nginx:1 → caddy:2"},
 		{image("web:1@sha256:a"), image("web:1@sha256:b"), "image web:1 changed (a → b)"},
 		{secret("conf-1"), secret("conf-2"), "app.conf changed"},
