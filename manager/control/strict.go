@@ -57,12 +57,18 @@ func invalidUTF8(data []byte) int {
 	return len(data)
 }
 
+// endsEarly reports whether data is the mere beginning of a JSON value. The error of Decoder.Token does not tell in all versions of Go.
+func endsEarly(data []byte) bool {
+	err := json.NewDecoder(bytes.NewReader(data)).Decode(new(json.RawMessage))
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
 // token is the next token. What it looks like in the input tells whether an escape named half a character.
 func (s *strict) token(a at) (json.Token, error) {
 	before := s.dec.InputOffset()
 	tok, err := s.dec.Token()
 	if err != nil {
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		if endsEarly(s.data) {
 			return nil, at{object: a.object}.bad(nil, "the JSON ends too early")
 		}
 		return nil, at{object: a.object}.bad(nil, "not valid JSON: %s (at byte %d)", strings.TrimPrefix(err.Error(), "json: "), s.dec.InputOffset())
