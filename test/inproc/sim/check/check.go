@@ -85,6 +85,8 @@ type serviceSeen struct {
 	changed    time.Time // when its revision changed
 	holds      []string
 	tasks      map[string]*seen
+	// updateRevision is the newest revision that did more than scale.
+	updateRevision uint64
 }
 
 type slotKey struct {
@@ -248,6 +250,9 @@ func (c *Checker) service(tx store.ReadTx, id string) {
 	}
 	if old == nil || old.Revision != rec.Revision {
 		s.changed = c.now
+	}
+	if old == nil || old.Revision != rec.Revision && !onlyScaled(old, rec) {
+		s.updateRevision = rec.Revision
 	}
 	for _, spec := range rec.Revs {
 		for _, u := range []*swarm.UpdateConfig{spec.UpdateConfig, spec.RollbackConfig} {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"reflect"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -42,14 +43,26 @@ func (c *Checker) updatesBefore(keys []store.Key) []progress {
 	return out
 }
 
-// firstTry: the update made the task, and none of its revision was up in the slot before, or failed. A slot without older tasks comes from
+// firstTry: the update made the task, and none of its tasks was up in the slot before, or failed. A slot without older tasks comes from
 // scaling up, and one that was updated and then lost its node is not down because of the update.
 func (c *Checker) firstTry(s *seen) bool {
 	older := false
 	for _, o := range c.slotOf(keyOf(s.Task)).tasks {
 		older = older || o.Revision < s.Revision
 	}
-	return older && !c.slotOf(keyOf(s.Task)).tried[s.Revision]
+	for revision := c.serviceOf(s.ServiceID).updateRevision; revision <= s.Revision; revision++ {
+		if c.slotOf(keyOf(s.Task)).tried[revision] {
+			return false
+		}
+	}
+	return older
+}
+
+// onlyScaled reports whether two revisions differ in nothing but their replicas. An update goes on through such a change.
+func onlyScaled(before, after *store.Service) bool {
+	scaled := *before.Spec
+	scaled.Mode = after.Spec.Mode
+	return before.ForceUpdate == after.ForceUpdate && reflect.DeepEqual(&scaled, after.Spec)
 }
 
 // patience is how long the task of a slot goes on beside its prepared successor while others do not come up: it may hold what they need.
