@@ -23,6 +23,11 @@ func KeepsLineage(tx store.ReadTx, svc *store.Service) bool {
 	return tx.Cluster().GetFeatureLevel() >= api.LevelRollouts && !svc.Job()
 }
 
+// hasLineage reports whether the service's last change was noted. None is below api.LevelRollouts.
+func hasLineage(svc *store.Service) bool {
+	return svc.Lineage.GetRevision() == svc.Revision
+}
+
 // NoteUpdate completes the record of a change by hand: an update, scaling or a rotation.
 func NoteUpdate(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 	if !beginLineage(tx, old, rec) {
@@ -128,7 +133,7 @@ func addChange(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord, same
 // Changes returns the changes of a service that rollbacks can undo, the oldest first. The caller may change the result.
 func Changes(tx store.ReadTx, svc *store.Service) []*api.SpecChange {
 	var changes []*api.SpecChange
-	if svc.Lineage.GetRevision() == svc.Revision {
+	if hasLineage(svc) {
 		changes = proto.CloneOf(svc.Lineage).Changes
 	} else {
 		changes = changesFromHistory(tx, svc)
@@ -166,7 +171,7 @@ func changesFromHistory(tx store.ReadTx, svc *store.Service) (changes []*api.Spe
 
 // UpdateRevision is the revision with which the service's newest update began. Later ones continue it: see NoteUpdate.
 func UpdateRevision(svc *store.Service) uint64 {
-	if svc.Lineage.GetRevision() == svc.Revision {
+	if hasLineage(svc) {
 		return svc.Lineage.GetUpdateRevision()
 	}
 	return svc.Revision

@@ -67,7 +67,8 @@ func (p *pass) stranded(s *slot) bool {
 	if !noRoom(next) {
 		return next.Live() && p.clean(next) && !p.reachable(next)
 	}
-	if next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
+	// An update from before the upgrade has not marked its tasks, so each of them may have replaced one that served.
+	if hasLineage(p.svc) && next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
 		return true
 	}
 	// A task was stopped for this one. If the update went on, it could take down one slot after the other. That is only not its

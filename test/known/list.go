@@ -12,10 +12,6 @@ var failures = []failure{{
 		scripts + "low-memory-pauses-rotation.script", // seed 551531
 	},
 }, {
-	limit:  "a stalled update can stop one replica too many after an upgrade",
-	rule:   "I10",
-	always: []string{"TestSeeds/seed=551449"},
-}, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
 	always:    []string{"TestStorageStories/disaster-within-pair"},
