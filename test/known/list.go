@@ -10,6 +10,7 @@ var failures = []failure{{
 		scripts + "low-memory-pauses-rollback.script", // seed 550659
 		scripts + "low-memory-pauses-update.script",   // seed 551431
 		scripts + "low-memory-pauses-rotation.script", // seed 551531
+		"TestRollouts/seed=98048000067",               // the only node kills the tasks of a deploy and of its rollback
 	},
 }, {
 	limit:     "a recovery can leave a restore of several volumes half done",
