@@ -149,9 +149,16 @@ func (p *planner) readCluster(ctx context.Context) error {
 	return nil
 }
 
+// viaOwnLogin reports whether the manager in use answers at the login that the context keeps for it.
+// If only another machine's name leads there, the context loses it once that machine is no manager.
+func (p *planner) viaOwnLogin() bool {
+	id := p.via.nodeID
+	return p.via.hasLogin() && (p.hosts[id] != nil || p.context.logins[id] == p.via.Machine)
+}
+
 // avoid reaches the cluster through another manager than this node, if SSH leads to one.
 func (p *planner) avoid(ctx context.Context, nodeID string) {
-	if p.via.nodeID != nodeID && p.via.hasLogin() {
+	if p.via.nodeID != nodeID && p.viaOwnLogin() {
 		return
 	}
 	for _, n := range p.nodes {

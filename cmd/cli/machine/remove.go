@@ -183,7 +183,7 @@ func (r *removal) promoteHeirs(ctx context.Context) error {
 			return err
 		}
 		r.avoid(ctx, r.leaving.ID)
-		if r.via.nodeID == r.leaving.ID || r.host != nil && !r.via.hasLogin() {
+		if r.via.nodeID == r.leaving.ID || r.host != nil && !r.viaOwnLogin() {
 			return errors.New(`SSH reaches no manager that stays: name one with "skein machine add USER@HOST"`)
 		}
 		return nil
