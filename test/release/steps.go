@@ -79,7 +79,7 @@ func allSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: ". test/setup base kernel machines swarm postgresql apps " + strings.Join(formerReleases(), " "),
+		command: ". test/setup base kernel machines netplan swarm postgresql apps python plugins balancers replicated last-release " + strings.Join(formerReleases(), " "),
 	}
 	suites := step{
 		name:    "suites",
@@ -241,6 +241,7 @@ func machineSteps(o options) []step {
 	if o.scale >= thoroughScale {
 		steps = append(steps, long(machineCases("machines-long", "reboots under traffic, killed commands, a move from Swarm, a restore",
 			"cluster", "bad", "private", "limit", "twins", "migration", "restore")))
+		steps = append(steps, long(machineCases("machines-addresses", "a floating address, and machines whose addresses change", "floating", "addresses")))
 	}
 	steps = inLane(laneMachines, steps)
 
