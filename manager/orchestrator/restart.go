@@ -52,9 +52,20 @@ func (p *pass) replaceLost() {
 				}
 				startAfter = p.now + int64(max(p.policy(last).delay, pause))
 			}
+			p.callOffSuccessors(s, last)
 			p.create(s, startAfter, inherited)
 		}
 		p.out.cut()
+	}
+}
+
+// callOffSuccessors stops the tasks that wait to take over from a lost one, which gets a new successor because the spec has gone back to
+// its version. Otherwise both would be told to start.
+func (p *pass) callOffSuccessors(s *slot, lost *store.Task) {
+	for _, t := range s.wanted {
+		if t.Desired < api.TaskRunning && t.Generation > lost.Generation {
+			p.shutdown(s, t)
+		}
 	}
 }
 
