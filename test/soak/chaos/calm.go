@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/runtime/backoff"
+	"skein/test/soak/program"
 )
 
 // setImage starts an update to the other version.
@@ -87,12 +88,7 @@ func rollback(ctx context.Context, w *world) error {
 	backoff.Sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
 	s := w.services["web"]
 	err := w.call(ctx, w.managers()[0], func(ctx context.Context, api *client.Client) error {
-		in, err := api.ServiceInspect(ctx, "web", client.ServiceInspectOptions{})
-		if err != nil {
-			return err
-		}
-		_, err = api.ServiceUpdate(ctx, in.Service.ID, client.ServiceUpdateOptions{Version: in.Service.Version, Spec: in.Service.Spec, Rollback: "previous"})
-		return err
+		return program.RollBack(ctx, api, "web")
 	})
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 
 	"skein/cmd/dev"
 	"skein/runtime/backoff"
+	"skein/test/soak/program"
 	"skein/test/soak/flow/load"
 )
 
@@ -77,12 +78,7 @@ func rollback(ctx context.Context, w *world) error {
 	backoff.Sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
 	w.version[graceful] = before
 	return w.call(ctx, func(ctx context.Context, api *client.Client) error {
-		in, err := api.ServiceInspect(ctx, graceful, client.ServiceInspectOptions{})
-		if err != nil {
-			return err
-		}
-		_, err = api.ServiceUpdate(ctx, in.Service.ID, client.ServiceUpdateOptions{Version: in.Service.Version, Spec: in.Service.Spec, Rollback: "previous"})
-		return err
+		return program.RollBack(ctx, api, graceful)
 	})
 }
 

@@ -1,4 +1,4 @@
-// Package program holds what the programs of test/soak share: common flags, signals and exit codes.
+// Package program holds what the programs of test/soak share: common flags, signals, exit codes and requests.
 package program
 
 import (
