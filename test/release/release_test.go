@@ -93,6 +93,21 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func TestTwoRunsKeepEachOthersResults(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(dir, logsDir), 0o700))
+	first := &run{options: options{dir: dir}, results: results{}}
+	second := &run{options: options{dir: dir}, results: results{}}
+	must(t, first.save("chaos", result{Verdict: failed}))
+	must(t, second.save("machines", result{Verdict: passed}))
+
+	stored, err := loadResults(filepath.Join(dir, resultsName))
+	must(t, err)
+	if stored["chaos"].Verdict != failed || stored["machines"].Verdict != passed {
+		t.Errorf("got %+v, want the results of both runs", stored)
+	}
+}
+
 func TestResume(t *testing.T) {
 	const all = "build chaos machines"
 	good := attempt{wantRan: all, want: passed}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gofrs/flock"
+
 	"skein/cmd/release/packaging"
 )
 
@@ -158,8 +160,19 @@ func (r *run) doIfDue(ctx context.Context, st step) error {
 func (r *run) save(name string, latest result) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.results.record(name, latest)
 	path := filepath.Join(r.dir, resultsName)
+	// Another run may be doing other steps of this release, and its results must stay.
+	lock := flock.New(filepath.Join(r.dir, logsDir, "results.lock"))
+	if err := lock.Lock(); err != nil {
+		return err
+	}
+	defer lock.Close()
+	stored, err := loadResults(path)
+	if err != nil {
+		return err
+	}
+	r.results = stored
+	r.results.record(name, latest)
 	if err := packaging.WriteJSON(path+".new", r.results); err != nil {
 		return err
 	}
