@@ -14,8 +14,8 @@ import (
 
 	"skein/cmd/dev"
 	"skein/runtime/backoff"
-	"skein/test/soak/program"
 	"skein/test/soak/flow/load"
+	"skein/test/soak/program"
 )
 
 // operation is something an operator does, or that happens, and that no client may notice.
