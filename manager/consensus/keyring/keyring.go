@@ -256,7 +256,8 @@ func (k *Keyring) Unseal(sealed, bound []byte) ([]byte, error) {
 	}
 	plain, err := k.keys[n].Open(nil, nil, sealed[4:], bound)
 	if err != nil {
-		return nil, errors.New("does not decrypt: it is damaged, or of another manager")
+		// Keys that are not locked have no checksum, so the damage may be on either side.
+		return nil, fmt.Errorf("does not decrypt with %s: one of the two is damaged, or of another manager", k.path)
 	}
 	return plain, nil
 }

@@ -79,6 +79,15 @@ func TestLockAndUnlock(t *testing.T) {
 }
 
 // A failed write leaves file and keys as they were.
+func TestWrongKeysAreNamed(t *testing.T) {
+	sealed := must[*Keyring](t)(Create(t.TempDir())).Seal([]byte("text"), nil)
+	dir := t.TempDir()
+	_, err := must[*Keyring](t)(Create(dir)).Unseal(sealed, nil)
+	if err == nil || !strings.Contains(err.Error(), Path(dir)) {
+		t.Errorf("got %v, want an error that names %s", err, Path(dir))
+	}
+}
+
 func TestLockThatFails(t *testing.T) {
 	dir := t.TempDir()
 	k := must[*Keyring](t)(Create(dir))
