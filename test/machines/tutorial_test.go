@@ -36,7 +36,8 @@ func tutorial(t *testing.T) {
 
 	// The machine's containers must be in its cgroup, as they are after a login.
 	overSSH := func(script string) (string, bool) {
-		printed, ok := r.laptop.try(asAnn("ssh root@a " + quote("bash -ec "+quote(script))))
+		// SSH does not keep the order between two streams.
+		printed, ok := r.laptop.try(asAnn("ssh root@a " + quote("bash -ec "+quote(script)+" 2>&1")))
 		return strings.ReplaceAll(printed, "c1-", ""), ok // the page shortens the nodes' names
 	}
 	var listings int
