@@ -12,6 +12,11 @@ import (
 // hasSteadyTraffic reports whether so many clients were served that it would show within the time of patience if they no longer were.
 func (b Before) hasSteadyTraffic() bool { return b.GoodPerSecond*patience.Seconds() >= Fewest }
 
+// hasManyErrors reports whether an outage may just have begun, or just have ended.
+func (b Before) hasManyErrors() bool {
+	return b.Clients.Failed >= Fewest && b.Clients.rate() > regression.Margin
+}
+
 // samples returns those that no earlier doubt has dealt with.
 func (r *review) samples() Samples { return r.clients.Samples.after(r.clearedAt) }
 

@@ -136,8 +136,7 @@ func (r *review) wasDown() bool {
 		return true
 	}
 	testable, _ := r.site.source.targets(r.tx, r.svc.Id)
-	manyErrors := r.before.Clients.Failed >= Fewest && r.before.Clients.rate() > regression.Margin
-	return manyErrors && len(testable) > 0 && len(r.routes) == 0
+	return r.before.hasManyErrors() && len(testable) > 0 && len(r.routes) == 0
 }
 
 // resolveDoubt ends the doubt, finds a fault, or leaves both to a later look.

@@ -44,6 +44,9 @@ type round struct {
 	nodes []*store.Node
 	// onlyWitness says that no clients show whether the service is up, so the change waits for retries.
 	onlyWitness bool
+	// decidesDown says that the service counts as down before the change if these tests fail. The change waits for them, since behind
+	// a front server a late one reaches the new version, whose errors would then prevent its own rollback.
+	decidesDown bool
 
 	answered chan test     // has room for all; tests that no node took are left out
 	retrying chan struct{} // gets a value at the first retry
@@ -113,7 +116,7 @@ func (s *Site) Send(ctx context.Context) bool {
 	}
 	for _, r := range rounds {
 		r.await(ctx, began.Add(testWait))
-		if r.onlyWitness && len(r.retrying) > 0 {
+		if r.decidesDown || r.onlyWitness && len(r.retrying) > 0 {
 			r.await(ctx, began.Add(triesBefore*retryBefore))
 		}
 	}

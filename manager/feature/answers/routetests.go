@@ -78,6 +78,7 @@ func (s *Site) testBefore(tx store.ReadTx, svc *store.Service, before Before) {
 	}
 	w.round = s.queue(tests, nodes)
 	w.round.onlyWitness = !before.Down && !before.hasSteadyTraffic()
+	w.round.decidesDown = !before.Down && before.hasManyErrors()
 }
 
 // takeAnswers collects what the round of a service has been answered so far.

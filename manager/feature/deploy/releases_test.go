@@ -218,6 +218,7 @@ func badReleases() []release {
 		{name: "fails everything, front page of 404 before", layout: routed(), old: always(404), next: always(500)},
 		{name: "fails everything, front page of 500 before", layout: routed(), clients: apiClients, old: always(500).at("/"), next: always(500)},
 		{name: "fails behind a front server", layout: behindFront(), clients: users, next: always(500), maxBadSeconds: 19, says: []string{"change of shop_app"}},
+		{name: "fails behind a front server as an outage ends", layout: behindFront(), clients: users, next: always(500), both: outage(-5, 1.5)},
 		{name: "fails behind a front server, no clients", layout: behindFront(), next: always(500)},
 		{name: "fails behind a front server, monitor 90 s", layout: behindFront(monitorOf(90 * time.Second)), clients: users, next: always(500), maxBadSeconds: 19},
 		{name: "fails behind a front server that changes too", layout: frontChangesToo, clients: users, next: always(500), says: []string{"change of shop_app"}},
