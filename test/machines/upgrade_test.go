@@ -39,7 +39,8 @@ func upgradeFromFormer(t *testing.T) {
 	r.writeApp()
 	r.ann("curl -fsS "+formerURL+"/install.sh | sh -s "+formerURL+"; skein --version", true, r.formerVersion())
 	r.ann("skein machine add -y root@a root@b root@c", true)
-	r.ann("cd shop; echo y | script -qec 'skein deploy' /dev/null; skein service update -q --publish-add 8080:8080 shop_web", true)
+	// Each machine needs a task, and an update by release 76719064 may leave one without. So the first deploy has the port.
+	r.ann(`cd shop; echo '    ports: ["8080:8080"]' >>compose.yaml; echo y | script -qec 'skein deploy' /dev/null`, true)
 	r.healthy()
 	r.requireEncryptedRequests("a")
 	nodes := []*machine{a, b, c}
