@@ -61,7 +61,6 @@ func overlayDirs(t *testing.T, name string, layers int) []string {
 }
 
 func testOverlay(t *testing.T, options []string, layers int, lowerdirAppend bool) {
-	mounts := overlays(t)
 	space, _ := os.Readlink("/proc/self/ns/mnt")
 	fd, err := MountOverlay(runtime.Mount{Type: "overlay", Options: options}, lowerdirAppend)
 	if err != nil {
@@ -88,16 +87,21 @@ func testOverlay(t *testing.T, options []string, layers int, lowerdirAppend bool
 	if now, _ := os.Readlink("/proc/self/ns/mnt"); now != space {
 		t.Errorf("the process is in mount namespace %s now, was in %s", now, space)
 	}
-	if now := overlays(t); now != mounts {
-		t.Errorf("mounts of the process changed:\n%s\nwere\n%s", now, mounts)
+	if mounts := mountsOf(t, fd); mounts != "" {
+		t.Errorf("the overlay is among the mounts of the process:\n%s", mounts)
 	}
 }
 
-// overlays are the overlay mounts that this process sees. Others on the machine mount other things meanwhile.
-func overlays(t *testing.T) string {
+// mountsOf returns this process's mounts of a directory's file system. Others on the machine mount other overlays meanwhile.
+func mountsOf(t *testing.T, dir int) string {
+	var st unix.Stat_t
+	if err := unix.Fstat(dir, &st); err != nil {
+		t.Fatal(err)
+	}
+	device := fmt.Sprintf(" %d:%d ", unix.Major(st.Dev), unix.Minor(st.Dev))
 	var out strings.Builder
 	for line := range strings.Lines(read(t, "/proc/self/mountinfo")) {
-		if strings.Contains(line, " - overlay ") {
+		if strings.Contains(line, device) {
 			out.WriteString(line)
 		}
 	}

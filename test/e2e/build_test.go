@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,15 +34,15 @@ func TestBuildKilled(t *testing.T) {
 		}
 		return cmd, out
 	}
+	// The node has inherited the host's mounts, among them overlays of Docker or of other tests.
+	inherited := mountsOf(t, n)
 	unseen := func(when string) {
 		t.Helper()
-		pid, err := dev.Listener(filepath.Join(filepath.Dir(n.Socket), "supervisor.sock"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		mounts, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", pid))
-		if err != nil || bytes.Contains(mounts, []byte(" - overlay ")) || bytes.Contains(mounts, []byte(n.StateDir+"/mounts")) {
-			t.Errorf("mounts of the node %s: %v\n%s", when, err, mounts)
+		for _, mount := range mountsOf(t, n) {
+			newOverlay := strings.Contains(mount, " - overlay ") && !slices.Contains(inherited, mount)
+			if newOverlay || strings.Contains(mount, n.StateDir+"/mounts") {
+				t.Errorf("a mount of the node %s: %s", when, mount)
+			}
 		}
 	}
 
@@ -84,4 +85,18 @@ func processes(arg string) (n int) {
 		}
 	}
 	return n
+}
+
+// mountsOf returns the lines of a node's mountinfo. The supervisor has them even while the daemon is dead.
+func mountsOf(t *testing.T, n *dev.Node) []string {
+	t.Helper()
+	pid, err := dev.Listener(filepath.Join(filepath.Dir(n.Socket), "supervisor.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mounts, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Split(string(mounts), "\n")
 }
