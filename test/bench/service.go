@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 )
@@ -28,7 +29,16 @@ func (b *bench) create(ctx context.Context, name string, n uint64, order swarm.U
 	return err
 }
 
+// change repeats an update that came out of sequence: the end of the update before it gives the service a new version, too.
 func (b *bench) change(ctx context.Context, name string, f func(*swarm.ServiceSpec)) error {
+	err := b.changeOnce(ctx, name, f)
+	if errdefs.IsConflict(err) {
+		return b.changeOnce(ctx, name, f)
+	}
+	return err
+}
+
+func (b *bench) changeOnce(ctx context.Context, name string, f func(*swarm.ServiceSpec)) error {
 	in, err := b.apis[0].ServiceInspect(ctx, name, client.ServiceInspectOptions{})
 	if err != nil {
 		return err
