@@ -19,21 +19,14 @@ import (
 // diskBytes of the small disk: the raft log, its reserve of 64 MiB, and room.
 const diskBytes = 256 << 20
 
-// fullDisk gives the leader's raft log a small disk, waits until that node leads again and fills the disk: another manager must lead soon
-// and take writes; with room again the node must be whole without a restart.
+// fullDisk fills the disk of the leader's raft log: another manager must lead soon and take writes; with room again the node must be
+// whole without a restart.
 func fullDisk(ctx context.Context, w *world) error {
-	n, err := w.leader(ctx)
+	n, err := w.leaderOnSmallDisk(ctx)
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(n.StateDir, raftDir)
-	if err := w.smallDisk(ctx, n, dir); err != nil {
-		return err
-	}
-	if err := w.makeLeader(ctx, n); err != nil {
-		return err
-	}
-	ballast := filepath.Join(dir, "ballast")
+	ballast := filepath.Join(n.StateDir, raftDir, "ballast")
 	defer os.Remove(ballast)
 	for _, leave := range []int64{40 << 20, 0} {
 		if err := fill(ballast, leave); err != nil {
@@ -58,13 +51,6 @@ func fullDisk(ctx context.Context, w *world) error {
 
 // smallDisk restarts the node with its raft log on a tmpfs. It goes with the cluster.
 func (w *world) smallDisk(ctx context.Context, n *dev.Node, dir string) error {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return err
-	}
-	if st.Type == unix.TMPFS_MAGIC {
-		return nil
-	}
 	w.away(n, true)
 	defer w.away(n, false)
 	if err := w.Kill(n); err != nil {
@@ -89,22 +75,27 @@ func (w *world) smallDisk(ctx context.Context, n *dev.Node, dir string) error {
 	return w.start(ctx, n)
 }
 
-// makeLeader kills leaders until the node leads.
-func (w *world) makeLeader(ctx context.Context, n *dev.Node) error {
-	for range 12 {
-		lead, err := w.leader(ctx)
+// leaderOnSmallDisk gives each leader a small disk, until one that has it leads. Killing leaders until a given node leads would not end:
+// managers stand for election in the order of their IDs, so two of them can take turns for ever.
+func (w *world) leaderOnSmallDisk(ctx context.Context) (*dev.Node, error) {
+	for {
+		leader, err := w.leader(ctx)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if lead == n {
-			return nil
+		dir := filepath.Join(leader.StateDir, raftDir)
+		var disk unix.Statfs_t
+		if err := unix.Statfs(dir, &disk); err != nil {
+			return nil, err
 		}
-		if err := errors.Join(killDaemon(lead), w.start(ctx, lead)); err != nil {
-			return err
+		if disk.Type == unix.TMPFS_MAGIC {
+			return leader, nil
 		}
-		backoff.Sleep(ctx, 3*time.Second)
+		if err := w.smallDisk(ctx, leader, dir); err != nil {
+			return nil, err
+		}
+		w.check(ctx, "small disk", true)
 	}
-	return fmt.Errorf("%s does not come to lead", n.Name)
 }
 
 // fill leaves so many bytes of the file's disk.
