@@ -44,11 +44,31 @@ func (w *world) holdings() map[string]int {
 			add("entries below "+strings.TrimPrefix(dir, n.StateDir), entries)
 		})
 		if pid, err := supervisorPID(n); err == nil {
-			list, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
-			add("supervisor descriptors", len(list)/8*8) // clients come and go
+			countSupervisor(pid, add)
 		}
 	}
 	return out
+}
+
+const (
+	supervisorSockets = "supervisor sockets"
+	// spareConnections is by how many a daemon's idle connections to its supervisor can grow: it keeps one to eight between calls.
+	spareConnections = 7
+)
+
+// countSupervisor counts sockets apart from the other descriptors, because only their number may grow.
+func countSupervisor(pid int, add func(string, int)) {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // The pattern is valid.
+	for _, descriptor := range descriptors {
+		target, err := os.Readlink(descriptor)
+		switch {
+		case err != nil: // closed meanwhile
+		case strings.HasPrefix(target, "socket:"):
+			add(supervisorSockets, 1)
+		default:
+			add("supervisor descriptors", 1)
+		}
+	}
 }
 
 func countNetwork(n *dev.Node, add func(string, int)) {
@@ -100,6 +120,9 @@ func countDirs(dir string, depth int, f func(dir string, entries int)) {
 func growth(before, after map[string]int) map[string]string {
 	out := map[string]string{}
 	for k, v := range after {
+		if strings.HasSuffix(k, supervisorSockets) && v <= before[k]+spareConnections {
+			continue
+		}
 		if b, ok := before[k]; v > b && (ok || !strings.Contains(k, "entries below")) {
 			out[k] = fmt.Sprintf("%d → %d", b, v)
 		}
