@@ -79,14 +79,17 @@ func (w *world) whole(ctx context.Context) (map[string]int, error) {
 	if err != nil {
 		return nil, err
 	}
-	pids, err := w.containersOf(ctx, tasks, hosts)
-	if err != nil {
+	if _, err := w.containersOf(ctx, tasks, hosts); err != nil {
 		return nil, err
 	}
 	if err := w.acknowledged(ctx); err != nil {
 		return nil, err
 	}
-	return pids, w.reachable(tasks)
+	if err := w.reachable(tasks); err != nil {
+		return nil, err
+	}
+	// The requests can take seconds. If a dying container was replaced meanwhile, the next fault must not be blamed for its end.
+	return w.containersOf(ctx, tasks, hosts)
 }
 
 // allReady returns node id → node, once every manager that is not away calls every such node ready.

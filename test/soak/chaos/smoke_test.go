@@ -76,3 +76,22 @@ func TestGrowth(t *testing.T) {
 		t.Errorf("growth: %v", got)
 	}
 }
+
+func TestGrowthOfASupervisor(t *testing.T) {
+	for _, tc := range []struct {
+		what  string
+		more  int
+		leaks bool
+	}{
+		{"supervisor descriptors", 0, false},
+		{"supervisor descriptors", 1, true},
+		{supervisorSockets, spareConnections, false},
+		{supervisorSockets, spareConnections + 1, true},
+	} {
+		key := "n1 " + tc.what
+		got := growth(map[string]int{key: 15}, map[string]int{key: 15 + tc.more})
+		if (len(got) > 0) != tc.leaks {
+			t.Errorf("%d more %s: got %v, want a leak: %v", tc.more, tc.what, got, tc.leaks)
+		}
+	}
+}
