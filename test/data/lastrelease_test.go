@@ -68,9 +68,9 @@ const lastReleaseWorker = 1
 
 // newSiteOfLastRelease starts a manager and a worker of the last release, with its command line. It also returns the binary of this version.
 func newSiteOfLastRelease(t *testing.T, cluster string) (s *site, current string) {
-	dir := os.Getenv("SKEIN_FORMER_RELEASE")
+	dir := os.Getenv("SKEIN_RELEASE_cf4e8699")
 	if dir == "" {
-		t.Skip("needs SKEIN_FORMER_RELEASE, which test/run sets")
+		t.Skip("needs SKEIN_RELEASE_cf4e8699, which test/run sets")
 	}
 	s = newSite(t, cluster, 0)
 	current = s.Binary

@@ -40,7 +40,7 @@ var suites = []suite{
 	{folder: "test/manual", test: "TestPages/tutorial", tier: quick, needs: "postgresql apps python"},
 
 	{folder: "test/e2e", tier: ci, needs: "plugins"},
-	{folder: "test/data", tier: ci, needs: "postgresql last-release plugins"},
+	{folder: "test/data", tier: ci, needs: "postgresql last-release cf4e8699 plugins"},
 	{folder: "test/browser", tier: ci, needs: "browser"},
 	{folder: "test/apps", tier: ci, needs: "apps plugins"},
 	{folder: "test/deploy", tier: ci, needs: "plugins"},
