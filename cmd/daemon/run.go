@@ -49,6 +49,9 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	if err := errors.Join(protect.Memory(), protect.Processor(cfg.CgroupParent)); err != nil {
 		log.Info("this host does not allow every protection of the daemon from greedy containers", "err", err)
 	}
+	if err := exemptFromNeedrestart(); err != nil {
+		log.Warn("needrestart, if installed, may restart the daemon after each run of apt: add skein.service to its override_rc", "err", err)
+	}
 	destination.OnResticStart(func(restic *os.Process) {
 		if err := protect.Yield(cfg.CgroupParent, restic); err != nil {
 			log.Info("this host does not let restic yield to the containers in every way", "err", err)

@@ -140,7 +140,7 @@ func uninstall(ctx context.Context, c Config) error {
 			return err
 		}
 	}
-	err = errors.Join(removeLink(c.dockerLink(), c.Socket), removeOurs(c.RunDir, inRunDir))
+	err = errors.Join(removeLink(c.dockerLink(), c.Socket), removeOurs(c.RunDir, inRunDir), endNeedrestartExemption(ctx))
 	if filepath.Clean(c.CgroupParent) != "/" { // else they are not in a group of their own
 		err = errors.Join(err, cgroup.RemoveTree(c.CgroupParent))
 	}
