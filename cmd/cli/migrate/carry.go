@@ -1,22 +1,16 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/upgrade"
 	"skein/manager/api/printable"
 	"skein/runtime/backoff"
 )
@@ -166,7 +160,7 @@ func (c *carrier) needHelper(ctx context.Context, h *host) error {
 	if slices.Contains(c.helped, h) {
 		return nil
 	}
-	binary, err := c.binary(ctx, map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[h.info.Architecture])
+	binary, err := c.helperBinary(ctx, h)
 	if err == nil {
 		err = h.importHelper(ctx, binary)
 	}
@@ -175,19 +169,6 @@ func (c *carrier) needHelper(ctx context.Context, h *host) error {
 	}
 	c.helped = append(c.helped, h)
 	return nil
-}
-
-// binary finds a skein for Linux.
-func (c *carrier) binary(ctx context.Context, arch string) (string, error) {
-	if c.release == "" && runtime.GOOS == "linux" && runtime.GOARCH == arch {
-		return os.Executable()
-	}
-	release, err := upgrade.OpenRelease(ctx, cmp.Or(c.release, filepath.Join(daemon.ConfigDir(), "release")))
-	if err != nil {
-		return "", fmt.Errorf("%w, with --release", err)
-	}
-	path, _, err := release.Package(ctx, arch, "binary")
-	return path, err
 }
 
 // open connects a sender on the volume's host to a receiver in the cluster, and has the first round sent.

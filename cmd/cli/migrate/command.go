@@ -120,7 +120,7 @@ func (o *options) carryOver(d daemon.Client, cmd *cobra.Command, c *carrier) err
 	for _, v := range volumes {
 		taken = append(taken, v.Name)
 	}
-	if err := c.check(cmd.Context(), taken); err != nil {
+	if err := errors.Join(c.check(cmd.Context(), taken), c.checkHelperBinaries(cmd.Context())); err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
 	c.say("Secrets, shared networks and local images go to the cluster at %s. Helpers on the source read them, and are removed again.", c.to.address)

@@ -60,7 +60,10 @@ deb) install_deb ;;
 rpm) rpm -U --oldpackage --replacepkgs "$file" ;;
 binary)
 	chmod 755 "$file"
-	"$file" --version
+	if ! "$file" --version; then
+		echo "the new binary does not start on this machine, so the old one stays: if it is dynamically linked, build it with CGO_ENABLED=0"
+		exit 1
+	fi
 	if ! cmp -s "$file" "$exe"; then
 		# Never overwritten: it may be the file that the other nodes are about to get.
 		former=$exe-$("$exe" --version | sed 's/.* //')
