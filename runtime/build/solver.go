@@ -203,6 +203,9 @@ func newWorker(ctx context.Context, b *Builder, records *metadata.Store) (*nodeW
 		},
 		MetadataStore: records,
 		MountPoolRoot: mounts,
+		// Builds share unpacked layers with pulls. By default BuildKit keeps a copy of its own, because its older versions did not check a
+		// layer's content against the digest that names it. Here both applier and the image store check that.
+		UseCommonSnapshotIDs: true,
 	})
 	if err != nil {
 		return nil, err
@@ -238,7 +241,7 @@ func newSolver(ctx context.Context, b *Builder, w *nodeWorker, links *bboltcache
 		Entitlements:   entitled,
 		HistoryDB:      past,
 		GracefulStop:   past.closed,
-		HistoryConfig:  &config.HistoryConfig{MaxEntries: maxHistory},
+		HistoryConfig:  &config.HistoryConfig{MaxEntries: new(int64(maxHistory))},
 		LeaseManager:   w.LeaseManager(),
 		ContentStore:   blobs,
 		GarbageCollect: w.GarbageCollect,

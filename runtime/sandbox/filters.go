@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/profiles/seccomp"
 	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
 )
 
 // maxFilters is how many profiles or filters are cached before all are forgotten.
@@ -33,12 +34,28 @@ func DefaultSeccomp(caps []string) *specs.LinuxSeccomp {
 	if err != nil { // only its own table can be at fault
 		panic(fmt.Sprintf("default seccomp profile: %v", err))
 	}
+	p.Syscalls = allowOlderSockets(p.Syscalls)
 	p.Syscalls, p.Architectures = slices.Clip(p.Syscalls), slices.Clip(p.Architectures)
 	if c.byCaps == nil || len(c.byCaps) >= maxFilters {
 		c.byCaps = map[string]specs.LinuxSeccomp{}
 	}
 	c.byCaps[key] = *p
 	return p
+}
+
+// allowOlderSockets replaces the rules for single socket families below AF_ALG with one rule for all of them, which also makes the
+// filter shorter. Docker's profile leaves out those that the newest Linux has dropped. Kernels that Skein supports still have them, and
+// an app that uses one, such as a gateway for amateur radio, must start again after an upgrade.
+func allowOlderSockets(rules []specs.LinuxSyscall) []specs.LinuxSyscall {
+	socket := []string{"socket"}
+	rules = slices.DeleteFunc(rules, func(rule specs.LinuxSyscall) bool {
+		return slices.Equal(rule.Names, socket) && len(rule.Args) == 1 && rule.Args[0].Value < unix.AF_ALG
+	})
+	return append(rules, specs.LinuxSyscall{
+		Names:  socket,
+		Action: specs.ActAllow,
+		Args:   []specs.LinuxSeccompArg{{Index: 0, Value: unix.AF_ALG, Op: specs.OpLessThan}},
+	})
 }
 
 // Filters caches compiled seccomp filters: most containers have the same. The zero value is ready for concurrent use.

@@ -176,6 +176,9 @@ func TestDefaultProfile(t *testing.T) {
 		{"x32 read", call{nr: 0x40000000, arch: amd64}, nosys},
 		{"newer than the profile", call{nr: 5000, arch: amd64}, nosys},
 		{"foreign convention", call{nr: 0, arch: unix.AUDIT_ARCH_AARCH64}, eperm},
+		{"socket ax25", call{nr: 41, arch: amd64, args: [6]uint64{unix.AF_AX25}}, allow},
+		{"socket alg", call{nr: 41, arch: amd64, args: [6]uint64{unix.AF_ALG}}, eperm},
+		{"socket alg with bits that the kernel ignores", call{nr: 41, arch: amd64, args: [6]uint64{1<<32 | unix.AF_ALG}}, eperm},
 		{"socket vsock", call{nr: 41, arch: amd64, args: [6]uint64{unix.AF_VSOCK}}, eperm},
 		{"socket inet", call{nr: 41, arch: amd64, args: [6]uint64{unix.AF_INET}}, allow},
 	} {

@@ -25,7 +25,7 @@ type model struct {
 }
 
 func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...func(*loader.Options)) (m model, err error) {
-	if err := allowRoutes(); err != nil {
+	if err := adaptSchema(); err != nil {
 		return m, err
 	}
 	m.details.WorkingDir = s.dir
@@ -33,7 +33,7 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 		return m, err
 	}
 	for _, f := range s.files {
-		m.details.ConfigFiles = append(m.details.ConfigFiles, types.ConfigFile{Filename: f.Name, Content: f.Text})
+		m.details.ConfigFiles = append(m.details.ConfigFiles, types.ConfigFile{Filename: f.Name, Content: hideDevelopExtension(f.Text)})
 	}
 	m.tree, err = loader.LoadModelWithContext(ctx, m.details, func(o *loader.Options) {
 		o.SetProjectName(cmp.Or(loader.NormalizeProjectName(cmp.Or(name, filepath.Base(s.dir))), "stack"), name != "")
@@ -52,6 +52,7 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 		}
 		m.options = o
 	})
+	restoreDevelopExtension(m.tree)
 	return m, err
 }
 
@@ -83,6 +84,8 @@ func (s *Source) loadProject(ctx context.Context, name string) (*types.Project, 
 		return nil, nil, err
 	}
 	keys := append(findKeys(m.tree, ignored), strayExtensions(m.tree)...)
+	keys = append(keys, ignoredJobs(m.tree)...)
+	dropIgnoredContainers(m.tree)
 	m.tree["name"] = name // for the names of volumes and networks: that of a project can have no capitals
 	if m.tree, err = loader.Normalize(m.tree, m.details.Environment); err != nil {
 		return nil, nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/cli/compose/convert"
@@ -34,7 +35,7 @@ func (s *Source) loadDocker(dotEnv, raw bool) (*docker.Config, []docker.ConfigFi
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", f.Name, err)
 		}
-		details.ConfigFiles = append(details.ConfigFiles, docker.ConfigFile{Filename: f.Name, Config: tree})
+		details.ConfigFiles = append(details.ConfigFiles, docker.ConfigFile{Filename: f.Name, Config: object(datesAsText(tree))})
 	}
 	details.Version = schema.Version(details.ConfigFiles[0].Config)
 	config, err := loader.Load(details, func(o *loader.Options) { o.SkipInterpolation = raw })
@@ -42,6 +43,23 @@ func (s *Source) loadDocker(dotEnv, raw bool) (*docker.Config, []docker.ConfigFi
 		err = fmt.Errorf("the keys %s need --reader compose", slices.Sorted(maps.Keys(forbidden.Properties)))
 	}
 	return config, details.ConfigFiles, stackfile.Locate(s.files, err)
+}
+
+// datesAsText replaces unquoted dates, which the validator of Docker's loader refuses, with the text that released versions deploy for them.
+func datesAsText(value any) any {
+	switch value := value.(type) {
+	case time.Time:
+		return value.String()
+	case []any:
+		for i, item := range value {
+			value[i] = datesAsText(item)
+		}
+	case map[string]any:
+		for key, member := range value {
+			value[key] = datesAsText(member)
+		}
+	}
+	return value
 }
 
 // ReadDocker makes the stack that docker stack deploy makes of the files.

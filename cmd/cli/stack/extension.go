@@ -1,15 +1,12 @@
 package stack
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
-	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
@@ -27,18 +24,6 @@ const (
 	// routesExtension carries a service's routes through compose-go's types.
 	routesExtension = "x-skein-routes"
 )
-
-// allowRoutes adds routes to the keys of a service in compose-go's schema, so that anchors, extends, include and merging work for it too.
-var allowRoutes = sync.OnceValue(func() error {
-	var root map[string]any
-	if err := json.Unmarshal([]byte(schema.Schema), &root); err != nil {
-		return err
-	}
-	object(object(object(root["$defs"])["service"])["properties"])["routes"] = map[string]any{}
-	text, err := json.Marshal(root)
-	schema.Schema = string(text)
-	return err
-})
 
 func object(v any) map[string]any {
 	m, _ := v.(map[string]any)

@@ -29,6 +29,7 @@ var ignored = map[string]string{
 	"pre_stop":           noHooks,
 	"provider":           "the service is left out: providers are plugins of docker compose",
 	"pull_refresh_after": "use --resolve-image",
+	"umask":              "set it in the entrypoint",
 	"use_api_socket":     "mount /var/run/docker.sock under volumes",
 
 	"deploy.resources.reservations.devices.options": "devices come from CDI, which has no options",
@@ -47,6 +48,7 @@ var ignored = map[string]string{
 	"networks.*.link_local_ips":                     ownAddress,
 	"networks.*.mac_address":                        ownAddress,
 	"networks.*.priority":                           noOrder,
+	"networks.*.use_service_name_alias":             "a service has its name on each of its networks",
 	"ports.app_protocol":                            "published ports carry any protocol",
 	"volumes.bind.selinux":                          "label the path on the nodes",
 }
@@ -64,6 +66,23 @@ func findKeys(tree map[string]any, table map[string]string) (found []ignoredKey)
 		}
 	}
 	return found
+}
+
+// ignoredJobs lists the entries of a file's section "jobs".
+func ignoredJobs(tree map[string]any) (found []ignoredKey) {
+	for _, path := range match(tree, []string{"jobs", "*"}, nil) {
+		found = append(found, ignoredKey{path, `the job is left out; make it a service with "x-skein: {cron: ...}" or "deploy: {mode: replicated-job}"`})
+	}
+	return found
+}
+
+// dropIgnoredContainers removes jobs and pre_start hooks. compose-go would read the env files and label files of a hook, even for a Text,
+// which must not open any file of this machine.
+func dropIgnoredContainers(tree map[string]any) {
+	delete(tree, "jobs")
+	for _, service := range object(tree["services"]) {
+		delete(object(service), "pre_start")
+	}
 }
 
 // match returns the paths that fit a pattern. It looks through lists; * is any key.

@@ -58,6 +58,10 @@ func withoutEach(v reflect.Value, path string, visit func(path string)) {
 		}
 	case reflect.Struct:
 		for field, value := range v.Fields() {
+			if field.Anonymous {
+				withoutEach(value, path, visit)
+				continue
+			}
 			if key, _, _ := strings.Cut(cmp.Or(field.Tag.Get("yaml"), strings.ToLower(field.Name)), ","); value.CanSet() && !value.IsZero() {
 				was := reflect.ValueOf(value.Interface())
 				value.SetZero()
@@ -97,7 +101,7 @@ func TestEveryKeyIsDecided(t *testing.T) {
 	if result() != whole {
 		t.Fatal("the same project gives another stack")
 	}
-	decided := strings.Fields(`version name include models services.*.extends services.*.profiles services.*.env_file services.*.label_file
+	decided := strings.Fields(`version name include models jobs services.*.extends services.*.profiles services.*.env_file services.*.label_file
 		services.*.routes services.*.depends_on.*.required
 		networks.*.external.name volumes.*.external.name secrets.*.external.name configs.*.external.name`) // by the loader
 	docs := string(must(os.ReadFile("../../../docs/reference/compose.md")))

@@ -75,7 +75,7 @@ func Locate(files []File, err error) error {
 	if service := find(`service "([^"]+)"`); path == nil && service != nil {
 		path = append([]string{"services"}, service...)
 	}
-	unknown, hint := find(`(?i)additional propert(?:y |ies ')([\w-]+)`), ""
+	unknown, hint := find(`(?i)additional propert(?:y|ies) '([\w-]+)`), ""
 	if unknown != nil {
 		hint = keyHint(unknown[0])
 	}
