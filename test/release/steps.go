@@ -93,7 +93,20 @@ func allSteps(o options) []step {
 		inputs:   []string{"docs/start", "docs/guides", "docs/operate", "docs/example", "test/manual"},
 		evidence: goTests("TestPages/backups", "TestPages/volumes"),
 	}
-	return slices.Concat([]step{build, prepare, checkVulnerabilities()}, sourceSteps(o), []step{suites, manual, kernelStep(o.scale)}, clusterSteps(o), machineSteps(o))
+	lastReleaseTests := step{
+		name:     "last-release-tests",
+		about:    "the last release's own tests and manual pass with this binary",
+		command:  `test/release/last-release-tests "$SKEIN_TEST_BINARY"`,
+		inputs:   []string{"test/release/last-release-tests", "test/release/commits.txt", "test/release/accepted"},
+		evidence: []string{"ok  \tskein/test/manual\t", "ok  \tskein/test/deploy\t", "ok  \tskein/test/e2e\t"},
+	}
+	return slices.Concat(
+		[]step{build, prepare, checkVulnerabilities()},
+		sourceSteps(o),
+		[]step{suites, manual, lastReleaseTests, kernelStep(o.scale)},
+		clusterSteps(o),
+		machineSteps(o),
+	)
 }
 
 func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
