@@ -7,6 +7,7 @@ import (
 	"skein/manager/store/appvars"
 	"skein/manager/store/canarystate"
 	"skein/manager/store/decision"
+	"skein/manager/store/dependson"
 	"skein/manager/store/previewstate"
 	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
@@ -32,4 +33,8 @@ func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, updatestate.KeepsFallback)
 	storetest.CheckGolden(t, updatestate.DefaultOrder)
 	storetest.CheckGolden(t, updatestate.Forced)
+	storetest.CheckGolden(t, updatestate.AwaitsAnswers)
+	storetest.CheckGolden(t, updatestate.Recalled)
+	storetest.CheckGolden(t, updatestate.NamedStopFirst)
+	storetest.CheckGolden(t, dependson.Stacks)
 }

@@ -9,4 +9,8 @@ import (
 func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, copies)
 	storetest.CheckGolden(t, lastReports)
+	storetest.CheckGolden(t, folders)
+	storetest.CheckGolden(t, deployedStacks)
+	storetest.CheckGolden(t, leftSettings)
+	storetest.CheckGolden(t, givenNames)
 }

@@ -9,4 +9,5 @@ import (
 func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, states)
 	storetest.CheckGolden(t, targets)
+	storetest.CheckGolden(t, StackDefaults)
 }
