@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,7 +10,8 @@ import (
 	"skein/manager/api/variables"
 )
 
-// askAboutKeptValues wants consent before a hook runs with a value that somebody may have meant for one deploy, such as RESEED=1.
+// askAboutKeptValues warns before a hook runs with a value that somebody may have meant for one deploy, such as RESEED=1.
+// A terminal asks. --strict goes on, because the value is more often a password that the pipeline relies on.
 func (p *planner) askAboutKeptValues(context.Context) error {
 	if p.Source == nil || len(p.Source.Kept) == 0 {
 		return nil
@@ -42,8 +44,10 @@ func (p *planner) askAboutKeptValues(context.Context) error {
 			}
 		}
 		if len(doubtful) > 0 {
-			p.askConsent(`hook %s runs with the value of %.500s from an earlier deploy, which may have been meant only for that one: `+
-				`deploy with %.200s= to blank it, or store it with "skein env set"`, st.Name, strings.Join(doubtful, ", "), doubtful[0])
+			text := fmt.Sprintf(`hook %s runs with the value of %.500s from an earlier deploy, which may have been meant only for that one: `+
+				`store it with "skein env set" if every deploy needs it. If it was a one-off switch, deploy with its usual value`,
+				st.Name, strings.Join(doubtful, ", "))
+			p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: true, AboutData: true})
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"skein/manager/api/project"
 )
 
-func TestWhenAKeptValueNeedsConsent(t *testing.T) {
+func TestWhenATerminalAsksAboutAKeptValue(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
 		for _, row := range []struct {
@@ -30,7 +30,10 @@ func TestWhenAKeptValueNeedsConsent(t *testing.T) {
 				p.Source.Uses = slices.DeleteFunc(p.Source.Uses, func(use project.Use) bool { return use.Object != "shop_migrate" })
 			}
 			notices := ask[project.Plan](c, post+"plan", "shop", p).Notices
-			if slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) != row.asks {
+			if slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) {
+				c.Errorf("%+v: --strict would refuse %v", row, notices)
+			}
+			if slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return n.Asks }) != row.asks {
 				c.Errorf("%+v: got %v", row, notices)
 			}
 		}
