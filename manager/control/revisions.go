@@ -245,6 +245,7 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 	rollback := orchestrator.Rollback{Intent: revise.Exact, Revision: cmp.Or(to, old.ServiceRecord.Previous)}
 	if request.Rollback == endpoint.RollbackLastGood {
 		rollback.Intent = revise.BackToGood
+		rollback.UndoesVariables = lastGood.UndoesVariables
 	}
 	put, others, warnings := rollback.WriteSpec(tx, old, rec)
 	tx.Add(others...)

@@ -21,11 +21,45 @@ type RollbackTarget struct {
 	Revision     uint64 // 0: not known
 	Spec         *swarm.ServiceSpec
 	RegistryAuth []byte // of that revision
+	// UndoesVariables says that the target is the current version as it was before the last "skein env".
+	UndoesVariables bool
 }
 
-// LastGood returns the last version that worked before the current one; nil if there is none.
+// LastGood returns the last version that worked before the current one. A service that has none returns from its last change of
+// variables instead. The result is nil if there is neither.
 func LastGood(tx store.ReadTx, svc *store.Service) *RollbackTarget {
-	return lastGood(tx, svc, UpdateFailed(tx, svc))
+	if target := lastGood(tx, svc, UpdateFailed(tx, svc)); target != nil {
+		return target
+	}
+	return beforeVariablesChanged(tx, svc)
+}
+
+// beforeVariablesChanged returns the last good revision before the service's newest change, if "skein env" has made that change.
+func beforeVariablesChanged(tx store.ReadTx, svc *store.Service) *RollbackTarget {
+	// If the last write was scaling, a rotation or a restart, clients undo that one with Docker's rollback.
+	if svc.Job() || SameVersion(svc.Previous, svc.Spec) {
+		return nil
+	}
+
+	settings := revise.SettingsOf(svc.Spec)
+	for _, change := range slices.Backward(Changes(tx, svc)) {
+		if !writtenByEnvCommand(tx, svc, change) {
+			return nil
+		}
+
+		// A secret that the variable feeds goes back with it, so that the service does not get two different values.
+		settings = undoChange(tx, svc, settings, change)
+		if !change.FromGood {
+			continue
+		}
+
+		target := targetBefore(tx, svc, change, settings)
+		if target != nil {
+			target.UndoesVariables = true
+		}
+		return target
+	}
+	return nil
 }
 
 // AfterFailure is LastGood for a service whose unfinished update counts as failed.
@@ -57,14 +91,19 @@ func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget 
 		if !change.FromGood || !leftVersion {
 			continue
 		}
-		good := revisionOf(tx, svc, change.Revision-1)
-		if good == nil {
-			return nil
-		}
-		spec := revise.Earlier(tx, decodeSpec(good.SpecJson), settings)
-		return &RollbackTarget{Revision: good.Number, Spec: spec, RegistryAuth: good.RegistryAuth}
+		return targetBefore(tx, svc, change, settings)
 	}
 	return nil
+}
+
+// targetBefore returns the revision before a change, with the given settings; nil if the history no longer has it.
+func targetBefore(tx store.ReadTx, svc *store.Service, change *api.SpecChange, settings revise.Settings) *RollbackTarget {
+	good := revisionOf(tx, svc, change.Revision-1)
+	if good == nil {
+		return nil
+	}
+	spec := revise.Earlier(tx, decodeSpec(good.SpecJson), settings)
+	return &RollbackTarget{Revision: good.Number, Spec: spec, RegistryAuth: good.RegistryAuth}
 }
 
 // scaledSince reports whether somebody has scaled a service after one of its revisions.
@@ -82,11 +121,16 @@ func scaledSince(tx store.ReadTx, svc *store.Service, number uint64) (scaled boo
 }
 
 // setsVariables reports whether a change has only rolled out what "skein env" has set. If the stack's records do not decode, it has not.
-func setsVariables(tx store.ReadTx, svc *store.Service, change *api.SpecChange) (sets bool) {
+func setsVariables(tx store.ReadTx, svc *store.Service, change *api.SpecChange) bool {
+	return writtenByEnvCommand(tx, svc, change) ||
+		onlyVariablesDiffer(tx, svc, revisionOf(tx, svc, change.Revision-1), specAt(tx, svc, change.Revision), SameVersion)
+}
+
+func writtenByEnvCommand(tx store.ReadTx, svc *store.Service, change *api.SpecChange) (wrote bool) {
 	_ = store.Try(func() {
-		sets = appvars.Wrote(tx, svc.Spec.Labels[api.StackLabel], revisionOf(tx, svc, change.Revision))
+		wrote = appvars.Wrote(tx, svc.Spec.Labels[api.StackLabel], revisionOf(tx, svc, change.Revision))
 	})
-	return sets || onlyVariablesDiffer(tx, svc, revisionOf(tx, svc, change.Revision-1), specAt(tx, svc, change.Revision), SameVersion)
+	return wrote
 }
 
 // onlyVariablesDiffer reports whether the variables that were set since a revision are all that makes a later spec another version.

@@ -22,12 +22,14 @@ type Rollback struct {
 	Intent    revise.Intent
 	Automatic bool
 	Revision  uint64 // that has the spec; 0: not known
+	// UndoesVariables is that of the RollbackTarget.
+	UndoesVariables bool
 }
 
 // WriteSpec completes a record that has the earlier spec, and returns its write. others belong into the same transaction.
 func (b Rollback) WriteSpec(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) (put *api.Change, others []*api.Change, warnings []string) {
 	earlier := rec.SpecJson
-	want := revise.Wanted{Spec: decodeSpec(earlier)}
+	want := revise.Wanted{Spec: decodeSpec(earlier), UndoesVariables: b.UndoesVariables}
 	// Whoever asks for exactly a spec of the same version can only mean its replicas or secrets.
 	if b.Intent == revise.Exact && !SameVersion(want.Spec, old.Spec) {
 		want.Settings = WorkingSettings(tx, old)

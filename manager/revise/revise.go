@@ -87,6 +87,8 @@ type Wanted struct {
 	StackRevision *uint64
 	// VariablesFailed says that the rollback is that of a change of variables.
 	VariablesFailed bool
+	// UndoesVariables says that a person rolls back a service which has no earlier version, only earlier variables.
+	UndoesVariables bool
 	// DockerDefaults says that a file without replicas asks for one.
 	DockerDefaults bool
 	// Changed says that a file changes the service. It only matters for one that has no replicas.

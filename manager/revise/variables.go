@@ -26,7 +26,7 @@ func warnOfEarlierVariables(r *revision) {
 }
 
 func (r *revision) keepsVariable(v appvars.Variable) bool {
-	if slices.ContainsFunc(r.drafts, func(d *draft) bool { return d.VariablesFailed }) {
+	if slices.ContainsFunc(r.drafts, func(d *draft) bool { return d.VariablesFailed || d.UndoesVariables }) {
 		return false
 	}
 	if !r.Automatic {
@@ -66,9 +66,18 @@ func (r *revision) decideVariables(keeps func(appvars.Variable) bool) {
 	}
 	if len(returning) > 0 {
 		if names := changedVariables(r.appAt(since, set).Apply(set.Values(), returning), outdated); names != "" {
-			r.say(project.Warns, `%.1000s: this rollback brings back what "skein env" has replaced; if that has leaked, set a new value`, names)
+			r.explainReturning(names, outdated[0])
 		}
 	}
+}
+
+func (r *revision) explainReturning(names string, d *draft) {
+	if d.UndoesVariables {
+		r.say(project.Warns, `service %s has no earlier version, so this rollback undoes its change of %.1000s. The stack still stores that change, `+
+			`and the next deploy applies it again: store the value that you want with "skein env set --stack %s NAME=VALUE"`, d.Spec.Name, names, r.Stack)
+		return
+	}
+	r.say(project.Warns, `%.1000s: this rollback brings back what "skein env" has replaced; if that has leaked, set a new value`, names)
 }
 
 func (r *revision) explainKept(effects []variables.Effect) {
@@ -79,7 +88,8 @@ func (r *revision) explainKept(effects []variables.Effect) {
 		}
 	}
 	if names := changedVariables(effects, r.drafts); names != "" {
-		r.say(project.Informs, `%.1000s: a rollback does not undo "skein env"; set the earlier value if you want it back`, names)
+		r.say(project.Informs, `%.1000s: a rollback does not undo "skein env"; set the earlier value if you want it back: `+
+			`"skein env set --stack %s NAME=VALUE" does that without a rollback`, names, r.Stack)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
 	"skein/manager/api/rotation"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -155,7 +156,7 @@ func (t *team) rollBackStack() error {
 	return t.call("POST /skein/stacks/{id}/rollback", "shop", project.Rollback{Options: t.options()}, nil)
 }
 
-// returnToLastGood is "skein rollback SERVICE". It asks for none of the kept values.
+// returnToLastGood is "skein rollback SERVICE". It asks for none of the kept values, unless web has only one version.
 func (t *team) returnToLastGood() error {
 	list, err := t.term.control.ListRevisions(t.ctx, &api.RevisionsRequest{Ref: "shop_web", Limit: 1})
 	if err != nil {
@@ -168,6 +169,7 @@ func (t *team) returnToLastGood() error {
 	if newest.LastGood == nil || *newest.LastGood == 0 {
 		return errors.New("there is no earlier good version")
 	}
+	t.allowEarlierVariables(*newest.LastGood)
 	return t.updateService(web, func(_ *swarm.ServiceSpec, request *api.UpdateRequest) {
 		request.Rollback = endpoint.RollbackLastGood
 		request.RollbackTo = *newest.LastGood
@@ -175,6 +177,34 @@ func (t *team) returnToLastGood() error {
 			request.Rollback = "revision"
 		}
 	})
+}
+
+// allowEarlierVariables allows the variables of a revision if web has no other image to return to. A rollback then undoes "skein env".
+func (t *team) allowEarlierVariables(target uint64) {
+	var earlier map[string]string
+	hasEarlierImage := false
+	t.inspect(func(tx store.ReadTx) {
+		svc := stackService(tx, web)
+		specs := map[uint64]*swarm.ServiceSpec{}
+		tx.Revisions(svc.Id, func(r *api.Revision) bool {
+			specs[r.Number] = new(swarm.ServiceSpec)
+			if err := json.Unmarshal(r.SpecJson, specs[r.Number]); err != nil {
+				panic(err)
+			}
+			return true
+		})
+
+		earlier = settingsOf(specs[target].TaskTemplate.ContainerSpec.Env, "")
+		hasEarlierImage = slices.ContainsFunc(orchestrator.Changes(tx, svc), func(change *api.SpecChange) bool {
+			before := specs[change.Revision-1]
+			return before != nil && before.TaskTemplate.ContainerSpec.Image != svc.Spec.TaskTemplate.ContainerSpec.Image
+		})
+	})
+
+	if !hasEarlierImage {
+		t.override(apiKey, earlier[apiKey])
+		t.override(banner, earlier[banner])
+	}
 }
 
 // undoLastWrite is Docker's rollback. It asks for the previous spec, apart from passwords, backups and secrets that other writes rotated.
