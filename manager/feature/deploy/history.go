@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -212,7 +213,7 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 	points := returnPoints(tx, name)
 	if n == 0 {
 		if n = previousGood(points, capture(tx, name)); n == 0 {
-			return nil, 0, errkind.NotFound("stack %.200q has no earlier good revision: \"skein stack history\" lists those that --to takes", name)
+			return nil, 0, noEarlierRevision(name, points)
 		}
 	}
 	i := slices.IndexFunc(points, func(p returnPoint) bool { return p.Revision == n })
@@ -236,6 +237,17 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 		}
 	}
 	return req, n, nil
+}
+
+// noEarlierRevision also names the secrets that a rollback keeps, since they may be all that the last deploy has changed.
+func noEarlierRevision(stack string, points []returnPoint) error {
+	text := fmt.Sprintf(`stack %.200q has no earlier good revision: "skein stack history" lists those that --to takes`, stack)
+	for _, point := range points {
+		if point.isGood() && len(point.keptSecrets) > 0 {
+			return errkind.NotFound("%s; %s", text, strings.Join(point.keptSecrets, "; "))
+		}
+	}
+	return errkind.NotFound("%s", text)
 }
 
 // checked stands for what agent/api/access sees of the cluster: the stack, and the networks that a rollback would make again.

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -22,6 +23,8 @@ type returnPoint struct {
 	// warnings say what the later changes of variables have made of it.
 	warnings         []revise.Warning
 	variablesVersion uint64
+	// keptSecrets has a warning for each secret that a later deploy has changed, and that does not go back.
+	keptSecrets []string
 }
 
 // returnPoints returns all revisions of a stack, the newest first.
@@ -38,7 +41,8 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		settings.Services[service] = orchestrator.WorkingSettings(tx, tx.ServiceByName(service))
 	}
 	variablesVersion := appvars.InForce(tx, name).Version
-	scaledByHand := map[string]bool{} // An older deploy that has written the same number does not own it.
+	scaledByHand := map[string]bool{}    // An older deploy that has written the same number does not own it.
+	keptFromDeploys := map[string]bool{} // by the id of the secret
 	for i, e := range entries {
 		// Older managers did not note what a deploy found. The fallback tells for the newest one, and the revision before for the others.
 		var before stackSettings
@@ -57,13 +61,21 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 			own = settings.undo(after, before) // Whoever asks for it by number wants its changes made again.
 		}
 		content, warnings := e.asItWouldReturn(tx, own)
-		points = append(points, returnPoint{entry{e.record, content}, own, warnings, variablesVersion})
+		keptSecrets := e.explainKeptSecrets(own, keptFromDeploys)
+		points = append(points, returnPoint{entry{e.record, content}, own, warnings, variablesVersion, keptSecrets})
 		if e.Source == project.FromEnv {
 			continue // The secrets that it has rotated stay, as after "secret update".
 		}
 		// The rollback of an update may be an entry too. Undoing that has made the update's changes again.
 		if e.tookEffect() || e.Source == project.FromUpdate {
-			undone := settings.undo(before, after).withRotations(tx, settings)
+			fullyUndone := settings.undo(before, after)
+			undone := fullyUndone.withRotations(tx, settings)
+			for id, version := range undone.Data {
+				if version != fullyUndone.Data[id] {
+					keptFromDeploys[id] = true
+				}
+			}
+
 			for service := range before.Services {
 				replicas, has := settings.Services[service][revise.ReplicasSetting]
 				written, wrote := after.Services[service][revise.ReplicasSetting]
@@ -76,6 +88,24 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		}
 	}
 	return points
+}
+
+// explainKeptSecrets is for whoever expects a secret's file to go back with its deploy. Releases before 0.9.0 did not record that a
+// content came from a file, so it counts as a rotation by hand, which stays.
+func (e entry) explainKeptSecrets(afterRollback stackSettings, keptFromDeploys map[string]bool) (warnings []string) {
+	for _, id := range keys(e.content.Data) {
+		secret := e.content.Data[id]
+		if keptFromDeploys[id] && afterRollback.Data[id] != secret.Version {
+			warnings = append(warnings, fmt.Sprintf(`secret %s keeps a later content, which may have been a rotation by hand: `+
+				`bring back that of revision %d with "skein secret rollback --to %d %[1]s"`, secret.Name, e.Revision, secret.Version))
+		}
+	}
+	return warnings
+}
+
+func (p *planner) warnOfKeptSecrets(context.Context) error {
+	p.warn(p.returnsTo.keptSecrets...)
+	return nil
 }
 
 func (e entry) tookEffect() bool { return e.State != project.RolledBack }

@@ -138,7 +138,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
-		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback,
+		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
 		p.describeRollout,
 	}
 	for _, part := range parts {
