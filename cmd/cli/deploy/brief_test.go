@@ -109,3 +109,24 @@ func TestRepeatedLogLinesAreCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestABriefPlanEndsWithItsTotals(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		changes []project.Change
+		want    string
+	}{
+		{"nothing", nil, "No changes."},
+		{"only an internal change", []project.Change{{Action: project.Update, Internal: true}}, "No changes."},
+		{"one action", []project.Change{{Action: project.Create}, {Action: project.Create}}, "Plan: 2 to create."},
+		{"two actions", []project.Change{{Action: project.Remove}, {Action: project.Update}}, "Plan: 1 to update, 1 to remove."},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			var out strings.Builder
+			newRun(daemon.Client{}, &cobra.Command{}).printBriefPlan(&out, project.Plan{Changes: test.changes})
+			if !strings.HasSuffix("\n"+out.String(), "\n"+test.want+"\n") {
+				t.Errorf("want the last line %q, got\n%s", test.want, &out)
+			}
+		})
+	}
+}

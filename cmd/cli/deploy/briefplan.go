@@ -30,7 +30,9 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 		}
 	}
 	r.printNotices(notices)
-	if !slices.ContainsFunc(p.Changes, func(c project.Change) bool { return !c.Internal }) {
+	if slices.ContainsFunc(p.Changes, func(c project.Change) bool { return !c.Internal }) {
+		fmt.Fprintln(w, planTotals(p))
+	} else {
 		fmt.Fprintln(w, "No changes.")
 	}
 	r.planShown = true

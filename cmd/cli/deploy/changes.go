@@ -32,20 +32,26 @@ func (r *run) printPlan(w io.Writer, p project.Plan) {
 		fmt.Fprintln(w, "No changes.")
 		return
 	}
+	fmt.Fprintf(w, "\n%s\n", planTotals(p))
+	if p.Rollout != "" {
+		fmt.Fprintln(w, "Rollout:", printable.Line(p.Rollout))
+	}
+}
+
+// planTotals returns the line that counts the changes. Scripts look for it, so its form must stay.
+func planTotals(p project.Plan) string {
 	count := map[string]int{}
 	for _, c := range p.Changes {
 		count[c.Action]++
 	}
+
 	var sums []string
 	for _, action := range []string{project.Create, project.Update, project.Run, project.Remove} {
 		if count[action] > 0 {
 			sums = append(sums, fmt.Sprintf("%d to %s", count[action], action))
 		}
 	}
-	fmt.Fprintf(w, "\nPlan: %s.\n", strings.Join(sums, ", "))
-	if p.Rollout != "" {
-		fmt.Fprintln(w, "Rollout:", printable.Line(p.Rollout))
-	}
+	return "Plan: " + strings.Join(sums, ", ") + "."
 }
 
 // printNotices notes what it has said, since the deploy's record repeats it.

@@ -18,6 +18,8 @@ import (
 var deployTable = output.Table[project.Deploy]{
 	Header: []string{"ID", "STACK", "STATE", "STARTED", "TOOK", "AUTHOR", "SOURCE", "COMMENT"},
 	Row:    func(d project.Deploy) []string { return append([]string{d.ID, d.Stack}, cells(d)...) },
+	// The column shows the person where one is known, and scripts also filter by the node.
+	Aliases: func(d project.Deploy) map[string]string { return map[string]string{"AUTHOR": d.Author} },
 }
 
 // cells are the columns that the list of deploys and a stack's history share.

@@ -32,7 +32,8 @@ func historyCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "history [OPTIONS] STACK", Short: "List the revisions of a stack, with the result of each deploy", Args: cobra.ExactArgs(1)}
 	o := output.ListFlags(cmd)
 	table := output.Table[project.Deploy]{
-		Header: append([]string{"REVISION"}, deployTable.Header[2:]...),
+		Header:  append([]string{"REVISION"}, deployTable.Header[2:]...),
+		Aliases: deployTable.Aliases,
 		Row: func(d project.Deploy) []string {
 			if d.Revision == 0 { // a rotation, or a change of variables that needed no deploy
 				return append([]string{"-"}, cells(d)...)

@@ -49,7 +49,8 @@ func filter(header, filters []string, rows []row) ([]row, error) {
 	}
 	return slices.DeleteFunc(rows, func(r row) bool {
 		for column, cell := range r.cells {
-			matches := func(re *regexp.Regexp) bool { return re.MatchString(cell) }
+			alias, hasAlias := r.aliases[header[column]]
+			matches := func(re *regexp.Regexp) bool { return re.MatchString(cell) || hasAlias && re.MatchString(alias) }
 			if wanted[column] != nil && !slices.ContainsFunc(wanted[column], matches) || slices.ContainsFunc(unwanted[column], matches) {
 				return true
 			}

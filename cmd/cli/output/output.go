@@ -21,6 +21,8 @@ type Table[T any] struct {
 	Header []string
 	// Row returns a cell for each column. They are escaped when printed.
 	Row func(T) []string
+	// Aliases returns, by header, a second value by which --filter finds a cell. It may be nil.
+	Aliases func(T) map[string]string
 	// Unprinted is how many of the last columns serve only as keys of --filter.
 	Unprinted int
 	// ID is what --quiet prints; nil: the first cell.
@@ -68,10 +70,11 @@ func (o *Options) IsTable() bool {
 
 // row is an item without its type. Generic code is compiled again for each T, so all work is done on rows.
 type row struct {
-	index int // in the list
-	item  any
-	cells []string
-	id    string
+	index   int // in the list
+	item    any
+	cells   []string
+	aliases map[string]string
+	id      string
 }
 
 func (t Table[T]) rows(list []T) []row {
@@ -79,6 +82,9 @@ func (t Table[T]) rows(list []T) []row {
 	for i, item := range list {
 		cells := t.Row(item)
 		rows[i] = row{index: i, item: item, cells: cells, id: cells[0]}
+		if t.Aliases != nil {
+			rows[i].aliases = t.Aliases(item)
+		}
 		if t.ID != nil {
 			rows[i].id = t.ID(item)
 		}
