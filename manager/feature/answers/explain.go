@@ -17,7 +17,7 @@ import (
 
 const (
 	maxNamedPaths = 3
-	ifIntended    = `If these answers are intended, set x-skein: {compare-answers: "off"}`
+	ifIntended    = `If these answers are intended, set x-skein: {compare-answers: "off"} on the service and deploy the file`
 )
 
 func (r *review) faultOfOutage(seen outage) *Fault {
