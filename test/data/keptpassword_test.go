@@ -1,0 +1,64 @@
+package data
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"skein/cmd/dev"
+)
+
+// keptPasswordStack has a hook that notes the version and password of each run.
+const keptPasswordStack = `name: shop
+services:
+  db: {image: "plain:1", init: true, command: [sleep, "99999"], volumes: ["db:/data"], deploy: {update_config: {monitor: 1s}}}
+  migrate:
+    image: plain:1
+    command: [sh, -c, "echo ${VERSION} $$DB_PASSWORD >>/data/migrations"]
+    environment: {DB_PASSWORD: "${DB_PASSWORD}"}
+    volumes: ["db:/data"]
+    depends_on: [db]
+    x-skein: {hook: before}
+volumes:
+  db: {}
+`
+
+// TestHookKeepsItsPasswordThroughAnUpgrade has 0.9.0 deploy a hook's password from .env. That release did not record where a value came
+// from. After the upgrade, a pipeline without .env still deploys with --strict, with either command line.
+func TestHookKeepsItsPasswordThroughAnUpgrade(t *testing.T) {
+	dir := os.Getenv("SKEIN_RELEASE_cf4e8699")
+	if dir == "" {
+		t.Skip("needs SKEIN_RELEASE_cf4e8699, which test/run sets")
+	}
+	s := newSite(t, "kp", 0)
+	current := s.Binary
+	former := filepath.Join(dir, "skein")
+
+	s.must(dev.Down(s.Name)) // The lab has made it with this version.
+	var err error
+	s.Cluster, err = dev.Up(t.Context(), dev.Options{Name: s.Name, Managers: 1, Binary: former})
+	s.must(err)
+	s.Binary = former
+
+	deploy := func(version int, wantOutput string) {
+		t.Helper()
+		t.Setenv("VERSION", fmt.Sprint(version))
+		s.do(manager, wantOutput, "deploy", "--strict")
+		s.do(manager, fmt.Sprint(version, " from-the-env-file"), "exec", "shop_db", "--", "cat", "/data/migrations")
+	}
+	s.importBusybox("plain:1")
+	s.writeFiles(s.dir, map[string]string{"compose.yaml": keptPasswordStack, ".env": "DB_PASSWORD=from-the-env-file\n"})
+	deploy(1, "succeeded")
+	s.shell("", "rm .env")
+
+	s.Binary = current
+	s.install(current, s.Nodes...)
+	deploy(2, "skein env set")
+
+	s.until(manager, "", "swarm", "upgrade", "--finish")
+	deploy(3, "skein env set")
+
+	s.Binary = former
+	deploy(4, "succeeded")
+}
