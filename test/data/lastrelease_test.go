@@ -64,13 +64,26 @@ func TestDataOfLastRelease(t *testing.T) {
 	s.do(manager, "of-folder", "backup", "get", folder, "value")
 }
 
+// TestFromFeatureLevel9 repeats the tests of the last release with 0.9.0 in its place. That release recorded less about volumes, project
+// folders and profiles, and an upgrade from it always crosses a feature level.
+func TestFromFeatureLevel9(t *testing.T) {
+	dir := os.Getenv("SKEIN_RELEASE_cf4e8699")
+	if dir == "" {
+		t.Skip("needs SKEIN_RELEASE_cf4e8699, which test/run sets")
+	}
+	t.Setenv("SKEIN_FORMER_RELEASE", dir)
+
+	t.Run("data", TestDataOfLastRelease)
+	t.Run("stack", TestStackOfLastRelease)
+}
+
 const lastReleaseWorker = 1
 
 // newSiteOfLastRelease starts a manager and a worker of the last release, with its command line. It also returns the binary of this version.
 func newSiteOfLastRelease(t *testing.T, cluster string) (s *site, current string) {
-	dir := os.Getenv("SKEIN_RELEASE_cf4e8699")
+	dir := os.Getenv("SKEIN_FORMER_RELEASE")
 	if dir == "" {
-		t.Skip("needs SKEIN_RELEASE_cf4e8699, which test/run sets")
+		t.Skip("needs SKEIN_FORMER_RELEASE, which test/run sets")
 	}
 	s = newSite(t, cluster, 0)
 	current = s.Binary
