@@ -34,16 +34,22 @@ type file struct{ name, text string }
 // dockerfile has five instructions; the third and what follows depend on the context.
 const dockerfile = "FROM %s\nWORKDIR /app\nCOPY . .\nRUN [\"/noop\", \"true\"]\nCMD [\"/noop\"]\n"
 
-// builds measures a small Dockerfile cold, unchanged and with one file changed, beside dockerd's classic builder where that is installed.
-func (b *bench) builds(ctx context.Context) error {
-	if err := b.pull(ctx, b.image("v1")); err != nil {
-		return err
+// builds measures a small Dockerfile cold, unchanged and with one file changed, beside the build that -old names, and beside dockerd's
+// classic builder where that is installed. All are up at once and take turns, so that whatever else the machine does slows them alike.
+func (b *bench) builds(ctx context.Context) (err error) {
+	var engines []engine
+	for _, v := range b.compared() {
+		c := b.with(v)
+		c.opts.name += fmt.Sprint(int(v))
+		defer func() { err = errors.Join(err, c.down()) }()
+		e, err := c.upWithBaseImage(ctx, v.String())
+		if err != nil {
+			return fmt.Errorf("with %s: %w", v, err)
+		}
+		engines = append(engines, e)
 	}
-	own := engine{name: "skein", http: overSocket(b.Nodes[0].Socket), cpu: b.cpu}
-	if err := own.tag(ctx, b.image("v1"), "noop"); err != nil {
-		return err
-	}
-	engines := []engine{own}
+	own := engines[0]
+
 	docker, stop, err := b.dockerd(ctx)
 	if err != nil {
 		return err
@@ -57,7 +63,8 @@ func (b *bench) builds(ctx context.Context) error {
 	}
 	walls, cpu := map[string][]time.Duration{}, map[string]time.Duration{}
 	for round := range b.opts.rounds + 1 { // the first, not counted, opens the builder
-		for _, e := range engines {
+		for turn := range engines {
+			e := engines[(round+turn)%len(engines)] // none always goes first
 			if err := e.measure(ctx, round, walls, cpu); err != nil {
 				return fmt.Errorf("%s: %w", e.name, err)
 			}
@@ -67,11 +74,28 @@ func (b *bench) builds(ctx context.Context) error {
 		for _, e := range engines {
 			row(what+", "+e.name, walls[what+e.name], cpu[what+e.name])
 		}
+		if b.opts.old != "" {
+			old := what + oldBuild.String()
+			target(1.1).printTimes("  median time, over the old build's", middle(walls[what+own.name]), middle(walls[old]))
+			target(1.1).printTimes("  CPU of all rounds, over the old build's", cpu[what+own.name], cpu[old])
+		}
 		if docker != nil {
 			target(0.5).printTimes("  CPU of all rounds, over dockerd's", cpu[what+own.name], cpu[what+docker.name])
 		}
 	}
 	return nil
+}
+
+// upWithBaseImage starts three managers, and returns the first as an engine that has the image "noop".
+func (b *bench) upWithBaseImage(ctx context.Context, name string) (engine, error) {
+	if err := b.up(ctx, 3, 0); err != nil {
+		return engine{}, err
+	}
+	if err := b.pull(ctx, b.image("v1")); err != nil {
+		return engine{}, err
+	}
+	e := engine{name: name, http: overSocket(b.Nodes[0].Socket), cpu: b.cpu}
+	return e, e.tag(ctx, b.image("v1"), "noop")
 }
 
 // measure builds three times.

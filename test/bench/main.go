@@ -28,7 +28,7 @@
 // Swarm, Compose, the classic builder and containerd are Debian 13's after ". test/setup docker-peer". Each step prints their versions.
 //
 // build asks the first node as docker does without buildx, in turns with the classic builder of a dockerd that it starts in namespaces and on files
-// of its own, where one is installed or named by -dockerd. Steps of both have no network.
+// of its own, where one is installed or named by -dockerd. With -old, that build takes turns too. Build steps have no network.
 //
 // pull takes turns with a containerd that it starts on files of its own. The time of its ctr, which does little, is in the wall time and not in the CPU.
 //
@@ -118,6 +118,7 @@ func steps() []step {
 		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", ownClusters, (*bench).rollouts},
 		{"good-deploys", "when a good deploy returns, and how long two versions run side by side, beside -old", ownClusters, (*bench).goodDeploys},
 		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},
+		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed, beside -old", ownClusters, (*bench).builds},
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
 		{"one-more", "what one more task of a small service costs a node that does not run it", ownClusters, (*bench).oneMore},
 		{"bystander", "what an update of 20 tasks costs a node that runs none of them", ownClusters, (*bench).bystander},
@@ -131,7 +132,6 @@ func steps() []step {
 		{"scale", "service scale 1→n until all run", sharedCluster, (*bench).scale},
 		{"update", "rolling update of 10 tasks, 2 at a time", sharedCluster, (*bench).update},
 		{"deploy", "from an edit to the new version, beside docker compose", sharedCluster, (*bench).deploys},
-		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", sharedCluster, (*bench).builds},
 		pullStep(),
 		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", sharedCluster, (*bench).routes},
 		{"slow-replica", "one slow gunicorn task of four: a route beside HAProxy with leastconn", sharedCluster, (*bench).slowReplica},
@@ -175,7 +175,7 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", peerProgram("dockerd"), "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", peerProgram("containerd"), "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, route-cost, nodes, one-more, bystander, managers, swarm and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, route-cost, nodes, one-more, bystander, managers, swarm, build and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
