@@ -143,6 +143,7 @@ type AgentMessage struct {
 	//	*AgentMessage_Crypt
 	//	*AgentMessage_Addrs
 	//	*AgentMessage_Conditions
+	//	*AgentMessage_Listeners
 	Kind          isAgentMessage_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -275,6 +276,15 @@ func (x *AgentMessage) GetConditions() *NodeConditions {
 	return nil
 }
 
+func (x *AgentMessage) GetListeners() *ListenerBatch {
+	if x != nil {
+		if x, ok := x.Kind.(*AgentMessage_Listeners); ok {
+			return x.Listeners
+		}
+	}
+	return nil
+}
+
 type isAgentMessage_Kind interface {
 	isAgentMessage_Kind()
 }
@@ -319,6 +329,10 @@ type AgentMessage_Conditions struct {
 	Conditions *NodeConditions `protobuf:"bytes,10,opt,name=conditions,proto3,oneof"` // when they have changed, before the reports of tasks that they explain
 }
 
+type AgentMessage_Listeners struct {
+	Listeners *ListenerBatch `protobuf:"bytes,11,opt,name=listeners,proto3,oneof"` // all after hello, then those that have changed
+}
+
 func (*AgentMessage_Hello) isAgentMessage_Kind() {}
 
 func (*AgentMessage_Heartbeat) isAgentMessage_Kind() {}
@@ -338,6 +352,8 @@ func (*AgentMessage_Crypt) isAgentMessage_Kind() {}
 func (*AgentMessage_Addrs) isAgentMessage_Kind() {}
 
 func (*AgentMessage_Conditions) isAgentMessage_Kind() {}
+
+func (*AgentMessage_Listeners) isAgentMessage_Kind() {}
 
 // NodeConditions are all the conditions that a node finds on itself.
 type NodeConditions struct {
@@ -384,6 +400,103 @@ func (x *NodeConditions) GetList() []*NodeCondition {
 	return nil
 }
 
+// ListenerBatch says where tasks of a node listen. The leader keeps that in memory; it is in no log.
+type ListenerBatch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tasks         []*TaskListeners       `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"` // at most 1,000
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListenerBatch) Reset() {
+	*x = ListenerBatch{}
+	mi := &file_dispatcher_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListenerBatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListenerBatch) ProtoMessage() {}
+
+func (x *ListenerBatch) ProtoReflect() protoreflect.Message {
+	mi := &file_dispatcher_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListenerBatch.ProtoReflect.Descriptor instead.
+func (*ListenerBatch) Descriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListenerBatch) GetTasks() []*TaskListeners {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+type TaskListeners struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Ports         []uint32               `protobuf:"varint,2,rep,packed,name=ports,proto3" json:"ports,omitempty"` // its published or exposed TCP ports that are open beyond loopback: the lowest MaxListenerPorts
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskListeners) Reset() {
+	*x = TaskListeners{}
+	mi := &file_dispatcher_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskListeners) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskListeners) ProtoMessage() {}
+
+func (x *TaskListeners) ProtoReflect() protoreflect.Message {
+	mi := &file_dispatcher_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskListeners.ProtoReflect.Descriptor instead.
+func (*TaskListeners) Descriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TaskListeners) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *TaskListeners) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
 // NodeFacts are what a node sees of its surroundings. The leader keeps the newest of each node that has a session; they are in no log.
 type NodeFacts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -405,7 +518,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_dispatcher_proto_msgTypes[2]
+	mi := &file_dispatcher_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +530,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[2]
+	mi := &file_dispatcher_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +543,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{2}
+	return file_dispatcher_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *NodeFacts) GetRoutes() []*FactRoute {
@@ -527,7 +640,7 @@ type FactRoute struct {
 
 func (x *FactRoute) Reset() {
 	*x = FactRoute{}
-	mi := &file_dispatcher_proto_msgTypes[3]
+	mi := &file_dispatcher_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +652,7 @@ func (x *FactRoute) String() string {
 func (*FactRoute) ProtoMessage() {}
 
 func (x *FactRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[3]
+	mi := &file_dispatcher_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +665,7 @@ func (x *FactRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactRoute.ProtoReflect.Descriptor instead.
 func (*FactRoute) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{3}
+	return file_dispatcher_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FactRoute) GetPrefix() string {
@@ -581,7 +694,7 @@ type FactPort struct {
 
 func (x *FactPort) Reset() {
 	*x = FactPort{}
-	mi := &file_dispatcher_proto_msgTypes[4]
+	mi := &file_dispatcher_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +706,7 @@ func (x *FactPort) String() string {
 func (*FactPort) ProtoMessage() {}
 
 func (x *FactPort) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[4]
+	mi := &file_dispatcher_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +719,7 @@ func (x *FactPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactPort.ProtoReflect.Descriptor instead.
 func (*FactPort) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{4}
+	return file_dispatcher_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FactPort) GetProtocol() string {
@@ -647,7 +760,7 @@ type FactsRequest struct {
 
 func (x *FactsRequest) Reset() {
 	*x = FactsRequest{}
-	mi := &file_dispatcher_proto_msgTypes[5]
+	mi := &file_dispatcher_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +772,7 @@ func (x *FactsRequest) String() string {
 func (*FactsRequest) ProtoMessage() {}
 
 func (x *FactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[5]
+	mi := &file_dispatcher_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +785,7 @@ func (x *FactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactsRequest.ProtoReflect.Descriptor instead.
 func (*FactsRequest) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{5}
+	return file_dispatcher_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FactsRequest) GetSequence() uint64 {
@@ -692,7 +805,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_dispatcher_proto_msgTypes[6]
+	mi := &file_dispatcher_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +817,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[6]
+	mi := &file_dispatcher_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +830,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{6}
+	return file_dispatcher_proto_rawDescGZIP(), []int{8}
 }
 
 type Hello struct {
@@ -742,7 +855,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dispatcher_proto_msgTypes[7]
+	mi := &file_dispatcher_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +867,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[7]
+	mi := &file_dispatcher_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +880,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{7}
+	return file_dispatcher_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Hello) GetHostname() string {
@@ -879,7 +992,7 @@ type TableDigest struct {
 
 func (x *TableDigest) Reset() {
 	*x = TableDigest{}
-	mi := &file_dispatcher_proto_msgTypes[8]
+	mi := &file_dispatcher_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +1004,7 @@ func (x *TableDigest) String() string {
 func (*TableDigest) ProtoMessage() {}
 
 func (x *TableDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[8]
+	mi := &file_dispatcher_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +1017,7 @@ func (x *TableDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableDigest.ProtoReflect.Descriptor instead.
 func (*TableDigest) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{8}
+	return file_dispatcher_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TableDigest) GetTable() string {
@@ -931,7 +1044,7 @@ type NodeAddrs struct {
 
 func (x *NodeAddrs) Reset() {
 	*x = NodeAddrs{}
-	mi := &file_dispatcher_proto_msgTypes[9]
+	mi := &file_dispatcher_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1056,7 @@ func (x *NodeAddrs) String() string {
 func (*NodeAddrs) ProtoMessage() {}
 
 func (x *NodeAddrs) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[9]
+	mi := &file_dispatcher_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1069,7 @@ func (x *NodeAddrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddrs.ProtoReflect.Descriptor instead.
 func (*NodeAddrs) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{9}
+	return file_dispatcher_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeAddrs) GetAddrs() []string {
@@ -976,7 +1089,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_dispatcher_proto_msgTypes[10]
+	mi := &file_dispatcher_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1101,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[10]
+	mi := &file_dispatcher_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1114,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{10}
+	return file_dispatcher_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Heartbeat) GetSequence() uint64 {
@@ -1027,7 +1140,7 @@ type StatusBatch struct {
 
 func (x *StatusBatch) Reset() {
 	*x = StatusBatch{}
-	mi := &file_dispatcher_proto_msgTypes[11]
+	mi := &file_dispatcher_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1152,7 @@ func (x *StatusBatch) String() string {
 func (*StatusBatch) ProtoMessage() {}
 
 func (x *StatusBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[11]
+	mi := &file_dispatcher_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1165,7 @@ func (x *StatusBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusBatch.ProtoReflect.Descriptor instead.
 func (*StatusBatch) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{11}
+	return file_dispatcher_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StatusBatch) GetReports() []*TaskReport {
@@ -1074,7 +1187,7 @@ type TableAck struct {
 
 func (x *TableAck) Reset() {
 	*x = TableAck{}
-	mi := &file_dispatcher_proto_msgTypes[12]
+	mi := &file_dispatcher_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1199,7 @@ func (x *TableAck) String() string {
 func (*TableAck) ProtoMessage() {}
 
 func (x *TableAck) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[12]
+	mi := &file_dispatcher_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1212,7 @@ func (x *TableAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableAck.ProtoReflect.Descriptor instead.
 func (*TableAck) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{12}
+	return file_dispatcher_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TableAck) GetTable() string {
@@ -1142,7 +1255,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_dispatcher_proto_msgTypes[13]
+	mi := &file_dispatcher_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1267,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[13]
+	mi := &file_dispatcher_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1280,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{13}
+	return file_dispatcher_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ManagerMessage) GetKind() isManagerMessage_Kind {
@@ -1314,7 +1427,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_dispatcher_proto_msgTypes[14]
+	mi := &file_dispatcher_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1439,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[14]
+	mi := &file_dispatcher_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1452,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{14}
+	return file_dispatcher_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Credentials) GetTrustPem() []byte {
@@ -1381,7 +1494,7 @@ type DependencyUpdate struct {
 
 func (x *DependencyUpdate) Reset() {
 	*x = DependencyUpdate{}
-	mi := &file_dispatcher_proto_msgTypes[15]
+	mi := &file_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1393,7 +1506,7 @@ func (x *DependencyUpdate) String() string {
 func (*DependencyUpdate) ProtoMessage() {}
 
 func (x *DependencyUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[15]
+	mi := &file_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1406,7 +1519,7 @@ func (x *DependencyUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyUpdate.ProtoReflect.Descriptor instead.
 func (*DependencyUpdate) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{15}
+	return file_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DependencyUpdate) GetSet() []*DependencyRecord {
@@ -1435,7 +1548,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_dispatcher_proto_msgTypes[16]
+	mi := &file_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1560,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[16]
+	mi := &file_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1573,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Welcome) GetSessionId() string {
@@ -1549,7 +1662,7 @@ type HeartbeatReply struct {
 
 func (x *HeartbeatReply) Reset() {
 	*x = HeartbeatReply{}
-	mi := &file_dispatcher_proto_msgTypes[17]
+	mi := &file_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1674,7 @@ func (x *HeartbeatReply) String() string {
 func (*HeartbeatReply) ProtoMessage() {}
 
 func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[17]
+	mi := &file_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +1687,7 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
 func (*HeartbeatReply) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HeartbeatReply) GetSequence() uint64 {
@@ -1593,7 +1706,7 @@ type ManagerList struct {
 
 func (x *ManagerList) Reset() {
 	*x = ManagerList{}
-	mi := &file_dispatcher_proto_msgTypes[18]
+	mi := &file_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1718,7 @@ func (x *ManagerList) String() string {
 func (*ManagerList) ProtoMessage() {}
 
 func (x *ManagerList) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[18]
+	mi := &file_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +1731,7 @@ func (x *ManagerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerList.ProtoReflect.Descriptor instead.
 func (*ManagerList) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ManagerList) GetManagers() []*ManagerPeer {
@@ -1639,7 +1752,7 @@ type ManagerPeer struct {
 
 func (x *ManagerPeer) Reset() {
 	*x = ManagerPeer{}
-	mi := &file_dispatcher_proto_msgTypes[19]
+	mi := &file_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1764,7 @@ func (x *ManagerPeer) String() string {
 func (*ManagerPeer) ProtoMessage() {}
 
 func (x *ManagerPeer) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[19]
+	mi := &file_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1777,7 @@ func (x *ManagerPeer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerPeer.ProtoReflect.Descriptor instead.
 func (*ManagerPeer) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ManagerPeer) GetNodeId() string {
@@ -1707,7 +1820,7 @@ type AssignmentUpdate struct {
 
 func (x *AssignmentUpdate) Reset() {
 	*x = AssignmentUpdate{}
-	mi := &file_dispatcher_proto_msgTypes[20]
+	mi := &file_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1832,7 @@ func (x *AssignmentUpdate) String() string {
 func (*AssignmentUpdate) ProtoMessage() {}
 
 func (x *AssignmentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[20]
+	mi := &file_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1845,7 @@ func (x *AssignmentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentUpdate.ProtoReflect.Descriptor instead.
 func (*AssignmentUpdate) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AssignmentUpdate) GetSequence() uint64 {
@@ -1816,7 +1929,7 @@ type Template struct {
 
 func (x *Template) Reset() {
 	*x = Template{}
-	mi := &file_dispatcher_proto_msgTypes[21]
+	mi := &file_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1941,7 @@ func (x *Template) String() string {
 func (*Template) ProtoMessage() {}
 
 func (x *Template) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[21]
+	mi := &file_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1954,7 @@ func (x *Template) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Template.ProtoReflect.Descriptor instead.
 func (*Template) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Template) GetServiceId() string {
@@ -1929,14 +2042,16 @@ type Assignment struct {
 	Routed            bool                   `protobuf:"varint,30,opt,name=routed,proto3" json:"routed,omitempty"`                                 // the proxies send it requests
 	Monitors          []int64                `protobuf:"varint,31,rep,packed,name=monitors,proto3" json:"monitors,omitempty"`                      // nanoseconds, ascending: when the task has run for each of them, its node reports that in TaskReport.ran
 	IfUnhealthy       UnhealthyOrder         `protobuf:"varint,35,opt,name=if_unhealthy,json=ifUnhealthy,proto3,enum=skein.api.v1.UnhealthyOrder" json:"if_unhealthy,omitempty"`
-	DependsOn         []string               `protobuf:"bytes,36,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"` // names of the services that its own depends on, also through others: at a shutdown their tasks stop after it
+	DependsOn         []string               `protobuf:"bytes,36,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`                        // names of the services that its own depends on, also through others: at a shutdown their tasks stop after it
+	ServiceListens    []uint32               `protobuf:"varint,37,rep,packed,name=service_listens,json=serviceListens,proto3" json:"service_listens,omitempty"` // until it runs: the TCP ports on which the other tasks of its service listen, or its predecessor did
+	Updating          bool                   `protobuf:"varint,38,opt,name=updating,proto3" json:"updating,omitempty"`                                          // with service_listens: it is a task of the new version in an update, which is no rollback
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_dispatcher_proto_msgTypes[22]
+	mi := &file_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1948,7 +2063,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[22]
+	mi := &file_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1961,7 +2076,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Assignment) GetTaskId() string {
@@ -2146,6 +2261,20 @@ func (x *Assignment) GetDependsOn() []string {
 	return nil
 }
 
+func (x *Assignment) GetServiceListens() []uint32 {
+	if x != nil {
+		return x.ServiceListens
+	}
+	return nil
+}
+
+func (x *Assignment) GetUpdating() bool {
+	if x != nil {
+		return x.Updating
+	}
+	return false
+}
+
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
 // full replaces, otherwise records are upserts by key and removals. A full table comes in parts, of which all but the last say more; it takes
 // effect with the last one. same says that what the agent named by its digest is the content of this version.
@@ -2173,7 +2302,7 @@ type TableUpdate struct {
 
 func (x *TableUpdate) Reset() {
 	*x = TableUpdate{}
-	mi := &file_dispatcher_proto_msgTypes[23]
+	mi := &file_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2185,7 +2314,7 @@ func (x *TableUpdate) String() string {
 func (*TableUpdate) ProtoMessage() {}
 
 func (x *TableUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[23]
+	mi := &file_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2198,7 +2327,7 @@ func (x *TableUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableUpdate.ProtoReflect.Descriptor instead.
 func (*TableUpdate) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TableUpdate) GetTable() string {
@@ -2324,7 +2453,7 @@ type Underlay struct {
 
 func (x *Underlay) Reset() {
 	*x = Underlay{}
-	mi := &file_dispatcher_proto_msgTypes[24]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2465,7 @@ func (x *Underlay) String() string {
 func (*Underlay) ProtoMessage() {}
 
 func (x *Underlay) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[24]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2478,7 @@ func (x *Underlay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Underlay.ProtoReflect.Descriptor instead.
 func (*Underlay) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Underlay) GetEncryption() Encryption {
@@ -2384,7 +2513,7 @@ type NodeEndpoint struct {
 
 func (x *NodeEndpoint) Reset() {
 	*x = NodeEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2396,7 +2525,7 @@ func (x *NodeEndpoint) String() string {
 func (*NodeEndpoint) ProtoMessage() {}
 
 func (x *NodeEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2409,7 +2538,7 @@ func (x *NodeEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeEndpoint.ProtoReflect.Descriptor instead.
 func (*NodeEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeEndpoint) GetIndex() uint32 {
@@ -2496,13 +2625,14 @@ type ServiceEndpoint struct {
 	BoundPorts    []*BoundPort           `protobuf:"bytes,9,rep,name=bound_ports,json=boundPorts,proto3" json:"bound_ports,omitempty"`            // mesh table only
 	SingleReplica bool                   `protobuf:"varint,12,opt,name=single_replica,json=singleReplica,proto3" json:"single_replica,omitempty"` // network tables only: its names lead to its task before that is ready
 	Stack         string                 `protobuf:"bytes,13,opt,name=stack,proto3" json:"stack,omitempty"`                                       // network tables only: its tasks resolve the names of this stack first
+	Hold          *PortHold              `protobuf:"bytes,14,opt,name=hold,proto3" json:"hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceEndpoint) Reset() {
 	*x = ServiceEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[26]
+	mi := &file_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2514,7 +2644,7 @@ func (x *ServiceEndpoint) String() string {
 func (*ServiceEndpoint) ProtoMessage() {}
 
 func (x *ServiceEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[26]
+	mi := &file_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2527,7 +2657,7 @@ func (x *ServiceEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceEndpoint.ProtoReflect.Descriptor instead.
 func (*ServiceEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ServiceEndpoint) GetServiceId() string {
@@ -2607,6 +2737,66 @@ func (x *ServiceEndpoint) GetStack() string {
 	return ""
 }
 
+func (x *ServiceEndpoint) GetHold() *PortHold {
+	if x != nil {
+		return x.Hold
+	}
+	return nil
+}
+
+// PortHold makes new TCP connections to a service wait while its only replica is replaced. A node ends it by itself after MaxPortHold.
+type PortHold struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"` // of the task that is replaced: it tells one hold from the next
+	Ports         []uint32               `protobuf:"varint,2,rep,packed,name=ports,proto3" json:"ports,omitempty"`         // as the task listens on them, also in the mesh table
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PortHold) Reset() {
+	*x = PortHold{}
+	mi := &file_dispatcher_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PortHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PortHold) ProtoMessage() {}
+
+func (x *PortHold) ProtoReflect() protoreflect.Message {
+	mi := &file_dispatcher_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PortHold.ProtoReflect.Descriptor instead.
+func (*PortHold) Descriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *PortHold) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *PortHold) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
 // BoundPort is a published port that answers on some host addresses only. It is in no list of plain ports, so an older node keeps it closed.
 type BoundPort struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2618,7 +2808,7 @@ type BoundPort struct {
 
 func (x *BoundPort) Reset() {
 	*x = BoundPort{}
-	mi := &file_dispatcher_proto_msgTypes[27]
+	mi := &file_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2820,7 @@ func (x *BoundPort) String() string {
 func (*BoundPort) ProtoMessage() {}
 
 func (x *BoundPort) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[27]
+	mi := &file_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2833,7 @@ func (x *BoundPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BoundPort.ProtoReflect.Descriptor instead.
 func (*BoundPort) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BoundPort) GetPort() *PortConfig {
@@ -2681,7 +2871,7 @@ type TaskEndpoint struct {
 
 func (x *TaskEndpoint) Reset() {
 	*x = TaskEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[28]
+	mi := &file_dispatcher_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +2883,7 @@ func (x *TaskEndpoint) String() string {
 func (*TaskEndpoint) ProtoMessage() {}
 
 func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[28]
+	mi := &file_dispatcher_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +2896,7 @@ func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEndpoint.ProtoReflect.Descriptor instead.
 func (*TaskEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_dispatcher_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TaskEndpoint) GetTaskId() string {
@@ -2804,7 +2994,7 @@ var File_dispatcher_proto protoreflect.FileDescriptor
 
 const file_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x10dispatcher.proto\x12\fskein.api.v1\x1a\tlog.proto\"\x92\x04\n" +
+	"\x10dispatcher.proto\x12\fskein.api.v1\x1a\tlog.proto\"\xcf\x04\n" +
 	"\fAgentMessage\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x13.skein.api.v1.HelloH\x00R\x05hello\x127\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x17.skein.api.v1.HeartbeatH\x00R\theartbeat\x127\n" +
@@ -2818,10 +3008,16 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"conditions\x18\n" +
 	" \x01(\v2\x1c.skein.api.v1.NodeConditionsH\x00R\n" +
-	"conditionsB\x06\n" +
+	"conditions\x12;\n" +
+	"\tlisteners\x18\v \x01(\v2\x1b.skein.api.v1.ListenerBatchH\x00R\tlistenersB\x06\n" +
 	"\x04kind\"A\n" +
 	"\x0eNodeConditions\x12/\n" +
-	"\x04list\x18\x01 \x03(\v2\x1b.skein.api.v1.NodeConditionR\x04list\"\xaf\x03\n" +
+	"\x04list\x18\x01 \x03(\v2\x1b.skein.api.v1.NodeConditionR\x04list\"B\n" +
+	"\rListenerBatch\x121\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x1b.skein.api.v1.TaskListenersR\x05tasks\">\n" +
+	"\rTaskListeners\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
+	"\x05ports\x18\x02 \x03(\rR\x05ports\"\xaf\x03\n" +
 	"\tNodeFacts\x12/\n" +
 	"\x06routes\x18\x01 \x03(\v2\x17.skein.api.v1.FactRouteR\x06routes\x12,\n" +
 	"\x05ports\x18\x02 \x03(\v2\x16.skein.api.v1.FactPortR\x05ports\x12!\n" +
@@ -2947,7 +3143,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\x82\a\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xc7\a\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -2979,7 +3175,9 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\bmonitors\x18\x1f \x03(\x03R\bmonitors\x12?\n" +
 	"\fif_unhealthy\x18# \x01(\x0e2\x1c.skein.api.v1.UnhealthyOrderR\vifUnhealthy\x12\x1d\n" +
 	"\n" +
-	"depends_on\x18$ \x03(\tR\tdependsOn\"\xc8\x04\n" +
+	"depends_on\x18$ \x03(\tR\tdependsOn\x12'\n" +
+	"\x0fservice_listens\x18% \x03(\rR\x0eserviceListens\x12\x1a\n" +
+	"\bupdating\x18& \x01(\bR\bupdating\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -3017,7 +3215,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\vinside_port\x18\n" +
 	" \x01(\rR\n" +
 	"insidePort\x12\x19\n" +
-	"\brpc_addr\x18\v \x01(\tR\arpcAddrJ\x04\b\a\x10\b\"\xe4\x02\n" +
+	"\brpc_addr\x18\v \x01(\tR\arpcAddrJ\x04\b\a\x10\b\"\x90\x03\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -3032,7 +3230,11 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\vbound_ports\x18\t \x03(\v2\x17.skein.api.v1.BoundPortR\n" +
 	"boundPorts\x12%\n" +
 	"\x0esingle_replica\x18\f \x01(\bR\rsingleReplica\x12\x14\n" +
-	"\x05stack\x18\r \x01(\tR\x05stack\"O\n" +
+	"\x05stack\x18\r \x01(\tR\x05stack\x12*\n" +
+	"\x04hold\x18\x0e \x01(\v2\x16.skein.api.v1.PortHoldR\x04hold\"9\n" +
+	"\bPortHold\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
+	"\x05ports\x18\x02 \x03(\rR\x05ports\"O\n" +
 	"\tBoundPort\x12,\n" +
 	"\x04port\x18\x01 \x01(\v2\x18.skein.api.v1.PortConfigR\x04port\x12\x14\n" +
 	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\xb5\x03\n" +
@@ -3084,117 +3286,123 @@ func file_dispatcher_proto_rawDescGZIP() []byte {
 }
 
 var file_dispatcher_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_dispatcher_proto_goTypes = []any{
 	(UnhealthyOrder)(0),      // 0: skein.api.v1.UnhealthyOrder
 	(Encryption)(0),          // 1: skein.api.v1.Encryption
 	(*AgentMessage)(nil),     // 2: skein.api.v1.AgentMessage
 	(*NodeConditions)(nil),   // 3: skein.api.v1.NodeConditions
-	(*NodeFacts)(nil),        // 4: skein.api.v1.NodeFacts
-	(*FactRoute)(nil),        // 5: skein.api.v1.FactRoute
-	(*FactPort)(nil),         // 6: skein.api.v1.FactPort
-	(*FactsRequest)(nil),     // 7: skein.api.v1.FactsRequest
-	(*Goodbye)(nil),          // 8: skein.api.v1.Goodbye
-	(*Hello)(nil),            // 9: skein.api.v1.Hello
-	(*TableDigest)(nil),      // 10: skein.api.v1.TableDigest
-	(*NodeAddrs)(nil),        // 11: skein.api.v1.NodeAddrs
-	(*Heartbeat)(nil),        // 12: skein.api.v1.Heartbeat
-	(*StatusBatch)(nil),      // 13: skein.api.v1.StatusBatch
-	(*TableAck)(nil),         // 14: skein.api.v1.TableAck
-	(*ManagerMessage)(nil),   // 15: skein.api.v1.ManagerMessage
-	(*Credentials)(nil),      // 16: skein.api.v1.Credentials
-	(*DependencyUpdate)(nil), // 17: skein.api.v1.DependencyUpdate
-	(*Welcome)(nil),          // 18: skein.api.v1.Welcome
-	(*HeartbeatReply)(nil),   // 19: skein.api.v1.HeartbeatReply
-	(*ManagerList)(nil),      // 20: skein.api.v1.ManagerList
-	(*ManagerPeer)(nil),      // 21: skein.api.v1.ManagerPeer
-	(*AssignmentUpdate)(nil), // 22: skein.api.v1.AssignmentUpdate
-	(*Template)(nil),         // 23: skein.api.v1.Template
-	(*Assignment)(nil),       // 24: skein.api.v1.Assignment
-	(*TableUpdate)(nil),      // 25: skein.api.v1.TableUpdate
-	(*Underlay)(nil),         // 26: skein.api.v1.Underlay
-	(*NodeEndpoint)(nil),     // 27: skein.api.v1.NodeEndpoint
-	(*ServiceEndpoint)(nil),  // 28: skein.api.v1.ServiceEndpoint
-	(*BoundPort)(nil),        // 29: skein.api.v1.BoundPort
-	(*TaskEndpoint)(nil),     // 30: skein.api.v1.TaskEndpoint
-	(*NodeTLS)(nil),          // 31: skein.api.v1.NodeTLS
-	(*NodeCrypt)(nil),        // 32: skein.api.v1.NodeCrypt
-	(*NodeCondition)(nil),    // 33: skein.api.v1.NodeCondition
-	(*TaskReport)(nil),       // 34: skein.api.v1.TaskReport
-	(*NodeDelay)(nil),        // 35: skein.api.v1.NodeDelay
-	(*RegistryToken)(nil),    // 36: skein.api.v1.RegistryToken
-	(*DependencyRecord)(nil), // 37: skein.api.v1.DependencyRecord
-	(*NodeRecord)(nil),       // 38: skein.api.v1.NodeRecord
-	(*NetworkRecord)(nil),    // 39: skein.api.v1.NetworkRecord
-	(*PortConfig)(nil),       // 40: skein.api.v1.PortConfig
-	(*Attachment)(nil),       // 41: skein.api.v1.Attachment
-	(*GenericResource)(nil),  // 42: skein.api.v1.GenericResource
-	(*CryptKey)(nil),         // 43: skein.api.v1.CryptKey
+	(*ListenerBatch)(nil),    // 4: skein.api.v1.ListenerBatch
+	(*TaskListeners)(nil),    // 5: skein.api.v1.TaskListeners
+	(*NodeFacts)(nil),        // 6: skein.api.v1.NodeFacts
+	(*FactRoute)(nil),        // 7: skein.api.v1.FactRoute
+	(*FactPort)(nil),         // 8: skein.api.v1.FactPort
+	(*FactsRequest)(nil),     // 9: skein.api.v1.FactsRequest
+	(*Goodbye)(nil),          // 10: skein.api.v1.Goodbye
+	(*Hello)(nil),            // 11: skein.api.v1.Hello
+	(*TableDigest)(nil),      // 12: skein.api.v1.TableDigest
+	(*NodeAddrs)(nil),        // 13: skein.api.v1.NodeAddrs
+	(*Heartbeat)(nil),        // 14: skein.api.v1.Heartbeat
+	(*StatusBatch)(nil),      // 15: skein.api.v1.StatusBatch
+	(*TableAck)(nil),         // 16: skein.api.v1.TableAck
+	(*ManagerMessage)(nil),   // 17: skein.api.v1.ManagerMessage
+	(*Credentials)(nil),      // 18: skein.api.v1.Credentials
+	(*DependencyUpdate)(nil), // 19: skein.api.v1.DependencyUpdate
+	(*Welcome)(nil),          // 20: skein.api.v1.Welcome
+	(*HeartbeatReply)(nil),   // 21: skein.api.v1.HeartbeatReply
+	(*ManagerList)(nil),      // 22: skein.api.v1.ManagerList
+	(*ManagerPeer)(nil),      // 23: skein.api.v1.ManagerPeer
+	(*AssignmentUpdate)(nil), // 24: skein.api.v1.AssignmentUpdate
+	(*Template)(nil),         // 25: skein.api.v1.Template
+	(*Assignment)(nil),       // 26: skein.api.v1.Assignment
+	(*TableUpdate)(nil),      // 27: skein.api.v1.TableUpdate
+	(*Underlay)(nil),         // 28: skein.api.v1.Underlay
+	(*NodeEndpoint)(nil),     // 29: skein.api.v1.NodeEndpoint
+	(*ServiceEndpoint)(nil),  // 30: skein.api.v1.ServiceEndpoint
+	(*PortHold)(nil),         // 31: skein.api.v1.PortHold
+	(*BoundPort)(nil),        // 32: skein.api.v1.BoundPort
+	(*TaskEndpoint)(nil),     // 33: skein.api.v1.TaskEndpoint
+	(*NodeTLS)(nil),          // 34: skein.api.v1.NodeTLS
+	(*NodeCrypt)(nil),        // 35: skein.api.v1.NodeCrypt
+	(*NodeCondition)(nil),    // 36: skein.api.v1.NodeCondition
+	(*TaskReport)(nil),       // 37: skein.api.v1.TaskReport
+	(*NodeDelay)(nil),        // 38: skein.api.v1.NodeDelay
+	(*RegistryToken)(nil),    // 39: skein.api.v1.RegistryToken
+	(*DependencyRecord)(nil), // 40: skein.api.v1.DependencyRecord
+	(*NodeRecord)(nil),       // 41: skein.api.v1.NodeRecord
+	(*NetworkRecord)(nil),    // 42: skein.api.v1.NetworkRecord
+	(*PortConfig)(nil),       // 43: skein.api.v1.PortConfig
+	(*Attachment)(nil),       // 44: skein.api.v1.Attachment
+	(*GenericResource)(nil),  // 45: skein.api.v1.GenericResource
+	(*CryptKey)(nil),         // 46: skein.api.v1.CryptKey
 }
 var file_dispatcher_proto_depIdxs = []int32{
-	9,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
-	12, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
-	13, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
-	14, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
-	31, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
-	8,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
-	4,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
-	32, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
-	11, // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
+	11, // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
+	14, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
+	15, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
+	16, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
+	34, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
+	10, // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
+	6,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
+	35, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
+	13, // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
 	3,  // 9: skein.api.v1.AgentMessage.conditions:type_name -> skein.api.v1.NodeConditions
-	33, // 10: skein.api.v1.NodeConditions.list:type_name -> skein.api.v1.NodeCondition
-	5,  // 11: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
-	6,  // 12: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
-	1,  // 13: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
-	34, // 14: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
-	14, // 15: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
-	31, // 16: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
-	10, // 17: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
-	32, // 18: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
-	11, // 19: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
-	35, // 20: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
-	33, // 21: skein.api.v1.Hello.conditions:type_name -> skein.api.v1.NodeCondition
-	35, // 22: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
-	34, // 23: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
-	18, // 24: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
-	22, // 25: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
-	25, // 26: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
-	20, // 27: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
-	19, // 28: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
-	17, // 29: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
-	16, // 30: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
-	7,  // 31: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
-	36, // 32: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	37, // 33: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
-	38, // 34: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
-	21, // 35: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
-	24, // 36: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
-	39, // 37: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
-	23, // 38: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
-	40, // 39: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
-	41, // 40: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
-	40, // 41: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
-	42, // 42: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
-	0,  // 43: skein.api.v1.Assignment.if_unhealthy:type_name -> skein.api.v1.UnhealthyOrder
-	39, // 44: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
-	27, // 45: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
-	28, // 46: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
-	30, // 47: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
-	26, // 48: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
-	1,  // 49: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
-	43, // 50: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
-	40, // 51: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
-	29, // 52: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
-	40, // 53: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
-	40, // 54: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
-	29, // 55: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
-	2,  // 56: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
-	15, // 57: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
-	57, // [57:58] is the sub-list for method output_type
-	56, // [56:57] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	4,  // 10: skein.api.v1.AgentMessage.listeners:type_name -> skein.api.v1.ListenerBatch
+	36, // 11: skein.api.v1.NodeConditions.list:type_name -> skein.api.v1.NodeCondition
+	5,  // 12: skein.api.v1.ListenerBatch.tasks:type_name -> skein.api.v1.TaskListeners
+	7,  // 13: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
+	8,  // 14: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
+	1,  // 15: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
+	37, // 16: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
+	16, // 17: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
+	34, // 18: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
+	12, // 19: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
+	35, // 20: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
+	13, // 21: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
+	38, // 22: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
+	36, // 23: skein.api.v1.Hello.conditions:type_name -> skein.api.v1.NodeCondition
+	38, // 24: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
+	37, // 25: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
+	20, // 26: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
+	24, // 27: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
+	27, // 28: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
+	22, // 29: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
+	21, // 30: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
+	19, // 31: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
+	18, // 32: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
+	9,  // 33: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
+	39, // 34: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	40, // 35: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
+	41, // 36: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
+	23, // 37: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
+	26, // 38: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
+	42, // 39: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
+	25, // 40: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
+	43, // 41: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
+	44, // 42: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
+	43, // 43: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
+	45, // 44: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
+	0,  // 45: skein.api.v1.Assignment.if_unhealthy:type_name -> skein.api.v1.UnhealthyOrder
+	42, // 46: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
+	29, // 47: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
+	30, // 48: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
+	33, // 49: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
+	28, // 50: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
+	1,  // 51: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
+	46, // 52: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
+	43, // 53: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
+	32, // 54: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
+	31, // 55: skein.api.v1.ServiceEndpoint.hold:type_name -> skein.api.v1.PortHold
+	43, // 56: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
+	43, // 57: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
+	32, // 58: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
+	2,  // 59: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
+	17, // 60: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
+	60, // [60:61] is the sub-list for method output_type
+	59, // [59:60] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_dispatcher_proto_init() }
@@ -3214,8 +3422,9 @@ func file_dispatcher_proto_init() {
 		(*AgentMessage_Crypt)(nil),
 		(*AgentMessage_Addrs)(nil),
 		(*AgentMessage_Conditions)(nil),
+		(*AgentMessage_Listeners)(nil),
 	}
-	file_dispatcher_proto_msgTypes[13].OneofWrappers = []any{
+	file_dispatcher_proto_msgTypes[15].OneofWrappers = []any{
 		(*ManagerMessage_Welcome)(nil),
 		(*ManagerMessage_Assignments)(nil),
 		(*ManagerMessage_Table)(nil),
@@ -3231,7 +3440,7 @@ func file_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dispatcher_proto_rawDesc), len(file_dispatcher_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   29,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
