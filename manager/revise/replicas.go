@@ -56,7 +56,7 @@ func keepUnnamedReplicas(r *revision, d *draft) {
 	case d.Changed && takesRequests(d.Spec):
 		// Whoever deploys a new version of a site wants it to answer. A worker may have been stopped because it does harm.
 		d.scale(r.replicasBeforeZero(d))
-		r.say(project.Warns, `service %s was scaled to 0, and this deploy scales it to %d: to keep it stopped, give it "replicas: 0"`, name, replicasOf(d.Spec))
+		r.say(project.Warns, `service %s was scaled to 0, and this deploy scales it to %d: to keep it stopped, give it "deploy: {replicas: 0}"`, name, replicasOf(d.Spec))
 	default:
 		r.say(project.Warns, `service %s was scaled to 0 and stays stopped: start it with "skein service scale %[1]s=%d"`, name, r.replicasBeforeZero(d))
 	}
