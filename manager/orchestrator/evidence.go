@@ -29,6 +29,25 @@ func FailedWithin(t *store.Task, monitor int64) bool {
 	return EndCause(t) == reason.ByApp && lifetime(t) <= monitor
 }
 
+// endedAsMeant reports whether a task has exited with 0 because its work is done, so that an update does not count it as failed.
+// PassedMonitor stays false for an early exit, which is no reason to stop the running tasks of other slots.
+func (p *pass) endedAsMeant(t *store.Task) bool {
+	if t.State != api.TaskComplete || p.conditionAllows(p.policy(t), t) {
+		return false
+	}
+	if p.rollsBack() && p.svc.UpdateStatus.Why().Code.Failure() {
+		return true // This version was accepted before.
+	}
+
+	// Servers have such restart policies too. If one exits at once, the update must not go on to its other replicas.
+	return p.marksPredecessors && !ReplacedRunningTask(t)
+}
+
+// ReplacedRunningTask reports whether a task was made to take the place of one that was still running.
+func ReplacedRunningTask(t *store.Task) bool {
+	return t.Restarts.GetPredecessor() != api.Predecessor_NOT_RUNNING
+}
+
 // lifetime returns for how many nanoseconds an ended task ran.
 func lifetime(t *store.Task) int64 {
 	if ran := t.Status.GetRan(); ran > 0 {

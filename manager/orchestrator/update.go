@@ -164,13 +164,15 @@ func (p *pass) outcome(t *store.Task) (up int64, failed bool) {
 	if EndCause(t) != reason.ByApp {
 		return t.Started, false
 	}
-	if FailedWithin(t, p.monitor) && p.excused(t) {
+
+	failed = FailedWithin(t, p.monitor) && !p.endedAsMeant(t)
+	if failed && p.excused(t) {
 		return 0, false // The slot is still coming up.
 	}
 	if t.Started == 0 {
-		return t.Updated, FailedWithin(t, p.monitor)
+		return t.Updated, failed
 	}
-	return t.Started, FailedWithin(t, p.monitor)
+	return t.Started, failed
 }
 
 // fresh are the slot's tasks that this update has made.

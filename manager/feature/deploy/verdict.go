@@ -380,9 +380,10 @@ func (r *reading) readUpdate() (updating bool) {
 	}
 	switch state := swarm.UpdateState(st.GetState()); state {
 	case swarm.UpdateStatePaused, swarm.UpdateStateRollbackPaused:
-		// An update also pauses for a task that was meant to end. That is no failure if all slots have completed.
+		// An update also pauses for an exit with 0 in the place of a running task. That is no failure if all slots have completed, and
+		// the service is no server.
 		crashedWithoutSlots := r.Wanted == 0 && culprit != nil && r.failed(culprit)
-		if r.Completed < r.Wanted || crashedWithoutSlots {
+		if r.Completed < r.Wanted || crashedWithoutSlots || r.isExitedServer(culprit) {
 			r.Failure = cause
 		}
 	case swarm.UpdateStateRollbackStarted, swarm.UpdateStateRollbackCompleted:
