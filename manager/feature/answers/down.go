@@ -9,6 +9,8 @@ type Down struct {
 	Text    string
 	// Tested says that test requests have shown it. Otherwise only the requests of clients have.
 	Tested bool `json:",omitempty"`
+	// Partial says that the service still served some requests, so that it is only degraded.
+	Partial bool `json:",omitempty"`
 }
 
 func (r *review) down() *Down {

@@ -21,7 +21,7 @@ import (
 const (
 	// reportLag is how long after its answer a request may be counted.
 	reportLag = 2 * route.ReportBusy
-	// outageLife is how long the outage of a verdict stands without a further test request that fails.
+	// outageLife is how long the outage of a verdict stands if the leader cannot tell whether it has ended.
 	outageLife = 2 * testEvery
 )
 
@@ -36,8 +36,6 @@ type change struct {
 type outage struct {
 	answers.Down
 	found time.Time
-	// partial says that a paused update has left old tasks, which may serve some clients.
-	partial bool
 }
 
 // lastChanges returns that of each service, by id.
@@ -98,12 +96,14 @@ func changeOfStack(tx store.ReadTx, services []*store.Service, last deploy.Endin
 		return paused && svc.Name == last.Down.Service && answers.VersionOf(tx, svc.Id, orchestrator.UpToDate(tx, svc)).Tasks == 0
 	}
 	if last.Down != nil && !slices.ContainsFunc(services, updatedSince) && !slices.ContainsFunc(services, leftToOldTask) {
-		c.outage = &outage{Down: *last.Down, found: last.At, partial: slices.ContainsFunc(services, pausedHalfway)}
+		c.outage = &outage{Down: *last.Down, found: last.At}
+		// A paused update has left old tasks, which may serve some clients.
+		c.outage.Partial = last.Down.Partial || slices.ContainsFunc(services, pausedHalfway)
 	}
 	return c
 }
 
-// outageTests has the times at which test requests last showed the outage of a verdict, and last did not.
+// outageTests has the times at which test requests last showed the outage of a verdict, and at which they or clients showed its end.
 type outageTests struct{ failed, passed time.Time }
 
 func (t *outageTests) note(o *outage, tests []diagnose.TestAnswer, now time.Time) {
@@ -133,24 +133,53 @@ func (o *outage) needsTests(t outageTests) bool {
 	return o != nil && o.Tested && !t.passed.After(o.found)
 }
 
-// leftDown keeps up the outage that a deploy has found, until the kind of request that showed it is answered well.
-func (v *verdict) leftDown(o *outage, tests outageTests, h history) {
-	if o == nil {
-		return
-	}
-	clients := h.since(o.found).latest(enough, v.now).sum()
+// servesMost reports whether most of the counted requests were free of the outage's symptom.
+func (o *outage) servesMost(clients route.Counters) bool {
 	served := answers.Good(clients)
 	if o.Symptom == health.RedirectLoop {
 		served -= min(served, clients.Redirects)
 	}
-	servesMost := 2*served > clients.Requests
-	isOver := tests.passed.After(o.found) || !o.Tested && servesMost
-	isFresh := v.now.Sub(o.found) < outageLife || v.now.Sub(tests.failed) < outageLife
-	if isOver || !isFresh {
+	return 2*served > clients.Requests
+}
+
+// isOverForClients reports whether the requests since the verdict show the end of an outage that only clients saw. It may be nil.
+func (o *outage) isOverForClients(h history, now time.Time) bool {
+	if o == nil || o.Tested {
+		return false
+	}
+
+	clients := h.since(o.found).latest(enough, now).sum()
+	if !o.Partial {
+		return o.servesMost(clients)
+	}
+
+	// Some pages worked all along, so a few good responses prove nothing. A quiet site may never have more of them.
+	if clients.Requests < enough && now.Sub(o.found) < outageLife {
+		return false
+	}
+	count := answers.CountOf(clients)
+	hasFewErrors := 100*clients.Errors < degradedPercent*clients.Requests
+	if o.Symptom == health.Requests {
+		return hasFewErrors && 2*count.Failed < count.Requests
+	}
+	return hasFewErrors && o.servesMost(clients)
+}
+
+// leftDown keeps up the outage that a deploy has found, until the kind of request that showed it is answered well.
+func (v *verdict) leftDown(o *outage, tests outageTests, h history, leaderSince time.Time) {
+	if o == nil || tests.passed.After(o.found) || o.isOverForClients(h, v.now) {
 		return
 	}
+
+	// A later leader does not know whether the one before it saw the site recover.
+	sawAllClients := !o.Tested && !leaderSince.IsZero() && leaderSince.Before(o.found)
+	isFresh := v.now.Sub(o.found) < outageLife || v.now.Sub(tests.failed) < outageLife
+	if !isFresh && !sawAllClients {
+		return
+	}
+
 	state := health.Down
-	if o.partial || servesMost {
+	if o.Partial || o.servesMost(h.since(o.found).latest(enough, v.now).sum()) {
 		state = health.Degraded
 	}
 	v.add(state, o.Symptom, "the last change ended with failing requests: %s", o.Text)

@@ -79,3 +79,61 @@ func TestHealthStartsFromTheLastChange(t *testing.T) {
 		}
 	}
 }
+
+// The verdict has found that most requests of clients fail, while the front page passes its test requests.
+func TestAFailedVerdictStandsUntilClientsAreServed(t *testing.T) {
+	type traffic struct {
+		lasts        time.Duration
+		good, failed int // between two readings
+	}
+	for _, tc := range []struct {
+		name      string
+		traffic   []traffic
+		newLeader bool
+		want      health.State
+	}{
+		{name: "at once", want: health.Degraded},
+		{name: "the visitors have left", traffic: []traffic{{lasts: time.Hour}}, want: health.Degraded},
+		{name: "a few requests for the front page", traffic: []traffic{{lasts: time.Minute, good: 1}}, want: health.Degraded},
+		{name: "too few errors for the counts alone", traffic: []traffic{{lasts: time.Minute, good: 9, failed: 1}}, want: health.Degraded},
+		{name: "a busy site recovers", traffic: []traffic{{lasts: 2 * readEvery, good: enough}}, want: health.Healthy},
+		{name: "a quiet site recovers", traffic: []traffic{{lasts: 3 * time.Minute, good: 1}}, want: health.Healthy},
+		{name: "a night after the recovery", traffic: []traffic{{lasts: time.Minute, good: enough}, {lasts: time.Hour}}, want: health.Healthy},
+		{name: "a new leader, at once", newLeader: true, want: health.Degraded},
+		{name: "a new leader, later", newLeader: true, traffic: []traffic{{lasts: time.Hour}}, want: health.Healthy},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			now := time.Unix(1e9, 0)
+			front := &store.Service{ServiceRecord: &api.ServiceRecord{Id: "front"}, Spec: &swarm.ServiceSpec{}}
+			down := &answers.Down{Service: "front", Symptom: health.Requests, Partial: true}
+			last := changeOfStack(nil, []*store.Service{front}, deploy.Ending{At: now, Down: down})
+
+			var all sites
+			all.reset(now.Add(-time.Second))
+			if tc.newLeader {
+				now = now.Add(time.Second)
+				all.reset(now)
+			}
+
+			var total route.Counters
+			for _, phase := range tc.traffic {
+				for range phase.lasts / readEvery {
+					now = now.Add(readEvery)
+					for range phase.good {
+						total.Observe(200, time.Millisecond, true)
+					}
+					for range phase.failed {
+						total.Observe(500, time.Millisecond, true)
+					}
+					all.read(reading{now, map[string]route.Counters{"front": total}}, map[string]change{"front": last})
+				}
+			}
+
+			got := newVerdict(front, now)
+			all.judge(got, total, last)
+			if got.State != tc.want {
+				t.Errorf("%s %v, want %s", got.State, got.Reasons, tc.want)
+			}
+		})
+	}
+}

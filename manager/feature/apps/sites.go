@@ -105,7 +105,12 @@ func (all *sites) read(latest reading, changes map[string]change) (due []suspect
 			continue
 		}
 		s := all.byID[id]
-		counted := s.observe(historyOf(all.readings, id, latest.counted[id]), last.ended, latest.at)
+		h := historyOf(all.readings, id, latest.counted[id])
+		counted := s.observe(h, last.ended, latest.at)
+		if last.outage.isOverForClients(h, latest.at) {
+			s.outage.passed = latest.at // The counts that show it are not kept for long.
+		}
+
 		undecided := s.badTests > 0 && !s.confirmed()
 		suspicious := answers.SymptomOf(counted) != "" || last.outage.needsTests(s.outage)
 		wantsTest := suspicious && (undecided || latest.at.Sub(s.tested) >= testEvery)
@@ -174,7 +179,7 @@ func (all *sites) judge(v *verdict, total route.Counters, last change) {
 	v.requests(h)
 	counted := h.latest(enough, v.now).sum()
 	v.symptom(s, counted)
-	v.leftDown(last.outage, s.outage, whole)
+	v.leftDown(last.outage, s.outage, whole, began)
 	v.limits(counted)
 	if counted.Requests < fewest && answers.Good(counted) == 0 && !v.Has(health.Requests) {
 		// The change of another service ends no alert until answers show that it was the fix.

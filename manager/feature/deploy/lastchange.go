@@ -14,7 +14,7 @@ type Ending struct {
 	At time.Time // zero: there is no such deploy
 	// Settled says that the stack runs a version that was found to work: the new one, or the one that a rollback has brought back.
 	Settled bool
-	// Down is set if the deploy has left a routed service down.
+	// Down is set if the deploy has left a routed service down, or failing a part of its requests.
 	Down *answers.Down
 }
 
