@@ -175,6 +175,15 @@ func (s *service) checkAssets(r route.Route, page outcome) []Finding {
 	return nil
 }
 
+// nodesToTestThrough returns the nodes whose proxies may get test requests.
+func (c *cluster) nodesToTestThrough() []swarm.Node {
+	labels := c.labels()
+	return where(c.nodes, func(n swarm.Node) bool {
+		a, _ := netip.ParseAddr(n.Status.Addr)
+		return n.Status.State == swarm.NodeStateReady && !route.Excluded(n.Spec.Labels, labels) && route.TestableThrough(a, len(c.nodes))
+	})
+}
+
 // probeRoutes sends two requests for each route through each node that serves routes. It wakes no service, and passes no gate.
 func (s *service) probeRoutes() (found []Finding, sent int) {
 	if len(s.running) == 0 || len(route.OfSpec(&s.Spec)) == 0 {
@@ -183,11 +192,7 @@ func (s *service) probeRoutes() (found []Finding, sent int) {
 	routes := where(s.routes(), func(r route.Status) bool {
 		return r.ServiceID == s.ID && r.Testable() && (s.asked == "" || s.asked == r.Name)
 	})
-	labels := s.labels()
-	nodes := where(s.nodes, func(n swarm.Node) bool {
-		a, _ := netip.ParseAddr(n.Status.Addr)
-		return n.Status.State == swarm.NodeStateReady && !route.Excluded(n.Spec.Labels, labels) && route.TestableThrough(a, len(s.nodes))
-	})
+	nodes := s.nodesToTestThrough()
 	routes, nodes = routes[:min(len(routes), maxProbed)], nodes[:min(len(nodes), atOnce)]
 	return each(routes, func(r route.Status) []Finding {
 		to := url.URL{Scheme: "http", Host: r.Host, Path: r.Path}

@@ -39,10 +39,12 @@ func (r *run) showAddresses(d project.Deploy) {
 	services, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+d.Stack)})
 	var certificates []certificate.Status
 	var apps []health.App
+	var faults routeFaults
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 }) {
 		_ = r.Get(r.cmd, certificatesPath, &certificates)
 		if d.State.Done() {
 			certificates = r.offerCertificates(services.Items, certificates)
+			faults = r.testRoutes(newRoutes(d, services.Items, r.isFirstSuccess(d)))
 		}
 		_ = r.Get(r.cmd, endpoint.ListApps.Path, &apps)
 	}
@@ -50,11 +52,11 @@ func (r *run) showAddresses(d project.Deploy) {
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(s.Endpoint.Ports) > 0 }) {
 		info, _ = daemon.Info(ctx, client.InfoOptions{})
 	}
-	printAddresses(r.log(), services.Items, apps, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"), r.verbose)
+	printAddresses(r.log(), services.Items, apps, faults, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"), r.verbose)
 }
 
 // printAddresses names published ports at the address of one node.
-func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, certificates []certificate.Status, node string, verbose bool) {
+func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, faults routeFaults, certificates []certificate.Status, node string, verbose bool) {
 	judged := map[string]health.Service{}
 	for _, app := range apps {
 		for _, s := range app.Services {
@@ -69,7 +71,7 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, c
 		portsPerLine = 1
 	}
 	for _, s := range services {
-		for _, address := range addressLines(judgedAddresses(s, judged[s.Spec.Name], certificates, node), portsPerLine) {
+		for _, address := range addressLines(judgedAddresses(s, judged[s.Spec.Name], faults, certificates, node), portsPerLine) {
 			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}
@@ -101,14 +103,16 @@ func addressLines(addresses []serviceAddress, portsPerLine int) (lines []string)
 
 // Addresses are where a service answers.
 func Addresses(s swarm.Service, certificates []certificate.Status, node string) []string {
-	return addressLines(judgedAddresses(s, health.Service{}, certificates, node), 1)
+	return addressLines(judgedAddresses(s, health.Service{}, nil, certificates, node), 1)
 }
 
 // judgedAddresses has the reason in the place of each address that the leader knows not to work.
-func judgedAddresses(s swarm.Service, judged health.Service, certificates []certificate.Status, node string) (list []serviceAddress) {
+func judgedAddresses(s swarm.Service, judged health.Service, faults routeFaults, certificates []certificate.Status, node string) (list []serviceAddress) {
 	for _, r := range route.Of(s.Spec.Labels) {
 		if why := judged.Unserved[r.String()]; why != "" {
 			list = append(list, serviceAddress{text: fmt.Sprintf("%s is NOT SERVED: %s", r, why)})
+		} else if fault := faults[r.String()]; fault != "" {
+			list = append(list, serviceAddress{text: fmt.Sprintf("%s %s. See: skein why %s", routeURL(r, certificates), fault, s.Spec.Name)})
 		} else if r.Host != route.AnyHost {
 			list = append(list, serviceAddress{text: routeURL(r, certificates)})
 		}
