@@ -59,6 +59,8 @@ type backend struct {
 	open     atomic.Int32              // requests of this node, without streams
 	record   record
 
+	wasPublic atomic.Bool // it has been in rotation for clients, so they may have its pages
+
 	// A task's node cannot tell a slow request from a WebSocket, and waits for both. So the proxy ends the streams.
 	streams    context.Context
 	endStreams func()

@@ -151,6 +151,7 @@ func (u *builder) place(set *taskSet, s *service) (departures []departure) {
 			}
 		}
 		u.recount(t, s != nil)
+		drainedBefore := t.drains
 		set.setDrains(t, state == stateDraining && len(keys) > 0)
 		if t.endpoint == nil {
 			delete(set.byID, id)
@@ -158,12 +159,17 @@ func (u *builder) place(set *taskSet, s *service) (departures []departure) {
 		if s == nil {
 			continue
 		}
+		if t.drains && !drainedBefore {
+			s.lastDrainingPage.setNow()
+		}
 		if t.drains {
 			t.endStreamsAfter(s.StreamGrace)
 		}
 		for i, to := range s.targets {
 			if state == stateReady && len(keys) > 0 {
 				changes[to] = append(changes[to], membership{backend: withKey(t.backends, keys[i]), ready: true, near: u.near(t.endpoint)})
+			} else if t.drains && withKey(t.backends, keys[i]) != nil {
+				changes[to] = append(changes[to], membership{backend: withKey(t.backends, keys[i]), drains: true})
 			} else if len(former) > 0 {
 				changes[to] = append(changes[to], membership{backend: former[0]}) // any backend of a task stands for it
 			}

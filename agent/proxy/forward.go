@@ -70,6 +70,8 @@ type exchange struct {
 	err      error          // why there is none
 	cancel   func()         // ends the request to the task
 	unstream func() bool    // nil: the answer is no stream
+
+	triedOtherVersion bool // for an asset; such a request counts for no version and sets no cookie
 }
 
 func (x *exchange) forward() {
@@ -171,6 +173,9 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			if len(tried) > 0 && !slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() }) {
 				return nil, err
 			}
+			if wait.since.IsZero() && x.serveAssetBeforeHold(out) {
+				return x.deliver(), nil
+			}
 			if !wait.until(t.replaced, len(tried) > 0) {
 				x.count(0, wait.since, http.StatusServiceUnavailable)
 				return nil, cmp.Or(err, error(errNoTask))
@@ -180,15 +185,10 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		}
 		wait.end()
 		if err = x.attempt(out, b, !wait.since.IsZero()); err == nil {
-			x.keepSession(session)
-			if x.fitAnswer(); to.Compress {
-				compress(x.in, x.answer)
+			if !x.triedOtherVersion {
+				x.keepSession(session)
 			}
-			if x.endless() {
-				x.vacate() // a stream is mostly idle, and says nothing of how busy its task is
-				x.unstream = context.AfterFunc(b.streams, x.cancel)
-			}
-			return x.answer, nil
+			return x.deliver(), nil
 		}
 		out = out.Clone(out.Context())                                            // the transport may still be reading the old one
 		if errors.Is(err, errSlow) && detours < maxDetours && x.repeatable(err) { // without another task it comes back to this one, and waits
@@ -205,17 +205,36 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 	}
 }
 
+// deliver prepares the task's response for the client.
+func (x *exchange) deliver() *http.Response {
+	x.fitAnswer()
+	if x.to.Compress {
+		compress(x.in, x.answer)
+	}
+	if x.endless() {
+		x.vacate() // a stream is mostly idle, and says nothing of how busy its task is
+		x.unstream = context.AfterFunc(x.backend.streams, x.cancel)
+	}
+	return x.answer
+}
+
+func (x *exchange) transport(out *http.Request, b *backend) http.RoundTripper {
+	if out.Header["Upgrade"] == nil && (x.grpc || x.to.H2C) {
+		return b.transportHTTP2()
+	}
+	return b.http1
+}
+
 // attempt sends the request to one task, and counts the outcome for its revision.
 func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error) {
-	var transport http.RoundTripper = b.http1
-	if out.Header["Upgrade"] == nil && (x.grpc || x.to.H2C) {
-		transport = b.transportHTTP2()
-	}
 	x.backend, out.URL.Host, out.Trailer = b, b.host, x.in.Trailer // a clone of the trailer would stay empty
 	began, traffic := time.Now(), x.to.service.traffic
 	x.movesTo = nil
 	x.occupy()
-	x.answer, err = transport.RoundTrip(out)
+	x.answer, err = x.transport(out, b).RoundTrip(out)
+	if err == nil && x.answer.StatusCode == http.StatusNotFound && x.retryMissingAsset(out) {
+		return nil
+	}
 	x.judgeTask(began, err)
 	if err != nil {
 		x.vacate()
@@ -336,6 +355,9 @@ func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 }
 
 func (x *exchange) finish() {
+	if x.occupies && x.backend.retired.Load() {
+		x.to.service.lastDrainingPage.setNow()
+	}
 	x.vacate()
 	if x.body != nil {
 		x.body.detach()

@@ -11,12 +11,15 @@ import (
 // by cookie, which finds the task of a sticky client and, being a hash, mixes the tasks of different nodes.
 type rotation struct {
 	rest, canary pool // canary: those that the service's split names
+
+	draining []*backend // out of rotation, and only asked for assets
 }
 
 // membership says whether a task is in a rotation from now on.
 type membership struct {
 	backend *backend
 	ready   bool
+	drains  bool
 	near    bool // it is in this node's site
 }
 
@@ -27,10 +30,17 @@ func compareBackends(a, b *backend) int {
 // rotate puts changes into effect, at most one for each task. Requests see all of them or none.
 func (to *target) rotate(changes []membership) {
 	slices.SortFunc(changes, func(a, b membership) int { return compareBackends(a.backend, b.backend) })
+	for _, m := range changes {
+		if m.ready && !to.hides(m.backend) {
+			m.backend.wasPublic.Store(true)
+		}
+	}
+
 	old := to.rotation.Load()
 	next := &rotation{}
 	next.rest.succeed(&old.rest, changes, func(m membership) bool { return m.ready && !to.isCanary(m.backend) })
 	next.canary.succeed(&old.canary, changes, func(m membership) bool { return m.ready && to.isCanary(m.backend) })
+	next.draining = merge(old.draining, changes, func(m membership) bool { return m.drains })
 	to.service.ejector.keepHalf(next.rest.backends)
 	to.rotation.Store(next)
 }

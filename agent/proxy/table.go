@@ -29,6 +29,12 @@ type routes struct {
 	services map[string]*service
 }
 
+// routesRecord is the JSON that manager/dispatcher/routes.go writes.
+type routesRecord struct {
+	route.Service
+	FormerVersions map[uint64]uint64
+}
+
 // service is a decoded record of the mesh table.
 type service struct {
 	route.Service
@@ -39,6 +45,12 @@ type service struct {
 
 	ejector       *ejector
 	updatingSince time.Time // when this node first saw the update in progress
+
+	// formerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision
+	// of the same version. A leader of an older release sends none.
+	formerVersions map[uint64]uint64
+	// lastDrainingPage is when a task last left rotation, or ended an ordinary request after that. It is passed on from table to table.
+	lastDrainingPage *moment
 }
 
 // target is a route with its ready tasks.
@@ -119,12 +131,15 @@ func newService(record *api.ServiceEndpoint, old *service) (*service, error) {
 		return nil, nil
 	}
 	if old == nil {
-		old = &service{traffic: &traffic{}, ejector: &ejector{}}
+		old = &service{traffic: &traffic{}, ejector: &ejector{}, lastDrainingPage: &moment{}}
 	}
-	s := &service{record: record, traffic: old.traffic, ejector: old.ejector, updatingSince: old.updatingSince}
-	if err := json.Unmarshal(record.RoutesJson, &s.Service); err != nil {
+	s := &service{record: record, traffic: old.traffic, ejector: old.ejector, updatingSince: old.updatingSince, lastDrainingPage: old.lastDrainingPage}
+	var decoded routesRecord
+	if err := json.Unmarshal(record.RoutesJson, &decoded); err != nil {
 		return nil, err
 	}
+	s.Service = decoded.Service
+	s.formerVersions = decoded.FormerVersions
 	if s.Updating && !old.Updating {
 		s.updatingSince = time.Now()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/route"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
@@ -21,6 +22,12 @@ const splits store.Collection[route.Split] = route.SplitCollection
 type routed struct {
 	json  []byte
 	ports map[uint64][]uint32 // by revision: its tasks' port for each route
+}
+
+// routesRecord is the JSON that agent/proxy reads.
+type routesRecord struct {
+	route.Service
+	FormerVersions map[uint64]uint64 `json:",omitempty"`
 }
 
 // sharedByRoutes is what the records of routes take from the cluster and from other services.
@@ -71,6 +78,27 @@ func (s *spread) setRoutes(tx store.ReadTx, id string) (changed bool) {
 	return changed
 }
 
+// formerVersions maps each revision of another version than the service's spec to the first revision of its version. Revisions of the
+// current version are left out, so that scaling adds nothing to the record.
+func formerVersions(svc *store.Service) map[uint64]uint64 {
+	versions := map[uint64]uint64{}
+	var firsts []uint64
+	for _, revision := range slices.Sorted(maps.Keys(svc.Revs)) {
+		spec := svc.Revs[revision]
+		if revision == svc.Revision || !orchestrator.ReplacesTasks(spec, svc.Spec) {
+			continue
+		}
+
+		at := slices.IndexFunc(firsts, func(first uint64) bool { return !orchestrator.ReplacesTasks(svc.Revs[first], spec) })
+		if at < 0 {
+			at = len(firsts)
+			firsts = append(firsts, revision)
+		}
+		versions[revision] = firsts[at]
+	}
+	return versions
+}
+
 func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r routed) {
 	if svc == nil {
 		return r
@@ -96,7 +124,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	route.CloseOnOlderNodes(record.Routes, slices.Concat(slices.Collect(maps.Values(shared.gated))...))
 	state := swarm.UpdateState(svc.UpdateStatus.GetState())
 	record.Updating = state == swarm.UpdateStateUpdating || state == swarm.UpdateStatePaused
-	r.json, _ = json.Marshal(record) // plain data
+	r.json, _ = json.Marshal(routesRecord{Service: record, FormerVersions: formerVersions(svc)}) // plain data
 	r.ports = map[uint64][]uint32{}
 	newestFirst := slices.Sorted(maps.Keys(svc.Revs))
 	slices.Reverse(newestFirst)

@@ -105,3 +105,31 @@ func TestRoutesFollowGatesOfOthersAndTheCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutesNameFormerVersions(t *testing.T) {
+	const spec = `{"Name":"web","Labels":{"skein.routes":%q},"Mode":{"Replicated":{"Replicas":%d}},"TaskTemplate":{"ContainerSpec":{"Image":%q}}}`
+	for _, tc := range []struct {
+		name string
+		next string
+		want map[uint64]uint64
+	}{
+		{"scaled", fmt.Sprintf(spec, "a.test", 3, "v1"), nil},
+		{"another label", fmt.Sprintf(spec, "b.test", 1, "v1"), nil},
+		{"another image", fmt.Sprintf(spec, "a.test", 1, "v2"), map[uint64]uint64{1: 1}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s, service := storetest.NewCluster(t, nil), api.NewID()
+			for _, text := range []string{fmt.Sprintf(spec, "a.test", 1, "v1"), tc.next} {
+				storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: service, SpecJson: []byte(text)}}})
+			}
+
+			s.View(func(tx store.ReadTx) {
+				var got struct{ FormerVersions map[uint64]uint64 }
+				err := json.Unmarshal(routesOf(tx, tx.Service(service), &sharedByRoutes{}).json, &got)
+				if err != nil || !reflect.DeepEqual(got.FormerVersions, tc.want) {
+					t.Errorf("got %v and %v, want %v", got.FormerVersions, err, tc.want)
+				}
+			})
+		})
+	}
+}
