@@ -1,5 +1,6 @@
 // Package volumesync is a node's side of the cluster's volumes. It reports what the node has, stores the identities that the leader gives, and
-// holds a task back until the leader has agreed to its data and no task that was told to stop has that.
+// holds a task back until the leader has agreed to its data and no task that was told to stop has that. Services that go on sharing a
+// volume do not wait for each other.
 //
 // It deletes only what a manager names. The engine is its Disk; a simulation has another.
 package volumesync
@@ -65,6 +66,8 @@ type Cluster struct {
 	Leader func() (_ volumepb.VolumesClient, done func(), _ error)
 	// Stopping is task.Manager.Stopping.
 	Stopping func(task string) (stopping, assigned bool)
+	// Assignments returns the tasks that the managers have given to this node.
+	Assignments func() []*api.Assignment
 }
 
 // Syncer serves one engine, in whichever cluster that is. Its methods are safe for concurrent use.
@@ -84,11 +87,12 @@ type Syncer struct {
 	removed []*volumepb.Stamp       // that the leader has not heard of
 	known   *volumepb.ReportRequest // what the leader has; nil: that is not known
 	again   time.Duration           // after which it wants another report; 0: it does not
+	uses    map[use]time.Time       // since when the service has no task on this node; zero: it has one
 }
 
 // New returns a Syncer that is in no cluster until Run.
 func New(disk Disk, leases Leases, log *slog.Logger) *Syncer {
-	return &Syncer{disk: disk, leases: leases, log: log, changed: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	return &Syncer{disk: disk, leases: leases, log: log, changed: make(chan struct{}, 1), turn: make(chan struct{}, 1), uses: map[use]time.Time{}}
 }
 
 // Changed says that the disk may have something else. It does not block.
@@ -208,6 +212,7 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 		s.known = pending
 		s.mu.Unlock()
 		found := s.disk.List(always || known == nil, false)
+		s.refreshUses(found)
 		r := &volumepb.ReportRequest{NodeId: node, Found: found[:min(len(found), volumepb.MaxFound)], Removed: removed, Anonymous: s.disk.Anonymous()}
 		r.SwitchProblems = s.switchProblems
 		answer := &volumepb.Answer{}
@@ -296,7 +301,8 @@ func (s *Syncer) Prepare(ctx context.Context, id string, names []string) (keepsU
 	return slices.Contains(answer.GetKeepUnnamed(), id), err
 }
 
-// Start returns nil when a task may start: the cluster has a record of its data, and no task that was told to stop has any of it.
+// Start returns nil when a task may start: the cluster has a record of its data, and no task that was told to stop has any of it, unless
+// their services go on sharing that.
 func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
 	if err := s.checkVacated(id, names); err != nil {
 		return err
@@ -304,7 +310,11 @@ func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
 	if _, err := s.claim(ctx, id, names, true); err != nil {
 		return err
 	}
-	return s.checkVacated(id, names) // the answer may have taken long
+	if err := s.checkVacated(id, names); err != nil { // the answer may have taken long
+		return err
+	}
+	s.recordUses(id, names)
+	return nil
 }
 
 // checkVacated returns a task.Waiting if a lease of the volumes has ended, or another task that should not run still has one of them.
@@ -323,7 +333,8 @@ func (s *Syncer) checkVacated(id string, names []string) error {
 	return nil
 }
 
-// endingHolder returns another task than id that should not run and still has a volume, "" if there is none.
+// endingHolder returns another task than id that should not run and still has a volume, "" if there is none. It passes over those
+// that id may start beside; without an id, over none.
 func (s *Syncer) endingHolder(id, name string) (holder string) {
 	cluster := s.currentCluster()
 	if cluster == nil {
@@ -332,7 +343,8 @@ func (s *Syncer) endingHolder(id, name string) (holder string) {
 	for other, runs := range s.disk.Holders(name) {
 		stopping, assigned := cluster.Stopping(other)
 		isLeftOver := runs && !assigned
-		if other != id && (stopping || isLeftOver) {
+		isInTheWay := stopping && !s.goOnSharing(cluster, id, other, name)
+		if other != id && (isInTheWay || isLeftOver) {
 			holder = max(holder, other) // A message names the same one each time.
 		}
 	}

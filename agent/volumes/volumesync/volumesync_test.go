@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/agent/task"
+	"skein/manager/api"
 	"skein/manager/api/volumepb"
 )
 
@@ -38,6 +39,9 @@ type world struct {
 	diskErr    error
 	leaseErr   error
 
+	assignments []*api.Assignment
+	running     []string // the tasks that a report lists
+
 	// stamp and order are repeated until the node reports their generation.
 	stamp     *volumepb.Stamp
 	order     *volumepb.Switch
@@ -58,6 +62,10 @@ func inWorld(t *testing.T, name string, test func(*testing.T, *world)) {
 				NodeID:   "a",
 				Leader:   func() (volumepb.VolumesClient, func(), error) { return w, func() {}, nil },
 				Stopping: func(id string) (bool, bool) { return id == "stopping", id != "forgotten" },
+				Assignments: func() []*api.Assignment {
+					defer w.lock()()
+					return w.assignments
+				},
 			}
 			defer w.lock()()
 			go func() { _ = w.syncer.Run(t.Context(), cluster) }() // It ends with the test.
@@ -86,7 +94,7 @@ func (w *world) lastReport() *volumepb.ReportRequest { return w.reports[len(w.re
 
 func (w *world) found() *volumepb.Found {
 	defer w.lock()()
-	return &volumepb.Found{Name: "db", Generation: w.generation, Absent: w.absent}
+	return &volumepb.Found{Name: "db", Generation: w.generation, Absent: w.absent, Tasks: w.running}
 }
 
 func (w *world) List(_, _ bool) []*volumepb.Found     { return []*volumepb.Found{w.found()} }

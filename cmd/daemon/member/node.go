@@ -317,7 +317,7 @@ func (n *clusterNode) links() Links {
 	l := Links{
 		Images:   n.mux.Images(),
 		API:      n.mux.API(),
-		Volumes:  volumesync.Cluster{NodeID: n.id.NodeID(), Stopping: n.agent.Stopping, Leader: leaderOf(n, volumepb.NewVolumesClient)},
+		Volumes:  volumesync.Cluster{NodeID: n.id.NodeID(), Stopping: n.agent.Stopping, Assignments: n.agent.Assignments, Leader: leaderOf(n, volumepb.NewVolumesClient)},
 		Leases:   lease.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewLeasesClient), Node: Client(n.dialNode, volumepb.NewNodeLeasesClient)},
 		CSI:      csinode.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewClusterVolumesClient)},
 		DialNode: n.dialNode,

@@ -123,7 +123,7 @@ func (m *machine) start() {
 		parts.Go(func() { _ = keeper.Run(ctx, m.leaseCluster(id)) })
 		parts.Go(func() { keeper.WatchDisks(ctx, m.diskHasFailed) })
 		parts.Go(func() {
-			_ = d.syncer.Run(ctx, volumesync.Cluster{NodeID: id, Stopping: m.w.defect.stopping(d.tasks.Stopping), Leader: func() (volumepb.VolumesClient, func(), error) {
+			_ = d.syncer.Run(ctx, volumesync.Cluster{NodeID: id, Stopping: m.w.defect.stopping(d.tasks.Stopping), Assignments: m.assignments, Leader: func() (volumepb.VolumesClient, func(), error) {
 				return toLeader{m}, func() {}, nil
 			}})
 		})
@@ -417,6 +417,11 @@ func (m *machine) remove(name string) error {
 
 func (m *machine) holds(name string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(m.containers)), func(c *container) bool { return !c.ended && slices.Contains(c.names, name) })
+}
+
+func (m *machine) assignments() (all []*api.Assignment) {
+	m.w.locked(func() { all = slices.Collect(maps.Values(m.told)) })
+	return all
 }
 
 func (d disk) Holders(name string) map[string]bool {

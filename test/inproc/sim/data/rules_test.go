@@ -119,12 +119,26 @@ func (w *world) checkWriters(m *machine, c *container, f *files) {
 		if !slices.Contains(other.has, f) {
 			continue
 		}
-		if a := m.told[id]; a == nil || api.TaskState(a.Desired) > api.TaskRunning {
+		if a := m.told[id]; a == nil || api.TaskState(a.Desired) > api.TaskRunning && !m.goOnSharing(c, other) {
 			w.violate(oneWriter, "%s starts while task %.5s of %s, which was told to stop, has its volume", c.service, id, other.service)
 		} else if isDatabase(c.service) && isDatabase(other.service) {
 			w.violate(oneWriter, "%s starts beside task %.5s of %s", c.service, id, other.service)
 		}
 	}
+}
+
+// goOnSharing reports whether a stopping container is of another service that still has a wanted task with the same volumes.
+func (m *machine) goOnSharing(starting, stopping *container) bool {
+	if starting.service == stopping.service {
+		return false
+	}
+	for id, next := range m.containers {
+		wanted := m.told[id] != nil && api.TaskState(m.told[id].Desired) <= api.TaskRunning
+		if wanted && next.service == stopping.service && slices.Equal(next.names, stopping.names) {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *world) checkData(c *container, name string, f *files) {
