@@ -46,7 +46,8 @@ func (c *churn) names() []string { return []string{oneOf(c, churnNames...), oneO
 
 func (c *churn) port() PublishedPort {
 	bound := []netip.Addr{addr("192.0.2.1")}
-	return PublishedPort{Protocol: oneOf(c, "tcp", "tcp", "udp"), Published: oneOf[uint16](c, 8080, 8081), Target: oneOf[uint16](c, 80, 81), Addrs: oneOf(c, nil, nil, bound)}
+	return PublishedPort{Protocol: oneOf(c, "tcp", "tcp", "udp"), Published: oneOf[uint16](c, 8080, 8081), Target: oneOf[uint16](c, 80, 81), Addrs: oneOf(c, nil, nil, bound),
+		Delayed: c.IntN(3) == 0}
 }
 
 // changeRecord adds, changes or removes one service or task.
@@ -60,7 +61,8 @@ func (c *churn) changeRecord() {
 		mesh.Services = mesh.Services.Without(service)
 	case draw < 5:
 		nw.PutServices(Service{ID: service, Names: c.names(), Stack: oneOf(c, "", "shop", "staging"), DNSRR: c.IntN(4) == 0, SingleReplica: c.IntN(2) == 0,
-			VIP4: addr(fmt.Sprint("10.10.0.", number)), VIP6: addr(fmt.Sprint("fd12:3456:789a:1::", number))})
+			DelayedPorts: oneOf(c, nil, []uint16{80}, []uint16{80, 81}),
+			VIP4:         addr(fmt.Sprint("10.10.0.", number)), VIP6: addr(fmt.Sprint("fd12:3456:789a:1::", number))})
 		mesh.Publish(service, c.port(), c.port())
 	case draw < 8:
 		nw.Endpoints = nw.Endpoints.Without(task)

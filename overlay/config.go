@@ -87,6 +87,8 @@ type Service struct {
 	SingleReplica bool
 	// Stack is the stack whose names its tasks resolve first. It is empty for a service outside any stack.
 	Stack string
+	// DelayedPorts are TCP ports of its VIPs at which new connections wait: see delayed.go.
+	DelayedPorts []uint16
 }
 
 // EndpointState decides what an endpoint takes part in: all states have routes; only Ready ones are in VIPs, the mesh and DNS.
@@ -136,6 +138,8 @@ type PublishedPort struct {
 	Target    uint16
 	// Addrs, unless nil, are the only addresses of a node on which it answers.
 	Addrs []netip.Addr
+	// Delayed makes new connections wait, like Service.DelayedPorts.
+	Delayed bool
 }
 
 // Backend is a task with its gateway addresses. Only ready ones get new clients; flows to draining and lost ones go on.

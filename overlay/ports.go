@@ -91,7 +91,7 @@ func (p *portBalancer) follow(now Mesh) {
 
 // adopt takes over the table of one family, before the first settle.
 func (p *portBalancer) adopt(table *nft.Table) {
-	for _, name := range []string{"published", "bound", "bound_at"} {
+	for _, name := range []string{"published", "bound", "bound_at", "delayed"} {
 		table.Set(name).Replace(nil)
 	}
 	p.families = append(p.families, portFamily{table.Family == nft.IPv6, table, newDealer(table, "pubs")})
@@ -153,6 +153,7 @@ func (p *portBalancer) countServed(c portClaim, delta int) {
 	open := delta == countIn
 	for _, f := range p.families {
 		setMember(f.table.Set("published"), c.key(), open)
+		setMember(f.table.Set("delayed"), c.key(), open && c.Delayed)
 		setMember(f.table.Set("bound"), c.key(), open && c.Addrs != nil)
 		for _, a := range c.Addrs {
 			if a.IsValid() && a.Is6() == f.v6 {

@@ -16,6 +16,8 @@ type vipBalancer struct {
 	tasks   tasksByState
 	addrs   counts[netip.Addr] // of all endpoints
 	local   counts[netip.Addr] // of those on this node
+
+	delaying counts[*Service] // those with delayed ports
 }
 
 type vipFamily struct {
@@ -25,7 +27,10 @@ type vipFamily struct {
 }
 
 func newVIPBalancer(cfg *Config) *vipBalancer {
-	return &vipBalancer{self: cfg.Self.Index, near: cfg.neighbours(), tasks: tasksByState{}, addrs: counts[netip.Addr]{}, local: counts[netip.Addr]{}}
+	return &vipBalancer{
+		self: cfg.Self.Index, near: cfg.neighbours(),
+		tasks: tasksByState{}, addrs: counts[netip.Addr]{}, local: counts[netip.Addr]{}, delaying: counts[*Service]{},
+	}
 }
 
 // adopt takes over the table of one family, before the first follow.
@@ -41,6 +46,7 @@ func (v *vipBalancer) follow(now Records) {
 	v.counted = now
 	for _, f := range v.families {
 		f.dealer.deal()
+		v.writeDelays(f)
 	}
 }
 
@@ -66,6 +72,9 @@ func (v *vipBalancer) countEndpoint(e *Endpoint, delta int) {
 }
 
 func (v *vipBalancer) countService(s *Service, delta int) {
+	if len(s.DelayedPorts) > 0 {
+		v.delaying.count(s, delta)
+	}
 	v.countBackend(s, unreadyReplica(s, v.tasks), delta)
 	for task := range v.tasks[serviceState{s.ID, Ready}] {
 		v.countBackend(s, task, delta)

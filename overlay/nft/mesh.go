@@ -51,6 +51,7 @@ const MeshTableName = "skein_mesh"
 //	nodes      underlay addresses of all nodes
 //	bound      proto . port that answers on some addresses only
 //	bound_at   address . proto . port of these
+//	delayed    proto . port at which new connections wait
 //
 // The entry node picks a backend and sends the packet over the mesh device unchanged but for its destination; the backend's node
 // remembers in the connection mark from which peer it came and routes the answers back there, so that the entry node can undo its
@@ -68,6 +69,7 @@ func MeshTable(v6family bool, p MeshParams) *Table {
 		{Name: "self", Key: []Type{f.addrType, f.addrType}},
 		{Name: "metadata", Key: []Type{f.addrType}},
 		{Name: "nodes", Key: []Type{f.addrType}},
+		{Name: "delayed", Key: []Type{TypeProto, TypeService}},
 		{Name: "bound", Key: []Type{TypeProto, TypeService}},
 		{Name: "bound_at", Key: []Type{f.addrType, TypeProto, TypeService}},
 	}}
@@ -131,10 +133,17 @@ func (b meshBuilder) otherAddr() []part {
 	return []part{loadProto(reg0), loadDport(reg0 + 1), in("bound", reg0), loadDst(reg0), loadProto(reg0 + w), loadDport(reg0 + w + 1), notIn("bound_at", reg0), ret}
 }
 
+// delay drops the first packet of a connection to a delayed port. It belongs in the nat chains, where the packet's conntrack entry is not
+// confirmed yet and goes with it. By the input hook, that of a client on this node would keep its retries from being translated.
+func (b meshBuilder) delay() []part {
+	return []part{loadProto(reg0), loadDport(reg0 + 1), in("delayed", reg0), localAddr(false), drop}
+}
+
 func (b meshBuilder) dnatIn() *Chain {
 	return &Chain{Name: "dnat", Type: "nat", Hook: unix.NF_INET_PRE_ROUTING, Priority: prioDNAT, Rules: b.rules(
 		[]part{dstLoopback, ret}, // from a neighbour: the kernel drops it, but only if it is not translated first
 		b.otherAddr(),
+		b.delay(),
 		[]part{iifNot(b.p.Device), localAddr(false), loadProto(reg0), loadDport(reg0 + 1), vmap("pubs", reg0)},
 	)}
 }
@@ -142,6 +151,7 @@ func (b meshBuilder) dnatIn() *Chain {
 func (b meshBuilder) dnatOut() *Chain {
 	return &Chain{Name: "dnat_out", Type: "nat", Hook: unix.NF_INET_LOCAL_OUT, Priority: prioDNAT, Rules: b.rules(
 		b.otherAddr(),
+		b.delay(),
 		[]part{localAddr(false), loadProto(reg0), loadDport(reg0 + 1), vmap("pubs", reg0)},
 	)}
 }
@@ -237,10 +247,13 @@ func be16(v uint16) []byte { return binary.BigEndian.AppendUint16(nil, v) }
 // VIPTable is the table "skein_vip" of a network's router namespace without elements. Its sets: vips: address → pick chain, slots: address .
 // slot → backend, self: address . address of local endpoints; legs is the pattern of the containers' devices. A VIP is also a local route there: it answers pings, and a service
 // without a ready endpoint refuses at once, because the namespace has no listener.
+// New connections to an address . proto . port in the set delayed wait, unless the client's address is in undelayed.
 func VIPTable(v6family bool, legs string, gateway netip.Addr) *Table {
 	f := familyOf(v6family)
 	w := f.addrLen / 4
 	t := &Table{Family: f.proto, Name: "skein_vip", Sets: []*Set{
+		{Name: "delayed", Key: []Type{f.addrType, TypeProto, TypeService}},
+		{Name: "undelayed", Key: []Type{f.addrType}},
 		{Name: "vips", Key: []Type{f.addrType}, Verdicts: true},
 		{Name: "slots", Key: []Type{f.addrType, TypeMark}, Value: []Type{f.addrType}},
 		{Name: "self", Key: []Type{f.addrType, f.addrType}},
@@ -259,6 +272,7 @@ func VIPTable(v6family bool, legs string, gateway netip.Addr) *Table {
 			f.rule(proto(unix.IPPROTO_UDP), unreachable), f.rule(proto(unix.IPPROTO_SCTP), unreachable)}},
 		&Chain{Name: "raw_out", Type: "filter", Hook: unix.NF_INET_LOCAL_OUT, Priority: prioRaw, Rules: []Rule{f.rule(markIs(ProbeMark), notrack)}},
 		&Chain{Name: "dnat", Type: "nat", Hook: unix.NF_INET_PRE_ROUTING, Priority: prioDNAT, Rules: []Rule{
+			f.rule(loadDst(reg0), loadProto(reg0+w), loadDport(reg0+w+1), in("delayed", reg0), loadSrc(1), notIn("undelayed", 1), drop),
 			f.rule(notICMP, loadDst(1), vmap("vips", 1))}},
 		&Chain{Name: "snat", Type: "nat", Hook: unix.NF_INET_POST_ROUTING, Priority: prioSNAT, Rules: []Rule{
 			f.rule(loadSrc(reg0), loadDst(reg0+w), in("self", reg0), snat(gateway))}})
