@@ -302,6 +302,8 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, nextBeat func() 
 	leaving := a.leaving
 	facts := make(chan *api.NodeFacts)
 	go a.tellFacts(ctx, facts)
+	listeners := make(chan *api.ListenerBatch)
+	go a.tellListeners(ctx, listeners)
 	for {
 		var m *api.AgentMessage
 		select {
@@ -335,6 +337,8 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, nextBeat func() 
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Goodbye{Goodbye: &api.Goodbye{}}}
 		case f := <-facts:
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Facts{Facts: f}}
+		case batch := <-listeners:
+			m = &api.AgentMessage{Kind: &api.AgentMessage_Listeners{Listeners: batch}}
 		case <-a.tls:
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Tls{Tls: a.nodeTLS()}}
 		case <-a.crypt:

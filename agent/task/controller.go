@@ -48,8 +48,8 @@ type Controller interface {
 	Prepare(ctx context.Context) error
 	// Start executes the container.
 	Start(ctx context.Context) error
-	// Ready returns when the container can serve: when it is healthy, or without a health check when all target ports listen, since clients
-	// would be refused before. Without target ports it returns at once. The wait is bounded; an elapsed bound is no error, note then says so.
+	// Ready returns when the container can serve: when it is healthy, and listens where its service does. Without a health check, that
+	// includes the targets of all published ports. The wait for ports is bounded, and note says so if the bound has passed.
 	// It also waits until the task's routes reach it: see Unreachable.
 	Ready(ctx context.Context) (note string, err error)
 	// Wait returns when the container's process ended, or with news of one that runs: Notice, Unreachable or CheckChange.

@@ -74,6 +74,9 @@ func meshService(id string, s *api.ServiceEndpoint) *overlay.MeshService {
 	if len(ports) == 0 {
 		return nil
 	}
+	for i, p := range ports {
+		ports[i].Delayed = p.Protocol == "tcp" && slices.Contains(s.Hold.GetPorts(), uint32(p.Target))
+	}
 	return &overlay.MeshService{ID: id, Ports: ports}
 }
 
@@ -86,9 +89,13 @@ func backend(id string, e *api.TaskEndpoint) *overlay.Backend {
 }
 
 func service(id string, s *api.ServiceEndpoint) *overlay.Service {
+	var delayed []uint16
+	for _, port := range s.Hold.GetPorts() {
+		delayed = append(delayed, uint16(port))
+	}
 	return &overlay.Service{
 		ID: id, Names: append([]string{s.Name}, s.Aliases...), VIP4: Addr(s.Vip4), VIP6: Addr(s.Vip6), DNSRR: s.Dnsrr,
-		Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, Stack: s.Stack,
+		Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, Stack: s.Stack, DelayedPorts: delayed,
 	}
 }
 

@@ -32,6 +32,7 @@ type controller struct {
 	paused     bool            // as last reported
 	check      *reason.Check   // the same; nil before the first result
 	reach      *reach
+	listeners  *listenerIndex
 }
 
 // name is the container's: service, slot or node, task.
@@ -192,6 +193,9 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 	if err != nil {
 		return task.Exit{}, err
 	}
+	stop := t.watchListeners(ctx, c)
+	defer stop()
+
 	for {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {
@@ -246,6 +250,7 @@ func (t *controller) Shutdown(ctx context.Context) error {
 
 // Remove deletes the container.
 func (t *controller) Remove(ctx context.Context) error {
+	t.listeners.forget(t.a.TaskId)
 	return remove(ctx, t.Config, t.a.TaskId)
 }
 

@@ -86,10 +86,11 @@ type Config struct {
 
 // Executor is this node's ability to run tasks. Its methods are safe for concurrent use.
 type Executor struct {
-	cfg      Config
-	secrets  broadcast
-	routes   routeTable
-	throttle throttle
+	cfg       Config
+	secrets   broadcast
+	routes    routeTable
+	listeners listenerIndex
+	throttle  throttle
 }
 
 // New returns an executor.
@@ -100,7 +101,7 @@ func (x *Executor) Describe(ctx context.Context) ([]byte, error) { return x.cfg.
 
 // Controller returns the controller of the assignment's container.
 func (x *Executor) Controller(a *api.Assignment, networks map[string]*api.NetworkRecord, dependency task.Dependency) (task.Controller, error) {
-	t := &controller{Config: x.cfg, a: a, nets: networks, dependency: dependency, throttle: x.throttle}
+	t := &controller{Config: x.cfg, a: a, nets: networks, dependency: dependency, throttle: x.throttle, listeners: &x.listeners}
 	if err := json.Unmarshal(a.SpecJson, &t.spec); err != nil {
 		return nil, task.Fatal{Err: fmt.Errorf("task %s: its specification cannot be read: %w", a.TaskId, err)}
 	}
@@ -117,6 +118,7 @@ func (x *Executor) Tasks(context.Context) ([]string, error) { return x.cfg.Engin
 
 // RemoveTask removes the container of a task that nobody asks for any more.
 func (x *Executor) RemoveTask(ctx context.Context, id string) error {
+	x.listeners.forget(id)
 	return remove(ctx, x.cfg, id)
 }
 

@@ -3,7 +3,6 @@ package tasks
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,8 +10,6 @@ import (
 
 	"skein/agent/engine/health"
 	"skein/agent/engine/record"
-	"skein/overlay/diag"
-	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
 
@@ -22,94 +19,33 @@ const (
 	readyPollMax = 200 * time.Millisecond
 )
 
-// port is one that a task's process is to listen on.
-type port struct {
-	protocol string
-	number   uint16
-}
-
 // Ready waits until the task can serve.
 func (t *controller) Ready(ctx context.Context) (string, error) {
 	c, err := t.mustContainer()
 	if err != nil {
 		return "", err
 	}
-	r, _, _ := c.Watch()
-	checked := r.HealthCheck() != nil
-	if checked {
-		err = t.awaitHealthy(ctx, c)
-	}
-	if err == nil {
-		err = t.reach.await(ctx, c)
-	}
-	if err != nil || checked {
+
+	if err := t.awaitCheckAndRoutes(ctx, c); err != nil {
 		return "", err
 	}
-	want := map[port]bool{}
-	for _, p := range t.a.Ports {
-		if p.Protocol != "sctp" { // whose listeners the kernel does not list
-			want[port{p.Protocol, uint16(p.Target)}] = true
-		}
-	}
-	if len(want) == 0 {
-		return "", nil
-	}
-	limit := time.NewTimer(readyWait)
-	defer limit.Stop()
-	polls := backoff.Doubling{First: readyPoll, Max: readyPollMax}
-	for {
-		r, _, changed := c.Watch()
-		if !r.State.Active() {
-			return "", nil // Wait reports it
-		}
-		have := listening(r.State.Pid, want)
-		if len(have) == len(want) {
-			return "", nil
-		}
-		select {
-		case <-time.After(polls.Next()):
-		case <-changed:
-		case <-limit.C:
-			return fmt.Sprintf("nothing listens on %s after %v: the target port is another, or the process does not listen", silent(want, have), readyWait), nil
-		case <-ctx.Done():
-			return "", ctx.Err()
-		}
-	}
+	return t.awaitPorts(ctx, c)
 }
 
-// listening reports which of the ports have a listener in the network namespace of pid. UDP ports count when they are bound. A process
-// that has ended has none.
-func listening(pid int, ports map[port]bool) map[port]bool {
-	out := map[port]bool{}
-	ns, err := diag.Of(pid)
-	if err != nil {
-		return out
+func (t *controller) awaitCheckAndRoutes(ctx context.Context, c Container) error {
+	r, _, _ := c.Watch()
+	if r.HealthCheck() != nil || t.a.Routed {
+		// Connections that wait for this task go on as soon as it listens. Its health may depend on them.
+		stop := t.watchListeners(ctx, c)
+		defer stop()
 	}
-	defer ns.Close()
-	note := func(proto string, list []diag.Socket, err error) {
-		for _, s := range list {
-			if k := (port{proto, s.Local.Port()}); err == nil && ports[k] {
-				out[k] = true
-			}
-		}
-	}
-	tcp, err := ns.TCP(diag.Listen)
-	note("tcp", tcp, err)
-	udp, err := ns.UDP(diag.Closed)
-	note("udp", udp, err)
-	return out
-}
 
-// silent names the ports that nothing listens on.
-func silent(want, have map[port]bool) string {
-	var out []string
-	for p := range want {
-		if !have[p] {
-			out = append(out, fmt.Sprintf("port %d/%s", p.number, p.protocol))
+	if r.HealthCheck() != nil {
+		if err := t.awaitHealthy(ctx, c); err != nil {
+			return err
 		}
 	}
-	slices.Sort(out)
-	return strings.Join(out, ", ")
+	return t.reach.await(ctx, c)
 }
 
 func (t *controller) awaitHealthy(ctx context.Context, c Container) error {

@@ -1,0 +1,175 @@
+// This file has the last step of readiness: a new task waits until it listens where its clients will connect.
+
+package tasks
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"skein/agent/engine/record"
+	"skein/manager/api"
+	"skein/overlay/diag"
+	"skein/runtime/backoff"
+	"skein/runtime/reason"
+)
+
+// servedPortWait is how long a task may take to open a port on which its service listens. It is shorter than routeWait, because a standby
+// may rightly keep that port closed, and each replica of an update would cost this time.
+const servedPortWait = time.Minute
+
+// awaitedPort is a port that a new task is expected to open.
+type awaitedPort struct {
+	protocol  string
+	number    uint32
+	published bool
+	// served says that other tasks of the service listen on it. Any other port may be unused, and gets only readyWait.
+	served bool
+}
+
+// awaitedPorts returns the served ports that the task's own version still declares, and without a health check all published ones.
+func (t *controller) awaitedPorts(r record.Container, declared map[uint32]bool) (ports []awaitedPort) {
+	publishedTCP := map[uint32]bool{}
+	for _, p := range t.a.Ports {
+		port := awaitedPort{protocol: p.Protocol, number: p.Target, published: true}
+		if p.Protocol == "tcp" {
+			publishedTCP[p.Target] = true
+			port.served = declared[p.Target] && slices.Contains(t.a.ServiceListens, p.Target)
+		}
+		listedByKernel := p.Protocol != "sctp"
+		if port.served || listedByKernel && r.HealthCheck() == nil {
+			ports = append(ports, port)
+		}
+	}
+
+	// Routes say better than an image where the server listens.
+	if len(t.reach.table.of(t.a.TaskId).service().Routes) > 0 {
+		return ports
+	}
+	for _, number := range t.a.ServiceListens {
+		if declared[number] && !publishedTCP[number] {
+			ports = append(ports, awaitedPort{protocol: "tcp", number: number, served: true})
+		}
+	}
+	return ports
+}
+
+// awaitPorts returns when the awaited ports are open, the task has ended, or the time is up. The note then names those that are closed.
+func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, _ error) {
+	r, _, _ := c.Watch()
+	declared := t.declaredPorts(r)
+	awaited := t.awaitedPorts(r, declared)
+	if len(awaited) == 0 {
+		return "", nil
+	}
+	needsUDP := slices.ContainsFunc(awaited, func(p awaitedPort) bool { return p.protocol == "udp" })
+
+	began := time.Now()
+	polls := backoff.Doubling{First: readyPoll, Max: readyPollMax}
+	for {
+		r, removed, changed := c.Watch()
+		if removed || !r.State.Active() {
+			return "", nil // Wait reports it
+		}
+
+		sockets := map[string][]diag.Socket{}
+		sockets["tcp"], _ = t.reach.listeners(r.State.Pid) // a process that has just ended has none
+		if needsUDP {
+			sockets["udp"] = boundUDP(r.State.Pid)
+		}
+		open := t.noteListeners(declared, sockets["tcp"])
+
+		closed := closedPorts(awaited, sockets, t.hasMoved(open))
+		if len(closed) == 0 {
+			return "", nil
+		}
+		if limit := portWait(r, closed, sockets["tcp"]); time.Since(began) >= limit {
+			return t.giveUpOnPorts(closed, sockets["tcp"], limit)
+		}
+
+		select {
+		case <-time.After(polls.Next()):
+		case <-changed:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+}
+
+func (p awaitedPort) matches(s diag.Socket) bool { return uint32(s.Local.Port()) == p.number }
+
+func (p awaitedPort) isOpen(sockets []diag.Socket) bool {
+	return slices.ContainsFunc(sockets, func(s diag.Socket) bool {
+		return p.matches(s) && (!p.served || !s.Local.Addr().IsLoopback())
+	})
+}
+
+// closedPorts returns the ports that are still worth waiting for, given the task's sockets by protocol.
+func closedPorts(awaited []awaitedPort, sockets map[string][]diag.Socket, moved bool) []awaitedPort {
+	return slices.DeleteFunc(slices.Clone(awaited), func(p awaitedPort) bool {
+		return p.isOpen(sockets[p.protocol]) || moved && !p.published
+	})
+}
+
+// hasMoved reports whether the task listens on a published port that is new to its service. Its image may still expose the old one, and
+// to wait for that would keep clients from the new one.
+func (t *controller) hasMoved(open []uint32) bool {
+	return slices.ContainsFunc(t.a.Ports, func(p *api.PortConfig) bool {
+		return p.Protocol == "tcp" && slices.Contains(open, p.Target) && !slices.Contains(t.a.ServiceListens, p.Target)
+	})
+}
+
+// portWait returns how long these ports are waited for.
+func portWait(r record.Container, closed []awaitedPort, tcp []diag.Socket) time.Duration {
+	listensElsewhere := slices.ContainsFunc(tcp, func(s diag.Socket) bool { return !s.Local.Addr().IsLoopback() })
+	switch {
+	case !slices.ContainsFunc(closed, func(p awaitedPort) bool { return p.served }):
+		return readyWait
+	case r.HealthCheck() != nil: // it has passed, so the task has most likely started
+		return routeWaitListening
+	case r.Config.Healthcheck != nil: // a start period without a test
+		return max(servedPortWait, r.Config.Healthcheck.StartPeriod)
+	case listensElsewhere:
+		return routeWaitListening
+	}
+	return servedPortWait
+}
+
+// giveUpOnPorts fails a new version that has moved a published port to loopback, and lets any other task run with a note. It is not
+// decided earlier, because the images of databases run a temporary server on loopback while they set up.
+func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, waited time.Duration) (note string, _ error) {
+	var names []string
+	cause := "the target port is another, or the process does not listen"
+	for _, p := range closed {
+		names = append(names, fmt.Sprintf("port %d/%s", p.number, p.protocol))
+		if !p.served {
+			continue
+		}
+
+		onLoopback := slices.IndexFunc(tcp, p.matches)
+		if onLoopback < 0 {
+			cause = "earlier tasks listened there; if the server needs longer to start, give it a health check that connects to it"
+			continue
+		}
+		cause = fmt.Sprintf("the task listens on %s only: have the server listen on 0.0.0.0:%d", tcp[onLoopback].Local, p.number)
+		if p.published && t.a.Updating {
+			return "", reason.NotListening.Mark(fmt.Errorf("port %d is published, but %s", p.number, cause))
+		}
+	}
+
+	slices.Sort(names)
+	return fmt.Sprintf("nothing listens on %s after %v: %s", strings.Join(slices.Compact(names), ", "), waited, cause), nil
+}
+
+// boundUDP lists the UDP sockets in the network namespace of a process. One that has ended has none.
+func boundUDP(pid int) []diag.Socket {
+	ns, err := diag.Of(pid)
+	if err != nil {
+		return nil
+	}
+	defer ns.Close()
+	sockets, _ := ns.UDP(diag.Closed)
+	return sockets
+}

@@ -1,0 +1,153 @@
+package tasks
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+
+	"skein/agent/engine/record"
+	"skein/manager/api"
+	"skein/overlay/diag"
+	"skein/runtime/reason"
+)
+
+// server is a running container that exposes port 80, and the engine that has it.
+type server struct {
+	Engine
+	health       container.HealthStatus // empty: it has no health check
+	first, later string                 // its listeners
+	opens        time.Duration          // when those change
+
+	started time.Time
+	looks   int
+}
+
+func (s *server) TaskContainer(string) Container { return s }
+
+func (s *server) Health() *container.Health { return &container.Health{Status: s.health} }
+
+func (s *server) Watch() (r record.Container, _ bool, _ <-chan struct{}) {
+	r.State.Status = container.StateRunning
+	r.State.StartedAt = s.started
+	r.Config = &container.Config{ExposedPorts: network.PortSet{network.MustParsePort("80/tcp"): {}}}
+	if s.health != "" {
+		r.Config.Healthcheck = &container.HealthConfig{Test: []string{"CMD", "true"}}
+	}
+	return r, false, nil
+}
+
+func (s *server) listeners(int) ([]diag.Socket, error) {
+	s.looks++
+	if time.Since(s.started) < s.opens {
+		return sockets(s.first), nil
+	}
+	return sockets(s.later), nil
+}
+
+func (s *server) start(a *api.Assignment) *controller {
+	s.started = time.Now()
+	a.TaskId = "t"
+	routes := &reach{table: &routeTable{}, task: "t", listeners: s.listeners}
+	return &controller{Config: Config{Engine: s}, a: a, reach: routes, listeners: &listenerIndex{}}
+}
+
+func TestReadyAwaitsPorts(t *testing.T) {
+	type ports = []uint32
+	const ready, warns, fails = "ready", "warns", "fails"
+	slow := server{later: "0.0.0.0:80", opens: 25 * time.Second}
+	loopback := server{later: "127.0.0.1:80", health: container.Healthy}
+	for _, tt := range []struct {
+		name              string
+		server            server
+		served, published ports
+		routed, updating  bool
+		want              string
+		seconds           int
+	}{
+		{name: "a worker", want: ready},
+		{name: "the first task of a service", server: slow, want: ready},
+		{name: "the first task with a published port", server: slow, published: ports{80}, want: warns, seconds: 10},
+		{name: "the first task with a health check", server: loopback, published: ports{80}, want: ready},
+		{name: "an exposed port", server: slow, served: ports{80}, want: ready, seconds: 25},
+		{name: "a published port", server: slow, served: ports{80}, published: ports{80}, want: ready, seconds: 25},
+		{name: "an unused published port", server: slow, served: ports{80}, published: ports{80, 443}, want: warns, seconds: 25},
+		{name: "a health check that passes early", server: server{health: container.Healthy, later: "[::]:80", opens: 8 * time.Second},
+			served: ports{80}, want: ready, seconds: 8},
+		{name: "a port that is no longer declared", served: ports{3000}, want: ready},
+		{name: "a standby", served: ports{80}, published: ports{80}, updating: true, want: warns, seconds: 60},
+		{name: "another port", server: server{later: "0.0.0.0:3000"}, served: ports{80}, want: warns, seconds: 30},
+		{name: "another published port", server: server{later: "0.0.0.0:3000"}, served: ports{80}, published: ports{3000}, want: ready},
+		{name: "another routed port", server: server{later: "0.0.0.0:3000"}, served: ports{80}, routed: true, want: ready},
+		{name: "a published port moves to loopback", server: loopback, served: ports{80}, published: ports{80}, updating: true, want: fails, seconds: 30},
+		{name: "loopback outside an update", server: loopback, served: ports{80}, published: ports{80}, want: warns, seconds: 30},
+		{name: "an exposed port moves to loopback", server: loopback, served: ports{80}, updating: true, want: warns, seconds: 30},
+		{name: "a temporary server on loopback", server: server{first: "127.0.0.1:80", later: "0.0.0.0:80", opens: 50 * time.Second},
+			served: ports{80}, published: ports{80}, updating: true, want: ready, seconds: 50},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := &api.Assignment{ServiceListens: tt.served, Updating: tt.updating}
+				for _, target := range tt.published {
+					a.Ports = append(a.Ports, &api.PortConfig{Protocol: "tcp", Target: target})
+				}
+				c := tt.server.start(a)
+				if tt.routed {
+					c.reach.table.tables.Store(new(routedTo(true, 3000)))
+				}
+
+				note, err := c.Ready(t.Context())
+				got := ready
+				switch {
+				case reason.Is(err, reason.NotListening):
+					got = fails
+				case err != nil:
+					t.Fatal(err)
+				case note != "":
+					got = warns
+				}
+				if seconds := int(time.Since(tt.server.started).Seconds()); got != tt.want || seconds != tt.seconds {
+					t.Errorf("%s after %d s, want %s after %d s", got, seconds, tt.want, tt.seconds)
+				}
+			})
+		})
+	}
+}
+
+func TestWatchListeners(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		server     server
+		age, after time.Duration // when the watch begins, and how much later its result is read
+		want       []uint32
+		mostLooks  int
+	}{
+		{name: "listens at once", server: server{later: "0.0.0.0:80 0.0.0.0:9"}, after: time.Hour, want: []uint32{80}, mostLooks: 1},
+		{name: "listens later", server: server{later: "0.0.0.0:80", opens: 5100 * time.Millisecond}, after: 6 * time.Second, want: []uint32{80}, mostLooks: 7},
+		{name: "on loopback only", server: server{later: "127.0.0.1:80"}, after: 24 * time.Hour, mostLooks: 23},
+		{name: "an adopted server", server: server{later: "0.0.0.0:80"}, age: time.Hour, want: []uint32{80}, mostLooks: 1},
+		{name: "an adopted worker", age: time.Hour, after: 24 * time.Hour, mostLooks: 1},
+		{name: "not healthy yet", server: server{later: "0.0.0.0:80", health: container.Starting}, want: []uint32{80}, mostLooks: 1},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := tt.server.start(&api.Assignment{})
+				time.Sleep(tt.age)
+				go func() {
+					if _, err := c.Ready(t.Context()); err == nil {
+						_, _ = c.Wait(t.Context()) // until the test ends
+					}
+				}()
+
+				time.Sleep(tt.after)
+				synctest.Wait()
+				if got := c.listeners.portsOf("t"); !slices.Equal(got, tt.want) || tt.server.looks > tt.mostLooks {
+					t.Errorf("found %v in %d looks, want %v in at most %d", got, tt.server.looks, tt.want, tt.mostLooks)
+				}
+			})
+		})
+	}
+}
