@@ -5,7 +5,7 @@
 // and writes those worth keeping to the store; and computes drains: a task may be stopped once every live node acknowledged a table
 // without it in rotation.
 //
-// Guarantees: assignments and tables are pure functions of the store; tables carry the store's version they were computed from, so
+// Guarantees: assignments and tables follow from the store and from where tasks listen; tables carry the store's version they were computed from, so
 // that versions of one leader mean the same to the next; a slow session is ended, never waited for; nothing is kept that a new
 // leader cannot compute again or agents cannot tell again. Must not: decide which tasks exist, know kernels. One goroutine (Run) owns
 // all state; others hand it functions. Used by package manager; agents are its only clients.
@@ -99,6 +99,7 @@ type Dispatcher struct {
 	tasks        map[string]*taskEntry
 	attached     map[string]*attachedEntry // containers that are no tasks
 	spread       *spread
+	listeners    *listeners
 	dirty        dirty
 	greets       []*node // with sessions that wait for everything
 	creds        *credentials
@@ -151,7 +152,7 @@ func New(cfg Config) *Dispatcher {
 		cfg: cfg, writer: newWriter(cfg.Store, cfg.Log), soft: newSoftStates(),
 		calls: make(chan func(), callsBound), done: make(chan struct{}), probes: make(chan struct{}, maxProbes), netChecks: make(chan struct{}, netCheckCalls),
 		nodes: map[string]*node{}, tasks: map[string]*taskEntry{}, attached: map[string]*attachedEntry{}, spread: newSpread(), templates: map[templateKey]*template{}, caution: cautionOf(nil),
-		creds: &credentials{asked: map[string]time.Time{}}, ends: orchestrator.NewEndRules(),
+		creds: &credentials{asked: map[string]time.Time{}}, ends: orchestrator.NewEndRules(), listeners: newListeners(),
 	}
 }
 

@@ -29,6 +29,7 @@ type spread struct {
 	services    map[string]map[string]*api.ServiceEndpoint // service → table → record
 	routes      map[string]routed                          // by service
 	shared      sharedByRoutes
+	holds       map[string]*hold    // by service
 	stopping    map[string]struct{} // tasks whose drain is not settled
 	resubscribe map[*node]struct{}  // nodes whose needed tables may have changed
 	reassign    []*node             // nodes with changed assignments, in their turn
@@ -44,6 +45,7 @@ type spread struct {
 func newSpread() *spread {
 	s := &spread{
 		tables: map[string]*table{}, nodes: map[uint32]*api.NodeEndpoint{}, services: map[string]map[string]*api.ServiceEndpoint{},
+		holds:    map[string]*hold{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
 		keepsFallback: map[string]bool{}, unhealthy: unhealthyOrders{}, underWay: map[string]time.Time{},
 	}
@@ -183,7 +185,9 @@ func (s *spread) removeNode(index uint32) {
 
 // setService brings a service's records in the tables up to date; it tells whether its tasks' endpoints have to be looked at.
 func (s *spread) setService(id string, svc *store.Service) bool {
-	return s.setRecords(id, serviceRecords(svc, s.routes[id].json))
+	records := serviceRecords(svc, s.routes[id].json)
+	s.addHold(id, records)
+	return s.setRecords(id, records)
 }
 
 func (s *spread) setRecords(id string, now map[string]*api.ServiceEndpoint) bool {
@@ -228,7 +232,7 @@ func serviceRecords(svc *store.Service, routes []byte) map[string]*api.ServiceEn
 		}
 		e.Vip4, e.Vip6 = v.Addr4, v.Addr6
 	}
-	if mode := svc.Spec.Mode.Replicated; mode != nil && (mode.Replicas == nil || *mode.Replicas == 1) {
+	if hasOneReplica(svc) {
 		for _, e := range out {
 			e.SingleReplica = true
 		}

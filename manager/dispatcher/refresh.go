@@ -200,6 +200,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	for _, id := range x.keys[store.KindTask] {
 		d.refreshTask(tx, id)
 	}
+	d.refreshListeners(tx, x)
 	if x.count > 0 {
 		d.refreshUnhealthy(tx)
 	}
@@ -282,6 +283,7 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 	t := tx.Task(id)
 	d.soft.settled(id, t)
 	d.spread.unhealthy.note(t)
+	d.listeners.noteTask(id, t)
 	e := d.tasks[id]
 	var before []string
 	var former *template

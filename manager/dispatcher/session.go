@@ -49,6 +49,8 @@ type session struct {
 	deps      map[string]int    // secrets and configs that the agent holds: how many of the templates need each
 	tables    map[string]bool   // tables this agent holds in their newest version
 	holds     map[string]uint64 // digests of the tables that it held at its beginning
+
+	reportsListeners bool // older agents do not
 }
 
 func newSession(node string) *session {
@@ -252,6 +254,11 @@ func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.Agent
 			return err
 		}
 		return do(func() { d.noteFacts(n, k.Facts) })
+	case *api.AgentMessage_Listeners:
+		if err := checkListeners(n.id, k.Listeners); err != nil {
+			return err
+		}
+		return do(func() { d.noteListeners(n, k.Listeners) })
 	case *api.AgentMessage_Conditions:
 		return do(func() { d.noteConditions(n, k.Conditions.GetList()) })
 	case *api.AgentMessage_Goodbye:

@@ -47,3 +47,36 @@ services:
 	u.run("skein cron run "+name+"_cron", 0)
 	u.run("skein stack rm "+name, 0)
 }
+
+func TestOnlyReplicaIsReplacedWithoutRefusingConnections(t *testing.T) {
+	u := newUser(t)
+	port := u.port()
+	name := fmt.Sprint("only", port)
+	// The health check passes before the server listens.
+	const file = `services:
+  web:
+    image: "${APP}:%s"
+    environment: {START_SECONDS: %d}
+    ports: ["%d:8080"]
+    healthcheck: {test: [CMD, /app, exit, "0"], interval: 500ms}
+    deploy: {update_config: {order: stop-first, monitor: 2s}}
+`
+	u.write("compose.yaml", fmt.Sprintf(file, "v1", 0, port))
+	u.run("skein deploy "+name, 0)
+
+	stop := u.keepAsking(port)
+	u.write("compose.yaml", fmt.Sprintf(file, "v2", 2, port))
+	u.run("skein deploy "+name, 0)
+	u.awaitPage(u.url(0, port), "v2")
+	stop()
+	u.run("skein stack rm "+name, 0)
+}
+
+func TestDeployWarnsOfAPortThatStaysClosed(t *testing.T) {
+	u := newUser(t)
+	port := u.port()
+	name := fmt.Sprint("closed", port)
+	u.write("compose.yaml", fmt.Sprintf(`services: {web: {image: "${APP}:v1", ports: ["%d:81"], deploy: {update_config: {monitor: 100ms}}}}`, port))
+	u.run("skein deploy --strict "+name, 0, "nothing listens on port 81/tcp")
+	u.run("skein stack rm "+name, 0)
+}

@@ -262,6 +262,7 @@ func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStat
 		status.excuse(needsProof)
 	}
 	p.explainHold(svc, &status)
+	p.warnOfClosedPorts(st, svc)
 	p.status[st.Name] = status
 	p.wakeAt(status.Wake)
 

@@ -52,6 +52,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "cannot open the database")
 		os.Exit(number(os.Getenv("CRASH")))
 	default:
+		time.Sleep(time.Duration(number(os.Getenv("START_SECONDS"))) * time.Second)
 		serve(port)
 	}
 }

@@ -1,0 +1,140 @@
+// This file decides when new connections to a service wait instead of being refused: while its only replica is replaced.
+
+package dispatcher
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/memberset"
+	"skein/manager/store"
+)
+
+// hold is the replacement of one task. It is kept for as long as that task lives, even if it is over, so that it does not begin again.
+type hold struct {
+	replaced  string   // task id
+	successor string   // task id, as of the last round
+	ports     []uint32 // on which the replaced task listened
+	timer     *time.Timer
+	over      bool
+
+	// A VIP leads to the successor as soon as that starts, but published ports only once it is ready.
+	vipPorts, meshPorts []uint32
+}
+
+// addHold writes a service's hold into its records.
+func (s *spread) addHold(serviceID string, records map[string]*api.ServiceEndpoint) {
+	h := s.holds[serviceID]
+	if h == nil {
+		return
+	}
+	for table, record := range records {
+		ports := h.vipPorts
+		if table == api.MeshTable {
+			ports = h.meshPorts
+		}
+		if len(ports) > 0 {
+			record.Hold = &api.PortHold{TaskId: h.replaced, Ports: ports}
+		}
+	}
+}
+
+// refreshHold begins, narrows or ends the hold of a service. It runs in the round that takes the old task out of rotation, so nodes learn
+// both from one delta.
+func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
+	svc := tx.Service(serviceID)
+	var stopping, successor *store.Task
+	if d.listeners.services[serviceID] != nil && mayHold(svc) && !d.served(tx, serviceID) {
+		stopping, successor = d.replacementOf(tx, serviceID)
+	}
+
+	h := d.spread.holds[serviceID]
+	if stopping != nil && successor != nil && (h == nil || h.replaced != stopping.ID) {
+		h = d.beginHold(stopping, successor)
+	}
+	if h == nil {
+		return
+	}
+
+	h.vipPorts = nil
+	h.meshPorts = nil
+	h.over = h.over || successor == nil || endedByItself(tx.Task(h.successor))
+	switch {
+	case !h.over:
+		d.choosePorts(svc, h, stopping, successor)
+	case stopping == nil:
+		h.timer.Stop()
+		delete(d.spread.holds, serviceID)
+	}
+	d.spread.setService(serviceID, svc)
+}
+
+func (d *Dispatcher) beginHold(stopping, successor *store.Task) *hold {
+	h := &hold{replaced: stopping.ID, successor: successor.ID, ports: d.listeners.tasks[stopping.ID].ports}
+	expire := func() {
+		h.over = true
+		d.lookAgainAt(stopping.ServiceID)
+	}
+	h.timer = time.AfterFunc(api.MaxPortHold, func() { _ = d.do(d.ctx, expire) }) // it fails only when the term is over
+	d.spread.holds[stopping.ServiceID] = h
+	return h
+}
+
+// choosePorts sets the ports of a hold that is in force. stopping is nil once the old task has ended.
+func (d *Dispatcher) choosePorts(svc *store.Service, h *hold, stopping, successor *store.Task) {
+	h.successor = successor.ID
+
+	// An older node would never say that the task listens, and its health check may depend on being reached.
+	if n := d.nodes[successor.NodeID]; n != nil && n.session != nil && !n.session.reportsListeners {
+		return
+	}
+
+	if len(svc.Ports) > 0 {
+		h.meshPorts = h.ports
+	}
+	for _, port := range h.ports {
+		// The VIP leads nowhere until the old task has ended.
+		if stopping != nil || !slices.Contains(d.listeners.tasks[successor.ID].ports, port) {
+			h.vipPorts = append(h.vipPorts, port)
+		}
+	}
+}
+
+// replacementOf finds a task that listens and was told to stop, and a task that is to run. Either may be nil.
+func (d *Dispatcher) replacementOf(tx store.ReadTx, serviceID string) (stopping, successor *store.Task) {
+	for _, t := range tx.TasksByService(serviceID) {
+		if !t.Live() || tx.Node(t.NodeID).GetStatus().GetState() == nodeDown {
+			continue
+		}
+
+		if t.Desired < api.TaskShutdown {
+			successor = t
+		} else if _, listens := d.listeners.tasks[t.ID]; listens && !leaving(t) {
+			stopping = t
+		}
+	}
+	return stopping, successor
+}
+
+// mayHold reports whether a service, which may be nil, has a VIP and one replica. A member of a set is left out, because its peers and
+// clients turn to another member as soon as they are refused.
+func mayHold(svc *store.Service) bool {
+	if svc == nil || svc.Spec.Labels[memberset.Label] != "" {
+		return false
+	}
+	dnsrr := svc.Spec.EndpointSpec != nil && svc.Spec.EndpointSpec.Mode == swarm.ResolutionModeDNSRR
+	return !dnsrr && hasOneReplica(svc)
+}
+
+func hasOneReplica(svc *store.Service) bool {
+	mode := svc.Spec.Mode.Replicated
+	return mode != nil && (mode.Replicas == nil || *mode.Replicas == 1)
+}
+
+// endedByItself also holds for a task that is gone: a cluster may keep no history.
+func endedByItself(t *store.Task) bool {
+	return t == nil || t.State.Terminal() && t.State != api.TaskShutdown
+}
