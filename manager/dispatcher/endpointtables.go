@@ -35,7 +35,8 @@ type spread struct {
 	reassign    []*node             // nodes with changed assignments, in their turn
 	ingress     string              // id of the ingress network, whose record goes with the mesh
 
-	keepsFallback map[string]bool // services whose old tasks stand by, out of rotation
+	keepsFallback map[string]bool     // services whose old tasks stand by, out of rotation
+	withdrawn     map[string][]uint64 // by service, the revisions that a deploy has taken out of rotation
 	unhealthy     unhealthyOrders
 
 	underWay map[string]time.Time // since when tasks start or drain
@@ -47,7 +48,7 @@ func newSpread() *spread {
 		tables: map[string]*table{}, nodes: map[uint32]*api.NodeEndpoint{}, services: map[string]map[string]*api.ServiceEndpoint{},
 		holds:    map[string]*hold{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
-		keepsFallback: map[string]bool{}, unhealthy: unhealthyOrders{}, underWay: map[string]time.Time{},
+		keepsFallback: map[string]bool{}, withdrawn: map[string][]uint64{}, unhealthy: unhealthyOrders{}, underWay: map[string]time.Time{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s
@@ -301,7 +302,7 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 	switch {
 	case n.rec.Status.GetState() == nodeDown:
 		e.State = stateLost
-	case leaving(t) || t.Desired >= api.TaskShutdown || d.standsBy(tx, t):
+	case leaving(t) || t.Desired >= api.TaskShutdown || d.standsBy(tx, t) || d.isWithdrawn(t):
 		e.State = stateDraining
 	case t.State == api.TaskRunning:
 		e.State = stateReady

@@ -194,6 +194,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 		d.spread.setPage(tx)
 	}
 	d.refreshFallbacks(tx, x)
+	d.refreshWithdrawn(tx, x)
 	if x.all || x.graphs {
 		d.refreshGraphs(tx, x)
 	}

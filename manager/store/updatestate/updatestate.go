@@ -12,11 +12,11 @@ import (
 const KeepsFallback store.Collection[bool] = "update-keeps-fallback"
 
 // AwaitsAnswers lists, by service id, the updates whose new version has yet to answer well. They do not complete, and keep their fallback
-// beyond the monitor time. It is written from api.LevelData on.
+// beyond the monitor time. If the value is true they also keep the rest of their old capacity. It is written from api.LevelData on.
 const AwaitsAnswers store.Collection[bool] = "update-awaits-answers"
 
 // Recalled has, by service id, the share of requests that a new version gets while it looks worse than the old one. Meanwhile the fallback
-// is in rotation, and the update begins no further slot. It is written from api.LevelData on.
+// is in rotation, and the update begins no further slot. The new tasks of a service without routes leave rotation. It is written from api.LevelData on.
 const Recalled store.Collection[route.Split] = "update-recalled"
 
 // DefaultOrder lists, by service id, the services whose order is start-first because Skein chose so, not their file. Where there is no
