@@ -13,6 +13,11 @@ type Down struct {
 	Partial bool `json:",omitempty"`
 }
 
+// degraded is for a service that fails only a part of its requests.
+func (r *review) degraded(what string) *Down {
+	return &Down{Service: r.svc.Name, Symptom: health.Requests, Text: what, Partial: true}
+}
+
 func (r *review) down() *Down {
 	down := &Down{Service: r.svc.Name, Symptom: health.Requests, Text: r.describeOutage()}
 	if failing := r.failingRoutes(); len(failing) > 0 {

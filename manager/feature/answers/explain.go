@@ -18,6 +18,10 @@ import (
 const (
 	maxNamedPaths = 3
 	ifIntended    = `If these answers are intended, set x-skein: {compare-answers: "off"} on the service and deploy the file`
+	ifSlowToStart = "If it needs longer to start, give it a health check that passes only once it is ready, or a longer update_config.monitor"
+
+	awaitingRecovery = "requests fail; waiting for the site to recover"
+	comparingWithOld = "some requests fail; comparing with the old version"
 )
 
 func (r *review) faultOfOutage(seen outage) *Fault {
@@ -37,7 +41,7 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 	}
 	advice := ifIntended
 	if seen.mayBeStarting {
-		advice = "If it needs longer to start, give it a health check that passes only once it is ready, or a longer update_config.monitor"
+		advice = ifSlowToStart
 		if seen.oldServes {
 			advice += ". If it waits for a lock that the old task holds, set update_config to order: stop-first"
 		}
@@ -47,12 +51,42 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 }
 
 func (r *review) faultOfRegression(v Verdict) *Fault {
-	return r.blame([]string{r.svc.Name}, v.String()+r.failedPaths(), ifIntended)
+	what := v.String() + r.failedPaths()
+	fault := r.blame([]string{r.svc.Name}, what, ifIntended)
+	fault.Down = r.degraded(what)
+	return fault
+}
+
+func (r *review) faultOfBackends(backends []string, withoutNew, withNew Count, mayBeStarting bool) *Fault {
+	what := fmt.Sprintf("%d of %d requests to %s failed with the new tasks in rotation%s, and %d of %d without them",
+		withNew.Failed, withNew.Requests, r.svc.Name, r.failedPaths(), withoutNew.Failed, withoutNew.Requests)
+
+	advice := ifIntended
+	if mayBeStarting {
+		advice = ifSlowToStart + ". " + ifIntended
+	}
+
+	text := fmt.Sprintf("the site returns errors since the change of %s: %s. %s. %s", strings.Join(backends, ", "), what, seeLogs(backends), advice)
+	return &Fault{Cause: r.cause(backends[0], text), Services: backends, Down: r.degraded(what)}
+}
+
+func (r *review) faultOfLastingErrors(seen Count) *Fault {
+	const excuse = "the errors could not be compared with the old version"
+
+	suspects := r.suspects()
+	what := fmt.Sprintf("%d of the last %d requests to %s failed%s", seen.Failed, seen.Requests, r.svc.Name, r.failedPaths())
+	text := fmt.Sprintf(`most requests fail since the change of %s: %s. Nothing was rolled back, since %s. To go back, run "skein rollback %s". %s`,
+		strings.Join(suspects, ", "), what, excuse, r.change.Stack, seeLogs(suspects))
+	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse, Down: r.degraded(what)}
+}
+
+// seeLogs names grep, because unlike "skein logs" it also finds the tasks and services that a rollback removes.
+func seeLogs(services []string) string {
+	return fmt.Sprintf(`Look for the cause in the logs: "skein grep '' %s"`, strings.Join(services, " "))
 }
 
 func (r *review) blame(suspects []string, what, advice string) *Fault {
-	// Unlike "skein logs", grep also finds the tasks and services that the rollback removes.
-	details := fmt.Sprintf(`%s. Look for the cause in the logs: "skein grep '' %s". %s`, what, strings.Join(suspects, " "), advice)
+	details := fmt.Sprintf("%s. %s. %s", what, seeLogs(suspects), advice)
 	text := fmt.Sprintf("the new version of service %s returns errors or does not respond: %s", r.svc.Name, details)
 	if !slices.Equal(suspects, []string{r.svc.Name}) {
 		text = fmt.Sprintf("the site is down since the change of %s: %s", strings.Join(suspects, ", "), details)
@@ -126,14 +160,15 @@ func (r *review) failedPaths() string {
 	return " (" + strings.Join(paths[:min(len(paths), maxNamedPaths)], ", ") + ")"
 }
 
-func describeDoubt(recall *route.Split) string {
+func (r *review) describeDoubt(recall *route.Split) string {
+	seen := r.outage()
 	switch {
-	case recall == nil:
-		return "requests fail; waiting for the site to recover"
+	case recall == nil, seen.oldFails, seen.oldOverloaded:
+		return awaitingRecovery
 	case recall.Percent == 0:
 		return "the new version fails its requests; the old one serves meanwhile"
 	}
-	return "some requests fail; comparing with the old version"
+	return comparingWithOld
 }
 
 // notes returns what the user of a change that succeeds should know about the service.
@@ -142,7 +177,7 @@ func (r *review) notes() []string {
 	replaced := len(r.before.Old) > 0 && !slices.Contains(r.before.Old, r.next.Revisions[0])
 	switch {
 	case r.hadErrors:
-		const text = "%d of %d requests to %s failed during this change%s. Nothing shows that the new version keeps causing that. Check it with: skein logs %[3]s"
+		const text = "%d of %d requests to %s failed during this change%s. Check it with: skein logs %[3]s"
 		return []string{fmt.Sprintf(text, total.Failed, total.Requests, r.svc.Name, r.failedPaths())}
 	case replaced && total.Requests == 0 && !r.passesSomeTest():
 		return []string{"Did not compare the error rate of " + r.svc.Name + ": no request has reached the new version"}

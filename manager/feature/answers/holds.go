@@ -13,22 +13,32 @@ import (
 
 // hold is what the old tasks of one service are needed for.
 type hold struct {
-	keeps  bool
-	recall *route.Split // nil: they get no requests beside their successors
+	keeps      bool         // the update does not advance
+	unfinished bool         // it may advance, but not complete
+	recall     *route.Split // nil: they get no requests beside their successors
 }
 
 // Hold writes what the outcome asks of the old tasks of a change's services, where the store says otherwise.
 func (o Outcome) Hold(tx store.WriteTx, serviceIDs []string) {
 	for _, id := range serviceIDs {
 		want := o.holds[id]
-		switch keeps := updatestate.Has(tx, updatestate.AwaitsAnswers, id); {
-		case want.keeps && !keeps:
-			tx.Add(updatestate.AwaitsAnswers.Put(id, true))
-		case !want.keeps && keeps:
-			tx.Add(updatestate.AwaitsAnswers.Delete(id))
-		}
+		tx.Add(changeWait(tx, id, want)...)
 		tx.Add(changeRecall(tx, id, want.recall)...)
 	}
+}
+
+func changeWait(tx store.ReadTx, serviceID string, want hold) []*api.Change {
+	waits := want.keeps || want.unfinished
+	waited := updatestate.Has(tx, updatestate.AwaitsAnswers, serviceID)
+	switch {
+	case !waits && !waited:
+		return nil
+	case !waits:
+		return []*api.Change{updatestate.AwaitsAnswers.Delete(serviceID)}
+	case waited && updatestate.AwaitsAnswers.Get(tx, serviceID).Value == want.keeps:
+		return nil
+	}
+	return []*api.Change{updatestate.AwaitsAnswers.Put(serviceID, want.keeps)}
 }
 
 func changeRecall(tx store.ReadTx, serviceID string, want *route.Split) []*api.Change {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"skein/manager/api/health"
+	"skein/manager/api/route"
+	"skein/manager/diagnose"
 	"skein/manager/store"
 )
 
@@ -14,25 +16,55 @@ type outage struct {
 	certain       bool      // there are enough failures for "skein status" to call it so
 	last          time.Time // of the failures
 	mayBeStarting bool
-	// Neither is set if the old version has not answered the same requests.
-	oldFails, oldServes bool
+	// None of these is set if the old version has not answered the same requests.
+	oldFails, oldServes, oldOverloaded bool
+	// oldIsSlow says that its failures are timeouts, or the statuses of an app that is not there.
+	oldIsSlow bool
 }
 
 // startingStatuses are what an app, or a server in front of it, answers until it has started.
 var startingStatuses = []int{http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
-func (r *review) outage() outage {
-	failing := r.failingRoutes()
-	if len(failing) == 0 {
-		return r.outageOfClients()
+// isSlowOrAbsent reports whether a response is one that an app gives while it starts, and also when it is overloaded.
+func isSlowOrAbsent(a diagnose.TestAnswer) bool {
+	return SymptomOfTest(a) == health.Hangs || slices.Contains(startingStatuses, a.Status)
+}
+
+// failsLikeAStart reports whether most failures are those of an app that has yet to start.
+func failsLikeAStart(c route.Counters) bool { return 2*startingFailures(c) > CountOf(c).Failed }
+
+func startingFailures(c route.Counters) uint64 {
+	failures := c.GaveUp
+	for status, n := range c.Statuses.Map() {
+		if slices.Contains(startingStatuses, status) {
+			failures += n
+		}
 	}
+	return failures
+}
+
+func (r *review) outage() outage {
+	seen := r.outageOfClients()
+	if failing := r.failingRoutes(); len(failing) > 0 {
+		seen = r.outageOfRoutes(failing)
+	}
+
+	// Old tasks that do the work of more replicas than they are may fail for that alone, which says nothing about the new version.
+	if seen.oldFails && seen.oldIsSlow && r.old.Tasks < r.before.Tasks {
+		seen.oldFails = false
+		seen.oldOverloaded = true
+	}
+	return seen
+}
+
+func (r *review) outageOfRoutes(failing []string) outage {
 	seen := outage{certain: true, mayBeStarting: true, oldFails: r.old.Tasks > 0}
 	for _, name := range failing {
 		old, next := r.routes[name].old, r.routes[name].next
-		starts := SymptomOfTest(next.answer) == health.Hangs || slices.Contains(startingStatuses, next.answer.Status)
 		seen.last = latestOf(seen.last, next.at)
-		seen.mayBeStarting = seen.mayBeStarting && starts
+		seen.mayBeStarting = seen.mayBeStarting && isSlowOrAbsent(next.answer)
 		seen.oldFails = seen.oldFails && old.keepsFailing()
+		seen.oldIsSlow = seen.oldIsSlow || isSlowOrAbsent(old.answer)
 		seen.oldServes = seen.oldServes || old.passes()
 	}
 	return seen
@@ -41,30 +73,30 @@ func (r *review) outage() outage {
 func (r *review) outageOfClients() outage {
 	recent := r.recent()
 	seen := outage{certain: showsOutage(recent), last: r.samples().lastTime(servesNone)}
-	starting := recent.GaveUp
-	for _, status := range startingStatuses {
-		starting += recent.Statuses.Map()[status]
-	}
-	seen.mayBeStarting = 2*starting > recent.Requests
+	seen.mayBeStarting = 2*startingFailures(recent) > recent.Requests
 	if old := r.samples().after(r.now.Add(-retryClients)).sum().Old; old.Requests > 0 {
 		seen.oldFails = servesNone(old)
 		seen.oldServes = !seen.oldFails
+		seen.oldIsSlow = failsLikeAStart(old)
 	}
 	return seen
 }
 
-// timeToStart returns how long the changed services may need before they answer.
-func (r *review) timeToStart() (longest time.Duration) {
-	for _, name := range r.suspects() {
-		svc := r.tx.ServiceByName(name)
-		if svc == nil {
-			continue
-		}
-		if !hasHealthCheck(svc) {
+// timeToStart returns how long some changed services may need before they answer.
+func (r *review) timeToStart(services []string) time.Duration {
+	longest := r.longestMonitor(services)
+	for _, name := range services {
+		if svc := r.tx.ServiceByName(name); svc != nil && !hasHealthCheck(svc) {
 			longest = max(longest, startPatience)
 		}
-		if config := svc.Spec.UpdateConfig; config != nil {
-			longest = max(longest, config.Monitor)
+	}
+	return longest
+}
+
+func (r *review) longestMonitor(services []string) (longest time.Duration) {
+	for _, name := range services {
+		if svc := r.tx.ServiceByName(name); svc != nil && svc.Spec.UpdateConfig != nil {
+			longest = max(longest, svc.Spec.UpdateConfig.Monitor)
 		}
 	}
 	return longest

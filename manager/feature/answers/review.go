@@ -1,6 +1,7 @@
 package answers
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -49,6 +50,15 @@ type watch struct {
 	unansweredSince time.Time
 
 	doubt *doubt
+
+	allClients   Series    // counts the responses of every version as new
+	failingSince time.Time // since when most of those are errors; zero: they are not
+	readySince   time.Time // since when all new tasks of the change serve
+	lastChance   time.Time // from when further errors of that spell fail the change
+
+	backends          *backendComparison
+	backendsDeadline  time.Time // from which no backend waits any more; zero: none has waited
+	backendsClearedAt time.Time // the end of the last comparison
 }
 
 // doubt lasts while a service looks worse than before.
@@ -80,6 +90,14 @@ func (r *review) decide(out *Outcome) {
 	if phase != Unchanged && r.site.source.Comparing != nil {
 		r.site.source.Comparing(r.svc.Id, r.before.Old)
 	}
+
+	r.allClients.Read(r.traffic, nil, slices.Collect(maps.Keys(r.traffic.Revisions)), r.now)
+	r.trackFailingSpell()
+	r.compareBackends(out)
+	if r.rec.Fault != nil {
+		return
+	}
+
 	if r.next.Tasks == 0 { // Its tasks decide meanwhile.
 		if phase != Unchanged && phase != Done && len(r.before.Old) > 0 {
 			r.rec.Unheard = append(r.rec.Unheard, r.svc.Name)
@@ -90,7 +108,9 @@ func (r *review) decide(out *Outcome) {
 	if ready := r.change.stage().ready; r.liveSince.IsZero() || ready && !r.allLive {
 		r.liveSince = r.now
 		r.allLive = ready
+		r.readySince = r.now
 	}
+
 	r.hadErrors = r.hadErrors || r.failsMoreThanUsual()
 	if r.doubt == nil && r.looksWorse() {
 		r.doubt = &doubt{since: r.now}
@@ -99,12 +119,18 @@ func (r *review) decide(out *Outcome) {
 	if r.doubt != nil {
 		r.resolveDoubt()
 	}
+	awaitsRecovery := r.doubt == nil && r.judgeLastingErrors()
+
 	switch {
 	case r.doubt != nil:
 		recall := r.recall()
 		r.rec.Doubted = append(r.rec.Doubted, r.svc.Name)
-		out.Waits[r.svc.Name] = describeDoubt(recall)
+		out.Waits[r.svc.Name] = r.describeDoubt(recall)
 		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0, recall: recall}
+	case awaitsRecovery:
+		r.rec.Doubted = append(r.rec.Doubted, r.svc.Name)
+		out.Waits[r.svc.Name] = awaitingRecovery
+		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0}
 	case awaitsTests || r.awaitsOldBackends() || r.awaitsCounts():
 		r.rec.Unheard = append(r.rec.Unheard, r.svc.Name)
 		out.Waits[r.svc.Name] = ""
@@ -178,20 +204,13 @@ func (r *review) judgeOutage() {
 	if seen.oldFails {
 		d.oldFailed = r.now
 	}
-	// The new version may take as long to recover from a shared cause as from its start.
-	deadline := latestOf(d.settled, earliestOf(d.oldFailed, d.settled.Add(maxWait-patience))).Add(patience)
-	if seen.mayBeStarting {
-		deadline = latestOf(deadline, d.settled.Add(r.timeToStart()))
-	}
-	if config := r.svc.Spec.UpdateConfig; config != nil && r.change.Services[r.svc.Name] != Unchanged {
-		// A long monitor time is how owners allow for a start that fails with any status.
-		deadline = latestOf(deadline, time.Unix(0, r.next.oldest.Started).Add(config.Monitor/2))
-	}
+
+	deadline := r.deadlineOfOutage(seen)
 	if r.now.Before(deadline) || !r.heard().After(d.settled) {
 		return
 	}
 	stillDown := seen.certain && !seen.last.Before(deadline)
-	oldIsUnclear := r.old.Tasks > 0 && !seen.oldFails && !seen.oldServes
+	oldIsUnclear := r.old.Tasks > 0 && !seen.oldFails && !seen.oldServes && !seen.oldOverloaded
 	if (!stillDown || oldIsUnclear) && r.now.Before(deadline.Add(patience)) {
 		return
 	}
@@ -202,6 +221,40 @@ func (r *review) judgeOutage() {
 	} else {
 		r.endDoubt()
 	}
+}
+
+// deadlineOfOutage returns when the service must be up again.
+func (r *review) deadlineOfOutage(seen outage) time.Time {
+	d := r.doubt
+	if backends := r.change.backendsOf(r.tx, r.svc); seen.oldFails && len(backends) > 0 {
+		return r.deadlineOfBackends(seen, backends)
+	}
+
+	// The new version may take as long to recover from a shared cause as from its start.
+	deadline := latestOf(d.settled, earliestOf(d.oldFailed, d.settled.Add(maxWait-patience))).Add(patience)
+	if seen.mayBeStarting {
+		deadline = latestOf(deadline, d.settled.Add(r.timeToStart(r.suspects())))
+	}
+	if config := r.svc.Spec.UpdateConfig; config != nil && r.change.Services[r.svc.Name] != Unchanged {
+		// A long monitor time is how owners allow for a start that fails with any status.
+		deadline = latestOf(deadline, time.Unix(0, r.next.oldest.Started).Add(config.Monitor/2))
+	}
+	return deadline
+}
+
+// deadlineOfBackends is for an outage that both versions of a reverse proxy pass on. The changed backends get the time that they would
+// get behind an unchanged one.
+func (r *review) deadlineOfBackends(seen outage, backends []string) time.Time {
+	settled := r.doubt.settled
+	if !r.failingSince.IsZero() && !r.change.has(Planned, Starting) {
+		// With depends_on, the reverse proxy is replaced some seconds after the errors have begun.
+		settled = earliestOf(settled, latestOf(r.failingSince, SettledAround(r.tx, r.svc, r.now)))
+	}
+
+	if seen.mayBeStarting {
+		return settled.Add(max(patience, r.timeToStart(backends)))
+	}
+	return settled.Add(patience)
 }
 
 // compareVersions is the rule for a service that fails some requests.

@@ -53,6 +53,6 @@ func EndRotation(tx store.WriteTx, stack string) {
 // KeepUpdating makes Hold keep the update of a service from completing, whether or not it has routes. The outcome must have no fault.
 func (o Outcome) KeepUpdating(serviceID string) {
 	held := o.holds[serviceID]
-	held.keeps = true
+	held.unfinished = true
 	o.holds[serviceID] = held
 }

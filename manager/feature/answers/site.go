@@ -22,7 +22,7 @@ type Record struct {
 	Services map[string]Before `json:",omitempty"`
 	// Routes has the status of each route that answered its test request. Another service may have taken the route over since.
 	Routes map[string]int `json:",omitempty"`
-	// Doubted names the routed services that look worse, and Unheard those whose new version has yet to answer.
+	// Doubted names the services that look worse, and Unheard those whose new version has yet to answer.
 	Doubted []string `json:",omitempty"`
 	Unheard []string `json:",omitempty"`
 	Fault   *Fault   `json:",omitempty"`
@@ -31,6 +31,7 @@ type Record struct {
 // Before is how a service answered its clients before the change. It can raise a doubt, but convicts nobody.
 type Before struct {
 	Old           []uint64 // the revisions that served
+	Tasks         int      `json:",omitempty"` // how many did
 	Clients       Count    `json:",omitzero"`
 	GoodPerSecond float64  `json:",omitempty"`
 	Down          bool     `json:",omitempty"`
@@ -43,7 +44,7 @@ type Fault struct {
 	Services []string
 	// Excuse says why a rollback would not help. It is empty if the change is to blame.
 	Excuse string `json:",omitempty"`
-	// Down is nil if the service only fails some requests.
+	// Down is what "skein status" shows. An older leader leaves it out for a service that only fails some requests.
 	Down *Down `json:",omitempty"`
 }
 
@@ -141,6 +142,7 @@ func (s *Site) Open(tx store.ReadTx, stack string, now time.Time) *Record {
 		span := max(now.Sub(latestOf(traffic.EarlierAt, traffic.Since)), 2*route.ReportBusy)
 		rec.Services[svc.Name] = Before{
 			Old:           serving.Revisions,
+			Tasks:         serving.Tasks,
 			Clients:       CountOf(lately),
 			GoodPerSecond: float64(Good(lately)) / span.Seconds(),
 			Down:          FailsEverybody(lately),

@@ -1,0 +1,199 @@
+package answers
+
+import (
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/route"
+	"skein/manager/store"
+	"skein/manager/store/memberstate"
+)
+
+// This file compares the two versions of a service behind a reverse proxy, such as nginx. No response says which of its tasks has served
+// it. So when the site's errors rise, the update waits, and the new tasks are taken out of rotation and put back. They are to blame only
+// if the errors go and come with them. Errors that stay have another cause, such as a crawler, or a migration that has broken the old version.
+
+const (
+	// noticeableRise is by how much the error rate must exceed the usual one. It is below the margin of a regression, because only a part
+	// of the requests reaches the new tasks.
+	noticeableRise = 0.05
+	// shortestWithdrawal leaves some seconds of counts after the lag of the reports.
+	shortestWithdrawal = reportLag + 3*route.ReportBusy
+)
+
+// rollingBackend is a service without routes whose old and new tasks serve side by side.
+type rollingBackend struct {
+	svc  *store.Service
+	next Version
+}
+
+// backendComparison lasts while the errors of a site may come from new tasks behind it.
+type backendComparison struct {
+	withdrawn bool      // the new tasks are out of rotation
+	switched  time.Time // when they last left it, or returned
+	// withNew and withoutNew count the site's requests in the periods that are over.
+	withNew, withoutNew Count
+}
+
+// rollingBackends returns those whose old tasks could serve alone.
+func (r *review) rollingBackends() (backends []rollingBackend) {
+	for _, name := range r.change.backendsOf(r.tx, r.svc) {
+		svc := r.tx.ServiceByName(name)
+		if svc == nil || r.change.Services[name] != Rolling || !mayBeWithdrawn(svc) {
+			continue
+		}
+
+		next := VersionOf(r.tx, svc.Id, r.site.upToDate(r.tx, svc))
+		oldTasks := VersionOf(r.tx, svc.Id, anyTask).Tasks - next.Tasks
+		if next.Tasks > 0 && oldTasks >= next.Tasks {
+			backends = append(backends, rollingBackend{svc: svc, next: next})
+		}
+	}
+	return backends
+}
+
+// mayBeWithdrawn leaves out services that are judged by their own routes, members, which must find each other, and updates that never wait.
+func mayBeWithdrawn(svc *store.Service) bool {
+	config := svc.Spec.UpdateConfig
+	if config != nil && config.FailureAction == swarm.UpdateFailureActionContinue {
+		return false
+	}
+	return len(route.OfSpec(svc.Spec)) == 0 && !memberstate.IsMember(svc) && !hasCanary(svc.Spec)
+}
+
+// compareBackends begins, continues or ends the comparison, and adds what it needs to the outcome.
+func (r *review) compareBackends(out *Outcome) {
+	backends := r.rollingBackends()
+	isOver := !r.backendsDeadline.IsZero() && !r.now.Before(r.backendsDeadline)
+	if len(backends) == 0 || isOver || r.wasDown() || !canChooseVersions(r.tx) {
+		r.backends = nil
+		return
+	}
+
+	switch {
+	case r.backends == nil:
+		r.withdrawIfErrorsRise(backends)
+	case r.backends.withdrawn:
+		r.judgeWithoutNewTasks(backends)
+	default:
+		r.judgeWithNewTasks(backends)
+	}
+	if r.backends == nil {
+		return
+	}
+
+	for _, b := range backends {
+		held := out.holds[b.svc.Id] // Another routed service may be comparing it too.
+		held.keeps = true
+		if r.backends.withdrawn {
+			held.recall = &route.Split{Revisions: b.next.Revisions, Recall: true}
+		}
+
+		out.holds[b.svc.Id] = held
+		out.Waits[b.svc.Name] = comparingWithOld
+		r.rec.Doubted = append(r.rec.Doubted, b.svc.Name)
+	}
+}
+
+func (r *review) withdrawIfErrorsRise(backends []rollingBackend) {
+	firstStart := r.now
+	for _, b := range backends {
+		firstStart = earliestOf(firstStart, time.Unix(0, b.next.oldest.Started))
+	}
+
+	since := latestOf(firstStart.Add(route.ReportBusy), r.backendsClearedAt)
+	seen := CountOf(r.allClients.Samples.after(since).latest(enoughToAcquit).sum().New)
+	if !r.errorsHaveRisen(seen) {
+		return
+	}
+
+	r.backends = &backendComparison{withdrawn: true, switched: r.now, withNew: seen}
+	if r.backendsDeadline.IsZero() {
+		r.backendsDeadline = r.now.Add(maxWait + patience)
+	}
+}
+
+// errorsHaveRisen compares with the site before the change.
+func (r *review) errorsHaveRisen(seen Count) bool {
+	const chance = 0.05
+
+	usual := r.before.Clients
+	beyondChance := usual.Failed == 0 || chanceOf(usual, seen) <= chance
+	return seen.Failed > 1 && seen.rate() > usual.rate()+noticeableRise && beyondChance
+}
+
+func (r *review) judgeWithoutNewTasks(backends []rollingBackend) {
+	c := r.backends
+	samples := r.allClients.Samples.after(c.switched.Add(reportLag))
+
+	// Requests that a new task had already taken may fail late, so only the latest ones count against the old tasks.
+	if r.now.Sub(c.switched) < shortestWithdrawal {
+		return
+	}
+	if r.errorsHaveRisen(CountOf(samples.latest(Enough).sum().New)) {
+		r.backends = nil
+		r.backendsDeadline = r.now
+		return
+	}
+	if r.now.Before(lastStartOf(backends).Add(warmUp)) {
+		return
+	}
+
+	c.withoutNew = c.withoutNew.plus(CountOf(samples.sum().New))
+	c.withdrawn = false
+	c.switched = r.now
+}
+
+func (r *review) judgeWithNewTasks(backends []rollingBackend) {
+	c := r.backends
+	samples := r.allClients.Samples.after(c.switched)
+	seen := CountOf(samples.sum().New)
+	lastFailure := samples.lastTime(func(c route.Counters) bool { return CountOf(c).Failed > 0 })
+
+	var names []string
+	for _, b := range backends {
+		names = append(names, b.svc.Name)
+	}
+
+	settled := latestOf(lastStartOf(backends), SettledAround(r.tx, r.svc, r.now))
+	deadline := latestOf(settled.Add(patience), lastStartOf(backends).Add(r.longestMonitor(names)/2))
+	mayBeStarting := failsLikeAStart(samples.sum().New)
+	if mayBeStarting {
+		deadline = latestOf(deadline, settled.Add(r.timeToStart(names)))
+	}
+
+	withNew := c.withNew.plus(seen)
+	errorsReturned := r.errorsHaveRisen(seen)
+	isLate := lastFailure.After(deadline) && r.heard().After(c.switched)
+	switch {
+	case errorsReturned && isLate && r.differsBeyondChance(c.withoutNew, withNew):
+		r.rec.Fault = r.faultOfBackends(names, c.withoutNew, withNew, mayBeStarting)
+	case r.now.Sub(c.switched) < warmUp:
+	case errorsReturned:
+		c.withNew = withNew
+		c.withdrawn = true
+		c.switched = r.now
+	default:
+		r.backends = nil
+		r.backendsClearedAt = r.now
+	}
+}
+
+// differsBeyondChance asks twice. The counts from before the change make the test sharp, but a crawler may have begun since. So those
+// of the comparison must also differ by themselves.
+func (r *review) differsBeyondChance(withoutNew, withNew Count) bool {
+	const withEarlierCounts, alone = 1e-3, 0.02
+
+	if withNew.Failed < Fewest {
+		return false
+	}
+	return chanceOf(withoutNew, withNew) <= alone && chanceOf(withoutNew.plus(r.before.Clients), withNew) <= withEarlierCounts
+}
+
+func lastStartOf(backends []rollingBackend) (last time.Time) {
+	for _, b := range backends {
+		last = latestOf(last, b.next.LastStart)
+	}
+	return last
+}

@@ -1,0 +1,96 @@
+package answers
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+// This file has the rule for a site that is not down, but still fails most requests when all its tasks are replaced. An API behind an
+// nginx that serves the first page itself looks like that. No old task can show whose fault it is, so the change fails without a rollback.
+
+// A spell of errors ends at a lower error rate than it begins at, so that chance does not end it.
+const spellBegins, spellEnds = 0.5, 0.25
+
+// trackFailingSpell notes since when most requests fail.
+func (r *review) trackFailingSpell() {
+	recent := CountOf(r.allClients.Samples.latest(Enough).sum().New)
+	switch {
+	case recent.rate() < spellEnds:
+		r.lastChance = time.Time{}
+		r.failingSince = time.Time{}
+	case r.failingSince.IsZero() && recent.rate() > spellBegins && recent.Failed >= Fewest:
+		r.failingSince = r.now
+	}
+}
+
+// judgeLastingErrors reports whether the verdict has to wait for the site to recover. It records a fault if the site does not.
+func (r *review) judgeLastingErrors() (waits bool) {
+	wasServing := r.before.hasSteadyTraffic() && 2*r.before.Clients.Failed < r.before.Clients.Requests
+	if r.failingSince.IsZero() || !r.allLive || !wasServing || r.hasOtherCause() {
+		return false
+	}
+
+	began := latestOf(r.failingSince, r.next.LastStart, r.readySince)
+	if r.now.Sub(r.failingSince) < 2*reportLag {
+		return true // It is too early to tell users from a crawler.
+	}
+
+	from := latestOf(r.failingSince, r.now.Add(-patience))
+	seen := r.allClients.Samples.after(from).sum().New
+	usualGood := r.before.GoodPerSecond * r.now.Sub(from).Seconds()
+	lostGood := usualGood - float64(Good(seen))
+
+	// A crawler comes on top of the users, who are served as before.
+	if lostGood < usualGood/3 {
+		return false
+	}
+
+	settled := latestOf(began, earliestOf(SettledAround(r.tx, r.svc, r.now), began.Add(maxWait)))
+	deadline := settled.Add(patience)
+	if failsLikeAStart(seen) {
+		deadline = latestOf(deadline, settled.Add(r.timeToStart(r.suspects())))
+	}
+
+	// The end of the monitor time is awaited too, since that is how owners allow for a long warm-up.
+	if r.now.Before(deadline) || r.now.Before(r.readySince.Add(r.longestMonitor(r.suspects()))) {
+		return true
+	}
+
+	// An outage that has ended a moment ago looks the same in the counts so far, so further ones have to confirm it.
+	if r.lastChance.IsZero() {
+		r.lastChance = r.now.Add(reportLag)
+	}
+	further := CountOf(r.allClients.Samples.after(r.lastChance).sum().New)
+	if further.Requests < Enough && r.now.Sub(r.lastChance) < patience {
+		return true
+	}
+
+	// The number of visitors varies by about its square root.
+	const deviations = 3
+	count := CountOf(seen)
+	mostFail := count.rate() > spellBegins && further.rate() >= spellEnds
+	if mostFail && lostGood >= deviations*math.Sqrt(usualGood) {
+		r.rec.Fault = r.faultOfLastingErrors(count)
+	}
+	return false
+}
+
+// hasOtherCause reports whether something else than the change explains the errors.
+func (r *review) hasOtherCause() bool {
+	// The old task of a reverse proxy passes its requests on to the same backends, so it cannot speak for them.
+	oldFailsToo := r.sharedErrors.Failed > 0 && len(r.change.backendsOf(r.tx, r.svc)) == 0
+
+	hasGoneDown := func(other *store.Service) bool {
+		isBystander := other.Spec.Labels[api.StackLabel] == r.change.Stack && r.change.Services[other.Name] == Unchanged
+		if !isBystander || other.Job() {
+			return false
+		}
+		isAbsent := VersionOf(r.tx, other.Id, anyTask).Tasks == 0
+		return isAbsent && lastMissing(r.tx, other, r.now) >= r.failingSince.UnixNano()
+	}
+	return oldFailsToo || slices.ContainsFunc(r.tx.Services(), hasGoneDown)
+}
