@@ -7,7 +7,7 @@ import (
 )
 
 // Batches has, by service and for the length of a deploy, how many slots its update may come to replace at once. It is no part of the spec,
-// so that other clients' updates keep their parallelism.
+// so that other clients' updates keep their parallelism. It is 1 for two replicas, and then only says that the file names no pace.
 const Batches store.Collection[uint64] = "update-batches"
 
 // parallelism grows once the first new task has passed its monitor time: each slot that is up lets one more begin. A task that finds no room

@@ -30,7 +30,7 @@ func (p *pass) mayStop(s *slot, old, next *store.Task, order swarm.UpdateOrder) 
 	case p.cutOff(next) && !p.cutOff(old) && p.serves(old):
 		return p.yieldsRoom(s, old, next, order)
 	case p.serves(next):
-		return !p.isFallback(s, old)
+		return !p.isKeptForProof(s, old) && !p.isFallback(s, old)
 	case order == swarm.UpdateOrderStartFirst:
 		return noRoom(next) && p.mayGiveWay(s, old) && p.takeRoomOf(s, old)
 	case noRoom(next):
@@ -182,8 +182,8 @@ func (p *pass) survivor(s *slot) *store.Task {
 		bestOld = s.wanted[i]
 	}
 	unproven := p.sum.passed == 0 || p.svc.UpdateStatus.Why().Code == reason.DeployFailed
-	if p.failedUpdate && unproven && p.isLastOld(s, bestOld) {
-		return bestOld // the only task of a version that is known to work
+	if p.failedUpdate && unproven && (p.servesLastGood(bestOld) || p.isLastOld(s, bestOld)) {
+		return bestOld // its version is known to work
 	}
 	if isStandIn(newest) && (p.clean(newest) || !p.clean(bestOld)) {
 		return newest

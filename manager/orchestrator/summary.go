@@ -42,12 +42,17 @@ type share struct {
 	watched     bool // its new task has yet to pass its monitor time
 	passed      bool // a new task has
 	stranded    bool // it has no node, through no fault of the update
+
+	servingNew bool // its new task is up and serves, and none has failed
+	proven     bool // a new task has run for long enough to let the other slots begin
+	needsRoom  bool // its new task fits on no node
 }
 
 type sums struct {
 	made, busy, coming, dirtySlots, leaving, moving, failed int
 	serving, servingOld, servingGood                        int
 	inFlight, watched, passed, stranded                     int
+	servingNew, proven, needsRoom                           int
 
 	failedTask string // one that failed
 }
@@ -98,6 +103,7 @@ func (m *summary) count(s *share, by int) {
 		{s.made, &m.made}, {s.busy, &m.busy}, {s.coming, &m.coming}, {s.dirty, &m.dirtySlots}, {s.leave, &m.leaving}, {s.moving, &m.moving}, {s.failed != "", &m.failed},
 		{s.serving, &m.serving}, {s.servingOld, &m.servingOld}, {s.servingGood, &m.servingGood},
 		{s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
+		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
 	} {
 		if c.on {
 			*c.n += by

@@ -46,7 +46,7 @@ func TestUnhealthyReplicas(t *testing.T) {
 		{"nothing would replace it", stopFirst + " restart=none", all, "1#1 keep, 2#1 keep, 3#1 keep"},
 		{"a slot that was given up long ago", "replicas=2 restart=none", "status web.1 failed; advance 1h; unhealthy 2", "2#1 now"},
 		{"global", "global u.order=start-first", "unhealthy a b c; agents", "a#2, b#1 keep, b#2 new, c#1 keep"},
-		{"a new version is not kept", startFirst + " u.parallelism=0", "service web image=v2; agents; agents; " + all, "1#2 now, 2#2 now, 3#2 now"},
+		{"a new version is not kept", startFirst + " u.parallelism=0 u.monitor=30s", "service web image=v2; agents; advance 5s; agents; " + all, "1#2 now, 2#2 now, 3#2 now"},
 		{"an update replaces kept tasks", startFirst, all + "service web image=v2; advance 1m agents", "1#3, 2#2, 3#2"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -130,6 +130,7 @@ func (p *pass) shareOf(s *slot) share {
 		if slices.ContainsFunc(s.wanted, p.uselessSuccessor) { // it may run, but the old version still does the work
 			sh.busy, sh.coming, sh.passed = true, true, false
 		}
+		p.noteProof(s, fresh, &sh)
 	}
 	if s.suspended || s.paused && !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
 		sh.busy, sh.coming = false, false // nothing comes up there
@@ -269,7 +270,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 			}
 			return
 		}
-		if p.full() {
+		if p.full() || p.firstBatchIsFull(cfg) {
 			return
 		}
 		at, ok := p.sum.dirty.next(func(at place) bool { return p.sum.shares[at].dirty })

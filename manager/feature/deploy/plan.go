@@ -193,7 +193,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 			after := forecast.TasksOf(tx, ids[st.Name])
 			tasks, nodes := forecast.Compare(tx, before[st.Name], after)
 			p.plan.Changes = append(p.plan.Changes, project.Change{
-				Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].Batch,
+				Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].shownBatch(),
 				StopFirst:    p.cluster.StopFirst[ids[st.Name]],
 				AlreadyUnfit: forecast.AlreadyUnfit(tx, before[st.Name], after),
 			})

@@ -134,10 +134,21 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 func largestBatch(tx store.ReadTx, have *store.Service, spec *swarm.ServiceSpec) uint64 {
 	canary, _ := rollout.Parse(spec.Labels) // control has checked them
 	replicas := adjusted.ReplicasOf(tx, have.Id, spec)
-	if replicas < 3 || canary != nil || !orchestrator.MayGrow(tx, spec) || !orchestrator.ReplacesTasks(have.Spec, spec) {
+	if replicas < 2 || canary != nil || !orchestrator.MayGrow(tx, spec) || !orchestrator.ReplacesTasks(have.Spec, spec) {
 		return 0
 	}
+	if replicas == 2 {
+		return 1
+	}
 	return uint64(max(2, (replicas+3)/4))
+}
+
+// shownBatch is 0 for an update whose batches do not grow.
+func (s service) shownBatch() uint64 {
+	if s.Batch == 1 {
+		return 0
+	}
+	return s.Batch
 }
 
 // action says what is to be done with a service that exists, and notes its changed fields.

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math/rand/v2"
@@ -33,6 +34,13 @@ type proxies struct {
 	deadSince time.Time // of a node whose death makes all requests fail; zero: there is none
 	// badSeconds counts the reports in which a client got no good answer.
 	badSeconds int
+	// failed counts the server errors and timeouts that clients got, between firstFailure and lastFailure.
+	failed                    int
+	firstFailure, lastFailure time.Time
+
+	// work is the time that a request occupies a task of the app; 0: its capacity has no limit.
+	work      time.Duration
+	busyUntil map[string]time.Time // by task
 }
 
 // client sends so many requests a second, on average.
@@ -172,6 +180,9 @@ func (p *proxies) count(revision uint64, c client, got reply) {
 	p.counted.Revisions[revision] = counters
 	if route.Failed(got.status, got.took) {
 		p.counted.Failures = append(p.counted.Failures, route.Failure{Revision: revision, Path: c.path, Status: got.status})
+		p.failed++
+		p.firstFailure = cmp.Or(p.firstFailure, time.Now())
+		p.lastFailure = time.Now()
 	}
 }
 
@@ -195,7 +206,27 @@ func (p *proxies) serve(tx store.ReadTx, tasks []*store.Task, v visit) (revision
 	v.task = t
 	v.tx = tx
 	v.alone = answers.VersionOf(tx, t.ServiceID, func(other *store.Task) bool { return other.Revision != t.Revision }).Tasks == 0
-	return t.Revision, p.respond(v)
+
+	got := p.respond(v)
+	got.took += p.queue(t, tasks)
+	return t.Revision, got
+}
+
+// queue returns how long a request waits for its task. The work is spread evenly over the tasks that could have taken it.
+func (p *proxies) queue(chosen *store.Task, tasks []*store.Task) time.Duration {
+	// A server drops the requests whose clients have left, so its backlog is bounded.
+	const maxBacklog = 15 * time.Second
+
+	if p.work == 0 {
+		return 0
+	}
+	for _, t := range tasks {
+		backlog := max(0, time.Until(p.busyUntil[t.ID])) + p.work/time.Duration(len(tasks))
+		p.busyUntil[t.ID] = time.Now().Add(min(backlog, maxBacklog))
+	}
+
+	// The requests of one report arrive together here, so its length is no wait.
+	return max(0, time.Until(p.busyUntil[chosen.ID])-route.ReportBusy)
 }
 
 func splitOf(tx store.ReadTx, serviceID string) route.Split {
@@ -205,17 +236,20 @@ func splitOf(tx store.ReadTx, serviceID string) route.Split {
 	return updatestate.Recalled.Get(tx, serviceID).Value
 }
 
-// inRotation returns the newest serving task of each slot, and the older ones too while requests are split.
+// inRotation returns the newest serving task of each slot, and the older ones too while requests are split. A service without routes
+// cannot split them, so its recalled version gets none.
 func inRotation(tx store.ReadTx, service string) (tasks []*store.Task) {
 	svc := tx.ServiceByName(service)
 	if svc == nil {
 		return nil
 	}
-	isSplit := len(splitOf(tx, svc.Id).Revisions) > 0
+	split := splitOf(tx, svc.Id)
+	isSplit := len(split.Revisions) > 0
 	for _, slot := range slotsOf(tx, svc.Id) {
 		slot = slices.DeleteFunc(slot, func(t *store.Task) bool {
 			ref, _ := tx.TaskRef(t.ID)
-			return !answers.Serves(tx, ref)
+			isWithdrawn := !answers.IsRouted(svc.Spec) && slices.Contains(split.Revisions, t.Revision)
+			return isWithdrawn || !answers.Serves(tx, ref)
 		})
 		if !isSplit && len(slot) > 0 {
 			slot = slot[len(slot)-1:]

@@ -31,6 +31,9 @@ type release struct {
 	says []string
 	// maxBadSeconds is for how long clients may get bad answers; 0: not checked.
 	maxBadSeconds int
+	// maxFailed bounds the failed requests, maxErrorSpan the time from the first to the last, and maxTime that of the deploy; 0: not checked.
+	maxFailed             int
+	maxErrorSpan, maxTime time.Duration
 }
 
 type behaviour func(visit) reply
@@ -277,7 +280,7 @@ func wanting(state project.State, releases []release) []release {
 
 func TestReleases(t *testing.T) {
 	for seed := range *releaseSeeds {
-		for _, r := range slices.Concat(goodReleases(), badReleases(), innocentReleases(), ambiguousReleases()) {
+		for _, r := range slices.Concat(goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases()) {
 			t.Run(fmt.Sprint(r.name, "/", seed), func(t *testing.T) {
 				withProxies(t, 0, func(p *proxies) { r.play(p, seed) })
 			})
@@ -297,6 +300,24 @@ func (r release) answer(sinceDeploy time.Duration, v visit) reply {
 	return okay
 }
 
+// workOfRequest sizes the app so that all its clients together use 60 % of its capacity.
+func (r release) workOfRequest() time.Duration {
+	const load, leastRate = 0.6, 5
+
+	rate := 0.0
+	for _, c := range slices.Concat(r.clients, r.joins) {
+		rate += c.perSecond
+	}
+
+	tasks := uint64(1)
+	for _, s := range r.layout("v1") {
+		if mode := s.Spec.Mode.Replicated; mode != nil && mode.Replicas != nil {
+			tasks = max(tasks, *mode.Replicas)
+		}
+	}
+	return time.Duration(load * float64(tasks) / max(rate, leastRate) * float64(time.Second))
+}
+
 func (r release) play(p *proxies, seed uint64) {
 	p.deploy(shop(r.layout("v1")...), project.Succeeded)
 	begins := time.Now().Add(20*time.Second + time.Duration(seed)*137*time.Millisecond)
@@ -304,6 +325,8 @@ func (r release) play(p *proxies, seed uint64) {
 		p.random = rand.New(rand.NewPCG(seed, 0))
 		p.counted.Since = time.Now()
 		p.clients = r.clients
+		p.work = r.workOfRequest()
+		p.busyUntil = map[string]time.Time{}
 		p.respond = func(v visit) reply { return r.answer(time.Since(begins), v) }
 	})
 	time.Sleep(time.Until(begins))
@@ -325,6 +348,15 @@ func (r release) play(p *proxies, seed uint64) {
 		p.Logf("%s after %v, %d test requests, bad answers for %d s", d.State, d.Ended.Sub(d.Started), p.probes, p.badSeconds)
 		if r.maxBadSeconds > 0 && p.badSeconds > r.maxBadSeconds {
 			p.Errorf("clients got bad answers for %d s, want at most %d", p.badSeconds, r.maxBadSeconds)
+		}
+		if r.maxFailed > 0 && p.failed > r.maxFailed {
+			p.Errorf("%d requests failed, want at most %d", p.failed, r.maxFailed)
+		}
+		if span := p.lastFailure.Sub(p.firstFailure); r.maxErrorSpan > 0 && span > r.maxErrorSpan {
+			p.Errorf("errors lasted %v, want at most %v", span, r.maxErrorSpan)
+		}
+		if took := d.Ended.Sub(d.Started); r.maxTime > 0 && took > r.maxTime {
+			p.Errorf("the deploy took %v, want at most %v", took, r.maxTime)
 		}
 	})
 	p.store.View(func(tx store.ReadTx) {
