@@ -13,6 +13,8 @@ import (
 const (
 	// idleAfter is the silence after which a connection on which the server had the last word counts as one that is merely kept for later.
 	idleAfter = 10 * time.Second
+	// assetGrace keeps a task running after a proxy's last request. That may have been a page, whose scripts only this version has.
+	assetGrace = 500 * time.Millisecond
 	// handshakeMax is how long a half-open connection is waited for. A far client takes it for open, and its request is on the way.
 	handshakeMax = 3 * time.Second
 	// ephemeralFirst is the first port that the kernel gives to those who do not ask for one: who connects to the outside has such a port.
@@ -47,6 +49,7 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 	crowd := newCrowd(time.Now(), limit, all)
 	crowd.proxied = t.reach.table.proxied(t.a.TaskId)
 	polls := backoff.Doubling{First: quietPoll, Max: quietPollMax}
+	var lastRequest time.Time
 	for {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {
@@ -56,10 +59,15 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 		if err != nil {
 			return err
 		}
+		if slices.ContainsFunc(list, crowd.proxied.isRequest) {
+			lastRequest = time.Now()
+		}
 		wait := polls.Next()
 		switch crowd.look(time.Now(), list) {
 		case gone:
-			return nil
+			if time.Since(lastRequest) >= assetGrace || time.Since(crowd.since) >= limit {
+				return nil
+			}
 		case asking:
 			wait = momentPoll
 		}
