@@ -213,6 +213,11 @@ func clusterSteps(o options) []step {
 		about:    "gunicorn, routed and behind nginx: 20 bad deploys of each layout are rolled back, and none of 100 good ones",
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestVerdictsOnAnswers$' -bad 20 -good 100 -stacks 5 -error-span 5s",
 		evidence: goTests("TestVerdictsOnAnswers"),
+	}, step{
+		name:     "zero-downtime",
+		about:    "a busy web app with default settings: good releases lose no request, and bad ones are stopped",
+		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestZeroDowntime$' -all-scenarios",
+		evidence: goTests("TestZeroDowntime"),
 	})
 	return inLane(laneClusters, steps)
 }
