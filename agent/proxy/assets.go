@@ -24,7 +24,7 @@ const (
 	assetWindowWhileHeld = time.Second
 )
 
-// currentVersion is the version of the service's spec; see service.formerVersions.
+// currentVersion is the version of the service's spec; see service.FormerVersions.
 const currentVersion = 0
 
 // assetExtensions leaves out .html and .json, whose 404 is often the app's real response.
@@ -62,12 +62,12 @@ func (to *target) hides(b *backend) bool {
 // assetSources returns the tasks of other versions than the given one that may be asked for an asset: one that is ready, or else those
 // that have left rotation and may still run.
 func (to *target) assetSources(version uint64, window time.Duration, trial trial) []*backend {
-	if len(to.service.formerVersions) == 0 {
+	if len(to.service.FormerVersions) == 0 {
 		return nil
 	}
 	ofOtherVersions := func(tasks []*backend) (others []*backend) {
 		for _, b := range tasks {
-			if to.service.formerVersions[b.revision] != version && b.wasPublic.Load() {
+			if to.service.FormerVersions[b.revision] != version && b.wasPublic.Load() {
 				others = append(others, b)
 			}
 		}
@@ -99,7 +99,7 @@ func (x *exchange) retryMissingAsset(out *http.Request) bool {
 	if to == nil || to.Path != x.to.Path || to.service.record.ServiceId != x.to.service.record.ServiceId {
 		return false
 	}
-	sources := to.assetSources(to.service.formerVersions[x.backend.revision], assetWindow, x.proxy.trialOf(to.service))
+	sources := to.assetSources(to.service.FormerVersions[x.backend.revision], assetWindow, x.proxy.trialOf(to.service))
 	if len(sources) == 0 {
 		return false
 	}

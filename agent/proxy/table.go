@@ -29,12 +29,6 @@ type routes struct {
 	services map[string]*service
 }
 
-// routesRecord is the JSON that manager/dispatcher/routes.go writes.
-type routesRecord struct {
-	route.Service
-	FormerVersions map[uint64]uint64
-}
-
 // service is a decoded record of the mesh table.
 type service struct {
 	route.Service
@@ -46,9 +40,6 @@ type service struct {
 	ejector       *ejector
 	updatingSince time.Time // when this node first saw the update in progress
 
-	// formerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision
-	// of the same version. A leader of an older release sends none.
-	formerVersions map[uint64]uint64
 	// lastDrainingPage is when a task last left rotation, or ended an ordinary request after that. It is passed on from table to table.
 	lastDrainingPage *moment
 }
@@ -134,12 +125,9 @@ func newService(record *api.ServiceEndpoint, old *service) (*service, error) {
 		old = &service{traffic: &traffic{}, ejector: &ejector{}, lastDrainingPage: &moment{}}
 	}
 	s := &service{record: record, traffic: old.traffic, ejector: old.ejector, updatingSince: old.updatingSince, lastDrainingPage: old.lastDrainingPage}
-	var decoded routesRecord
-	if err := json.Unmarshal(record.RoutesJson, &decoded); err != nil {
+	if err := json.Unmarshal(record.RoutesJson, &s.Service); err != nil {
 		return nil, err
 	}
-	s.Service = decoded.Service
-	s.formerVersions = decoded.FormerVersions
 	if s.Updating && !old.Updating {
 		s.updatingSince = time.Now()
 	}

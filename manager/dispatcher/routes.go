@@ -24,12 +24,6 @@ type routed struct {
 	ports map[uint64][]uint32 // by revision: its tasks' port for each route
 }
 
-// routesRecord is the JSON that agent/proxy reads.
-type routesRecord struct {
-	route.Service
-	FormerVersions map[uint64]uint64 `json:",omitempty"`
-}
-
 // sharedByRoutes is what the records of routes take from the cluster and from other services.
 type sharedByRoutes struct {
 	proxies []netip.Prefix
@@ -124,7 +118,8 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	route.CloseOnOlderNodes(record.Routes, slices.Concat(slices.Collect(maps.Values(shared.gated))...))
 	state := swarm.UpdateState(svc.UpdateStatus.GetState())
 	record.Updating = state == swarm.UpdateStateUpdating || state == swarm.UpdateStatePaused
-	r.json, _ = json.Marshal(routesRecord{Service: record, FormerVersions: formerVersions(svc)}) // plain data
+	record.FormerVersions = formerVersions(svc)
+	r.json, _ = json.Marshal(record) // plain data
 	r.ports = map[uint64][]uint32{}
 	newestFirst := slices.Sorted(maps.Keys(svc.Revs))
 	slices.Reverse(newestFirst)

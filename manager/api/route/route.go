@@ -78,6 +78,9 @@ type Service struct {
 	ClusterProxies []netip.Prefix `json:",omitempty"` // the cluster's trusted proxies; the same in all services
 	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
 	Updating bool `json:",omitempty"`
+	// FormerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision
+	// of the same version. A leader of an older release sends none.
+	FormerVersions map[uint64]uint64 `json:",omitempty"`
 }
 
 // DefaultStreamGrace is Service.StreamGrace while no label says how long a task's clients are waited for.
