@@ -52,6 +52,9 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 		if err := tools(ctx, root); err != nil {
 			return err
 		}
+		if err := copyAppArmorABI(c, root); err != nil {
+			return err
+		}
 	}
 	if err := units(ctx, c, root); err != nil {
 		return err
@@ -108,6 +111,17 @@ func tools(ctx context.Context, root string) error {
 			if err := copyFile(filepath.Join(root, file), file, 0o755); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// copyAppArmorABI copies a file of the package apparmor, from where test/setup has unpacked it or from the host. If it is missing, a check fails.
+func copyAppArmorABI(c config, root string) error {
+	const file = "/etc/apparmor.d/abi/3.0"
+	for _, from := range []string{filepath.Join(c.root, "apparmor", file), file} {
+		if _, err := os.Stat(from); err == nil {
+			return copyFile(filepath.Join(root, file), from, 0o644)
 		}
 	}
 	return nil

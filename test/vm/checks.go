@@ -32,7 +32,7 @@ func checks() []check {
 
 // nodeChecks use one node.
 func nodeChecks(prefix string) []check {
-	list := []check{{"info", info}, {"exit code", exitCode}, {"init and seccomp", initAndSeccomp}, {"AppArmor", appArmor}, {"AppArmor unconfined", noAppArmor}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
+	list := []check{{"info", info}, {"exit code", exitCode}, {"init and seccomp", initAndSeccomp}, {"AppArmor", appArmor}, {"AppArmor unconfined", noAppArmor}, {"AppArmor and AF_ALG", cryptoSockets}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
 		{"process count", pidsLimit}, {"cgroup view", cgroupView}, {"devices", devices}, {"pause", pauseCheck}, {"exec", execCheck}, {"stats", stats}, {"stop and rm", stopRemove},
 		{"bridge network", bridgeNetwork}, {"daemon killed", daemonKilled}, {"supervisor killed", supervisorKilled}}
 	for i := range list {

@@ -55,6 +55,10 @@ func main() {
 		}
 		return
 	}
+	if len(os.Args) > 1 && os.Args[1] == "crypto-socket" {
+		printCryptoSocket()
+		return
+	}
 	var c config
 	flag.StringVar(&c.root, "root", os.Getenv("SKEIN_VM_ROOT"), "directory with the extracted package of a kernel, and of qemu unless it is installed")
 	flag.StringVar(&c.arch, "arch", "amd64", "architecture of the guest: amd64 or arm64")
