@@ -11,12 +11,13 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/memberset"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 )
 
 // hold is the replacement of one task. It is kept for as long as that task lives, even if it is over, so that it does not begin again.
 type hold struct {
 	replaced  string   // task id
-	successor string   // task id, as of the last round
+	successor string   // task id, as of the last round; empty while there is none, as at the start of a volume move
 	ports     []uint32 // on which the replaced task listened
 	timer     *time.Timer
 	over      bool
@@ -47,21 +48,28 @@ func (s *spread) addHold(serviceID string, records map[string]*api.ServiceEndpoi
 func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
 	svc := tx.Service(serviceID)
 	var stopping, successor *store.Task
-	if d.listeners.services[serviceID] != nil && mayHold(svc) && !d.served(tx, serviceID) {
+	lacksReplica := d.listeners.services[serviceID] != nil && mayHold(svc) && wantsTask(tx, svc) && !d.served(tx, serviceID)
+	if lacksReplica {
 		stopping, successor = d.replacementOf(tx, serviceID)
 	}
 
 	h := d.spread.holds[serviceID]
-	if stopping != nil && successor != nil && (h == nil || h.replaced != stopping.ID) {
-		h = d.beginHold(stopping, successor)
+	if stopping != nil && (h == nil || h.replaced != stopping.ID) {
+		h = d.beginHold(stopping)
 	}
 	if h == nil {
 		return
 	}
 
+	// The view may be ahead of the keys of this round, and a hold must not end before the endpoints show why.
+	for _, t := range tx.TasksByService(serviceID) {
+		d.refreshTask(tx, t.ID)
+	}
+
 	h.vipPorts = nil
 	h.meshPorts = nil
-	h.over = h.over || successor == nil || endedByItself(tx.Task(h.successor))
+	crashed := h.successor != "" && endedByItself(tx.Task(h.successor))
+	h.over = h.over || !lacksReplica || crashed
 	switch {
 	case !h.over:
 		d.choosePorts(svc, h, stopping, successor)
@@ -72,8 +80,8 @@ func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
 	d.spread.setService(serviceID, svc)
 }
 
-func (d *Dispatcher) beginHold(stopping, successor *store.Task) *hold {
-	h := &hold{replaced: stopping.ID, successor: successor.ID, ports: d.listeners.tasks[stopping.ID].ports}
+func (d *Dispatcher) beginHold(stopping *store.Task) *hold {
+	h := &hold{replaced: stopping.ID, ports: d.listeners.tasks[stopping.ID].ports}
 	expire := func() {
 		h.over = true
 		d.lookAgainAt(stopping.ServiceID)
@@ -85,11 +93,14 @@ func (d *Dispatcher) beginHold(stopping, successor *store.Task) *hold {
 
 // choosePorts sets the ports of a hold that is in force. stopping is nil once the old task has ended.
 func (d *Dispatcher) choosePorts(svc *store.Service, h *hold, stopping, successor *store.Task) {
-	h.successor = successor.ID
+	h.successor = ""
+	if successor != nil {
+		h.successor = successor.ID
 
-	// An older node would never say that the task listens, and its health check may depend on being reached.
-	if n := d.nodes[successor.NodeID]; n != nil && n.session != nil && !n.session.reportsListeners {
-		return
+		// An older node would never say that the task listens, and its health check may depend on being reached.
+		if n := d.nodes[successor.NodeID]; n != nil && n.session != nil && !n.session.reportsListeners {
+			return
+		}
 	}
 
 	if len(svc.Ports) > 0 {
@@ -97,7 +108,7 @@ func (d *Dispatcher) choosePorts(svc *store.Service, h *hold, stopping, successo
 	}
 	for _, port := range h.ports {
 		// The VIP leads nowhere until the old task has ended.
-		if stopping != nil || !slices.Contains(d.listeners.tasks[successor.ID].ports, port) {
+		if stopping != nil || !slices.Contains(d.listeners.tasks[h.successor].ports, port) {
 			h.vipPorts = append(h.vipPorts, port)
 		}
 	}
@@ -127,6 +138,13 @@ func mayHold(svc *store.Service) bool {
 	}
 	dnsrr := svc.Spec.EndpointSpec != nil && svc.Spec.EndpointSpec.Mode == swarm.ResolutionModeDNSRR
 	return !dnsrr && hasOneReplica(svc)
+}
+
+// wantsTask is false for a service that sleeps or was autoscaled to zero. A record of that which does not decode must not end the round.
+func wantsTask(tx store.ReadTx, svc *store.Service) bool {
+	replicas := 0
+	err := store.Try(func() { replicas = adjusted.Replicas(tx, svc) })
+	return err == nil && replicas > 0
 }
 
 func hasOneReplica(svc *store.Service) bool {

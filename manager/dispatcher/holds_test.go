@@ -117,6 +117,9 @@ func TestWhatAReplacementAwaitsAndHolds(t *testing.T) {
 		r.peer = r.l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})
 	}
 	spec := func(change func(*swarm.ServiceSpec)) event { return func(r *replacement) { r.changeSpec(change) } }
+	scale := func(replicas uint64) event {
+		return spec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{Replicas: &replicas} })
+	}
 	member := spec(func(s *swarm.ServiceSpec) { s.Labels = map[string]string{memberset.Label: "db"} })
 	dnsrr := spec(func(s *swarm.ServiceSpec) { s.EndpointSpec = &swarm.EndpointSpec{Mode: swarm.ResolutionModeDNSRR} })
 
@@ -136,8 +139,9 @@ func TestWhatAReplacementAwaitsAndHolds(t *testing.T) {
 		{name: "the old task never ends", events: []event{create, stop, timeout, listens}, awaits: true},
 		{name: "a crash", events: []event{oldCrashes}},
 		{name: "a rollback after a crash", events: []event{rollback, oldCrashes}, awaits: true},
-		{name: "no successor", events: []event{stop}},
-		{name: "up from zero", events: []event{stop, stopped, create}},
+		{name: "the successor comes late", events: []event{stop, stopped, create}, awaits: true, vip: true, mesh: true},
+		{name: "down to zero", events: []event{scale(0), stop}},
+		{name: "up from zero", events: []event{scale(0), stop, stopped, scale(1), create}},
 		{name: "a member of a set", events: []event{member, create, stop}, awaits: true},
 		{name: "dnsrr", events: []event{dnsrr, create, stop}, awaits: true},
 		{name: "a node that reports no listeners", events: []event{olderNode, create, stop}, awaits: true},
