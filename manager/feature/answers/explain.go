@@ -77,7 +77,7 @@ func (r *review) faultOfLastingErrors(seen Count) *Fault {
 	what := fmt.Sprintf("%d of the last %d requests to %s failed%s", seen.Failed, seen.Requests, r.svc.Name, r.failedPaths())
 	text := fmt.Sprintf(`most requests fail since the change of %s: %s. Nothing was rolled back, since %s. To go back, run "skein rollback %s". %s`,
 		strings.Join(suspects, ", "), what, excuse, r.change.Stack, seeLogs(suspects))
-	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse, Down: r.degraded(what)}
+	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse, Uncompared: true, Down: r.degraded(what)}
 }
 
 // seeLogs names grep, because unlike "skein logs" it also finds the tasks and services that a rollback removes.
@@ -148,7 +148,7 @@ func describeStatus(status int) string {
 // failedPaths returns, in brackets, the requests that the new version has failed most often. It is empty if no proxy has named any.
 func (r *review) failedPaths() string {
 	counts := map[string]int{}
-	for _, f := range r.traffic.Failures {
+	for _, f := range failuresSince(r.earlierFailures, r.traffic.Failures) {
 		if slices.Contains(r.next.Revisions, f.Revision) {
 			counts[f.Path+" gets "+describeStatus(f.Status)]++
 		}
@@ -158,6 +158,21 @@ func (r *review) failedPaths() string {
 	}
 	paths := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) })
 	return " (" + strings.Join(paths[:min(len(paths), maxNamedPaths)], ", ") + ")"
+}
+
+// failuresSince returns the end of a list that was added after an earlier reading. The list drops its oldest entries as it grows. If it
+// looks unchanged, it may have filled up with the same failure again, and is returned whole.
+func failuresSince(earlier, current []route.Failure) []route.Failure {
+	for kept := min(len(earlier), len(current)); kept > 0; kept-- {
+		if !slices.Equal(earlier[len(earlier)-kept:], current[:kept]) {
+			continue
+		}
+		if kept < len(current) {
+			return current[kept:]
+		}
+		break
+	}
+	return current
 }
 
 func (r *review) describeDoubt(recall *route.Split) string {

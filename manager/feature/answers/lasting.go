@@ -30,7 +30,13 @@ func (r *review) trackFailingSpell() {
 // judgeLastingErrors reports whether the verdict has to wait for the site to recover. It records a fault if the site does not.
 func (r *review) judgeLastingErrors() (waits bool) {
 	wasServing := r.before.hasSteadyTraffic() && 2*r.before.Clients.Failed < r.before.Clients.Requests
-	if r.failingSince.IsZero() || !r.allLive || !wasServing || r.hasOtherCause() {
+	if !r.allLive || !wasServing {
+		return false
+	}
+	if r.failingSince.IsZero() {
+		return r.spellMayBeBeginning()
+	}
+	if r.hasOtherCause() {
 		return false
 	}
 
@@ -77,6 +83,12 @@ func (r *review) judgeLastingErrors() (waits bool) {
 		r.rec.Fault = r.faultOfLastingErrors(count)
 	}
 	return false
+}
+
+// spellMayBeBeginning keeps a change from succeeding in the moment in which the first errors of its last task are counted.
+func (r *review) spellMayBeBeginning() bool {
+	recent := CountOf(r.allClients.Samples.latest(Enough).sum().New)
+	return recent.rate() >= spellEnds && r.errorsHaveRisen(recent) && r.now.Sub(r.readySince) < warmUp
 }
 
 // hasOtherCause reports whether something else than the change explains the errors.

@@ -44,6 +44,8 @@ type watch struct {
 	sharedErrors Count     // of the new version, when the old one did no better
 	hadErrors    bool      // clients met more than usual
 
+	earlierFailures []route.Failure // those that proxies had named before the first look
+
 	routes          map[string]*routeTests
 	round           *round
 	asked           time.Time

@@ -44,9 +44,14 @@ type Fault struct {
 	Services []string
 	// Excuse says why a rollback would not help. It is empty if the change is to blame.
 	Excuse string `json:",omitempty"`
+	// Uncompared says that the excuse is only a lack of proof. The change is not rolled back, but its version is no good one either.
+	Uncompared bool `json:",omitempty"`
 	// Down is what "skein status" shows. An older leader leaves it out for a service that only fails some requests.
 	Down *Down `json:",omitempty"`
 }
+
+// IsInnocent reports whether the change is known not to have caused the fault.
+func (f *Fault) IsInnocent() bool { return f.Excuse != "" && !f.Uncompared }
 
 // Unproven reports whether answers speak against the version that the change gave a service, or have yet to speak for it.
 // The record may be nil.
@@ -55,7 +60,7 @@ func (r *Record) Unproven(service string) bool {
 	case r == nil:
 		return false
 	case r.Fault != nil:
-		return r.Fault.Excuse == ""
+		return !r.Fault.IsInnocent()
 	}
 	return len(r.Doubted) > 0 || slices.Contains(r.Unheard, service)
 }
@@ -155,6 +160,22 @@ func (s *Site) Open(tx store.ReadTx, stack string, now time.Time) *Record {
 	return rec
 }
 
+// LeaveOutFailedChange corrects a new record whose counts reach back into a change that has failed and was undone at a given time. Its
+// errors would pass for the site's usual ones, and hide the same bug in the next version. So the counts from before that change apply.
+func (s *Site) LeaveOutFailedChange(tx store.ReadTx, rec, failed *Record, undone time.Time) {
+	for name, before := range rec.Services {
+		earlier, wasServing := failed.Services[name]
+		traffic := s.traffic[tx.ServiceByName(name).Id]
+		if !wasServing || before.Down || latestOf(traffic.EarlierAt, traffic.Since).After(undone) {
+			continue
+		}
+
+		before.Clients = earlier.Clients
+		before.GoodPerSecond = earlier.GoodPerSecond
+		rec.Services[name] = before
+	}
+}
+
 // Look takes in what has been answered since the last look, and brings the record up to date.
 func (s *Site) Look(tx store.ReadTx, rec *Record, change Change, now time.Time) Outcome {
 	out := Outcome{Waits: map[string]string{}, holds: map[string]hold{}}
@@ -171,6 +192,9 @@ func (s *Site) Look(tx store.ReadTx, rec *Record, change Change, now time.Time) 
 		r := s.newReview(tx, rec, change, svc, now)
 		if !r.looked && slices.Contains(doubted, svc.Name) { // by the leader before
 			r.doubt = &doubt{since: now}
+		}
+		if !r.looked {
+			r.earlierFailures = r.traffic.Failures
 		}
 		r.looked = true
 		r.decide(&out)

@@ -30,6 +30,26 @@ func (p *pass) openSite() {
 	p.Site = p.inheritedSite()
 	if p.Site == nil {
 		p.Site = p.listener.Open(p.tx, p.Stack, p.now)
+		p.leaveOutUndoneDeploy()
+	}
+}
+
+// leaveOutUndoneDeploy keeps the errors of a deploy that was just rolled back, by itself or on request, out of the site's usual ones.
+func (p *pass) leaveOutUndoneDeploy() {
+	last := load(p.tx, project.ID(p.Stack, p.Revision-1))
+	if p.Site == nil || last == nil {
+		return
+	}
+
+	var undone *record
+	switch {
+	case last.State == project.RolledBack:
+		undone = last
+	case last.State == project.Succeeded && last.Source == project.FromRollback:
+		undone = load(p.tx, project.ID(p.Stack, p.Revision-2))
+	}
+	if undone != nil {
+		p.listener.LeaveOutFailedChange(p.tx, p.Site, undone.site(), last.Ended)
 	}
 }
 
@@ -104,7 +124,7 @@ func (p *pass) judgeSite() *failure {
 	}
 	f := &failure{cause: clone(&fault.Cause), whyNoRollback: fault.Excuse}
 	// What the deploy has brought is no worse than what it found, so no later failure takes it back.
-	f.stands = fault.Excuse != "" && !p.hasStep(project.Failed)
+	f.stands = fault.IsInnocent() && !p.hasStep(project.Failed)
 	for _, name := range fault.Services {
 		st := p.step(name)
 		st.State = project.Failed
