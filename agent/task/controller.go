@@ -59,7 +59,7 @@ type Controller interface {
 	Alive() bool
 	// Quiet returns when no client's connection is open to the container, it has ended, or limit is over. Asked only once no new clients are sent to it.
 	// Unless all is set, a connection on which one short request follows the other is not waited for: it would never end. And an open request
-	// of a route gets that route's timeout, if it is longer than a limit above 0.
+	// of a route gets that route's timeout, if it is longer than a limit above 0. A limit below 0 waits that long, but only for requests that are already open.
 	Quiet(ctx context.Context, limit time.Duration, all bool) error
 	// Shutdown ends the container: stop signal, grace, kill.
 	Shutdown(ctx context.Context) error

@@ -160,8 +160,10 @@ func (i *intent) drainTime() (limit time.Duration, all bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	switch {
-	case !i.inRotationLocked() || i.a.DrainTimeout < 0:
+	case !i.inRotationLocked():
 		return 0, false
+	case i.a.DrainTimeout < 0:
+		return time.Duration(i.a.DrainTimeout), false
 	case i.a.DrainTimeout > 0:
 		return time.Duration(i.a.DrainTimeout), true
 	}

@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"encoding/json"
+	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/setting"
@@ -10,6 +11,9 @@ import (
 
 // LabelDrainTimeout is a label of services and of the cluster: how long the connections of clients to a task that is to stop are waited for.
 const LabelDrainTimeout = "skein.drain.timeout"
+
+// openRequestsWait is how long an only replica may finish its open requests. New connections wait meanwhile, so it is short.
+const openRequestsWait = 5 * time.Second
 
 // drainTimeoutOf is the label as an assignment carries it: nanoseconds; 0: it says nothing, below 0: no wait.
 func drainTimeoutOf(labels map[string]string) int64 {
@@ -36,6 +40,9 @@ func (d *Dispatcher) drainTimeoutFor(tx store.ReadTx, t *store.Task, e *taskEntr
 		return own
 	}
 	if d.drainTimeout == 0 && !e.routed && succeeded(tx, t) && !d.served(tx, t.ServiceID) { // proxies hold new requests meanwhile
+		if h := d.spread.holds[t.ServiceID]; h != nil && h.replaced == t.ID {
+			return -int64(openRequestsWait)
+		}
 		return -1 // to wait for clients that are there would only keep the others out
 	}
 	return d.drainTimeout

@@ -35,6 +35,7 @@ type Socket struct {
 	V6Only        bool          // a listener that takes no IPv4; without sock_diag it is not known
 	Received      time.Duration // since the last data came in
 	Sent          time.Duration // since the last data went out
+	NeverSent     bool          // no data has gone out yet
 	Unread        uint32        // bytes that came in and were not read; of a listener, connections not accepted yet
 	Unsent        uint32        // bytes written that the peer has not confirmed, its end included
 }
@@ -84,7 +85,8 @@ const (
 	infoAttr         = 2 // INET_DIAG_INFO: struct tcp_info
 	infoSent         = 44
 	infoReceived     = 52
-	v6OnlyAttr       = 11 // INET_DIAG_SKV6ONLY
+	infoDataSegments = 156 // those sent
+	v6OnlyAttr       = 11  // INET_DIAG_SKV6ONLY
 )
 
 func (n *Namespace) list(protocol byte, states []byte) ([]Socket, error) {
@@ -159,6 +161,9 @@ func parse(b []byte) (Socket, error) {
 		if typ == infoAttr && len(v) >= infoReceived+4 {
 			s.Sent = time.Duration(binary.NativeEndian.Uint32(v[infoSent:])) * time.Millisecond
 			s.Received = time.Duration(binary.NativeEndian.Uint32(v[infoReceived:])) * time.Millisecond
+		}
+		if typ == infoAttr && len(v) >= infoDataSegments+4 {
+			s.NeverSent = binary.NativeEndian.Uint32(v[infoDataSegments:]) == 0
 		}
 	}
 	return s, nil

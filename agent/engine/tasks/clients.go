@@ -92,7 +92,7 @@ const (
 // crowd is a stopping task's clients.
 type crowd struct {
 	since   time.Time
-	limit   time.Duration // for which they are waited for
+	limit   time.Duration // for which they are waited for; below 0: only those with an open request are
 	proxied proxied
 	all     bool // also those that ask again and again are waited for
 	asks    map[connection]*asks
@@ -119,7 +119,7 @@ func (c *crowd) look(now time.Time, list []diag.Socket) doing {
 	if slices.ContainsFunc(list, c.proxied.isRequest) && (waited < c.limit || !c.all && c.limit > 0 && waited < c.proxied.time) {
 		return served
 	}
-	if waited >= c.limit {
+	if waited >= c.limit.Abs() {
 		return gone
 	}
 	open := map[uint16]bool{}
@@ -164,6 +164,10 @@ func (c *crowd) look(now time.Time, list []diag.Socket) doing {
 func (c *crowd) connected(now time.Time, s diag.Socket) doing {
 	idle := s.Unread == 0 && s.Unsent == 0 && s.Sent <= s.Received
 	switch {
+	case c.limit < 0 && c.hasOpenRequest(now, s):
+		return served
+	case c.limit < 0:
+		return gone
 	case idle && s.Sent >= idleAfter:
 		return gone
 	case c.all || s.State != diag.Established || !c.turning(now, s):
@@ -172,6 +176,15 @@ func (c *crowd) connected(now time.Time, s diag.Socket) doing {
 		return gone
 	}
 	return asking
+}
+
+// hasOpenRequest reports whether a client awaits the response to what it sent shortly before its task left rotation. Later requests come
+// from connection pools and much earlier ones are long polls, and neither would end.
+func (c *crowd) hasOpenRequest(now time.Time, s diag.Socket) bool {
+	// On a new connection both times may fall into one tick of the kernel's clock.
+	awaitsResponse := s.NeverSent || s.Unread > 0 || s.Unsent > 0 || s.Sent > s.Received
+	age := c.since.Sub(now.Add(-s.Received))
+	return awaitsResponse && age > -tickLength && age < c.limit.Abs()
 }
 
 // turning tells that client and server take turns: the client asks again and again and has each time its answer at once.

@@ -132,3 +132,34 @@ func TestRequestsOfProxiesGetTheirTime(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyReplicaFinishesItsOpenRequests(t *testing.T) {
+	const limit = 5 * time.Second
+	tests := []struct {
+		name   string
+		waited time.Duration
+		socket diag.Socket
+		want   doing
+	}{
+		{"a request on a new connection", 0, diag.Socket{NeverSent: true, Sent: time.Second, Received: time.Second}, served},
+		{"a request in the backlog", 0, diag.Socket{Unread: 80, Sent: time.Second, Received: time.Second}, served},
+		{"a request on a kept connection", time.Second, diag.Socket{Sent: time.Minute, Received: 2 * time.Second}, served},
+		{"an idle connection of a pool", 0, diag.Socket{Sent: time.Second, Received: time.Second}, gone},
+		{"a pool's next request", 2 * time.Second, diag.Socket{Sent: 2 * time.Second, Received: time.Second}, gone},
+		{"a long poll", 0, diag.Socket{Sent: time.Hour, Received: time.Minute}, gone},
+		{"the time is up", limit, diag.Socket{NeverSent: true, Sent: limit, Received: limit}, gone},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			s := tt.socket
+			s.State = diag.Established
+			s.Local = netip.MustParseAddrPort("10.0.0.2:80")
+			s.Remote = netip.MustParseAddrPort("10.0.0.3:40000")
+
+			begin := time.Now()
+			if got := newCrowd(begin, -limit, false).look(begin.Add(tt.waited), []diag.Socket{s}); got != tt.want {
+				t.Errorf("got %v, want %v", got, tt.want)
+			}
+		})
+	}
+}
