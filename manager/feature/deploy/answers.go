@@ -48,7 +48,7 @@ func (p *pass) leaveOutUndoneDeploy() {
 	case last.State == project.Succeeded && last.Source == project.FromRollback:
 		undone = load(p.tx, project.ID(p.Stack, p.Revision-2))
 	}
-	if undone != nil {
+	if undone != nil && undone.site() != nil {
 		p.listener.LeaveOutFailedChange(p.tx, p.Site, undone.site(), last.Ended)
 	}
 }
