@@ -20,6 +20,9 @@ const (
 	noticeableRise = 0.05
 	// shortestWithdrawal leaves some seconds of counts after the lag of the reports.
 	shortestWithdrawal = reportLag + 3*route.ReportBusy
+	// secondErrorWait is how long the update waits after the first error of a site that had none. With few clients, a bad task among
+	// five may get only one request before it would count as proven.
+	secondErrorWait = 7 * time.Second
 )
 
 // rollingBackend is a service without routes whose old and new tasks serve side by side.
@@ -79,14 +82,14 @@ func (r *review) compareBackends(out *Outcome) {
 	default:
 		r.judgeWithNewTasks(backends)
 	}
-	if r.backends == nil {
+	if r.backends == nil && r.now.Sub(r.firstBackendError) >= secondErrorWait {
 		return
 	}
 
 	for _, b := range backends {
 		held := out.holds[b.svc.Id] // Another routed service may be comparing it too.
 		held.keeps = true
-		if r.backends.withdrawn {
+		if r.backends != nil && r.backends.withdrawn {
 			held.recall = &route.Split{Revisions: b.next.Revisions, Recall: true}
 		}
 
@@ -104,6 +107,9 @@ func (r *review) withdrawIfErrorsRise(backends []rollingBackend) {
 
 	since := latestOf(firstStart.Add(route.ReportBusy), r.backendsClearedAt)
 	seen := CountOf(r.allClients.Samples.after(since).latest(enoughToAcquit).sum().New)
+	if seen.Failed > 0 && r.before.Clients.Failed == 0 && r.firstBackendError.IsZero() {
+		r.firstBackendError = r.now
+	}
 	if !r.errorsHaveRisen(seen) {
 		return
 	}

@@ -75,7 +75,9 @@ func (r *review) outageOfClients() outage {
 	seen := outage{certain: showsOutage(recent), last: r.samples().lastTime(servesNone)}
 	seen.mayBeStarting = 2*startingFailures(recent) > recent.Requests
 	if old := r.samples().after(r.now.Add(-retryClients)).sum().Old; old.Requests > 0 {
-		seen.oldFails = servesNone(old)
+		// Both versions of a reverse proxy pass on the errors of a changed backend, and by chance one gets a few more of them.
+		sharesErrors := 2*badAnswers(old) > old.Requests && len(r.change.backendsOf(r.tx, r.svc)) > 0
+		seen.oldFails = servesNone(old) || sharesErrors
 		seen.oldServes = !seen.oldFails
 		seen.oldIsSlow = failsLikeAStart(old)
 	}

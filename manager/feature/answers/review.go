@@ -59,6 +59,7 @@ type watch struct {
 	lastChance   time.Time // from when further errors of that spell fail the change
 
 	backends          *backendComparison
+	firstBackendError time.Time
 	backendsDeadline  time.Time // from which no backend waits any more; zero: none has waited
 	backendsClearedAt time.Time // the end of the last comparison
 }

@@ -10,6 +10,9 @@ import (
 // singlePageUsers load the first page, which a reverse proxy may serve itself, and then call the API.
 var singlePageUsers = []client{{path: "/", perSecond: 1.2, patience: 10 * time.Second}, {path: "/api", perSecond: 4.8, patience: 10 * time.Second}}
 
+// singlePageCrowd is large enough that its requests to the API never look like all of them. A few may, and a rollback then follows.
+var singlePageCrowd = []client{{path: "/", perSecond: 20}, {path: "/api", perSecond: 60}}
+
 func unpaced(s *project.Service) { s.Batches = true }
 
 func frontDependsOnApp(image string) []project.Service {
@@ -55,13 +58,13 @@ func busyReleases() []release {
 		{name: "five backends fail", layout: fiveBehindFront, clients: crowd, next: always(500), maxErrorSpan: 20 * time.Second, says: []string{"change of shop_app"}},
 		{name: "five backends fail, few clients", layout: fiveBehindFront, clients: singlePageUsers, next: always(500), maxErrorSpan: 20 * time.Second},
 		{name: "two backends fail", layout: behindFront(replicas(2)), clients: users, next: always(500), maxErrorSpan: 20 * time.Second},
-		{name: "five backends fail their API", layout: fiveBehindFront, clients: []client{{path: "/", perSecond: 5}, {path: "/api", perSecond: 20}}, next: brokenAPI},
+		{name: "five backends fail their API", layout: fiveBehindFront, clients: singlePageCrowd, next: brokenAPI},
 		{name: "a changed front server delays nothing", layout: frontChangesToo, clients: users, next: always(500), maxErrorSpan: 20 * time.Second},
 		{name: "a changed front server that depends on the app delays nothing", layout: frontDependsOnApp, clients: users, next: always(500), maxErrorSpan: 20 * time.Second},
 	}
 	uncompared := []release{
 		{name: "the API fails behind a front server", layout: behindFront(), clients: singlePageUsers, next: brokenAPI, says: []string{"/api gets 500", "skein rollback shop"}},
-		{name: "the API fails behind a front server that changes too", layout: frontChangesToo, clients: singlePageUsers, next: brokenAPI},
+		{name: "the API fails behind a front server that changes too", layout: frontChangesToo, clients: singlePageCrowd, next: brokenAPI},
 		{name: "the API fails, stop-first", layout: routed(stopsFirst), clients: singlePageUsers, next: brokenAPI},
 		{name: "the API fails, sticky", layout: routed(stickyRoute), clients: singlePageUsers, next: brokenAPI},
 	}
