@@ -15,6 +15,8 @@ const (
 	idleAfter = 10 * time.Second
 	// assetGrace keeps a task running after a proxy's last request. That may have been a page, whose scripts only this version has.
 	assetGrace = 500 * time.Millisecond
+	// lastAssetGrace replaces it for the last old task of an update. A script reaches that one only after a busy new task has returned 404.
+	lastAssetGrace = 2 * time.Second
 	// handshakeMax is how long a half-open connection is waited for. A far client takes it for open, and its request is on the way.
 	handshakeMax = 3 * time.Second
 	// ephemeralFirst is the first port that the kernel gives to those who do not ask for one: who connects to the outside has such a port.
@@ -49,7 +51,14 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 	crowd := newCrowd(time.Now(), limit, all)
 	crowd.proxied = t.reach.table.proxied(t.a.TaskId)
 	polls := backoff.Doubling{First: quietPoll, Max: quietPollMax}
+
+	grace := assetGrace
 	var lastRequest time.Time
+	if t.reach.table.isLastOfOldVersion(t.a.TaskId) {
+		grace = lastAssetGrace
+		lastRequest = crowd.since // Its last page may have ended just before it left rotation.
+	}
+
 	for {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {
@@ -65,7 +74,7 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 		wait := polls.Next()
 		switch crowd.look(time.Now(), list) {
 		case gone:
-			if time.Since(lastRequest) >= assetGrace || time.Since(crowd.since) >= limit {
+			if time.Since(lastRequest) >= grace || time.Since(crowd.since) >= limit {
 				return nil
 			}
 		case asking:

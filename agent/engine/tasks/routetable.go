@@ -69,3 +69,29 @@ func (r routed) service() (s route.Service) {
 	s.Routes = slices.DeleteFunc(s.Routes, func(r route.Route) bool { return r.Port == 0 }) // the proxies answer those themselves
 	return s
 }
+
+// isLastOfOldVersion reports whether a routed task leaves an update in which, from now on, only tasks of the new version are ready.
+func (r *routeTable) isLastOfOldVersion(task string) bool {
+	service := r.of(task).service()
+	if !service.Updating {
+		return false
+	}
+
+	endpoints := r.tables.Load().Mesh.Endpoints
+	own := endpoints.Get(task)
+	if _, isOld := service.FormerVersions[own.GetRevision()]; !isOld {
+		return false
+	}
+
+	newIsReady := false
+	for other := range endpoints.Values() {
+		if other.ServiceId != own.GetServiceId() || other.State != "ready" {
+			continue
+		}
+		if _, isOld := service.FormerVersions[other.Revision]; isOld {
+			return false
+		}
+		newIsReady = true
+	}
+	return newIsReady
+}
