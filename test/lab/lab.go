@@ -145,6 +145,13 @@ func NewOnDisks(t testing.TB, name string, managers, workers, diskMiB int, flags
 	return l
 }
 
+// For returns the same cluster for a subtest, so that a failure ends only that.
+func (l *Lab) For(t testing.TB) *Lab {
+	shared := *l
+	shared.t = t
+	return &shared
+}
+
 // awaitReady waits until every node takes tasks and every manager votes.
 func (l *Lab) awaitReady(managers int) {
 	l.t.Helper()
