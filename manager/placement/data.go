@@ -104,7 +104,7 @@ func localBinding(view store.ReadTx, catalog *volumes.Catalog, t *store.Task) bi
 	if at := catalog.Place(t); at.Volume != "" {
 		return binding{node: at.Node, volume: at.Volume, wait: at.Wait, reason: at.Reason}
 	}
-	if shares := volumeGroupOf(view, t); shares.name != "" {
+	if shares := volumeGroupOf(view, catalog, t); shares.Exists() {
 		return binding{shares: shares}
 	}
 	if svc := view.Service(t.ServiceID); svc != nil {

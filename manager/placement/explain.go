@@ -50,12 +50,12 @@ func (g *group) why(view store.ReadTx, r explanation) explanation {
 	if g.err != nil {
 		return explanation{"no suitable node (" + g.err.Error() + ")", cmp.Or(reason.Of(g.err), reason.Reason{Code: reason.NoNode}).Encode()}
 	}
-	if r.text == "" || g.home == "" && (g.shares.name == "" || g.Node == "") {
+	if r.text == "" || g.home == "" && (!g.shares.Exists() || g.Node == "") {
 		return r
 	}
 	n, why := view.Node(g.Node), reason.Decode(r.code)
 	why.Volume, why.Node = g.home, cmp.Or(n.GetHostname(), g.Node)
-	bound := "its volume group " + g.shares.name + " runs on node " + why.Node
+	bound := "its volume group " + g.shares.Name() + " runs on node " + why.Node
 	if g.home != "" {
 		bound = "volume " + g.home + " of this task lives on node " + why.Node + " and would be empty elsewhere: " +
 			volumes.Open(view, nil).WaysOut(g.home, n.GetStatus().GetState() == "down")

@@ -88,7 +88,7 @@ func (r *InPlace) successorOf(old *store.Task) (*scheduler.Group, binding) {
 	next := &store.Task{ServiceID: old.ServiceID, Slot: old.Slot, Revision: r.svc.Revision}
 	bound := bindingOf(r.view, r.catalog, next)
 	group := &scheduler.Group{Service: r.svc.Id, Node: bound.node, Req: bound.narrow(r.requirements(r.svc.Id, r.svc.Revision))}
-	if bound.shares.name != "" {
+	if bound.shares.Exists() {
 		group.Node = old.NodeID
 	}
 	return group, bound

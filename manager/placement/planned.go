@@ -51,7 +51,7 @@ func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 
 // hasBetterNode reports whether a task of the group that was just given a node would fit on a less crowded one.
 func (p *Placement) hasBetterNode(g *group, node string) bool {
-	if g.Strategy != scheduler.Spread || g.shares.name != "" {
+	if g.Strategy != scheduler.Spread || g.shares.Exists() {
 		return false
 	}
 	p.sched.Release(g.on(node))

@@ -181,7 +181,7 @@ func (p *Placement) isUnfit(id string) bool {
 // waitForOwnRoom takes back the nodes of stop-first tasks that got a more crowded one only because the old task still has its reservation
 // or host port. They cannot start before that task has ended anyway.
 func (p *Placement) waitForOwnRoom(view store.ReadTx, g *group, choices []*choice) {
-	if g.Strategy != scheduler.Spread || g.shares.name != "" || !competes(g.Req) {
+	if g.Strategy != scheduler.Spread || g.shares.Exists() || !competes(g.Req) {
 		return
 	}
 	for _, c := range choices {

@@ -18,20 +18,27 @@ import (
 	"skein/scheduler"
 )
 
-// volumeGroup names services that run on one node, see store.LabelVolumeGroup.
-type volumeGroup struct{ stack, name string }
+// volumeGroup names services that run on one node, see volumes.Group.
+type volumeGroup struct {
+	stack string
+	volumes.Group
+}
 
-// volumeGroupOf returns the group whose node a task must get. It has no name if there is none, or if all volumes of the slot have their home.
-func volumeGroupOf(view store.ReadTx, t *store.Task) volumeGroup {
+// volumeGroupOf returns the group whose node a task must get. It is the zero value if there is none, or if all volumes of the slot have their home.
+func volumeGroupOf(view store.ReadTx, catalog *volumes.Catalog, t *store.Task) volumeGroup {
 	svc := view.Service(t.ServiceID)
-	if svc == nil || t.NodeID != "" || svc.Spec.Labels[store.LabelVolumeGroup] == "" {
+	if svc == nil || t.NodeID != "" {
+		return volumeGroup{}
+	}
+	group := catalog.GroupOf(svc)
+	if !group.Exists() {
 		return volumeGroup{}
 	}
 	own := store.HomeVolumes(svc, t.Revision)
 	if len(own) > 0 && !slices.ContainsFunc(own, func(v string) bool { return view.VolumeHome(svc.Id, t.Slot, v) == "" }) {
 		return volumeGroup{}
 	}
-	return volumeGroup{svc.Spec.Labels[api.StackLabel], svc.Spec.Labels[store.LabelVolumeGroup]}
+	return volumeGroup{svc.Spec.Labels[api.StackLabel], group}
 }
 
 // groupHome is where a volume group runs.
@@ -57,7 +64,7 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 	home, ok := h.known[g]
 	if !ok {
 		stack := h.stacks[g.stack]
-		members := slices.DeleteFunc(slices.Clone(stack), func(s *store.Service) bool { return s.Spec.Labels[store.LabelVolumeGroup] != g.name })
+		members := slices.DeleteFunc(slices.Clone(stack), func(s *store.Service) bool { return !g.Has(s) })
 		if home = h.byVolumes(members, stack, store.LocalVolumes); home == (groupHome{}) {
 			home = h.byVolumes(members, nil, dataBinds)
 		}
@@ -183,7 +190,7 @@ func withGroupConstraints(req *scheduler.Requirements, svc *store.Service) (*sch
 
 // pin keeps pending tasks to the node of their volume group, or to those that it may choose.
 func (h *groupHomes) pin(g *group) {
-	if g.shares.name == "" {
+	if !g.shares.Exists() {
 		return
 	}
 	var home groupHome
@@ -199,7 +206,7 @@ func (h *groupHomes) pin(g *group) {
 
 // missing is for how many tasks room is to be made. Until a volume group has its node, room on a second one is of no use.
 func (g *group) missing(placed int) int {
-	if g.shares.name != "" && g.Node == "" {
+	if g.shares.Exists() && g.Node == "" {
 		return 1
 	}
 	return g.Count - placed
@@ -207,7 +214,7 @@ func (g *group) missing(placed int) int {
 
 // placeTogether is place for tasks that may be the first of their volume group: one chooses the node for all.
 func (p *Placement) placeTogether(h *groupHomes, g *group) []string {
-	if g.shares.name == "" || g.Node != "" {
+	if !g.shares.Exists() || g.Node != "" {
 		return p.place(h.view, g)
 	}
 	first := *g

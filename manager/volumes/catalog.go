@@ -111,6 +111,7 @@ type Catalog struct {
 	keys    map[string][]string // by the name of a volume
 	changed map[string]bool     // keys
 	slots   map[string]*slots   // by service id
+	started map[string]bool     // by service id: see hasStarted
 	more    []*api.Change       // of other objects
 }
 
@@ -119,7 +120,7 @@ func Open(tx store.ReadTx, fits Fits) *Catalog {
 	if fits == nil {
 		fits = func(*swarm.ServiceSpec, *store.Node) bool { return true }
 	}
-	return &Catalog{tx: tx, fits: fits, docs: map[string]*Copy{}, keys: map[string][]string{}, changed: map[string]bool{}, slots: map[string]*slots{}}
+	return &Catalog{tx: tx, fits: fits, docs: map[string]*Copy{}, keys: map[string][]string{}, changed: map[string]bool{}, slots: map[string]*slots{}, started: map[string]bool{}}
 }
 
 // Kept reports whether the cluster is at a feature level at which it keeps volumes.

@@ -173,9 +173,10 @@ func (c *Catalog) HoldingAnonymous(svc *store.Service) (names []string) {
 // GroupMayLeave reports whether the volume group of a service shares only folders that nobody has written to, and nothing holds a member.
 // Any other group stays on its node, because a job may have left data there of which there is no record.
 func (c *Catalog) GroupMayLeave(svc *store.Service) bool {
+	group := c.GroupOf(svc)
 	hasFolder := false
 	for _, member := range c.stackOf(svc) {
-		if member.Spec.Labels[store.LabelVolumeGroup] != svc.Spec.Labels[store.LabelVolumeGroup] {
+		if !group.Has(member) {
 			continue
 		}
 		if len(c.HoldingAnonymous(member)) > 0 {
@@ -183,7 +184,8 @@ func (c *Catalog) GroupMayLeave(svc *store.Service) bool {
 		}
 		for _, n := range Needs(member.Spec, member.Id, 1) {
 			shared := c.Shared(n.Name)
-			if len(shared) == 0 || len(c.holding(member, shared)) > 0 {
+			mayBeUnrecorded := len(shared) == 0 && hasGroupLabel(svc) // Only a label brings jobs into a group.
+			if mayBeUnrecorded || len(c.holding(member, shared)) > 0 {
 				return false
 			}
 			hasFolder = true

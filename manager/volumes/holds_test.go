@@ -65,10 +65,12 @@ func (b blog) beginDeploy(specs ...*swarm.ServiceSpec) {
 	b.commit(change)
 }
 
-func (b blog) assign(service, node string) (task string) {
+func (b blog) assign(service, node string) (task string) { return b.assignSlot(service, 1, node) }
+
+func (b blog) assignSlot(service string, slot uint64, node string) (task string) {
 	b.tasks++
-	task = api.TaskID(service, 1, "", b.tasks)
-	create := &api.TaskCreate{ServiceId: service, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: b.tasks}}}
+	task = api.TaskID(service, slot, "", b.tasks)
+	create := &api.TaskCreate{ServiceId: service, Items: []*api.TaskCreate_Item{{Slot: slot, Generation: b.tasks}}}
 	b.read(func(tx store.ReadTx, _ *volumes.Catalog) { create.Revision = tx.Service(service).Revision })
 	b.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: create}})
 	b.commit(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{task}, NodeIds: []string{node}}}})

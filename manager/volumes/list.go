@@ -29,7 +29,7 @@ func (c *Catalog) List() []volume.Volume {
 		v.Kind, v.Stack = cp.Kind, cmp.Or(v.Stack, c.StackOf(cp))
 		v.Copies = append(v.Copies, volume.Copy{Node: cp.Hostname, NodeID: cp.Node, ID: cp.Stamp.ID, Generation: cp.Stamp.Generation, State: c.State(cp),
 			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp)), Unwritten: c.IsUnwritten(cp), WrittenLate: cp.WrittenLate,
-			Bound: slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return c.holdsDuringReboot(svc, cp) })})
+			Bound: c.IsBound(cp)})
 	}
 	for _, w := range c.Waiting() {
 		v := of(w.Volume)
@@ -42,6 +42,11 @@ func (c *Catalog) List() []volume.Volume {
 	}
 	slices.SortFunc(list, func(a, b volume.Volume) int { return strings.Compare(a.Name, b.Name) })
 	return list
+}
+
+// IsBound reports whether a service runs nowhere without a copy.
+func (c *Catalog) IsBound(cp *Copy) bool {
+	return slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return c.holdsDuringReboot(svc, cp) })
 }
 
 // Split returns the host names of the nodes on which services have different copies of a volume without having asked for that; nil if they do not.

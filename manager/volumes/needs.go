@@ -143,6 +143,8 @@ func (c *Catalog) bind(cp *Copy, svc *store.Service, t *store.Task) {
 	if cp.Kind != volume.Named {
 		cp.Stack = svc.Spec.Labels[api.StackLabel]
 	}
+	// This is asked first, because the folder looks split while the slot has two copies.
+	staysTogether := hasGroupLabel(svc) || c.replicasShareFolder(svc)
 	c.addUser(cp, svc.Name, slot)
 	if slot == 0 { // of a global service: it is on every node
 		return
@@ -157,7 +159,7 @@ func (c *Catalog) bind(cp *Copy, svc *store.Service, t *store.Task) {
 			delete(other.Users, svc.Name)
 		}
 		c.put(other)
-		c.leave(other, cp, svc)
+		c.leave(other, cp, svc, staysTogether)
 	}
 }
 
@@ -183,8 +185,6 @@ func roams(svc *store.Service) bool { return svc.Spec.Labels[store.LabelVolumeHo
 func isGlobal(spec *swarm.ServiceSpec) bool {
 	return spec.Mode.Global != nil || spec.Mode.GlobalJob != nil
 }
-
-func grouped(svc *store.Service) bool { return svc.Spec.Labels[store.LabelVolumeGroup] != "" }
 
 // KeepsOwnCopies reports whether a service asks for a copy on each of its nodes, which volume groups then leave alone.
 func KeepsOwnCopies(spec *swarm.ServiceSpec) bool {

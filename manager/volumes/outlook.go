@@ -210,7 +210,7 @@ func (p *prospect) note(name string, severalNodes bool) (_ string, always bool) 
 	case !severalNodes:
 	case p.kind == volume.Bind:
 		return "each replica stays on the node where it first writes to this path, unless that is a network file system", false
-	case grouped(sharing[0]) && (len(sharing) > 1 || several(sharing[0])):
+	case hasGroupLabel(sharing[0]) && (len(sharing) > 1 || several(sharing[0])):
 		return fmt.Sprintf("all tasks of %s run on one node to share it. To spread them, give it driver_opts such as NFS, or set the label %s=on for a copy on each node",
 			strings.Join(names(sharing), ", "), store.LabelVolumeHome), false
 	}

@@ -63,7 +63,7 @@ func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
 			preferred = append(preferred, o)
 		}
 	}
-	if len(options) == 0 && !grouped(svc) { // A member goes where its group is.
+	if len(options) == 0 && !c.grouped(svc) { // A member goes where its group is.
 		options = c.withinReach(svc.Revs[t.Revision], preferred)
 	}
 	if len(options) == 0 {
@@ -74,8 +74,8 @@ func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
 		nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(nodesOf(o.copies), node) })
 		if len(nodes) == 0 {
 			a, b := options[0].copies[0], o.copies[0]
-			p := Place{Volume: o.name, Wait: c.apart(a, b, grouped(svc))}
-			if grouped(svc) && c.State(a).Usable() && c.State(b).Usable() {
+			p := Place{Volume: o.name, Wait: c.apart(a, b, c.grouped(svc))}
+			if c.grouped(svc) && c.State(a).Usable() && c.State(b).Usable() {
 				p.Reason = reason.Reason{Code: reason.VolumesApart, Volume: a.Name, Node: a.Hostname, Other: b.Hostname}
 			}
 			return p
@@ -124,14 +124,14 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	o.name = n.Name
 	if i := slices.IndexFunc(all, func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], t.Slot) }); i >= 0 {
 		own := option{name: n.Name, copies: all[i : i+1], own: true, holds: c.holds(svc, all[i])}
-		if own.holds || !grouped(svc) {
+		if own.holds || !c.grouped(svc) {
 			return own, ""
 		}
 	}
 	switch {
 	case len(all) == 0 && !isPerNode(n.source):
 		return o, c.whyMayExist(n.Name)
-	case grouped(svc):
+	case c.grouped(svc):
 		o.copies = c.holding(svc, c.Shared(n.Name))
 		o.holds = len(o.copies) > 0
 		o.own = true
@@ -276,7 +276,7 @@ func (c *Catalog) Stays(svc *store.Service, t *store.Task) bool {
 	if t.Slot == 0 || roams(svc) {
 		return false
 	}
-	if grouped(svc) && !c.GroupMayLeave(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 {
+	if c.grouped(svc) && !c.GroupMayLeave(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 {
 		return true
 	}
 	return len(c.HeldBy(svc, t)) > 0

@@ -35,8 +35,12 @@ func (c *Copy) observeWrites(f *volumepb.Found) {
 	c.Unwritten = false
 }
 
-// leave is for a copy whose slot of a service has started on the next one.
-func (c *Catalog) leave(left, next *Copy, svc *store.Service) {
+// leave is for a copy whose slot of a service has started on the next one. staysTogether is set if the other replicas must follow.
+func (c *Catalog) leave(left, next *Copy, svc *store.Service, staysTogether bool) {
+	staysBehind := func(user *store.Service) bool {
+		isMember := hasGroupLabel(svc) && hasGroupLabel(user)
+		return user.Id != svc.Id && !isMember
+	}
 	leftStamp := left.Stamp
 	wasUnwritten := c.IsUnwritten(left)
 	switch {
@@ -45,13 +49,14 @@ func (c *Catalog) leave(left, next *Copy, svc *store.Service) {
 	case !c.IsUnwritten(left) || roams(svc):
 	case len(c.Users(left)) == 0:
 		c.retire(left)
-	case grouped(svc) && !slices.ContainsFunc(c.Users(left), func(user *store.Service) bool { return !grouped(user) }):
+	case staysTogether && !slices.ContainsFunc(c.Users(left), staysBehind):
 		c.succeed(next, left) // The other members must see what this one writes.
 	}
 	// A state from an earlier backup would go back to the copy that was left, and list what the task writes from now on as unused. So the
 	// next one outranks it. Caches and the volumes of several replicas are not worth a conflict.
 	isWorthIt := next.Kind != volume.Unnamed || WaitsForAnonymous(svc.Spec) && !isCache(svc.Spec, next)
-	isFresh := next.Unwritten && (grouped(svc) || isSingle(svc.Spec) && len(next.Users) == 1)
+	isOnlyUser := (staysTogether || isSingle(svc.Spec)) && len(next.Users) == 1
+	isFresh := next.Unwritten && (hasGroupLabel(svc) || isOnlyUser)
 	if wasUnwritten && left.State == volume.Spare && isWorthIt && isFresh {
 		c.outrank(next, leftStamp)
 	}

@@ -164,10 +164,7 @@ func (g group) wantedApart() string {
 		if slices.ContainsFunc(p.Constraints, func(c string) bool { return !slices.Contains(all, c) }) {
 			return "their constraints differ: give them the same, or use NFS"
 		}
-		hostPort := s.EndpointSpec != nil && slices.ContainsFunc(s.EndpointSpec.Ports, func(p swarm.PortConfig) bool {
-			return p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0
-		})
-		if several(s) && (p.MaxReplicas > 0 || len(p.Preferences) > 0 || hostPort) {
+		if several(s) && volumes.SpreadsReplicas(s) {
 			return "the placement or a port of " + s.Name + " spreads its replicas: remove that, or use NFS"
 		}
 	}
