@@ -66,6 +66,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
 	copies := standbys.New(env, writers, deploy.StandbysInTransit)
+	saved.CheckMove = copies.CheckMove
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	siteAnswers := answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}

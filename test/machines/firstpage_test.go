@@ -107,6 +107,7 @@ func TestMachines(t *testing.T) {
 		t.Run("machines-page", machinesPage)
 		t.Run("recovery-page", recoveryPage)
 		t.Run("private", privateNetwork)
+		t.Run("removal", removalWithData)
 		t.Run("limit", limitedLogins)
 		t.Run("twins", sameAddressInTwoClusters)
 		t.Run("histories", histories)

@@ -28,6 +28,12 @@ func holdsData(v volume.Volume, nodeID string) bool {
 
 // dataOn returns the volumes and binds whose current data is on a node.
 func (p *planner) dataOn(ctx context.Context, n swarm.Node) ([]volume.Volume, error) {
+	all, err := p.volumesOn(ctx, n)
+	return slices.DeleteFunc(all, func(v volume.Volume) bool { return !holdsData(v, n.ID) }), err
+}
+
+// volumesOn returns all that has a copy on a node, with only that copy.
+func (p *planner) volumesOn(ctx context.Context, n swarm.Node) ([]volume.Volume, error) {
 	var all []volume.Volume
 	err := await(ctx, electionLimit, func(ctx context.Context) (err error) {
 		// Another cluster would answer that the node has no data.
@@ -40,7 +46,7 @@ func (p *planner) dataOn(ctx context.Context, n swarm.Node) ([]volume.Volume, er
 	if err != nil {
 		return nil, fmt.Errorf("list the volumes of node %s: %w", nameOf(n), err)
 	}
-	return slices.DeleteFunc(all, func(v volume.Volume) bool { return !holdsData(v, n.ID) }), nil
+	return all, nil
 }
 
 // describeLoss names data of a dead machine, and the way to get it back.

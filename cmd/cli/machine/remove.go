@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/remote"
-	"skein/manager/api/volume"
 )
 
 // removeVerb is "machine rm".
@@ -30,6 +28,8 @@ type removal struct {
 	roles roleChanges
 	// settled names the data that may still be listed on the node when it leaves.
 	settled []string
+	// announced names the volumes whose move was printed, so that a retry does not print it again.
+	announced []string
 }
 
 // plan removes the node's record last: it is what the next run goes on from.
@@ -62,6 +62,11 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	// Dead managers keep their vote until they are removed, so the living ones must outnumber them.
 	if r.roles.living <= r.roles.dead {
 		return nil, fmt.Errorf(`without %s the managers would lose their quorum: first replace or remove those that "skein machine ls" shows as down`, nameOf(n))
+	}
+	if r.host != nil {
+		if err := r.planData(ctx, pl); err != nil {
+			return nil, err
+		}
 	}
 	for _, heir := range r.roles.promote {
 		pl.describe("Machine %s becomes a manager.", heir)
@@ -190,87 +195,6 @@ func (r *removal) promoteHeirs(ctx context.Context) error {
 	})
 }
 
-func (r *removal) handOver(ctx context.Context) error {
-	h, id := r.host, r.leaving.ID
-	if err := h.act(ctx, "start its daemon", h.shell.start); err != nil {
-		return err
-	}
-	if err := r.awaitNode(ctx, id, time.Minute, trouble); err != nil {
-		return h.failed("wait for its node", err)
-	}
-	r.say(nameOf(r.leaving), "moving its volumes and tasks")
-	// An election may interrupt it. Moving takes as long as it takes, so the attempts have no deadline.
-	if err := await(ctx, electionLimit, func(context.Context) error { return r.cluster().evacuate(ctx, id) }); err != nil {
-		return h.failed("drain it", err)
-	}
-	if err := r.awaitEmpty(ctx, id); err != nil {
-		return h.failed("drain it", err)
-	}
-	return h.failed("it stays in the cluster, drained", r.moveRest(ctx))
-}
-
-// moveRest moves the volumes that no service has taken along. Without --force it refuses to leave data behind, such as a bind.
-func (r *removal) moveRest(ctx context.Context) error {
-	data, err := r.dataOn(ctx, r.leaving)
-	if err != nil {
-		return err
-	}
-	var refusals []error
-	for _, v := range data {
-		err := errors.New("only named volumes and project folders are moved")
-		if v.Kind == volume.Named || v.Folder {
-			r.say(nameOf(r.leaving), "moving volume %s", v.Name)
-			heir, found := r.volumeHeir()
-			if !found && !r.force {
-				return fmt.Errorf(`volume %s cannot move, because all other nodes are drained or down: run "skein node update --availability active NODE"`, v.Name)
-			}
-			err = errors.New("all other nodes are drained or down")
-			if found {
-				err = r.cluster().moveVolume(ctx, v.Name, r.leaving.ID, heir.ID)
-			}
-		}
-		// The cluster learns that a spare has moved only from the node's next report.
-		if _, _, isSpare := volume.ParseKeptName(v.Name); isSpare || err != nil {
-			r.settled = append(r.settled, v.Name)
-		}
-		if err != nil && r.force {
-			r.say(nameOf(r.leaving), "%s stays behind: %v", v.Name, err)
-		} else if err != nil {
-			refusals = append(refusals, fmt.Errorf("its data %q would stay behind: %w. Copy it yourself, and add --force", v.Name, err))
-		}
-	}
-	return errors.Join(refusals...)
-}
-
-// volumeHeir returns the node for the volumes that no service has taken along: the command's manager, or else any that is not drained.
-func (r *removal) volumeHeir() (swarm.Node, bool) {
-	manager, _ := r.node(r.via.nodeID)
-	for _, n := range append([]swarm.Node{manager}, r.nodes...) {
-		isDrained := n.Spec.Availability == swarm.NodeAvailabilityDrain
-		if n.ID != r.leaving.ID && isReady(n) && !isDrained && !isJoining(n) {
-			return n, true
-		}
-	}
-	return swarm.Node{}, false
-}
-
-// checkBeforeLeaving looks at the data once more, because nothing can be moved from a machine that has left.
-func (r *removal) checkBeforeLeaving(ctx context.Context) error {
-	if err := r.confirmLock(ctx); err != nil {
-		return err
-	}
-	data, err := r.dataOn(ctx, r.leaving)
-	if err != nil {
-		return err
-	}
-	for _, v := range data {
-		if !slices.Contains(r.settled, v.Name) {
-			return fmt.Errorf("it has got the data %q since its volumes were moved", v.Name)
-		}
-	}
-	return nil
-}
-
 func (r *removal) leave(ctx context.Context) error {
 	h := r.host
 	if isManager(r.leaving) {
@@ -278,8 +202,12 @@ func (r *removal) leave(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.checkBeforeLeaving(ctx); err != nil {
+	if err := r.confirmLock(ctx); err != nil {
 		return h.failed("it stays in the cluster, drained", err)
+	}
+	// Nothing can be moved from a machine that has left, so its data is looked at once more.
+	if err := r.checkNoDataLeft(ctx); err != nil {
+		return r.undoDrain(ctx, h.failed("leave the cluster", err))
 	}
 	r.say(nameOf(r.leaving), "leaving the cluster")
 	// Once it has left, the machine has no node ID by which the next run could know it.
@@ -330,9 +258,16 @@ func (r *removal) demoteSurplus(ctx context.Context) error {
 }
 
 func (r *removal) removeRecord(ctx context.Context) error {
-	// Without force, the cluster refuses to remove a node that has data. For a dead machine, planForDead has checked that already.
-	force := r.force || r.host == nil
-	if err := r.removeNode(ctx, r.leaving, force); err != nil {
+	// For a dead machine, planForDead has checked the data already.
+	if !r.force && r.host != nil {
+		if err := r.checkNoDataLeft(ctx); err != nil {
+			return fmt.Errorf("remove node %s: %w. To go on without it, add --force", nameOf(r.leaving), err)
+		}
+	}
+
+	// Only holdsData says what this command must not leave behind. Without force the cluster would also refuse for the spare of a folder,
+	// now that Skein is uninstalled and nothing can move.
+	if err := r.removeNode(ctx, r.leaving, true); err != nil {
 		return err
 	}
 	r.say(nameOf(r.leaving), "removed")

@@ -93,7 +93,7 @@ func (sshRestoreWorld) recovery(ctx context.Context, login remote.Machine) (stat
 }
 
 func (sshRestoreWorld) takeOver(ctx context.Context, login remote.Machine) error {
-	return daemonAt(login).ask(ctx, http.MethodPost, endpoint.TakeOver.Path, &recoverypb.Status{})
+	return daemonAt(login).ask(ctx, http.MethodPost, endpoint.TakeOver.Path, nil, &recoverypb.Status{})
 }
 
 func (sshRestoreWorld) knownManagers(ctx context.Context, login remote.Machine) (addresses []netip.AddrPort, _ error) {

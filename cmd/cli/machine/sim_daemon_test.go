@@ -300,11 +300,23 @@ func (d simDaemon) runningTasks(ctx context.Context, id string) (int, error) {
 	})
 }
 
+// Names of volumes that the simulation treats specially.
+const (
+	refusedVolume    = "refused"    // The managers know that it cannot move.
+	unreadableVolume = "unreadable" // Only its move shows that.
+	folderSpare      = "/srv/uploads.before-20260101-000000"
+)
+
 func (d simDaemon) volumes(ctx context.Context, id string) ([]volume.Volume, error) {
 	return readSim(ctx, d, func(c *simCluster) (shown []volume.Volume) {
 		if n := c.node(id); n != nil && d.defect != overlooksVolumes {
 			for _, name := range n.volumes {
-				shown = append(shown, volume.Volume{Name: name, Kind: volume.Named, Copies: []volume.Copy{{NodeID: id}}})
+				v := volume.Volume{Name: name, Kind: volume.Named, Copies: []volume.Copy{{NodeID: id}}}
+				if name == folderSpare {
+					v.Kind = volume.Bind
+					v.Copies[0].State = volume.Spare
+				}
+				shown = append(shown, v)
 			}
 		}
 		return shown
@@ -313,8 +325,19 @@ func (d simDaemon) volumes(ctx context.Context, id string) ([]volume.Volume, err
 
 func (simDaemon) backupTargets(context.Context) ([]backup.Target, error) { return nil, nil }
 
+func (d simDaemon) moveObstacle(ctx context.Context, name, _ string) (string, error) {
+	return readSim(ctx, d, func(*simCluster) string {
+		if name == refusedVolume {
+			return "no node fits"
+		}
+		return ""
+	})
+}
+
 // evacuate moves no volume, because no task uses one.
-func (d simDaemon) evacuate(ctx context.Context, id string) error {
+func (simDaemon) evacuate(context.Context, string, bool) error { return nil }
+
+func (d simDaemon) drain(ctx context.Context, id string) error {
 	return d.writeNode(ctx, id, func(_ *simCluster, n *simNode) error {
 		n.spec.Availability = swarm.NodeAvailabilityDrain
 		n.revision++
@@ -327,6 +350,9 @@ func (d simDaemon) moveVolume(ctx context.Context, name, fromID, toID string) er
 		to, i := c.node(toID), slices.Index(from.volumes, name)
 		if i < 0 || !c.hears(from) || !c.hears(to) {
 			return errors.New("the volume or a node is not there")
+		}
+		if name == unreadableVolume {
+			return errors.New("input/output error")
 		}
 		if to.spec.Availability == swarm.NodeAvailabilityDrain {
 			d.violate(dataStaysUsable, "volume %s moves to the drained node %s", name, to.id)

@@ -129,7 +129,10 @@ type daemonAPI interface {
 	volumes(ctx context.Context, nodeID string) ([]volume.Volume, error)
 	// backupTargets names the nodes of each target by host name, and removed ones by ID.
 	backupTargets(ctx context.Context) ([]backup.Target, error)
-	// evacuate drains a node, and moves the volumes of its tasks along.
-	evacuate(ctx context.Context, nodeID string) error
+	// moveObstacle returns why a volume cannot move off a node, "" if the managers know no reason.
+	moveObstacle(ctx context.Context, name, nodeID string) (string, error)
+	// evacuate moves the data that holds tasks off a node, and the tasks with it. See volumes.Evacuation.
+	evacuate(ctx context.Context, nodeID string, force bool) error
+	drain(ctx context.Context, nodeID string) error
 	moveVolume(ctx context.Context, name, fromNodeID, toNodeID string) error
 }

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
+	"skein/cmd/cli/volumes"
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
@@ -28,7 +30,7 @@ import (
 type httpDaemon struct {
 	// api has Docker's routes, and ask has Skein's own.
 	api client.APIClient
-	ask func(ctx context.Context, method, path string, into any) error
+	ask func(ctx context.Context, method, path string, body, into any) error
 	// shell runs the command line beside the daemon.
 	shell sshShell
 }
@@ -38,11 +40,19 @@ func daemonAt(login remote.Machine) httpDaemon {
 	if err != nil {
 		panic(err) // options that cannot fail
 	}
-	ask := func(ctx context.Context, method, path string, into any) error {
-		req, err := http.NewRequestWithContext(ctx, method, "http://skein"+path, nil)
+	ask := func(ctx context.Context, method, path string, body, into any) error {
+		var content bytes.Buffer
+		if body != nil {
+			if err := json.NewEncoder(&content).Encode(body); err != nil {
+				return err
+			}
+		}
+		req, err := http.NewRequestWithContext(ctx, method, "http://skein"+path, &content)
 		if err != nil {
 			return err
 		}
+		req.Header.Set("Content-Type", "application/json")
+
 		resp, err := transportFor(login, method).RoundTrip(req)
 		if err != nil {
 			return err
@@ -62,7 +72,7 @@ func daemonAt(login remote.Machine) httpDaemon {
 }
 
 func (d httpDaemon) get(ctx context.Context, path string, into any) error {
-	return d.ask(ctx, http.MethodGet, path, into)
+	return d.ask(ctx, http.MethodGet, path, nil, into)
 }
 
 // identify waits for an init or a join that an earlier run has left under way.
@@ -178,7 +188,7 @@ func (d httpDaemon) runningTasks(ctx context.Context, nodeID string) (count int,
 
 func (d httpDaemon) drainObstacles(ctx context.Context, nodeID string) ([]string, error) {
 	var drain project.Plan
-	err := d.ask(ctx, http.MethodPost, (*endpoint.Row)(endpoint.PlanDrain).PathOf(nodeID), &drain)
+	err := d.ask(ctx, http.MethodPost, (*endpoint.Row)(endpoint.PlanDrain).PathOf(nodeID), nil, &drain)
 	return drain.Held, err
 }
 
@@ -195,8 +205,17 @@ func (d httpDaemon) backupTargets(ctx context.Context) (targets []backup.Target,
 	return targets, err
 }
 
-func (d httpDaemon) evacuate(ctx context.Context, nodeID string) error {
-	return d.shell.do(ctx, "verb", "node", "update", "--availability", "drain", "--move-volumes", nodeID)
+func (d httpDaemon) moveObstacle(ctx context.Context, name, nodeID string) (string, error) {
+	plan, err := volumes.Evacuation{Ask: d.ask, Node: nodeID}.Plan(ctx, name)
+	return plan.Refusal, err
+}
+
+func (d httpDaemon) evacuate(ctx context.Context, nodeID string, force bool) error {
+	return volumes.Evacuation{Ask: d.ask, Node: nodeID, Force: force, Out: io.Discard, Err: io.Discard}.Run(ctx)
+}
+
+func (d httpDaemon) drain(ctx context.Context, nodeID string) error {
+	return d.shell.do(ctx, "verb", "node", "update", "--availability", "drain", nodeID)
 }
 
 func (d httpDaemon) moveVolume(ctx context.Context, name, fromNodeID, toNodeID string) error {

@@ -66,10 +66,10 @@ func (w *sshWorld) daemon(login remote.Machine) daemonAPI {
 	if login.Host != "" {
 		return daemonAt(login)
 	}
-	ask := func(ctx context.Context, method, path string, into any) error {
+	ask := func(ctx context.Context, method, path string, body, into any) error {
 		limited := *w.cmd // the client takes its deadline from the command
 		limited.SetContext(ctx)
-		return w.client.Ask(&limited, method, path, nil, into)
+		return w.client.Ask(&limited, method, path, body, into)
 	}
 	return httpDaemon{api: w.docker.Client(), ask: ask}
 }

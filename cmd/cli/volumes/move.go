@@ -64,7 +64,7 @@ func reviewTarget(d daemon.Client, cmd *cobra.Command, name string) error {
 	return err
 }
 
-// moveRunning moves volumes to a node, or with "" to any that fits. Those that another has taken along are left out.
+// moveRunning moves volumes to a node. Those that another has taken along are left out.
 func moveRunning(d daemon.Client, cmd *cobra.Command, names []string, node string) error {
 	var moved []string
 	for _, name := range names {

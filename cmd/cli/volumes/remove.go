@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -106,7 +107,7 @@ func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 		}
 		if *moves {
 			if err := moveAway(c, cmd, args[0]); err != nil {
-				return fmt.Errorf("%w\nThe node is not drained", err)
+				return fmt.Errorf("%w\nThe node is not drained. Without --move-volumes it can be, and tasks then wait for the data that is still there", err)
 			}
 		}
 		var plan project.Plan
@@ -120,50 +121,14 @@ func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 	}
 }
 
-// moveAway moves the named volumes that services would wait for on a drained node.
+// moveAway moves the data that services would wait for on a drained node.
 func moveAway(c daemon.Client, cmd *cobra.Command, node string) error {
-	all, err := list(c, cmd, url.Values{"node": {node}})
-	if err != nil {
-		return err
+	force, _ := cmd.Flags().GetBool("force")
+	ask := func(_ context.Context, method, path string, body, into any) error {
+		return c.Ask(cmd, method, path, body, into)
 	}
-	var names []string
-	for _, v := range all {
-		if v.Kind == volume.Named && v.Copies[0].Bound {
-			names = append(names, v.Name)
-		}
-	}
-	if len(names) > 0 || slices.ContainsFunc(all, isBoundFolder) {
-		if err := checkMembers(c, cmd, all[0].Copies[0].NodeID); err != nil {
-			return err
-		}
-	}
-	if err := moveRunning(c, cmd, names, ""); err != nil {
-		return err
-	}
-	return moveFoldersAway(c, cmd, node, all)
-}
-
-func isBoundFolder(v volume.Volume) bool { return v.Folder && v.Copies[0].Bound }
-
-// moveFoldersAway moves the project folders that no volume has taken along. One that cannot move, such as a checkout, stays as any other
-// bind does, and the drain names the services that wait for it.
-func moveFoldersAway(c daemon.Client, cmd *cobra.Command, node string, all []volume.Volume) error {
-	for _, v := range all {
-		if !isBoundFolder(v) {
-			continue
-		}
-		current, err := list(c, cmd, url.Values{"node": {node}, "name": {v.Name}})
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(current, isBoundFolder) {
-			continue
-		}
-		if err := moveRunning(c, cmd, []string{v.Name}, ""); err != nil {
-			fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line(err.Error()))
-		}
-	}
-	return cmd.Context().Err()
+	evacuation := Evacuation{Ask: ask, Node: node, Force: force, IgnoreMembers: force, Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr()}
+	return evacuation.Run(cmd.Context())
 }
 
 // containersGone bounds the wait for nodes to remove the containers of tasks that have ended.

@@ -90,6 +90,9 @@ func (m Manager) CheckFolders(ctx context.Context, plan *api.VolumeMovePlan, nam
 		if err := m.checkFolder(ctx, plan.FromNode, plan.FromAddr, name); err != nil {
 			return fmt.Errorf("node %s: %w", plan.FromHostname, err)
 		}
+		if plan.ToNode == "" {
+			continue // The target is not chosen yet.
+		}
 		if err := m.checkFolder(ctx, plan.ToNode, plan.ToAddr, name); err != nil {
 			return fmt.Errorf("node %s: %w", plan.ToHostname, err)
 		}

@@ -21,6 +21,8 @@ type Config struct {
 	NodeID string
 	// ResticDir is the destination.Restic.Dir of this node.
 	ResticDir string
+	// CheckMove returns why the copy of a volume cannot move off a node.
+	CheckMove func(ctx context.Context, name, node string) error
 	// Adopt makes restored copies the data of their volumes, all or none.
 	Adopt func(context.Context, ...volume.Request) ([]volume.Outcome, error)
 	// HooksRunSince returns the hooks that deploys of a stack have run since a time.

@@ -141,6 +141,11 @@ func (b *Backups) volumeHistory(ctx context.Context, r feature.Request) (volume.
 // planVolume answers what a failover, a move or a removal would do. A target that hangs must not hold up a failover.
 func (b *Backups) planVolume(ctx context.Context, _ feature.Request, r volume.PlanRequest) (plan volume.Plan, _ error) {
 	err := b.Store.View(func(tx store.ReadTx) { plan = pointsOnNodes(tx, time.Now()).Plan(r) })
+	if err == nil && r.Action == volume.Move && r.Node != "" {
+		if refusal := b.CheckMove(ctx, r.Name, r.Node); refusal != nil {
+			plan.Refusal = refusal.Error()
+		}
+	}
 	if err != nil || plan.Loss == "" { // Backups matter only where something is lost.
 		return plan, err
 	}

@@ -70,11 +70,7 @@ func (s *volumeSet) planFolderMove(name, node string, now time.Time) (*move, err
 // any move. For that, each folder has a record while it moves, and is a set of its own.
 func (s *Server) moveStopped(ctx context.Context, m *move, from *store.Node) (volume.Handover, error) {
 	mover := volumemove.Manager{Control: s.env.Control, DialNode: s.env.DialNode}
-	nodes := &api.VolumeMovePlan{
-		FromNode: from.Id, FromHostname: from.Hostname, FromAddr: from.RpcAddr,
-		ToNode: m.to.Id, ToHostname: m.to.Hostname, ToAddr: m.to.RpcAddr,
-	}
-	if err := mover.CheckFolders(ctx, nodes, m.source.names()); err != nil {
+	if err := mover.CheckFolders(ctx, nodesOfMove(from, m.to), m.source.names()); err != nil {
 		return volume.Handover{}, err
 	}
 	stopped := time.Now()
