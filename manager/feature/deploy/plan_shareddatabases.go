@@ -1,0 +1,147 @@
+package deploy
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/volumes"
+	"skein/runtime/errkind"
+)
+
+// databaseImages says where the usual images of the databases in databasePorts keep their files. The directory matters, because two stacks
+// may well share a folder of init scripts or dumps.
+var databaseImages = []struct {
+	port      uint32
+	names     []string // how the repository ends
+	directory string
+	variable  string // names another directory
+}{
+	{port: 1433, names: []string{"mssql/server"}, directory: "/var/opt/mssql/data"},
+	{port: 3306, names: []string{"mysql", "mariadb"}, directory: "/var/lib/mysql"},
+	{port: 5432, names: []string{"postgres", "postgis", "pgvector", "timescaledb"}, directory: "/var/lib/postgresql/data", variable: "PGDATA"},
+	{port: 6379, names: []string{"redis", "valkey"}, directory: "/data"},
+	{port: 9200, names: []string{"elasticsearch"}, directory: "/usr/share/elasticsearch/data"},
+	{port: 27017, names: []string{"mongo"}, directory: "/data/db"},
+}
+
+// boundDatabase is a database server whose files are in a bind mount.
+type boundDatabase struct {
+	product string
+	folder  string // the source of the mount
+	subpath string // of the files in the folder
+}
+
+// refuseSecondDatabase keeps a stack from starting a database on the files on which another stack runs it. A server's lock file may not
+// work across containers, and two servers lose committed rows. It must run before planServices, like warnOfSharedFolders.
+func (p *planner) refuseSecondDatabase() (refusal error) {
+	if p.single || p.earlier != nil { // A rollback must stay possible. It gets the warning.
+		return nil
+	}
+
+	for _, s := range p.Services {
+		database, found := boundDatabaseOf(&s.Spec)
+		if !found {
+			continue
+		}
+		isInProject := slices.Contains(p.writableFolders(p.pastRevisions()), database.folder)
+
+		p.view(func(tx store.ReadTx) {
+			if !isInProject && !volumes.Open(tx, nil).IsFolder(database.folder) {
+				return
+			}
+			if first := p.rivalServer(tx, &s.Spec, database); first != nil {
+				refusal = errkind.Precondition("service %s would start a second %s on %s, where %s runs one, and two servers on the same files lose data. "+
+					`Mount a named volume or another folder in its place. To hand the data over instead, first run "skein service scale %[4]s=0"`,
+					s.Spec.Name, database.product, database.folder, first.Name)
+			}
+		})
+	}
+	return refusal
+}
+
+// rivalServer returns a service of another stack that runs a database on a node where spec may run it too. It returns nil if this stack
+// runs the database already: refusing its deploys would stop neither server.
+func (p *planner) rivalServer(tx store.ReadTx, spec *swarm.ServiceSpec, database boundDatabase) (rival *store.Service) {
+	for _, svc := range tx.Services() {
+		if its, _ := boundDatabaseOf(svc.Spec); its != database {
+			continue
+		}
+		if svc.Spec.Labels[api.StackLabel] == p.stack {
+			return nil
+		}
+		if mayRunBeside(tx, spec, svc, database.folder) {
+			rival = svc
+		}
+	}
+	return rival
+}
+
+// mayRunBeside reports whether the constraints of spec allow a node where a service has a folder, or may get it if it has none yet.
+func mayRunBeside(tx store.ReadTx, spec *swarm.ServiceSpec, svc *store.Service, folder string) bool {
+	var homes []string
+	for _, cp := range volumes.Open(tx, nil).Data(folder) {
+		if len(cp.Users[svc.Name]) > 0 {
+			homes = append(homes, cp.Node)
+		}
+	}
+
+	return slices.ContainsFunc(tx.Nodes(), func(n *store.Node) bool {
+		hasFolder := slices.Contains(homes, n.Id) || len(homes) == 0 && placement.Fits(svc.Spec, n)
+		return hasFolder && placement.Fits(spec, n)
+	})
+}
+
+// boundDatabaseOf returns the database that a service runs in a bind mount. A service without replicas runs none.
+func boundDatabaseOf(spec *swarm.ServiceSpec) (_ boundDatabase, found bool) {
+	container := spec.TaskTemplate.ContainerSpec
+	replicated := spec.Mode.Replicated
+	isStopped := replicated != nil && replicated.Replicas != nil && *replicated.Replicas == 0
+	if container == nil || isStopped {
+		return boundDatabase{}, false
+	}
+	product, directory := databaseDirectory(container)
+	if product == "" {
+		return boundDatabase{}, false
+	}
+
+	var innermost mount.Mount
+	for _, m := range container.Mounts {
+		m.Target = path.Clean(m.Target)
+		if project.Within(directory, m.Target) && len(m.Target) > len(innermost.Target) {
+			innermost = m
+		}
+	}
+	folder := volume.DataBind(innermost)
+	return boundDatabase{product: product, folder: folder, subpath: strings.TrimPrefix(directory, innermost.Target)}, folder != ""
+}
+
+// databaseDirectory returns the database of a container's image, whatever its tag, and where it keeps its files. Both are "" for other images.
+func databaseDirectory(container *swarm.ContainerSpec) (product, directory string) {
+	image, _, _ := strings.Cut(container.Image, "@")
+	namespace, nameAndTag := path.Split(image)
+	name, _, _ := strings.Cut(nameAndTag, ":")
+	endsIn := func(ending string) bool { return strings.HasSuffix("/"+namespace+name, "/"+ending) }
+
+	for _, known := range databaseImages {
+		if !slices.ContainsFunc(known.names, endsIn) {
+			continue
+		}
+		directory = known.directory
+		for _, entry := range container.Env {
+			if key, value, _ := strings.Cut(entry, "="); key == known.variable && path.IsAbs(value) {
+				directory = path.Clean(value)
+			}
+		}
+		return databasePorts[known.port], directory
+	}
+	return "", ""
+}
