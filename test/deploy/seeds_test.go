@@ -30,5 +30,12 @@ func TestTrackedFilesReachAWritableBind(t *testing.T) {
 	u.run("cd second && skein deploy $NAME", 0)
 	u.awaitPage(files+"page", "two")
 	u.awaitPage(files+"state", "rows")
+
+	// A folder past the limits cannot reach the node, unless the node's folder is the checkout.
+	u.run("cd second && head -c 600000 /dev/zero >conf/picture && git add conf", 0)
+	u.run("cd second && skein deploy $NAME", 1, "COPY ./conf /conf", "{./conf: node}")
+	u.write("second/conf/page", "three")
+	u.run("cp -r second/. first && cd first && skein deploy $NAME", 0)
+	u.awaitPage(files+"page", "three")
 	u.run("skein stack rm $NAME", 0)
 }

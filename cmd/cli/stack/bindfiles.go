@@ -83,9 +83,9 @@ func (b *budget) readFile(name string) (f project.File, err error) {
 	case !st.Mode().IsRegular():
 		return f, fmt.Errorf("%s is no plain file", name)
 	case st.Size() > project.MaxFileBytes:
-		return f, fmt.Errorf("%s has %d KiB or more; put it into the image", name, (project.MaxFileBytes+1)>>10)
+		return f, limitError{fmt.Errorf("%s has %d KiB or more", name, (project.MaxFileBytes+1)>>10)}
 	case b.files == 0 || st.Size() > int64(b.bytes):
-		return f, fmt.Errorf("with it the stack has more than %d files or %d KiB; put it into the image", project.MaxFiles, project.MaxFilesBytes>>10)
+		return f, limitError{fmt.Errorf("with it the stack has more than %d files or %d KiB", project.MaxFiles, project.MaxFilesBytes>>10)}
 	}
 	b.files--
 	b.bytes -= int(st.Size())

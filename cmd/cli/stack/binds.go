@@ -24,9 +24,17 @@ const bindsKey = "binds"
 
 // boundPath is a source of binds, with what the files say about it.
 type boundPath struct {
-	services []string // that are deployed
-	relative bool     // as the files spell it
-	writable []string // the targets without :ro
+	services []string  // that are deployed
+	relative bool      // as the files spell it
+	writable []string  // the targets without :ro
+	uses     []bindUse // by the services that are deployed
+}
+
+// bindUse is one bind of a path.
+type bindUse struct {
+	service  string // its key in the files
+	target   string
+	readOnly bool
 }
 
 // addBindSettings reads the value of bindsKey.
@@ -66,6 +74,7 @@ func (s *Source) boundPaths(ctx context.Context, name string, p *types.Project) 
 			b := bound[source]
 			if _, enabled := p.Services[key]; enabled {
 				b.services = append(b.services, key)
+				b.uses = append(b.uses, bindUse{service: key, target: path.Clean(v.Target), readOnly: v.ReadOnly})
 			}
 			if !v.ReadOnly {
 				b.writable = append(b.writable, v.Target)
@@ -147,12 +156,14 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	files, err := left.read(b.Source)
 	full := slices.IndexFunc(bound.services, func(key string) bool { return mounted[key]+len(files) > project.MaxServiceFiles })
 	switch {
+	case isPastLimits(err):
+		b.Why = err.Error() + ". " + s.imageAdvice(b.Source)
 	case err != nil:
 		b.Why = err.Error()
 	case !asked && len(bound.writable) > 0 && !looksLikeText(files):
 		b.Why = "it has no :ro and is empty or not text, so it may be data"
 	case full >= 0:
-		b.Why = fmt.Sprintf("with it service %s has more than %d files; put it into the image", bound.services[full], project.MaxServiceFiles)
+		b.Why = fmt.Sprintf("with it service %s has more than %d files. %s", bound.services[full], project.MaxServiceFiles, s.imageAdvice(b.Source))
 	default:
 		b.Files, *room = files, left
 		for _, key := range bound.services {
@@ -207,6 +218,7 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 			return err
 		}
 	}
+	s.before = d.deployed(d.Name)
 	binds := s.readBinds()
 	if len(s.Refused) > 0 {
 		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)))
@@ -219,6 +231,9 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 		if takes {
 			s.addSeeds(ctx, binds)
 		}
+	}
+	if err := d.refuseOutgrownFolders(ctx, binds); err != nil {
+		return err
 	}
 	s.warnOfOwners(binds, d.deployed(d.Name))
 	if len(binds) > 0 && d.Managed && d.TakesBinds != nil {

@@ -47,13 +47,13 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 		case lacks != "":
 			b.Empty = folder || path.Ext(b.Path) == ""
 		case folder && b.Relative && holdsData && len(s.bound[b.Source].writable) > 0:
-			readSeeds(ctx, b, &room)
+			s.readSeeds(ctx, b, &room)
 		}
 	}
 }
 
 // readSeeds fills in the files that git tracks in a writable folder. The others may be the data of a run on this machine.
-func readSeeds(ctx context.Context, b *project.Bind, room *budget) {
+func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	tracked, err := gitFiles(ctx, b.Source, "--cached")
 	if err != nil && !inCheckout(b.Source) {
 		b.Why = "it has no :ro, and without a git checkout its files cannot be told from data"
@@ -81,6 +81,11 @@ func readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	}
 	left := *room
 	seeds, err := left.readListed(b.Source, tracked)
+	if isPastLimits(err) {
+		b.Why = err.Error() + ". " + s.imageAdvice(b.Source)
+		s.oversized[b.Source] = tracked
+		return
+	}
 	if err != nil {
 		b.Why = err.Error()
 		return

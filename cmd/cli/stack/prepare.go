@@ -97,8 +97,8 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	notices := hidingWriter{d, source}
 	if d.stack, err = d.read(ctx, source, d.Name, notices); err == nil {
-		d.chooseBuilds(ctx)
 		err = cmp.Or(d.addBinds(ctx), d.checkAddresses())
+		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
 	}
 	if d.stack != nil {
 		fmt.Fprint(notices, stackfile.Format(d.ignoredToShow(ctx)))

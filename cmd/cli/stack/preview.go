@@ -152,6 +152,7 @@ func (s *Stack) leaveOut(key string) {
 	}
 	for _, b := range s.bound {
 		b.services = slices.DeleteFunc(b.services, func(other string) bool { return other == key })
+		b.uses = slices.DeleteFunc(b.uses, func(use bindUse) bool { return use.service == key })
 	}
 }
 

@@ -55,6 +55,9 @@ type binding struct {
 	bound   map[string]*boundPath
 	decided map[string]string // by bindsKey
 	binds   []project.Bind    // for the leader
+
+	before    map[string]swarm.Service // the deployed services, by name
+	oversized map[string][]string      // the tracked files of the writable folders that are past the limits
 }
 
 // Network is one that a service of the stack is on.
@@ -74,7 +77,7 @@ func (s *Source) newStack(name string) *Stack {
 	return &Stack{
 		Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
 		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, notBuilt: map[string]string{}, settings: map[string][]labelOrigin{},
-		binding: binding{dir: s.dir, decided: map[string]string{}},
+		binding: binding{dir: s.dir, decided: map[string]string{}, oversized: map[string][]string{}},
 	}
 }
 

@@ -97,7 +97,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	case len(b.Files) > 0, len(b.Seeds) > 0 && taken:
 		b.Why = "a service binds that, or has bound it"
 	}
-	text := "not uploaded, since " + b.Why + ". Tasks get the path of their node, an empty folder where it is missing. " + howToDecide
+	text := "not uploaded, since " + b.Why + ". Tasks get the path of their node, an empty folder where it is missing. " + p.howToDecide(b)
 	for _, svc := range p.before.Services {
 		if slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(b.Source)) { // it is not new, so StrictBinds has nothing to prevent
 			p.noticeAbout(project.Warns, b.Path, text)
@@ -110,7 +110,14 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	return p.doubt(project.Breaks, b, text)
 }
 
-const howToDecide = `Decide with "x-skein: {binds: {PATH: files}}" or "node"`
+// howToDecide names the setting that ends a doubt. Binds with the same cause share one notice, which then cannot name a path.
+func (p *planner) howToDecide(b project.Bind) string {
+	sameCause := func(other project.Bind) bool { return other.Path != b.Path && other.Why == b.Why }
+	if len(b.Files)+len(b.Seeds) > 0 || slices.ContainsFunc(p.Binds, sameCause) {
+		return `Decide with "x-skein: {binds: {PATH: files}}" or "node"`
+	}
+	return "Set " + bindSetting(b, project.BindNode) + ` to keep the node's path, or "files" to require a read-only upload`
+}
 
 // mayWrite reports whether a service of the project binds a path without :ro.
 func (p *planner) mayWrite(b project.Bind) bool {

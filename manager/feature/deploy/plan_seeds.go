@@ -102,7 +102,7 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 		if len(b.Files) > 0 {
 			why = "it was a writable folder, which may hold data"
 		}
-		p.noticeAbout(project.Warns, b.Path, "not uploaded, so the node keeps the files of the last deploy: "+why+". "+howToDecide)
+		p.noticeAbout(project.Warns, b.Path, "not uploaded, so tasks get the folder as it is on their node: "+why+". "+p.howToDecide(b))
 	}
 	if !slices.ContainsFunc(secrets, func(name string) bool { return deployed[name].id == "" }) {
 		return

@@ -1,0 +1,73 @@
+package stack
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/preview"
+	"skein/manager/api/project"
+)
+
+// This file reads from the deployed services what earlier deploys have made of a bind.
+
+// deployedMount is where a deployed service has a path of the project that is stored on its node.
+type deployedMount struct {
+	service swarm.Service
+	target  string
+}
+
+// deployedMounts also finds the mounts that were deployed from another checkout, and the volume that a preview has in their place.
+func (s *Stack) deployedMounts(source string) (found []deployedMount) {
+	inProject := s.projectPath(source)
+	previewVolume := s.Name + "_" + preview.Name(inProject)
+
+	for name, service := range sorted(s.before) {
+		for _, m := range orZero(service.Spec.TaskTemplate.ContainerSpec).Mounts {
+			target := path.Clean(m.Target)
+			samePlace := slices.ContainsFunc(s.bound[source].uses, func(use bindUse) bool {
+				return s.Name+"_"+use.service == name && use.target == target
+			})
+			otherCheckout := m.Type == mount.TypeBind && strings.HasSuffix(m.Source, path.Clean("/"+inProject))
+			standsForSource := samePlace && (otherCheckout || m.Source == previewVolume)
+
+			if path.Clean(m.Source) == nodePath(source) || standsForSource {
+				found = append(found, deployedMount{service: service, target: target})
+			}
+		}
+	}
+	return found
+}
+
+// seeds returns the names of the files that the node copies into the mount.
+func (m deployedMount) seeds() (names []string) {
+	for _, ref := range m.service.Spec.TaskTemplate.ContainerSpec.Secrets {
+		folder, name, isSeed := project.ParseSeedTarget(orZero(ref.File).Name)
+		if isSeed && folder == m.target {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// isCovered reports whether tasks see another mount, a secret or a config in the place of a file of this mount.
+func (m deployedMount) isCovered(name string) bool {
+	spec := m.service.Spec.TaskTemplate.ContainerSpec
+	var targets []string
+	for _, other := range spec.Mounts {
+		targets = append(targets, other.Target)
+	}
+	for _, ref := range spec.Secrets {
+		targets = append(targets, orZero(ref.File).Name)
+	}
+	for _, ref := range spec.Configs {
+		targets = append(targets, orZero(ref.File).Name)
+	}
+
+	return slices.ContainsFunc(targets, func(target string) bool {
+		return project.Within(path.Join(m.target, name), target) && !project.Within(m.target, target)
+	})
+}
