@@ -136,12 +136,13 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	bound, asked := s.bound[b.Source], b.Decided == project.BindFiles
 	folder, why := lookAt(b.Source)
 	writer := s.writerOf(b.Source)
+	overlay := why == "" && !folder && s.isNewOverlay(b.Source)
 	dropIn := func(target string) bool { return strings.HasSuffix(path.Clean(target), ".d") }
 	switch {
 	case why != "":
 		// A missing file is a mistake; a missing folder that is written to is where data will be.
 		b.Why, b.Data = why, len(bound.writable) > 0 && (folder || path.Ext(strings.TrimLeft(path.Base(b.Path), ".")) == "") || writer != ""
-	case asked:
+	case asked, overlay:
 	case !bound.relative:
 		b.Why = "its path is absolute"
 	case writer != "":
@@ -166,10 +167,37 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 		b.Why = fmt.Sprintf("with it service %s has more than %d files. %s", bound.services[full], project.MaxServiceFiles, s.imageAdvice(b.Source))
 	default:
 		b.Files, *room = files, left
+		if overlay {
+			b.Decided = project.BindFiles // The leader would not otherwise cover a part of a folder that tasks write to.
+		}
 		for _, key := range bound.services {
 			mounted[key] += len(files)
 		}
 	}
+}
+
+// isNewOverlay reports whether a file is bound read-only at its own place in a writable folder, like ./.env:/app/.env:ro beside .:/app.
+// That asks for the project's file. Bound anywhere else, it may be meant to show what a task writes. A bind that is deployed as a path of
+// the node stays one.
+func (s *Stack) isNewOverlay(source string) bool {
+	file := s.bound[source]
+	if !file.relative || len(file.writable) > 0 || len(s.deployedMounts(source)) > 0 {
+		return false
+	}
+
+	for folder, outer := range s.bound {
+		name, err := filepath.Rel(folder, source)
+		if err != nil || !filepath.IsLocal(name) || s.decided[folder] == project.BindFiles {
+			continue
+		}
+		for _, use := range outer.uses {
+			ownPlace := bindUse{service: use.service, target: path.Join(use.target, filepath.ToSlash(name)), readOnly: true}
+			if !use.readOnly && slices.Contains(file.uses, ownPlace) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // writerOf returns another bound path that may be written to, and that contains source or is within it.

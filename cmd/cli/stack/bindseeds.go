@@ -68,7 +68,7 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 		b.Why = "git cannot list it: " + err.Error()
 		return
 	}
-	untracked = slices.DeleteFunc(untracked, isPlaceholder)
+	untracked = slices.DeleteFunc(untracked, func(name string) bool { return isPlaceholder(name) || s.hasOwnBind(b.Source, name) })
 	if len(untracked) > maxUntracked {
 		untracked = append(untracked[:maxUntracked], "...")
 	}
@@ -93,6 +93,16 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	*room = left
 	b.Seeds = seeds
 	b.Untracked = untracked
+}
+
+// hasOwnBind reports whether each service that writes to a folder also binds a path in it. The plan then reports on that bind.
+func (s *Stack) hasOwnBind(folder, name string) bool {
+	outer, inner := s.bound[folder], s.bound[filepath.Join(folder, name)]
+	if inner == nil || inner == outer {
+		return false
+	}
+	lacksBind := func(use bindUse) bool { return !use.readOnly && !slices.Contains(inner.services, use.service) }
+	return !slices.ContainsFunc(outer.uses, lacksBind)
 }
 
 // inCheckout does not ask git, which has one exit code for a missing checkout and for one that it refuses.

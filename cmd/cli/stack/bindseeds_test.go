@@ -66,3 +66,35 @@ func TestWhyGitCannotListAFolder(t *testing.T) {
 		})
 	}
 }
+
+func TestAFileBoundInsideAWritableFolder(t *testing.T) {
+	writeTree(t, map[string]string{"src/code": "1", "src/.env": "KEY=1"})
+	track("src/code")
+	const ownPlace = "./src/.env:/app/.env:ro"
+	for _, c := range []struct {
+		name, bind, more, deployedAs string
+		uploaded, namedAsUntracked   bool
+	}{
+		{name: "at its own place", bind: ownPlace, uploaded: true},
+		{name: "another service lacks it", bind: ownPlace, more: "  worker: {image: a, volumes: [./src:/app]}", uploaded: true, namedAsUntracked: true},
+		{name: "elsewhere", bind: "./src/.env:/etc/env:ro"},
+		{name: "writable", bind: "./src/.env:/app/.env"},
+		{name: "deployed as a path of the node", bind: ownPlace, deployedAs: "/ci/src/.env"},
+		{name: "the folder is left to the node", bind: ownPlace, more: "x-skein: {binds: {./src: node}}", uploaded: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := readText(t, "services:\n  web: {image: a, volumes: [./src:/app, %s]}\n%s", c.bind, c.more)
+			s.before = deployedWeb(c.deployedAs, "/app/.env")
+			binds := s.readBinds()
+			s.addSeeds(t.Context(), binds)
+
+			folder, file := binds[0], binds[1]
+			if (len(file.Files) == 1) != c.uploaded || (file.Decided == project.BindFiles) != c.uploaded {
+				t.Errorf("got %+v, want it uploaded: %v", file, c.uploaded)
+			}
+			if (len(folder.Untracked) > 0) != c.namedAsUntracked {
+				t.Errorf("untracked: %q", folder.Untracked)
+			}
+		})
+	}
+}

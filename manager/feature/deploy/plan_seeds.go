@@ -18,6 +18,9 @@ import (
 // This file plans the writable folders that nodes copy the project's files into. Such a folder is data like any other bind, and
 // agent/engine/tasks/seeds never replaces what a task has written there.
 
+// maxAdvisedFiles bounds the untracked files for which a warning spells out a bind.
+const maxAdvisedFiles = 8
+
 // seedFolder returns the folder of the container that a secret is copied into, "" if it is mounted.
 func seedFolder(ref *swarm.SecretReference) string {
 	if ref.File == nil {
@@ -111,10 +114,42 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 	p.warnOfUntracked(b)
 }
 
+// warnOfUntracked does not advise committing the files, since they often hold passwords.
 func (p *planner) warnOfUntracked(b project.Bind) {
-	if len(b.Untracked) > 0 {
-		p.noticeAbout(project.Warns, b.Path+" ("+strings.Join(b.Untracked, " ")+")", "git does not track these files, so tasks do not get them. If they need them, add :ro or commit them")
+	if len(b.Untracked) == 0 {
+		return
 	}
+
+	text := "git does not track these files, so they are not uploaded"
+	if binds := p.bindsForUntracked(b); len(binds) > 0 {
+		text += ". To send one, add its bind to each service that reads it: " + strings.Join(binds, ", ")
+	}
+	p.noticeAbout(project.Warns, b.Path+" ("+strings.Join(b.Untracked, " ")+")", text)
+}
+
+// bindsForUntracked returns the binds that upload the untracked files of a writable folder.
+func (p *planner) bindsForUntracked(b project.Bind) (binds []string) {
+	// Clients end the name of a folder with a slash, and a list that they have cut short with dots.
+	names := slices.DeleteFunc(slices.Clone(b.Untracked), func(name string) bool { return strings.HasSuffix(name, "/") || name == "..." })
+	if len(names) == 0 {
+		names = []string{path.Join(b.Untracked[0], "FILE")}
+	}
+
+	var targets []string
+	for _, s := range p.Services {
+		for _, m := range s.Spec.TaskTemplate.ContainerSpec.Mounts {
+			if path.Clean(m.Source) == b.Source && !m.ReadOnly && !slices.Contains(targets, m.Target) {
+				targets = append(targets, m.Target)
+			}
+		}
+	}
+
+	for _, target := range targets {
+		for _, name := range names[:min(len(names), maxAdvisedFiles)] {
+			binds = append(binds, b.Path+"/"+name+":"+path.Join(target, name)+":ro")
+		}
+	}
+	return binds
 }
 
 // completeSeeds keeps the seeds of the folders that a client has sent none for, as from a copy of the project without git.

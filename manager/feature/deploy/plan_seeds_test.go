@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"slices"
 	"testing"
 
 	"skein/manager/api/project"
@@ -51,4 +52,24 @@ func TestAnExistingBindGetsNoFiles(t *testing.T) {
 		c.is(tracked("/ci/conf", "1"))
 		c.is(tracked("/laptop/conf", "1"))
 	})
+}
+
+func TestBindsForUntrackedFiles(t *testing.T) {
+	for _, c := range []struct {
+		name, path      string
+		untracked, want []string
+	}{
+		{"the project", ".", []string{".env"}, []string{"./.env:/app/.env:ro"}},
+		{"files and folders", "./src", []string{"a/key", "cache/", "b", "..."}, []string{"./src/a/key:/app/a/key:ro", "./src/b:/app/b:ro"}},
+		{"only a folder", "./src", []string{"certs/"}, []string{"./src/certs/FILE:/app/certs/FILE:ro"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			stack := shop(app("web", "v1", binds("/p:/app")), app("worker", "v1", binds("/p:/app")), app("proxy", "v1", binds("/p:/www:ro")))
+			p := &planner{request: &request{Project: stack}}
+			got := p.bindsForUntracked(project.Bind{Path: c.path, Source: "/p", Untracked: c.untracked})
+			if !slices.Equal(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
 }
