@@ -16,7 +16,7 @@ import (
 )
 
 // lookAt says whether a path is a folder, and why it has nothing that could travel, if so.
-func lookAt(source string) (folder bool, why string) {
+func lookAt(source string, skip skipFunc) (folder bool, why string) {
 	st, err := os.Stat(source)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -29,29 +29,44 @@ func lookAt(source string) (folder bool, why string) {
 		return false, "it is no file or folder"
 	}
 	dir, err := os.Open(source)
-	if err == nil {
-		defer dir.Close()
-		_, err = dir.Readdirnames(1)
+	if err != nil {
+		return true, "" // Reading its files reports the error.
 	}
-	if err == io.EOF {
-		return true, "it is empty here"
+	defer dir.Close()
+
+	for {
+		names, err := dir.Readdirnames(1)
+		if err == io.EOF {
+			return true, "it is empty here"
+		}
+		if err != nil || !skip(names[0]) {
+			return true, ""
+		}
 	}
-	return true, ""
 }
 
 // budget is how much more may travel with a deploy.
 type budget struct{ files, bytes int }
 
 // read returns a file, or the files below a folder. Links count as the files that they name, if those are in the folder.
-func (b *budget) read(source string) (files []project.File, err error) {
+func (b *budget) read(source string, skip skipFunc) (files []project.File, err error) {
 	source, err = filepath.EvalSymlinks(source)
 	if err != nil {
 		return nil, err
 	}
 	err = filepath.WalkDir(source, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+		if err != nil {
 			return err
 		}
+
+		skipped := name != source && skip(filepath.ToSlash(name[len(source)+1:]))
+		if skipped && entry.IsDir() {
+			return filepath.SkipDir
+		}
+		if skipped || entry.IsDir() {
+			return nil
+		}
+
 		f, err := b.readWithin(source, name)
 		files = append(files, f)
 		return err

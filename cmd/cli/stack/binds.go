@@ -134,7 +134,13 @@ func (s *Stack) projectPath(source string) string {
 // examine fills in the files of a bind, or why it has none. When in doubt it has none: what stays on this machine does no harm.
 func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	bound, asked := s.bound[b.Source], b.Decided == project.BindFiles
-	folder, why := lookAt(b.Source)
+	skip := s.skipClutter(b.Source)
+	if !asked && len(s.deployedMounts(b.Source)) > 0 {
+		// It stays a path of the nodes. If its clutter is what ruled out an upload, it must not now take the room of other binds, or lose its seeds.
+		skip = skipNothing
+	}
+
+	folder, why := lookAt(b.Source, skip)
 	writer := s.writerOf(b.Source)
 	overlay := why == "" && !folder && s.isNewOverlay(b.Source)
 	dropIn := func(target string) bool { return strings.HasSuffix(path.Clean(target), ".d") }
@@ -154,7 +160,7 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 		return
 	}
 	left := *room
-	files, err := left.read(b.Source)
+	files, err := left.read(b.Source, skip)
 	full := slices.IndexFunc(bound.services, func(key string) bool { return mounted[key]+len(files) > project.MaxServiceFiles })
 	switch {
 	case isPastLimits(err):

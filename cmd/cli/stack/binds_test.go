@@ -98,7 +98,7 @@ func TestWhatTravels(t *testing.T) {
 func TestFilesHaveABudget(t *testing.T) {
 	writeTree(t, map[string]string{"d/a": "12", "d/b": "34"})
 	for room, fits := range map[budget]bool{{2, 4}: true, {1, 4}: false, {2, 3}: false} {
-		if _, err := room.read("d"); (err == nil) != fits {
+		if _, err := room.read("d", skipNothing); (err == nil) != fits {
 			t.Errorf("%v: %v", room, err)
 		}
 	}

@@ -41,7 +41,7 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 		if len(b.Files) > 0 || b.Decided != "" || b.Data {
 			continue
 		}
-		folder, lacks := lookAt(b.Source)
+		folder, lacks := lookAt(b.Source, s.skipClutter(b.Source))
 		holdsData := volume.DataBind(mount.Mount{Type: mount.TypeBind, Source: nodePath(b.Source)}) != ""
 		switch {
 		case lacks != "":
@@ -63,7 +63,8 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 		b.Why = "git cannot list it: " + err.Error()
 		return
 	}
-	untracked, err := gitFiles(ctx, b.Source, "--others", "--directory", "--no-empty-directory")
+	tracked = slices.DeleteFunc(tracked, s.skipClutter(b.Source))
+	untracked, err := gitFiles(ctx, b.Source, "--others", "--directory", "--no-empty-directory", "--exclude="+finderEntry)
 	if err != nil {
 		b.Why = "git cannot list it: " + err.Error()
 		return

@@ -1,0 +1,42 @@
+package stack
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"skein/manager/api/project"
+)
+
+// What git and the Finder of macOS leave in a project's folders.
+const (
+	gitEntry    = ".git"
+	finderEntry = ".DS_Store"
+)
+
+// skipFunc reports whether a file or folder is left out of an upload. It takes the name below the bound folder, with slashes.
+type skipFunc func(name string) bool
+
+func skipNothing(string) bool { return false }
+
+// skipClutter leaves out .git and .DS_Store, except for those that the deployed services have: to take them away would restart the tasks.
+func (s *Stack) skipClutter(source string) skipFunc {
+	var uploaded []string
+	for _, m := range s.deployedMounts(source) {
+		uploaded = append(uploaded, m.seeds()...)
+	}
+	for _, use := range s.bound[source].uses {
+		service := s.before[s.Name+"_"+use.service]
+		for _, ref := range orZero(service.Spec.TaskTemplate.ContainerSpec).Secrets {
+			name, isBelow := strings.CutPrefix(orZero(ref.File).Name, use.target+"/")
+			if isBelow {
+				uploaded = append(uploaded, name)
+			}
+		}
+	}
+
+	return func(name string) bool {
+		isClutter := path.Base(name) == gitEntry || path.Base(name) == finderEntry
+		return isClutter && !slices.ContainsFunc(uploaded, func(file string) bool { return project.Within(file, name) })
+	}
+}
