@@ -20,7 +20,8 @@ type IDMaps struct {
 	UIDs, GIDs []specs.LinuxIDMapping
 }
 
-func (m IDMaps) toHost(uid, gid int) (hostUID, hostGID int, err error) {
+// ToHost returns the numbers that a user and a group of the container have on the host.
+func (m IDMaps) ToHost(uid, gid int) (hostUID, hostGID int, err error) {
 	if m.UIDs == nil {
 		return uid, gid, nil
 	}
@@ -66,7 +67,7 @@ func (m IDMaps) asRoot(f func() error) error {
 	if m.UIDs == nil {
 		return f()
 	}
-	uid, gid, err := m.toHost(0, 0)
+	uid, gid, err := m.ToHost(0, 0)
 	if err != nil {
 		return err
 	}

@@ -232,7 +232,7 @@ func (u *unpacker) attributes(fd int, h *tar.Header) error {
 	if u.o.Owner != nil {
 		uid, gid = u.uid, u.gid
 	}
-	uid, gid, err := u.o.IDs.toHost(uid, gid)
+	uid, gid, err := u.o.IDs.ToHost(uid, gid)
 	if err != nil {
 		return err
 	}

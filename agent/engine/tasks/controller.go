@@ -84,7 +84,7 @@ func (t *controller) Prepare(ctx context.Context) error {
 		return task.Fatal{Err: err}
 	}
 	t.announceSeeds(req.HostConfig.Mounts)
-	if err := t.claimData(ctx, req.HostConfig, img); err != nil {
+	if err := t.claimData(ctx, req, img); err != nil {
 		return err
 	}
 	if err := t.addClusterVolumes(ctx, req); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"os"
 	"path"
 	"slices"
 
@@ -40,10 +39,11 @@ func dataNames(mounts []mount.Mount, localOnly bool) (names []string) {
 
 // claimData returns nil when the container may be made. It names the unnamed volumes of a slot that keeps them, and makes the directories of
 // binds, which the cluster must know of before anything is written there.
-func (t *controller) claimData(ctx context.Context, hc *container.HostConfig, img image.Image) error {
+func (t *controller) claimData(ctx context.Context, req container.CreateRequest, img image.Image) error {
 	if t.Data == nil {
 		return nil
 	}
+	hc := req.HostConfig
 	named := t.withSlotVolumes(hc, img)
 	names := dataNames(named, true)
 	if len(names) == 0 {
@@ -56,12 +56,7 @@ func (t *controller) claimData(ctx context.Context, hc *container.HostConfig, im
 	if keeps {
 		hc.Mounts = named
 	}
-	for _, m := range hc.Mounts {
-		if source := volume.DataBind(m); source != "" && m.BindOptions != nil && m.BindOptions.CreateMountpoint {
-			_ = os.MkdirAll(source, 0o755) // it may be a file; the start reports what is really wrong
-		}
-	}
-	return nil
+	return t.createFolders(ctx, req, img)
 }
 
 // withSlotVolumes returns the mounts of a container as they are if its slot keeps its unnamed volumes.

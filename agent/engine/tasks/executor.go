@@ -36,6 +36,8 @@ type Engine interface {
 	TaskContainer(task string) Container
 	// CreateTask makes a container as for any client, and records with it what the cluster gives it.
 	CreateTask(name string, req container.CreateRequest, img image.Image, given Given) error
+	// TaskUser returns the host's numbers for the user and the group that such a container will run as.
+	TaskUser(ctx context.Context, req container.CreateRequest, img image.Image) (uid, gid int, err error)
 	// HostPortsFree returns an error that names who has one of the ports in mode host.
 	HostPortsFree(ports []overlay.HostPort) error
 	// AwaitAttach returns when a client waits for the container's start.

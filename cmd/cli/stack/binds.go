@@ -12,7 +12,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/cli/compose/convert"
-	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
@@ -217,29 +216,6 @@ func (s *Stack) writerOf(source string) string {
 	return ""
 }
 
-// warnOfOwners names the new folders for data that were given to a user here, as the manuals of apps ask. The nodes know nothing of that.
-func (s *Stack) warnOfOwners(binds []project.Bind, deployed map[string]swarm.Service) {
-	paths := map[string]map[string][]string{} // by service and owner
-	for _, b := range binds {
-		key := s.bound[b.Source].services[0]
-		uid, gid := ownerOf(b.Source)
-		if !b.Data || uid == 0 || deployed[s.Name+"_"+key].ID != "" {
-			continue
-		}
-		if paths[key] == nil {
-			paths[key] = map[string][]string{}
-		}
-		owner := fmt.Sprintf("%d:%d", uid, gid)
-		paths[key][owner] = append(paths[key][owner], b.Path)
-	}
-	for key, owners := range paths {
-		for owner, list := range owners {
-			s.warn(fmt.Sprintf("the owner of %s is %s here, but root where a node has to make the folder: if the service runs as another user, make it on the node first, or use a named volume",
-				strings.Join(list, ", "), owner), "services", key, "volumes")
-		}
-	}
-}
-
 // addBinds reads the files that may travel. "stack deploy" leaves binds to the nodes, as Docker's does, unless the stack has asked otherwise.
 func (d *Deployment) addBinds(ctx context.Context) error {
 	s := d.stack
@@ -269,7 +245,6 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 	if err := d.refuseOutgrownFolders(ctx, binds); err != nil {
 		return err
 	}
-	s.warnOfOwners(binds, d.deployed(d.Name))
 	if len(binds) > 0 && d.Managed && d.TakesBinds != nil {
 		takes, err := d.TakesBinds()
 		if err != nil || takes {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -152,20 +151,4 @@ func TestARemarkOnManyServicesIsSaidOnce(t *testing.T) {
 	inDir(t, "a.yml", file)
 	_, _, said := prepared(t, testCluster(), Options{})
 	contains(t, said.String(), "a.yml:1: services.a.pull_policy: ignored: use always or missing (also for b, c, d and 2 more)\n", "!b.pull_policy", ":3: services.a.attach", ":4: services.b.attach")
-}
-
-func TestTheOwnerOfAFolderForData(t *testing.T) {
-	inDir(t, "a.yml", "services: {a: {image: a, volumes: [./data:/data, ./logs:/logs, ./missing:/m]}}")
-	for _, name := range []string{"data", "logs"} {
-		if err := os.Mkdir(name, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if os.Getuid() == 0 {
-			if err := os.Chown(name, 2000, 2000); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	_, _, said := prepared(t, testCluster(), Options{})
-	contains(t, said.String(), fmt.Sprintf("services.a.volumes: warning: the owner of ./data, ./logs is %d:", cmp.Or(os.Getuid(), 2000)))
 }

@@ -64,10 +64,13 @@ func (f folder) untouched(name string, digests []string) bool {
 }
 
 // put writes a file whole or not at all. It returns fs.ErrExist if something is in its place that has none of the replaceable digests.
-func (f folder) put(name string, file File, replaceable []string) error {
+func (f folder) put(name string, file File, folderOwner Owner, replaceable []string) error {
 	parent := path.Dir(name)
-	if err := f.MkdirAll(parent, 0o755); err != nil {
+	if err := f.mkdirAllFor(parent, folderOwner); err != nil {
 		return err
+	}
+	if !folderOwner.isRoot() {
+		file.UID, file.GID = folderOwner.UID, folderOwner.GID
 	}
 	// Many images give their folders to the app's user when they first start.
 	if st, err := f.Lstat(name); err == nil {

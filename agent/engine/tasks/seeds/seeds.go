@@ -39,6 +39,8 @@ func New(dir string) *Store { return &Store{dir: dir} }
 type manifest struct {
 	Folder string // its identity, which is another after it was deleted and made again
 	Files  map[string]entry
+	// Owner is whom this node has created the folder for.
+	Owner Owner `json:",omitzero"`
 	// Earlier has, by file, the digests of the last contents that were written. A restore may bring one of them back.
 	Earlier map[string][]string `json:",omitempty"`
 }
@@ -70,7 +72,7 @@ func (s *Store) Sync(path string, files map[string]File, unpacked bool) (withhel
 		return nil, err
 	}
 	defer dir.Close()
-	note := filepath.Join(s.dir, digest([]byte(path))+".json")
+	note := s.notePath(path)
 	m, err := load(note, dir.identity())
 	if err != nil {
 		return nil, err
@@ -85,7 +87,7 @@ func (s *Store) Sync(path string, files map[string]File, unpacked bool) (withhel
 	}
 	for _, name := range writes {
 		file := files[name]
-		err := dir.put(name, file, m.Files[name].Put)
+		err := dir.put(name, file, m.Owner, m.Files[name].Put)
 		if errors.Is(err, fs.ErrExist) {
 			withheld = append(withheld, name)
 			continue
@@ -100,6 +102,10 @@ func (s *Store) Sync(path string, files map[string]File, unpacked bool) (withhel
 	return withheld, m.save(note)
 }
 
+func (s *Store) notePath(folder string) string {
+	return filepath.Join(s.dir, digest([]byte(folder))+".json")
+}
+
 func load(note, identity string) (*manifest, error) {
 	m := &manifest{Files: map[string]entry{}, Earlier: map[string][]string{}}
 	_, err := statefile.Read(note, func(b []byte) error { return statefile.Decode(b, 0, m) })
@@ -108,6 +114,7 @@ func load(note, identity string) (*manifest, error) {
 	}
 	if m.Folder != identity {
 		m.Folder = identity
+		m.Owner = Owner{}
 		for name, e := range m.Files {
 			m.Files[name] = entry{Put: e.Put, Mode: e.Mode}
 		}
