@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -84,33 +85,53 @@ func TestPopulateLarge(t *testing.T) {
 	}
 }
 
-// TestPopulateMounted: while a container has the volume, or is about to, nothing is put in its place; after its end the volume is filled.
+// TestPopulateMounted: a volume is filled while a container has it, or is about to. Its directory stays, and until that one's end its mode too.
 func TestPopulateMounted(t *testing.T) {
-	b := newBench(t)
-	b.images.fill(t)
-	other := b.create("other", container.HostConfig{Binds: []string{"shared:/data"}})
-	b.sup.started = func(string) { // the first container's process runs, its record does not say so yet
-		b.sup.started = nil
-		if err := b.e.ContainerStart(t.Context(), other); err != nil {
-			t.Error(err)
-		}
-	}
-	holder := b.run("holder", container.HostConfig{Binds: []string{"shared:/elsewhere"}}) // where the image has nothing
-	if b.filled("shared") {
-		t.Error("the volume was replaced under a container that starts")
-	}
-	b.run("third", container.HostConfig{Binds: []string{"shared:/data"}})
-	if b.filled("shared") {
-		t.Error("the volume was replaced under a container that runs")
-	}
-	b.sup.set("delete", os.ErrPermission) // the ended containers cannot be cleaned up yet
-	for _, id := range []string{holder, other, b.record("third").ID} {
-		b.sup.exit(id, runtime.Exit{})
-		b.until(id, "ended", func(r record.Container) bool { return !r.State.Active() })
-	}
-	b.run("fourth", container.HostConfig{Binds: []string{"shared:/data"}})
-	if !b.filled("shared") {
-		t.Error("the volume of ended containers stays empty")
+	for _, test := range []struct {
+		name                  string
+		isStarting, hasExited bool
+		mode                  os.FileMode
+	}{
+		{name: "the holder starts", isStarting: true, mode: 0o777},
+		{name: "the holder runs", mode: 0o777},
+		{name: "the holder has ended", hasExited: true, mode: 0o755},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			b := newBench(t)
+			b.images.fill(t)
+			other := b.create("other", container.HostConfig{Binds: []string{"shared:/data"}})
+			dir := b.e.volumes.Path("shared")
+			before, err := os.Stat(dir)
+			if err := errors.Join(err, os.Chmod(dir, 0o777)); err != nil {
+				t.Fatal(err)
+			}
+			startOther := func(string) {
+				b.sup.started = nil
+				if err := b.e.ContainerStart(t.Context(), other); err != nil {
+					t.Error(err)
+				}
+			}
+
+			if test.isStarting {
+				b.sup.started = startOther // the holder's process runs, its record does not say so yet
+			}
+			holder := b.run("holder", container.HostConfig{Binds: []string{"shared:/elsewhere"}}) // where the image has nothing
+			if test.hasExited {
+				b.sup.set("delete", os.ErrPermission) // it cannot be cleaned up yet
+				b.sup.exit(holder, runtime.Exit{})
+				b.until(holder, "ended", func(r record.Container) bool { return !r.State.Active() })
+			}
+			if !test.isStarting {
+				startOther(holder)
+			}
+
+			if !b.filled("shared") {
+				t.Error("the volume stays empty")
+			}
+			if after, err := os.Stat(dir); err != nil || !os.SameFile(before, after) || after.Mode().Perm() != test.mode {
+				t.Errorf("the root is %v, %v, want the same directory with mode %v", after, err, test.mode)
+			}
+		})
 	}
 }
 

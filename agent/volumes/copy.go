@@ -13,14 +13,9 @@ import (
 // maxDepth bounds the nesting of a copied tree: one descriptor per level and side.
 const maxDepth = 256
 
-// copyInto copies the directory src to the existing, empty directory dst, and waits until the disk has it.
-func copyInto(dst string, src *os.File) error {
-	to, err := os.OpenFile(dst, unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
-	if err != nil {
-		return err
-	}
-	defer to.Close()
-	if err := copyDir(to, src, 0); err != nil {
+// copyDurably copies the entries of from, and waits until the disk has them.
+func copyDurably(to, from *os.File) error {
+	if err := copyEntries(to, from, 0); err != nil {
 		return err
 	}
 	return unix.Syncfs(int(to.Fd())) // once: thousands of small files each on their own take minutes
@@ -28,23 +23,34 @@ func copyInto(dst string, src *os.File) error {
 
 // copyDir copies the entries of from, then its attributes, so that a read-only directory is filled first.
 func copyDir(to, from *os.File, depth int) error {
+	if err := copyEntries(to, from, depth); err != nil {
+		return err
+	}
+	return copyAttributes(to, from)
+}
+
+// copyEntries passes over the names that exist already: a container may be writing to the same directory.
+func copyEntries(to, from *os.File, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("directories are nested deeper than %d", maxDepth)
 	}
 	for {
 		names, err := from.Readdirnames(256)
 		for _, n := range names {
-			if err := copyEntry(to, from, n, depth); err != nil {
+			if err := copyEntry(to, from, n, depth); err != nil && !errors.Is(err, unix.EEXIST) {
 				return fmt.Errorf("%s: %w", n, err)
 			}
 		}
 		if errors.Is(err, io.EOF) {
-			break
+			return nil
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+func copyAttributes(to, from *os.File) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(from.Fd()), &st); err != nil {
 		return err
@@ -87,15 +93,34 @@ func copyEntry(to, from *os.File, name string, depth int) error {
 			return err
 		}
 	}
-	if err := unix.Fchownat(dst, name, int(st.Uid), int(st.Gid), unix.AT_SYMLINK_NOFOLLOW); err != nil {
+	return setSpecialAttributes(to, name, st)
+}
+
+// setSpecialAttributes is for a link, a pipe or a device. A container may have put a link in its place since, which chmod would follow.
+func setSpecialAttributes(dir *os.File, name string, st unix.Stat_t) error {
+	handle, err := openAt(dir, name, unix.O_PATH)
+	if err != nil {
+		return err
+	}
+	defer handle.Close()
+
+	var found unix.Stat_t
+	if err := unix.Fstat(int(handle.Fd()), &found); err != nil {
+		return err
+	}
+	if found.Mode&unix.S_IFMT != st.Mode&unix.S_IFMT {
+		return unix.EEXIST
+	}
+
+	if err := unix.Fchownat(int(handle.Fd()), "", int(st.Uid), int(st.Gid), unix.AT_EMPTY_PATH); err != nil {
 		return err
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFLNK {
-		if err := unix.Fchmodat(dst, name, st.Mode&0o7777, 0); err != nil {
+		if err := unix.Chmod(fmt.Sprintf("/proc/self/fd/%d", handle.Fd()), st.Mode&0o7777); err != nil {
 			return err
 		}
 	}
-	return unix.UtimesNanoAt(dst, name, []unix.Timespec{st.Atim, st.Mtim}, unix.AT_SYMLINK_NOFOLLOW)
+	return unix.UtimesNanoAt(int(dir.Fd()), name, []unix.Timespec{st.Atim, st.Mtim}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
 // both opens name on either side, following no link.

@@ -51,6 +51,11 @@ func New(dir string, log *slog.Logger) (*Store, error) {
 			continue
 		}
 		s.m[v.Name] = v
+
+		// Before a backup or a move can take half of an image's files.
+		if err := s.FinishPopulate(v.Name); err != nil {
+			log.Warn("a volume is half filled: the next start of a container with it tries again", "volume", v.Name, "err", err)
+		}
 	}
 	return s, nil
 }

@@ -2,7 +2,7 @@
 //
 // A volume is STATE/NAME with its record and its data, as Docker lays them out. It appears and disappears by a rename, so that a crash
 // leaves no half volume. Only what carries a mark of ours is ever deleted unasked: other directories are adopted as volumes or left alone
-// (open.go). Names are checked before they become paths. Filling a volume from an image copies by handles only and appears in one step.
+// (open.go). Names are checked before they become paths. Filling a volume from an image follows no link and overwrites nothing (populate.go).
 // The package knows nothing of containers: whether a volume is in use is its caller's to say. Used by agent/engine.
 package volumes
 
@@ -263,24 +263,6 @@ func (s *Store) Empty(name string) (bool, error) {
 		return true, nil
 	}
 	return false, err
-}
-
-// Populate fills an empty volume with a copy of the directory src, its owner and mode included. All or nothing appears, but for a volume with
-// options, which must be mounted; nobody may have the volume in use. Links in src are copied, never followed.
-func (s *Store) Populate(name string, src *os.File) error {
-	v, err := s.Get(name)
-	if err != nil {
-		return err
-	}
-	if v.Mounted() {
-		err = copyInto(s.Path(name), src)
-	} else {
-		err = fill(filepath.Join(s.dir, name), func(tmp string) (string, error) { return tmp, copyInto(tmp, src) })
-	}
-	if err != nil {
-		return fmt.Errorf("fill volume %s from the image: %w", name, err)
-	}
-	return nil
 }
 
 // extracted makes an argument of fill.

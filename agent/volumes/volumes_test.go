@@ -81,7 +81,7 @@ func TestPopulate(t *testing.T) {
 	f, err := os.Open(src)
 	must(err)
 	defer f.Close()
-	must(s.Populate("vol", f))
+	must(s.Populate("vol", f, false))
 	p := s.Path("vol")
 	if b, err := os.ReadFile(p + "/sub/ro/f"); err != nil || string(b) != "hello" {
 		t.Errorf("file: %q %v", b, err)
@@ -102,7 +102,7 @@ func TestPopulate(t *testing.T) {
 	if _, err := f.Seek(0, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Populate("vol", f); err == nil {
+	if err := s.Populate("vol", f, false); err == nil {
 		t.Error("a volume with data was replaced")
 	}
 	if empty, err := s.Empty("vol"); err != nil || empty {

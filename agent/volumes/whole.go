@@ -63,6 +63,9 @@ func (st *Staged) PublishOverEmpty() error {
 	if err != nil {
 		return st.Publish()
 	}
+	if err := s.FinishPopulate(v.Name); err != nil { // An image's files must not be added to the restored ones later.
+		return err
+	}
 	if err := unix.Rename(DataIn(st.dir), s.Path(v.Name)); err != nil {
 		return fmt.Errorf("restore volume %s: %w", v.Name, err)
 	}

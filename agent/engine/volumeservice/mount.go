@@ -11,10 +11,11 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/files"
 	"skein/agent/engine/record"
+	"skein/agent/volumes"
 	"skein/runtime"
 )
 
-// Prepare mounts volumes with options, and copies what the image has at a volume's target into a volume that is empty and that nobody has mounted. Of containers
+// Prepare mounts volumes with options, and copies what the image has at a volume's target into a volume that is empty. Of containers
 // that start together the first one fills it, the others wait. Containers with other volumes do not.
 func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount) error {
 	r := c.Record()
@@ -29,6 +30,9 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 		if err := vs.cfg.Store.Mount(ctx, v.Name); err != nil {
 			return err
 		}
+		if err := vs.cfg.Store.FinishPopulate(v.Name); err != nil {
+			return err
+		}
 		if !v.NoCopy {
 			if err := vs.dropLostAndFound(v.Name); err != nil {
 				return fmt.Errorf("volume %s: %w", v.Name, err)
@@ -39,7 +43,11 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 			return err
 		}
 		inUse := slices.ContainsFunc(vs.cfg.Containers.All(), func(o *containers.Entry) bool { return o != c && o.Mounts(v.Name) })
-		if v.NoCopy || v.Subpath == "" && !empty || inUse {
+		mayFill := empty
+		if v.Subpath != "" {
+			mayFill = !inUse
+		}
+		if v.NoCopy || !mayFill {
 			continue
 		}
 		if root == nil {
@@ -48,7 +56,8 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 			}
 			defer root.Close()
 		}
-		if err := vs.populate(v, root); err != nil {
+		// The container that has the volume may just have written its first file.
+		if err := vs.populate(v, root, inUse); err != nil && !errors.Is(err, volumes.ErrNotEmpty) {
 			return err
 		}
 	}
@@ -56,7 +65,7 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 	return nil
 }
 
-func (vs *Service) populate(v record.Volume, root *os.File) error {
+func (vs *Service) populate(v record.Volume, root *os.File, inUse bool) error {
 	src, err := files.OpenIn(root, v.Target, os.O_RDONLY|syscall.O_DIRECTORY)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil // nothing to copy
@@ -68,7 +77,12 @@ func (vs *Service) populate(v record.Volume, root *os.File) error {
 	if v.Subpath != "" {
 		return vs.cfg.Store.PopulateSubpath(v.Name, v.Subpath, src)
 	}
-	return vs.unwritten.CopyImage(vs.cfg.Store.Path(v.Name), func() error { return vs.cfg.Store.Populate(v.Name, src) })
+
+	fill := func() error { return vs.cfg.Store.Populate(v.Name, src, inUse) }
+	if inUse {
+		return fill() // The copy counts as a write, since the other container's writes could not be told from it.
+	}
+	return vs.unwritten.CopyImage(vs.cfg.Store.Path(v.Name), fill)
 }
 
 // Release is called when a start of the container, or a run, is over. It unmounts the volumes with options that no container runs with.
