@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/hostname"
 	"skein/manager/api/site"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -351,7 +352,14 @@ func taskNames(t *store.Task, svc *store.Service, node *store.Node) []string {
 	if svc == nil || svc.Revs[t.Revision] == nil {
 		return names
 	}
-	if cs := svc.Revs[t.Revision].TaskTemplate.ContainerSpec; cs != nil && cs.Hostname != "" {
+
+	// Only the node knows whether the task has a volume, so the stable name leads to it in any case.
+	spec := svc.Revs[t.Revision]
+	cs := spec.TaskTemplate.ContainerSpec
+	if stable := hostname.Of(hostname.Task{Service: svc.Name, ServiceLabels: spec.Labels, Container: cs, Slot: t.Slot, NodeID: t.NodeID}); stable != "" {
+		names = append(names, stable)
+	}
+	if cs != nil && cs.Hostname != "" {
 		if host := taskHostname(cs.Hostname, t, svc, node); host != "" && !slices.Contains(names, host) {
 			names = append(names, host)
 		}

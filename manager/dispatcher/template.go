@@ -50,7 +50,7 @@ func (d *Dispatcher) templateOf(tx store.ReadTx, t *store.Task) *template {
 		d.cfg.Log.Error("encode task spec", "service", svc.Id, "revision", t.Revision, "err", err)
 	}
 	if len(spec.Labels) > 0 {
-		m.ServiceLabelsJson, _ = json.Marshal(spec.Labels) // a map of strings always has a JSON form
+		m.ServiceLabelsJson, _ = json.Marshal(labelsForNodes(spec)) // a map of strings always has a JSON form
 	}
 	made := &template{key: key, msg: m, size: proto.Size(m)}
 	d.templates[key] = made

@@ -54,6 +54,11 @@ var table = []struct {
 		BackToGood: each(keepOtherSettings),
 		Exact:      each(keepOtherSettings),
 	}},
+	{OtherSettings, []Stage{AtOnce, Choosing, Planning, Sending}, [intents]rule{
+		FromFile:   each(keepHostnames),
+		BackToGood: each(keepHostnames),
+		Exact:      each(keepHostnames),
+	}},
 	{Maintenance, []Stage{Planning}, [intents]rule{
 		FromFile:   each(keepMaintenance),
 		BackToGood: each(keepMaintenance),

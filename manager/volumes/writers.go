@@ -29,6 +29,16 @@ func isSingle(spec *swarm.ServiceSpec) bool {
 // SoleWriter returns a volume that only one task of a slot may have at a time, "" if an old and a new task may run side by side. Several
 // replicas on one volume have asked for several writers; those that each have their own have not, unless they ask for a canary.
 func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
+	for _, cp := range c.Unnamed(spec) {
+		if !c.IsUnwritten(cp) && !isCache(spec, cp) {
+			return soleWriter(spec, cp.Name)
+		}
+	}
+	return soleWriter(spec, "")
+}
+
+// soleWriter is SoleWriter, given an anonymous volume that the service has written to, or "".
+func soleWriter(spec *swarm.ServiceSpec, writtenAnonymous string) string {
 	if spec == nil || store.IsJob(spec) || spec.Labels[volume.LabelWriters] == volume.WritersMany {
 		return ""
 	}
@@ -42,10 +52,8 @@ func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
 			return n.source
 		}
 	}
-	for _, cp := range c.Unnamed(spec) {
-		if !c.IsUnwritten(cp) && !isCache(spec, cp) {
-			return cp.Name
-		}
+	if writtenAnonymous != "" {
+		return writtenAnonymous
 	}
 	for _, m := range volume.ClusterMounts(spec.TaskTemplate.ContainerSpec) {
 		if alone || strings.HasPrefix(m.Source, volume.GroupPrefix) || strings.Contains(m.Source, ".Task.Slot") {

@@ -84,9 +84,11 @@ func (t *controller) Prepare(ctx context.Context) error {
 		return task.Fatal{Err: err}
 	}
 	t.announceSeeds(req.HostConfig.Mounts)
-	if err := t.claimData(ctx, req, img); err != nil {
+	slotHasData, err := t.claimData(ctx, req, img)
+	if err != nil {
 		return err
 	}
+	t.setStableHostname(req, slotHasData)
 	if err := t.addClusterVolumes(ctx, req); err != nil {
 		return err
 	}

@@ -39,24 +39,25 @@ func dataNames(mounts []mount.Mount, localOnly bool) (names []string) {
 
 // claimData returns nil when the container may be made. It names the unnamed volumes of a slot that keeps them, and makes the directories of
 // binds, which the cluster must know of before anything is written there.
-func (t *controller) claimData(ctx context.Context, req container.CreateRequest, img image.Image) error {
+// It reports whether the task is a replica of a Compose service with data on this node.
+func (t *controller) claimData(ctx context.Context, req container.CreateRequest, img image.Image) (slotHasData bool, _ error) {
 	if t.Data == nil {
-		return nil
+		return false, nil
 	}
 	hc := req.HostConfig
 	named := t.withSlotVolumes(hc, img)
 	names := dataNames(named, true)
 	if len(names) == 0 {
-		return nil
+		return false, nil
 	}
 	keeps, err := t.Data.Prepare(ctx, t.a.TaskId, names)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if keeps {
 		hc.Mounts = named
 	}
-	return t.createFolders(ctx, req, img)
+	return keeps, t.createFolders(ctx, req, img)
 }
 
 // withSlotVolumes returns the mounts of a container as they are if its slot keeps its unnamed volumes.

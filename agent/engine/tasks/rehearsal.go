@@ -13,5 +13,10 @@ import (
 func Rehearsal(a *api.Assignment, spec swarm.TaskSpec, hostname string, dependency task.Dependency) (container.CreateRequest, []secretfiles.File, error) {
 	t := &controller{Config: Config{Hostname: hostname}, a: a, spec: spec, dependency: dependency}
 	req, err := t.request()
-	return req, t.files(), err
+	if err != nil {
+		return req, nil, err
+	}
+
+	t.setStableHostname(req, true) // It runs on a restored volume.
+	return req, t.files(), nil
 }

@@ -193,6 +193,9 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 		ignoreImageCheck(spec, have)
 	}
 	p.letDataOnlyEnd(spec, have)
+	if have == nil && p.earlier == nil {
+		markForStableHostnames(spec)
+	}
 	eachData(spec, func(kind, name string, id *string) {
 		if *id = cmp.Or(*id, p.findData(kind, name).GetId()); *id == "" {
 			err = errkind.NotFound("%s not found: %.100s: create it first", kind, name)

@@ -1,0 +1,74 @@
+package dispatcher
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/hostname"
+	"skein/manager/store"
+)
+
+func TestStableHostnamesOnlyWithoutOverlap(t *testing.T) {
+	const (
+		named      = `"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"data"}]}}`
+		perSlot    = `"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"data{{.Task.Slot}}"}]}}`
+		remote     = `"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"data","VolumeOptions":{"DriverConfig":{"Name":"nas"}}}]}}`
+		three      = `"Mode":{"Replicated":{"Replicas":3}}`
+		startFirst = `"UpdateConfig":{"Order":"start-first"}`
+	)
+	for _, test := range []struct {
+		name   string
+		fields []string
+		want   bool
+	}{
+		{"an image's volume", nil, true},
+		{"replicas", []string{named, three}, true},
+		{"start-first", []string{named, three, startFirst}, false},
+		{"start-first with an image's volume", []string{startFirst}, false},
+		{"start-first, but a sole writer", []string{named, startFirst}, true},
+		{"start-first, but a volume for each slot", []string{perSlot, three, startFirst}, true},
+		{"start-first, but members", []string{three, startFirst, `"Labels":{"skein.member-of":"db"}`}, true},
+		{"start-first with many writers", []string{named, startFirst, `"Labels":{"skein.volume.writers":"many"}`}, false},
+		{"start-first rollbacks", []string{`"RollbackConfig":{"Order":"start-first"}`}, false},
+		{"start-first drains", []string{`"Labels":{"skein.drain.order":"start-first"}`}, false},
+		{"a canary", []string{named, three, `"Labels":{"skein.canary":"on"}`}, false},
+		{"runs anywhere", []string{named, `"Labels":{"skein.volume.home":"off"}`}, false},
+		{"a remote volume", []string{remote}, true},
+		{"replicas on a remote volume", []string{remote, three}, false},
+		{"those without rebalancing", []string{remote, three, `"Labels":{"skein.rebalance":"off"}`}, true},
+		{"global", []string{remote, `"Mode":{"Global":{}}`}, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			spec := markedSpec()
+			if err := json.Unmarshal([]byte("{"+strings.Join(test.fields, ",")+"}"), spec); err != nil {
+				t.Fatal(err)
+			}
+
+			if got := labelsForNodes(spec)[hostname.Label] != ""; got != test.want {
+				t.Errorf("nodes get the mark: %v, want %v", got, test.want)
+			}
+			if spec.Labels[hostname.Label] == "" {
+				t.Error("the stored spec has lost its mark")
+			}
+		})
+	}
+}
+
+func TestStableHostnameResolves(t *testing.T) {
+	svc := &store.Service{ServiceRecord: &api.ServiceRecord{Name: "shop_db"}, Revs: map[uint64]*swarm.ServiceSpec{1: markedSpec()}}
+	if names := taskNames(&store.Task{Slot: 2, Revision: 1}, svc, &store.Node{}); !slices.Contains(names, "shop-db-2") {
+		t.Errorf("the task has the names %v", names)
+	}
+}
+
+func markedSpec() *swarm.ServiceSpec {
+	return &swarm.ServiceSpec{
+		Annotations:  swarm.Annotations{Name: "shop_db", Labels: map[string]string{hostname.Label: hostname.BySlot}},
+		TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{}},
+	}
+}
