@@ -24,6 +24,7 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		return nil, false
 	}
 	c.forget(r.NodeId, r.Removed)
+	c.forgetCleared(r.NodeId, r.Cleared)
 	listed := map[string]*volumepb.Found{}
 	for _, f := range r.Found {
 		if len(c.changed) >= maxChanged {

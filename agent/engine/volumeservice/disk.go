@@ -82,6 +82,14 @@ func (d *disk) List(rescan, measure bool) (list []*volumepb.Found) {
 	return list
 }
 
+func (d *disk) Cleared() (stamps []*volumepb.Stamp) {
+	for name, b := range d.vs.cfg.Binds.ClearedByReboot() {
+		stamps = append(stamps, &volumepb.Stamp{Name: name, Id: b.ID, Generation: b.Generation})
+	}
+	slices.SortFunc(stamps, func(a, b *volumepb.Stamp) int { return strings.Compare(a.Name, b.Name) })
+	return stamps
+}
+
 func (d *disk) Find(name string) (*volumepb.Found, error) {
 	if !path.IsAbs(name) {
 		if err := d.vs.cfg.Store.Reload(name); err != nil {

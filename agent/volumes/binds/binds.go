@@ -42,6 +42,8 @@ type record struct {
 	OwnDisk bool `json:",omitempty"`
 	// Unpacked: a restore or a move has made the directory, so it is nobody's checkout.
 	Unpacked bool `json:",omitempty"`
+	// Boot is the run of the machine in which a path below /tmp was last seen. It is empty if the path vanished within that run.
+	Boot string `json:",omitempty"`
 }
 
 const format = 1
@@ -56,6 +58,7 @@ type file struct {
 // Table is the binds of one node. Its methods are safe for concurrent use.
 type Table struct {
 	file    string
+	boot    string
 	log     *slog.Logger
 	inspect func(path string) (sight, error)
 
@@ -76,7 +79,7 @@ func Open(path string, log *slog.Logger) *Table {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("read the list of binds", "path", path, "err", err)
 	}
-	t := &Table{file: path, log: log, inspect: inspect, paths: map[string]record{}, shares: map[string]bool{}, hung: map[string]chan struct{}{}}
+	t := &Table{file: path, boot: currentBoot(), log: log, inspect: inspect, paths: map[string]record{}, shares: map[string]bool{}, hung: map[string]chan struct{}{}}
 	maps.Copy(t.shares, f.Shares)
 	maps.Copy(t.paths, f.Binds)
 	return t
@@ -100,6 +103,7 @@ func (t *Table) Look(path string) (Bind, error) {
 	if t.isUnmounted(path, seen) {
 		return Bind{State: Absent, Unmounted: true}, nil
 	}
+	t.noteBoot(path, seen.state)
 	if seen.state == Absent {
 		return Bind{State: Absent}, nil
 	}
@@ -112,7 +116,7 @@ func (t *Table) Look(path string) (Bind, error) {
 	}
 	r, known := t.paths[path]
 	if !known {
-		r = record{ID: rand.Text(), Generation: 1, OwnDisk: seen.medium != rootDisk}
+		r = record{ID: rand.Text(), Generation: 1, OwnDisk: seen.medium != rootDisk, Boot: t.bootToRecord(path)}
 		err = t.set(path, &r)
 	}
 	return Bind{record: r, State: seen.state}, err

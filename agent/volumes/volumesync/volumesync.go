@@ -37,6 +37,8 @@ type Disk interface {
 	// List returns the local volumes that have a name, and the binds that tasks have had. With rescan it also looks for those that it has
 	// not known. With measure it takes their sizes, which later calls repeat.
 	List(rescan, measure bool) []*volumepb.Found
+	// Cleared returns the binds below /tmp that a reboot has removed, by name.
+	Cleared() []*volumepb.Stamp
 	// Find looks at one on the disk. It returns nil for what is no data of this node, such as a directory on a file server.
 	// Its error is a task.Waiting for a path that is out of reach for now.
 	Find(name string) (*volumepb.Found, error)
@@ -214,6 +216,7 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 		found := s.disk.List(always || known == nil, false)
 		s.refreshUses(found)
 		r := &volumepb.ReportRequest{NodeId: node, Found: found[:min(len(found), volumepb.MaxFound)], Removed: removed, Anonymous: s.disk.Anonymous()}
+		r.Cleared = s.disk.Cleared()
 		r.SwitchProblems = s.switchProblems
 		answer := &volumepb.Answer{}
 		if always || !proto.Equal(r, known) {

@@ -232,6 +232,7 @@ type ReportRequest struct {
 	Removed        []*Stamp               `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"`                                                                                                               // by a person, since the last answer
 	Anonymous      []string               `protobuf:"bytes,4,rep,name=anonymous,proto3" json:"anonymous,omitempty"`                                                                                                           // tasks that run with unnamed volumes which would go with them
 	SwitchProblems map[string]string      `protobuf:"bytes,5,rep,name=switch_problems,json=switchProblems,proto3" json:"switch_problems,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by volume: why the switch of the last answer has failed
+	Cleared        []*Stamp               `protobuf:"bytes,6,rep,name=cleared,proto3" json:"cleared,omitempty"`                                                                                                               // binds below /tmp that a reboot has removed
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -297,6 +298,13 @@ func (x *ReportRequest) GetAnonymous() []string {
 func (x *ReportRequest) GetSwitchProblems() map[string]string {
 	if x != nil {
 		return x.SwitchProblems
+	}
+	return nil
+}
+
+func (x *ReportRequest) GetCleared() []*Stamp {
+	if x != nil {
+		return x.Cleared
 	}
 	return nil
 }
@@ -834,13 +842,14 @@ const file_volumes_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generation\"\xc9\x02\n" +
+	"generation\"\xfc\x02\n" +
 	"\rReportRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
 	"\x05found\x18\x02 \x03(\v2\x17.skein.volumes.v1.FoundR\x05found\x121\n" +
 	"\aremoved\x18\x03 \x03(\v2\x17.skein.volumes.v1.StampR\aremoved\x12\x1c\n" +
 	"\tanonymous\x18\x04 \x03(\tR\tanonymous\x12\\\n" +
-	"\x0fswitch_problems\x18\x05 \x03(\v23.skein.volumes.v1.ReportRequest.SwitchProblemsEntryR\x0eswitchProblems\x1aA\n" +
+	"\x0fswitch_problems\x18\x05 \x03(\v23.skein.volumes.v1.ReportRequest.SwitchProblemsEntryR\x0eswitchProblems\x121\n" +
+	"\acleared\x18\x06 \x03(\v2\x17.skein.volumes.v1.StampR\acleared\x1aA\n" +
 	"\x13SwitchProblemsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb8\x01\n" +
@@ -922,28 +931,29 @@ var file_volumes_proto_depIdxs = []int32{
 	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
 	11, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	0,  // 3: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
-	1,  // 4: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
-	1,  // 5: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
-	5,  // 6: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
-	1,  // 7: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	12, // 8: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	5,  // 9: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 10: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	3,  // 11: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	6,  // 12: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	8,  // 13: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	9,  // 14: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	4,  // 15: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	4,  // 16: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	7,  // 17: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	10, // 18: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	10, // 19: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	15, // [15:20] is the sub-list for method output_type
-	10, // [10:15] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	1,  // 3: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
+	0,  // 4: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
+	1,  // 5: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
+	1,  // 6: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
+	5,  // 7: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
+	1,  // 8: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
+	12, // 9: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	5,  // 10: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 11: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	3,  // 12: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	6,  // 13: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	8,  // 14: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	9,  // 15: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	4,  // 16: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	4,  // 17: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	7,  // 18: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	10, // 19: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	10, // 20: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	16, // [16:21] is the sub-list for method output_type
+	11, // [11:16] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }

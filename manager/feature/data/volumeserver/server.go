@@ -86,7 +86,7 @@ func (s *Server) kept() (kept bool) {
 
 // Report takes in all that a node has.
 func (s *Server) Report(ctx context.Context, r *volumepb.ReportRequest) (answer *volumepb.Answer, err error) {
-	if err := s.admit(ctx, r.Found, len(r.Removed)+len(r.Anonymous)); err != nil {
+	if err := s.admit(ctx, r.Found, len(r.Removed)+len(r.Anonymous)+len(r.Cleared)); err != nil {
 		return nil, err
 	}
 	if !s.kept() {

@@ -436,6 +436,8 @@ func (d disk) Holders(name string) map[string]bool {
 	return holders
 }
 
+func (disk) Cleared() []*volumepb.Stamp { return nil }
+
 func (disk) Anonymous() []string      { return nil }
 func (disk) KeepUnnamed(string) error { return nil }
 
