@@ -25,8 +25,8 @@ type Config struct {
 	CheckMove func(ctx context.Context, name, node string) error
 	// Adopt makes restored copies the data of their volumes, all or none.
 	Adopt func(context.Context, ...volume.Request) ([]volume.Outcome, error)
-	// HooksRunSince returns the hooks that deploys of a stack have run since a time.
-	HooksRunSince func(tx store.ReadTx, stack string, since time.Time) []string
+	// HooksRunSince returns the hooks that deploys of a stack have run since a time. The abandoned ones must not run again.
+	HooksRunSince func(tx store.ReadTx, stack string, since time.Time) (inForce, abandoned []string)
 }
 
 // Backups is the feature of one manager.

@@ -232,7 +232,12 @@ func (b *Backups) noteHooks(tx store.ReadTx, r restoration, plan *volume.Plan) {
 	}
 	// A record of a deploy that does not decode must not stand in the way of a restore.
 	_ = store.Try(func() {
-		for _, hook := range b.HooksRunSince(tx, stack, since) {
+		inForce, abandoned := b.HooksRunSince(tx, stack, since)
+		for _, hook := range abandoned {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("do not run the hook %s again as it is: its last deploy has failed or was followed by a rollback, "+
+				"and it still has that deploy's code; if the restored data needs a migration, deploy a good release", hook))
+		}
+		for _, hook := range inForce {
 			plan.Notes = append(plan.Notes, fmt.Sprintf(`%s %s; if that migrates this data, run it again after the restore: "skein service update --force %[2]s"`, cause, hook))
 		}
 	})
