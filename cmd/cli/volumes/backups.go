@@ -21,6 +21,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
+	"skein/manager/api/volume"
 )
 
 // BackupsCommand is "skein backup": the backups that the cluster makes by itself.
@@ -44,7 +45,11 @@ var statusTable = output.Table[backup.Status]{
 		if s.Kind == backup.Cluster {
 			name = "(state and images)"
 		}
-		return []string{name, s.Target, s.Schedule, s.Keep, printable.Time(s.Last), printable.Time(s.Verified), printable.Time(s.Next), s.Problem}
+		verified := printable.Time(s.Verified)
+		if s.Proof == volume.ProofOpened {
+			verified += " (archive only)"
+		}
+		return []string{name, s.Target, s.Schedule, s.Keep, printable.Time(s.Last), verified, printable.Time(s.Next), s.Problem}
 	},
 }
 
@@ -177,7 +182,8 @@ func verifyBackups(d daemon.Client) *cobra.Command {
 	var r backup.Restore
 	cmd := &cobra.Command{
 		Use: "verify [OPTIONS] [VOLUME...] [-- COMMAND [ARG...]]", Short: "Test a backup by restoring it and starting its service in isolation", ValidArgsFunction: completeBackedUp(d),
-		Long: "Restore a backup into scratch volumes, start the service's image on them without a network, and run its health check and then COMMAND.",
+		Long: "Restore a backup into scratch volumes, start the service's image on them without a network, and run its health check and then COMMAND.\n" +
+			"If the service depends on other services and there is no check, the archive is only read.",
 	}
 	s.addSubjects(cmd, "All volumes that have backups")
 	s.addChoice(cmd)

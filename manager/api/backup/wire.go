@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skein/manager/api/backup/destination"
+	"skein/manager/api/volume"
 )
 
 // Target is a place for backups.
@@ -45,6 +46,8 @@ type Status struct {
 	Problem        string    `json:",omitempty"`
 	Runs           []Run     `json:",omitempty"` // the newest first
 	Spared         Spared    `json:",omitzero"`
+	// Proof is what the backup has passed at the time Verified. "opened" means that it was only read. Older managers do not say.
+	Proof volume.Proof `json:",omitempty"`
 	// Unprotected is set for data that has no backups, and so no target. It is listed only on request.
 	Unprotected Gap `json:",omitempty"`
 }
@@ -65,6 +68,7 @@ type Run struct {
 	Paused  time.Duration `json:",omitempty"` // for how long the app stood still
 	Note    string        `json:",omitempty"`
 	Error   string        `json:",omitempty"`
+	Proof   volume.Proof  `json:",omitempty"` // of a good verification
 }
 
 // Backup is one that a target has.

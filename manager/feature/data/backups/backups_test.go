@@ -55,6 +55,7 @@ func TestScripts(t *testing.T) {
 		"a drill":                      "keep=1 6m restored 5h =00:05 ?drill resume 1s =05:06 ?",
 		"the proven one stays":         "keep=1 verify=@daily 3h =00:05,03:00 ?",
 		"a backup that rots":           "verify=@daily 23h schedule=off rot 2h ?verification",
+		"verify is removed":            "verify=@daily 23h schedule=off rot 2h ?verification verify=off ?",
 		"new data pushes out none":     "keep=2 verify=@daily 2h =00:05,01:00,02:00 recreate 4h =00:05,01:00,02:00,05:00,06:00 ?",
 		"former data keeps its newest": "keep=90m 2h recreate 4h =02:00,05:00,06:00 ?",
 		"a shrunken backup":            "verify=@hourly 90m shrink 3h ?shrunk",
@@ -318,6 +319,7 @@ type node struct {
 	fault    string
 	files    map[string][]byte
 	restored string
+	archive  []byte // of the volume; nil: a text with the time
 }
 
 func (n *node) has(fault string) bool {
@@ -349,7 +351,11 @@ func (n *node) SaveVolumes(r *backuppb.SaveRequest, to grpc.ServerStreamingServe
 	if err := to.Send(&backuppb.Piece{Moment: &backuppb.Moment{Time: r.Time, Sizes: []int64{size}}}); err != nil {
 		return err
 	}
-	if err := to.Send(&backuppb.Piece{Data: []byte("data of " + clock(time.Now()))}); err != nil || n.has("cut") {
+	content := n.archive
+	if content == nil {
+		content = []byte("data of " + clock(time.Now()))
+	}
+	if err := to.Send(&backuppb.Piece{Data: content}); err != nil || n.has("cut") {
 		return fmt.Errorf("broken off: %v", err)
 	}
 	return to.Send(&backuppb.Piece{End: true})
@@ -365,6 +371,9 @@ func (n *node) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backuppb.
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.fault == "unhealthy" {
+		return errors.New("the health check has failed")
+	}
 	n.restored = string(content)
 	return from.SendAndClose(&backuppb.Restored{})
 }

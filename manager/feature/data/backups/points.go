@@ -88,7 +88,7 @@ func momentOf(n backup.Name) string { return n.Host + " " + n.Time.UTC().Format(
 
 // pointsInTarget returns the backups of one cluster among the files of a target. proven are the files that the store knows as verified,
 // which is all there is to know of verifications from before feature level 9.
-func pointsInTarget(files []backup.Backup, cluster string, proven map[string]bool) history.History {
+func pointsInTarget(files []backup.Backup, cluster string, proven map[string]volume.Proof) history.History {
 	proofs := map[string]volume.Proof{}
 	for _, f := range files {
 		if f.Kind == backup.Verified && f.Cluster == cluster {
@@ -116,21 +116,22 @@ func pointsInTarget(files []backup.Backup, cluster string, proven map[string]boo
 		point.Revision = max(point.Revision, f.Facts.Revision)
 		members[key] = max(members[key], f.Facts.Members)
 		point.Missing = max(0, members[key]-len(point.Members))
-		if proven[f.File] {
-			point.Verified = cmp.Or(point.Verified, leastProof)
+		if how, isProven := proven[f.File]; isProven {
+			point.Verified = cmp.Or(point.Verified, how, leastProof)
 		}
 	}
 	return list.points
 }
 
-// provenFiles returns those that were last verified in any target.
-func provenFiles(tx store.ReadTx) map[string]bool {
-	proven := map[string]bool{}
+// provenFiles returns those that were last verified in any target, with their proof if that is known.
+func provenFiles(tx store.ReadTx) map[string]volume.Proof {
+	proven := map[string]volume.Proof{}
 	for _, key := range states.Names(tx, "") {
 		// A document that does not decode must not stand in the way of a restore. The status of its volume names it.
 		_ = store.Try(func() {
-			for _, file := range states.Get(tx, key).Value.Proven {
-				proven[file] = true
+			st := states.Get(tx, key).Value
+			for _, file := range st.Proven {
+				proven[file] = st.Proof
 			}
 		})
 	}

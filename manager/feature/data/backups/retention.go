@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes/history"
 )
@@ -54,7 +55,7 @@ func (s *saver) expiredBackups(ctx context.Context, since time.Time) (old []stri
 	if err != nil {
 		return nil, spared, err
 	}
-	var proven map[string]bool
+	var proven map[string]volume.Proof
 	if err := s.Store.View(func(tx store.ReadTx) { proven = provenFiles(tx) }); err != nil {
 		return nil, spared, err
 	}

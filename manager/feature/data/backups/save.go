@@ -46,7 +46,12 @@ func (b *Backups) record(ctx context.Context, j *job, verify bool, f func(contex
 	run.Files = run.Files[:min(len(run.Files), maxFiles)]
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), recordLimit)
 	defer cancel()
-	return run, b.update(ctx, j, func(s *state) { s.end(run) })
+	return run, b.update(ctx, j, func(s *state) {
+		s.end(run)
+		if verify {
+			s.VerifyUnscheduled = !j.verifiesBySchedule()
+		}
+	})
 }
 
 // saver is one run of a job.

@@ -115,10 +115,12 @@ func (j *job) nextSave(tx store.ReadTx, s state) time.Time {
 	return due
 }
 
+func (j *job) verifiesBySchedule() bool { return j.Verify != "" && j.Verify != backup.Off }
+
 // nextVerify is at once after the first backup, so that a wrong check shows early.
 func (j *job) nextVerify(s state) time.Time {
 	switch {
-	case j.Verify == "" || j.Verify == backup.Off || s.Save.Good.IsZero():
+	case !j.verifiesBySchedule() || s.Save.Good.IsZero():
 		return time.Time{}
 	case s.Verify.Tried.IsZero():
 		return s.Save.Good

@@ -8,6 +8,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/volume"
 	"skein/manager/store"
 )
 
@@ -23,6 +24,10 @@ type state struct {
 	Made         time.Time    `json:",omitzero"`  // the time in the name of the last good backup; older managers do not note it
 	Proven       []string     `json:",omitempty"` // the files that were last verified
 	Runs         []backup.Run `json:",omitempty"` // the newest first
+	// Proof is what Proven have passed. Older managers do not note it.
+	Proof volume.Proof `json:",omitempty"`
+	// VerifyUnscheduled is set if the volume had no setting "verify" at its last verification, so that only a person can have asked for it.
+	VerifyUnscheduled bool `json:",omitempty"`
 	// Spared and Unremoved are what retention has left after the last good run: on purpose, and for an error.
 	Spared    backup.Spared `json:",omitzero"`
 	Unremoved string        `json:",omitempty"`
@@ -87,6 +92,7 @@ func (s *state) end(run backup.Run) {
 	t.Failures = 0
 	if run.Verify {
 		s.Proven = run.Files
+		s.Proof = run.Proof
 		return
 	}
 	for _, file := range run.Files {

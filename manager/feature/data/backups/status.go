@@ -34,6 +34,7 @@ func Statuses(tx store.ReadTx, now time.Time) []backup.Status {
 
 func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Time) {
 	s.Last, s.Verified, s.Runs = st.lastBackup(), st.Verify.Good, st.Runs
+	s.Proof = st.Proof
 	if s.Name == j.Volume { // The sum is that of all volumes of the job.
 		s.Spared = st.Spared
 	}
@@ -48,6 +49,7 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 	}
 	s.Next = j.nextSave(tx, st)
 	due := j.due(tx, st)
+	verifyWasRemoved := !j.verifiesBySchedule() && !st.VerifyUnscheduled
 	switch {
 	case st.Save.Error != "":
 		s.Problem = "the last backup has failed: " + st.Save.Error
@@ -57,7 +59,7 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 		// The last good backup may have been on that node, so its time alone would give a false sense of safety.
 		s.Problem = fmt.Sprintf(`a node of target %s has left the cluster, with the backups on its disk: `+
 			`name the target's nodes again with "skein backup target set --node NODE", and then run "skein backup run --all"`, j.To)
-	case st.Verify.Error != "":
+	case st.Verify.Error != "" && !verifyWasRemoved:
 		s.Problem = "the last verification has failed: " + st.Verify.Error
 	case st.Unremoved != "":
 		s.Problem = st.Unremoved

@@ -76,7 +76,7 @@ func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(
 	listings.Wait()
 
 	found := survey{cluster: cluster, opened: map[string]openTarget{}, unlisted: map[string]error{}}
-	var proven map[string]bool
+	var proven map[string]volume.Proof
 	err = b.Store.View(func(tx store.ReadTx) {
 		found.History = pointsOnNodes(tx, time.Now())
 		proven = provenFiles(tx)

@@ -21,6 +21,7 @@ import (
 	"skein/manager/api/rotation"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
+	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/decision"
@@ -77,7 +78,11 @@ func (b *Backups) verifyNow(ctx context.Context, _ feature.Request, r backup.Res
 	list, err := b.selectedJobs(r.Selection)
 	for _, j := range slices.DeleteFunc(list, (*job).isState) {
 		run, err := b.verify(ctx, j, r)
-		outcomes = append(outcomes, runOutcome(j, run, "verified", err))
+		done := "verified"
+		if run.Proof == volume.ProofOpened {
+			done = "verified (archive only)"
+		}
+		outcomes = append(outcomes, runOutcome(j, run, done, err))
 	}
 	return outcomes, err
 }
@@ -97,6 +102,7 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 			return fmt.Errorf("%s: %w", point, err)
 		}
 		run.Files = point.Files()
+		run.Proof = proof.how
 		run.Note = fmt.Sprintf("%s: %s", point, proof.words)
 		if err := b.markVerified(ctx, found, point, proof.how); err != nil {
 			run.Note += decision.OneLine("; the result could not be recorded in the target: "+err.Error(), maxError)
@@ -127,6 +133,33 @@ func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.
 		err := found.opened[point.Target].get(ctx, nameOf(point.Members[0]), r.Key, func(dump io.Reader) error { return copyFrom(dump)(io.Discard) })
 		return proof{volume.ProofOpened, `the dump is readable and complete; it was not loaded into a database, because the backup setting has no "load"`}, err
 	}
+
+	var needed []string
+	if err := b.Store.View(func(tx store.ReadTx) { needed = runningDependencies(tx, j) }); err != nil {
+		return proof{}, err
+	}
+	// The restore of a dump starts the service in isolation too, so a failure to start is no false alarm there.
+	mustStart := point.Kind == volume.DumpPoint || j.Check != nil || r.Check != nil || r.Node != ""
+	if mustStart || len(needed) == 0 {
+		return b.proveByStarting(ctx, j, found, point, r)
+	}
+
+	why := fmt.Sprintf("service %s was not started on it, because it depends on %s", j.service.Name, strings.Join(needed, ", "))
+	if revision, hasStarted := lastStart(found.Of(point.Names()...)); hasStarted {
+		// The service has done without its dependencies before. Unless it has changed since, a failure is the backup's.
+		passed, err := b.proveByStarting(ctx, j, found, point, r)
+		if err == nil || revision >= orchestrator.UpdateRevision(j.service) {
+			return passed, err
+		}
+		why = fmt.Sprintf("service %s has changed, and did not pass without %s: %v", j.service.Name, strings.Join(needed, ", "), err)
+	}
+
+	err := found.opened[point.Target].readArchives(ctx, point, r.Key)
+	return proof{volume.ProofOpened, decision.OneLine("the archive is readable and complete; "+why, maxError)}, err
+}
+
+// proveByStarting runs the service on a backup, on the first node that has room for it.
+func (b *Backups) proveByStarting(ctx context.Context, j *job, found survey, point volume.Point, r backup.Restore) (proof, error) {
 	var nodes []*store.Node
 	var err error
 	undecodable := b.Store.View(func(tx store.ReadTx) { nodes, err = b.stages(tx, j, r.Node) })

@@ -42,7 +42,7 @@ function volumeCard(stack, volume, backups) {
         'Last backup': backups.Last ? [time(backups.Last), ` to ${backups.Target}`] : 'never',
         'Next backup': time(backups.Next),
         Schedule: code(backups.Schedule),
-        'Restore tested': time(backups.Verified) || 'never',
+        'Restore tested': describeVerification(backups),
       }),
       'Standby copy': describeStandby(standby),
     }),
@@ -67,6 +67,12 @@ function adviceWithoutBackup({Kind}) {
   if (Kind === 'cluster') return 'Its storage driver holds the data. Skein makes no backup of it.';
   const where = Kind === 'volume' ? 'to the volume' : 'to a named volume in its place';
   return ['To back it up, add ', code('x-skein: {backup: {to: TARGET}}'), ` ${where}.`];
+}
+
+/** @param {backup.Status} backups */
+function describeVerification({Verified, Proof}) {
+  if (!Verified) return 'never';
+  return Proof === 'opened' ? ['no; the archive was only read, ', time(Verified)] : time(Verified);
 }
 
 /** @param {volume.Copy} copy */
