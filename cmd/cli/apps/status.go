@@ -46,7 +46,7 @@ var serviceTable = output.Table[service]{
 		if s.job {
 			tasks = "job"
 		}
-		return []string{s.Name, string(s.State), tasks, cmp.Or(strings.Join(s.addresses(), ", "), "-"), s.Image, ago(s.LastBackup)}
+		return []string{s.Name, string(s.State), tasks, cmp.Or(strings.Join(s.addresses(), ", "), "-"), s.Image, lastBackup(s.LastBackup, s)}
 	},
 }
 
@@ -65,7 +65,7 @@ var appTable = output.Table[app]{
 				version += ", " + stateOfDeploy(d)
 			}
 		}
-		return []string{a.Name, string(a.State), fmt.Sprintf("%d/%d", running, wanted), address, version, deployed, ago(a.LastBackup)}
+		return []string{a.Name, string(a.State), fmt.Sprintf("%d/%d", running, wanted), address, version, deployed, lastBackup(a.LastBackup, a.Services...)}
 	},
 }
 
@@ -143,6 +143,7 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 		if err != nil || !o.IsTable() {
 			return err
 		}
+		printUnsavedFiles(cmd.OutOrStdout(), apps, shown)
 		printStuckDeploys(cmd.OutOrStdout(), apps, shown)
 		for _, s := range shown {
 			printReasons(cmd.OutOrStdout(), s.Service)

@@ -36,6 +36,8 @@ type Service struct {
 	Traffic         Traffic  `json:",omitzero"`
 	// LastBackup is the oldest among the last good backups of its volumes; zero if one has none.
 	LastBackup time.Time `json:",omitzero"`
+	// UnsavedFiles are the single files of its project that it writes to. No backup has them, whatever LastBackup says.
+	UnsavedFiles []string `json:",omitempty"`
 	// Unsure are the codes that are no reason, and not known to be over either.
 	Unsure []Code `json:",omitempty"`
 	// Unserved says, by host and path, why a route does not lead to the service. See NoReplica and PortTaken.

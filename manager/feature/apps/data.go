@@ -22,6 +22,7 @@ func (f *findings) data(tx store.ReadTx) {
 	f.try(func() { users = f.copies(tx) }, health.VolumeSplit)
 	f.try(func() { f.standbys(standbys.Statuses(tx, f.now), users) }, health.Standby, health.Failover)
 	f.try(func() { f.backups(backups.Statuses(tx, f.now)) }, health.Backup)
+	f.try(func() { f.unsavedFiles(tx) }, health.Backup)
 }
 
 // waitingVolumes finds those that keep a task from running. The service's own condition is that it lacks the task.
@@ -90,6 +91,14 @@ func (f *findings) backups(list []backup.Status) {
 		}
 		c = f.raise(c, "backup of %s: %.300s. See: skein backup status", what, s.Problem)
 		f.affect([]string{s.Service}, health.Backup, c)
+	}
+}
+
+func (f *findings) unsavedFiles(tx store.ReadTx) {
+	for service, files := range backups.SingleFiles(tx) {
+		if v := f.services[service]; v != nil {
+			v.UnsavedFiles = files
+		}
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
+	"skein/manager/volumes"
+	"skein/runtime/errkind"
 )
 
 // unprotected returns a status for all data in use that nothing backs up.
@@ -24,6 +26,56 @@ func unprotected(tx store.ReadTx) (list []backup.Status) {
 		list = append(list, backup.Status{Kind: backup.Volume, Name: m.name, Service: m.service.Name, Stack: m.stack(), Unprotected: ps.gapOf(m)})
 	}
 	return list
+}
+
+// SingleFiles returns, by the name of the service, the files of projects that are bound by themselves and hold data. No backup has them.
+func SingleFiles(tx store.ReadTx) map[string][]string {
+	catalog := volumes.Open(tx, nil)
+	files := map[string][]string{}
+	for _, cp := range catalog.Readable() {
+		if !cp.SingleFile || !catalog.IsFolder(cp.Name) {
+			continue
+		}
+		for _, svc := range catalog.Users(cp) {
+			if catalog.IsWorthSaving(svc, cp) && !slices.Contains(files[svc.Name], cp.Name) {
+				files[svc.Name] = append(files[svc.Name], cp.Name)
+			}
+		}
+	}
+	return files
+}
+
+// explainNoJob returns the error for a request to back up or verify a volume that no job has.
+func (b *Backups) explainNoJob(name string) error {
+	var advice string
+	if err := b.Store.View(func(tx store.ReadTx) { advice = readPolicies(tx).adviceFor(name) }); err != nil {
+		return err
+	}
+	if advice == "" {
+		return errkind.NotFound("volume %.200s has no backup setting: add x-skein: {backup: {to: TARGET}} at the top of the Compose file, and deploy", name)
+	}
+	return errkind.NotFound("%.200s gets no backups. %s", name, advice)
+}
+
+// adviceFor is for a volume that no job has. It returns "" unless a setting at the top of the Compose file is known not to help.
+func (ps *policies) adviceFor(name string) string {
+	for _, cp := range ps.catalog.Data(name) {
+		for _, svc := range ps.usersByClaim(cp) {
+			m := mounted{name: name, kind: cp.Kind, service: svc, singleFile: cp.SingleFile}
+			if policy, _ := ps.of(m); policy.To != "" {
+				return "The stack's setting skips caches, and volumes that none of its tasks has written to."
+			}
+
+			switch gap := ps.gapOf(m); gap {
+			case backup.NoSetting:
+			case backup.OfPreview:
+				return "It belongs to a preview."
+			default:
+				return gap.Advice()
+			}
+		}
+	}
+	return ""
 }
 
 // gapOf says why a volume that no job has gets no backups.

@@ -31,10 +31,6 @@ import (
 	"skein/runtime/reason"
 )
 
-func errNoPolicy(j *job) error {
-	return errkind.NotFound("volume %.200s has no backup setting: add x-skein: {backup: {to: TARGET}} at the top of the Compose file, and deploy", j.Volume)
-}
-
 // runNow makes backups outside their schedules.
 func (b *Backups) runNow(ctx context.Context, _ feature.Request, sel backup.Selection) (outcomes []backup.Outcome, _ error) {
 	list, err := b.selectedJobs(sel)
@@ -51,7 +47,7 @@ func (b *Backups) runNow(ctx context.Context, _ feature.Request, sel backup.Sele
 
 func (b *Backups) runInTurn(ctx context.Context, j *job) (backup.Run, error) {
 	if j.To == "" {
-		return backup.Run{}, errNoPolicy(j)
+		return backup.Run{}, b.explainNoJob(j.Volume)
 	}
 	done, err := b.turn(ctx, j.To)
 	if err != nil {
@@ -90,7 +86,7 @@ func (b *Backups) verifyNow(ctx context.Context, _ feature.Request, r backup.Res
 // verify proves a backup. Only one of the newest, by the policy's own check, counts for the job's status and alert.
 func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run backup.Run, err error) {
 	if j.To == "" {
-		return run, errNoPolicy(j)
+		return run, b.explainNoJob(j.Volume)
 	}
 	prove := func(ctx context.Context, run *backup.Run) error {
 		found, point, err := b.newestBackup(ctx, j, j.volumes(), r.Selection, true)
