@@ -6,6 +6,7 @@ import {once} from 'node:events';
 import fs from 'node:fs/promises';
 import {promisify} from 'node:util';
 import {teamDay} from './day.mjs';
+import {volumeKinds} from './kinds.mjs';
 import {startProvider} from './provider.mjs';
 import {eventually, markup, person, skein, walk} from './walk.mjs';
 
@@ -199,6 +200,8 @@ await walk({
   },
 
   ...teamDay({admin: root, deployer: ann, reader: bob}),
+
+  ...volumeKinds(root),
 
   async 'revoke a session, and log out'() {
     await root.follow('Cluster', root.page);

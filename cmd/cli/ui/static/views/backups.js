@@ -6,6 +6,25 @@ import {h} from '../dom.js';
 import {plain, sentence} from '../format.js';
 import {badge, muted, note} from '../parts.js';
 
+/** Lists the data without backups too. Its entries have no target. */
+export const statusPath = '/api/skein/backups/status?unprotected=true';
+
+/**
+ * Skein copies named volumes, anonymous volumes and project folders, but no single file, other path or cluster volume.
+ * @param {volume.Volume} v
+ * @param {backup.Status[]} statuses
+ */
+export function canBackUp(v, statuses) {
+  if (v.Kind !== 'bind') return v.Kind !== 'cluster';
+  return Boolean(v.Folder) && !statuses.some(s => s.Name === v.Name && s.Unprotected === 'single-file');
+}
+
+/**
+ * Routes are matched after one decoding, so the slashes of a folder are escaped twice.
+ * @param {string} name
+ */
+const nameInPath = name => (name.startsWith('/') ? encodeURIComponent(name) : name);
+
 /**
  * A cluster that is too old for targets has none.
  * @param {volume.Volume} v
@@ -31,7 +50,10 @@ export const backUp = v => dialog(`Back up ${v.Name}`, async () => {
    * @param {number} pause
    * @param {string} text
    */
-  const download = (c, pause, text) => h('a', {href: withKey(url`/api/skein/volumes/${v.Name}/backup?node=${c.NodeID}&pause=${pause}`), download: `${v.Name}.tar.zst`}, text);
+  const download = (c, pause, text) => h('a', {
+    href: withKey(url`/api/skein/volumes/${nameInPath(v.Name)}/backup?node=${c.NodeID}&pause=${pause}`),
+    download: `${v.Name.split('/').pop()}.tar.zst`,
+  }, text);
   /** @param {volume.Copy} c */
   const offer = c => h('p', `The copy on ${plain(c.Node)} `, badge(c.State), ' ', download(c, 0, 'Download'), ' · ', download(c, 1, 'Pause and download'));
   return {
@@ -61,17 +83,24 @@ export const restore = v => dialog(`Restore ${v.Name}`, async () => {
     body: [
       problem && note('warn', sentence(problem)),
       saved.length > 0 && field('Backup', 'backup', {options: [['', 'The file below'], ...saved.map((b, i) => [i, `${new Date(b.Time).toLocaleString()}, of ${b.Host}, in ${b.Target}`])]}),
+      saved.some(b => b.Facts?.Members > 1) && field('If the backup has other named volumes or folders', 'others', {
+        options: [['', 'Stop, and name them'], ['together', 'Restore them too (--together)'], ['only', 'Restore only this volume (--only)']],
+      }),
       field('File', 'file', {type: 'file', hint: 'A tar archive, plain or in gzip or zstd.'}),
       inUse.length > 1 && field('Copy that the file replaces', 'from', {options: inUse.map(c => [c.NodeID, c.Node])}),
       note('warn', 'The tasks of the volume start again on the restored data. Its present data is kept as a spare.'),
     ],
     verb: 'Restore',
     danger: true,
-    async submit({backup, file: {files: [file]}, from}) {
+    async submit({backup, others, file: {files: [file]}, from}) {
       const b = backup?.value ? saved[Number(backup.value)] : undefined;
       if (!b === !file) throw new Error(saved.length ? 'choose either a backup or a file' : 'choose a file');
       if (file) return fromFile(v, file, from?.value);
-      return outcomes(await post('/api/skein/backups/restore', {Volumes: [v.Name], At: b.Time, Target: b.Target, From: b.Host, Cluster: b.Cluster}));
+      return outcomes(await post('/api/skein/backups/restore', {
+        Volumes: [v.Name], At: b.Time, Target: b.Target, From: b.Host, Cluster: b.Cluster,
+        Together: others?.value === 'together',
+        Only: others?.value === 'only',
+      }));
     },
   };
 });
@@ -85,12 +114,21 @@ export const restore = v => dialog(`Restore ${v.Name}`, async () => {
 async function fromFile({Name, Stack = ''}, file, From) {
   /** @type {volume.Outcome} */
   const to = await post('/api/skein/clustervolumes/place', {Name, From, Force: true});
+
+  // A node of an older version takes no spare, and replaces the volume by itself.
+  const address = to.Spare ?
+    url`/api/skein/volumes/${nameInPath(to.Spare)}/restore?node=${to.NodeID}` :
+    url`/api/skein/volumes/${nameInPath(Name)}/restore?node=${to.NodeID}&replace=1&stack=${Stack}`;
   /** @type {endpoint.VolumeRestored} */
-  const done = await post(url`/api/skein/volumes/${Name}/restore?node=${to.NodeID}&replace=1&stack=${Stack}`, file);
+  const unpacked = await post(address, file);
+
+  let aside = unpacked?.Aside;
   if (to.Replaces) {
-    await post('/api/skein/clustervolumes/adopt', {Name, From, Node: to.NodeID, Force: true}).catch(error => {
-      throw new Error(`the volume is restored on ${to.Node}, but its services do not use it yet: ${error.message}: run "skein volume adopt ${Name} ${to.Node}"`);
+    /** @type {volume.Outcome} */
+    const adopted = await post('/api/skein/clustervolumes/adopt', {Name, From, Node: to.NodeID, Spare: to.Spare, Force: true}).catch(error => {
+      throw new Error(`the archive is restored on ${to.Node} as ${to.Spare ?? Name}, but its services may not use it yet: ${error.message}`);
     });
+    aside ||= adopted.Aside;
   }
-  return {body: note('good', `${Name} is restored on ${to.Node}.`, done?.Aside && ` The former data is kept as volume ${done.Aside}.`)};
+  return {body: note('good', `${Name} is restored on ${to.Node}.`, aside && ` The former data is kept as ${aside}.`)};
 }

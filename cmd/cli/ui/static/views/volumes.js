@@ -5,7 +5,7 @@ import {bytes, number, plain, sortBy} from '../format.js';
 import {badge, button, card, code, empty, heading, icon, lines, link, load, muted, note, optional, output, time} from '../parts.js';
 import {me} from '../store.js';
 import {size, table} from '../table.js';
-import {backUp, restore} from './backups.js';
+import {backUp, canBackUp, restore, statusPath} from './backups.js';
 import {containerLink, containersPath} from './containers.js';
 
 const maxPreview = 256 << 10; // bytes
@@ -32,7 +32,7 @@ const ofCluster = list => table('volumes of the cluster', list, {
   Copies: v => lines(v.Copies.map(c => [badge(c.State), ` ${plain(c.Node)}`, c.Size >= 0 && `, ${bytes(c.Size)}`])),
   'Used by': v => lines([...new Set(v.Copies.flatMap(c => c.Users ?? []))].map(name => link(name, 'services', name))),
   Problem: list.some(v => v.Waiting || v.Problem) && (v => plain(v.Waiting ?? v.Problem ?? '')),
-  Actions: me().admin && (v => v.Kind === 'volume' && h('div.actions', button('Back up', () => backUp(v)), button('Restore', () => restore(v)))),
+  Actions: me().admin && (v => canBackUp(v, optional(statusPath)) && h('div.actions', button('Back up', () => backUp(v)), button('Restore', () => restore(v)))),
 });
 
 /**

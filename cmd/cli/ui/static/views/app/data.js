@@ -6,28 +6,27 @@ import {h} from '../../dom.js';
 import {bytes, duration, plain, sentence} from '../../format.js';
 import {badge, button, code, empty, facts, lines, link, load, note, optional, time} from '../../parts.js';
 import {me} from '../../store.js';
-import {restore} from '../backups.js';
+import {backUp, canBackUp, restore, statusPath} from '../backups.js';
 import {shortName} from './model.js';
-
-const statusPath = '/api/skein/backups/status';
 
 /** @param {string} stack */
 export function dataTab(stack) {
   const volumesPath = url`/api/skein/clustervolumes?stack=${stack}`;
   return load([volumesPath, statusPath], (/** @type {volume.Volume[]} */ volumes, statuses) => {
     if (!volumes.length) return empty('This app has no volumes.');
-    /** @param {volume.Volume} volume */
-    const backupsOf = volume => statuses.find(status => status.Service && status.Name === volume.Name);
-    return h('div.columns', volumes.map(volume => volumeCard(stack, volume, backupsOf(volume))));
+    return h('div.columns', volumes.map(volume => volumeCard(stack, volume, statuses)));
   });
 }
 
 /**
  * @param {string} stack
  * @param {volume.Volume} volume
- * @param {backup.Status} [backups]
+ * @param {backup.Status[]} statuses
  */
-function volumeCard(stack, volume, backups) {
+function volumeCard(stack, volume, statuses) {
+  const status = statuses.find(s => s.Service && s.Name === volume.Name);
+  const backups = status?.Target ? status : undefined;
+  const mayCopy = me().admin && canBackUp(volume, statuses);
   const standby = volume.Standby;
   const services = [...new Set(volume.Copies.flatMap(copy => copy.Users ?? []))];
   const problems = [volume.Waiting, volume.Problem, backups?.Problem, standby?.Problem, standby?.NoQuorum];
@@ -46,10 +45,11 @@ function volumeCard(stack, volume, backups) {
       }),
       'Standby copy': describeStandby(standby),
     }),
-    inUse && !backups && h('p.muted', adviceWithoutBackup(volume)),
+    inUse && !backups && h('p.muted', adviceWithoutBackup(volume, status?.Unprotected)),
     h('div.actions',
       backups && me().mayDeploy(stack) && action('Back up', () => backUpNow(volume.Name, {Volumes: [volume.Name]})),
-      me().admin && volume.Kind === 'volume' && button('Restore', () => restore(volume))));
+      !backups && mayCopy && button('Back up', () => backUp(volume)),
+      mayCopy && button('Restore', () => restore(volume))));
 }
 
 /**
@@ -62,10 +62,19 @@ function backupBadge(backups) {
   return backups.Last ? badge('backed up', 'good') : badge('no backup yet', 'warn');
 }
 
-/** @param {volume.Volume} volume */
-function adviceWithoutBackup({Kind}) {
+/**
+ * @param {volume.Volume} volume
+ * @param {string} [gap] why its data has no backups
+ */
+function adviceWithoutBackup({Kind, Folder}, gap) {
   if (Kind === 'cluster') return 'Its storage driver holds the data. Skein makes no backup of it.';
-  const where = Kind === 'volume' ? 'to the volume' : 'to a named volume in its place';
+  if (Kind === 'bind' && !Folder) return 'Skein does not back up paths outside a project.';
+  if (gap === 'single-file') return 'Only folders are backed up: put the file into a folder, and mount that.';
+  if (gap === 'preview') return 'Previews get no backups.';
+  if (gap === 'off') return ['It has ', code('backup: off'), '.'];
+  if (!gap && Kind !== 'volume') return 'It has no backups of its own: it is a cache, no task has written to it, or it is saved with a named volume.';
+
+  const where = gap === 'no-setting' ? 'at the top of the Compose file' : 'to the volume';
   return ['To back it up, add ', code('x-skein: {backup: {to: TARGET}}'), ` ${where}.`];
 }
 
