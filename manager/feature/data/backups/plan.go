@@ -52,7 +52,9 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 	}
 	r = restoration{Restore: request, jobOf: map[string]*job{}}
 	names := slices.Clone(r.Volumes)
+	var folders []string
 	err = b.Store.View(func(tx store.ReadTx) {
+		folders = r.selectedFolders(tx)
 		for _, j := range slices.DeleteFunc(jobs(tx), (*job).isState) {
 			for _, name := range j.volumes() {
 				r.jobOf[name] = j
@@ -81,17 +83,25 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 			return r, err
 		}
 	}
-	if len(names) == 0 && !r.All {
-		return r, cmp.Or(r.found.failure(), errNothingSelected)
+	for _, folder := range folders {
+		if r.hasBackupOf(folder) && !slices.Contains(names, folder) {
+			names = append(names, folder)
+		}
 	}
+
 	r.plan(names)
-	return r, b.Store.View(func(tx store.ReadTx) {
+	err = b.Store.View(func(tx store.ReadTx) {
 		for i := range r.plans {
 			r.nameOtherClusters(&r.plans[i])
 			r.review(tx, &r.plans[i])
 			b.noteHooks(tx, r, &r.plans[i])
 		}
+		r.nameOtherPaths(tx, folders)
 	})
+	if err == nil && len(r.plans) == 0 && !r.All {
+		return r, cmp.Or(r.found.failure(), errNothingSelected)
+	}
+	return r, err
 }
 
 // homeOf returns the target in which the backups of a volume are looked for first, or "" if all are alike.
