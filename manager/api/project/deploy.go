@@ -74,7 +74,22 @@ type Deploy struct {
 	Warnings        []string   `json:",omitempty"`
 	// ClaimedBy is shown in the place of an Author that is only a node. It is not verified: see ClaimHeader.
 	ClaimedBy string `json:",omitempty"`
+	// Withheld lists the edits that have not reached a node. Warnings has them too, with the fix.
+	Withheld []WithheldFile `json:",omitempty"`
 }
+
+// WithheldFile is a file in a writable folder of which a node has kept its own version.
+type WithheldFile struct {
+	Path   string // in the project, such as ./conf/app.ini
+	Node   string // host name
+	Reason string // "changed" or "checkout"
+}
+
+// Values of WithheldFile.Reason.
+const (
+	WithheldChanged  = "changed"  // by a task or a person, or a task is writing to it
+	WithheldCheckout = "checkout" // it is that of another revision, but lies in a Git checkout
+)
 
 // Progress is how far one service of a deploy is.
 type Progress struct {

@@ -386,15 +386,16 @@ func (x *ClaimRequest) GetStart() bool {
 }
 
 type Answer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Stamps        []*Stamp               `protobuf:"bytes,1,rep,name=stamps,proto3" json:"stamps,omitempty"`                              // to be stored with the data
-	Wait          string                 `protobuf:"bytes,2,opt,name=wait,proto3" json:"wait,omitempty"`                                  // of a claim: why the task may not go on
-	InUse         []string               `protobuf:"bytes,3,rep,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`                   // of a report: the volumes here that services start tasks on
-	Again         bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`                               // of a report: the cluster keeps no volumes yet, or misses one here; of a claim: report now
-	KeepUnnamed   []string               `protobuf:"bytes,5,rep,name=keep_unnamed,json=keepUnnamed,proto3" json:"keep_unnamed,omitempty"` // the tasks asked about whose slots keep their unnamed volumes
-	Switches      []*Switch              `protobuf:"bytes,6,rep,name=switches,proto3" json:"switches,omitempty"`                          // of a report: those that are decided for this node and not done
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Stamps         []*Stamp               `protobuf:"bytes,1,rep,name=stamps,proto3" json:"stamps,omitempty"`                                       // to be stored with the data
+	Wait           string                 `protobuf:"bytes,2,opt,name=wait,proto3" json:"wait,omitempty"`                                           // of a claim: why the task may not go on
+	InUse          []string               `protobuf:"bytes,3,rep,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`                            // of a report: the volumes here that services start tasks on
+	Again          bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`                                        // of a report: the cluster keeps no volumes yet, or misses one here; of a claim: report now
+	KeepUnnamed    []string               `protobuf:"bytes,5,rep,name=keep_unnamed,json=keepUnnamed,proto3" json:"keep_unnamed,omitempty"`          // the tasks asked about whose slots keep their unnamed volumes
+	Switches       []*Switch              `protobuf:"bytes,6,rep,name=switches,proto3" json:"switches,omitempty"`                                   // of a report: those that are decided for this node and not done
+	ProjectFolders []string               `protobuf:"bytes,7,rep,name=project_folders,json=projectFolders,proto3" json:"project_folders,omitempty"` // of a claim: the binds that are folders of a project
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
@@ -465,6 +466,13 @@ func (x *Answer) GetKeepUnnamed() []string {
 func (x *Answer) GetSwitches() []*Switch {
 	if x != nil {
 		return x.Switches
+	}
+	return nil
+}
+
+func (x *Answer) GetProjectFolders() []string {
+	if x != nil {
+		return x.ProjectFolders
 	}
 	return nil
 }
@@ -666,6 +674,171 @@ func (x *Replaced) GetUnused() bool {
 	return false
 }
 
+type SeedConflicts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	TaskId        string                 `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Files         []*SeedConflict        `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeedConflicts) Reset() {
+	*x = SeedConflicts{}
+	mi := &file_volumes_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeedConflicts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeedConflicts) ProtoMessage() {}
+
+func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeedConflicts.ProtoReflect.Descriptor instead.
+func (*SeedConflicts) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SeedConflicts) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *SeedConflicts) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *SeedConflicts) GetFiles() []*SeedConflict {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// SeedConflict is a file that the node has not written, in the place of a file of the project.
+type SeedConflict struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`                            // of the task's secret with the project's file
+	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`                            // SHA-256 of the node's file, in hex; empty if it is being written or is no plain file
+	InCheckout    bool                   `protobuf:"varint,3,opt,name=in_checkout,json=inCheckout,proto3" json:"in_checkout,omitempty"` // it lies in a Git checkout
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeedConflict) Reset() {
+	*x = SeedConflict{}
+	mi := &file_volumes_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeedConflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeedConflict) ProtoMessage() {}
+
+func (x *SeedConflict) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeedConflict.ProtoReflect.Descriptor instead.
+func (*SeedConflict) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SeedConflict) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *SeedConflict) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *SeedConflict) GetInCheckout() bool {
+	if x != nil {
+		return x.InCheckout
+	}
+	return false
+}
+
+type SeedResolution struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replace       []string               `protobuf:"bytes,1,rep,name=replace,proto3" json:"replace,omitempty"` // targets
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeedResolution) Reset() {
+	*x = SeedResolution{}
+	mi := &file_volumes_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeedResolution) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeedResolution) ProtoMessage() {}
+
+func (x *SeedResolution) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeedResolution.ProtoReflect.Descriptor instead.
+func (*SeedResolution) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SeedResolution) GetReplace() []string {
+	if x != nil {
+		return x.Replace
+	}
+	return nil
+}
+
 type RefreshRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Measure       bool                   `protobuf:"varint,1,opt,name=measure,proto3" json:"measure,omitempty"`
@@ -678,7 +851,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +863,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +876,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{8}
+	return file_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RefreshRequest) GetMeasure() bool {
@@ -743,7 +916,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +928,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +941,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{9}
+	return file_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RemoveRequest) GetName() string {
@@ -786,7 +959,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +971,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +984,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{10}
+	return file_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 var File_volumes_proto protoreflect.FileDescriptor
@@ -858,14 +1031,15 @@ const file_volumes_proto_rawDesc = "" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12-\n" +
 	"\x05found\x18\x03 \x03(\v2\x17.skein.volumes.v1.FoundR\x05found\x121\n" +
 	"\aremoved\x18\x04 \x03(\v2\x17.skein.volumes.v1.StampR\aremoved\x12\x14\n" +
-	"\x05start\x18\x05 \x01(\bR\x05start\"\xd3\x01\n" +
+	"\x05start\x18\x05 \x01(\bR\x05start\"\xfc\x01\n" +
 	"\x06Answer\x12/\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x17.skein.volumes.v1.StampR\x06stamps\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\tR\x04wait\x12\x15\n" +
 	"\x06in_use\x18\x03 \x03(\tR\x05inUse\x12\x14\n" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12!\n" +
 	"\fkeep_unnamed\x18\x05 \x03(\tR\vkeepUnnamed\x124\n" +
-	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\"\x8f\x02\n" +
+	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\x12'\n" +
+	"\x0fproject_folders\x18\a \x03(\tR\x0eprojectFolders\"\x8f\x02\n" +
 	"\x06Switch\x12-\n" +
 	"\x05stamp\x18\x01 \x01(\v2\x17.skein.volumes.v1.StampR\x05stamp\x12\x14\n" +
 	"\x05spare\x18\x02 \x01(\tR\x05spare\x12\x14\n" +
@@ -882,7 +1056,18 @@ const file_volumes_proto_rawDesc = "" +
 	"\x05spare\x18\x03 \x01(\tR\x05spare\"8\n" +
 	"\bReplaced\x12\x14\n" +
 	"\x05aside\x18\x01 \x01(\tR\x05aside\x12\x16\n" +
-	"\x06unused\x18\x02 \x01(\bR\x06unused\"\x87\x01\n" +
+	"\x06unused\x18\x02 \x01(\bR\x06unused\"w\n" +
+	"\rSeedConflicts\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x17\n" +
+	"\atask_id\x18\x02 \x01(\tR\x06taskId\x124\n" +
+	"\x05files\x18\x03 \x03(\v2\x1e.skein.volumes.v1.SeedConflictR\x05files\"_\n" +
+	"\fSeedConflict\x12\x16\n" +
+	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x1f\n" +
+	"\vin_checkout\x18\x03 \x01(\bR\n" +
+	"inCheckout\"*\n" +
+	"\x0eSeedResolution\x12\x18\n" +
+	"\areplace\x18\x01 \x03(\tR\areplace\"\x87\x01\n" +
 	"\x0eRefreshRequest\x12\x18\n" +
 	"\ameasure\x18\x01 \x01(\bR\ameasure\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12.\n" +
@@ -890,11 +1075,12 @@ const file_volumes_proto_rawDesc = "" +
 	"\aon_root\x18\x04 \x01(\bR\x06onRoot\"#\n" +
 	"\rRemoveRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x06\n" +
-	"\x04Done2\xda\x01\n" +
+	"\x04Done2\xad\x02\n" +
 	"\aVolumes\x12C\n" +
 	"\x06Report\x12\x1f.skein.volumes.v1.ReportRequest\x1a\x18.skein.volumes.v1.Answer\x12A\n" +
 	"\x05Claim\x12\x1e.skein.volumes.v1.ClaimRequest\x1a\x18.skein.volumes.v1.Answer\x12G\n" +
-	"\aReplace\x12 .skein.volumes.v1.ReplaceRequest\x1a\x1a.skein.volumes.v1.Replaced2\x95\x01\n" +
+	"\aReplace\x12 .skein.volumes.v1.ReplaceRequest\x1a\x1a.skein.volumes.v1.Replaced\x12Q\n" +
+	"\fResolveSeeds\x12\x1f.skein.volumes.v1.SeedConflicts\x1a .skein.volumes.v1.SeedResolution2\x95\x01\n" +
 	"\vNodeVolumes\x12C\n" +
 	"\aRefresh\x12 .skein.volumes.v1.RefreshRequest\x1a\x16.skein.volumes.v1.Done\x12A\n" +
 	"\x06Remove\x12\x1f.skein.volumes.v1.RemoveRequest\x1a\x16.skein.volumes.v1.DoneB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
@@ -911,7 +1097,7 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_volumes_proto_goTypes = []any{
 	(*Found)(nil),          // 0: skein.volumes.v1.Found
 	(*Stamp)(nil),          // 1: skein.volumes.v1.Stamp
@@ -921,39 +1107,45 @@ var file_volumes_proto_goTypes = []any{
 	(*Switch)(nil),         // 5: skein.volumes.v1.Switch
 	(*ReplaceRequest)(nil), // 6: skein.volumes.v1.ReplaceRequest
 	(*Replaced)(nil),       // 7: skein.volumes.v1.Replaced
-	(*RefreshRequest)(nil), // 8: skein.volumes.v1.RefreshRequest
-	(*RemoveRequest)(nil),  // 9: skein.volumes.v1.RemoveRequest
-	(*Done)(nil),           // 10: skein.volumes.v1.Done
-	nil,                    // 11: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	nil,                    // 12: skein.volumes.v1.Switch.LabelsEntry
+	(*SeedConflicts)(nil),  // 8: skein.volumes.v1.SeedConflicts
+	(*SeedConflict)(nil),   // 9: skein.volumes.v1.SeedConflict
+	(*SeedResolution)(nil), // 10: skein.volumes.v1.SeedResolution
+	(*RefreshRequest)(nil), // 11: skein.volumes.v1.RefreshRequest
+	(*RemoveRequest)(nil),  // 12: skein.volumes.v1.RemoveRequest
+	(*Done)(nil),           // 13: skein.volumes.v1.Done
+	nil,                    // 14: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	nil,                    // 15: skein.volumes.v1.Switch.LabelsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
 	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
-	11, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	14, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
 	1,  // 3: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
 	0,  // 4: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 5: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
 	1,  // 6: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
 	5,  // 7: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
 	1,  // 8: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	12, // 9: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	5,  // 10: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 11: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	3,  // 12: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	6,  // 13: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	8,  // 14: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	9,  // 15: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	4,  // 16: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	4,  // 17: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	7,  // 18: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	10, // 19: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	10, // 20: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	15, // 9: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	9,  // 10: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
+	5,  // 11: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 12: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	3,  // 13: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	6,  // 14: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	8,  // 15: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
+	11, // 16: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	12, // 17: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	4,  // 18: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	4,  // 19: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	7,  // 20: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	10, // 21: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
+	13, // 22: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	13, // 23: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	18, // [18:24] is the sub-list for method output_type
+	12, // [12:18] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
@@ -967,7 +1159,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -21,9 +21,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Volumes_Report_FullMethodName  = "/skein.volumes.v1.Volumes/Report"
-	Volumes_Claim_FullMethodName   = "/skein.volumes.v1.Volumes/Claim"
-	Volumes_Replace_FullMethodName = "/skein.volumes.v1.Volumes/Replace"
+	Volumes_Report_FullMethodName       = "/skein.volumes.v1.Volumes/Report"
+	Volumes_Claim_FullMethodName        = "/skein.volumes.v1.Volumes/Claim"
+	Volumes_Replace_FullMethodName      = "/skein.volumes.v1.Volumes/Replace"
+	Volumes_ResolveSeeds_FullMethodName = "/skein.volumes.v1.Volumes/ResolveSeeds"
 )
 
 // VolumesClient is the client API for Volumes service.
@@ -38,6 +39,8 @@ type VolumesClient interface {
 	Claim(ctx context.Context, in *ClaimRequest, opts ...grpc.CallOption) (*Answer, error)
 	// Replace has a spare switched in for the node's own copy, and returns when that is done.
 	Replace(ctx context.Context, in *ReplaceRequest, opts ...grpc.CallOption) (*Replaced, error)
+	// ResolveSeeds asks which files of the node may be replaced by those of a task's project. A running deploy reports the others.
+	ResolveSeeds(ctx context.Context, in *SeedConflicts, opts ...grpc.CallOption) (*SeedResolution, error)
 }
 
 type volumesClient struct {
@@ -78,6 +81,16 @@ func (c *volumesClient) Replace(ctx context.Context, in *ReplaceRequest, opts ..
 	return out, nil
 }
 
+func (c *volumesClient) ResolveSeeds(ctx context.Context, in *SeedConflicts, opts ...grpc.CallOption) (*SeedResolution, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SeedResolution)
+	err := c.cc.Invoke(ctx, Volumes_ResolveSeeds_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // VolumesServer is the server API for Volumes service.
 // All implementations must embed UnimplementedVolumesServer
 // for forward compatibility.
@@ -90,6 +103,8 @@ type VolumesServer interface {
 	Claim(context.Context, *ClaimRequest) (*Answer, error)
 	// Replace has a spare switched in for the node's own copy, and returns when that is done.
 	Replace(context.Context, *ReplaceRequest) (*Replaced, error)
+	// ResolveSeeds asks which files of the node may be replaced by those of a task's project. A running deploy reports the others.
+	ResolveSeeds(context.Context, *SeedConflicts) (*SeedResolution, error)
 	mustEmbedUnimplementedVolumesServer()
 }
 
@@ -108,6 +123,9 @@ func (UnimplementedVolumesServer) Claim(context.Context, *ClaimRequest) (*Answer
 }
 func (UnimplementedVolumesServer) Replace(context.Context, *ReplaceRequest) (*Replaced, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Replace not implemented")
+}
+func (UnimplementedVolumesServer) ResolveSeeds(context.Context, *SeedConflicts) (*SeedResolution, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ResolveSeeds not implemented")
 }
 func (UnimplementedVolumesServer) mustEmbedUnimplementedVolumesServer() {}
 func (UnimplementedVolumesServer) testEmbeddedByValue()                 {}
@@ -184,6 +202,24 @@ func _Volumes_Replace_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Volumes_ResolveSeeds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SeedConflicts)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(VolumesServer).ResolveSeeds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Volumes_ResolveSeeds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(VolumesServer).ResolveSeeds(ctx, req.(*SeedConflicts))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Volumes_ServiceDesc is the grpc.ServiceDesc for Volumes service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -202,6 +238,10 @@ var Volumes_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Replace",
 			Handler:    _Volumes_Replace_Handler,
+		},
+		{
+			MethodName: "ResolveSeeds",
+			Handler:    _Volumes_ResolveSeeds_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

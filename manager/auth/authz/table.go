@@ -68,6 +68,8 @@ func rules() map[string]rule {
 		volumepb.NodeVolumes_Refresh_FullMethodName: {who: managers},
 		volumepb.NodeVolumes_Remove_FullMethodName:  {who: managers},
 
+		volumepb.Volumes_ResolveSeeds_FullMethodName: {who: nodes, speaksFor: nodeOf},
+
 		volumepb.ClusterVolumes_Use_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		volumepb.NodeDrivers_Call_FullMethodName:   {who: managers},
 		volumepb.NodeDrivers_Vacate_FullMethodName: {who: managers},

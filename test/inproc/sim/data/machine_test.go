@@ -284,6 +284,10 @@ func (l toLeader) Claim(ctx context.Context, r *volumepb.ClaimRequest, _ ...grpc
 	})
 }
 
+func (l toLeader) ResolveSeeds(context.Context, *volumepb.SeedConflicts, ...grpc.CallOption) (*volumepb.SeedResolution, error) {
+	panic("simulated tasks have no project files")
+}
+
 func (l toLeader) Replace(ctx context.Context, r *volumepb.ReplaceRequest, _ ...grpc.CallOption) (replaced *volumepb.Replaced, err error) {
 	_, err = l.send(ctx, func(*term) (*volumepb.Answer, error) {
 		return nil, l.m.w.atLeader(ctx, func(ctx context.Context, t *term) (err error) {
