@@ -486,6 +486,7 @@ type Switch struct {
 	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`
 	TooEarly      bool                   `protobuf:"varint,5,opt,name=too_early,json=tooEarly,proto3" json:"too_early,omitempty"`                                                      // a task that has the volume has not ended yet
 	Labels        map[string]string      `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the volume, if the node has none of its name
+	Inner         []*Stamp               `protobuf:"bytes,7,rep,name=inner,proto3" json:"inner,omitempty"`                                                                             // the project folders inside this one that are replaced with it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -558,6 +559,13 @@ func (x *Switch) GetTooEarly() bool {
 func (x *Switch) GetLabels() map[string]string {
 	if x != nil {
 		return x.Labels
+	}
+	return nil
+}
+
+func (x *Switch) GetInner() []*Stamp {
+	if x != nil {
+		return x.Inner
 	}
 	return nil
 }
@@ -953,6 +961,7 @@ func (x *RemoveRequest) GetName() string {
 
 type Done struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	KnowsInner    bool                   `protobuf:"varint,1,opt,name=knows_inner,json=knowsInner,proto3" json:"knows_inner,omitempty"` // of a refresh: the node follows Switch.inner, which an older one ignores
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -985,6 +994,13 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
 	return file_volumes_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Done) GetKnowsInner() bool {
+	if x != nil {
+		return x.KnowsInner
+	}
+	return false
 }
 
 var File_volumes_proto protoreflect.FileDescriptor
@@ -1039,14 +1055,15 @@ const file_volumes_proto_rawDesc = "" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12!\n" +
 	"\fkeep_unnamed\x18\x05 \x03(\tR\vkeepUnnamed\x124\n" +
 	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\x12'\n" +
-	"\x0fproject_folders\x18\a \x03(\tR\x0eprojectFolders\"\x8f\x02\n" +
+	"\x0fproject_folders\x18\a \x03(\tR\x0eprojectFolders\"\xbe\x02\n" +
 	"\x06Switch\x12-\n" +
 	"\x05stamp\x18\x01 \x01(\v2\x17.skein.volumes.v1.StampR\x05stamp\x12\x14\n" +
 	"\x05spare\x18\x02 \x01(\tR\x05spare\x12\x14\n" +
 	"\x05aside\x18\x03 \x01(\tR\x05aside\x12\x14\n" +
 	"\x05stack\x18\x04 \x01(\tR\x05stack\x12\x1b\n" +
 	"\ttoo_early\x18\x05 \x01(\bR\btooEarly\x12<\n" +
-	"\x06labels\x18\x06 \x03(\v2$.skein.volumes.v1.Switch.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\x06 \x03(\v2$.skein.volumes.v1.Switch.LabelsEntryR\x06labels\x12-\n" +
+	"\x05inner\x18\a \x03(\v2\x17.skein.volumes.v1.StampR\x05inner\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
@@ -1074,8 +1091,10 @@ const file_volumes_proto_rawDesc = "" +
 	"\x05check\x18\x03 \x01(\v2\x18.skein.volumes.v1.SwitchR\x05check\x12\x17\n" +
 	"\aon_root\x18\x04 \x01(\bR\x06onRoot\"#\n" +
 	"\rRemoveRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x06\n" +
-	"\x04Done2\xad\x02\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"'\n" +
+	"\x04Done\x12\x1f\n" +
+	"\vknows_inner\x18\x01 \x01(\bR\n" +
+	"knowsInner2\xad\x02\n" +
 	"\aVolumes\x12C\n" +
 	"\x06Report\x12\x1f.skein.volumes.v1.ReportRequest\x1a\x18.skein.volumes.v1.Answer\x12A\n" +
 	"\x05Claim\x12\x1e.skein.volumes.v1.ClaimRequest\x1a\x18.skein.volumes.v1.Answer\x12G\n" +
@@ -1127,25 +1146,26 @@ var file_volumes_proto_depIdxs = []int32{
 	5,  // 7: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
 	1,  // 8: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
 	15, // 9: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	9,  // 10: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
-	5,  // 11: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 12: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	3,  // 13: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	6,  // 14: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	8,  // 15: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
-	11, // 16: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	12, // 17: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	4,  // 18: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	4,  // 19: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	7,  // 20: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	10, // 21: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
-	13, // 22: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	13, // 23: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	1,  // 10: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
+	9,  // 11: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
+	5,  // 12: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 13: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	3,  // 14: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	6,  // 15: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	8,  // 16: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
+	11, // 17: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	12, // 18: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	4,  // 19: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	4,  // 20: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	7,  // 21: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	10, // 22: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
+	13, // 23: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	13, // 24: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	19, // [19:25] is the sub-list for method output_type
+	13, // [13:19] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
