@@ -2,6 +2,7 @@ package backup
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -21,6 +22,8 @@ const (
 	Image   Kind = "image"
 	// Verified is no backup. It marks the backup with the same subject, host, time and cluster as verified.
 	Verified Kind = "verified"
+	// Folder is no backup. It says which folder of which stack its cluster has at the path in its subject, from its time on.
+	Folder Kind = "folder"
 )
 
 // Name says all that is known of a backup without opening it, so a target needs no index that could be lost or be wrong.
@@ -34,6 +37,13 @@ type Name struct {
 	Facts   Facts     `json:",omitzero"`
 
 	Proof volume.Proof `json:",omitempty"` // of the kind Verified
+
+	Origin string `json:"-"` // of the kind Folder: see OriginOf
+}
+
+// OriginOf identifies a project folder whatever its path on the nodes. It is a hash, because a name has no room for a second path.
+func OriginOf(stack, projectPath string) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(stack+"\x00"+projectPath)))
 }
 
 // Facts are what a backup of a volume says about its data, so that they survive the cluster. Backups from before feature level 9 have none.
@@ -84,6 +94,7 @@ var (
 	clusterNames = regexp.MustCompile(`^skein-` + timePattern + `(?:-([0-9a-z]+))?\.backup$`)
 	volumeNames  = regexp.MustCompile(`^(volume|dump)-` + subjectPattern + factsPattern + `(?:(?:\.tar)?\.zst\.age)?$`)
 	markNames    = regexp.MustCompile(`^verified-` + subjectPattern + `_([a-z]+)(?:\.age)?$`)
+	folderNames  = regexp.MustCompile(`^folder-` + subjectPattern + `(?:\.age)?$`)
 	imageNames   = regexp.MustCompile(`^image-([0-9a-f]{64})-([0-9a-z]+)(?:\.tar\.age)?$`)
 	oddInHost    = regexp.MustCompile(`[^\w.-]`)
 )
@@ -114,6 +125,8 @@ func (n Name) String() string {
 		return n.Prefix() + at + "-" + n.Cluster + ".backup"
 	case n.Kind == Image:
 		return n.Prefix() + "-" + n.Cluster
+	case n.Kind == Folder:
+		return n.Prefix() + n.Origin + "-" + at + "-" + n.Cluster
 	}
 	plain := n.Prefix() + ShortHost(n.Host) + "-" + at + "-" + n.Cluster
 	if n.Kind == Verified {
@@ -126,7 +139,7 @@ func (n Name) String() string {
 	return withFacts
 }
 
-var endings = map[Kind]string{Volume: ".tar.zst.age", Dump: ".zst.age", Image: ".tar.age", Verified: ".age"}
+var endings = map[Kind]string{Volume: ".tar.zst.age", Dump: ".zst.age", Image: ".tar.age", Verified: ".age", Folder: ".age"}
 
 // File is the name of an archive. Its endings name the programs that open it.
 func (n Name) File() string {
@@ -143,6 +156,8 @@ func ParseName(text string) (n Name, ok bool) {
 		n.Facts = parseFacts(m[6], m[7], m[8], m[9])
 	} else if m := markNames.FindStringSubmatch(text); m != nil {
 		n, at = Name{Kind: Verified, Subject: unescapeSubject(m[1]), Host: m[2], Cluster: m[4], Proof: volume.Proof(m[5])}, m[3]
+	} else if m := folderNames.FindStringSubmatch(text); m != nil {
+		n, at = Name{Kind: Folder, Subject: unescapeSubject(m[1]), Origin: m[2], Cluster: m[4]}, m[3]
 	} else if m := imageNames.FindStringSubmatch(text); m != nil {
 		return Name{Kind: Image, Subject: m[1], Cluster: m[2]}, true
 	}

@@ -183,6 +183,7 @@ type Notice struct {
 const (
 	RouteNotice = "notice of docker stack deploy" // Notice
 	RouteStored = "stored specs of a stack"       // ?to=N for a rollback, ?cancel=DEPLOY or ?abort=SERVICE-ID → Stored
+	RouteSettle = "paths of a project's binds"    // Unsettled → SettledPaths
 )
 
 // QueryVerified lists the images of a request that its gateway has verified against the cluster's image policy.
