@@ -98,6 +98,9 @@ func deployProject(q *request) error {
 		p.Networks = slices.DeleteFunc(p.Networks, func(n network.CreateRequest) bool {
 			return p.Objects() <= project.MaxObjects && q.checkNetwork(&n) != nil && q.inStack("network", n.Name)
 		})
+		if err := q.settlePaths(p); err != nil {
+			return err
+		}
 		q.onlyAsFiles(p)
 		return q.checkReplacement(p, &p.Options, stored)
 	})

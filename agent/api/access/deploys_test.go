@@ -25,6 +25,9 @@ func (leader) Read(_ context.Context, r *api.FeatureRequest, _ ...grpc.CallOptio
 	if r.Route == project.RouteExposed {
 		return exposedValues(r.Ref)
 	}
+	if r.Route == project.RouteSettle {
+		return settledPaths(r.Body)
+	}
 	switch r.Query {
 	case "cancel=shop.8", "abort=id-shop_canary":
 		return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Return":{"Specs":[%s]}}`, spec("shop_web", hostMount))}, nil

@@ -23,6 +23,7 @@ type deployedMount struct {
 // deployedMounts also finds the mounts that were deployed from another checkout, and the volume that a preview has in their place.
 func (s *Stack) deployedMounts(source string) (found []deployedMount) {
 	inProject := s.projectPath(source)
+	ending := strings.TrimSuffix(path.Clean("/"+inProject), "/") // The project itself may have any name.
 	previewVolume := s.Name + "_" + preview.Name(inProject)
 
 	for name, service := range sorted(s.before) {
@@ -31,7 +32,7 @@ func (s *Stack) deployedMounts(source string) (found []deployedMount) {
 			samePlace := slices.ContainsFunc(s.bound[source].uses, func(use bindUse) bool {
 				return s.Name+"_"+use.service == name && use.target == target
 			})
-			otherCheckout := m.Type == mount.TypeBind && strings.HasSuffix(m.Source, path.Clean("/"+inProject))
+			otherCheckout := m.Type == mount.TypeBind && strings.HasSuffix(m.Source, ending)
 			standsForSource := samePlace && (otherCheckout || m.Source == previewVolume)
 
 			if path.Clean(m.Source) == nodePath(source) || standsForSource {

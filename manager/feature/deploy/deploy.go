@@ -58,6 +58,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 	}
 	f.Routes[project.RouteNotice] = s.notice
 	f.Routes[project.RouteStored] = s.stored
+	f.Routes[project.RouteSettle] = s.settle
 	f.Routes[project.RouteExposed] = s.exposedValues
 	for pattern, handler := range f.Routes {
 		f.Routes[pattern] = func(ctx context.Context, r feature.Request) (any, error) {

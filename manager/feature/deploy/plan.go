@@ -20,6 +20,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
@@ -58,6 +59,9 @@ type planner struct {
 	ofProject      map[string]bool   // paths of the nodes that the files bind by a relative path
 	placeholderIDs map[string]string // by name
 	beginsHolding  bool              // see volumes.Outlook
+
+	paths volumes.ProjectPaths // with the binds of the request
+	past  []revision           // see pastRevisions; only for a request with binds
 
 	variablesVersion uint64 // of the variables in force, as the plan saw them
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
@@ -26,11 +25,16 @@ func (p *planner) planBinds(ctx context.Context) error {
 		return err
 	}
 	p.Services, p.ofProject = clone(p.Services), map[string]bool{}
-	carried, seeded := p.deployedFiles()
-	past := p.pastRevisions()
+	if err := p.settlePaths(); err != nil {
+		return err
+	}
+
+	var carried map[string]file
+	var seeded map[string]bool
+	p.view(func(tx store.ReadTx) { carried, seeded = deployedFiles(tx, p.stack, p.before) })
 	for _, b := range p.Binds {
-		p.ofProject[b.Source] = b.Relative
-		if err := p.planBind(ctx, b, carried, seeded[b.Path], p.formerBind(b, past)); err != nil {
+		p.ofProject[b.Source] = p.ofProject[b.Source] || b.Relative
+		if err := p.planBind(ctx, b, carried, seeded[b.Path], formerBind(p.Services, b, p.past)); err != nil {
 			return err
 		}
 	}
@@ -62,7 +66,7 @@ func checkBinds(binds []project.Bind) error {
 
 // planBind decides about one path, and has the plan say why one does not travel. former is what formerBind has found.
 func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[string]file, seeded bool, former mount.Mount) error {
-	if b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path }) {
+	if staysUploaded(b, carried) {
 		if len(b.Files) == 0 {
 			return errkind.Invalid("%s was uploaded with earlier deploys of stack %s, but cannot be now: %s. Fix that, or set %s to mount a path of the nodes, which is empty where it is missing",
 				b.Path, p.stack, b.Why, bindSetting(b, project.BindNode))
@@ -79,7 +83,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	p.view(func(tx store.ReadTx) { taken = taken || boundBefore(tx, b.Source) })
 	switch {
 	case len(b.Files) > 0 && !taken:
-		if b.Decided == "" && p.mayWrite(b) {
+		if b.Decided == "" && mayWrite(p.Services, b) {
 			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`)
 		}
 		return p.carry(ctx, b)
@@ -87,7 +91,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
 		return p.carry(ctx, b)
 	case former.Source != "" && former.Source != b.Source:
-		return p.planMovedBind(b, former)
+		return p.warnOfChangedSource(b, former)
 	case b.Decided == project.BindNode, b.Data && taken:
 		return nil
 	case b.Data:
@@ -98,16 +102,19 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 		b.Why = "a service binds that, or has bound it"
 	}
 	text := "not uploaded, since " + b.Why + ". Tasks get the path of their node, an empty folder where it is missing. " + p.howToDecide(b)
-	for _, svc := range p.before.Services {
-		if slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(b.Source)) { // it is not new, so StrictBinds has nothing to prevent
-			p.noticeAbout(project.Warns, b.Path, text)
-			return nil
-		}
+	if p.before.bindsPath(b.Source) || former.Source == b.Source { // it is not new, so StrictBinds has nothing to prevent
+		p.noticeAbout(project.Warns, b.Path, text)
+		return nil
 	}
 	if b.Empty || !b.Relative {
 		return p.doubt(project.Warns, b, text)
 	}
 	return p.doubt(project.Breaks, b, text)
+}
+
+// staysUploaded reports whether the stack has files in the place of a bind, and is to keep it so.
+func staysUploaded(b project.Bind, carried map[string]file) bool {
+	return b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path })
 }
 
 // howToDecide names the setting that ends a doubt. Binds with the same cause share one notice, which then cannot name a path.
@@ -120,33 +127,15 @@ func (p *planner) howToDecide(b project.Bind) string {
 }
 
 // mayWrite reports whether a service of the project binds a path without :ro.
-func (p *planner) mayWrite(b project.Bind) bool {
+func mayWrite(services []project.Service, b project.Bind) bool {
 	writable := func(m mount.Mount) bool { return sourceIs(b.Source)(m) && !m.ReadOnly }
-	return slices.ContainsFunc(p.Services, func(s project.Service) bool { return slices.ContainsFunc(bindsOf(&s.Spec), writable) })
+	return slices.ContainsFunc(services, func(s project.Service) bool { return slices.ContainsFunc(bindsOf(&s.Spec), writable) })
 }
 
-// planMovedBind is for a bind that had another path of the nodes. Where only the project's directory is another, the data stays in use.
-func (p *planner) planMovedBind(b project.Bind, former mount.Mount) error {
-	var written bool
-	p.view(func(tx store.ReadTx) { written = writtenBefore(tx, former.Source) })
-	if !b.Relative || !written || !endsAlike(b, former) {
-		return p.doubt(project.Breaks, b, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there, or set %s to send the project's files",
-			former.Source, b.Source, bindSetting(b, project.BindFiles)))
-	}
-	if p.Checked != "" { // the user's grants were checked for the other path
-		return errkind.Invalid("%s is the path %s of the nodes so far: write that to keep its data, or %s to leave it behind", b.Path, former.Source, b.Source)
-	}
-	p.warn(fmt.Sprintf("%s stays the path %s of the nodes, where the stack has its data: write %s to use that instead", b.Path, former.Source, b.Source))
-	p.ofProject[former.Source] = true
-	for _, s := range p.Services {
-		mounts := s.Spec.TaskTemplate.ContainerSpec.Mounts
-		for i, m := range mounts {
-			if sourceIs(b.Source)(m) {
-				mounts[i].Source = former.Source
-			}
-		}
-	}
-	return nil
+// warnOfChangedSource is for a bind that takes the place of one with another path of the nodes.
+func (p *planner) warnOfChangedSource(b project.Bind, former mount.Mount) error {
+	return p.doubt(project.Breaks, b, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there, or set %s to send the project's files",
+		former.Source, b.Source, bindSetting(b, project.BindFiles)))
 }
 
 // bindSetting is the key of a Compose file that decides about a bind.
@@ -206,63 +195,6 @@ func writtenBefore(tx store.ReadTx, hostPath string) bool {
 		}
 	}
 	return false
-}
-
-// pastRevisions returns the stack as it is, and then its kept revisions, the newest first.
-func (p *planner) pastRevisions() []revision {
-	past := []revision{p.before}
-	if len(p.Binds) == 0 {
-		return past
-	}
-	p.view(func(tx store.ReadTx) {
-		for _, rec := range history(tx, p.stack) {
-			past = append(past, revisions.Get(tx, rec.ID).Value)
-		}
-	})
-	return past
-}
-
-// formerBind returns the bind that the stack has in the place of b, or the last writable one that it had; without a Source if there is none.
-// That is another path when the project is deployed from another directory, as from a laptop after CI.
-func (p *planner) formerBind(b project.Bind, past []revision) (former mount.Mount) {
-	for age, rev := range past {
-		for _, name := range keys(rev.Services) {
-			for _, was := range bindsOf(rev.Services[name].Spec) {
-				was.Source = path.Clean(was.Source)
-				switch {
-				case age > 0 && was.ReadOnly, !p.takesPlace(b, name, was):
-				case was.Source == b.Source:
-					return was
-				case former.Source == "" || former.ReadOnly:
-					former = was
-				}
-			}
-		}
-		if former.Source != "" {
-			break
-		}
-	}
-	return former
-}
-
-// takesPlace reports whether the project binds b where a service had another bind.
-func (p *planner) takesPlace(b project.Bind, service string, was mount.Mount) bool {
-	named := func(s project.Service) bool { return s.Spec.Name == service }
-	renamed := !slices.ContainsFunc(p.Services, named)
-	for _, s := range p.Services {
-		there := func(m mount.Mount) bool {
-			return sourceIs(b.Source)(m) && path.Clean(m.Target) == path.Clean(was.Target)
-		}
-		if slices.ContainsFunc(bindsOf(&s.Spec), there) && (named(s) || renamed && endsAlike(b, was)) {
-			return true
-		}
-	}
-	return false
-}
-
-// endsAlike reports whether a bind could be b in another directory of the project.
-func endsAlike(b project.Bind, was mount.Mount) bool {
-	return strings.HasSuffix(was.Source, path.Clean("/"+b.Path))
 }
 
 // checkRemainingBinds looks at the binds that did not become files. An older client has all of them so.

@@ -135,10 +135,10 @@ func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
 		"only read before stack rm":   {first: "/ci/data:/data:ro", removed: true, next: laptop("db", "/ci/data"), sees: "/data<tmpfs /data/rows=test"},
 		"beside an agent of the node": {first: "/:/host", next: laptop("db", "/ci/data"), sees: "/data<tmpfs /data/rows=test"},
 		"decided":                     {first: "/ci/data:/data", next: decided, sees: "/data<tmpfs /data/rows=test", says: "no longer sees it"},
-		"files from another checkout": {first: "/ci/data:/data", next: laptop("pg", "/me/data"), sees: stays, says: "stays the path /ci/data"},
+		"files from another checkout": {first: "/ci/data:/data", next: laptop("pg", "/me/data"), sees: stays, says: decides},
 		"read in another checkout":    {first: "/ci/data:/data:ro", next: laptop("db", "/me/data"), sees: "/data<bind/me/data", says: "EMPTY"},
 		"data from another checkout": {first: "/ci/data:/data", removed: true, next: bound(app("pg", "db", binds("/me/data:/data")), found("/me/data")),
-			sees: stays, says: "stays the path /ci/data"},
+			sees: stays, says: "is the path /ci/data"},
 		"another name": {first: "/ci/db:/data", next: bound(app("db", "db", binds("/ci/data:/data")), found("/ci/data")), sees: stays, says: "EMPTY"},
 	} {
 		t.Run(name, func(t *testing.T) {

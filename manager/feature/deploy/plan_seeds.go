@@ -35,10 +35,10 @@ func seedsAt(c *swarm.ContainerSpec, m mount.Mount) []*swarm.SecretReference {
 }
 
 // deployedFiles returns the files that the stack has in the place of binds, and the paths of the project that it has as seeds.
-func (p *planner) deployedFiles() (carried map[string]file, seeded map[string]bool) {
-	all := p.filesOf(p.before)
+func deployedFiles(tx store.ReadTx, stack string, deployed revision) (carried map[string]file, seeded map[string]bool) {
+	all := storedFiles(tx, stack)
 	carried, seeded = map[string]file{}, map[string]bool{}
-	for _, svc := range p.before.Services {
+	for _, svc := range deployed.Services {
 		for _, ref := range svc.Spec.TaskTemplate.ContainerSpec.Secrets {
 			f, ofProject := all[ref.SecretName]
 			if ofProject && seedFolder(ref) != "" {
@@ -54,8 +54,8 @@ func (p *planner) deployedFiles() (carried map[string]file, seeded map[string]bo
 // mayBeginSeeds reports whether a folder is new, and is not where another stack has its files or data.
 func (p *planner) mayBeginSeeds(b project.Bind) bool {
 	// A preview has a volume in the place of the folder.
-	written := !isPath(b.Source) || p.mayWrite(b)
-	if len(b.Seeds) == 0 || !written || p.formerBind(b, []revision{p.before}).Source != "" {
+	written := !isPath(b.Source) || mayWrite(p.Services, b)
+	if len(b.Seeds) == 0 || !written || formerBind(p.Services, b, []revision{p.before}).Source != "" {
 		return false
 	}
 	free := true
@@ -93,7 +93,7 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 	}
 	p.describeSeeds(b, names)
 	if former.Source != "" && former.Source != b.Source {
-		return p.planMovedBind(b, former)
+		return p.warnOfChangedSource(b, former)
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (p *planner) completeSeeds(spec *swarm.ServiceSpec) {
 
 func (p *planner) deployedSeeds(service string, m mount.Mount) []*swarm.SecretReference {
 	old := p.before.Services[service].Spec
-	ended := slices.ContainsFunc(p.Binds, func(b project.Bind) bool { return b.Decided == project.BindNode && endsAlike(b, m) })
+	ended := slices.ContainsFunc(p.Binds, func(b project.Bind) bool { return b.Decided == project.BindNode && sourceIs(b.Source)(m) })
 	if old == nil || ended {
 		return nil
 	}

@@ -52,7 +52,7 @@ func (p *planner) refuseSecondDatabase() (refusal error) {
 		if !found {
 			continue
 		}
-		isInProject := slices.Contains(p.writableFolders(p.pastRevisions()), database.folder)
+		isInProject := slices.Contains(p.writableFolders(), database.folder)
 
 		p.view(func(tx store.ReadTx) {
 			if !isInProject && !volumes.Open(tx, nil).IsFolder(database.folder) {

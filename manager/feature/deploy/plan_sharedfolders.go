@@ -28,7 +28,7 @@ func (p *planner) warnOfSharedFolders() {
 	if len(bound) == 0 {
 		return
 	}
-	inProject := p.writableFolders(p.pastRevisions())
+	inProject := p.writableFolders()
 	p.view(func(tx store.ReadTx) {
 		catalog := volumes.Open(tx, nil)
 		for _, path := range keys(bound) {

@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -29,7 +28,7 @@ func (p *planner) recordStorage(ctx context.Context) error {
 	for _, s := range p.Services {
 		specs = append(specs, &s.Spec)
 	}
-	folders := p.writableFolders(p.pastRevisions())
+	folders := p.writableFolders()
 	var changes []*api.Change
 	p.view(func(tx store.ReadTx) {
 		if tx.Cluster().GetFeatureLevel() < api.LevelData {
@@ -40,6 +39,9 @@ func (p *planner) recordStorage(ctx context.Context) error {
 		changes = append(changes, catalog.RecordFile(p.stack, specs))
 		if _, isPreview := previewstate.Get(tx, p.stack); isPreview {
 			return // A path that it binds is another stack's.
+		}
+		if len(p.paths.OnNodes) > 0 {
+			changes = append(changes, volumes.Projects.Put(p.stack, p.paths))
 		}
 		for _, path := range folders {
 			changes = append(changes, volumes.RecordFolder(catalog.OwnerAfterDeploy(p.stack, path), path))
@@ -54,11 +56,11 @@ func (p *planner) recordStorage(ctx context.Context) error {
 
 // writableFolders returns the paths of the project that services write to. It reads the mounts as planBinds has left them: those are the
 // paths that the user's grants cover, and where the data is if the project has moved to another directory.
-func (p *planner) writableFolders(past []revision) (paths []string) {
+func (p *planner) writableFolders() (paths []string) {
 	for _, s := range p.Services {
 		for _, m := range bindsOf(&s.Spec) {
 			path := volume.DataBind(m)
-			if path != "" && p.isInProject(path, past) && !slices.Contains(paths, path) {
+			if path != "" && p.isInProject(path) && !slices.Contains(paths, path) {
 				paths = append(paths, path)
 			}
 		}
@@ -67,10 +69,9 @@ func (p *planner) writableFolders(past []revision) (paths []string) {
 }
 
 // isInProject reports whether a bound path of the nodes is in the project's directory. Clients also list some that are not, such as ../shared.
-func (p *planner) isInProject(path string, past []revision) bool {
+func (p *planner) isInProject(path string) bool {
 	_, isListed := p.ofProject[path]
 	return isListed && !slices.ContainsFunc(p.Binds, func(b project.Bind) bool {
-		isOutside := isPath(b.Path) || strings.HasPrefix(b.Path+"/", "../")
-		return isOutside && (b.Source == path || p.formerBind(b, past).Source == path)
+		return b.Source == path && isOutsideProject(b.Path)
 	})
 }

@@ -18,7 +18,7 @@ func TestWhichBindsAreProjectFolders(t *testing.T) {
 	for _, b := range p.Binds {
 		p.ofProject[b.Source] = b.Relative
 	}
-	if got := p.writableFolders(nil); !slices.Equal(got, []string{"/app/data"}) {
+	if got := p.writableFolders(); !slices.Equal(got, []string{"/app/data"}) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -1,0 +1,226 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/manager/volumes"
+	"skein/runtime/errkind"
+)
+
+// This file settles which path of the nodes a relative bind stands for, so that a stack's data does not depend on the checkout that it is
+// deployed from. Settling a settled project changes nothing, which is how the leader knows that a deployer's grants were checked on the
+// right paths.
+
+// settler settles the binds of one request.
+type settler struct {
+	project.Unsettled
+	tx      store.ReadTx
+	past    []revision
+	record  volumes.ProjectPaths
+	carried map[string]file
+	seeded  map[string]bool
+
+	// known has the paths of the record, and those that are settled so far, by their clean paths in the project.
+	known   map[string]string
+	settled project.SettledPaths
+}
+
+func newSettler(tx store.ReadTx, stack string, request project.Unsettled) *settler {
+	s := &settler{Unsettled: request, tx: tx, past: pastRevisions(tx, stack), settled: project.SettledPaths{}}
+	s.carried, s.seeded = deployedFiles(tx, stack, s.past[0])
+	s.record = clone(volumes.Projects.Get(tx, stack).Value)
+	if s.record.OnNodes == nil {
+		s.record.OnNodes = map[string]string{}
+	}
+	s.known = maps.Clone(s.record.OnNodes)
+	return s
+}
+
+// settle answers agent/api/access, which checks a deployer's grants on the settled paths.
+func (s *server) settle(_ context.Context, r feature.Request) (any, error) {
+	var request project.Unsettled
+	if err := r.Decode(&request); err != nil {
+		return nil, err
+	}
+	if err := checkBinds(request.Binds); err != nil {
+		return nil, err
+	}
+
+	var settled project.SettledPaths
+	err := s.Store.View(func(tx store.ReadTx) { settled = newSettler(tx, r.Ref, request).settleAll() })
+	return settled, err
+}
+
+// settlePaths gives the binds of the request their paths on the nodes. The rest of the plan sees only those.
+func (p *planner) settlePaths() error {
+	if len(p.Binds) == 0 {
+		return nil
+	}
+	var settled project.SettledPaths
+	p.view(func(tx store.ReadTx) {
+		s := newSettler(tx, p.stack, project.Unsettled{Services: p.Services, Binds: p.Binds})
+		settled = s.settleAll()
+		p.paths, p.past = s.record, s.past
+	})
+
+	for _, b := range p.Binds {
+		onNodes, differs := settled[b.Source]
+		if !differs {
+			continue
+		}
+		if p.Checked != "" {
+			return errkind.Denied("%s is the path %s of the nodes, but the grants of %s were checked for %s: upgrade all managers, and deploy again",
+				b.Path, onNodes, p.author, b.Source)
+		}
+		if !p.before.bindsPath(onNodes) {
+			p.noticeAbout(project.Informs, b.Path, fmt.Sprintf("is the path %s of the nodes, where the stack has its data: write %s to use that instead", onNodes, b.Source))
+		}
+	}
+
+	p.Binds = slices.Clone(p.Binds)
+	settled.ApplyTo(&p.Project)
+	return nil
+}
+
+// settleAll also adds the writable binds to s.record.
+func (s *settler) settleAll() project.SettledPaths {
+	// Existing binds come first, because they tell the directory of a stack that has no record. Readers go where the writers are.
+	var newWriters, newReaders []project.Bind
+	for _, b := range s.Binds {
+		if !b.Relative || !isPath(b.Source) || b.Decided == project.BindFiles || staysUploaded(b, s.carried) {
+			continue
+		}
+		existing := s.existingPath(b)
+		switch {
+		case existing != "":
+			s.settleExisting(b, existing)
+		case len(b.Files) > 0: // It is uploaded.
+		case mayWrite(s.Services, b):
+			newWriters = append(newWriters, b)
+		default:
+			newReaders = append(newReaders, b)
+		}
+	}
+
+	for _, b := range newWriters {
+		s.settleAt(b, s.newPath(b), true)
+	}
+	for _, b := range newReaders {
+		s.settleAt(b, s.newPath(b), s.readsData(b))
+	}
+	return s.settled
+}
+
+func (s *settler) settleExisting(b project.Bind, onNodes string) {
+	isRecorded := s.record.OnNodes[path.Clean(b.Path)] == onNodes
+	s.settleAt(b, onNodes, isRecorded || onNodes == b.Source || writtenBefore(s.tx, onNodes))
+}
+
+// settleAt gives a bind a path, unless it follows the checkout.
+func (s *settler) settleAt(b project.Bind, onNodes string, hasData bool) {
+	// Somebody who deploys on the server from releases/N/ wants tasks to see the files of that release, and they arrive in no other way.
+	followsCheckout := !hasData || s.isCheckoutItself(b)
+	if followsCheckout && !slices.Contains(s.Ungranted, b.Source) {
+		onNodes = b.Source
+	}
+
+	name := path.Clean(b.Path)
+	s.known[name] = onNodes
+	if onNodes != b.Source {
+		s.settled[b.Source] = onNodes
+	}
+	if followsCheckout || !mayWrite(s.Services, b) {
+		return
+	}
+
+	// A folder has another name in the project after the Compose file has moved.
+	maps.DeleteFunc(s.record.OnNodes, func(_, recorded string) bool { return recorded == onNodes })
+	s.record.OnNodes[name] = onNodes
+	if s.record.Directory == "" {
+		s.record.Directory = directoryOf(name, onNodes)
+	}
+}
+
+// isCheckoutItself reports whether a bind is the whole project, and no deploy sends its files to the nodes.
+func (s *settler) isCheckoutItself(b project.Bind) bool {
+	if !isWholeProject(b) || s.seeded[b.Path] || s.record.OnNodes[path.Clean(b.Path)] != "" {
+		return false
+	}
+	getsSeeds := len(b.Seeds) > 0 && formerBind(s.Services, b, s.past[:1]).Source == ""
+	return !getsSeeds
+}
+
+// readsData reports whether a read-only bind shows a folder that the stack writes to, or a part of one.
+func (s *settler) readsData(b project.Bind) bool {
+	name := path.Clean(b.Path)
+	for written := range s.record.OnNodes {
+		if encloses(written, name) || encloses(name, written) && b.Decided != project.BindNode {
+			return true
+		}
+	}
+	return false
+}
+
+// newPath returns the path of the nodes for a bind that the stack has never had.
+func (s *settler) newPath(b project.Bind) string {
+	name := path.Clean(b.Path)
+
+	// Folders that are nested in the project must be so on the nodes. Of those above, the nearest sorts last.
+	directory, isEnclosed := s.record.Directory, false
+	for _, other := range keys(s.known) {
+		its := directoryOf(other, s.known[other])
+		switch {
+		case its == "":
+		case encloses(other, name):
+			directory, isEnclosed = its, true
+		case encloses(name, other) && !isEnclosed:
+			directory = its
+		}
+	}
+
+	onNodes := path.Join(directory, name)
+	if directory == "" || s.isOfOtherFolder(b, onNodes) {
+		return b.Source
+	}
+	return onNodes
+}
+
+// isOfOtherFolder reports whether the record has a path of the nodes for another path of the project than b.
+func (s *settler) isOfOtherFolder(b project.Bind, onNodes string) bool {
+	for name, recorded := range s.record.OnNodes {
+		if recorded == onNodes && name != path.Clean(b.Path) {
+			return true
+		}
+	}
+	return false
+}
+
+// directoryOf returns the directory in which a clean path of the project is a path of the nodes. It is "" for ../x, which does not tell.
+func directoryOf(name, onNodes string) string {
+	if name == "." {
+		return onNodes
+	}
+	directory, fits := strings.CutSuffix(onNodes, "/"+name)
+	if !fits {
+		return ""
+	}
+	return path.Clean("/" + directory)
+}
+
+// encloses compares two clean paths of the project.
+func encloses(outer, inner string) bool {
+	return project.Within(inner, outer) || outer == "." && !isOutsideProject(inner)
+}
+
+func isOutsideProject(name string) bool { return isPath(name) || project.Within(name, "..") }
+
+// isWholeProject reports whether a bind is the project's directory or one above it, whose name differs between checkouts.
+func isWholeProject(b project.Bind) bool { return path.Clean("/"+b.Path) == "/" }
