@@ -13,8 +13,7 @@ import (
 	"skein/manager/volumes"
 )
 
-// A folder's backups go by its path, which is another one if a rebuilt cluster was deployed from another checkout. Their names do not say
-// which stack they are of, and /old/blog/data looks as much like ./data as /old/shop/data does. So they are named, and never chosen.
+// This file is for the backups of folders that usePresentPaths could not match. They are named, and never chosen.
 
 // selectedFolders returns the project folders that a request means, each before those inside it. Unlike jobs, that includes those which
 // no task has written to, as on a cluster that was just rebuilt.

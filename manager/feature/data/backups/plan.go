@@ -217,6 +217,7 @@ func (r *restoration) review(tx store.ReadTx, plan *volume.Plan) {
 	case isGone && r.Node == "":
 		plan.Notes = append(plan.Notes, "no service is configured for it now; if its service has placement constraints, choose a matching node with --node")
 	}
+	plan.Notes = append(plan.Notes, formerPaths(*plan.Point)...)
 	plan.Notes = append(plan.Notes, r.found.gaps()...)
 }
 

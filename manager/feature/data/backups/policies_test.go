@@ -115,6 +115,9 @@ func (w *world) runService(name string, words ...string) {
 		m := mount.Mount{Type: mount.TypeVolume, Source: word, Target: "/" + word}
 		f := &volumepb.Found{Name: word, Kind: string(volume.Named), Id: word, Generation: 1,
 			Unwritten: strings.HasSuffix(word, "unwritten"), SingleFile: strings.HasSuffix(word, "file")}
+		if strings.HasPrefix(word, "shop_") {
+			f.Stack = "shop"
+		}
 		switch word[0] {
 		case '@':
 			m = mount.Mount{Type: mount.TypeVolume, Target: word[1:]}

@@ -102,6 +102,9 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 		if err != nil {
 			return err
 		}
+		if err := s.markFolders(ctx, since); err != nil { // The backup is good all the same, and the next run tries again.
+			run.Note = decision.OneLine("the target has no note of which stack the folder is of: "+err.Error(), maxError)
+		}
 		spared, err := s.expire(ctx, since)
 		unremoved := ""
 		if err != nil { // the backup is good all the same

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"sync"
 	"time"
@@ -81,6 +82,7 @@ func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(
 		found.History = pointsOnNodes(tx, time.Now())
 		proven = provenFiles(tx)
 		found.presentNames = volumes.Open(tx, nil).PresentNames()
+		usePresentPaths(tx, sel.Volumes, files...)
 	})
 	for i, s := range opened {
 		found.opened[s.Name] = s
@@ -127,7 +129,7 @@ func (s survey) failure() (err error) {
 // volumeHistory answers with the recovery points of a volume, the newest first.
 func (b *Backups) volumeHistory(ctx context.Context, r feature.Request) (volume.History, error) {
 	name := r.Query.Get("name")
-	found, err := b.survey(ctx, backup.Selection{}, everyTarget)
+	found, err := b.survey(ctx, backup.Selection{Volumes: []string{name}}, everyTarget)
 	if err != nil {
 		return volume.History{}, err
 	}
@@ -161,7 +163,9 @@ func (b *Backups) planVolume(ctx context.Context, _ feature.Request, r volume.Pl
 // listBackups answers with what the targets have.
 func (b *Backups) listBackups(ctx context.Context, r feature.Request) ([]backup.Backup, error) {
 	prefixes := []string{""}
-	if name := r.Query.Get("volume"); name != "" {
+	name := r.Query.Get("volume")
+	isFolder := path.IsAbs(name) // Another cluster may have saved it under another path.
+	if name != "" && !isFolder {
 		prefixes = []string{backup.Name{Kind: backup.Volume, Subject: name}.Prefix(), backup.Name{Kind: backup.Dump, Subject: name}.Prefix()}
 	}
 	opened, _, err := b.openTargets(backup.Selection{Target: r.Query.Get("target")})
@@ -176,7 +180,12 @@ func (b *Backups) listBackups(ctx context.Context, r feature.Request) ([]backup.
 			all = append(all, list...)
 		}
 	}
-	all = slices.DeleteFunc(all, func(b backup.Backup) bool { return b.Kind == backup.Verified })
+
+	err = errors.Join(err, b.Store.View(func(tx store.ReadTx) { usePresentPaths(tx, []string{name}, all) }))
+	all = slices.DeleteFunc(all, func(b backup.Backup) bool {
+		isMark := b.Kind == backup.Verified || b.Kind == backup.Folder
+		return isMark || isFolder && backup.EscapeSubject(b.Subject) != backup.EscapeSubject(name)
+	})
 	slices.SortFunc(all, func(a, b backup.Backup) int { return backup.Compare(b.Name, a.Name) })
 	return all, err
 }
