@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -148,6 +149,7 @@ func (s *Server) request(ctx context.Context, box *sandbox, r *backuppb.Rehearsa
 		CapAdd: own.CapAdd, CapDrop: own.CapDrop, SecurityOpt: own.SecurityOpt, Sysctls: own.Sysctls, UsernsMode: own.UsernsMode,
 		Resources: container.Resources{Memory: own.Memory, NanoCPUs: own.NanoCPUs, PidsLimit: own.PidsLimit, Ulimits: own.Ulimits},
 	}
+	req.HostConfig.ExtraHosts = loopbackHosts(req.Config.Hostname)
 	for _, m := range own.Mounts {
 		req.HostConfig.Mounts = append(req.HostConfig.Mounts, s.harmless(ctx, m, box))
 	}
@@ -156,6 +158,20 @@ func (s *Server) request(ctx context.Context, box *sandbox, r *backuppb.Rehearsa
 		req.HostConfig.Mounts = append(req.HostConfig.Mounts, mount.Mount{Type: mount.TypeBind, Source: f.Source, Target: f.Target, ReadOnly: true})
 	}
 	return req, err
+}
+
+// loopbackHosts lets a container without a network look up its own name, as RabbitMQ does at its start.
+func loopbackHosts(hostname string) []string {
+	short, _, isDotted := strings.Cut(hostname, ".")
+	if short == "" || strings.ContainsAny(hostname, ": \t\n") {
+		return nil // The hosts file cannot hold such a name.
+	}
+
+	hosts := []string{hostname + ":127.0.0.1"}
+	if isDotted {
+		hosts = append(hosts, short+":127.0.0.1")
+	}
+	return hosts
 }
 
 // mountAnonymous mounts restored anonymous volumes at the paths for which the container would get empty ones.
