@@ -242,6 +242,7 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 			s.addSeeds(ctx, binds)
 		}
 	}
+	d.markLiveData(ctx, binds)
 	if err := d.refuseOutgrownFolders(ctx, binds); err != nil {
 		return err
 	}

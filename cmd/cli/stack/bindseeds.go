@@ -26,6 +26,12 @@ func isPlaceholder(name string) bool {
 	return slices.Contains([]string{".gitkeep", ".keep", ".gitignore", ".placeholder", ".empty"}, path.Base(name))
 }
 
+// isSpare reports whether a restore or a move on this machine has left a folder in the checkout.
+func isSpare(name string) bool {
+	_, _, isKept := volume.ParseKeptName(path.Base(name))
+	return isKept
+}
+
 // addSeeds looks again at the binds without files, for managers that take seeds. Seeds get the room that those with files have left, so
 // that they push out nothing that a stack has uploaded so far.
 func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
@@ -69,7 +75,7 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 		b.Why = "git cannot list it: " + err.Error()
 		return
 	}
-	untracked = slices.DeleteFunc(untracked, func(name string) bool { return isPlaceholder(name) || s.hasOwnBind(b.Source, name) })
+	untracked = slices.DeleteFunc(untracked, func(name string) bool { return isPlaceholder(name) || isSpare(name) || s.hasOwnBind(b.Source, name) })
 	if len(untracked) > maxUntracked {
 		untracked = append(untracked[:maxUntracked], "...")
 	}

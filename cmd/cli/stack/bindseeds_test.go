@@ -20,7 +20,8 @@ func readText(t *testing.T, format string, args ...any) *Stack {
 func TestWhatIsCopiedIntoAWritableFolder(t *testing.T) {
 	writeTree(t, map[string]string{
 		"conf/a": "a", "conf/sub/b c": "b", "conf/deleted": "d", "conf/local.db": "rows", "data/.gitkeep": "", "data/rows": "rows", "new/a": "a",
-		"big/a": strings.Repeat("x", project.MaxFileBytes+1),
+		"conf/db.before-20260102-030405/rows": "rows",
+		"big/a":                               strings.Repeat("x", project.MaxFileBytes+1),
 	})
 	if out, err := exec.Command("sh", "-c", "git init && git add conf/a conf/sub conf/deleted data/.gitkeep big && rm conf/deleted").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
