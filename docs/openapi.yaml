@@ -575,6 +575,9 @@ components:
           description: for how long the app stood still
           format: nanoseconds
           type: integer
+        Proof:
+          description: of a good verification
+          type: string
         Size:
           description: bytes that were added to the target
           type: integer
@@ -641,6 +644,9 @@ components:
           format: date-time
           type: string
         Problem:
+          type: string
+        Proof:
+          description: Proof is what the backup has passed at the time Verified. "opened" means that it was only read. Older managers do not say.
           type: string
         Runs:
           description: the newest first
@@ -2111,6 +2117,13 @@ components:
           type: string
         Traffic:
           $ref: '#/components/schemas/health.Traffic'
+        UnsavedFiles:
+          description: UnsavedFiles are the single files of its project that it writes to. No backup has them, whatever LastBackup says.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Unserved:
           additionalProperties:
             type: string
@@ -2874,6 +2887,13 @@ components:
           type:
             - array
             - "null"
+        Withheld:
+          description: Withheld lists the edits that have not reached a node. Warnings has them too, with the fix.
+          items:
+            $ref: '#/components/schemas/project.WithheldFile'
+          type:
+            - array
+            - "null"
       type: object
     project.Event:
       description: Event is a line of a deploy's log, such as "Creating service shop_web".
@@ -3534,6 +3554,19 @@ components:
         Cause:
           $ref: '#/components/schemas/project.Cause'
         State:
+          type: string
+      type: object
+    project.WithheldFile:
+      description: WithheldFile is a file in a writable folder of which a node has kept its own version.
+      properties:
+        Node:
+          description: host name
+          type: string
+        Path:
+          description: in the project, such as ./conf/app.ini
+          type: string
+        Reason:
+          description: '"changed" or "checkout"'
           type: string
       type: object
     reason.Reason:

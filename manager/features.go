@@ -67,6 +67,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	writers := leases.New(env)
 	copies := standbys.New(env, writers, deploy.StandbysInTransit)
 	saved.CheckMove = copies.CheckMove
+	volumes.Seeds = deploy.SeedResolver(env)
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	siteAnswers := answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}

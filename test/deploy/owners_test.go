@@ -7,14 +7,14 @@ import (
 
 func TestANewFolderBelongsToTheTasksUser(t *testing.T) {
 	u := newUser(t)
-	u.env = append(u.env, fmt.Sprint("NAME=owned", u.port()))
+	u.env = append(u.env, fmt.Sprint("NAME=owned", u.port()), "OUTSIDE="+u.dir+"/outside")
 	u.write("node/src/lib/code", "one")
 	u.write("node/old/conf", "one")
 	u.write("node/compose.yaml", `services:
   web:
     image: ${APP}:v1
     user: "70:71"
-    volumes: [./src/var/logs:/logs, ./src:/src, ./state/data:/data, ./old:/old]
+    volumes: [./src/var/logs:/logs, ./src:/src, ./state/data:/data, ./old:/old, "${OUTSIDE}:/outside"]
     deploy: {replicas: "${REPLICAS:-1}", update_config: {monitor: 100ms}}
 `)
 
@@ -29,6 +29,7 @@ func TestANewFolderBelongsToTheTasksUser(t *testing.T) {
 		{"a folder within another", "src/var src/var/logs", "70:71"},
 		{"tracked files", "src/lib src/lib/code src/later src/later/code", "70:71"},
 		{"a parent that is not bound", "state", "0:0"},
+		{"a path outside the project", "../outside", "0:0"},
 		{"an existing folder", "old", "5:6"},
 		{"a file in an existing folder", "old/conf", "0:0"},
 	} {

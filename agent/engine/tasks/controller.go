@@ -148,7 +148,7 @@ func (t *controller) Start(ctx context.Context) error {
 		if err := t.awaitConsole(ctx, r.ID); err != nil {
 			return err
 		}
-		if err := t.copySeeds(r.HostConfig.Mounts); err != nil {
+		if err := t.copySeeds(ctx, r.HostConfig.Mounts); err != nil {
 			return err
 		}
 	}

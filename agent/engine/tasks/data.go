@@ -14,13 +14,15 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/api/volumepb"
 	"skein/runtime/image"
 )
 
 // Data decides whether a task may use volumes and binds; agent/volumes/volumesync implements it.
 type Data interface {
-	Prepare(ctx context.Context, task string, names []string) (keepsUnnamed bool, err error)
+	Prepare(ctx context.Context, task string, names []string) (*volumepb.Answer, error)
 	Start(ctx context.Context, task string, names []string) error
+	ResolveSeeds(ctx context.Context, task string, files []*volumepb.SeedConflict) (replace []string, err error)
 }
 
 // dataNames returns the names of the named volumes, also of those that are not local, or only of the local ones; and the binds with data.
@@ -50,14 +52,15 @@ func (t *controller) claimData(ctx context.Context, req container.CreateRequest,
 	if len(names) == 0 {
 		return false, nil
 	}
-	keeps, err := t.Data.Prepare(ctx, t.a.TaskId, names)
+	answer, err := t.Data.Prepare(ctx, t.a.TaskId, names)
 	if err != nil {
 		return false, err
 	}
+	keeps := slices.Contains(answer.GetKeepUnnamed(), t.a.TaskId)
 	if keeps {
 		hc.Mounts = named
 	}
-	return keeps, t.createFolders(ctx, req, img)
+	return keeps, t.createFolders(ctx, req, img, answer.GetProjectFolders())
 }
 
 // withSlotVolumes returns the mounts of a container as they are if its slot keeps its unnamed volumes.

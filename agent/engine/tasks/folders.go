@@ -2,7 +2,6 @@ package tasks
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -14,28 +13,27 @@ import (
 
 	"skein/agent/engine/tasks/seeds"
 	"skein/agent/task"
-	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/runtime/image"
 )
 
-// createFolders makes the missing folders of the task's writable binds.
-func (t *controller) createFolders(ctx context.Context, req container.CreateRequest, img image.Image) error {
-	missing := missingFolders(req.HostConfig.Mounts)
-	if len(missing) == 0 {
-		return nil
-	}
+// createFolders makes the missing folders of the task's writable binds. Those of a project belong to the task's user, since its author has
+// had no chance to prepare them on this node. Any other is root's, as with Docker.
+func (t *controller) createFolders(ctx context.Context, req container.CreateRequest, img image.Image, projectFolders []string) error {
+	for _, folder := range missingFolders(req.HostConfig.Mounts) {
+		var owner seeds.Owner
+		var err error
+		if slices.Contains(projectFolders, folder) {
+			owner.UID, owner.GID, err = t.Engine.TaskUser(ctx, req, img)
+		}
+		// It is not created for a user that the image lacks: it would stay root's after the name is corrected.
+		if cerrdefs.IsInvalidArgument(err) {
+			return task.Fatal{Err: err}
+		}
+		if err != nil {
+			return err
+		}
 
-	// Nothing is created for a user that the image lacks: the folder would stay root's after the name is corrected.
-	owner, err := t.folderOwner(ctx, req, img)
-	if cerrdefs.IsInvalidArgument(err) {
-		return task.Fatal{Err: err}
-	}
-	if err != nil {
-		return err
-	}
-
-	for _, folder := range missing {
 		// A share may refuse the owner and still be usable. If the folder is missing, the start reports that.
 		if err := t.Seeds.Create(folder, owner); err != nil {
 			t.Logger.Warn("create a folder for the task's user", "service", t.a.ServiceName, "folder", folder, "err", err)
@@ -57,17 +55,4 @@ func missingFolders(mounts []mount.Mount) (missing []string) {
 	}
 	slices.Sort(missing)
 	return missing
-}
-
-// folderOwner is the task's user for a Compose project, whose author has had no chance to prepare the folder on this node.
-// Other services get root, as from Docker.
-func (t *controller) folderOwner(ctx context.Context, req container.CreateRequest, img image.Image) (seeds.Owner, error) {
-	var labels map[string]string
-	_ = json.Unmarshal(t.a.ServiceLabelsJson, &labels) // A service may have none.
-	if !project.ReadAsCompose(labels) {
-		return seeds.Owner{}, nil
-	}
-
-	uid, gid, err := t.Engine.TaskUser(ctx, req, img)
-	return seeds.Owner{UID: uid, GID: gid}, err
 }

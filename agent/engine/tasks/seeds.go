@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -49,7 +50,7 @@ func (t *controller) announceSeeds(mounts []mount.Mount) {
 
 // copySeeds copies the project's files into the task's writable mounts. It runs just before the start: while the task is prepared, its
 // predecessor still reads the old ones.
-func (t *controller) copySeeds(mounts []mount.Mount) error {
+func (t *controller) copySeeds(ctx context.Context, mounts []mount.Mount) error {
 	for _, m := range mounts {
 		files, err := t.seedsOf(m)
 		if err != nil {
@@ -63,11 +64,14 @@ func (t *controller) copySeeds(mounts []mount.Mount) error {
 			continue
 		}
 		withheld, err := t.syncSeeds(folder, files)
+		if err == nil && len(withheld) > 0 && t.Data != nil {
+			withheld, err = t.resolveConflicts(ctx, m, files, withheld)
+		}
 		if err != nil {
 			return fmt.Errorf("copy the project's files to %s: %w", folder, err)
 		}
 		if len(withheld) > 0 {
-			t.Logger.Warn("files that were changed on this node are not replaced by the project's: to get those, delete them and restart the service",
+			t.Logger.Warn("files that this node has not written are not replaced by the project's: to get those, delete them and restart the service",
 				"service", t.a.ServiceName, "folder", folder, "files", withheld)
 		}
 	}

@@ -297,11 +297,10 @@ func (s *Syncer) Remove(ctx context.Context, r *volumepb.RemoveRequest) (*volume
 	return &volumepb.Done{}, api.ToGRPC(err)
 }
 
-// Prepare returns nil when a task may have a container with this data, and what is absent of it may be created. It reports whether the task's
-// slot keeps its unnamed volumes. Its error is a task.Waiting, unless the disk cannot be read.
-func (s *Syncer) Prepare(ctx context.Context, id string, names []string) (keepsUnnamed bool, err error) {
-	answer, err := s.claim(ctx, id, names, false)
-	return slices.Contains(answer.GetKeepUnnamed(), id), err
+// Prepare returns nil when a task may have a container with this data, and what is absent of it may be created. The leader's answer is nil
+// if none was needed. Its error is a task.Waiting, unless the disk cannot be read.
+func (s *Syncer) Prepare(ctx context.Context, id string, names []string) (*volumepb.Answer, error) {
+	return s.claim(ctx, id, names, false)
 }
 
 // Start returns nil when a task may start: the cluster has a record of its data, and no task that was told to stop has any of it, unless

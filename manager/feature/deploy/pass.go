@@ -199,6 +199,10 @@ func (p *pass) judgeStep(st *step) *failure {
 		since = p.Progress
 	}
 	status := p.observe(st, svc, since)
+	// A lost edit does no harm, so the rollback does not interrupt a task that is starting, or a job.
+	if status.Failure == nil && status.Ready > 0 {
+		status.Failure = st.LostEdit
+	}
 	st.State = project.Running
 	if status.Done {
 		st.State = project.Succeeded

@@ -148,6 +148,7 @@ func (r *record) summary() project.Deploy {
 	d := r.Deploy
 	d.Events = nil
 	d.Warnings = nil
+	d.Withheld = nil
 	d.Cause = clone(d.Cause)
 	if d.Cause != nil {
 		d.Cause.Logs = nil

@@ -42,25 +42,35 @@ func (f folder) lacks(name string) bool {
 
 // untouched reports whether a file has one of some digests, and no writes to it are under way. In any doubt it is not.
 func (f folder) untouched(name string, digests []string) bool {
+	sum, beingWritten := f.inspect(name)
+	return sum != "" && !beingWritten && slices.Contains(digests, sum)
+}
+
+// inspect returns the digest of a plain file, and "" for anything else or if it cannot be read.
+func (f folder) inspect(name string) (sum string, beingWritten bool) {
 	st, err := f.Lstat(name)
 	if err != nil || !st.Mode().IsRegular() {
-		return false
-	}
-	// SQLite keeps its newest rows beside the database, which itself may look unchanged.
-	if !f.lacks(name+"-wal") || !f.lacks(name+"-journal") {
-		return false
+		return "", false
 	}
 	file, err := f.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return false
+		return "", false
 	}
 	defer file.Close()
-	// The kernel refuses the lease while a running task has the file open for writing.
-	if _, err := unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_RDLCK); errors.Is(err, unix.EAGAIN) {
-		return false
+
+	// SQLite keeps its newest rows beside the database, which itself may look unchanged.
+	beingWritten = !f.lacks(name+"-wal") || !f.lacks(name+"-journal")
+	if !beingWritten {
+		// The kernel refuses the lease while a running task has the file open for writing.
+		_, err := unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_RDLCK)
+		beingWritten = errors.Is(err, unix.EAGAIN)
 	}
+
 	content, err := io.ReadAll(io.LimitReader(file, project.MaxFileBytes+1))
-	return err == nil && slices.Contains(digests, digest(content))
+	if err != nil {
+		return "", false
+	}
+	return digest(content), beingWritten
 }
 
 // put writes a file whole or not at all. It returns fs.ErrExist if something is in its place that has none of the replaceable digests.

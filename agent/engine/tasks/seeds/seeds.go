@@ -1,7 +1,8 @@
 // Package seeds copies files of a project into a folder that tasks may write to.
 //
-// The folder may hold data. So a file is replaced or removed only if this package has put it there and it is still as it was put. A file
-// that somebody has deleted comes back only with another content. What was put is noted outside the folder, where no app stumbles on it.
+// The folder may hold data. So a file is replaced or removed only if this package has put it there and it is still as it was put, or
+// if the caller knows its content to be the project's (File.Replaces). A file that somebody has deleted comes back only with another content.
+// What was put is noted outside the folder, where no app stumbles on it.
 package seeds
 
 import (
@@ -24,6 +25,8 @@ type File struct {
 	Mode     fs.FileMode
 	UID, GID int
 	Content  []byte
+	// Replaces, if it is set, is the Conflict.Digest of a file that may be overwritten although this node has not written it.
+	Replaces string
 }
 
 // Store has a node's notes of what it has copied. Its methods are safe for concurrent use.
@@ -41,7 +44,8 @@ type manifest struct {
 	Files  map[string]entry
 	// Owner is whom this node has created the folder for.
 	Owner Owner `json:",omitzero"`
-	// Earlier has, by file, the digests of the last contents that were written. A restore may bring one of them back.
+	// Earlier has, by file, the digests of the last contents that were written. A restore may bring one of them back, also from a
+	// backup that is older than every revision that the leader keeps.
 	Earlier map[string][]string `json:",omitempty"`
 }
 
@@ -172,6 +176,9 @@ func (m *manifest) choose(dir folder, files map[string]File, unpacked bool) (wri
 		case dir.untouched(name, []string{sum}):
 			// It does not become ours: the folder may be the very checkout that was deployed, which a rollback must not edit.
 			e = entry{Delivered: sum, Mode: files[name].Mode}
+		case dir.untouched(name, []string{files[name].Replaces}):
+			e.Put = []string{files[name].Replaces, sum}
+			writes = append(writes, name)
 		default:
 			withheld = append(withheld, name)
 		}

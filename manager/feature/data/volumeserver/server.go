@@ -28,6 +28,8 @@ type Server struct {
 	Describe []func(store.ReadTx, []volume.Volume) []volume.Volume
 	// BeforeRemove, if it is set, lets another feature take note of a volume as it is before a person removes a copy.
 	BeforeRemove func(ctx context.Context, name string) error
+	// Seeds answers ResolveSeeds. The revisions that it takes are another feature's.
+	Seeds func(context.Context, *volumepb.SeedConflicts) (*volumepb.SeedResolution, error)
 	// turn has one decision follow the other: two nodes must not both be the first to create a volume, and a record that is not there has no
 	// version to expect.
 	turn chan struct{}
@@ -111,9 +113,22 @@ func (s *Server) Claim(ctx context.Context, r *volumepb.ClaimRequest) (answer *v
 	}
 	err = s.decide(ctx, func(c *volumes.Catalog) error {
 		answer = c.Claim(r)
+		for _, f := range r.Found {
+			if c.IsFolder(f.Name) {
+				answer.ProjectFolders = append(answer.ProjectFolders, f.Name)
+			}
+		}
 		return nil
 	})
 	return answer, err
+}
+
+// ResolveSeeds decides which files of a node give way to those of a project.
+func (s *Server) ResolveSeeds(ctx context.Context, r *volumepb.SeedConflicts) (*volumepb.SeedResolution, error) {
+	if err := s.env.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	return s.Seeds(ctx, r)
 }
 
 // Bounds of what a node says of a volume.

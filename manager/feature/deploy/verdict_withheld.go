@@ -1,0 +1,96 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// maxWithheld bounds a record: a global service can have every file withheld on every node.
+const maxWithheld = project.MaxFiles
+
+// recordWithheld notes the files that a task starts without on the running deploy of its stack, if there is one. The node waits for that
+// before it starts the task, so the verdict cannot come first.
+func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict) {
+	svc := tx.Service(task.ServiceID)
+	rec := loadLatest(tx, svc.Spec.Labels[api.StackLabel])
+	if len(withheld) == 0 || rec == nil || rec.State.Done() {
+		return
+	}
+	node := tx.Node(task.NodeID).GetHostname()
+	before, after := map[string]bool{}, map[string]bool{}
+	fallbacks.Get(tx, rec.Stack).Value.markData(before)
+	revisions.Get(tx, rec.ID).Value.markData(after)
+
+	var changed, inCheckout, lost []file
+	for _, c := range withheld {
+		isOwnEdit := c.isAmong(after) && !c.isAmong(before)
+		switch {
+		case !isOwnEdit && !c.wasEdited():
+			// The project only supplies its first content, so there is no edit to miss.
+		case !c.equalsKeptRevision():
+			changed = append(changed, c.wanted)
+		default:
+			inCheckout = append(inCheckout, c.wanted)
+			if isOwnEdit {
+				lost = append(lost, c.wanted)
+			}
+		}
+	}
+
+	unchanged := digest(rec)
+	if added := rec.addWithheld(changed, node, project.WithheldChanged); len(added) > 0 {
+		rec.Warnings = append(rec.Warnings, "warning: "+describeChanged(added, node, svc.Name))
+	}
+	if added := rec.addWithheld(inCheckout, node, project.WithheldCheckout); len(added) > 0 {
+		rec.Warnings = append(rec.Warnings, "warning: "+describeCheckout(added, node))
+	}
+
+	// A rollback is the way out of trouble, so it goes through with what it can bring back.
+	mayFail := rec.Source == project.FromProject && rec.State == project.Running
+	if st := rec.step(svc.Name); mayFail && len(lost) > 0 && st != nil && st.LostEdit == nil {
+		st.LostEdit = causef("service %s did not get the edit of %.500s: update the Git checkout on node %s, and deploy again", svc.Name, listPaths(lost), node)
+		st.LostEdit.Service = svc.Name
+		st.LostEdit.Node = node
+	}
+	if digest(rec) != unchanged {
+		rec.save(tx)
+	}
+}
+
+// addWithheld returns the files that are new to the record. Each task that shares a folder reports the same ones.
+func (r *record) addWithheld(files []file, node, reason string) (added []file) {
+	for _, f := range files {
+		entry := project.WithheldFile{Path: f.path, Node: node, Reason: reason}
+		if len(r.Withheld) < maxWithheld && !slices.Contains(r.Withheld, entry) {
+			r.Withheld = append(r.Withheld, entry)
+			added = append(added, f)
+		}
+	}
+	return added
+}
+
+func describeChanged(files []file, node, service string) string {
+	return fmt.Sprintf("%s: not updated on node %s, where the file was changed or is being written. "+
+		`To get the project's version, delete the file there and run "skein restart %s". To keep the node's, copy it into the project`,
+		listPaths(files), node, service)
+}
+
+// describeCheckout is for files of one folder.
+func describeCheckout(files []file, node string) string {
+	return fmt.Sprintf("%s: not updated on node %s, where the file is part of a Git checkout. "+
+		"Update that checkout. Or, if no task writes to the folder, bind it with :ro and set %s",
+		listPaths(files), node, bindSetting(project.Bind{Path: files[0].bind}, project.BindFiles))
+}
+
+func listPaths(files []file) string {
+	var paths []string
+	for _, f := range files {
+		paths = append(paths, f.path)
+	}
+	return strings.Join(paths, ", ")
+}
