@@ -79,11 +79,11 @@ func allSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: ". test/setup base kernel machines netplan swarm postgresql apps python plugins balancers replicated last-release " + strings.Join(formerReleases(), " "),
+		command: ". test/setup base kernel machines netplan swarm postgresql apps real-apps python plugins balancers replicated last-release " + strings.Join(formerReleases(), " "),
 	}
 	suites := step{
 		name:    "suites",
-		about:   "the tests that CI leaves to the release, apart from those of machines",
+		about:   "the tests that CI leaves to the release, apart from TestMachines",
 		command: "test/run -tier=release -count=1 -skip='^TestMachines$'",
 	}
 	manual := step{
