@@ -15,6 +15,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	builder "skein/runtime/build/client"
 )
 
@@ -143,6 +144,7 @@ func (d *Deployment) build(b build) error {
 		}
 	}
 	b.Credentials, b.Header = daemon.Logins(d.cli.ConfigFile()), map[string][]string{project.StackHeader: {d.Name}}
+	b.SkipDir = isSpareFolder
 	progress := "quiet"
 	if !d.Quiet {
 		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), builder.Brief)
@@ -155,4 +157,11 @@ func (d *Deployment) build(b build) error {
 		d.built[tagged(tag)] = b.Tags[0]
 	}
 	return nil
+}
+
+// isSpareFolder reports whether a directory is one that a node has put beside a project folder. A .dockerignore that lists the folder
+// does not match it, so "COPY . ." would put a database into the image.
+func isSpareFolder(name string) bool {
+	_, _, isKept := volume.ParseKeptName(name)
+	return isKept || strings.HasPrefix(name, ".skein-scratch-")
 }

@@ -19,7 +19,7 @@ import (
 
 // addContext has the build read its files: the context, the Dockerfile and further contexts. release removes what had to be written for that.
 func addContext(opt *client.SolveOpt, o Options) (release func(), err error) {
-	s := sources{opt: opt}
+	s := sources{opt: opt, skipDir: o.SkipDir}
 	defer func() {
 		if err != nil {
 			s.release()
@@ -79,8 +79,9 @@ func orEmpty(r io.Reader) io.Reader {
 
 // sources collects the directories that the session serves.
 type sources struct {
-	opt  *client.SolveOpt
-	temp []string
+	opt     *client.SolveOpt
+	temp    []string
+	skipDir func(name string) bool
 }
 
 func (s *sources) release() {
@@ -93,6 +94,9 @@ func (s *sources) dir(name, path string) error {
 	fs, err := fsutil.NewFS(path)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
+	}
+	if s.skipDir != nil {
+		fs = skippingFS{FS: fs, skipDir: s.skipDir}
 	}
 	s.opt.LocalMounts[name] = fs
 	return nil

@@ -24,6 +24,8 @@ type Options struct {
 	Stdin      io.Reader
 	// Contexts are further ones by name: directories, URLs, or images as docker-image://NAME.
 	Contexts map[string]string
+	// SkipDir, if set, says by their base names which directories are left out of all local contexts.
+	SkipDir func(name string) bool `json:"-"`
 
 	Tags          []string
 	Target        string
