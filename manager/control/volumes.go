@@ -35,7 +35,10 @@ func (s *Server) MoveVolumes(ctx context.Context, r *api.VolumeMoveRequest) (*ap
 		plan = &api.VolumeMovePlan{FromNode: from.Id, FromHostname: from.Hostname, FromAddr: from.RpcAddr, ToNode: to.Id, ToHostname: to.Hostname, ToAddr: to.RpcAddr}
 		move := &api.VolumeMove{Volumes: r.Volumes, FromNode: from.Id, ToNode: to.Id}
 		if !r.Apply { // A caller that has not copied them is refused when it applies the move.
-			plan.Anonymous = catalog.AnonymousLeftBehind(move)
+			inner := catalog.InnerLeftBehind(move)
+			move.Volumes = slices.Concat(r.Volumes, inner)
+			// Callers of every version take along what this field names.
+			plan.Anonymous = slices.Concat(inner, catalog.AnonymousLeftBehind(move))
 			move.Volumes = slices.Concat(r.Volumes, plan.Anonymous)
 		}
 		err = catalog.Move(move)

@@ -50,6 +50,8 @@ type Copy struct {
 	Origin uint64 `json:",omitempty"`
 	// Inherited is set if the data came from a backup. See Identity.
 	Inherited Inherited `json:",omitzero"`
+	// InnerIdentities are those of the folders inside a folder that was put aside, by their former paths.
+	InnerIdentities map[string]string `json:",omitempty"`
 	// Moved says which earlier generations the copy continues, after a move or a failover. See ContinuesFrom.
 	Moved Moved `json:",omitzero"`
 	// Before is the stamp that the data has until its node has stored the new one.
@@ -240,9 +242,9 @@ func (c *Catalog) State(cp *Copy) volume.State {
 	case cp.State == volume.Spare:
 	case n == nil:
 		return volume.Lost
-	case (cp.State.Usable() || cp.Switch != nil) && isDown(n):
+	case (cp.State.Usable() || c.switchOf(cp) != nil) && isDown(n):
 		return volume.Away
-	case cp.Switch != nil:
+	case c.switchOf(cp) != nil:
 		return volume.Switching
 	}
 	return cp.State

@@ -166,6 +166,9 @@ func (c *Catalog) Adopt(r volume.Request, now time.Time) (volume.Outcome, error)
 	if r.Spare != "" {
 		return c.adoptSpare(r, to, now)
 	}
+	if outer := c.switchAround(r.Name, to.Id); outer != nil {
+		return c.adoptWithOuter(r, outer)
+	}
 	here := c.On(r.Name, to.Id)
 	// A node of an older version reports nothing, so there the person's word must do.
 	isAbsent := here == nil || !here.present()
@@ -186,6 +189,7 @@ func (c *Catalog) Adopt(r volume.Request, now time.Time) (volume.Outcome, error)
 	adopted := c.On(r.Name, to.Id)
 	adopted.Unstarted = out.Replaces
 	c.inherit(adopted, r.Identity)
+	c.adoptInner(r.Name, old, to)
 	return out, nil
 }
 
@@ -208,6 +212,7 @@ func (c *Catalog) Reset(r volume.Request, now time.Time) (volume.Outcome, error)
 	}
 	to := c.tx.Node(target.NodeID)
 	if !hasFiles(c.On(r.Name, to.Id)) {
+		c.resetInner(r.Name, old, to)
 		return c.replace(r.Name, old, to, volume.New), nil
 	}
 	return c.switchIn(r.Name, old, to, Switch{}, now)

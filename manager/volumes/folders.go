@@ -77,7 +77,7 @@ func (c *Catalog) CheckFoldersMove(m *api.VolumeMove) error {
 			return err
 		}
 	}
-	return nil
+	return c.checkInnerMove(m)
 }
 
 // isForeignFolder reports whether a node has files at a folder's path that are neither one of some copies nor a spare.

@@ -32,8 +32,8 @@ func (c *Copy) Continues(earlier Stamp) bool {
 
 // heldBack returns why no task starts on a copy that may be in order, "" if one may.
 func (c *Catalog) heldBack(cp *Copy) string {
-	if cp.Switch != nil {
-		return c.whySwitching(cp)
+	if switching := c.switchOf(cp); switching != nil {
+		return c.whySwitching(switching)
 	}
 	if cp.Leaving != "" {
 		return fmt.Sprintf("volume %s is being moved to node %s", cp.Name, cp.Leaving)

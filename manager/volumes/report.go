@@ -129,7 +129,7 @@ func appendStamp(stamps []*volumepb.Stamp, cp *Copy, f *volumepb.Found) []*volum
 func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	found := Stamp{f.Id, f.Generation}
 	cp := c.On(f.Name, node)
-	if cp != nil && cp.Switch != nil {
+	if cp != nil && c.switchOf(cp) != nil {
 		return cp // Only a whole report shows how far the switch has got: see followSwitch.
 	}
 	// Other data has replaced a copy that nobody needed, so nothing is missing and the record begins anew.
@@ -229,7 +229,7 @@ func (c *Catalog) rank(cp, known *Copy) {
 	older := cp.Stamp.Generation < known.Stamp.Generation && !known.awaits(cp.Stamp)
 	newer := cp.Stamp.Generation > known.Stamp.Generation
 	// A copy that is being switched is only stored as missing.
-	knownIsGone := known.State == volume.Missing && known.Switch == nil || c.tx.Node(known.Node) == nil
+	knownIsGone := known.State == volume.Missing && c.switchOf(known) == nil || c.tx.Node(known.Node) == nil
 	switch {
 	case older:
 		cp.State = volume.Spare
@@ -279,8 +279,8 @@ func (c *Catalog) twin(cp *Copy) *Copy {
 
 func (c *Catalog) observeAbsent(cp *Copy) {
 	switch {
-	case cp.State == volume.New, cp.Switch != nil:
-	case !cp.counts():
+	case cp.State == volume.New, c.switchOf(cp) != nil:
+	case !cp.counts(), c.isSpareInsideFolder(cp):
 		c.drop(cp)
 	default:
 		cp.State = volume.Missing

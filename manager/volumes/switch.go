@@ -28,12 +28,20 @@ type Switch struct {
 	// Identity is that of the spare's data, if it is known, and FormerIdentity that of the data which is put aside.
 	Identity       string `json:",omitempty"`
 	FormerIdentity string `json:",omitempty"`
+	// Inner has the folders inside this one, by their paths. Each is stored as Missing too, with the stamp that it is to get.
+	Inner map[string]InnerSwitch `json:",omitempty"`
 	// Labels are those of a volume that the switch creates.
 	Labels map[string]string `json:",omitempty"`
 	// ClusterGeneration is the one in which the switch was decided.
 	ClusterGeneration uint64 `json:",omitempty"`
 	// Problem is why the node's last attempt has failed. It keeps trying.
 	Problem string `json:",omitempty"`
+}
+
+// InnerSwitch has the identities of a Switch for a folder inside the one that is switched.
+type InnerSwitch struct {
+	Identity       string `json:",omitempty"`
+	FormerIdentity string `json:",omitempty"`
 }
 
 // canSwitch reports whether a node can switch a spare in for a volume. Paths outside the project are their owner's business.
@@ -87,10 +95,13 @@ func (c *Catalog) adoptSpare(r volume.Request, to *store.Node, now time.Time) (v
 // switchIn decides that a spare on a node takes the place of some copies, and ends their tasks.
 func (c *Catalog) switchIn(name string, old []*Copy, to *store.Node, s Switch, now time.Time) (volume.Outcome, error) {
 	out, err := c.recordSwitch(name, old, to, s, now)
-	if err == nil {
-		c.stopTasksOn(c.On(name, to.Id))
+	if err != nil {
+		return out, err
 	}
-	return out, err
+
+	next := c.On(name, to.Id)
+	c.stopTasksOn(next)
+	return out, c.switchInnerFolders(next, c.innerByName(name, append(nodesOf(old), to.Id)))
 }
 
 // recordSwitch is switchIn for a volume on which no task of that node can have started.
@@ -99,25 +110,36 @@ func (c *Catalog) recordSwitch(name string, old []*Copy, to *store.Node, s Switc
 	if err := c.checkReplaceable(name, old, to); err != nil {
 		return volume.Outcome{}, err
 	}
+	if outer := c.switchAround(name, to.Id); outer != nil {
+		return volume.Outcome{}, errkind.Conflict("%s", c.whySwitching(outer))
+	}
 	s.Aside = volume.FreeName(volume.AsideName, name, now, c.isKnown)
 	s.ClusterGeneration = c.tx.Cluster().GetGeneration()
 	putsAside := here != nil && here.present()
 	if putsAside && !here.Other {
 		s.FormerIdentity = here.Identity()
 	}
-	out := c.replace(name, old, to, volume.Missing)
+	out := c.awaitStamp(name, old, to)
 	next := c.On(name, to.Id)
 	next.Switch = &s
-	next.Unchecked = false
-	next.Other = true
-	next.Unstarted = out.Replaces
-	next.Leaving = ""
 	c.put(next)
 	c.markSpare(next)
 	if putsAside {
 		out.Aside = s.Aside
 	}
 	return out, nil
+}
+
+// awaitStamp puts a copy in the place of others that is missing until its node reports data with its new stamp.
+func (c *Catalog) awaitStamp(name string, old []*Copy, to *store.Node) volume.Outcome {
+	out := c.replace(name, old, to, volume.Missing)
+	next := c.On(name, to.Id)
+	next.Unchecked = false
+	next.Other = true
+	next.Unstarted = out.Replaces
+	next.Leaving = ""
+	c.put(next)
+	return out
 }
 
 // checkReplaceable refuses a switch that the node cannot do, or that would put aside other data than that of the copies which it replaces.
@@ -143,10 +165,10 @@ func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node) err
 // CheckNotSwitching refuses to touch a copy that a switch is about to rename.
 func (c *Catalog) CheckNotSwitching(cp *Copy) error {
 	if c.State(cp) == volume.Switching {
-		return errkind.Conflict("%s", c.whySwitching(cp))
+		return errkind.Conflict("%s", c.whySwitching(c.switchOf(cp)))
 	}
 	next := c.On(cp.SpareFor, cp.Node)
-	if next != nil && c.State(next) == volume.Switching && next.Switch.Spare == cp.Name {
+	if next != nil && c.State(next) == volume.Switching && c.switchOf(next).Switch.Spare == cp.Name {
 		return errkind.Conflict("%s", c.whySwitching(next))
 	}
 	return nil
@@ -193,12 +215,26 @@ func (c *Catalog) switchOrder(cp *Copy) *volumepb.Switch {
 	if spare := c.On(cp.Switch.Spare, cp.Node); spare != nil {
 		tasks = append(tasks, c.tasksOn(spare)...)
 	}
+
+	var inner []*volumepb.Stamp
+	for _, follower := range c.followersOf(cp.Switch, cp.Node) {
+		inner = append(inner, &volumepb.Stamp{Name: follower.Name, Id: follower.Stamp.ID, Generation: follower.Stamp.Generation})
+		tasks = append(tasks, c.tasksOn(follower)...)
+	}
+	// The node cannot tell every spare by its stamp, and would refuse to take it along.
+	for _, other := range c.copiesInside(cp.Name, cp.Node) {
+		if other.State == volume.Spare {
+			inner = append(inner, &volumepb.Stamp{Name: other.Name, Id: other.Stamp.ID})
+		}
+	}
+
 	return &volumepb.Switch{
 		Stamp:    &volumepb.Stamp{Name: cp.Name, Id: cp.Stamp.ID, Generation: cp.Stamp.Generation},
 		Spare:    cp.Switch.Spare,
 		Aside:    cp.Switch.Aside,
 		Stack:    cp.Stack,
 		Labels:   cp.Switch.Labels,
+		Inner:    inner,
 		TooEarly: slices.ContainsFunc(tasks, isEnding),
 	}
 }
@@ -229,7 +265,9 @@ func (c *Catalog) followSwitch(cp *Copy, listed map[string]*volumepb.Found, prob
 	c.put(cp)
 	if isDone {
 		c.finishSwitch(cp, s)
+		c.finishInner(s, cp.Node, listed)
 	}
+	c.observeInner(s, cp.Node, listed)
 	if found != nil {
 		c.observe(cp.Node, found)
 	}
@@ -269,7 +307,7 @@ func (c *Catalog) SwitchResult(d Decided) (over bool, _ error) {
 		return true, nil
 	case c.State(cp) == volume.Away:
 		return true, errkind.Unavailable("node %s is down: it switches volume %s when it is back", c.nodeName(cp), cp.Name)
-	case c.State(cp) == volume.Switching && cp.Switch.Problem == "":
+	case c.State(cp) == volume.Switching && c.switchOf(cp).Switch.Problem == "":
 		return false, nil
 	}
 	return true, errkind.Conflict("%s", c.Why(cp))

@@ -46,7 +46,8 @@ func (c *Catalog) WithCompanions(r volume.Request) ([]volume.Request, error) {
 	for _, cp := range c.OfNode(node.Id) {
 		nameThen, isOfSameMoment := strings.CutSuffix(cp.Name, suffix)
 		name := cmp.Or(presentNames[nameThen], nameThen)
-		if isOfSameMoment && name != r.Name && c.areUsedTogether(r.Name, name) {
+		isNested := IsInside(name, r.Name) || IsInside(r.Name, name) // One command never makes spares of both.
+		if isOfSameMoment && name != r.Name && !isNested && c.areUsedTogether(r.Name, name) {
 			companion := r
 			companion.Name = name
 			companion.Spare = cp.Name

@@ -60,9 +60,13 @@ func (s folderStorage) checkRenamable(name string) error {
 		return foreignFilesError(name)
 	}
 	if why := s.whyFixed(name, dir); why != "" {
-		return errkind.Conflict(`folder %s %s, so Skein neither moves nor replaces it: copy its files yourself ("skein backup restore --as NAME" puts a backup into a new volume)`, name, why)
+		return fixedFolderError(name, why)
 	}
 	return nil
+}
+
+func fixedFolderError(name, why string) error {
+	return errkind.Conflict(`folder %s %s, so Skein neither moves nor replaces it: copy its files yourself ("skein backup restore --as NAME" puts a backup into a new volume)`, name, why)
 }
 
 func foreignFilesError(name string) error {
@@ -85,11 +89,6 @@ func (s folderStorage) whyFixed(name, dir string) string {
 	}
 	if isWithin(withoutLinks(s.scratch.Dir()), dir) {
 		return "contains Skein's state directory"
-	}
-	for _, bind := range s.table.Paths() {
-		if bind != name && isWithin(bind, name) && s.Has(bind) {
-			return "contains the bind mount " + bind
-		}
 	}
 	checkout := findCheckout(dir, checkoutDepth)
 	if checkout == dir {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,7 @@ import (
 type folderStorage struct {
 	table   *binds.Table
 	scratch *volumes.Store
+	log     *slog.Logger
 }
 
 // IsUnpacked implements tasks.Writes.
@@ -93,6 +95,7 @@ func (s folderStorage) locate(name string) (volumes.Volume, string, error) {
 }
 
 func (s folderStorage) Rename(name string, to volumes.Volume) error {
+	s.hideSparesFromGit(filepath.Dir(name))
 	return s.PromoteSpare(name, withIdentity(to))
 }
 
@@ -149,11 +152,16 @@ func (s folderStorage) createEmpty(v volumes.Volume, former string) error {
 
 // giveUp leaves the files where they are, with the generation of a spare.
 func (s folderStorage) giveUp(name string) (func() error, error) {
-	v, err := s.Identify(name)
-	if err != nil {
-		return nil, err
+	for _, folder := range append(s.bindsInside(name), name) {
+		v, err := s.Identify(folder)
+		if err != nil {
+			return nil, err
+		}
+		if err := s.table.Stamp(folder, v.ID, 0); err != nil {
+			return nil, err
+		}
 	}
-	return func() error { return nil }, s.table.Stamp(name, v.ID, 0)
+	return func() error { return nil }, nil
 }
 
 // checkArrival lets a folder come back to the node on which a move has left it as a spare.
@@ -189,6 +197,7 @@ func (s folderStorage) stage(want volumes.Volume, unpack func(dir string) error)
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return nil, fmt.Errorf("restore folder %s: %w", want.Name, err)
 	}
+	s.hideSparesFromGit(parent)
 	dir, remove, err := s.scratch.ScratchIn(parent)
 	if err != nil {
 		return nil, fmt.Errorf("restore folder %s: %w", want.Name, err)

@@ -147,10 +147,12 @@ func TestFoldersThatAreLeftAlone(t *testing.T) {
 	for _, test := range []struct {
 		name, script, otherBind string
 		unrecorded, isSaved     bool
+		// managersDecide is set if the node alone cannot refuse a transfer. The managers have it check the switch or the move.
+		managersDecide bool
 	}{
 		{name: "checkout", script: "mkdir up/.git", isSaved: true},
 		{name: "checkout inside", script: "mkdir -p up/themes/mine/.git", isSaved: true},
-		{name: "bind inside", script: "mkdir up/db", otherBind: "up/db", isSaved: true},
+		{name: "bind inside", script: "mkdir up/db", otherBind: "up/db", isSaved: true, managersDecide: true},
 		{name: "the owner's link", script: "mv up disk; ln -s disk up", isSaved: true},
 		{name: "a task's link", script: "mv up disk; ln -s disk up", otherBind: "."},
 		{name: "single file", script: "rm -r up; echo rows >up"},
@@ -167,13 +169,17 @@ func TestFoldersThatAreLeftAlone(t *testing.T) {
 				n.must(err)
 			}
 			before := n.sh("find . | sort")
-			for action, err := range map[string]error{
-				"restore":          n.restore(n.path),
-				"restore as spare": n.restore(n.path + ".restored-20300101-000000"),
-				"reset":            n.switchIn(""),
-				"send":             n.send(io.Discard),
-				"receive":          n.vs.ReceiveVolume(t.Context(), n.path, nil, n.newData()),
-			} {
+			results := map[string]error{
+				"restore": n.restore(n.path),
+				"check":   (&disk{vs: n.vs}).CheckSwitch(&volumepb.Switch{Stamp: &volumepb.Stamp{Name: n.path}}),
+				"reset":   n.switchIn(""),
+				"receive": n.vs.ReceiveVolume(t.Context(), n.path, nil, n.newData()),
+			}
+			if !test.managersDecide {
+				results["restore as spare"] = n.restore(n.path + ".restored-20300101-000000")
+				results["send"] = n.send(io.Discard)
+			}
+			for action, err := range results {
 				if err == nil {
 					t.Errorf("%s was not refused", action)
 				}

@@ -12,6 +12,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/volumes"
 	"skein/manager/api"
+	"skein/manager/api/volumepb"
 	"skein/runtime/errkind"
 )
 
@@ -21,7 +22,8 @@ const sizeLabel = "skein.volume.size"
 // SendVolume calls send with a volume's labels and a function that writes its files, as SaveVolume does. No container starts with the volume
 // meanwhile, and none may run with it. When send says so, the volume is deleted. Containers of ended tasks are not in the way: they never start again.
 func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels map[string]string, save func(io.Writer) error) (remove bool, err error)) error {
-	defer vs.filling.lock([]record.Volume{{Name: name}})()
+	inner := vs.folders().bindsInside(name) // The managers have had them checked: see checkInner.
+	defer vs.filling.lock(append(named(inner...), record.Volume{Name: name}))()
 	store := vs.storageOf(name)
 	v, _, err := store.locate(name)
 	if err != nil {
@@ -30,11 +32,14 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	if err := errors.Join(store.checkMovable(name), vs.Movable(name)); err != nil {
 		return err
 	}
-	labels := v.Labels
+	labels := map[string]string{}
 	if size := v.Options[api.VolumeSize]; size != "" {
-		labels = map[string]string{sizeLabel: size}
-		maps.Copy(labels, v.Labels)
+		labels[sizeLabel] = size
 	}
+	for _, bind := range inner {
+		labels[innerLabel+bind] = ""
+	}
+	maps.Copy(labels, v.Labels)
 	remove, err := send(labels, func(w io.Writer) error { return vs.SaveVolume(ctx, name, false, w) })
 	if err != nil || !remove {
 		return err
@@ -91,21 +96,24 @@ func (vs *Service) ReceiveVolume(ctx context.Context, name string, labels map[st
 		return err
 	}
 	defer vs.Sync.Changed()
-	return errors.Join(vs.publishReceived(name, received), received.Discard())
+	return errors.Join(vs.publishReceived(name, received, arrivingInner(name, labels)), received.Discard())
 }
 
-func (vs *Service) publishReceived(name string, received staged) error {
+func (vs *Service) publishReceived(name string, received staged, inner []*volumepb.Stamp) error {
 	defer vs.filling.lock(named(name))()
 	vs.use.Lock()
 	defer vs.use.Unlock()
 	putAside, err := vs.storageOf(name).checkArrival(name) // The transfer takes long.
-	if err := errors.Join(err, vs.checkNotMounted(name)); err != nil {
+	if err := errors.Join(err, vs.folders().checkInner(name, inner), vs.checkNotMounted(name)); err != nil {
 		return err
 	}
 	if putAside {
 		if _, err := vs.putAside(name, ""); err != nil {
 			return err
 		}
+	}
+	if err := vs.stampInner(inner, true); err != nil {
+		return err
 	}
 	if err := received.Publish(); err != nil {
 		return err

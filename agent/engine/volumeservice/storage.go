@@ -47,9 +47,13 @@ func isFolder(name string) bool { return filepath.IsAbs(name) }
 
 func (vs *Service) storageOf(name string) storage {
 	if isFolder(name) {
-		return folderStorage{table: vs.cfg.Binds, scratch: vs.cfg.Store}
+		return vs.folders()
 	}
 	return volumeStorage{vs.cfg.Store}
+}
+
+func (vs *Service) folders() folderStorage {
+	return folderStorage{table: vs.cfg.Binds, scratch: vs.cfg.Store, log: vs.cfg.Logger}
 }
 
 // DiskOf returns where to measure the free space for writing into a staging directory, and how much of it a manager needs.

@@ -20,8 +20,12 @@ func (d *disk) Switch(order *volumepb.Switch) (aside string, err error) {
 	vs := d.vs
 	name := order.GetStamp().GetName()
 	store := vs.storageOf(name)
+	touched := []string{name, order.Spare}
+	for _, inner := range order.Inner {
+		touched = append(touched, inner.Name)
+	}
 	// Reports and claims wait for this call, so it must not wait for a transfer.
-	unlock, isFree := vs.filling.tryLock(named(name, order.Spare))
+	unlock, isFree := vs.filling.tryLock(named(touched...))
 	if !isFree {
 		return "", errkind.Conflict("volume %s is being filled or moved", name)
 	}
@@ -39,6 +43,9 @@ func (d *disk) Switch(order *volumepb.Switch) (aside string, err error) {
 		if aside, err = vs.putAside(name, order.Aside); err != nil {
 			return "", err
 		}
+	}
+	if err := vs.stampInner(order.Inner, order.Spare == "" || vs.IsUnpacked(order.Spare)); err != nil {
+		return aside, err
 	}
 	if order.Spare == "" {
 		err = store.createEmpty(next, cmp.Or(aside, order.Aside))
@@ -66,7 +73,7 @@ func isSwitched(store storage, order *volumepb.Switch) bool {
 
 // CheckSwitch implements volumesync.Disk.
 func (d *disk) CheckSwitch(order *volumepb.Switch) error {
-	if err := d.vs.checkSwitchable(order.GetStamp().GetName()); err != nil || order.Spare == "" {
+	if err := d.vs.checkSwitchable(order.GetStamp().GetName(), order.Inner...); err != nil || order.Spare == "" {
 		return err
 	}
 	if err := d.vs.checkSwitchable(order.Spare); err != nil {
@@ -77,9 +84,12 @@ func (d *disk) CheckSwitch(order *volumepb.Switch) error {
 }
 
 // checkSwitchable refuses a volume that could not be renamed even when its tasks have ended.
-func (vs *Service) checkSwitchable(name string) error {
+func (vs *Service) checkSwitchable(name string, inner ...*volumepb.Stamp) error {
 	store := vs.storageOf(name)
 	if err := store.Reload(name); err != nil {
+		return err
+	}
+	if err := vs.folders().checkInner(name, inner); err != nil {
 		return err
 	}
 	if !store.Has(name) {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -20,6 +21,9 @@ func (s *Syncer) carryOut(switches []*volumepb.Switch) {
 	for _, order := range switches {
 		name := order.GetStamp().GetName()
 		if order.TooEarly || s.endingHolder("", name) != "" || s.endingHolder("", order.Spare) != "" {
+			continue
+		}
+		if slices.ContainsFunc(order.Inner, func(inner *volumepb.Stamp) bool { return s.endingHolder("", inner.Name) != "" }) {
 			continue
 		}
 		aside, err := s.disk.Switch(order)

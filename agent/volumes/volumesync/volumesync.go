@@ -285,7 +285,7 @@ func (s *Syncer) Refresh(ctx context.Context, r *volumepb.RefreshRequest) (*volu
 		s.disk.List(false, true) // the long part, while tasks may still start
 	}
 	_, err := s.report(ctx, true)
-	return &volumepb.Done{}, api.ToGRPC(err)
+	return &volumepb.Done{KnowsInner: true}, api.ToGRPC(err)
 }
 
 // Remove implements volumepb.NodeVolumesServer.

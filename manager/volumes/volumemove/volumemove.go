@@ -16,6 +16,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/volumepb"
+	"skein/manager/volumes"
 )
 
 // Manager is the one that was asked.
@@ -55,6 +56,9 @@ func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.Volu
 	defer cancel()
 	var copies []volumeCopy
 	for _, name := range r.Volumes {
+		if volumes.IsInsideAny(name, r.Volumes) {
+			continue // Its files travel with the outer folder.
+		}
 		c := volumeCopy{name: name}
 		if err := c.run(ctx, streams, source, target); err != nil {
 			if errdefs.IsNotImplemented(err) || errdefs.IsPermissionDenied(err) { // an older node knows no rule for it
@@ -84,16 +88,23 @@ func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.Volu
 // CheckFolders asks both nodes whether the folders among some names can move. Tasks may still run with them.
 func (m Manager) CheckFolders(ctx context.Context, plan *api.VolumeMovePlan, names []string) error {
 	for _, name := range names {
-		if !path.IsAbs(name) {
+		if !path.IsAbs(name) || volumes.IsInsideAny(name, names) {
 			continue
 		}
-		if err := m.checkFolder(ctx, plan.FromNode, plan.FromAddr, name); err != nil {
+		check := &volumepb.Switch{Stamp: &volumepb.Stamp{Name: name}}
+		for _, other := range names {
+			if volumes.IsInside(other, name) {
+				check.Inner = append(check.Inner, &volumepb.Stamp{Name: other})
+			}
+		}
+
+		if err := m.checkFolder(ctx, plan.FromNode, plan.FromAddr, check); err != nil {
 			return fmt.Errorf("node %s: %w", plan.FromHostname, err)
 		}
 		if plan.ToNode == "" {
 			continue // The target is not chosen yet.
 		}
-		if err := m.checkFolder(ctx, plan.ToNode, plan.ToAddr, name); err != nil {
+		if err := m.checkFolder(ctx, plan.ToNode, plan.ToAddr, check); err != nil {
 			return fmt.Errorf("node %s: %w", plan.ToHostname, err)
 		}
 	}
@@ -101,15 +112,17 @@ func (m Manager) CheckFolders(ctx context.Context, plan *api.VolumeMovePlan, nam
 }
 
 // checkFolder uses the check of a switch: the folders that cannot move are those that cannot be put aside.
-func (m Manager) checkFolder(ctx context.Context, node, addr, name string) error {
+func (m Manager) checkFolder(ctx context.Context, node, addr string, check *volumepb.Switch) error {
 	conn, err := m.DialNode(node, addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	check := &volumepb.Switch{Stamp: &volumepb.Stamp{Name: name}}
-	_, err = volumepb.NewNodeVolumesClient(conn).Refresh(ctx, &volumepb.RefreshRequest{Check: check})
-	return api.FromGRPC(err)
+	answer, err := volumepb.NewNodeVolumesClient(conn).Refresh(ctx, &volumepb.RefreshRequest{Check: check})
+	if err != nil {
+		return api.FromGRPC(err)
+	}
+	return volumes.CheckKnowsInner(check, answer)
 }
 
 type volumeStream = grpc.BidiStreamingClient[api.VolumePart, api.VolumePart]

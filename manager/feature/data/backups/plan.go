@@ -96,6 +96,7 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 			r.review(tx, &r.plans[i])
 			b.noteHooks(tx, r, &r.plans[i])
 		}
+		r.planNested(tx)
 		r.nameOtherPaths(tx, folders)
 	})
 	if err == nil && len(r.plans) == 0 && !r.All {

@@ -74,11 +74,15 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	if plan.Skipped != "" {
 		return outcome(plan.Volumes, "left as it is: "+plan.Skipped, nil)
 	}
-	o, err := b.prepare(r, plan)
+	unpacked, inner := splitInner(plan)
+	o, err := b.prepare(r, unpacked)
 	if err != nil {
 		return failure(err)
 	}
-	answer, err := b.send(ctx, o.to.NodeID, r.found, *plan.Point, o.request, r.Key)
+	for _, m := range inner {
+		o.adoptions = append(o.adoptions, volume.Request{Name: m.Name, Node: o.to.NodeID, Identity: m.Identity, Force: true})
+	}
+	answer, err := b.send(ctx, o.to.NodeID, r.found, *unpacked.Point, o.request, r.Key)
 	if err != nil {
 		return failure(suggestOtherNode(err))
 	}

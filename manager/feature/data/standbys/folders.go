@@ -54,6 +54,11 @@ func (s *volumeSet) planFolderMove(name, node string, now time.Time) (*move, err
 	if err != nil {
 		return nil, err
 	}
+	// An inner folder goes along even if it is unwritten, or if no service mounts it any more.
+	for _, inner := range s.catalog.InnerLeftBehind(&api.VolumeMove{Volumes: source.names(), FromNode: source.nodeID()}) {
+		s.addTie(tie{volumeTie, inner})
+		source = append(source, s.catalog.On(inner, source.nodeID()))
+	}
 	m, err := s.planMove(source, node, now)
 	if err != nil {
 		return nil, err

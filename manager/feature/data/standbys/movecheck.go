@@ -37,7 +37,8 @@ func (s *volumeSet) planMoveOff(name string, from *store.Node, now time.Time) (n
 		return nil, nil, errkind.NotFound(`node %s does not have it: see "skein volume ls --cluster"`, from.Hostname)
 	}
 	if !s.catalog.IsBound(cp) {
-		return []string{name}, nil, s.catalog.CheckInProject(name)
+		inner := s.catalog.InnerLeftBehind(&api.VolumeMove{Volumes: []string{name}, FromNode: from.Id})
+		return append([]string{name}, inner...), nil, s.catalog.CheckInProject(name)
 	}
 
 	m, err := s.planFolderMove(name, "", now)

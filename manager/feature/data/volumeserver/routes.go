@@ -104,8 +104,11 @@ func (s *Server) refresh(ctx context.Context, n *store.Node, r *volumepb.Refresh
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	return s.call(n, func(c volumepb.NodeVolumesClient) error {
-		_, err := c.Refresh(ctx, r)
-		return err
+		answer, err := c.Refresh(ctx, r)
+		if err != nil {
+			return err
+		}
+		return api.ToGRPC(volumes.CheckKnowsInner(r.Check, answer))
 	})
 }
 
