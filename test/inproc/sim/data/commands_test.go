@@ -101,6 +101,9 @@ func (s *site) unpack(ctx context.Context, on *machine, names ...string) (made m
 		for i, name := range names {
 			made[i] = s.newContent(nil)
 			on.put(name, 1, true).files.content = made[i]
+			if of, _, _ := volume.ParseKeptName(name); of == outerFolder {
+				made[innerMount] = on.unpackInner(name)
+			}
 		}
 		on.daemon.syncer.Changed()
 	})
@@ -121,6 +124,10 @@ func (s *site) restoreOn(ctx context.Context, to *machine, sub subject) error {
 	var spares []string
 	for _, name := range sub.names {
 		r := volume.Request{Name: name, Node: to.id, Force: true}
+		if name == innerFolder {
+			requests = append(requests, r) // Its files are in the spare of the outer one.
+			continue
+		}
 		place, err := s.askVolumes(ctx, "place", r)
 		if err != nil || place.Spare == "" {
 			return errors.Join(err, errNothing)
@@ -165,7 +172,11 @@ func (s *site) restoreOnNode(sub subject) error {
 		if err != nil {
 			return err
 		}
-		return s.replacing(sub, map[int]*content{i: restored[0]}, func() error {
+		with := map[int]*content{i: restored[0]}
+		if name == outerFolder {
+			with[innerMount] = restored[innerMount]
+		}
+		return s.replacing(sub, with, func() error {
 			_, err := syncer.Replace(ctx, name, spare)
 			return errors.Join(err, life.Err())
 		})
@@ -194,6 +205,12 @@ func (s *site) undo(sub subject) error {
 				with[i] = kept.files.content
 			}
 		}
+		if kept := sub.home.disk[spare]; kept != nil && name == outerFolder {
+			with[innerMount] = kept.files.innerContent()
+		}
+		if name == innerFolder {
+			delete(with, 0) // The outer folder does not go back with it.
+		}
 	})
 	if hasOtherName {
 		return errNothing // Spares keep their names through a naming, so one command does not undo both: see the limits in the manual.
@@ -203,8 +220,12 @@ func (s *site) undo(sub subject) error {
 
 func (s *site) reset(sub subject) error {
 	i := s.users.IntN(len(sub.names))
+	with := map[int]*content{i: nil}
+	if sub.names[i] == outerFolder {
+		with[innerMount] = nil
+	}
 	return s.whileStopped(sub, func() error {
-		return s.replaceBy(resetInPlace, sub, map[int]*content{i: nil}, "reset", volume.Request{Name: sub.names[i], Node: sub.home.id})
+		return s.replaceBy(resetInPlace, sub, with, "reset", volume.Request{Name: sub.names[i], Node: sub.home.id})
 	})
 }
 

@@ -315,7 +315,7 @@ func (w *world) judgeRemoval(name string, gone *content) {
 func (w *world) isOnDisk(c *content) bool {
 	for _, m := range w.machines {
 		for _, s := range m.disk {
-			if s.files.content.includes(c) {
+			if s.files.includes(c) {
 				return true
 			}
 		}

@@ -409,11 +409,17 @@ func (m *machine) remove(name string) error {
 	if s == nil || m.holds(name) || m.isMounted(name) || m.daemon == nil {
 		return errors.New("no such volume, or it is in use")
 	}
+	if len(m.namesInside(name)) > 0 {
+		return errors.New("the person removes the folders inside it first")
+	}
 	m.w.truth.deleted(name, s.files)
 	m.w.note("%s: %s is deleted", m.host, name)
 	m.unlink(name)
 	if m.w.ledger != nil {
 		m.w.judgeRemoval(name, s.files.content)
+		for _, inner := range s.files.inner {
+			m.w.judgeRemoval(name, inner.files.content)
+		}
 	}
 	m.daemon.syncer.Removed(&volumepb.Stamp{Name: name, Id: s.id, Generation: s.generation})
 	return nil

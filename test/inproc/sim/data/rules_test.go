@@ -20,6 +20,9 @@ const (
 
 // files is the content of a volume. A move takes it along; what a move leaves behind is another.
 type files struct {
+	// inner is what lies in the spare of a folder, by the paths that it has when that is switched in.
+	inner map[string]*stored
+
 	serial  int
 	written bool
 	starts  int

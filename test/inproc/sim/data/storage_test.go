@@ -5,8 +5,8 @@ package data
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +48,9 @@ func keepData(p *people, seed uint64) {
 	if seed%4 == 0 {
 		database = standbyKind
 	}
+	if seed%8 == 1 || seed%8 == 2 {
+		database = nestedKind
+	}
 	others := p.users.Perm(len(otherKinds))
 	s := newSite(p, database, otherKinds[others[0]], otherKinds[others[1]])
 	s.recovers = seed%4 == 1
@@ -64,7 +67,7 @@ func keepData(p *people, seed uint64) {
 }
 
 func (s *site) acts() []act {
-	return []act{
+	acts := []act{
 		{string(backupRestore), 6, s.withSubject(s.restoreBackup)},
 		{string(nodeRestore), 4, s.withSubject(s.restoreOnNode)},
 		{string(undoRestore), 6, s.withSubject(s.undo)},
@@ -83,6 +86,10 @@ func (s *site) acts() []act {
 		{"leader change", 1, s.changeLeader},
 		{"restore", 1, s.recoverState},
 	}
+	if slices.ContainsFunc(s.file, func(k kind) bool { return k.service == nestedKind.service }) {
+		acts = append(acts, act{"scale", 3, s.scaleFolder})
+	}
+	return acts
 }
 
 func (s *site) hasFailed() (failed bool) {
@@ -109,7 +116,7 @@ func (s *site) upgrade() error {
 		}
 		for _, m := range k.mounts {
 			if isFolder(m.Source) {
-				stack.Binds = append(stack.Binds, project.Bind{Path: "./" + path.Base(m.Source), Source: m.Source, Relative: true, Data: true})
+				stack.Binds = append(stack.Binds, project.Bind{Path: "./" + strings.TrimPrefix(m.Source, projectDir), Source: m.Source, Relative: true, Data: true})
 			}
 		}
 		stack.Services = append(stack.Services, project.Service{Spec: spec})
@@ -300,6 +307,9 @@ func (s *site) rescue(sub subject) error {
 			if m.hasVolume(name) && (r.Node == "" || m == sub.home) {
 				r.Node = m.id
 				with[max(0, slices.Index(sub.names, name))] = m.disk[name].files.content
+				if inner := m.disk[innerFolder]; inner != nil && name == outerFolder {
+					with[innerMount] = inner.files.content
+				}
 			}
 		}
 	})
@@ -366,6 +376,7 @@ func expectedCounts(histories uint64) (names []string) {
 			}
 		}
 	}
+	names = append(names, sharesFolder, "switches of nested folders")
 	return append(names, "switches", "starts under a given name", "starts after a name was taken away", "handovers", "starts before a first write was reported")
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 func (d disk) CheckSwitch(order *volumepb.Switch) error {
-	return d.whileAlive(func() error { return d.checkSpare(order) })
+	return d.whileAlive(func() error { return errors.Join(d.checkSpare(order), d.checkInner(order)) })
 }
 
 // Switch is two renames. The daemon may die before, between and after them.
@@ -30,7 +30,7 @@ func (d disk) Switch(order *volumepb.Switch) (aside string, err error) {
 		if now == nil && d.w.defect == unrepeatable {
 			return errors.New("no such volume")
 		}
-		if err := d.checkSpare(order); err != nil {
+		if err := errors.Join(d.checkSpare(order), d.checkInner(order)); err != nil {
 			return err
 		}
 		aside, err = d.putAside(order.Stamp.Name, order.Aside)
@@ -100,6 +100,7 @@ func (m *machine) putAside(name, wished string) (string, error) {
 	if aside == "" || m.hasVolume(aside) {
 		aside = volume.FreeName(volume.AsideName, name, time.Now(), m.hasVolume)
 	}
+	m.hideInner(name)
 	m.rename(name, aside)
 	if m.w.defect == overwrites {
 		m.unlink(aside)
@@ -125,6 +126,7 @@ func (m *machine) promoteSpare(order *volumepb.Switch) error {
 	}
 	m.disk[name].id = order.Stamp.Id
 	m.disk[name].generation = order.Stamp.Generation
+	m.revealInner(order)
 	m.w.counts["switches"]++
 	return nil
 }
