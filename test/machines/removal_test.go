@@ -8,7 +8,7 @@ services:
   anonymous: {<<: *app, volumes: [/data]}
   folder: {<<: *app, volumes: ["./uploads:/data"]}
   cache: {<<: *app, volumes: [/var/cache]}
-  nested: {<<: *app, volumes: ["./work:/data", "./work/media:/media"]}
+  nested: {<<: *app, volumes: ["./work:/work", "./work/media:/data"]}
 volumes: {data: {}}
 `
 
@@ -21,21 +21,21 @@ func removalWithData(t *testing.T) {
 	r.ann("skein machine add -y root@a root@b", true)
 	r.writeApp()
 
-	const eachHasItsData = "for s in named anonymous folder; do skein exec kinds_$s -- grep -x $s /data/value || exit 1; done"
+	const eachHasItsData = "for s in named anonymous folder nested; do skein exec kinds_$s -- grep -x $s /data/value || exit 1; done"
 	r.ann("skein build -q -t app shop; mkdir kinds; printf %s "+quote(everyKindOfData)+" >kinds/compose.yaml", true)
 	r.ann(`cd kinds; skein node update --availability pause a; skein deploy -y kinds; skein node update --availability active a
-		for s in named anonymous folder; do skein exec kinds_$s -- sh -c "echo $s >/data/value"; done
+		for s in named anonymous folder nested; do skein exec kinds_$s -- sh -c "echo $s >/data/value"; done
 		skein exec kinds_cache -- touch /var/cache/page
 		skein volume backup --pause ./uploads uploads.tar; skein volume restore --replace ./uploads uploads.tar`, true)
 	r.annAwaits(eachHasItsData)
 
+	// A checkout cannot move, so nothing may stop.
+	b.must("mkdir /home/ann/kinds/work/.git")
 	b.must("skein ps -q | sort >/root/containers")
-	r.ann("skein machine rm -y b", false, `"/home/ann/kinds/work"`)
+	r.ann("skein machine rm -y b", false, "/home/ann/kinds/work")
 	b.must("skein ps -q | sort | cmp - /root/containers")
 
-	r.ann("skein service rm kinds_nested", true)
-	r.annAwaits("skein volume rm --node b /home/ann/kinds/work/media")
-	r.annAwaits("skein volume rm --node b /home/ann/kinds/work")
+	b.must("rmdir /home/ann/kinds/work/.git")
 	r.ann("skein machine rm -y b", true, "uploads.before-")
 	b.must("! command -v skein")
 	r.annAwaits(eachHasItsData)
