@@ -51,6 +51,16 @@ func (s *settler) isFolderOfOtherCheckout(b project.Bind, onNodes string) bool {
 	return checkout != "" && !project.Within(onNodes, checkout) && volumes.Open(s.tx, nil).IsFolder(onNodes)
 }
 
+// hasFollowedCheckouts reports whether an earlier release has switched a bind from one checkout to another. Scripts that deploy each
+// release from a new clone on the server rely on that.
+func (s *settler) hasFollowedCheckouts(b project.Bind) bool {
+	deployed := formerBind(s.Services, b, s.past[:1]).Source
+	return deployed != "" && slices.ContainsFunc(s.past[1:], func(rev revision) bool {
+		earlier := formerBind(s.Services, b, []revision{rev}).Source
+		return earlier != "" && !project.Within(earlier, deployed)
+	})
+}
+
 // pathAtOtherTarget returns the folder that a service with b has at a target which it now gives up, if that ends like b.
 func (s *settler) pathAtOtherTarget(b project.Bind) string {
 	for _, svc := range s.Services {

@@ -149,11 +149,15 @@ func (s *settler) settleAt(b project.Bind, onNodes string, hasData bool) {
 	}
 }
 
-// isCheckoutItself reports whether a bind is the whole project, and no deploy sends its files to the nodes.
+// isCheckoutItself reports whether a bind is the whole project, and stands for whichever checkout is deployed.
 func (s *settler) isCheckoutItself(b project.Bind) bool {
-	if !isWholeProject(b) || s.seeded[b.Path] || s.record.OnNodes[path.Clean(b.Path)] != "" {
+	if !isWholeProject(b) || s.record.OnNodes[path.Clean(b.Path)] != "" {
 		return false
 	}
+	if s.seeded[b.Path] {
+		return s.hasFollowedCheckouts(b)
+	}
+
 	getsSeeds := len(b.Seeds) > 0 && formerBind(s.Services, b, s.past[:1]).Source == ""
 	return !getsSeeds
 }

@@ -69,6 +69,8 @@ func TestPathsFromAnotherCheckout(t *testing.T) {
 		{name: "released, in two directories", before: []string{"/ web /a/db:/db /c/up:/up"}, next: "/b/q web ./db:/db ./up:/up ./up/faces:/f", want: "/a/db /c/up /c/up/faces"},
 		{name: "a release's large folder", before: []string{"/r/1 web ./up:/up ./www:/www:ro"}, next: "/r/2 web ./up:/up ./www:/www:ro",
 			want: "/r/1/up /r/2/www", changes: true, deployer: "/r/1/up /r/1/www"},
+		{name: "released, a new clone each time", before: []string{"/ web /r/1:/app", "rm", "/r/2 web .:/app+ ./up:/up", "upgrade"}, next: "/r/3 web .:/app+ ./up:/up",
+			want: "/r/3 /r/2/up", changes: true, deployer: "/r/2 /r/2/up"},
 		{name: "a release itself", before: []string{"/r/1 web .:/app ./up:/up"}, next: "/r/2 web .:/app ./up:/up",
 			want: "/r/2 /r/1/up", changes: true, deployer: "/r/1 /r/1/up"},
 	} {
