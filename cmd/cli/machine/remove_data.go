@@ -29,7 +29,7 @@ func (r *removal) planData(ctx context.Context, pl *plan) error {
 
 	warnings, err := r.checkData(ctx)
 	if err != nil {
-		return fmt.Errorf("machine %s cannot be removed: %w\nNothing was changed, and the apps run as before", nameOf(r.leaving), err)
+		return fmt.Errorf("machine %s cannot be removed: %w\nThe apps run as before", nameOf(r.leaving), err)
 	}
 	for _, warning := range warnings {
 		pl.describe("WARNING: %s", warning)
@@ -232,9 +232,17 @@ func (r *removal) checkNoDataLeft(ctx context.Context) error {
 		return err
 	}
 	for _, v := range data {
-		if !slices.Contains(r.settled, v.Name) {
+		if !slices.Contains(r.settled, v.Name) && !isSpareThatStays(v) {
 			return fmt.Errorf("it has the data %q, which was not moved", v.Name)
 		}
 	}
 	return nil
+}
+
+// isSpareThatStays reports whether a volume is a spare that the plan has left on the machine's disk. Its state does not tell: once the
+// node has left, it is listed as away.
+func isSpareThatStays(v volume.Volume) bool {
+	_, _, isKept := volume.ParseKeptName(v.Name)
+	isUsed := slices.ContainsFunc(v.Copies, func(c volume.Copy) bool { return len(c.Users) > 0 })
+	return isKept && !isUsed && (v.Kind == volume.Bind || v.SpareOf != "")
 }
