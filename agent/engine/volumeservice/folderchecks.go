@@ -90,6 +90,11 @@ func (s folderStorage) whyFixed(name, dir string) string {
 	if isWithin(withoutLinks(s.scratch.Dir()), dir) {
 		return "contains Skein's state directory"
 	}
+
+	// Nobody works in a spare. The backup of a checkout has its .git, and must come back after the machine is lost.
+	if _, _, isSpare := volume.ParseKeptName(name); isSpare {
+		return ""
+	}
 	checkout := findCheckout(dir, checkoutDepth)
 	if checkout == dir {
 		return "is a Git checkout"

@@ -192,6 +192,17 @@ func TestFoldersThatAreLeftAlone(t *testing.T) {
 	}
 }
 
+func TestBackupOfACheckoutComesBackAfterALoss(t *testing.T) {
+	n := newFolderNode(t)
+	spare := n.path + ".restored-20300101-000000"
+	n.sh("rm -r up")
+	n.must(n.restore(spare))
+	n.sh("mkdir " + spare + "/.git")
+
+	n.must(n.switchIn(spare))
+	n.want("ls -A up; cat up/f", ".git f new")
+}
+
 func TestStagedFolderGoesAtTheNextStart(t *testing.T) {
 	n := newFolderNode(t)
 	_, err := n.vs.storageOf(n.path).stage(volumes.Volume{Name: n.path}, func(dir string) error { return os.Mkdir(volumes.DataIn(dir), 0o755) })
