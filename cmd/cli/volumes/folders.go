@@ -67,7 +67,7 @@ func resolveFolder(d daemon.Client, cmd *cobra.Command, typed string) (string, e
 	if path.IsAbs(typed) {
 		return path.Clean(typed), nil
 	}
-	if !strings.HasPrefix(typed, "./") && !strings.HasPrefix(typed, "../") {
+	if typed != "." && !strings.HasPrefix(typed, "./") && !strings.HasPrefix(typed, "../") {
 		return typed, nil
 	}
 	all, err := list(d, cmd, nil)
