@@ -50,6 +50,7 @@ func (r *restoration) planNested(tx store.ReadTx) {
 	r.plans = outerFirst(r.plans)
 
 	catalog := volumes.Open(tx, nil)
+	var replaced []string
 	for i := range r.plans {
 		plan := &r.plans[i]
 		if !unpacksFiles(*plan) {
@@ -63,9 +64,17 @@ func (r *restoration) planNested(tx store.ReadTx) {
 				if !slices.Contains(plan.Volumes, inner) {
 					r.noteInner(plan, outer, inner, r.plans[i+1:])
 				}
+				if plan.Refusal == "" {
+					replaced = append(replaced, inner)
+				}
 			}
 		}
 	}
+
+	// An inner folder without a backup of its own is neither missing nor left as it is.
+	r.plans = slices.DeleteFunc(r.plans, func(plan volume.Plan) bool {
+		return plan.Point == nil && slices.Contains(replaced, plan.Volumes[0]) && r.unlistedFor(plan.Volumes[0]) == nil
+	})
 }
 
 func unpacksFiles(plan volume.Plan) bool {

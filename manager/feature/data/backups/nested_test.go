@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"skein/manager/api/backup"
 	"skein/manager/api/volume"
+	"skein/manager/feature"
+	"skein/manager/store"
 	"skein/manager/volumes/history"
 )
 
@@ -54,5 +57,21 @@ func TestNestedFolderWithItsOwnBackup(t *testing.T) {
 				t.Errorf("the first plan is %+v", first)
 			}
 		})
+	}
+}
+
+func TestInnerFolderWithoutABackupComesWithTheOuter(t *testing.T) {
+	w := newWorld(t)
+	w.HooksRunSince = func(store.ReadTx, string, time.Time) (_, _ []string) { return nil, nil }
+	w.commit(StackDefaults.Put("shop", backup.Settings{"to": "nas"}))
+	w.runService("web", "/shop/data")
+	w.runService("media", "/shop/data/media")
+	name := backup.Name{Kind: backup.Volume, Subject: "/shop/data", Host: "n", Time: time.Unix(1e9, 0), Cluster: "former"}
+	w.node.files[name.File()] = []byte("archive")
+
+	plans, err := w.answerPlan(t.Context(), feature.Request{}, backup.Restore{Selection: backup.Selection{Stack: "shop", Cluster: "former"}})
+	w.must(err)
+	if len(plans) != 1 || !unpacksFiles(plans[0]) {
+		t.Errorf("want only the restore of the outer folder: %+v", plans)
 	}
 }

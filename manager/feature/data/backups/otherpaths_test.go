@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -14,6 +15,7 @@ import (
 
 func TestARebuiltClusterNamesTheBackupsOfOtherPaths(t *testing.T) {
 	long := backup.EscapeSubject(strings.Repeat("/deep", 30) + "/up")
+	anonymous := volume.UnnamedName("queue", 1, "/unwritten")
 
 	for _, test := range []struct {
 		name      string
@@ -26,6 +28,7 @@ func TestARebuiltClusterNamesTheBackupsOfOtherPaths(t *testing.T) {
 	}{
 		{name: "the same path", folder: "/shop/up", saved: []string{"/shop/up", "/old/up"}, restored: true},
 		{name: "the same path, still empty", folder: "/shop/unwritten", saved: []string{"/shop/unwritten"}, restored: true},
+		{name: "an anonymous volume, still empty", folder: anonymous, saved: []string{anonymous}, restored: true},
 		{name: "another path", folder: "/shop/up", saved: []string{"/old/up", "/old/logs"}, commands: []string{"--into /shop/up /old/up"}},
 		{name: "another path, still empty", folder: "/shop/unwritten", saved: []string{"/old/unwritten"}, commands: []string{"--into /shop/unwritten /old/unwritten"}},
 		{name: "two candidates", folder: "/shop/up", saved: []string{"/a/up", "/b/up"}, commands: []string{"/a/up", "/b/up"}},
@@ -40,7 +43,12 @@ func TestARebuiltClusterNamesTheBackupsOfOtherPaths(t *testing.T) {
 			w := newWorld(t)
 			w.HooksRunSince = func(store.ReadTx, string, time.Time) (_, _ []string) { return nil, nil }
 			w.commit(StackDefaults.Put("shop", backup.Settings{"to": "nas"}), volumes.RecordFolder("blog", "/blog/up"))
-			w.runService("web", "v", test.folder)
+			if test.folder == anonymous {
+				w.runService("web", "v")
+				w.runService("queue", "@/unwritten")
+			} else {
+				w.runService("web", "v", test.folder)
+			}
 
 			at := time.Unix(1e9, 0)
 			for _, subject := range append(test.saved, "v") {

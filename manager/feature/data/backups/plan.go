@@ -83,9 +83,13 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 			return r, err
 		}
 	}
-	for _, folder := range folders {
-		if r.hasBackupOf(folder) && !slices.Contains(names, folder) {
-			names = append(names, folder)
+	var anonymous []string
+	if err := b.Store.View(func(tx store.ReadTx) { anonymous = r.anonymousOfFormerCluster(tx) }); err != nil {
+		return r, err
+	}
+	for _, name := range slices.Concat(folders, anonymous) {
+		if r.hasBackupOf(name) && !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 
@@ -141,6 +145,27 @@ func (r *restoration) savedOfStack(tx store.ReadTx) []string {
 		// The name is all that is left to go by, and no data is replaced if it misleads.
 		return !strings.HasPrefix(name, r.Stack+"_")
 	})
+}
+
+// anonymousOfFormerCluster returns the selected anonymous volumes that another cluster has backed up by themselves. In a rebuilt cluster
+// they have no job until a task writes to them.
+func (r *restoration) anonymousOfFormerCluster(tx store.ReadTx) (names []string) {
+	if r.Cluster == "" {
+		return nil
+	}
+
+	catalog := volumes.Open(tx, nil)
+	for _, cp := range catalog.Readable() {
+		isSelected := r.All || r.Stack != "" && cp.Stack == r.Stack
+		if !isSelected || len(catalog.Users(cp)) == 0 {
+			continue
+		}
+		newest, found := r.found.Newest([]string{cp.Name}, history.Restore{Allows: func(p volume.Point) bool { return allows(r.Selection, p) }})
+		if found && len(slices.DeleteFunc(newest.Names(), volume.IsUnnamedName)) == 0 {
+			names = append(names, cp.Name)
+		}
+	}
+	return names
 }
 
 func (r *restoration) plan(names []string) {
