@@ -17,6 +17,7 @@ import (
 
 	"skein/cmd/demo/web"
 	"skein/cmd/dev"
+	"skein/runtime/shellquote"
 )
 
 const (
@@ -177,7 +178,7 @@ func (s *show) hints() {
 	n := s.cluster.Nodes[0]
 	fmt.Fprintf(s.out, "\nThe cluster stays up. Try:\n")
 	for _, l := range []string{
-		"export DOCKER_HOST=unix://" + n.Socket,
+		"export DOCKER_HOST=" + shellquote.Word("unix://"+n.Socket),
 		"docker node ls",
 		"docker service ps " + serviceName,
 		"docker service scale " + serviceName + "=5",

@@ -20,6 +20,7 @@ import (
 	"syscall"
 
 	"skein/runtime/atomicfile"
+	"skein/runtime/shellquote"
 )
 
 const (
@@ -123,7 +124,7 @@ func lastByte(p netip.Prefix, b byte) netip.Addr {
 func Load(name string) (*Cluster, error) {
 	b, err := os.ReadFile(filepath.Join(clusterDir(name), "cluster.json"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no development cluster %q: start one with `skein dev up --name %s`, or see `skein dev ls`", name, name)
+		return nil, fmt.Errorf("there is no development cluster %q: start one with `skein dev up --name %s`, or see `skein dev ls`", name, shellquote.Word(name))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("development cluster %s: %w", name, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/output"
+	"skein/runtime/shellquote"
 )
 
 // Command is `skein dev`.
@@ -59,7 +60,7 @@ func upCommand(name *string) *cobra.Command {
 func PrintHints(w io.Writer, c *Cluster) {
 	n := c.Nodes[0]
 	fmt.Fprintf(w, "Cluster %s is up: %d nodes. Next:\n", c.Name, len(c.Nodes))
-	fmt.Fprintf(w, "  export DOCKER_HOST=unix://%s\n", n.Socket)
+	fmt.Fprintf(w, "  export DOCKER_HOST=%s\n", shellquote.Word("unix://"+n.Socket))
 	fmt.Fprintf(w, "  docker node ls\n")
 	fmt.Fprintf(w, "  skein dev ls\n")
 	fmt.Fprintf(w, "  skein dev down --name %s\n", c.Name)

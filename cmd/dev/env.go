@@ -2,9 +2,10 @@ package dev
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
+
+	"skein/runtime/shellquote"
 )
 
 func envCommand(name *string) *cobra.Command {
@@ -20,7 +21,7 @@ func envCommand(name *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "export DOCKER_HOST='unix://%s' NODE_ADDRESS=%s\n", strings.ReplaceAll(n.Socket, "'", `'\''`), n.Address)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "export DOCKER_HOST=%s NODE_ADDRESS=%s\n", shellquote.Always("unix://"+n.Socket), n.Address)
 			return err
 		},
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+
+	"skein/runtime/shellquote"
 )
 
 // releaseDirectory returns where skein looks for the packages of machines: below Docker's configuration directory.
@@ -89,7 +91,7 @@ func pathAdvice(client string) string {
 	case runtime.GOOS == "windows":
 		return fmt.Sprintf(`That is not in your PATH. In PowerShell: $env:Path = "%s;$env:Path"`, dir)
 	}
-	return fmt.Sprintf(`That is not in your PATH: export PATH="%s:$PATH"`, dir)
+	return fmt.Sprintf(`That is not in your PATH: export PATH=%s:"$PATH"`, shellquote.Word(dir))
 }
 
 func isSameFile(a, b string) bool {

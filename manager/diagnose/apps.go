@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/runtime/shellquote"
 )
 
 // health is the leader's judgement; zero if it is too old to have one.
@@ -63,7 +64,7 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 func (s *service) withSharedCause(found []Finding) []Finding {
 	for _, r := range s.health().Reasons {
 		if r.Code == health.Unhealthy {
-			fix := Fix{}.WithNote("Look at what the check depends on, such as a database or a cache. At most one replica is replaced until a new one is healthy. To replace all: skein restart %s", quote(s.Spec.Name))
+			fix := Fix{}.WithNote("Look at what the check depends on, such as a database or a cache. At most one replica is replaced until a new one is healthy. To replace all: skein restart %s", shellquote.Word(s.Spec.Name))
 			others := where(found, func(f Finding) bool { return f.Check != "unhealthy" })
 			return append([]Finding{problem("replicas-unhealthy", fix, "%s", r.Text)}, others...)
 		}
@@ -87,7 +88,7 @@ func (s *service) lastChange() []Finding {
 			return nil // This revision has created the service: a placeholder is no earlier version.
 		}
 	}
-	fix := Fix{}.WithNote("To see the values: skein service history %s. %s", quote(s.Spec.Name), s.howToUndo())
+	fix := Fix{}.WithNote("To see the values: skein service history %s. %s", shellquote.Word(s.Spec.Name), s.howToUndo())
 	var deploys []project.Deploy
 	if stack := s.Spec.Labels[stackLabel]; stack != "" && s.get("/skein/deploys?stack="+url.QueryEscape(stack), &deploys) == nil {
 		if change := variableChangeAt(deploys, r.CreatedAt); change != nil {
@@ -103,7 +104,7 @@ func (s *service) howToUndo() string {
 	if s.Spec.Labels[project.LabelHook] != "" {
 		return "A rollback does not change a hook: correct it, and deploy again."
 	}
-	return "If it worked before: skein rollback " + quote(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name))
+	return "If it worked before: skein rollback " + shellquote.Word(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name))
 }
 
 func (c *cluster) whyStack(name string) (checkup.Answer, error) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"skein/manager/api/checkup"
+	"skein/runtime/shellquote"
 )
 
 // The results are wire types.
@@ -46,7 +47,7 @@ type need string
 // run makes a Fix of a command line in which each {} stands for an argument. Only this function puts foreign text into a command.
 func run(line string, args ...any) (f Fix) {
 	for _, arg := range args {
-		word := quote(fmt.Sprint(arg))
+		word := shellquote.Word(fmt.Sprint(arg))
 		if name, ok := arg.(need); ok {
 			word, f.Needs = `"${`+string(name)+`:?}"`, append(f.Needs, string(name))
 		}
@@ -55,14 +56,6 @@ func run(line string, args ...any) (f Fix) {
 	}
 	f.Command += line
 	return f
-}
-
-func quote(word string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@"
-	if word != "" && word[0] != '=' && strings.Trim(word, plain) == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 func containsAny(text string, parts ...string) bool {

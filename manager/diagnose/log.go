@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"skein/manager/api/health"
+	"skein/runtime/shellquote"
 )
 
 var (
@@ -59,7 +60,7 @@ func (q *inquiry) checkLog(known []Finding) []Finding {
 	if len(lines) == 0 || !q.ailing && count < often {
 		return nil
 	}
-	f := advice("log", Fix{}.WithNote("Full log: skein logs %s", quote(q.Spec.Name)), "%s reports errors, in %d of its last %d lines", q.taskName(q.task), count, len(q.log))
+	f := advice("log", Fix{}.WithNote("Full log: skein logs %s", shellquote.Word(q.Spec.Name)), "%s reports errors, in %d of its last %d lines", q.taskName(q.task), count, len(q.log))
 	f.Logs = lines
 	return []Finding{f}
 }

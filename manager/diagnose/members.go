@@ -4,6 +4,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/memberset"
+	"skein/runtime/shellquote"
 )
 
 // checkMembers explains an update or a drain that waits for another member of the service's set.
@@ -27,9 +28,9 @@ func (s *service) explainHold(hold memberset.Hold) Finding {
 	}
 	force := "skein deploy --force --supersede"
 	if node := s.byID[hold.Member.NodeID]; node.Spec.Availability == swarm.NodeAvailabilityDrain {
-		force = "skein node update --availability drain --force " + quote(s.ref(node))
+		force = "skein node update --availability drain --force " + shellquote.Word(s.ref(node))
 	} else if s.Spec.Labels[stackLabel] == "" {
-		force = "skein service update --label-rm " + memberset.Label + " " + quote(s.Spec.Name)
+		force = "skein service update --label-rm " + memberset.Label + " " + shellquote.Word(s.Spec.Name)
 	}
 	return problem("member-waits", run("skein why {}", hold.For.Name).WithNote("To go on without that member: %s", force), "%s", hold)
 }

@@ -18,6 +18,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
 	"skein/runtime/reason/older"
+	"skein/runtime/shellquote"
 )
 
 const (
@@ -115,9 +116,9 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 		f.Cause += ": the machine accepts connections, but its daemon hangs"
 	}
 	for _, name := range c.volumesToFailOver(n.ID) {
-		f.Fix = f.Fix.WithNote("If it does not come back soon, start the tasks on their standby copy: skein volume failover %s.", quote(name))
+		f.Fix = f.Fix.WithNote("If it does not come back soon, start the tasks on their standby copy: skein volume failover %s.", shellquote.Word(name))
 	}
-	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s.", quote(c.ref(n)))
+	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s.", shellquote.Word(c.ref(n)))
 	f.Fix = c.withRestores(f.Fix, n.ID)
 	return f.With(r.err.Error())
 }

@@ -14,6 +14,7 @@ import (
 
 	"skein/manager/api/checkup"
 	"skein/manager/api/health"
+	"skein/runtime/shellquote"
 )
 
 // namesOf are those that a service has on its networks.
@@ -150,7 +151,7 @@ func (q *inquiry) checkCalls() (found []Finding) {
 		found = append(found, q.weigh(f, lines))
 	}
 	if lines := q.said("connection (is|already|is already|has been) closed", "server has gone away", "after connection closed"); q.ailing && len(lines) >= often {
-		fix := Fix{}.WithNote("Servers close idle connections, and all at a restart: have the program connect again. Until then: skein restart %s", quote(q.Spec.Name))
+		fix := Fix{}.WithNote("Servers close idle connections, and all at a restart: have the program connect again. Until then: skein restart %s", shellquote.Word(q.Spec.Name))
 		found = append(found, q.weigh(problem("closed-connection", fix, "%s keeps using a closed connection", name), lines))
 	}
 	return found

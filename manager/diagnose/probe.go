@@ -25,6 +25,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/health"
 	"skein/manager/api/route"
+	"skein/runtime/shellquote"
 )
 
 const (
@@ -212,7 +213,7 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 		if failed, ok := errors.AsType[*net.OpError](o.err); !ok || failed.Op != "dial" {
 			reached = append(reached, o)
 		} else if len(found) == 0 {
-			fix := Fix{}.WithNote("Open ports 80 and 443 in its firewall. If no client calls it: skein node update --label-add %s=off %s", route.LabelNodes, quote(s.ref(o.node)))
+			fix := Fix{}.WithNote("Open ports 80 and 443 in its firewall. If no client calls it: skein node update --label-add %s=off %s", route.LabelNodes, shellquote.Word(s.ref(o.node)))
 			found = append(found, problem("node-closed", fix, "node %s accepts no connections for %s: %v", hostname(o.node), r, failed))
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"skein/manager/api/placeholder"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
+	"skein/runtime/shellquote"
 )
 
 const (
@@ -148,11 +149,11 @@ func (s *service) check() []Finding {
 		// It was paused for its answers. A forced update would find its tasks healthy, and replace those that work.
 		found = append(found, problem("update-paused", run("skein service rollback {}", s.Spec.Name), "%s", u.Message))
 	case u.State == swarm.UpdateStatePaused && len(found) == 0:
-		found = append(found, problem("update-paused", s.update("--force").WithNote("Or roll back: skein service rollback %s", quote(s.Spec.Name)), "%s", u.Message))
+		found = append(found, problem("update-paused", s.update("--force").WithNote("Or roll back: skein service rollback %s", shellquote.Word(s.Spec.Name)), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackPaused && len(found) == 0:
 		found = append(found, problem("update-paused", s.update("--force"), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackCompleted:
-		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "%s", describeRollback(u.Message)))
+		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", shellquote.Word(s.Spec.Name)), "%s", describeRollback(u.Message)))
 	}
 	return about("service "+s.Spec.Name, slices.Concat(s.checkMembers(), found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
 }

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // checkStandbys finds standby copies that cannot do their job, and lists the former ones that are kept until a person removes them.
@@ -49,7 +50,7 @@ func (c *cluster) keptSpares(v volume.Volume) (found []Finding) {
 			size = printable.Bytes(cp.Size)
 		}
 		fix := howToUse(sparesKeptWith(v, cp.NodeID, c.volumes()))
-		fix = fix.WithNote(`When you miss nothing, run "skein volume rm --node %s %s".`, quote(cp.Node), quote(v.Name))
+		fix = fix.WithNote(`When you miss nothing, run "skein volume rm --node %s %s".`, shellquote.Word(cp.Node), shellquote.Word(v.Name))
 		found = append(found, advice("standby-kept", fix, "this former standby copy of %s (%s) is kept on node %s, because it may have writes that no other copy has", v.SpareOf, size, cp.Node))
 	}
 	return found
@@ -82,7 +83,7 @@ func sparesKeptWith(spare volume.Volume, nodeID string, all []volume.Volume) (to
 func howToUse(spares []volume.Volume) Fix {
 	var commands []string
 	for _, v := range spares {
-		commands = append(commands, fmt.Sprintf(`"skein volume backup %s - | skein volume restore --replace %s -"`, quote(v.Name), quote(v.SpareOf)))
+		commands = append(commands, fmt.Sprintf(`"skein volume backup %s - | skein volume restore --replace %s -"`, shellquote.Word(v.Name), shellquote.Word(v.SpareOf)))
 	}
 	if len(commands) == 1 {
 		return Fix{}.WithNote("To use it, run %s.", commands[0])

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/runtime/shellquote"
 )
 
 // This file has the advice for changes of variables, which neither a rollback nor an edit of the file undoes.
@@ -20,12 +21,12 @@ func variableChangeAt(deploys []project.Deploy, at time.Time) *project.Deploy {
 }
 
 func fixVariables(d project.Deploy) Fix {
-	return Fix{}.WithNote("Variables were changed. The values: skein stack diff --show-credentials %s %d. To correct one: skein env set --stack %[1]s NAME=VALUE", quote(d.Stack), d.Revision)
+	return Fix{}.WithNote("Variables were changed. The values: skein stack diff --show-credentials %s %d. To correct one: skein env set --stack %[1]s NAME=VALUE", shellquote.Word(d.Stack), d.Revision)
 }
 
 func fixFailedDeploy(d project.Deploy) Fix {
 	if d.Source == project.FromEnv {
 		return fixVariables(d)
 	}
-	return Fix{}.WithNote("Correct the file and deploy again. The logs: skein deploy inspect %s", quote(d.ID))
+	return Fix{}.WithNote("Correct the file and deploy again. The logs: skein deploy inspect %s", shellquote.Word(d.ID))
 }

@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // checkVolumes finds data that is split, or that is gone without anybody waiting for it yet. A service that waits says so itself.
@@ -17,11 +18,11 @@ func (c *cluster) checkVolumes() (found []Finding) {
 				nodes = append(nodes, cp.Node)
 			}
 			if cp.WrittenLate {
-				fix := run("skein volume adopt {} {}", v.Name, cp.Node).WithNote("Tasks then use that copy, and the present one is kept. If nothing needs it: skein volume rm --node %s %s", cp.NodeID, quote(v.Name))
+				fix := run("skein volume adopt {} {}", v.Name, cp.Node).WithNote("Tasks then use that copy, and the present one is kept. If nothing needs it: skein volume rm --node %s %s", cp.NodeID, shellquote.Word(v.Name))
 				found = append(found, about("volume "+v.Name, advice("volume", fix, "its spare on node %s has writes that were reported after its task had moved on", cp.Node))...)
 			}
 			if gone := slices.Contains([]volume.State{volume.Missing, volume.Lost, volume.Conflict}, cp.State); gone && !cp.Unwritten && v.Waiting == "" {
-				f := advice("volume", c.replaceVolume(v).WithNote("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, quote(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
+				f := advice("volume", c.replaceVolume(v).WithNote("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, shellquote.Word(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
 				found = append(found, about("volume "+v.Name, f)...)
 			}
 		}
@@ -54,7 +55,7 @@ func (c *cluster) replaceVolume(v volume.Volume) Fix {
 		return fromFile.WithNote("BACKUP is a file.")
 	}
 	// The target may have backups that the cluster has no record of, as after a restore of its state.
-	return fromFile.WithNote("BACKUP is a file. If the volume once had scheduled backups, run this instead: skein backup restore %s.", quote(v.Name))
+	return fromFile.WithNote("BACKUP is a file. If the volume once had scheduled backups, run this instead: skein backup restore %s.", shellquote.Word(v.Name))
 }
 
 func (c *cluster) hasBackup(name string) bool {
@@ -69,7 +70,7 @@ func (c *cluster) withRestores(fix Fix, nodeID string) Fix {
 		switch {
 		case !holdsTask || hasStandby(v):
 		case c.hasBackup(v.Name):
-			saved = append(saved, quote(v.Name))
+			saved = append(saved, shellquote.Word(v.Name))
 		default:
 			unsaved = append(unsaved, v.Name)
 		}

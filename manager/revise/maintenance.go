@@ -1,6 +1,7 @@
 package revise
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/store/appvars"
+	"skein/runtime/shellquote"
 )
 
 // keepSwitchedMaintenance leaves a site closed or open that somebody has closed or opened with a command.
@@ -94,7 +96,7 @@ func keepMaintenance(r *revision, d *draft) {
 				labels[route.Key(to, option)] = live[key]
 			}
 		}
-		r.say(project.Warns, "route %s stays in maintenance: end it with \"skein service update --route %s,maintenance=off %s\"", current, current, spec.Name)
+		r.say(project.Warns, "route %s stays in maintenance: end it with \"skein service update --route %s %s\"", current, shellquote.Word(fmt.Sprintf("%s,maintenance=off", current)), spec.Name)
 	}
 	if !maps.Equal(labels, spec.Labels) {
 		d.askedLabels = spec.Labels

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"skein/manager/api/backup"
-	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/runtime/shellquote"
 )
 
 // What people are told about data on a node that is down.
@@ -32,11 +32,11 @@ func (c *Catalog) HeldBy(svc *store.Service, t *store.Task) (names []string) {
 func (c *Catalog) adviceWhileAway(name string) string {
 	for _, cp := range c.Data(name) {
 		if n := c.tx.Node(cp.Standby); n != nil && !isDown(n) {
-			return fmt.Sprintf(`start that machine, or use the standby copy on %s: "skein volume failover %s"`, n.Hostname, volume.Quote(name))
+			return fmt.Sprintf(`start that machine, or use the standby copy on %s: "skein volume failover %s"`, n.Hostname, shellquote.Word(name))
 		}
 	}
 	if c.hasBackup(name) {
-		return fmt.Sprintf(`start that machine, or if it is lost, run "skein backup restore %s"`, volume.Quote(name))
+		return fmt.Sprintf(`start that machine, or if it is lost, run "skein backup restore %s"`, shellquote.Word(name))
 	}
 	return "start that machine, or if it is lost, see docs/guides/volumes.md#a-task-waits"
 }

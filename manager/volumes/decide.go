@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // What people decide: that a volume is on another node, that it starts empty, that it is given up. None of it deletes data.
@@ -289,7 +290,7 @@ func (c *Catalog) Forget(cp *Copy, force bool) error {
 	}
 	if n := c.tx.Node(cp.Node); n != nil && cp.present() && !force {
 		return errkind.Unavailable("volume %s is on node %s, which is %s: remove it when the node is back, or forget it until then with \"skein volume rm --force --node %s %s\"",
-			cp.Name, c.nodeName(cp), cmp.Or(n.Status.GetState(), "away"), c.nodeArgument(cp), volume.Quote(cp.Name))
+			cp.Name, c.nodeName(cp), cmp.Or(n.Status.GetState(), "away"), c.nodeArgument(cp), shellquote.Word(cp.Name))
 	}
 	c.drop(cp)
 	c.settleRivals(cp)

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // folders has a document for each path that a deploy has bound as a writable folder of its project. Like the data, it outlives its stack.
@@ -42,7 +43,7 @@ func (c *Catalog) isLeftToOwner(name string) bool {
 // CheckInProject refuses a path that Skein neither copies nor replaces.
 func (c *Catalog) CheckInProject(name string) error {
 	if c.isOutsideProject(name) {
-		return errkind.Invalid(`%.200s is not recorded as a project folder: if it is one, deploy its stack again; else copy it yourself, and run "skein volume adopt %.200s NODE"`, name, volume.Quote(name))
+		return errkind.Invalid(`%.200s is not recorded as a project folder: if it is one, deploy its stack again; else copy it yourself, and run "skein volume adopt %.200s NODE"`, name, shellquote.Word(name))
 	}
 	return nil
 }

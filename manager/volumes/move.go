@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // The move of volumes that no task has. For those that are in use, see handover.go.
@@ -124,15 +125,15 @@ func (c *Catalog) wholeMove(m *api.VolumeMove) []string {
 
 // wholeMoveCommand returns the command to run in place of a move that names too few volumes.
 func (c *Catalog) wholeMoveCommand(m *api.VolumeMove) string {
-	option := "--from " + c.tx.Node(m.FromNode).GetHostname()
+	option := "--from " + shellquote.Word(c.tx.Node(m.FromNode).GetHostname())
 	var quoted []string
 	for _, name := range c.wholeMove(m) {
-		quoted = append(quoted, volume.Quote(name))
+		quoted = append(quoted, shellquote.Word(name))
 		if cp := c.On(name, m.FromNode); cp != nil && len(c.tasksOn(cp)) > 0 {
 			option = "--live"
 		}
 	}
-	return fmt.Sprintf("skein volume mv %s %s %s", option, strings.Join(quoted, " "), c.tx.Node(m.ToNode).GetHostname())
+	return fmt.Sprintf("skein volume mv %s %s %s", option, strings.Join(quoted, " "), shellquote.Word(c.tx.Node(m.ToNode).GetHostname()))
 }
 
 // Move records that the caller has copied volumes to another node. It is refused while a task has one of them.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/store"
+	"skein/runtime/shellquote"
 )
 
 // hasNamesake reports whether another node has the host name of a copy's node, as a machine that replaces a lost one often has.
@@ -28,7 +29,7 @@ func (c *Catalog) nodeArgument(cp *Copy) string {
 	if c.hasNamesake(cp) {
 		return cp.Node
 	}
-	return cp.Hostname
+	return shellquote.Word(cp.Hostname)
 }
 
 // maxHosts bounds the nodes that a message names.

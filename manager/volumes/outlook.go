@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/runtime/shellquote"
 )
 
 // Outlook gathers what a plan says of data. Its view has the tasks as they will be, and the records of volumes as they are.
@@ -206,7 +207,7 @@ func (p *prospect) note(name string, severalNodes bool) (_ string, always bool) 
 		return volume.NoteOnAnonymous(p.holds), false
 	case len(sharing) == 0 || !p.writes:
 	case len(slices.Compact(nodes)) > 1:
-		return fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, volume.Quote(name), store.LabelVolumeHome), true
+		return fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, shellquote.Word(name), store.LabelVolumeHome), true
 	case !severalNodes:
 	case p.kind == volume.Bind:
 		return "each replica stays on the node where it first writes to this path, unless that is a network file system", false

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/runtime/reason"
+	"skein/runtime/shellquote"
 )
 
 // Place is where a task has to run because of its data. The zero value is anywhere.
@@ -151,7 +152,7 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	// A sole writer that started on the wrong one of several copies would continue outdated data, so a person chooses.
 	isAmbiguous := len(o.copies) > 1 && len(c.inUse(o.copies)) == 0
 	if isAmbiguous && n.Writes && isSingle(svc.Spec) {
-		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, c.hosts(o.copies), volume.Quote(n.Name))
+		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, c.hosts(o.copies), shellquote.Word(n.Name))
 	}
 	return o, ""
 }
@@ -232,7 +233,7 @@ func (c *Catalog) whyMayExist(name string) string {
 	for _, n := range c.tx.Nodes() {
 		if c.isBehind(n.Id) {
 			return fmt.Sprintf("volume %s may be on node %s, which has not reported since the cluster was recovered: bring it back, remove it, or start empty with \"skein volume reset %s\"",
-				name, n.Hostname, volume.Quote(name))
+				name, n.Hostname, shellquote.Word(name))
 		}
 	}
 	return ""
@@ -294,7 +295,7 @@ func (c *Catalog) Why(cp *Copy) string {
 		return wait
 	}
 	if n := c.tx.Node(cp.Standby); n != nil && !state.Usable() && state != volume.Conflict && state != volume.Away {
-		return fmt.Sprintf(`volume %s on node %s is %s: "skein volume failover %[1]s" starts its tasks on the standby copy on node %[4]s`, cp.Name, c.nodeName(cp), state, n.Hostname)
+		return fmt.Sprintf(`volume %s on node %s is %s: "skein volume failover %s" starts its tasks on the standby copy on node %s`, cp.Name, c.nodeName(cp), state, shellquote.Word(cp.Name), n.Hostname)
 	}
 	switch state {
 	case volume.Lost:
@@ -308,7 +309,7 @@ func (c *Catalog) Why(cp *Copy) string {
 		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, true))
 	case volume.Conflict:
 		rivals := slices.DeleteFunc(c.Copies(cp.Name), func(o *Copy) bool { return o.Stamp.ID != cp.Stamp.ID || o.State != volume.Conflict })
-		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, c.hosts(rivals), volume.Quote(cp.Name))
+		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, c.hosts(rivals), shellquote.Word(cp.Name))
 	}
 	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, false))
 }
@@ -319,17 +320,17 @@ func (c *Catalog) WaysOut(name string, nodeDown bool) string {
 	case nodeDown:
 		return c.adviceWhileAway(name)
 	case c.isLeftToOwner(name):
-		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, volume.Quote(name))
+		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, shellquote.Word(name))
 	}
-	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, volume.Quote(name))
+	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, shellquote.Word(name))
 }
 
 func (c *Catalog) replacements(name string) string {
-	ways := fmt.Sprintf(`say where it is ("skein volume adopt %[1]s NODE") or start empty ("skein volume reset %[1]s")`, volume.Quote(name))
+	ways := fmt.Sprintf(`say where it is ("skein volume adopt %[1]s NODE") or start empty ("skein volume reset %[1]s")`, shellquote.Word(name))
 	if c.isLeftToOwner(name) {
 		return ways
 	}
-	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, volume.Quote(name), ways)
+	return fmt.Sprintf(`restore it ("skein backup restore %[1]s", or from a file "skein volume restore %[1]s FILE"), %[2]s`, shellquote.Word(name), ways)
 }
 
 // apart says that two copies which a task needs are on different nodes.
@@ -344,7 +345,7 @@ func (c *Catalog) apart(a, b *Copy, group bool) string {
 		who = "its volume group has"
 	}
 	if a.Name == b.Name {
-		return fmt.Sprintf("%s %s on %s and %s on %s: name the one to use with \"skein volume adopt %s NODE\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b), volume.Quote(a.Name))
+		return fmt.Sprintf("%s %s on %s and %s on %s: name the one to use with \"skein volume adopt %s NODE\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b), shellquote.Word(a.Name))
 	}
 	return fmt.Sprintf("%s %s on %s and %s on %s: bring them to one node with \"skein volume mv\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b))
 }

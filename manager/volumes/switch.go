@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // The one way to put other data in the place of a volume: a restore, a reset and an undo all switch a spare in.
@@ -67,7 +68,7 @@ func (c *Catalog) adoptSpare(r volume.Request, to *store.Node, now time.Time) (v
 		return volume.Outcome{}, errkind.NotFound(`node %s has no spare %.200s: see "skein volume ls --cluster"`, to.Hostname, r.Spare)
 	}
 	if r.Spare == r.Name || kindOf(r.Spare) != kindOf(r.Name) {
-		return volume.Outcome{}, errkind.Invalid(`%s cannot be a spare of %s: see "skein volume history %s"`, r.Spare, r.Name, volume.Quote(r.Name))
+		return volume.Outcome{}, errkind.Invalid(`%s cannot be a spare of %s: see "skein volume history %s"`, r.Spare, r.Name, shellquote.Word(r.Name))
 	}
 	if users := c.servicesOf(spare.Name, []*Copy{spare}); len(users) > 0 {
 		return volume.Outcome{}, errkind.Conflict("volume %s is no spare, because service %s uses it: restore a backup of it instead", r.Spare, users[0].Name)
@@ -80,7 +81,7 @@ func (c *Catalog) adoptSpare(r volume.Request, to *store.Node, now time.Time) (v
 		return volume.Outcome{}, err
 	}
 	if len(old) == 0 && len(c.inUse(c.Data(r.Name))) > 0 {
-		return volume.Outcome{}, errkind.Conflict(`volume %s is healthy: to replace it all the same, run "skein volume adopt --spare %s %s"`, r.Name, volume.Quote(r.Spare), volume.Quote(r.Name))
+		return volume.Outcome{}, errkind.Conflict(`volume %s is healthy: to replace it all the same, run "skein volume adopt --spare %s %s"`, r.Name, shellquote.Word(r.Spare), shellquote.Word(r.Name))
 	}
 	out, err := c.switchIn(r.Name, old, to, Switch{Spare: r.Spare, Identity: cmp.Or(r.Identity, spare.Inherited.Identity)}, now)
 	if err != nil {
@@ -188,7 +189,7 @@ func (c *Catalog) whySwitching(cp *Copy) string {
 		return text
 	}
 	return fmt.Sprintf(`%s, which fails: %s. The node keeps trying; to keep the present data instead, run "skein volume adopt %s %s"`,
-		text, cp.Switch.Problem, volume.Quote(cp.Name), c.nodeArgument(cp))
+		text, cp.Switch.Problem, shellquote.Word(cp.Name), c.nodeArgument(cp))
 }
 
 // Decided is a switch of a node.
@@ -302,7 +303,7 @@ func (c *Catalog) SwitchResult(d Decided) (over bool, _ error) {
 	cp := c.On(want.Name, d.Node.Id)
 	switch {
 	case cp == nil || cp.Stamp != Stamp{want.Id, want.Generation}:
-		return true, errkind.Conflict(`another command has changed volume %s meanwhile: see "skein volume history %s"`, want.Name, volume.Quote(want.Name))
+		return true, errkind.Conflict(`another command has changed volume %s meanwhile: see "skein volume history %s"`, want.Name, shellquote.Word(want.Name))
 	case cp.State == volume.Ready:
 		return true, nil
 	case c.State(cp) == volume.Away:

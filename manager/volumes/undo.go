@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/volume"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // WithCompanions completes a person's request to switch a spare in. It finds the spare's node, and adds the volumes of the same tasks that
@@ -22,7 +23,7 @@ func (c *Catalog) WithCompanions(r volume.Request) ([]volume.Request, error) {
 	if r.Node == "" {
 		spares := c.Copies(r.Spare)
 		if len(spares) == 0 {
-			return nil, errkind.NotFound(`no node of the cluster has a spare %.200s: see "skein volume history %s"`, r.Spare, volume.Quote(r.Name))
+			return nil, errkind.NotFound(`no node of the cluster has a spare %.200s: see "skein volume history %s"`, r.Spare, shellquote.Word(r.Name))
 		}
 		if len(spares) > 1 {
 			return nil, errkind.Invalid("the spare %s is on the %s: name one", r.Spare, c.hosts(spares))
@@ -37,7 +38,7 @@ func (c *Catalog) WithCompanions(r volume.Request) ([]volume.Request, error) {
 	// Spares keep the name that their volume had when they were made.
 	presentNames := c.PresentNames()
 	if present := presentNames[r.Name]; present != "" && of == r.Name {
-		return nil, errkind.Conflict(`volume %s is called %s now: run "skein volume adopt --spare %s %[2]s"`, r.Name, present, r.Spare)
+		return nil, errkind.Conflict(`volume %s is called %s now: run "skein volume adopt --spare %s %s"`, r.Name, present, shellquote.Word(r.Spare), shellquote.Word(present))
 	}
 	if !isKept || cmp.Or(presentNames[of], of) != r.Name {
 		return requests, nil

@@ -7,6 +7,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
+	"skein/runtime/shellquote"
 )
 
 // Copies that have only what any node can make again, from an image or from the project's files.
@@ -79,5 +80,5 @@ func (c *Catalog) whyNotOnSpare(svc *store.Service, slot uint64, spare *Copy) st
 		return ""
 	}
 	return fmt.Sprintf(`node %s has an earlier copy of volume %s, which a task has written to: use it ("skein volume adopt %[3]s %[4]s") or put it aside ("skein volume reset --node %[4]s %[3]s")`,
-		c.nodeName(spare), spare.Name, volume.Quote(spare.Name), c.nodeArgument(spare))
+		c.nodeName(spare), spare.Name, shellquote.Word(spare.Name), c.nodeArgument(spare))
 }

@@ -32,7 +32,7 @@ type rule struct {
 // leaves import nothing of ours and decide nothing: every part but the scheduler may use them.
 var leaves = []string{
 	"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/immutable", "skein/runtime/reason",
-	"skein/runtime/reason/older", "skein/runtime/diskfault",
+	"skein/runtime/reason/older", "skein/runtime/diskfault", "skein/runtime/shellquote",
 }
 
 var rules = []rule{
@@ -45,6 +45,7 @@ var rules = []rule{
 	{pkg: "runtime/backoff", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/diskfault", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/shellquote", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/reason/...", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},
 	{pkg: "manager/...", deny: []string{"skein/agent/...", "skein/runtime/...", "skein/overlay/...", "skein/cmd/..."}, why: "decides; never touches a kernel"},

@@ -14,6 +14,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/runtime/shellquote"
 )
 
 var buildStack = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$`)
@@ -84,7 +85,7 @@ func (b *Builds) check(ctx context.Context, image, grant, verb string) error {
 		}
 		why = "a service has it that the user may not deploy"
 	}
-	return q.denied("%s image %s: %s; an admin allows it with: skein user update %s --grant-add %q", verb, repo, why, b.user.Name, grant+":"+repo)
+	return q.denied("%s image %s: %s; an admin allows it with: skein user update %s --grant-add %s", verb, repo, why, shellquote.Word(b.user.Name), shellquote.Word(grant+":"+repo))
 }
 
 // ownsImage reports whether a repository has the name that Compose gives to the stack's images: STACK-NAME or STACK_NAME, in lower case.

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // adminActions words, by the Kind of a route, what its routes without a rule do. It only shapes the message: a route is refused
@@ -100,8 +101,8 @@ func (q *request) needGrant(kind, name string) error {
 	}
 	if kind == "label" { // Other grants are for names and paths.
 		if shown := q.quotableLabel(name); shown != name {
-			return q.denied(`use label %q: an admin allows it with "skein user update %s --grant-add", and "skein plan --show-credentials" prints the whole grant`, shown, q.user.Name)
+			return q.denied(`use label %q: an admin allows it with "skein user update %s --grant-add", and "skein plan --show-credentials" prints the whole grant`, shown, shellquote.Word(q.user.Name))
 		}
 	}
-	return q.denied("use %s %q: an admin allows it with: skein user update %s --grant-add %q", kind, name, q.user.Name, kind+":"+name)
+	return q.denied("use %s %q: an admin allows it with: skein user update %s --grant-add %s", kind, name, shellquote.Word(q.user.Name), shellquote.Word(kind+":"+name))
 }

@@ -20,7 +20,7 @@ func TestRefusalsSayWhoMay(t *testing.T) {
 		},
 		{
 			"POST /services/create", spec("shop_web", hostMount),
-			`user ann may not use path "/srv": an admin allows it with: skein user update ann --grant-add "path:/srv"`,
+			`user ann may not use path "/srv": an admin allows it with: skein user update ann --grant-add path:/srv`,
 		},
 	} {
 		_, _, err := check("deploy:shop", "", tc.request, tc.body)

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/account"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // Headers of a request that a manager has allowed.
@@ -89,7 +90,7 @@ func (c *call) fromWorker(node string) error {
 		return err
 	case c.route.OnContainer() || c.route.Row != nil && c.route.Kind != "skein/services": // those answer as Docker's routes of services do
 		return errkind.Denied("a worker reaches other nodes only with a user's token: set SKEIN_TOKEN (for docker: DOCKER_CUSTOM_HEADERS=%s=TOKEN), "+
-			"or have an admin run: skein token create USER --node %s", account.TokenHeader, node)
+			"or have an admin run: skein token create USER --node %s", account.TokenHeader, shellquote.Word(node))
 	}
 	return dockerapi.ErrNotManager
 }

@@ -13,6 +13,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/record"
+	"skein/runtime/shellquote"
 )
 
 // ContainerList returns docker's summary of containers, newest first.
@@ -85,7 +86,7 @@ func (in *Inspector) Summary(c *containers.Entry, r record.Container) container.
 func quoteArgs(argv []string) string {
 	for i, a := range argv {
 		if strings.ContainsAny(a, " \t\n'\"") {
-			argv[i] = "'" + strings.ReplaceAll(a, "'", "'\\''") + "'"
+			argv[i] = shellquote.Always(a)
 		}
 	}
 	return strings.Join(argv, " ")

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // CheckStack refuses a user's way into a container unless its volumes meet the condition.
@@ -75,5 +76,5 @@ func checkOwner(v volumes.Volume, stack string, asked mount.Driver) error {
 	default:
 		return nil
 	}
-	return errkind.Denied("users of stack %s may not use volume %s: %s: an admin allows it with: skein user update USER --grant-add volume:%[2]s", stack, v.Name, why)
+	return errkind.Denied("users of stack %s may not use volume %s: %s: an admin allows it with: skein user update USER --grant-add %s", stack, v.Name, why, shellquote.Word("volume:"+v.Name))
 }

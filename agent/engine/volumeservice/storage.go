@@ -7,6 +7,7 @@ import (
 
 	"skein/agent/volumes"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // storage is where the data of a name lives. Backups, restores, switches and moves reach data only through it, so they treat volumes and
@@ -107,7 +108,7 @@ func (s volumeStorage) giveUp(name string) (func() error, error) { return s.Remo
 
 func (s volumeStorage) checkArrival(name string) (bool, error) {
 	if s.Has(name) {
-		return false, errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, name)
+		return false, errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, shellquote.Word(name))
 	}
 	return false, nil
 }

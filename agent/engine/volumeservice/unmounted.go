@@ -8,7 +8,7 @@ import (
 	"skein/agent/task"
 	"skein/agent/volumes/binds"
 	"skein/agent/volumes/volumesync"
-	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // reachBind looks at a path. Its error makes a task wait if the path's file system is not mounted, or hangs.
@@ -20,8 +20,8 @@ func (vs *Service) reachBind(path string) (binds.Bind, error) {
 	if !b.Unmounted {
 		return b, err
 	}
-	why := fmt.Sprintf(`the disk or share of %s is not mounted on node %s: mount it, or start empty without it ("skein volume adopt %s %[2]s")`,
-		path, vs.cfg.Hostname, volume.Quote(path))
+	why := fmt.Sprintf(`the disk or share of %s is not mounted on node %s: mount it, or start empty without it ("skein volume adopt %s %s")`,
+		path, vs.cfg.Hostname, shellquote.Word(path), shellquote.Word(vs.cfg.Hostname))
 	return b, volumesync.Unmounted{
 		Waiting: task.Waiting(why),
 		Accept:  func() error { return vs.cfg.Binds.AcceptUnmounted(path) },

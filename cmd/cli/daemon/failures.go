@@ -16,6 +16,7 @@ import (
 
 	"skein/cmd/cli/remote"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // connectError says why a command has no daemon to talk to. Its request was not sent.
@@ -57,7 +58,7 @@ func (s search) acceptCommand(host string) string {
 	if host == s.record.Host {
 		return "skein context accept " + s.record.Name
 	}
-	return "skein context accept " + s.record.Name + " " + shortHost(host)
+	return "skein context accept " + s.record.Name + " " + shellquote.Word(shortHost(host))
 }
 
 // failure words the result of a search that has found nothing.
@@ -107,7 +108,7 @@ func (s search) fix(all []attempt) string {
 	}
 	for _, found := range all {
 		if errors.Is(found.err, remote.ErrLoginRefused) || errors.Is(found.err, remote.ErrHostKeyChanged) {
-			return fmt.Sprintf(`Make "ssh ssh://%s" work, or give another login: %s`, shortHost(found.host), s.acceptCommand(placeholder))
+			return fmt.Sprintf(`Make "ssh %s" work, or give another login: %s`, shellquote.Word("ssh://"+shortHost(found.host)), s.acceptCommand(placeholder))
 		}
 	}
 	return "Check your network, and that the machines and their daemons run. If the cluster has moved, run: " + s.acceptCommand(placeholder)

@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/runtime/backoff"
+	"skein/runtime/shellquote"
 )
 
 // ExtendNodeUpdate has a drain first name the services that will lose their last replica, and gives it --yes, --wait and --force.
@@ -139,7 +140,7 @@ func (r *run) awaitDrain(nodeID string) error {
 			fmt.Fprintf(r.cmd.ErrOrStderr(), "Node %s is drained.\n", name)
 			return nil
 		case node.Status.State == swarm.NodeStateDown:
-			return fmt.Errorf(`node %s is down, so its tasks may still run until it returns: see "skein node ps %[1]s"`, name)
+			return fmt.Errorf(`node %s is down, so its tasks may still run until it returns: see "skein node ps %s"`, name, shellquote.Word(name))
 		case len(tasks) != shown:
 			shown = len(tasks)
 			fmt.Fprintf(r.cmd.ErrOrStderr(), "Tasks left on %s: %d\n", name, shown)

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/remote"
+	"skein/runtime/shellquote"
 )
 
 // addVerb is "machine add".
@@ -213,7 +214,7 @@ func (a *addition) checkCollisions() error {
 			case isReady(n) && !sameAddress:
 				return fmt.Errorf("machine %s has the host name %q, and so has node %s: %s", h, name, n.ID, rename)
 			default:
-				return fmt.Errorf(`machine %s has the name or the address of node %s, but not its state. If it was reinstalled, run "skein machine replace %[2]s %[1]s"`, h, nameOf(n))
+				return fmt.Errorf(`machine %s has the name or the address of node %s, but not its state. If it was reinstalled, run "skein machine replace %s %s"`, h, nameOf(n), shellquote.Word(nameOf(n)), shellquote.Word(h.String()))
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api/endpoint"
 	"skein/manager/api/site"
+	"skein/runtime/shellquote"
 )
 
 func (h *host) ownAddresses() (all []netip.Addr) {
@@ -83,7 +84,7 @@ func chooseAddresses(ctx context.Context, anchor *host, hosts []*host) error {
 			h.address = h.outside(ctx)
 		}
 		if other := taken[h.address]; !h.address.IsGlobalUnicast() || h.address.Is4() != anchor.address.Is4() || other != nil && other != h {
-			return fmt.Errorf("machine %s: its address %s cannot be used: each node needs a unique address, and all must be IPv4 or all IPv6. Choose one with --address %s=ADDRESS", h, h.address, h)
+			return fmt.Errorf("machine %s: its address %s cannot be used: each node needs a unique address, and all must be IPv4 or all IPv6. Choose one with --address %s", h, h.address, shellquote.Word(h.String()+"=ADDRESS"))
 		}
 		taken[h.address] = h
 	}

@@ -13,6 +13,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
+	"skein/runtime/shellquote"
 )
 
 // electionLimit is how long a request is repeated while the managers may be electing a leader.
@@ -95,7 +96,7 @@ func (p *planner) connectAt(ctx context.Context, login remote.Machine) (err erro
 		return h.failed("ask the daemon", err)
 	}
 	if p.isOtherCopy(h) {
-		return fmt.Errorf(`machine %s: %w. If that copy is the one to keep, run "skein context accept %s %[1]s"`, h, daemon.ErrOtherCopy, p.context.name)
+		return fmt.Errorf(`machine %s: %w. If that copy is the one to keep, run "skein context accept %s %s"`, h, daemon.ErrOtherCopy, p.context.name, shellquote.Word(h.String()))
 	}
 	p.via = h
 	if err := p.refresh(ctx); err != nil {

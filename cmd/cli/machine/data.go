@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // holdsData reports whether a node has a copy of the volume that would be missed.
@@ -59,9 +60,9 @@ func describeLoss(v volume.Volume, machine string) string {
 	case v.Kind != volume.Named && !v.Folder:
 		return fmt.Sprintf("the data in %s was only on %s", v.Name, machine)
 	case v.Standby != nil && v.Standby.Node != "":
-		return fmt.Sprintf(`the latest writes to volume %s were only on %s. To switch to its standby copy, run "skein volume failover %[1]s"`, v.Name, machine)
+		return fmt.Sprintf(`the latest writes to volume %s were only on %s. To switch to its standby copy, run "skein volume failover %s"`, v.Name, machine, shellquote.Word(v.Name))
 	}
-	return fmt.Sprintf(`volume %s was only on %s. Tasks that need it wait for "skein backup restore %[1]s"`, v.Name, machine)
+	return fmt.Sprintf(`volume %s was only on %s. Tasks that need it wait for "skein backup restore %s"`, v.Name, machine, shellquote.Word(v.Name))
 }
 
 // targetsOn returns the directory backup targets that a node belongs to.

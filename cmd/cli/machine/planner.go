@@ -14,6 +14,7 @@ import (
 	"skein/cmd/cli/remote"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
+	"skein/runtime/shellquote"
 )
 
 // A verb looks at the machines and returns what is left to do. It changes nothing itself.
@@ -121,7 +122,7 @@ func (p *planner) askConsent(ctx context.Context, pl *plan) error {
 			return err
 		}
 		if answer != name {
-			return fmt.Errorf("nothing was changed: make sure that the old machine %s is off, and confirm it with --confirm-off %s", name, strings.Join(pl.mustBeOff, ","))
+			return fmt.Errorf("nothing was changed: make sure that the old machine %s is off, and confirm it with --confirm-off %s", name, shellquote.Word(strings.Join(pl.mustBeOff, ",")))
 		}
 	}
 	if p.consent.yes || len(pl.steps) == 0 {

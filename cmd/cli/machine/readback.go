@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/endpoint"
+	"skein/runtime/shellquote"
 )
 
 // readBack waits until the cluster is as the plan promised, and prints what it has observed.
@@ -46,13 +47,13 @@ func unfinished(n swarm.Node) string {
 	name := nameOf(n)
 	switch {
 	case n.Spec.Labels[labelLeaving] != "":
-		return fmt.Sprintf(`the removal of %s was interrupted: finish it with "skein machine rm %[1]s"`, name)
+		return fmt.Sprintf(`the removal of %s was interrupted: finish it with "skein machine rm %s"`, name, shellquote.Word(name))
 	case !isReady(n) && isDrainedForReboot(n.Spec):
-		return fmt.Sprintf(`%s has not come back from its reboot yet. Once it has, run "skein machine reboot %[1]s" to end its drain`, name)
+		return fmt.Sprintf(`%s has not come back from its reboot yet. Once it has, run "skein machine reboot %s" to end its drain`, name, shellquote.Word(name))
 	case !isReady(n):
-		return fmt.Sprintf(`%s is %s. If it comes back, add it again to update its firewall; if not, run "skein machine replace %[1]s"`, name, n.Status.State)
+		return fmt.Sprintf(`%s is %s. If it comes back, add it again to update its firewall; if not, run "skein machine replace %s"`, name, n.Status.State, shellquote.Word(name))
 	case isDrainedForReboot(n.Spec):
-		return fmt.Sprintf(`the reboot of %s was interrupted: finish it with "skein machine reboot %[1]s"`, name)
+		return fmt.Sprintf(`the reboot of %s was interrupted: finish it with "skein machine reboot %s"`, name, shellquote.Word(name))
 	case isJoining(n) && n.Spec.Labels[labelJoining] != "":
 		return fmt.Sprintf("%s gets no tasks, because it has not passed the connectivity test: add it again", name)
 	}

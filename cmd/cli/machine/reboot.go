@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/memberset"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // rebootVerb is "machine reboot".
@@ -41,7 +42,7 @@ func (v *rebootVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		pl.then(func(ctx context.Context) error {
 			r := &rebooting{planner: p, options: v, host: h, name: nameOf(n)}
 			if err := r.reboot(ctx); err != nil {
-				return fmt.Errorf("%w\nTo skip the machines that are done: skein machine reboot %s", err, strings.Join(names[i:], " "))
+				return fmt.Errorf("%w\nTo skip the machines that are done: skein machine reboot %s", err, shellquote.Words(names[i:]))
 			}
 			return nil
 		})

@@ -12,6 +12,7 @@ import (
 	"skein/cmd/cli/volumes"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // How "machine rm" takes the data and the tasks off a machine that works.
@@ -222,7 +223,7 @@ func (r *removal) describeApps() string {
 }
 
 func (r *removal) adviceWhileDrained() string {
-	return fmt.Sprintf(`Tasks that need its data do not start until you run "skein node update --availability active %s"`, nameOf(r.leaving))
+	return fmt.Sprintf(`Tasks that need its data do not start until you run "skein node update --availability active %s"`, shellquote.Word(nameOf(r.leaving)))
 }
 
 // checkNoDataLeft fails if the node has data that was neither moved nor given up.

@@ -15,6 +15,7 @@ import (
 	"skein/cmd/cli/remote"
 	"skein/manager/api/memberset"
 	"skein/manager/api/site"
+	"skein/runtime/shellquote"
 )
 
 // labelReplacing and a machine's name make the cluster's label that holds a vacancy.
@@ -55,7 +56,7 @@ func (v *replaceVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	if len(add.logins) == 0 {
 		login, err := remote.Parse(old.Login)
 		if err != nil {
-			return nil, fmt.Errorf(`no SSH login is known for %s: run "skein machine replace %[1]s USER@HOST"`, old.Name)
+			return nil, fmt.Errorf(`no SSH login is known for %s: run "skein machine replace %s USER@HOST"`, old.Name, shellquote.Word(old.Name))
 		}
 		add.logins = []remote.Machine{login}
 	}
@@ -203,7 +204,7 @@ func (p *planner) vacancyOf(ctx context.Context, n swarm.Node) (vacancy, error) 
 
 func stillAlive(name string, h *host) error {
 	return fmt.Errorf(`machine %s is not lost: it answers at %s. `+
-		`To exchange it and keep its data, add the new machine and run "skein machine rm %[1]s"`, name, h)
+		`To exchange it and keep its data, add the new machine and run "skein machine rm %s"`, name, h, shellquote.Word(name))
 }
 
 // awaitDown gives the cluster time to notice a machine that has just gone.

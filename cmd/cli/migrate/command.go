@@ -16,6 +16,7 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
 	clustervolume "skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 const help = `Read the stacks of a Swarm's manager, or the projects of a Compose host, and write a Compose file for each and a report of what does not fit.
@@ -140,7 +141,7 @@ func (o *options) carryOver(d daemon.Client, cmd *cobra.Command, c *carrier) err
 	}
 	fmt.Fprintln(c.out, "\nThe data are here. Next:")
 	for _, s := range c.stacks {
-		c.say("  skein deploy -f %s", filepath.Join(o.dir, s.name, composeFile))
+		c.say("  skein deploy -f %s", shellquote.Word(filepath.Join(o.dir, s.name, composeFile)))
 	}
 	if len(c.copies) > 0 {
 		c.say("The way back is in %s.", filepath.Join(o.dir, wayBackFile))

@@ -12,6 +12,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
+
+	"skein/runtime/shellquote"
 )
 
 // wayBackFile gets the commands that start the source's stacks again.
@@ -59,10 +61,10 @@ func (c *carrier) noteWayBack() error {
 	var text strings.Builder
 	for _, s := range c.stopped() {
 		for _, service := range s.running() {
-			fmt.Fprintf(&text, "docker -H %s service scale -d %s=%d\n", c.src.address, service.Spec.Name, replicas(service))
+			fmt.Fprintf(&text, "docker -H %s service scale -d %s=%d\n", shellquote.Word(c.src.address), service.Spec.Name, replicas(service))
 		}
 		if len(s.containers) > 0 {
-			fmt.Fprintf(&text, "docker -H %s start %s\n", c.src.address, strings.Join(s.containers, " "))
+			fmt.Fprintf(&text, "docker -H %s start %s\n", shellquote.Word(c.src.address), strings.Join(s.containers, " "))
 		}
 	}
 	f, err := os.OpenFile(filepath.Join(c.dir, wayBackFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skein/manager/api/printable"
+	"skein/runtime/shellquote"
 )
 
 // The kinds of Error, for errors.Is. None of them proves that a machine is off.
@@ -35,9 +36,9 @@ func (e *Error) Error() string {
 	case ErrHostKeyChanged:
 		return fmt.Sprintf("the host key of %s has changed: %s\n  If you reinstalled the machine, remove its old key with ssh-keygen -R. If not, another machine answers at its address", e.Machine, e.Detail)
 	case ErrLoginRefused:
-		return fmt.Sprintf("cannot log in to %s: %s\n  Make \"ssh ssh://%[1]s\" work first: accept its host key, and add your key there with ssh-copy-id", e.Machine, e.Detail)
+		return fmt.Sprintf("cannot log in to %s: %s\n  Make \"ssh %s\" work first: accept its host key, and add your key there with ssh-copy-id", e.Machine, e.Detail, shellquote.Word(fmt.Sprintf("ssh://%s", e.Machine)))
 	}
-	return fmt.Sprintf("cannot reach %s: %s\n  Make \"ssh ssh://%[1]s\" work first: check the address, and that the machine is on", e.Machine, e.Detail)
+	return fmt.Sprintf("cannot reach %s: %s\n  Make \"ssh %s\" work first: check the address, and that the machine is on", e.Machine, e.Detail, shellquote.Word(fmt.Sprintf("ssh://%s", e.Machine)))
 }
 
 // exitSSH is the exit code of ssh for all failures of its own.

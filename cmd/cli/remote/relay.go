@@ -11,6 +11,8 @@ import (
 	"io"
 	"strings"
 	"sync"
+
+	"skein/runtime/shellquote"
 )
 
 //go:embed relay.sh
@@ -52,7 +54,7 @@ func oneLine(text string) string {
 func shellLine(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		quoted[i] = shellquote.Always(word)
 	}
 	return strings.Join(quoted, " ")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"skein/manager/api/runflags"
+	"skein/runtime/shellquote"
 )
 
 const otherNode = "the other service's tasks may run on other nodes"
@@ -22,7 +23,7 @@ func (c *converter) flag(key, name string, value any) {
 	}
 	word := "--" + name
 	if text := fmt.Sprint(value); strings.ContainsAny(text, " \t\r\n\"'\\#") {
-		word += "='" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+		word += "=" + shellquote.Always(text)
 	} else if value != true {
 		word += "=" + text
 	}

@@ -18,6 +18,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // archivePath is the route that reads or writes the files of a volume.
@@ -146,7 +147,7 @@ func (r *restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
 		argument = restored.NodeID
 	}
 	note := fmt.Sprintf("This is a second copy, on %s. Service %s keeps using the one on %s. To switch to the restored copy: skein volume adopt %s %s",
-		nodeName(restored, both), used.Users[0], nodeName(used, both), v.Name, argument)
+		nodeName(restored, both), used.Users[0], nodeName(used, both), shellquote.Word(v.Name), shellquote.Word(argument))
 	fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(note))
 }
 

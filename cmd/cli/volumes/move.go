@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 func moveCommand(d daemon.Client) *cobra.Command {
@@ -59,7 +60,7 @@ func reviewTarget(d daemon.Client, cmd *cobra.Command, name string) error {
 	if err != nil || node.Spec.Availability != swarm.NodeAvailabilityDrain {
 		return cmd.Context().Err() // The move reports what is wrong with the name.
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: node %s is drained, so tasks that need these volumes wait for \"skein node update --availability active %[1]s\".\n", name)
+	fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: node %s is drained, so tasks that need these volumes wait for \"skein node update --availability active %s\".\n", name, shellquote.Word(name))
 	_, err = askOnTerminal(d, cmd)
 	return err
 }

@@ -24,6 +24,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // ExtendRemove gives Docker's volume rm --node. Without it nothing is deleted on another node than the one that is asked.
@@ -186,7 +187,7 @@ func announceSparesLeft(c daemon.Client, cmd *cobra.Command, ofStack []volume.Vo
 			continue
 		}
 		for _, cp := range v.Copies {
-			advice := fmt.Sprintf(`delete it with "skein volume rm --node %s %s"`, cp.Node, v.Name)
+			advice := fmt.Sprintf(`delete it with "skein volume rm --node %s %s"`, shellquote.Word(cp.Node), shellquote.Word(v.Name))
 			if v.Kind == volume.Bind {
 				advice = "Skein deletes no folder"
 			}

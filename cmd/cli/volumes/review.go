@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // review prints what a failover, a move or a removal would do. On a terminal it asks before anything is lost, unless the person has decided.
@@ -126,7 +127,7 @@ func waysTo(p volume.Point, action volume.Action) []string {
 		return nil
 	}
 	name := p.Members[0].Name
-	ways := []string{fmt.Sprintf(`to start on it, run "skein volume failover %s" instead of this command`, name)}
+	ways := []string{fmt.Sprintf(`to start on it, run "skein volume failover %s" instead of this command`, shellquote.Word(name))}
 	if action == volume.Restore {
 		// Another round may come first, so the time in the name is not known yet.
 		ways = append(ways, fmt.Sprintf("after the restore no failover reaches it: it stays on that node as the spare %s.standby-TIME", name))

@@ -14,6 +14,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/store/routestate"
+	"skein/runtime/shellquote"
 )
 
 const (
@@ -106,7 +107,7 @@ func (j *job) fail(ctx context.Context, cause error) error {
 		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.refusedUntil),
 	}
 	if isProblem(cause, acme.ProblemTypeRateLimited) && !j.hasCertificate() && !j.Domain && !route.IsWildcard(j.name) {
-		j.Failure.Reason += fmt.Sprintf(": if the limit is that of the domain, an admin covers its hosts with: skein certificate order '%s'", route.Wildcard(j.name))
+		j.Failure.Reason += fmt.Sprintf(": if the limit is that of the domain, an admin covers its hosts with: skein certificate order %s", shellquote.Word(route.Wildcard(j.name)))
 	}
 	event := j.decided("attempt %d failed, the next is in %s: %s", count, j.Failure.RetryAt.Sub(now).Round(time.Second), j.Failure.Reason)
 	return j.save(ctx, append(changes, event)...)

@@ -14,6 +14,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // checkPreviewCredentials refuses a preview that would get production's credentials for something outside it. It runs when the target
@@ -58,7 +59,7 @@ func errLeaks(stack, of string, servicesBySource map[string][]string) error {
 	return errkind.Invalid("preview %s would get production's credentials for something outside it, so nothing was deployed:\n%s"+
 		"Give previews their own values, as with: skein env set --previews --stack %s NAME=VALUE\n"+
 		"Or somebody who may deploy %[3]s allows it for all its previews: skein preview allow %[3]s %s",
-		stack, list.String(), of, strings.Join(keys(servicesBySource), " "))
+		stack, list.String(), of, shellquote.Words(keys(servicesBySource)))
 }
 
 func (p *planner) findLeaks(tx store.ReadTx, pre preview.Preview) []leaks.Leak {

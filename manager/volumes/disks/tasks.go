@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/runtime/shellquote"
 )
 
 // Want is a mount of the type cluster of one task.
@@ -54,13 +55,13 @@ func find(tx store.ReadTx, w Want) (doc store.Document[Disk], wait Wait) {
 	if w.Name != "" {
 		doc = Disks.Get(tx, w.Name)
 		if doc.Version == 0 {
-			return doc, Wait{Volume: w.Name, Why: fmt.Sprintf(`there is no cluster volume %s: create it with "skein volume create --driver DRIVER --type mount %[1]s"`, w.Name)}
+			return doc, Wait{Volume: w.Name, Why: fmt.Sprintf(`there is no cluster volume %s: create it with "skein volume create --driver DRIVER --type mount %s"`, w.Name, shellquote.Word(w.Name))}
 		}
 	} else {
 		all := Disks.List(tx, "")
 		i := slices.IndexFunc(all, func(doc store.Document[Disk]) bool { return doc.Value.Serves(w) })
 		if i < 0 {
-			why := fmt.Sprintf(`no cluster volume of the group %s is free: add one with "skein volume create --group %[1]s"`, w.Group)
+			why := fmt.Sprintf(`no cluster volume of the group %s is free: add one with "skein volume create --group %s"`, w.Group, shellquote.Word(w.Group))
 			return doc, Wait{Volume: volume.GroupPrefix + w.Group, Why: why, Passes: Choose(tx, all, w) != ""}
 		}
 		doc = all[i]

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // Restore is a request to bring volumes back from backups.
@@ -46,7 +47,7 @@ func (h History) PlanRestore(r Restore) []volume.Plan {
 		if r.Gathered && anyFound && h.InOrder(name) {
 			plan.Skipped = "it has no such backup"
 		} else {
-			plan.Refusal = fmt.Sprintf(`there is no such backup of %s: see "skein volume history %[1]s"`, name)
+			plan.Refusal = fmt.Sprintf(`there is no such backup of %s: see "skein volume history %s"`, name, shellquote.Word(name))
 		}
 		plans = append(plans, plan)
 	}

@@ -12,6 +12,7 @@ import (
 	"skein/manager/volumes"
 	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 var errNothingSelected = errkind.NotFound(`none of the selected volumes has backups: see "skein backup status", or name a volume from "skein backup ls"`)
@@ -78,7 +79,7 @@ func (b *Backups) newestBackup(ctx context.Context, j *job, names []string, sel 
 		if others := found.passedOver(names, sel, nil); len(others) > 0 {
 			return found, newest, errkind.NotFound("this cluster has made no such backup of %s, but another has: add %s", strings.Join(names, ", "), found.flagsFor(others[0]))
 		}
-		return found, newest, errkind.NotFound(`there is no such backup of %s: see "skein volume history %s"`, strings.Join(names, ", "), names[0])
+		return found, newest, errkind.NotFound(`there is no such backup of %s: see "skein volume history %s"`, strings.Join(names, ", "), shellquote.Word(names[0]))
 	}
 	return found, newest, nil
 }

@@ -8,6 +8,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/shellquote"
 )
 
 // Restores of project folders inside each other. The archive of a folder has all files below it, so also those of an inner folder.
@@ -119,6 +120,6 @@ func (r *restoration) noteInner(plan *volume.Plan, outer, inner string, later []
 	points := r.found.Of(inner)
 	if i := slices.IndexFunc(points, volume.Point.IsBackup); i >= 0 && points[i].Time.After(plan.Point.Time) {
 		plan.Newer = append(plan.Newer, points[i])
-		plan.Notes = append(plan.Notes, fmt.Sprintf(`%s has a newer backup: to get that, run "skein backup restore %s" afterwards`, inner, volume.Quote(inner)))
+		plan.Notes = append(plan.Notes, fmt.Sprintf(`%s has a newer backup: to get that, run "skein backup restore %s" afterwards`, inner, shellquote.Word(inner)))
 	}
 }

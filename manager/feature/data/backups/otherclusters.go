@@ -8,6 +8,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
 	"skein/manager/volumes/history"
+	"skein/runtime/shellquote"
 )
 
 // A target may have backups of a cluster that this one was built to replace, or of one that shares the target. Nothing tells the two cases
@@ -53,7 +54,7 @@ func continues(later, earlier volume.Point) bool {
 
 // flagsFor returns the flags that select a backup of another cluster.
 func (s survey) flagsFor(p volume.Point) string {
-	flags := fmt.Sprintf("--cluster %s --target %s --at %s", p.Cluster, p.Target, volume.ExactTime(p.Time))
+	flags := fmt.Sprintf("--cluster %s --target %s --at %s", shellquote.Word(p.Cluster), shellquote.Word(p.Target), volume.ExactTime(p.Time))
 	if s.opened[p.Target].sealed(backup.Volume) { // The key of this cluster does not open it.
 		flags += " --recovery-key FILE"
 	}
@@ -66,18 +67,18 @@ func (r *restoration) nameOtherClusters(plan *volume.Plan) {
 		words := []string{"skein backup restore", r.found.flagsFor(p)}
 		switch {
 		case r.As != "":
-			words = append(words, "--as", volume.Quote(r.As))
+			words = append(words, "--as", shellquote.Word(r.As))
 		case r.Only:
 			words = append(words, "--only")
 		case len(p.Members) > 1:
 			words = append(words, "--together")
 		}
 		if r.Into != "" {
-			words = append(words, "--into", volume.Quote(r.Into))
+			words = append(words, "--into", shellquote.Word(r.Into))
 		}
 		for _, name := range plan.Volumes {
 			if p.Has(name) && (r.Volumes == nil || slices.Contains(r.Volumes, name)) {
-				words = append(words, volume.Quote(name))
+				words = append(words, shellquote.Word(name))
 			}
 		}
 		note := fmt.Sprintf(`another cluster has left %s; if this cluster replaces that one, run "%s"`, p, strings.Join(words, " "))

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/shellquote"
 )
 
 // This file is for the backups of folders that usePresentPaths could not match. They are named, and never chosen.
@@ -158,9 +159,9 @@ func (r *restoration) nameOtherPaths(tx store.ReadTx, folders []string) {
 func (r *restoration) offer(u unmatched, folder string) string {
 	flags := r.found.flagsFor(u.point) + " --only"
 	if u.path != folder {
-		flags += " --into " + volume.Quote(folder)
+		flags += " --into " + shellquote.Word(folder)
 	}
-	return fmt.Sprintf(`%s has %s: if that was this folder, run "skein backup restore %s %s"`, u.point, u.path, flags, volume.Quote(u.path))
+	return fmt.Sprintf(`%s has %s: if that was this folder, run "skein backup restore %s %s"`, u.point, u.path, flags, shellquote.Word(u.path))
 }
 
 // refuseUnknownFolders is for volumes that were saved with a folder of another checkout. They cannot be restored in one step.
@@ -172,7 +173,7 @@ func (r *restoration) refuseUnknownFolders(catalog *volumes.Catalog, plan *volum
 			continue
 		}
 		known = append(known, name)
-		arguments = append(arguments, volume.Quote(name))
+		arguments = append(arguments, shellquote.Word(name))
 	}
 	if plan.Point == nil || len(known) == 0 || len(unknown) == 0 {
 		return

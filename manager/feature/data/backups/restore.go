@@ -22,6 +22,7 @@ import (
 	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
+	"skein/runtime/shellquote"
 )
 
 // restore goes on after a failure: what can be brought back is.
@@ -167,10 +168,10 @@ func undoCommands(before history.History, adoptions []volume.Request, adopted []
 			switch {
 			case p.Kind != volume.LivePoint || p.State != volume.Ready:
 			case slices.Contains(out.Kept, p.Node):
-				commands = append(commands, fmt.Sprintf("skein volume adopt %s %s", volume.Quote(name), p.Node))
+				commands = append(commands, fmt.Sprintf("skein volume adopt %s %s", shellquote.Word(name), shellquote.Word(p.Node)))
 			case p.NodeID == out.NodeID && out.Aside != "":
 				// This one command also switches the volumes that were put aside with it.
-				return []string{fmt.Sprintf("skein volume adopt --spare %s %s", volume.Quote(out.Aside), volume.Quote(name))}
+				return []string{fmt.Sprintf("skein volume adopt --spare %s %s", shellquote.Word(out.Aside), shellquote.Word(name))}
 			}
 		}
 	}
@@ -196,7 +197,7 @@ func (b *Backups) RestoreFor(ctx context.Context, stack string, request backup.R
 		return "", cmp.Or(r.unlistedFor(request.Volumes[0]), errkind.NotFound("%s", plan.Refusal))
 	}
 	if plan.Point.Kind == volume.DumpPoint {
-		return "", errkind.Invalid(`its backup is a dump: deploy without it, and then run "skein backup restore --into %s %s"`, r.As, volume.Quote(request.Volumes[0]))
+		return "", errkind.Invalid(`its backup is a dump: deploy without it, and then run "skein backup restore --into %s %s"`, shellquote.Word(r.As), shellquote.Word(request.Volumes[0]))
 	}
 	if plan.Refusal != "" {
 		return "", errkind.Invalid("%s", plan.Refusal)

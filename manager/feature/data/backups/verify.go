@@ -29,6 +29,7 @@ import (
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
+	"skein/runtime/shellquote"
 )
 
 // runNow makes backups outside their schedules.
@@ -120,7 +121,7 @@ type proof struct {
 
 func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.Point, r backup.Restore) (proof, error) {
 	if shrinkage := found.Shrinkage(point); shrinkage != "" && !r.At.Equal(point.Time) {
-		return proof{}, errkind.Conflict(`it has shrunk sharply: %s. If that is right, run "skein backup verify --at %s %s"`, shrinkage, volume.ExactTime(point.Time), j.Volume)
+		return proof{}, errkind.Conflict(`it has shrunk sharply: %s. If that is right, run "skein backup verify --at %s %s"`, shrinkage, volume.ExactTime(point.Time), shellquote.Word(j.Volume))
 	}
 	if point.Kind == volume.DumpPoint && j.Load == nil {
 		if r.Check != nil {

@@ -11,6 +11,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // failoverCheck returns an error unless a failover may go on.
@@ -43,7 +44,7 @@ func (s *Server) failOverOnRequest(ctx context.Context, r volume.Request) (volum
 	err := s.withVolumeSet(r.Name, func(set *volumeSet, source primary) error {
 		last, _ := set.newestSnapshot(source)
 		if last.Node == "" {
-			return errkind.NotFound(`it has no standby copy: see "skein volume inspect --cluster %s". One of data that was replaced is a spare in "skein volume ls --cluster"`, r.Name)
+			return errkind.NotFound(`it has no standby copy: see "skein volume inspect --cluster %s". One of data that was replaced is a spare in "skein volume ls --cluster"`, shellquote.Word(r.Name))
 		}
 		standby = last.Node
 		nodeIsUp = set.isUp(source.nodeID())

@@ -13,6 +13,7 @@ import (
 	"skein/manager/volumes"
 	"skein/manager/volumes/volumemove"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // Project folders have no standby copies, so nothing of them can be sent ahead. A set that has one moves while its tasks are stopped.
@@ -65,7 +66,7 @@ func (s *volumeSet) planFolderMove(name, node string, now time.Time) (*move, err
 	}
 	for _, cp := range source {
 		if cp.Kind != volume.Bind && s.catalog.On(cp.Name, m.to.Id) != nil {
-			return nil, errkind.Precondition(`node %s has a volume %s already: remove it with "skein volume rm --node %[1]s %[2]s", or name another node`, m.to.Hostname, cp.Name)
+			return nil, errkind.Precondition(`node %s has a volume %s already: remove it with "skein volume rm --node %s %s", or name another node`, m.to.Hostname, cp.Name, shellquote.Word(m.to.Hostname), shellquote.Word(cp.Name))
 		}
 	}
 	return m, s.catalog.CheckFoldersMove(&api.VolumeMove{Volumes: source.names(), FromNode: source.nodeID(), ToNode: m.to.Id})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api/volume"
+	"skein/runtime/shellquote"
 )
 
 // failover is remembered for as long as the copy that it has left behind exists, because only that has the lost writes.
@@ -95,6 +96,6 @@ func (s *volumeSet) describeFailover(name string, f failover) string {
 	if spare == nil {
 		return ""
 	}
-	return fmt.Sprintf(`it has failed over at %s. What was written after %s is only in the spare copy on node %s. Once you no longer need those writes, run "skein volume rm --force --node %[3]s %s"`,
-		formatTime(f.At), formatTime(f.Time), spare.Hostname, spare.Name)
+	return fmt.Sprintf(`it has failed over at %s. What was written after %s is only in the spare copy on node %s. Once you no longer need those writes, run "skein volume rm --force --node %s %s"`,
+		formatTime(f.At), formatTime(f.Time), spare.Hostname, shellquote.Word(spare.Hostname), shellquote.Word(spare.Name))
 }

@@ -14,6 +14,7 @@ import (
 	"skein/manager/feature/data/leases"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/shellquote"
 )
 
 // Status is how the standby copy of one volume is doing. Lists, alerts, metrics and doctor say what it says.
@@ -124,11 +125,11 @@ func (s *volumeSet) outageProblem(source primary, what string, now time.Time) st
 		return fmt.Sprintf("%s, and the cluster does not fail over by itself: %s", what, why)
 	}
 	if !s.failsOverAutomatically() {
-		return fmt.Sprintf(`%s, and automatic failover is off: run "skein volume failover %s"`, what, source[0].Name)
+		return fmt.Sprintf(`%s, and automatic failover is off: run "skein volume failover %s"`, what, shellquote.Word(source[0].Name))
 	}
 	if until := s.outageOf(source).WaitUntil; until.After(now) {
 		return fmt.Sprintf(`%s. The whole cluster has just started, so it waits for that node until %s. To fail over now, run "skein volume failover %s"`,
-			what, formatTime(until), source[0].Name)
+			what, formatTime(until), shellquote.Word(source[0].Name))
 	}
 	return s.records[source[0].Name].Error
 }

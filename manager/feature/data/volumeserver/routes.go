@@ -20,6 +20,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // refreshTimeout bounds the wait for nodes that are asked what they have. What they said last counts for those that take longer.
@@ -178,7 +179,7 @@ func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outco
 		})
 	}
 	if errdefs.IsNotImplemented(err) {
-		return out, errkind.NotBuilt("node %s is of an older version: upgrade it, or run \"docker volume rm %s\" there", out.Node, r.Name)
+		return out, errkind.NotBuilt("node %s is of an older version: upgrade it, or run \"docker volume rm %s\" there", out.Node, shellquote.Word(r.Name))
 	}
 	if err == nil {
 		s.env.Log.Info("volume removed", "volume", r.Name, "node", out.Node, "author", api.AuthorFrom(ctx).String())
