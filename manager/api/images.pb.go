@@ -855,11 +855,13 @@ func (x *SyncImagesRequest) GetOffer() *CopyOffer {
 
 type HeldImage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`       // of the manifest or index
-	Aliases       []string               `protobuf:"bytes,2,rep,name=aliases,proto3" json:"aliases,omitempty"`     // what else a spec may call it: whole tags, its ID, digests of its variants
-	Platforms     []string               `protobuf:"bytes,3,rep,name=platforms,proto3" json:"platforms,omitempty"` // that the node has of it
-	Pulled        bool                   `protobuf:"varint,4,opt,name=pulled,proto3" json:"pulled,omitempty"`      // it came from a registry
-	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"`    // it is about to be removed, and counts as no copy
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`                                  // of the manifest or index
+	Aliases       []string               `protobuf:"bytes,2,rep,name=aliases,proto3" json:"aliases,omitempty"`                                // what else a spec may call it: whole tags, its ID, digests of its variants
+	Platforms     []string               `protobuf:"bytes,3,rep,name=platforms,proto3" json:"platforms,omitempty"`                            // that the node has of it
+	Pulled        bool                   `protobuf:"varint,4,opt,name=pulled,proto3" json:"pulled,omitempty"`                                 // it came from a registry
+	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"`                               // it is about to be removed, and counts as no copy
+	Size          int64                  `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`                                     // bytes on the disk, packed and unpacked; 0 from a node of an older version
+	FailoverCopy  bool                   `protobuf:"varint,7,opt,name=failover_copy,json=failoverCopy,proto3" json:"failover_copy,omitempty"` // the node has it only because of an ImageCopy with for_failover
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -929,10 +931,25 @@ func (x *HeldImage) GetLeaving() bool {
 	return false
 }
 
+func (x *HeldImage) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *HeldImage) GetFailoverCopy() bool {
+	if x != nil {
+		return x.FailoverCopy
+	}
+	return false
+}
+
 type CopyOffer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TakesCopies   bool                   `protobuf:"varint,1,opt,name=takes_copies,json=takesCopies,proto3" json:"takes_copies,omitempty"`
 	Except        []string               `protobuf:"bytes,2,rep,name=except,proto3" json:"except,omitempty"` // digests that the node has just tried
+	Room          int64                  `protobuf:"varint,3,opt,name=room,proto3" json:"room,omitempty"`    // bytes that the node can spare for failover copies; 0 from a node of an older version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -981,6 +998,13 @@ func (x *CopyOffer) GetExcept() []string {
 	return nil
 }
 
+func (x *CopyOffer) GetRoom() int64 {
+	if x != nil {
+		return x.Room
+	}
+	return 0
+}
+
 // SyncImagesReply speaks of the node's own images, and of one that it is to get.
 type SyncImagesReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -988,6 +1012,7 @@ type SyncImagesReply struct {
 	Old           []*OldImage            `protobuf:"bytes,2,rep,name=old,proto3" json:"old,omitempty"` // the oldest first
 	Copy          *ImageCopy             `protobuf:"bytes,3,opt,name=copy,proto3" json:"copy,omitempty"`
 	AgainNanos    int64                  `protobuf:"varint,4,opt,name=again_nanos,json=againNanos,proto3" json:"again_nanos,omitempty"` // when to ask next
+	Surplus       []string               `protobuf:"bytes,5,rep,name=surplus,proto3" json:"surplus,omitempty"`                          // digests of the node's failover copies that no service runs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1048,6 +1073,13 @@ func (x *SyncImagesReply) GetAgainNanos() int64 {
 		return x.AgainNanos
 	}
 	return 0
+}
+
+func (x *SyncImagesReply) GetSurplus() []string {
+	if x != nil {
+		return x.Surplus
+	}
+	return nil
 }
 
 type NeededImage struct {
@@ -1175,6 +1207,7 @@ type ImageCopy struct {
 	Repository    string                 `protobuf:"bytes,1,opt,name=repository,proto3" json:"repository,omitempty"`
 	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	Platforms     []string               `protobuf:"bytes,3,rep,name=platforms,proto3" json:"platforms,omitempty"`
+	ForFailover   bool                   `protobuf:"varint,4,opt,name=for_failover,json=forFailover,proto3" json:"for_failover,omitempty"` // it is a registry's image: take it from other nodes only, and drop it when space is short
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1228,6 +1261,13 @@ func (x *ImageCopy) GetPlatforms() []string {
 		return x.Platforms
 	}
 	return nil
+}
+
+func (x *ImageCopy) GetForFailover() bool {
+	if x != nil {
+		return x.ForFailover
+	}
+	return false
 }
 
 var File_images_proto protoreflect.FileDescriptor
@@ -1287,22 +1327,26 @@ const file_images_proto_rawDesc = "" +
 	"\x11SyncImagesRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12/\n" +
 	"\x06images\x18\x02 \x03(\v2\x17.skein.api.v1.HeldImageR\x06images\x12-\n" +
-	"\x05offer\x18\x03 \x01(\v2\x17.skein.api.v1.CopyOfferR\x05offer\"\x8d\x01\n" +
+	"\x05offer\x18\x03 \x01(\v2\x17.skein.api.v1.CopyOfferR\x05offer\"\xc6\x01\n" +
 	"\tHeldImage\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
 	"\aaliases\x18\x02 \x03(\tR\aaliases\x12\x1c\n" +
 	"\tplatforms\x18\x03 \x03(\tR\tplatforms\x12\x16\n" +
 	"\x06pulled\x18\x04 \x01(\bR\x06pulled\x12\x18\n" +
-	"\aleaving\x18\x05 \x01(\bR\aleaving\"F\n" +
+	"\aleaving\x18\x05 \x01(\bR\aleaving\x12\x12\n" +
+	"\x04size\x18\x06 \x01(\x03R\x04size\x12#\n" +
+	"\rfailover_copy\x18\a \x01(\bR\ffailoverCopy\"Z\n" +
 	"\tCopyOffer\x12!\n" +
 	"\ftakes_copies\x18\x01 \x01(\bR\vtakesCopies\x12\x16\n" +
-	"\x06except\x18\x02 \x03(\tR\x06except\"\xbc\x01\n" +
+	"\x06except\x18\x02 \x03(\tR\x06except\x12\x12\n" +
+	"\x04room\x18\x03 \x01(\x03R\x04room\"\xd6\x01\n" +
 	"\x0fSyncImagesReply\x121\n" +
 	"\x06needed\x18\x01 \x03(\v2\x19.skein.api.v1.NeededImageR\x06needed\x12(\n" +
 	"\x03old\x18\x02 \x03(\v2\x16.skein.api.v1.OldImageR\x03old\x12+\n" +
 	"\x04copy\x18\x03 \x01(\v2\x17.skein.api.v1.ImageCopyR\x04copy\x12\x1f\n" +
 	"\vagain_nanos\x18\x04 \x01(\x03R\n" +
-	"againNanos\"S\n" +
+	"againNanos\x12\x18\n" +
+	"\asurplus\x18\x05 \x03(\tR\asurplus\"S\n" +
 	"\vNeededImage\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x1c\n" +
@@ -1310,13 +1354,14 @@ const file_images_proto_rawDesc = "" +
 	"\bOldImage\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x14\n" +
-	"\x05named\x18\x03 \x01(\bR\x05named\"a\n" +
+	"\x05named\x18\x03 \x01(\bR\x05named\"\x84\x01\n" +
 	"\tImageCopy\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
 	"repository\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x1c\n" +
-	"\tplatforms\x18\x03 \x03(\tR\tplatforms2\xf3\x06\n" +
+	"\tplatforms\x18\x03 \x03(\tR\tplatforms\x12!\n" +
+	"\ffor_failover\x18\x04 \x01(\bR\vforFailover2\xf3\x06\n" +
 	"\x06Images\x12R\n" +
 	"\fSetImageName\x12!.skein.api.v1.SetImageNameRequest\x1a\x1f.skein.api.v1.SetImageNameReply\x12L\n" +
 	"\fGetImageName\x12\x1e.skein.api.v1.ImageNameRequest\x1a\x1c.skein.api.v1.ImageNameReply\x12?\n" +

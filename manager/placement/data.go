@@ -21,8 +21,13 @@ func Fits(spec *swarm.ServiceSpec, node *store.Node) bool {
 	if spec == nil {
 		return true
 	}
+	return FitsFunc(spec)(new(NodeOf(node)))
+}
+
+// FitsFunc is Fits for a caller that compares many specs with many nodes, and so wants to decode each only once.
+func FitsFunc(spec *swarm.ServiceSpec) func(*scheduler.Node) bool {
 	req, err := requirementsToStart(spec)
-	return err != nil || req.MatchesAll(new(NodeOf(node)))
+	return func(node *scheduler.Node) bool { return err != nil || req.MatchesAll(node) }
 }
 
 // binding is what ties a task to a node. The zero value is nothing.

@@ -42,16 +42,23 @@ func (s *store) share(ctx context.Context, image digest.Digest, d ocispec.Descri
 
 // locate finds out what a reference means and where its blobs come from. The registry need not answer for an image that is asked for by
 // digest and that another node has.
-func (s *store) locate(ctx context.Context, named reference.Named, a *Auth) (source, ocispec.Descriptor, error) {
+func (s *store) locate(ctx context.Context, named reference.Named, o PullOptions) (source, ocispec.Descriptor, error) {
+	connect := func() (source, ocispec.Descriptor, error) {
+		if o.PeersOnly {
+			return source{}, ocispec.Descriptor{}, kind(errdefs.ErrFailedPrecondition, "the registry is not asked for a copy")
+		}
+		return s.connect(ctx, named, o.Auth)
+	}
+
 	digested, ok := named.(reference.Digested)
 	if !ok || s.exchange == nil {
-		src, target, err := s.connect(ctx, named, a)
+		src, target, err := connect()
 		src.image = target.Digest
 		return src, target, err
 	}
 	image := digested.Digest()
 	late := &lateFetcher{connect: sync.OnceValues(func() (registered, error) {
-		src, target, err := s.connect(ctx, named, a)
+		src, target, err := connect()
 		return registered{src, target}, err
 	})}
 	err := s.share(ctx, image, ocispec.Descriptor{Digest: image}, nil, func(report func(int64)) error {

@@ -58,6 +58,8 @@ type PullOptions struct {
 	Auth     *Auth
 	Progress func(Progress) // may be nil; called from several goroutines
 	Platform string         // "os/arch", empty: this machine's
+	// PeersOnly takes an image that is named by its digest from the Exchange, and sends no request to its registry.
+	PeersOnly bool
 }
 
 // Store is the node's image store. All methods are safe for concurrent use; errors carry containerd/errdefs kinds and name the image

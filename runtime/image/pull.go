@@ -34,9 +34,12 @@ func (s *store) Pull(ctx context.Context, ref string, o PullOptions) (Image, err
 	}
 	// A credential is part of the key: nobody gets an image on somebody else's.
 	key := recordName(named) + " " + wantName + " " + authKey(o.Auth)
+	if o.PeersOnly {
+		key += " peers only" // A pull that may ask the registry must not share this one's failure.
+	}
 	img, err := s.flights.do(s.scope(ctx), s.ctx, key, o.Progress, func(ctx context.Context, report func(Progress)) (Image, error) {
 		start := time.Now()
-		img, err := s.pull(ctx, named, want, wantName, o.Auth, report)
+		img, err := s.pull(ctx, named, want, wantName, o, report)
 		if err == nil {
 			s.log.Info("pulled", "image", familiar(recordName(named)), "platform", wantName, "took", time.Since(start).Round(time.Millisecond))
 		}
@@ -60,7 +63,7 @@ func authKey(a *Auth) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func (s *store) pull(ctx context.Context, named reference.Named, want platforms.MatchComparer, wantName string, a *Auth, report func(Progress)) (Image, error) {
+func (s *store) pull(ctx context.Context, named reference.Named, want platforms.MatchComparer, wantName string, o PullOptions, report func(Progress)) (Image, error) {
 	if s.ctx.Err() != nil {
 		return Image{}, errClosed
 	}
@@ -69,7 +72,7 @@ func (s *store) pull(ctx context.Context, named reference.Named, want platforms.
 		return Image{}, err
 	}
 	defer done()
-	src, target, err := s.locate(ctx, named, a)
+	src, target, err := s.locate(ctx, named, o)
 	if err != nil {
 		return Image{}, err
 	}
