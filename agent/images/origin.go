@@ -3,9 +3,9 @@ package images
 import (
 	"context"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/registry"
 
+	"skein/agent/images/credential"
 	"skein/agent/images/share"
 	"skein/agent/images/trust"
 	"skein/runtime/image"
@@ -25,15 +25,14 @@ func (o Origin) Has(ctx context.Context, ref string, auth *registry.AuthConfig) 
 
 // Signatures reads what signs an image from its registry.
 func (o Origin) Signatures(ctx context.Context, ref string, auth *registry.AuthConfig) ([]trust.Signature, error) {
-	all, err := image.Attached(ctx, o.Store, ref, storeAuth(auth), trust.TypePayload, trust.TypeBundle)
-	if errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) {
-		if ours, askErr := o.Login.Credential(ctx, ref); askErr == nil && ours != nil {
-			all, err = image.Attached(ctx, o.Store, ref, storeAuth(ours), trust.TypePayload, trust.TypeBundle)
-		}
-	}
 	var out []trust.Signature
-	for _, a := range all {
-		out = append(out, trust.Signature{Type: a.Layer.MediaType, Document: a.Data, Detached: a.Layer.Annotations[trust.AnnotationSignature]})
-	}
+	err := credential.Try(ctx, ref, auth, o.Login.Credential, func(auth *registry.AuthConfig) error {
+		all, err := image.Attached(ctx, o.Store, ref, storeAuth(auth), trust.TypePayload, trust.TypeBundle)
+		out = nil
+		for _, a := range all {
+			out = append(out, trust.Signature{Type: a.Layer.MediaType, Document: a.Data, Detached: a.Layer.Annotations[trust.AnnotationSignature]})
+		}
+		return err
+	})
 	return out, err
 }

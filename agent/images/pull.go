@@ -5,12 +5,16 @@ package images
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 
+	"skein/manager/api/imagecheck"
 	"skein/manager/api/volume"
 	"skein/runtime/image"
 )
@@ -61,20 +65,36 @@ func (b *Backend) Distribution(ctx context.Context, ref string, auth *registry.A
 	}
 	// Registries count requests. So only a question by digest, as a plan asks it of a service that changes, costs further ones.
 	if strings.Contains(ref, "@") {
-		d.Annotations = b.volumeAnnotations(ctx, ref, auth)
+		d.Annotations = b.configAnnotations(ctx, ref, auth)
 	}
 	return registry.DistributionInspect{Descriptor: d, Platforms: platforms}, nil
 }
 
-// volumeAnnotations says which volumes an image declares that this node does not have.
-func (b *Backend) volumeAnnotations(ctx context.Context, ref string, auth *registry.AuthConfig) map[string]string {
-	if _, err := b.Store.Get(ctx, ref); err == nil {
-		return nil
+// configAnnotations says which ports an image exposes, and which volumes it declares if this node does not have it.
+func (b *Backend) configAnnotations(ctx context.Context, ref string, auth *registry.AuthConfig) map[string]string {
+	local, err := b.Store.Get(ctx, ref)
+	config := local.Config.Config
+	isRemote := err != nil
+	if isRemote {
+		if config, err = b.Store.RemoteConfig(ctx, ref, storeAuth(auth)); err != nil {
+			return nil // The digest is right all the same, and a pull reports what is wrong with the image.
+		}
 	}
-	config, err := b.Store.RemoteConfig(ctx, ref, storeAuth(auth))
-	if err != nil || len(config.Volumes) == 0 {
-		return nil // The digest is right all the same, and a pull reports what is wrong with the image.
+
+	ports := slices.Sorted(maps.Keys(config.ExposedPorts))
+	annotations := map[string]string{imagecheck.AnnotationPorts: strings.Join(ports, " ")}
+	if isRemote && len(config.Volumes) > 0 {
+		text, _ := json.Marshal(config.Volumes) // It is a set of strings.
+		annotations[volume.AnnotationVolumes] = string(text)
 	}
-	text, _ := json.Marshal(config.Volumes) // It is a set of strings.
-	return map[string]string{volume.AnnotationVolumes: string(text)}
+	return annotations
+}
+
+// LocalTag implements share.History.LocalTag for a name in its full form.
+func (b *Backend) LocalTag(ctx context.Context, name string) (set time.Time, pulled bool) {
+	record, err := b.parts.Images.Get(b.parts.Context(ctx), name)
+	if err != nil {
+		return time.Time{}, false
+	}
+	return record.UpdatedAt, b.pulled(ctx, image.Image{Tags: []string{name}}, record.Target.Digest)
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"time"
 
 	mobybuild "github.com/moby/moby/api/types/build"
 	"github.com/opencontainers/go-digest"
@@ -13,6 +14,7 @@ import (
 	"skein/agent/api/access"
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/buildstep"
+	"skein/agent/images"
 	"skein/runtime/build"
 	"skein/runtime/image"
 )
@@ -41,9 +43,26 @@ func (d *daemon) newBuilder() (builder, error) {
 		FetchBase: func(ctx context.Context, base build.Base) (digest.Digest, error) {
 			return d.images.FetchBase(ctx, base.Name, base.Platform, base.Missing)
 		},
+		PullBase:  d.pullBase,
 		IsOutside: d.registry.IsOutside,
 	})
 	return builder{b}, err
+}
+
+// baseLoginWait is short, because a build must work without a leader.
+const baseLoginWait = 3 * time.Second
+
+// pullBase is build.Config.PullBase. Only managers build with the cluster's login: a worker gets it for its tasks alone.
+func (d *daemon) pullBase(ctx context.Context, base build.RemoteBase) (digest.Digest, error) {
+	request := images.BaseRequest{Name: base.Name, Platform: base.Platform, ClientHasLogin: base.ClientHasLogin, AskAsClient: base.AskAsClient}
+	if _, err := d.cluster.Control(ctx); err == nil {
+		wait, cancel := context.WithTimeout(ctx, baseLoginWait)
+		defer cancel()
+		if request.ClusterLogin, err = d.cluster.RegistryAuth(wait, base.Name); err != nil {
+			build.Say(ctx, "The cluster's registry login is not available: "+err.Error())
+		}
+	}
+	return d.images.PullBase(ctx, request)
 }
 
 // of returns the builder for a request: the node's, or the confined one of a user who is no admin.

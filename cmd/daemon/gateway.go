@@ -23,6 +23,7 @@ import (
 func (d *daemon) newGateway() *gateway.Gateway {
 	log := d.log.With("component", "api")
 	login := share.Login{Images: d.images, Credential: d.cluster.RegistryAuth}
+	named := d.share.Named(login, share.History{LocalTag: d.images.LocalTag, Control: d.cluster.Control})
 	verifying := d.share.Verifying(d.member, images.Origin{Login: login, Store: d.store})
 	docker := dockerapi.New(dockerapi.Config{
 		Containers:      d.engine.API(),
@@ -32,7 +33,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Archives:        d.engine.Archives,
 		Volumes:         d.engine.Volumes,
 		ClusterVolumes:  member.ClusterVolumes{Cluster: d.cluster},
-		Images:          share.WorkerPull{Images: d.share.Named(login), Host: d.registry.Host(), Managers: d.registry.Managers},
+		Images:          share.WorkerPull{Images: named, Host: d.registry.Host(), Managers: d.registry.Managers},
 		ImageMaker:      d.images,
 		Registries:      d.images,
 		Builder:         d.builder,
@@ -49,7 +50,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Mover:      d.cluster,
 		Volumes:    d.engine.Volumes,
 		OpenVolume: d.engine.Volumes.OpenVolume,
-		Images:     share.FleetLogin{ClusterImages: d.share.Fleet(login, d.member), Credential: d.cluster.RegistryAuth},
+		Images:     d.share.Fleet(named, d.member, d.cluster.RegistryAuth),
 		Registries: d.images,
 		Registry:   d.registry,
 		Version:    d.version,

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
 	"github.com/moby/buildkit/client/llb/sourceresolver"
 	"github.com/moby/buildkit/session"
+	"github.com/moby/buildkit/session/auth"
 	bksolver "github.com/moby/buildkit/solver"
 	"github.com/moby/buildkit/solver/pb"
 	"github.com/moby/buildkit/source"
@@ -24,6 +26,15 @@ type Base struct {
 	Platform string // empty: this machine's
 	// Missing is set when neither the node nor the registry has given it.
 	Missing bool
+}
+
+// RemoteBase is a base image that must come from its registry.
+type RemoteBase struct {
+	Base
+	// ClientHasLogin reports whether the build's client has a credential for that registry.
+	ClientHasLogin func() bool
+	// AskAsClient has the builder look the image up with that credential, or anonymously if there is none.
+	AskAsClient func() error
 }
 
 // resolveBase finds out what a FROM means. Config.FetchBase is asked before the node and the registry, and again after them.
@@ -44,6 +55,15 @@ func (w *nodeWorker) resolveBase(ctx context.Context, name string, op *pb.Source
 	if job != nil {
 		group = job.Session()
 	}
+	stored := func(d digest.Digest) (*sourceresolver.MetaResponse, error) {
+		local := opt
+		local.ResolveMode = pb.AttrImageResolveModePreferLocal
+		image, err := pinnedSource(w.ImageSource, d).ResolveImageMetadata(ctx, id, &local, sm, group)
+		if err != nil {
+			return nil, err
+		}
+		return &sourceresolver.MetaResponse{Op: op, Image: image}, nil
+	}
 	// fetched returns neither an answer nor an error if the image is to come from the node or the registry.
 	fetched := func() (*sourceresolver.MetaResponse, error) {
 		if w.b.cfg.FetchBase == nil || opt.ResolveMode == pb.AttrImageResolveModeForcePull {
@@ -53,19 +73,27 @@ func (w *nodeWorker) resolveBase(ctx context.Context, name string, op *pb.Source
 		if d == "" {
 			return nil, err
 		}
-		local := opt
-		local.ResolveMode = pb.AttrImageResolveModePreferLocal
-		image, err := pinnedSource(w.ImageSource, d).ResolveImageMetadata(ctx, id, &local, sm, group)
-		if err != nil {
-			return nil, err
-		}
-		return &sourceresolver.MetaResponse{Op: op, Image: image}, nil
+		return stored(d)
 	}
 	m, firstErr := fetched()
 	if m != nil {
 		return m, nil
 	}
-	m, err = w.Worker.ResolveSourceMetadata(ctx, op, o, sm, job)
+
+	pulled, err := w.pullBase(ctx, opt.ResolveMode, RemoteBase{
+		Base: base,
+		ClientHasLogin: func() bool {
+			_, _, secret, err := auth.CredentialsFunc(ctx, sm, group)(loginHost(id.Reference.Hostname()))
+			return err == nil && secret != ""
+		},
+		AskAsClient: func() (err error) {
+			m, err = w.Worker.ResolveSourceMetadata(ctx, op, o, sm, job)
+			return ofRegistry(name, err)
+		},
+	})
+	if pulled != "" {
+		m, err = stored(pulled)
+	}
 	if err == nil {
 		if firstErr != nil {
 			Say(ctx, fmt.Sprintf("WARNING: %v; this node's or the registry's image is the base instead", firstErr))
@@ -79,11 +107,38 @@ func (w *nodeWorker) resolveBase(ctx context.Context, name string, op *pb.Source
 	}
 	switch {
 	case fetchErr != nil:
-		return nil, fmt.Errorf("%w; %w", fetchErr, ofRegistry(name, err))
+		return nil, fmt.Errorf("%w; %w", fetchErr, err)
 	case m == nil:
-		return nil, ofRegistry(name, err)
+		return nil, err
 	}
 	return m, nil
+}
+
+// pullBase calls Config.PullBase, unless the node has the image or the build may not read it from the node's store.
+func (w *nodeWorker) pullBase(ctx context.Context, mode string, base RemoteBase) (digest.Digest, error) {
+	if w.b.cfg.PullBase == nil || w.b.mayRead(ctx, base.Name) != nil {
+		return "", base.AskAsClient()
+	}
+
+	if _, pin, isPinned := strings.Cut(base.Name, "@"); isPinned {
+		// The build cache may have all of it, and then no registry is needed.
+		if _, err := w.ContentStore().Info(ctx, digest.Digest(pin)); err == nil && base.AskAsClient() == nil {
+			return "", nil
+		}
+	} else if mode != pb.AttrImageResolveModeForcePull {
+		if _, err := w.ImageSource.ImageStore.Get(ctx, base.Name); err == nil {
+			return "", base.AskAsClient()
+		}
+	}
+	return w.b.cfg.PullBase(ctx, base)
+}
+
+// loginHost returns the host under which BuildKit's clients know a registry.
+func loginHost(registry string) string {
+	if registry == "docker.io" {
+		return "registry-1.docker.io"
+	}
+	return registry
 }
 
 // Say adds a line to the output of the build that ctx is of.

@@ -40,6 +40,9 @@ type Config struct {
 	// FetchBase, when set, may bring a base image from elsewhere into the store, as REPOSITORY@DIGEST, and returns the digest. Without one the
 	// node's image or the registry's is taken; an error is shown as a warning then.
 	FetchBase func(context.Context, Base) (digest.Digest, error)
+	// PullBase, when set, chooses how a base's registry is asked. It returns no digest if AskAsClient has succeeded. Otherwise it brings the
+	// image into the store as FetchBase does. A confined build uses it only for images that its Scope may read.
+	PullBase func(context.Context, RemoteBase) (digest.Digest, error)
 	// IsOutside reports whether a registry is neither on this machine nor the cluster's. Confined builds need no right to ask such a one.
 	IsOutside func(registry string) bool
 	// Logger may be nil.

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/containerd/containerd/v2/core/remotes/docker"
 	"github.com/distribution/reference"
 	"github.com/moby/buildkit/solver/errdefs"
 
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
@@ -34,7 +37,19 @@ func ofRegistry(name string, err error) error {
 	if bad != nil {
 		return err
 	}
+	if isTokenRefused(err) {
+		return errkind.Denied("registry %s denies access: %w", reference.Domain(named), err)
+	}
 	return image.Explain(reference.Domain(named), err)
+}
+
+// isTokenRefused recognizes the refusal of a token server. BuildKit keeps the codes in its response, and drops the HTTP status.
+func isTokenRefused(err error) bool {
+	all, _ := errors.AsType[docker.Errors](err)
+	return slices.ContainsFunc(all, func(one error) bool {
+		coded, ok := one.(docker.ErrorCoder)
+		return ok && (coded.ErrorCode() == docker.ErrorCodeDenied || coded.ErrorCode() == docker.ErrorCodeUnauthorized)
+	})
 }
 
 type sourceError struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/mount"
 
+	"skein/agent/images/credential"
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/runtime/errkind"
@@ -77,39 +78,11 @@ func storeAuth(a registry.AuthConfig) *image.Auth {
 	return &image.Auth{Username: a.Username, Password: a.Password, IdentityToken: a.IdentityToken, RegistryToken: a.RegistryToken}
 }
 
-// pull pulls a task's image with the credential that came with its service, or else with the cluster's for that registry. When the
-// service's is refused, for it may be old, the cluster's is tried.
-func pull(ctx context.Context, s image.Store, ref string, own *image.Auth, ofCluster func(context.Context, string) (*image.Auth, error)) (image.Image, error) {
-	if ofCluster == nil {
-		return s.Pull(ctx, ref, image.PullOptions{Auth: own})
-	}
-	if own != nil {
-		img, err := s.Pull(ctx, ref, image.PullOptions{Auth: own})
-		if !isDenied(err) {
-			return img, err
-		}
-		other, askErr := ofCluster(ctx, ref)
-		if askErr != nil && !cerrdefs.IsInvalidArgument(askErr) {
-			return img, withoutCredential(ref, askErr)
-		}
-		if other == nil {
-			return img, err
-		}
-		return s.Pull(ctx, ref, image.PullOptions{Auth: other})
-	}
-	auth, askErr := ofCluster(ctx, ref)
-	img, err := s.Pull(ctx, ref, image.PullOptions{Auth: auth})
-	if askErr != nil && (isDenied(err) || cerrdefs.IsNotFound(err)) { // some registries hide what is private
-		return img, withoutCredential(ref, askErr)
-	}
+// pull pulls a task's image. own is the credential that came with its service.
+func pull(ctx context.Context, s image.Store, ref string, own *image.Auth, ofCluster func(context.Context, string) (*image.Auth, error)) (img image.Image, err error) {
+	err = credential.Try(ctx, ref, own, ofCluster, func(auth *image.Auth) (err error) {
+		img, err = s.Pull(ctx, ref, image.PullOptions{Auth: auth})
+		return err
+	})
 	return img, err
-}
-
-// withoutCredential stands for a registry's refusal that says nothing of the image: another try may have the credential.
-func withoutCredential(ref string, askErr error) error {
-	return fmt.Errorf("pull %s: ask the managers for the registry's credential: %w", ref, askErr)
-}
-
-func isDenied(err error) bool {
-	return cerrdefs.IsUnauthorized(err) || cerrdefs.IsPermissionDenied(err)
 }

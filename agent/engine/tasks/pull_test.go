@@ -47,7 +47,8 @@ func TestPull(t *testing.T) {
 		{"the service's own", named("own"), named("cluster"), nil, "own", "own", true, false},
 		{"the cluster's", nil, named("cluster"), nil, "cluster", "cluster", true, false},
 		{"an old one of the service", named("own"), named("cluster"), nil, "cluster", "own,cluster", true, false},
-		{"an old one, and no other", named("own"), nil, nil, "cluster", "own", false, false},
+		{"an old one, and no other", named("own"), nil, nil, "cluster", "own,", false, false},
+		{"old ones, for a public image", named("own"), named("cluster"), nil, "", "own,cluster,", true, false},
 		{"for anybody, without managers", nil, nil, cerrdefs.ErrUnavailable, "", "", true, false},
 		{"for some, without managers", nil, nil, cerrdefs.ErrUnavailable, "cluster", "", false, true},
 	} {

@@ -9,15 +9,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/api/dockerapi"
+	"skein/agent/images/credential"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // maxPulls is how many nodes are asked at a time to pull an image ahead.
@@ -28,11 +31,12 @@ type Fleet struct {
 	share  *Share
 	images Named
 	swarm  dockerapi.Swarm
+	login  Credential
 }
 
 // Fleet returns the images of the cluster, as a manager's API offers them.
-func (s *Share) Fleet(images dockerapi.Images, swarm dockerapi.Swarm) Fleet {
-	return Fleet{s, s.Named(images), swarm}
+func (s *Share) Fleet(images Named, swarm dockerapi.Swarm, login Credential) Fleet {
+	return Fleet{s, images, swarm, login}
 }
 
 // client is one of the managers' images service, and the cluster's nodes; an error with docker's text on others.
@@ -199,13 +203,6 @@ func choose(all []swarm.Node, wanted []string) ([]swarm.Node, error) {
 
 // pullOn asks the nodes and waits for all of them.
 func (f Fleet) pullOn(ctx context.Context, nodes []swarm.Node, image string, auth *registry.AuthConfig, emit func(jsonstream.Message)) error {
-	var credentials []byte
-	if auth != nil {
-		var err error
-		if credentials, err = json.Marshal(auth); err != nil {
-			return err
-		}
-	}
 	var wg sync.WaitGroup
 	turns, failed := make(chan struct{}, maxPulls), make([]string, len(nodes))
 	for i, n := range nodes {
@@ -214,11 +211,10 @@ func (f Fleet) pullOn(ctx context.Context, nodes []swarm.Node, image string, aut
 			defer func() { <-turns }()
 			began := time.Now()
 			emit(jsonstream.Message{ID: n.Description.Hostname, Status: "Pulling"})
-			agent, err := f.swarm.Agent(ctx, n.ID)
-			if err == nil {
-				_, err = agent.PullImage(ctx, &api.PullImageRequest{Image: image, RegistryAuth: credentials})
-			}
-			if err = api.FromGRPC(err); err != nil {
+			err := credential.Try(ctx, image, presented(auth), f.login, func(auth *registry.AuthConfig) error {
+				return f.pullOnNode(ctx, n.ID, image, auth)
+			})
+			if err != nil {
 				failed[i] = fmt.Sprintf("%s: %v", n.Description.Hostname, err)
 				emit(jsonstream.Message{ID: n.Description.Hostname, Status: "Failed: " + err.Error()})
 				return
@@ -232,4 +228,24 @@ func (f Fleet) pullOn(ctx context.Context, nodes []swarm.Node, image string, aut
 		return nil
 	}
 	return errkind.Unavailable("%d of %d nodes do not have %s: %s", len(failed), len(nodes), familiar(image), strings.Join(failed[:min(5, len(failed))], "; "))
+}
+
+func (f Fleet) pullOnNode(ctx context.Context, node, image string, auth *registry.AuthConfig) error {
+	agent, err := f.swarm.Agent(ctx, node)
+	if err != nil {
+		return api.FromGRPC(err)
+	}
+	request := &api.PullImageRequest{Image: image}
+	if auth != nil {
+		if request.RegistryAuth, err = json.Marshal(auth); err != nil {
+			return err
+		}
+	}
+
+	_, err = agent.PullImage(ctx, request)
+	err = api.FromGRPC(err)
+	if errdefs.IsNotFound(err) && reason.Is(err, reason.RegistryLogin) {
+		return errkind.Denied("%w", err) // Nodes report a refusal as Docker does, and only one kind crosses the network.
+	}
+	return err
 }

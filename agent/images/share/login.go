@@ -2,50 +2,49 @@ package share
 
 import (
 	"context"
+	"errors"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/agent/api/dockerapi"
-	"skein/agent/api/skeinapi"
+	"skein/agent/images/credential"
+	"skein/manager/api"
+	"skein/manager/api/imagecheck"
 )
 
 // Credential is the cluster's for the registry of an image; nil: there is none.
 type Credential func(ctx context.Context, image string) (*registry.AuthConfig, error)
 
-// Login is the images of this node, whose registries are asked with the cluster's credential where the user of a command has none:
-// so a service of a private image is pinned to one digest.
+// Login is the images of this node, whose registries are asked with the credential that credential.Try chooses.
 type Login struct {
 	dockerapi.Images
 	Credential
 }
 
-// Distribution says what an image is in its registry. No image is handed out for the cluster's credential.
-func (i Login) Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error) {
-	out, err := i.Images.Distribution(ctx, ref, auth)
-	if !errdefs.IsUnauthorized(err) && !errdefs.IsPermissionDenied(err) {
-		return out, err
+// Distribution says what an image is in its registry. It hands out no content, so every caller may use the cluster's login.
+func (i Login) Distribution(ctx context.Context, ref string, own *registry.AuthConfig) (found registry.DistributionInspect, err error) {
+	err = credential.Try(ctx, ref, presented(own), i.Credential, func(auth *registry.AuthConfig) (err error) {
+		found, err = i.Images.Distribution(ctx, ref, auth)
+		return err
+	})
+	if _, refused := errors.AsType[credential.RefusedError](err); refused {
+		err = imagecheck.MarkRefused(err, api.RegistryOf(ref))
 	}
-	if ours, askErr := i.Credential(ctx, ref); askErr == nil && ours != nil {
-		return i.Images.Distribution(ctx, ref, ours)
-	}
-	return out, err
+	return found, err
 }
 
-// FleetLogin is the images of the cluster, which are pulled ahead with its credential where the user has none.
-type FleetLogin struct {
-	skeinapi.ClusterImages
-	Credential
+// ImagePull serves "docker pull", which never uses the cluster's login.
+func (i Login) ImagePull(ctx context.Context, ref string, own *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error {
+	return credential.Try(ctx, ref, presented(own), nil, func(auth *registry.AuthConfig) error {
+		return i.Images.ImagePull(ctx, ref, auth, platform, emit)
+	})
 }
 
-// ClusterImagePull has nodes fetch an image ahead.
-func (f FleetLogin) ClusterImagePull(ctx context.Context, name string, nodes []string, auth *registry.AuthConfig, emit func(jsonstream.Message)) error {
-	if auth == nil {
-		var err error
-		if auth, err = f.Credential(ctx, name); err != nil {
-			return err
-		}
+// presented returns nil for what a client sends that is not logged in: it may hold the registry's address alone.
+func presented(auth *registry.AuthConfig) *registry.AuthConfig {
+	if auth == nil || *auth == (registry.AuthConfig{ServerAddress: auth.ServerAddress}) {
+		return nil
 	}
-	return f.ClusterImages.ClusterImagePull(ctx, name, nodes, auth, emit)
+	return auth
 }

@@ -2,8 +2,7 @@ package share_test
 
 import (
 	"context"
-	"errors"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/containerd/errdefs"
@@ -11,68 +10,77 @@ import (
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/agent/api/dockerapi"
-	"skein/agent/api/skeinapi"
 	"skein/agent/images/share"
+	"skein/manager/api/imagecheck"
 )
 
-// remote is a registry that knows one user, and notes who asks.
+// responses has a registry's response to each user. All others are refused.
+type responses map[string]error
+
+// remote is a registry that notes who asks.
 type remote struct {
 	dockerapi.Images
-	skeinapi.ClusterImages
-	wants string
+	responses
 	users []string
 }
 
 func (r *remote) see(auth *registry.AuthConfig) error {
-	user := ""
+	user := "anonymous"
 	if auth != nil {
 		user = auth.Username
 	}
-	if r.users = append(r.users, user); user != r.wants {
-		return errdefs.ErrUnauthenticated
+	r.users = append(r.users, user)
+	if err, known := r.responses[user]; known {
+		return err
 	}
-	return nil
+	return errdefs.ErrUnauthenticated
 }
 
 func (r *remote) Distribution(_ context.Context, _ string, auth *registry.AuthConfig) (registry.DistributionInspect, error) {
 	return registry.DistributionInspect{}, r.see(auth)
 }
 
-func (r *remote) ClusterImagePull(_ context.Context, _ string, _ []string, auth *registry.AuthConfig, _ func(jsonstream.Message)) error {
+func (r *remote) ImagePull(_ context.Context, _ string, auth *registry.AuthConfig, _ string, _ func(jsonstream.Message)) error {
 	return r.see(auth)
 }
 
 func TestCredential(t *testing.T) {
 	me, cluster := &registry.AuthConfig{Username: "me"}, &registry.AuthConfig{Username: "cluster"}
 	for _, c := range []struct {
-		name           string
-		wants          string
-		mine, ours     *registry.AuthConfig
-		asked, fetched []string
-		ok             bool
+		name       string
+		own, login *registry.AuthConfig
+		responses  responses
+		asked      string
+		cause      imagecheck.Cause
 	}{
-		{"public", "", nil, cluster, []string{""}, []string{"cluster"}, true},
-		{"mine", "me", me, cluster, []string{"me"}, []string{"me"}, true},
-		{"the cluster's", "cluster", nil, cluster, []string{"", "cluster"}, []string{"cluster"}, true},
-		{"the cluster's after mine", "cluster", me, cluster, []string{"me", "cluster"}, []string{"me"}, true},
-		{"nobody's", "cluster", nil, nil, []string{""}, []string{""}, false},
+		{"own first", me, cluster, responses{"me": nil}, "me", ""},
+		{"the cluster's before none", nil, cluster, responses{"cluster": nil, "anonymous": nil}, "cluster", ""},
+		{"own has expired", me, cluster, responses{"cluster": nil}, "me cluster", ""},
+		{"public, both have expired", me, cluster, responses{"anonymous": nil}, "me cluster anonymous", ""},
+		{"private, expired", nil, cluster, nil, "cluster anonymous", imagecheck.CredentialRefused},
+		{"hidden, expired", me, nil, responses{"anonymous": errdefs.ErrNotFound}, "me anonymous", imagecheck.CredentialRefused},
+		{"expired, then limited", me, nil, responses{"anonymous": errdefs.ErrUnavailable}, "me anonymous", imagecheck.Unavailable},
+		{"outage", me, cluster, responses{"me": errdefs.ErrUnavailable}, "me", imagecheck.Unavailable},
+		{"no credential", nil, nil, nil, "anonymous", imagecheck.AccessDenied},
+		{"only an address", &registry.AuthConfig{ServerAddress: "r.example"}, nil, nil, "anonymous", imagecheck.AccessDenied},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			have := func(context.Context, string) (*registry.AuthConfig, error) { return c.ours, nil }
-			r := &remote{wants: c.wants}
-			_, err := share.Login{Images: r, Credential: have}.Distribution(t.Context(), "r.example/web", c.mine)
-			if (err == nil) != c.ok || !slices.Equal(r.users, c.asked) {
-				t.Errorf("asked by %q, %v; want %q", r.users, err, c.asked)
+			r := &remote{responses: c.responses}
+			login := share.Login{Images: r, Credential: func(context.Context, string) (*registry.AuthConfig, error) { return c.login, nil }}
+
+			var cause imagecheck.Cause
+			if _, err := login.Distribution(t.Context(), "r.example/web", c.own); err != nil {
+				cause = imagecheck.CauseOf(err)
 			}
-			r = &remote{}
-			_ = share.FleetLogin{ClusterImages: r, Credential: have}.ClusterImagePull(t.Context(), "r.example/web", nil, c.mine, nil)
-			if !slices.Equal(r.users, c.fetched) {
-				t.Errorf("fetched by %q, want %q", r.users, c.fetched)
+			if cause != c.cause || strings.Join(r.users, " ") != c.asked {
+				t.Errorf("asked as %q with the result %q, want %q and %q", r.users, cause, c.asked, c.cause)
+			}
+
+			r.users = nil
+			_ = login.ImagePull(t.Context(), "r.example/web", c.own, "", nil)
+			if strings.Contains(strings.Join(r.users, " "), "cluster") {
+				t.Error("docker pull has used the cluster's login")
 			}
 		})
-	}
-	broken := func(context.Context, string) (*registry.AuthConfig, error) { return nil, errors.New("no manager") }
-	if err := (share.FleetLogin{ClusterImages: &remote{}, Credential: broken}).ClusterImagePull(t.Context(), "r.example/web", nil, nil, nil); err == nil {
-		t.Error("pulled although the managers do not answer")
 	}
 }

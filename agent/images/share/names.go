@@ -90,11 +90,14 @@ func (s *Share) lookUp(ctx context.Context, name string) *api.ImageNameRecord {
 // Named is this node's images for the Docker API, together with what the cluster knows of their names.
 type Named struct {
 	dockerapi.Images
-	share *Share
+	share   *Share
+	history History
 }
 
 // Named has what people do to images through the API known in the cluster.
-func (s *Share) Named(images dockerapi.Images) Named { return Named{images, s} }
+func (s *Share) Named(images dockerapi.Images, history History) Named {
+	return Named{images, s, history}
+}
 
 // announce tells the cluster of a name on this node.
 func (n Named) announce(ctx context.Context, name, how string) {
@@ -143,8 +146,8 @@ func (n Named) ImageTag(ctx context.Context, ref, newRef string) error {
 	return nil
 }
 
-// Distribution says what an image of a service is: as the cluster has it by the word of a manager, else as its registry says, else as this node has
-// it, which is a manager, else as a worker does. The name goes on to follow its registry.
+// Distribution says what an image of a service is: as the cluster has it by the word of a manager, else as its registry says, else a
+// substitute. The name goes on to follow its registry.
 func (n Named) Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error) {
 	named, err := reference.ParseNormalizedNamed(ref)
 	if err != nil {
@@ -161,13 +164,7 @@ func (n Named) Distribution(ctx context.Context, ref string, auth *registry.Auth
 	if err == nil {
 		return out, nil
 	}
-	if img, e := n.ImageInspect(ctx, ref); e == nil && img.Descriptor != nil {
-		return registry.DistributionInspect{Descriptor: *img.Descriptor, Platforms: localPlatforms(img)}, nil
-	}
-	if rec != nil {
-		return inspect(rec), nil
-	}
-	return out, err
+	return n.substitute(ctx, reference.TagNameOnly(named), rec, err)
 }
 
 func inspect(rec *api.ImageNameRecord) registry.DistributionInspect {

@@ -70,7 +70,7 @@ func TestWhoseWordCounts(t *testing.T) {
 		{meanings{}, ""},
 	} {
 		s := New(&leader{meanings: c.known}, nil)
-		got, err := s.Named(own{meanings: c.known}).Distribution(t.Context(), "web:1", nil)
+		got, err := s.Named(own{meanings: c.known}, historyOf(nil, 0)).Distribution(t.Context(), "web:1", nil)
 		if got.Descriptor.Digest != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("known %+v: %s %v, want %s", c.known, got.Descriptor.Digest, err, c.want)
 		}

@@ -33,7 +33,7 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 	if slices.ContainsFunc(p.Changes, func(c project.Change) bool { return !c.Internal }) {
 		fmt.Fprintln(w, planTotals(p))
 	} else {
-		fmt.Fprintln(w, "No changes.")
+		fmt.Fprintln(w, r.noChanges())
 	}
 	r.planShown = true
 	r.graveWarnings = countGrave(notices, p.Volumes)

@@ -29,7 +29,7 @@ func (r *run) printPlan(w io.Writer, p project.Plan) {
 	volumes.PrintPlanned(w, p.Volumes)
 	r.printNotices(notices[notes:])
 	if len(p.Changes) == 0 {
-		fmt.Fprintln(w, "No changes.")
+		fmt.Fprintln(w, r.noChanges())
 		return
 	}
 	fmt.Fprintf(w, "\n%s\n", planTotals(p))

@@ -19,6 +19,7 @@ func (r *run) connect(o *stack.Options) {
 		return answer, r.refusalToDeploy(o.Name, err)
 	})
 	o.Builder = r.build
+	o.LookUpImage = r.lookUpImage
 	o.Record = func() (record *project.Record, _ error) {
 		if !o.Managed {
 			return nil, nil

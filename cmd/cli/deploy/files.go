@@ -112,6 +112,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	if err != nil {
 		return p, err
 	}
+	r.unchecked = d.UncheckedImages()
 	if err := f.preview.seed(r, f.Preview, source); err != nil {
 		return p, err
 	}

@@ -79,7 +79,7 @@ func applyCommand(c daemon.Client) *cobra.Command {
 // showPlan prints a plan as the result of a command.
 func (r *run) showPlan(plan project.Plan) error {
 	r.printPlan(r.log(), plan)
-	if err := r.result(plan, plan.Digest); err != nil || plan.Fits() {
+	if err := r.result(planResult{plan, r.unchecked}, plan.Digest); err != nil || plan.Fits() {
 		return err
 	}
 	return errors.New("not every task fits on a node")

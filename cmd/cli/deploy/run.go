@@ -15,6 +15,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/imagecheck"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
@@ -47,7 +48,8 @@ type run struct {
 	planShown     bool
 	graveWarnings int // how many warnings of the plan were about data or exposure
 
-	noticesOfFiles []project.PlanNotice // see stack.Deployment.Notices
+	noticesOfFiles []project.PlanNotice   // see stack.Deployment.Notices
+	unchecked      []imagecheck.Unchecked // see stack.Deployment.UncheckedImages
 
 	started func() // if set, is called when the managers have accepted the deploy
 

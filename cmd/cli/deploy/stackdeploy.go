@@ -104,6 +104,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err != nil {
 		return err
 	}
+	r.unchecked = d.UncheckedImages()
 	if err := r.checkReplaces(o, d.Before(), p); err != nil {
 		return err
 	}

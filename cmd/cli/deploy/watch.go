@@ -41,7 +41,7 @@ func (r *run) attach(d project.Deploy) error {
 		goesOn(r.cmd.ErrOrStderr(), d)
 		return err
 	}
-	if err := r.result(d, d.ID); err != nil {
+	if err := r.result(deployResult{d, r.unchecked}, d.ID); err != nil {
 		return err
 	}
 	if r.verbose {
@@ -109,6 +109,7 @@ func (r *run) conclude(w io.Writer, d project.Deploy) error {
 		return failure(headline, d.Verdict)
 	}
 	fmt.Fprintln(w, headline+".")
+	r.printUnchecked(w)
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
+	"skein/manager/api/imagecheck"
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
 	"skein/manager/api/runflags"
@@ -75,7 +76,8 @@ func exposedBySpec(spec *swarm.ServiceSpec) []uint16 {
 	return tcp(ports)
 }
 
-// exposedByImage pulls an image that the daemon lacks: Docker's API shows the settings of no other.
+// exposedByImage reads the daemon's copy of an image, or else what its registry says. An image that only another node has is pulled, and so
+// is any image if the daemon is too old to name the ports.
 func (c PortChooser) exposedByImage(ctx context.Context, image string) ([]uint16, error) {
 	if !strings.Contains(image, "@") { // what the nodes will run, and no tag of the daemon moves
 		if found, err := c.Daemon.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: c.Auth}); err == nil {
@@ -84,6 +86,10 @@ func (c PortChooser) exposedByImage(ctx context.Context, image string) ([]uint16
 	}
 	found, err := c.Daemon.ImageInspect(ctx, image)
 	if errdefs.IsNotFound(err) {
+		if ports, known := c.exposedInRegistry(ctx, image); known {
+			return ports, nil
+		}
+
 		var pull client.ImagePullResponse
 		if pull, err = c.Daemon.ImagePull(ctx, image, client.ImagePullOptions{RegistryAuth: c.Auth}); err != nil {
 			return nil, err
@@ -98,6 +104,19 @@ func (c PortChooser) exposedByImage(ctx context.Context, image string) ([]uint16
 		return nil, err
 	}
 	return tcp(slices.Collect(maps.Keys(found.Config.ExposedPorts))), nil
+}
+
+// exposedInRegistry needs no pull, so it works for deployers and with the cluster's login.
+func (c PortChooser) exposedInRegistry(ctx context.Context, image string) (ports []uint16, known bool) {
+	if !strings.Contains(image, "@") {
+		return nil, false // Its registry has failed a moment ago.
+	}
+	found, err := c.Daemon.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: c.Auth})
+	if err != nil {
+		return nil, false
+	}
+	list, known := found.Descriptor.Annotations[imagecheck.AnnotationPorts]
+	return tcp(strings.Fields(list)), known
 }
 
 // tcp returns the distinct numbers of those among ports such as "80/tcp".

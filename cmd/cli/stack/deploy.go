@@ -166,9 +166,10 @@ func (d *Deployment) update(ctx context.Context, id string, spec *swarm.ServiceS
 	key := strings.TrimPrefix(spec.Name, d.Name+"_")
 	keepImage = keepImage || d.pullPolicyKeeps(ctx, Images{}, key, have, auth)
 	if image := task.ContainerSpec.Image; !keepImage && d.ResolveImage != "never" && runs(have, image) { // Docker's client would drop the digest
-		if _, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth}); err != nil {
-			keepImage = true
-			fmt.Fprintln(d.cli.Err(), d.stack.unresolved(key, image, true, err))
+		found, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
+		if unchecked := judgeLookup(spec.Name, image, have, found, err); unchecked != nil {
+			keepImage = unchecked.Kept
+			fmt.Fprintln(d.cli.Err(), d.stack.uncheckedNote(key, *unchecked, err == nil))
 		}
 	}
 	if keepImage { // with what was resolved for it

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/imagecheck"
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
@@ -50,6 +51,8 @@ type Options struct {
 	RestoreSecrets []string
 	// Preview is the one whose stack Name is, if any.
 	Preview *preview.Preview
+	// LookUpImage is Docker's DistributionInspect with errors that keep their reason. It may be nil.
+	LookUpImage func(image, auth string) (client.DistributionInspectResult, error)
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }
@@ -61,6 +64,8 @@ type Deployment struct {
 	cli   command.Cli
 	stack *Stack
 	built map[string]string // by image of the files: the name that it was built under
+
+	unchecked []imagecheck.Unchecked
 }
 
 // Prepare reads and checks a stack, lists what it ignores, and builds its images.

@@ -75,9 +75,18 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			if err != nil && (built != "" || ctx.Err() != nil) {
 				return p, fmt.Errorf("%s%w", s.place("services", key, "image"), err)
 			}
-			if keep = err != nil && runs(have, image); err != nil {
+			if err != nil {
 				unresolved[tagged(image)] = err
-				notes = append(notes, s.unresolved(key, image, keep, err))
+			}
+
+			unchecked := judgeLookup(spec.Name, image, have, images[cmp.Or(built, tagged(image))], err)
+			keep = false
+			if unchecked != nil && built == "" {
+				if err := d.recordUnchecked(*unchecked, have); err != nil {
+					return p, err
+				}
+				keep = unchecked.Kept
+				notes = append(notes, s.uncheckedNote(key, *unchecked, err == nil))
 			}
 		}
 		if keep {
@@ -97,16 +106,6 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 // runs reports whether a deployed service has an image of the files, with whatever digest that name had.
 func runs(have swarm.ServiceSpec, image string) bool {
 	return strings.HasPrefix(orZero(have.TaskTemplate.ContainerSpec).Image+"@", tagged(image)+"@")
-}
-
-// unresolved is the warning about an image whose registry has not answered. kept says that the service runs it already.
-func (s *Stack) unresolved(key, image string, kept bool, err error) stackfile.Note {
-	result := "each node will look for it"
-	if kept {
-		result = "the service keeps the image that it has"
-	}
-	cause := strings.TrimPrefix(err.Error(), "Error response from daemon: ")
-	return stackfile.At(s.files, fmt.Sprintf("%s could not be accessed on a registry to record its digest, so %s: %s", image, result, cause), "services", key, "image")
 }
 
 func ownData(all map[string]Data) (own []swarm.SecretSpec) {

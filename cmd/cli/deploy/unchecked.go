@@ -1,0 +1,60 @@
+// This file adds the images that could not be looked up to plans and verdicts. Only the client knows them, so this works with managers of
+// any version.
+
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/moby/moby/api/types/registry"
+	"github.com/moby/moby/client"
+
+	"skein/cmd/cli/daemon"
+	"skein/manager/api/imagecheck"
+	"skein/manager/api/printable"
+	"skein/manager/api/project"
+)
+
+// planResult is a plan as --format prints it.
+type planResult struct {
+	project.Plan
+	UncheckedImages []imagecheck.Unchecked `json:",omitempty"`
+}
+
+// deployResult is a deploy as --format prints it.
+type deployResult struct {
+	project.Deploy
+	UncheckedImages []imagecheck.Unchecked `json:",omitempty"`
+}
+
+// lookUpImage is stack.Options.LookUpImage.
+func (r *run) lookUpImage(image, auth string) (found client.DistributionInspectResult, _ error) {
+	path := url.URL{Path: "/distribution/" + image + "/json"}
+	response, err := r.Request(r.cmd, http.MethodGet, path.EscapedPath(), http.Header{registry.AuthHeader: {auth}}, nil)
+	if err != nil {
+		return found, err
+	}
+	defer response.Close()
+
+	err = json.NewDecoder(io.LimitReader(response, daemon.MaxAnswer)).Decode(&found)
+	return found, err
+}
+
+// noChanges is the last line of an empty plan. Scripts look for its first sentence.
+func (r *run) noChanges() string {
+	if len(r.unchecked) == 0 {
+		return "No changes."
+	}
+	return "No changes. But " + counted(len(r.unchecked), "image") + " could not be checked for a new release."
+}
+
+// printUnchecked keeps a verdict from being read as "the newest release runs".
+func (r *run) printUnchecked(w io.Writer) {
+	for _, u := range r.unchecked {
+		fmt.Fprintln(w, printable.Line(fmt.Sprintf("Not checked: image %s of service %s: %s", u.Image, u.Service, u.Error)))
+	}
+}

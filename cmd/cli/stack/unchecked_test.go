@@ -1,0 +1,56 @@
+package stack
+
+import (
+	"testing"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+	"github.com/opencontainers/go-digest"
+
+	"skein/manager/api/imagecheck"
+)
+
+func TestUncheckedImages(t *testing.T) {
+	deployed, other := digest.FromString("deployed"), digest.FromString("other")
+	pinned := "app:1@" + deployed.String()
+	refused := imagecheck.MarkRefused(errdefs.ErrUnauthenticated, "docker.io")
+	for _, c := range []struct {
+		name, image, running string
+		err                  error
+		substitute           digest.Digest
+		ofService            string
+		kept, strictRefuses  bool
+	}{
+		{name: "expired", image: "app:1", running: pinned, err: refused, kept: true, strictRefuses: true},
+		{name: "outage", image: "app:1", running: pinned, err: errdefs.ErrUnavailable, kept: true},
+		{name: "no credential", image: "app:1", running: pinned, err: errdefs.ErrUnauthenticated, kept: true},
+		{name: "digest", image: pinned, running: pinned, err: refused, kept: true},
+		{name: "never resolved", image: "app:1", running: "app:1", err: refused, kept: true},
+		{name: "another tag", image: "app:2", running: pinned, err: refused},
+		{name: "newer copy", image: "app:1", running: pinned, substitute: other},
+		{name: "same copy", image: "app:1", running: pinned, substitute: deployed, kept: true, strictRefuses: true},
+		{name: "another service's image", image: "app:1", running: pinned, substitute: other, ofService: "true", kept: true, strictRefuses: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			have := swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: c.running}}}
+			var found client.DistributionInspectResult
+			found.Descriptor.Digest = c.substitute
+			found.Descriptor.Annotations = map[string]string{
+				imagecheck.AnnotationCause:    string(imagecheck.CredentialRefused),
+				imagecheck.AnnotationDeployed: c.ofService,
+			}
+
+			unchecked := judgeLookup("web", c.image, have, found, c.err)
+			if unchecked == nil || unchecked.Kept != c.kept {
+				t.Fatalf("got %+v, want Kept %t", unchecked, c.kept)
+			}
+			for _, strict := range []bool{false, true} {
+				d := Deployment{Options: Options{Strict: strict}}
+				if err := d.recordUnchecked(*unchecked, have); (err != nil) != (strict && c.strictRefuses) {
+					t.Errorf("strict %t: %v", strict, err)
+				}
+			}
+		})
+	}
+}
