@@ -85,6 +85,19 @@ func TestRegistryWithPasswords(t *testing.T) {
 	g.expire("")
 	create("late", 1, g.host+"/team/late:v1")
 
+	// The cluster's login also serves FROM. Once it has expired, a plan names the image that it could not check.
+	project := t.TempDir()
+	write(t, filepath.Join(project, "Dockerfile"), "FROM "+g.offer(t, l, "team/base", "v1"), 0o600)
+	skein(t, l, "", "build", project)
+	compose := filepath.Join(project, "compose.yaml")
+	write(t, compose, fmt.Sprintf("services: {web: {image: '%s/team/late:v1', deploy: {replicas: 0}}}", g.host), 0o600)
+	skein(t, l, "", "deploy", "--strict", "-f", compose, "shop")
+	g.expire("second")
+	plan := skein(t, l, "", "plan", "-f", compose, "--format", "{{range .UncheckedImages}}{{.Service}} {{.Cause}} {{.Kept}}{{end}}", "shop")
+	if !strings.Contains(plan, "shop_web credential-refused true") {
+		t.Errorf("plan with an expired login:\n%s", plan)
+	}
+
 	skein(t, l, "", "registry", "login", "--helper", "mock", g.host)
 	g.expire("second")
 	create("cloud", 2, g.offer(t, l, "team/cloud", "v1"))

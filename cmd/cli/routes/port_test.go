@@ -25,6 +25,8 @@ func TestSet(t *testing.T) {
 			fmt.Fprint(w, `{"Config":{"ExposedPorts":{"3000/tcp":{},"53/udp":{}}}}`)
 		case strings.Contains(path, "/images/two"):
 			fmt.Fprint(w, `{"Config":{"ExposedPorts":{"3000/tcp":{},"3001/tcp":{}}}}`)
+		case strings.Contains(path, "/distribution/private@"):
+			fmt.Fprint(w, `{"Descriptor":{"annotations":{"skein.image.ports":"53/udp 5000/tcp"}}}`)
 		default:
 			http.NotFound(w, r)
 		}
@@ -38,6 +40,7 @@ func TestSet(t *testing.T) {
 	for _, c := range []struct{ image, flags, ports, routes, before, want string }{
 		{image: "one", want: "3000"},
 		{image: "remote", want: "3000"},
+		{image: "private@sha256:1", want: "5000"},
 		{image: "two", want: "80"},
 		{image: "missing", want: "80 warning"},
 		{image: "one", routes: "a.test:81", want: "81"},
