@@ -59,6 +59,17 @@ func DiskUsage(dir string) func() (float64, error) {
 	}
 }
 
+// DiskCapacity returns what tells the bytes of which DiskUsage is a percentage, or 0 if they cannot be read.
+func DiskCapacity(dir string) func() uint64 {
+	return func() uint64 {
+		var st unix.Statfs_t
+		if err := unix.Statfs(dir, &st); err != nil {
+			return 0
+		}
+		return (st.Blocks - st.Bfree + st.Bavail) * uint64(st.Bsize)
+	}
+}
+
 // Run looks at the disk until ctx is done.
 func (c *Cleanup) Run(ctx context.Context) error {
 	t := time.NewTimer(cleanupEvery)

@@ -3,12 +3,14 @@ package images
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/events"
 
 	"skein/manager/api"
@@ -22,16 +24,19 @@ const (
 )
 
 // Keeper carries out what the leader decides on the cluster's own images: it fetches second copies of those that are needed, and removes old ones.
-// Without an answer it does nothing. With Percent 0 it removes nothing.
+// It does the same for failover copies of registries' images. Without an answer it does nothing. With Percent 0 it removes only failover copies.
 type Keeper struct {
 	*Cleanup
 	TakesCopies bool
+	// Capacity is the size of the disk in bytes. Without it the node takes no failover copies.
+	Capacity func() uint64
 	// Named receives when an image of this node has got a name in the cluster.
 	Named <-chan struct{}
 	// TrimCache brings the build cache down to its bound. It holds the layers of builds too, and by itself is trimmed only once a minute.
 	TrimCache func(context.Context) error
 
-	tried map[string]time.Time // copies, by digest
+	tried        map[string]time.Time // copies, by digest
+	surplusSince map[string]time.Time // failover copies, by digest
 }
 
 // Run asks the leader again and again until ctx is done.
@@ -69,7 +74,7 @@ func (k *Keeper) pass(ctx context.Context, named bool, now time.Time) (time.Dura
 		return keeperEvery, err
 	}
 	maps.DeleteFunc(k.tried, func(_ string, at time.Time) bool { return now.Sub(at) >= copyAgain })
-	offer := &api.CopyOffer{TakesCopies: k.TakesCopies && used < copyBelow, Except: slices.Collect(maps.Keys(k.tried))}
+	offer := &api.CopyOffer{TakesCopies: k.TakesCopies && used < copyBelow, Except: slices.Collect(maps.Keys(k.tried)), Room: k.room(used)}
 	reply, err := k.Images.ask(ctx, list, offer)
 	if err != nil {
 		return keeperEvery, err
@@ -80,6 +85,7 @@ func (k *Keeper) pass(ctx context.Context, named bool, now time.Time) (time.Dura
 			err = k.TrimCache(ctx)
 		}
 	}
+	err = errors.Join(err, k.tidyFailover(ctx, list, reply, now))
 	if reply.Copy != nil {
 		k.fetch(ctx, reply.Copy)
 		return 0, err
@@ -167,10 +173,17 @@ func (k *Keeper) fetch(ctx context.Context, c *api.ImageCopy) {
 	if len(platforms) == 0 { // only nodes of an older version have it
 		platforms = []string{""}
 	}
+	_, lookupErr := k.Images.Store.Get(ctx, name)
+	isNew := errdefs.IsNotFound(lookupErr)
+
 	var err error
 	for i := 0; err == nil && i < len(platforms); i++ {
-		_, err = k.Images.Store.Pull(ctx, name, store.PullOptions{Platform: platforms[i]})
+		_, err = k.Images.Store.Pull(ctx, name, store.PullOptions{Platform: platforms[i], PeersOnly: c.ForFailover})
 	}
+	if err == nil && c.ForFailover && isNew {
+		err = k.Images.markFailover(ctx, name, "1")
+	}
+
 	if err != nil && ctx.Err() == nil {
 		k.Logger.Warn("cannot fetch a second copy of an image that the cluster needs", "image", name, "err", err)
 	}

@@ -43,6 +43,10 @@ func (b *Backend) ask(ctx context.Context, list []store.Image, offer *api.CopyOf
 	if err != nil {
 		return nil, err
 	}
+	copies, err := b.failoverCopies(ctx)
+	if err != nil {
+		return nil, err
+	}
 	req := &api.SyncImagesRequest{NodeId: node, Offer: offer}
 	for _, img := range list {
 		aliases, available := []string{img.ID.String()}, []string{}
@@ -58,6 +62,7 @@ func (b *Backend) ask(ctx context.Context, list []store.Image, offer *api.CopyOf
 		for _, d := range img.Targets {
 			req.Images = append(req.Images, &api.HeldImage{
 				Digest: d.String(), Aliases: aliases, Platforms: available, Pulled: b.pulled(ctx, img, d), Leaving: slices.Contains(leaving, d),
+				Size: img.Size + img.ContentSize, FailoverCopy: copies.has(img),
 			})
 		}
 	}

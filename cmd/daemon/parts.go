@@ -215,5 +215,8 @@ func (d *daemon) newKeeper() *images.Keeper {
 		},
 		Logger: d.log.With("component", "images"),
 	}
-	return &images.Keeper{Cleanup: cleanup, TakesCopies: !d.cfg.NoCopies, Named: d.share.NameSet(), TrimCache: d.builder.Trim}
+	return &images.Keeper{
+		Cleanup: cleanup, TakesCopies: !d.cfg.NoCopies, Capacity: images.DiskCapacity(d.cfg.imagesDir()),
+		Named: d.share.NameSet(), TrimCache: d.builder.Trim,
+	}
 }

@@ -186,12 +186,20 @@ func (e *examination) checkImages() []Finding {
 		path := url.URL{Path: "/distribution/" + image + "/json"}
 		if err := e.src.get(e.ctx, extraWait, path.EscapedPath(), new(any)); err != nil {
 			for _, s := range users[image] {
-				f := advice("image-pull", e.service(s, nil).pullFailure(image, pullCode(err), e.info.Name).Fix, "%s runs, but cannot be pulled from its registry with the cluster's logins", image)
+				f := advice("image-pull", e.service(s, nil).pullFailure(image, pullCode(err), e.info.Name).Fix, "%s runs, but cannot be pulled from its registry with the cluster's logins: %s", image, withoutRegistry(image))
 				found = append(found, about("service "+s.Spec.Name, f.With(err.Error()))...)
 			}
 		}
 		return found
 	})
+}
+
+// withoutRegistry says where new tasks of an image can start. Nodes get an image from each other only by its digest.
+func withoutRegistry(image string) string {
+	if strings.Contains(image, "@") {
+		return "new tasks start only while a node that has the image is up"
+	}
+	return "it has no digest, so new tasks start only on nodes that have it"
 }
 
 func pullCode(err error) reason.Code {

@@ -2,7 +2,6 @@ package images
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"maps"
 	"slices"
 	"sync"
@@ -30,6 +29,8 @@ type keeper struct {
 	nodes   []*store.Node
 	reports map[string]*report   // by node
 	unused  map[string]time.Time // since when, by digest. Not stored: a new leader, or one of a restored backup, begins again
+
+	failover *failoverPlan
 }
 
 // report is what a node said last.
@@ -155,8 +156,7 @@ func (k *keeper) platforms(ready []*store.Node, digest string) (all []string) {
 	return all
 }
 
-// takers chooses the nodes that are to get an image. Managers come first, since they may have any image. Among equals the repository decides, so
-// that its images share their layers.
+// takers chooses the nodes that are to get an image. Those that could run it come first, then managers, since they may have any image.
 func (k *keeper) takers(ready []*store.Node, n need, platforms []string) (takers []*store.Node) {
 	missing := wantedCopies
 	for _, node := range ready {
@@ -171,13 +171,17 @@ func (k *keeper) takers(ready []*store.Node, n need, platforms []string) (takers
 			return nil
 		}
 	}
-	weights := map[string]string{}
+	weights, couldRun := map[string]string{}, map[string]bool{}
 	for _, node := range takers {
-		sum := sha256.Sum256([]byte(node.Id + n.repository))
-		weights[node.Id] = string(sum[:])
+		weights[node.Id] = copyWeight(node.Id, n.repository)
+		couldRun[node.Id] = k.failover.couldRun(node.Id, n.digest)
 	}
 	slices.SortFunc(takers, func(a, b *store.Node) int {
-		return cmp.Or(trueFirst(a.Role == api.RoleManager, b.Role == api.RoleManager), cmp.Compare(weights[a.Id], weights[b.Id]))
+		return cmp.Or(
+			trueFirst(couldRun[a.Id], couldRun[b.Id]),
+			trueFirst(a.Role == api.RoleManager, b.Role == api.RoleManager),
+			cmp.Compare(weights[a.Id], weights[b.Id]),
+		)
 	})
 	return takers[:min(missing, len(takers))]
 }

@@ -58,6 +58,7 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 	var nodeIndex uint32
 	err := s.cfg.Store.View(func(tx store.ReadTx) {
 		k.read(tx, now)
+		k.readFailover(tx, now)
 		if node := tx.Node(r.NodeId); node != nil {
 			nodeIndex = node.Index
 		}
@@ -68,17 +69,28 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 	}
 	k.take(r, now)
 	k.adopt(r)
-	period := min(max(syncEvery, time.Duration(len(k.nodes))*syncSpacing), maxSyncEvery).Truncate(time.Second)
-	reply := &api.SyncImagesReply{AgainNanos: int64(aligned.NextTurn(period, nodeIndex))}
+	reply := &api.SyncImagesReply{AgainNanos: int64(aligned.NextTurn(syncPeriod(len(k.nodes)), nodeIndex))}
 	reply.Needed, reply.Old = k.judge(r, now)
 	if r.Offer == nil {
 		return reply, nil, nil
 	}
+
+	k.planFailover(now)
+	reply.Surplus = k.failover.surplus(r)
 	reply.Copy = k.nextCopy(r.NodeId, func(d string) []string { return s.holders(digest.Digest(d)) }, now)
+	if reply.Copy == nil { // The cluster's own images go first: no registry has them.
+		reply.Copy = k.nextFailoverCopy(r.NodeId)
+	}
+
 	if !hasDocuments {
 		return reply, nil, nil
 	}
 	return reply, k.changes(now), nil
+}
+
+// syncPeriod is the time between two routine reports of a node.
+func syncPeriod(nodes int) time.Duration {
+	return min(max(syncEvery, time.Duration(nodes)*syncSpacing), maxSyncEvery).Truncate(time.Second)
 }
 
 // writeRecords does not fail the answer: with a full disk the log takes nothing, and removing old images is the way out.
