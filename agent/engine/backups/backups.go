@@ -20,6 +20,7 @@ import (
 	"skein/agent/engine/volumeservice"
 	"skein/manager/api"
 	"skein/manager/api/backup"
+	"skein/manager/api/backup/commandtext"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
 	"skein/runtime/errkind"
@@ -129,43 +130,50 @@ func (s *Server) SaveDump(r *backuppb.DumpRequest, to pieces) error {
 	if id == "" {
 		return api.ToGRPC(errkind.NotFound("task %.100s has no container here", r.TaskId))
 	}
-	return api.ToGRPC(backuppb.Send(to, func(w io.Writer) error { return s.exec(to.Context(), id, r.Command, w) }))
+	return api.ToGRPC(backuppb.Send(to, func(w io.Writer) error { return s.exec(to.Context(), id, "dump", r.Command, w) }))
 }
 
 // exec fails unless a command exits with 0. Without out, what it prints is part of the error.
-func (s *Server) exec(ctx context.Context, id string, command []string, out io.Writer) error {
-	return s.execWithInput(ctx, id, command, nil, out)
+// Errors name the setting that the command comes from, and never its arguments.
+func (s *Server) exec(ctx context.Context, id, setting string, command []string, out io.Writer) error {
+	return s.execWithInput(ctx, id, setting, command, nil, out)
 }
 
 // execWithInput is exec for a command that reads in, unless that is nil.
-func (s *Server) execWithInput(ctx context.Context, id string, command []string, in io.Reader, out io.Writer) error {
+func (s *Server) execWithInput(ctx context.Context, id, setting string, command []string, in io.Reader, out io.Writer) error {
 	exec, err := s.Containers.ExecCreate(ctx, id, container.ExecCreateRequest{Cmd: command, AttachStdin: in != nil, AttachStdout: true, AttachStderr: true})
 	if err != nil {
 		return err
 	}
-	said := &destination.Tail{Limit: maxSaid}
+	said := &destination.Tail{Limit: maxSearched}
 	if out == nil {
 		out = said
 	}
 	sent := &remembering{w: out}
 	err = s.Containers.ExecStart(ctx, exec, container.ExecStartRequest{}, dockerapi.Streams{Stdin: in, Stdout: sent, Stderr: said})
 	if err := errors.Join(err, sent.err, ctx.Err()); err != nil {
-		return err
+		// The runtime quotes a program that it cannot find, which may be a whole command line.
+		return errkind.Reword(err, "%s", commandtext.HideEcho(err.Error(), command))
 	}
 	ended, err := s.Containers.ExecInspect(ctx, exec)
 	switch {
 	case err != nil:
 		return err
 	case ended.ExitCode == nil:
-		return fmt.Errorf("the output of %.200q has broken off", command)
+		return fmt.Errorf("the output of %s has broken off", commandtext.Name(setting, command))
 	case *ended.ExitCode != 0:
-		return fmt.Errorf("%.200q exited with %d: %q", command, *ended.ExitCode, said)
+		output := commandtext.HideEcho(said.String(), command)
+		output = output[max(0, len(output)-maxSaid):]
+		return fmt.Errorf("%s exited with %d: %q", commandtext.Name(setting, command), *ended.ExitCode, output)
 	}
 	return nil
 }
 
 // maxSaid bounds the output of a container in an error, in bytes.
 const maxSaid = 500
+
+// maxSearched is how much output is searched for echoes of a command before it is cut to maxSaid. Half an echo would not be found.
+const maxSearched = 16 << 10
 
 // remembering keeps the error of a writer: an exec takes it for a client that has left, and goes on.
 type remembering struct {

@@ -15,6 +15,7 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/volumes/snapshot"
+	"skein/manager/api/backup/commandtext"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/volume"
 	"skein/runtime/errkind"
@@ -110,11 +111,11 @@ func (s *Server) feed(ctx context.Context, id string, command []string, dump rec
 		return err
 	}
 	input := &countingReader{r: plain}
-	if err := s.execWithInput(ctx, id, command, input, nil); err != nil {
+	if err := s.execWithInput(ctx, id, "load", command, input, nil); err != nil {
 		return err
 	}
 	if input.bytes.Load() != dump.size {
-		return errkind.Precondition("%.200q has ended before it had read the whole dump: it must read the dump from standard input", command)
+		return errkind.Precondition("%s has ended before it had read the whole dump: it must read the dump from standard input", commandtext.Name("load", command))
 	}
 	return nil
 }

@@ -249,12 +249,12 @@ func (s *Server) prove(ctx context.Context, id string, check []string) (volume.P
 		}
 		return volume.ProofStarted, s.alive(ctx, id)
 	case health == nil:
-		return volume.ProofChecked, s.await(ctx, id, check)
+		return volume.ProofChecked, s.await(ctx, id, "check", check)
 	}
-	if err := s.await(ctx, id, health); err != nil || check == nil {
+	if err := s.await(ctx, id, "healthcheck", health); err != nil || check == nil {
 		return volume.ProofHealthy, err
 	}
-	return volume.ProofHealthyAndChecked, s.exec(ctx, id, check, nil)
+	return volume.ProofHealthyAndChecked, s.exec(ctx, id, "check", check, nil)
 }
 
 // proofInWords is what a person reads of each proof.
@@ -283,9 +283,9 @@ func healthCommand(c *container.Config) []string {
 }
 
 // await repeats a command until it passes, or the container has ended.
-func (s *Server) await(ctx context.Context, id string, command []string) (last error) {
+func (s *Server) await(ctx context.Context, id, setting string, command []string) (last error) {
 	for {
-		err := s.exec(ctx, id, command, nil)
+		err := s.exec(ctx, id, setting, command, nil)
 		if err == nil {
 			return nil
 		}

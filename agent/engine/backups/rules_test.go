@@ -119,7 +119,10 @@ func TestOnlyAWholeDumpCounts(t *testing.T) {
 		{"it has not ended", nil, io.Discard, "has broken off"},
 		{"its output is not delivered", new(0), brokenStream, "the leader has left"},
 	} {
-		err := New(Config{Containers: dumper{exitCode: test.exitCode}}).exec(t.Context(), "db", []string{"pg_dump"}, test.to)
+		err := New(Config{Containers: dumper{exitCode: test.exitCode}}).exec(t.Context(), "db", "dump", []string{"mysqldump", "-phunter22"}, test.to)
+		if err != nil && strings.Contains(err.Error(), "hunter22") {
+			t.Errorf("%s: the error has an argument: %v", test.name, err)
+		}
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got the error %v, want %q", test.name, err, test.want)
 		}

@@ -318,7 +318,7 @@ func (b *Backups) send(ctx context.Context, node string, found survey, from volu
 		})
 		return err
 	})
-	return answer, err
+	return answer, withoutArguments(err)
 }
 
 func (b *Backups) countRestores(target string, change int) {

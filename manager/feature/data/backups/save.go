@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
+	"skein/manager/api/backup/commandtext"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
@@ -222,7 +223,7 @@ func (s *saver) saveVolumes(ctx context.Context) error {
 		})
 		// What was saved of a failed snapshot is removed. It would not fit the older backups of the snapshot's other volumes.
 		if err != nil {
-			failed = errors.Join(failed, err, s.remove(ctx, s.run.Files[before:]))
+			failed = errors.Join(failed, withoutArguments(err), s.remove(ctx, s.run.Files[before:]))
 			s.run.Files = s.run.Files[:before]
 		}
 	}
@@ -284,7 +285,7 @@ func (s *saver) saveDump(ctx context.Context, c backuppb.NodeBackupsClient, p *p
 	return s.keep(ctx, name, func(w io.Writer) error {
 		n, err := io.Copy(w, backuppb.Content(stream))
 		if err == nil && n == 0 {
-			return fmt.Errorf("%.200q has printed nothing: it must write the dump to standard output", s.job.Dump)
+			return fmt.Errorf("%s has printed nothing: it must write the dump to standard output", commandtext.Name("dump", s.job.Dump))
 		}
 		return err
 	})
