@@ -89,6 +89,9 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 		}
 		source.in.Reader, source.preview = readerCompose, &previewer{Preview: *o.Preview, builds: o.Build != BuildNone}
 	}
+	if o.ComposeFirst { // "stack deploy" keeps Docker's output, and finds no file by itself.
+		source.nameFiles(ctx, cli.Err(), o.Quiet)
+	}
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
 	if err := d.prepare(ctx, source); err != nil {
 		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", d.confidential(source).Error(err), o.Name)

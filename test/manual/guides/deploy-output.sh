@@ -78,7 +78,7 @@ git add .
 @run skein deploy monitor
 at_most 30
 @run skein deploy monitor
-at_most 9
+at_most 10
 prints 30s skein exec monitor_prometheus -- cat /etc/prometheus/prometheus.yml
 @run skein deploy monitor
 said '^exit code 2$'
