@@ -45,7 +45,7 @@ func TestOtherPlatforms(t *testing.T) {
 // TestTheInstallerIsSmall guards the first command of a new user. Whatever it imports is compiled once for it, and again for Skein itself.
 func TestTheInstallerIsSmall(t *testing.T) {
 	allowed := []string{
-		"skein/cmd/install", "skein/cmd/release/packaging", "skein/cmd/cli/upgrade/manifest", "github.com/spf13/cobra", "github.com/spf13/pflag",
+		"skein/cmd/install", "skein/cmd/release/packaging", "skein/cmd/cli/upgrade/manifest", "skein/runtime/shellquote", "github.com/spf13/cobra", "github.com/spf13/pflag",
 	}
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", "skein/cmd/install").Output()
 	if err != nil {
