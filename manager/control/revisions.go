@@ -22,6 +22,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/store/revisionnote"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -199,7 +200,7 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 		lastGood.WriteTo(rec)
 		to = lastGood.Revision
 		which = fmt.Sprintf("revision %d", to)
-		note = "rollback to " + which
+		note = revisionnote.ManualRollbackPrefix + which
 	case to != 0:
 		var found *api.Revision
 		tx.Revisions(old.Id, func(r *api.Revision) bool {
@@ -212,12 +213,12 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 			return nil, nil, noRevision(old, to)
 		}
 		rec.SpecJson, which = found.SpecJson, fmt.Sprintf("revision %d", to)
-		note = "rollback to " + which
+		note = revisionnote.ManualRollbackPrefix + which
 	case old.Previous == nil:
 		return nil, nil, errkind.Precondition("service %s does not have a previous spec", old.Name)
 	default:
 		rec.SpecJson = old.PreviousSpecJson
-		note = fmt.Sprintf("rollback to revision %d", old.ServiceRecord.Previous)
+		note = revisionnote.ManualRollbackPrefix + fmt.Sprintf("revision %d", old.ServiceRecord.Previous)
 	}
 	var spec swarm.ServiceSpec
 	if err := json.Unmarshal(rec.SpecJson, &spec); err != nil {

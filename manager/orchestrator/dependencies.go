@@ -7,6 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
+	"skein/manager/store/revisionnote"
 )
 
 // This file owns one rule: an exit does not count against a service while one that it depends on is still starting. Many programs
@@ -62,8 +63,8 @@ const unseenSetUp = 30 * time.Second
 func (p *pass) setUpTimeOf(dependency *store.Service) time.Duration {
 	container := dependency.Spec.TaskTemplate.ContainerSpec
 	hasCheck := container != nil && container.Healthcheck != nil
-	deploy := revisionOf(p.view, dependency, dependency.Revision).GetNote()
-	isOfSameDeploy := deploy != "" && deploy == revisionOf(p.view, p.svc, p.svc.Revision).GetNote()
+	cause := revisionnote.CauseOf(revisionOf(p.view, dependency, dependency.Revision))
+	isOfSameDeploy := cause.DeployID != "" && cause == revisionnote.CauseOf(revisionOf(p.view, p.svc, p.svc.Revision))
 	if hasCheck || dependency.Previous != nil || !isOfSameDeploy {
 		return 0
 	}

@@ -3,7 +3,6 @@ package orchestrator
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -12,6 +11,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/store/revisionnote"
 )
 
 // This file says what a rollback of a service returns to.
@@ -110,7 +110,7 @@ func targetBefore(tx store.ReadTx, svc *store.Service, change *api.SpecChange, s
 func scaledSince(tx store.ReadTx, svc *store.Service, number uint64) (scaled bool) {
 	var next *api.Revision
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
-		if next != nil && next.Note == "" { // Deploys and rollbacks leave a note.
+		if next != nil && revisionnote.CauseOf(next).Kind == revisionnote.Client {
 			before, after := decodeSpec(r.SpecJson), decodeSpec(next.SpecJson)
 			scaled = specReplicas(before) != specReplicas(after) && onlyScales(before, after)
 		}
@@ -259,7 +259,7 @@ func rotatesSecret(tx store.ReadTx, svc *store.Service, change *api.SpecChange) 
 func switchesMaintenance(tx store.ReadTx, svc *store.Service, change *api.SpecChange) bool {
 	before := specAt(tx, svc, change.Revision-1)
 	after := specAt(tx, svc, change.Revision)
-	byDeploy := strings.HasPrefix(revisionOf(tx, svc, change.Revision).GetNote(), appvars.DeployNote)
+	byDeploy := revisionnote.CauseOf(revisionOf(tx, svc, change.Revision)).Kind == revisionnote.Deploy
 	if before == nil || after == nil || byDeploy {
 		return false
 	}

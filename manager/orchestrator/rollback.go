@@ -14,6 +14,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/decision"
+	"skein/manager/store/revisionnote"
 	"skein/runtime/reason"
 )
 
@@ -54,7 +55,7 @@ const AuthorSkein = "skein"
 // rollBack makes an earlier spec the current one, as a new revision; tasks that still have it are clean again. If that is refused, the update
 // pauses.
 func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason.Reason, because string) {
-	message := "update rolled back " + because
+	message := revisionnote.UpdateRollbackPrefix + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
 	target.WriteTo(rec)
 	put, others, warnings := Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.WriteSpec(p.view, p.svc, rec)

@@ -4,14 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
-	"skein/manager/store/appvars"
+	"skein/manager/store/revisionnote"
 	"skein/runtime/shellquote"
 )
 
@@ -55,7 +54,7 @@ func (r *revision) switchedByCommand(d *draft, current route.Route) (byCommand b
 			return true
 		}
 		sameImage := slices.Equal(api.ImagesOf(spec), api.ImagesOf(decode(switched.GetSpecJson())))
-		byCommand = sameImage && !strings.HasPrefix(switched.GetNote(), appvars.DeployNote)
+		byCommand = sameImage && revisionnote.CauseOf(switched).Kind != revisionnote.Deploy
 		return false
 	})
 	return byCommand

@@ -17,6 +17,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/revise"
 	"skein/manager/store"
+	"skein/manager/store/revisionnote"
 )
 
 // This file makes revisions of a stack from the updates of its services since the last deploy. They are read from the services' own
@@ -38,8 +39,9 @@ type handUpdate struct {
 	state         project.State
 }
 
-// isRollback: managers leave a note on rollbacks, and none on the updates that clients send.
-func (u handUpdate) isRollback() bool { return u.written.Note != "" }
+func (u handUpdate) isRollback() bool {
+	return revisionnote.CauseOf(u.written).Kind == revisionnote.Rollback
+}
 
 // serviceRevisions returns the value of record.Seen.
 func serviceRevisions(tx store.ReadTx, current revision) map[string]uint64 {

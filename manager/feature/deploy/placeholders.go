@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/store"
+	"skein/manager/store/revisionnote"
 )
 
 // This file gives the new services that wait for their turn a name and an address: see package placeholder. To plans, revisions and
@@ -81,7 +82,7 @@ func (p *pass) writePlaceholder(st *step) {
 	}
 	rec := put(p.tx, nil, service{ID: want.ID, Spec: spec}, p.reviseInTurn(p.tx, nil, spec), nil)
 	rec.Author = p.Author
-	rec.Note = "placeholder of deploy " + p.ID
+	rec.Note = revisionnote.PlaceholderPrefix + p.ID
 }
 
 // withoutNamesInUse returns the networks of a placeholder without the names that another service answers for, such as one that the

@@ -15,6 +15,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/decision"
+	"skein/manager/store/revisionnote"
 	"skein/manager/store/versions"
 	"skein/runtime/reason"
 )
@@ -183,7 +184,7 @@ func (p *pass) undo(st *step, was service, revised revise.Revised) {
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
 		rec := put(p.tx, have, was, revised, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
 		rec.Author = orchestrator.AuthorSkein
-		rec.Note = "rollback of deploy " + p.ID
+		rec.Note = revisionnote.DeployRollbackPrefix + p.ID
 		rec.ForgetPrevious = true
 		if have != nil {
 			orchestrator.NoteRollback(p.tx, have, rec, 0)

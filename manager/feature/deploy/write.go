@@ -14,7 +14,7 @@ import (
 	"skein/manager/placement"
 	"skein/manager/revise"
 	"skein/manager/store"
-	"skein/manager/store/appvars"
+	"skein/manager/store/revisionnote"
 	"skein/manager/store/updatestate"
 	"skein/runtime/reason"
 )
@@ -53,7 +53,9 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 		back = rollingBack(reason.StackRollback, "on request")
 	}
 	rec := put(tx, have, want, r.reviseInTurn(tx, have, want.Spec), back)
-	if rec.Author, rec.Note = r.Author, appvars.DeployNote+r.ID; st.Action == project.Run && !have.Job() {
+	rec.Author = r.Author
+	rec.Note = revisionnote.DeployPrefix + r.ID
+	if st.Action == project.Run && !have.Job() {
 		rec.ForceUpdate = have.ForceUpdate + 1 // a new revision of the same spec: the failures of the paused one do not count
 	}
 	switch {

@@ -3,20 +3,17 @@ package appvars
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
+	"skein/manager/store/revisionnote"
 )
 
 // This file places variables and the revisions of services in the history of their stack.
 
 // DeployRecords names the collection that package deploy writes. Each of its documents begins with a project.Deploy.
 const DeployRecords = "deploys"
-
-// DeployNote and the id of a deploy are the note of each revision of a service that the deploy writes.
-const DeployNote = "deploy "
 
 // deploysOf yields the deploys of a stack up to a revision, the newest first.
 func deploysOf(tx store.ReadTx, stack string, upTo uint64) iter.Seq[project.Deploy] {
@@ -39,11 +36,11 @@ func deploysOf(tx store.ReadTx, stack string, upTo uint64) iter.Seq[project.Depl
 
 // deployOf returns the number of the deploy that has written a revision of a service; 0 if none has.
 func deployOf(written *api.Revision) uint64 {
-	id, byDeploy := strings.CutPrefix(written.GetNote(), DeployNote)
-	if !byDeploy {
+	cause := revisionnote.CauseOf(written)
+	if cause.Kind != revisionnote.Deploy {
 		return 0
 	}
-	_, number := project.ParseID(id)
+	_, number := project.ParseID(cause.DeployID)
 	return number
 }
 
