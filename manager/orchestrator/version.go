@@ -2,7 +2,9 @@ package orchestrator
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
+	"maps"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -13,12 +15,35 @@ import (
 // This file compares versions: what is left of a spec without the values that package revise keeps.
 
 // VersionOf returns a digest of a spec without its settings and forced restarts; empty for nil. Defaults count as if they were written
-// out, because "service update --replicas" sends them along.
+// out, because "service update --replicas" sends them along. Routes count in their parsed form, since labels can spell one in many ways.
 func VersionOf(spec *swarm.ServiceSpec) string {
 	if spec == nil {
 		return ""
 	}
-	plain := withoutSettings(spec)
+	return versionDigest(withParsedRoutes(*withoutSettings(spec)))
+}
+
+// MatchesStoredVersion reports whether a stored result of VersionOf is that of a spec. Up to 0.10.0 it covered routes as they were spelt.
+func MatchesStoredVersion(spec *swarm.ServiceSpec, version string) bool {
+	return version == VersionOf(spec) || version == versionDigest(withoutSettings(spec))
+}
+
+// withParsedRoutes replaces the labels of routes by one that has their meaning. The result is only for comparing.
+func withParsedRoutes(spec swarm.ServiceSpec) *swarm.ServiceSpec {
+	if len(route.Of(spec.Labels)) == 0 {
+		return &spec
+	}
+
+	// The flag --route numbers all routes, which can change their order.
+	spec.Labels = route.Number(spec.Labels)
+	parsed, _ := json.Marshal(route.OfSpec(&spec)) // plain data
+
+	maps.DeleteFunc(spec.Labels, func(label, _ string) bool { return route.IsLabel(label) })
+	spec.Labels[route.Label] = string(parsed)
+	return &spec
+}
+
+func versionDigest(plain *swarm.ServiceSpec) string {
 	tasks := fingerprint(plain)
 
 	rest := swarm.ServiceSpec{

@@ -257,9 +257,12 @@ func versionInStack(spec *swarm.ServiceSpec) string {
 	if spec == nil {
 		return ""
 	}
-	plain := *spec
-	plain.Labels = withoutMaintenance(route.Number(spec.Labels))
-	return orchestrator.VersionOf(&plain)
+	return orchestrator.VersionOf(specWithoutMaintenance(*spec))
+}
+
+func specWithoutMaintenance(spec swarm.ServiceSpec) *swarm.ServiceSpec {
+	spec.Labels = withoutMaintenance(route.Number(spec.Labels))
+	return &spec
 }
 
 func inMaintenance(labels map[string]string) bool {

@@ -176,7 +176,8 @@ type abandonedVersions struct {
 func (a abandonedVersions) has(r revision) bool {
 	for _, versions := range a.services {
 		for name, version := range versions {
-			if versionInStack(r.Services[name].Spec) == version {
+			spec := r.Services[name].Spec
+			if spec != nil && orchestrator.MatchesStoredVersion(specWithoutMaintenance(*spec), version) {
 				return true
 			}
 		}
