@@ -2,13 +2,12 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/rotation"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -132,22 +131,8 @@ func (l *lister) upToDate(svc *store.Service, revision uint64) bool {
 	fresh, ok := known[revision]
 	if !ok {
 		old := svc.Revs[revision]
-		fresh = old != nil && essence(rotation.ForNodes(old)) == essence(rotation.ForNodes(svc.Spec))
+		fresh = old != nil && !orchestrator.ReplacesTasks(old, svc.Spec)
 		known[revision] = fresh
 	}
 	return fresh
-}
-
-// essence is what tasks of a spec are made of. Placement constraints are not: a node that still satisfies them keeps its task.
-func essence(spec *swarm.ServiceSpec) string {
-	parts := struct {
-		Task     swarm.TaskSpec
-		Endpoint *swarm.EndpointSpec
-	}{spec.TaskTemplate, spec.EndpointSpec}
-	parts.Task.Placement = nil
-	b, err := json.Marshal(parts)
-	if err != nil {
-		panic(err) // the types of the API are JSON types
-	}
-	return string(b)
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -125,7 +124,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	slices.Reverse(newestFirst)
 	for revision, spec := range svc.Revs {
 		// A task listens where the last spec with its template says: an update may change image and port together, or correct the port alone.
-		last := slices.IndexFunc(newestFirst, func(n uint64) bool { return reflect.DeepEqual(svc.Revs[n].TaskTemplate, spec.TaskTemplate) })
+		last := slices.IndexFunc(newestFirst, func(n uint64) bool { return orchestrator.SameTemplate(svc.Revs[n].TaskTemplate, spec.TaskTemplate) })
 		own := route.OfSpec(svc.Revs[newestFirst[last]])
 		for _, current := range record.Routes {
 			if i := slices.IndexFunc(own, current.Same); i >= 0 && own[i].Redirect == "" && current.Redirect == "" {

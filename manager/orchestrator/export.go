@@ -1,6 +1,9 @@
 package orchestrator
 
 import (
+	"reflect"
+	"slices"
+
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/store"
@@ -28,3 +31,14 @@ func rollbackConfig(svc *store.Service) *swarm.UpdateConfig {
 
 // ReplacesTasks reports whether an update from one spec to another needs new tasks.
 func ReplacesTasks(from, to *swarm.ServiceSpec) bool { return fingerprint(from) != fingerprint(to) }
+
+// SameTemplate reports whether two task templates mean the same. Unlike ReplacesTasks it counts placement constraints, and knows nothing
+// of published ports and the versions of secrets, which are not in a template.
+func SameTemplate(a, b swarm.TaskSpec) bool {
+	if reflect.DeepEqual(a, b) { // The usual case needs no fingerprints.
+		return true
+	}
+
+	sameConstraints := slices.Equal(fill(&a.Placement).Constraints, fill(&b.Placement).Constraints)
+	return sameConstraints && !ReplacesTasks(&swarm.ServiceSpec{TaskTemplate: a}, &swarm.ServiceSpec{TaskTemplate: b})
+}

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -15,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/dispatcher"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
@@ -116,7 +116,7 @@ func claimed(tx store.ReadTx, svc *store.Service) []*swarm.ServiceSpec {
 		return specs
 	}
 	updating := svc.UpdateStatus.GetState() == string(swarm.UpdateStateUpdating)
-	if svc.UpdateStatus.GetState() == "" && !reflect.DeepEqual(svc.Previous.TaskTemplate, svc.Spec.TaskTemplate) { // it may be about to begin
+	if svc.UpdateStatus.GetState() == "" && !orchestrator.SameTemplate(svc.Previous.TaskTemplate, svc.Spec.TaskTemplate) { // it may be about to begin
 		tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
 			updating = t.Desired() <= api.TaskRunning && t.Revision() < svc.Revision
 			return !updating

@@ -56,9 +56,10 @@ type planner struct {
 	before, target revision
 	prepare        []*api.Change // of networks, secrets and configs
 	fields         map[string][]project.Field
-	ofProject      map[string]bool   // paths of the nodes that the files bind by a relative path
-	placeholderIDs map[string]string // by name
-	beginsHolding  bool              // see volumes.Outlook
+	relabelled     map[string]service // as they were sent, if only the deployer's label differs
+	ofProject      map[string]bool    // paths of the nodes that the files bind by a relative path
+	placeholderIDs map[string]string  // by name
+	beginsHolding  bool               // see volumes.Outlook
 
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds

@@ -23,6 +23,7 @@ import (
 // planServices makes the target revision, and a step for each service.
 func (p *planner) planServices(ctx context.Context) error {
 	p.view(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
+	p.relabelled = map[string]service{}
 	services := slices.Clone(p.groupVolumes())
 	for i := range services {
 		if err := p.prepareService(&services[i]); err != nil {
@@ -50,6 +51,9 @@ func (p *planner) planServices(ctx context.Context) error {
 		st.BaseRestarts = restartsOf(p.before.Services[st.Name].Spec)
 		if changes && st.Action == "" && hookOf(p.target.Services[st.Name].Spec) != "" {
 			st.Action = project.Run
+		}
+		if asSent, ok := p.relabelled[st.Name]; ok && st.Action == project.Run {
+			p.target.Services[st.Name] = asSent
 		}
 	}
 	p.view(func(tx store.ReadTx) { // without the networks that no service is on any more
@@ -153,7 +157,17 @@ func (s service) shownBatch() uint64 {
 
 // action says what is to be done with a service that exists, and notes its changed fields.
 func (p *planner) action(tx store.ReadTx, have *store.Service, want service) string {
-	changed := fields(p.before.byNames(have.Name), p.target.byNames(have.Name))
+	before := p.before.byNames(have.Name)
+	after := p.target.byNames(have.Name)
+	changed := fields(before, after)
+
+	// "service update" may name the deployer's label on purpose.
+	onlySenderDiffers := changed != nil && !p.single && sameApartFromSender(before, after)
+	if onlySenderDiffers && !deployerLabelMayBlock(tx, have) {
+		changed = nil
+		p.relabelled[have.Name] = want
+	}
+
 	if !bytes.Equal(want.Auth, have.RegistryAuth(have.Revision)) {
 		changed = append(changed, project.Field{Path: "RegistryAuth", New: "(changed)"})
 	}

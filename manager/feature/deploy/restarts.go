@@ -33,5 +33,5 @@ func runsTasksOf(have, wrote *swarm.ServiceSpec) bool {
 
 // hasTemplateOf reports whether a service still has the task template that a deploy wrote, apart from restarts.
 func hasTemplateOf(have, wrote *swarm.ServiceSpec) bool {
-	return fields(withRestarts(have, restartsOf(wrote)).TaskTemplate, wrote.TaskTemplate) == nil
+	return orchestrator.SameTemplate(withRestarts(have, restartsOf(wrote)).TaskTemplate, wrote.TaskTemplate)
 }

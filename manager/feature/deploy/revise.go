@@ -54,7 +54,7 @@ func (p *planner) reviseServices(ctx context.Context, services []project.Service
 			return nil, about(kindService, have.Name, err)
 		}
 		p.plan.Notices = notices // planService checks it again.
-		wanted[i].Changed = fields(have.Spec, stored.Spec) != nil
+		wanted[i].Changed = !sameApartFromSender(have.Spec, stored.Spec)
 	}
 	if slices.ContainsFunc(wanted, func(want revise.Wanted) bool { return want.Changed }) {
 		result = p.revise(wanted)

@@ -73,7 +73,10 @@ func (r *record) stillAsPlanned(st *step, have *swarm.ServiceSpec) bool {
 	}
 	unadjusted := r.Before.Services[st.Name].ApplyTo(have)
 	// The first comparison is for a step that an older manager has planned, without BaseRestarts.
-	return digest(unadjusted) == st.Base || digest(withRestarts(unadjusted, st.BaseRestarts)) == st.Base
+	isBase := func(spec *swarm.ServiceSpec) bool {
+		return digest(spec) == st.Base || digest(withRestarts(spec, st.BaseRestarts)) == st.Base
+	}
+	return isBase(unadjusted) || isBase(withoutDeployerLabel(unadjusted))
 }
 
 // undoneSpec is the spec that a service returns to when the deploy fails. have is nil if the deploy has removed the service. data has the

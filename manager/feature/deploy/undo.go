@@ -10,7 +10,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
-	"skein/manager/api/route"
 	"skein/manager/orchestrator"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -162,11 +161,9 @@ func (p *pass) returnOf(st *step, was service, data revise.Settings) (_ *swarm.S
 func (p *pass) hasReturned(have *store.Service, was service) bool {
 	gates := protection.RollBackGates(protection.Change{Before: []*swarm.ServiceSpec{have.Spec}, After: []*swarm.ServiceSpec{was.Spec}})
 	plain := func(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
-		spec = revise.WithoutKeptLabels(spec)
-		spec.Labels = withoutMaintenance(route.Number(spec.Labels))
-		return spec
+		return specWithoutMaintenance(*revise.WithoutKeptLabels(spec))
 	}
-	sameSpec := fields(plain(have.Spec), plain(gates.ApplyTo(was.Spec))) == nil
+	sameSpec := sameApartFromSender(plain(have.Spec), plain(gates.ApplyTo(was.Spec)))
 	return sameSpec && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
 }
 
