@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 	"skein/manager/api/variables"
@@ -125,6 +126,7 @@ func (r *revision) appAt(revision uint64, set appvars.Set) variables.App {
 		Source:     appvars.WithChanges(source, earlier),
 		Scopes:     appvars.ScopesOf(r.tx, r.Stack),
 		Recipients: set.Recipients(),
+		Holders:    r.holders(set),
 		Services:   map[string]*swarm.ServiceSpec{},
 		Secrets:    map[string]*swarm.SecretSpec{},
 		Configs:    map[string]*swarm.SecretSpec{},
@@ -153,4 +155,19 @@ func (r *revision) appAt(revision uint64, set appvars.Set) variables.App {
 		}
 	}
 	return app
+}
+
+// holders returns, by variable, the running services that Skein has added it to.
+func (r *revision) holders(set appvars.Set) map[string][]string {
+	running := variables.App{
+		Source:     appvars.SourceAt(r.tx, r.Stack, appvars.AfterAllRevisions),
+		Recipients: set.Recipients(),
+		Services:   map[string]*swarm.ServiceSpec{},
+	}
+	for _, svc := range r.tx.Services() { // InForce may be empty while a version is being chosen.
+		if svc.Spec.Labels[api.StackLabel] == r.Stack && svc.Spec.TaskTemplate.ContainerSpec != nil {
+			running.Services[svc.Name] = svc.Spec
+		}
+	}
+	return running.FindHolders(set.Values())
 }

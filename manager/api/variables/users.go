@@ -61,3 +61,37 @@ func (a App) OnlyForJobs() map[string]bool {
 	}
 	return ofJobs
 }
+
+// FindHolders returns, by variable, the full names of the deployed services that Skein has added it to. They keep it, whatever the rest of
+// the files comes to say. Variables with Recipients are left out, since those are stored.
+func (a App) FindHolders(set map[string]string) map[string][]string {
+	fromFiles := map[[2]string]bool{}
+	for _, use := range a.Source.Uses {
+		if InEnvironment(use) {
+			fromFiles[[2]string{use.Object, use.Key}] = true
+		}
+	}
+	knowsFiles := len(a.Source.Files) > 0 && !a.Source.Outdated
+	ownCode := a.ownCode()
+
+	holders := map[string][]string{}
+	for service, spec := range a.Services {
+		// What a service has through its own lines of the files goes with those lines.
+		if slices.Contains(a.Source.ReadsDotEnv, service) {
+			continue
+		}
+		for _, entry := range spec.TaskTemplate.ContainerSpec.Env {
+			name, deployed, _ := strings.Cut(entry, "=")
+			value, isSet := set[name]
+			if !isSet || fromFiles[[2]string{service, name}] || len(a.Recipients[name]) > 0 {
+				continue
+			}
+
+			// Hooks and previews may still have an earlier value. In a foreign image, another value is not from this variable.
+			if ownCode[service] || knowsFiles && deployed == value {
+				holders[name] = append(holders[name], service)
+			}
+		}
+	}
+	return holders
+}

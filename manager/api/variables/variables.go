@@ -26,6 +26,8 @@ type App struct {
 	Scopes map[string]project.Scope
 	// Recipients has, by variable, the services that were named to get it, without the stack's prefix.
 	Recipients map[string][]string
+	// Holders is the result of FindHolders for the deployed app, if Services are about to replace that.
+	Holders map[string][]string
 }
 
 // Effect is what one variable does at one place.
@@ -201,6 +203,7 @@ func (a App) ApplyByName(values map[string]string, names []string) (effects []Ef
 			use.Kind, use.Object, use.Key = cmp.Or(use.Kind, project.UseEnv), service, name
 			have := Read(spec, use)
 			takesNewKey := slices.Contains(a.Source.ReadsDotEnv, service) || ownCode[service] && !known[name] && a.Scopes[name] == ""
+			takesNewKey = takesNewKey || slices.Contains(a.Holders[name], service)
 			if named := a.Recipients[name]; len(named) > 0 {
 				takesNewKey = slices.Contains(named, ServiceKey(spec))
 			}

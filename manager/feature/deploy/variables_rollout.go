@@ -90,9 +90,11 @@ func (p *planner) planVariables(context.Context) (err error) {
 			err = p.checkSource(tx, set)
 			if err == nil {
 				p.imposeRecipients(tx, set)
+				p.keepHeldVariables(tx, set)
 			}
 		case !p.single && len(set.Variables) > 0:
 			p.imposeVariables(tx, set)
+			p.keepHeldVariables(tx, set)
 		}
 	})
 	return err
@@ -148,6 +150,34 @@ func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 		}
 	}
 	p.noteOverridden(overridden)
+}
+
+// keepHeldVariables leaves services the variables that Skein has added to them. A client sees only the new files, and stops adding a
+// variable as soon as those mention it anywhere.
+func (p *planner) keepHeldVariables(tx store.ReadTx, set appvars.Set) {
+	values := set.Values()
+	if len(values) == 0 {
+		return
+	}
+
+	// After a failed deploy or the rollback of one service, what runs may have keys from other files than those in force.
+	deployed := appOf(tx, lastDeployed(tx, p.stack), sourceInForce(tx, p.stack))
+	deployed.Recipients = set.Recipients()
+	holders := deployed.FindHolders(values)
+
+	p.Services = clone(p.Services)
+	for i := range p.Services {
+		spec := &p.Services[i].Spec
+		if spec.TaskTemplate.ContainerSpec == nil {
+			continue
+		}
+		for _, name := range keys(holders) {
+			entry := project.Use{Kind: project.UseEnv, Key: name}
+			if slices.Contains(holders[name], spec.Name) && variables.Read(spec, entry) == nil {
+				variables.Write(spec, entry, []string{values[name]})
+			}
+		}
+	}
 }
 
 // warnOfLastChange is for whoever expects a rollback to undo "skein env", and would get older code instead.

@@ -159,8 +159,10 @@ func TestValuesAreShownOnlyOnRequest(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
 		outcome := c.changeVariables(settingOf("COLOUR", "mauve"))
+		replacing := c.fromFiles("a", "old")
+		with(`"TaskTemplate":{"ContainerSpec":{"Env":["COLOUR=own"]}}`)(&replacing.Services[2])
 		for _, shown := range []any{
-			outcome, c.plan(c.fromFiles("a", "old")),
+			outcome, c.plan(replacing),
 			ask[any](c, "GET /skein/stacks/{id}/record", "shop", nil), ask[any](c, "GET /skein/stacks/{id}/diff", "shop", nil),
 			ask[any](c, "GET /skein/deploys/{id}", outcome.Deploy.ID, nil),
 		} {
