@@ -6,7 +6,7 @@ type Value string
 // The values, as the manual names them.
 const (
 	Replicas      Value = "replicas"
-	Secrets       Value = "versions of secrets and configs"
+	Secrets       Value = "versions of secrets"
 	Variables     Value = "variables from `skein env`"
 	Gates         Value = "passwords and allowlists"
 	Policies      Value = "backups and standby copies"
@@ -33,6 +33,10 @@ var table = []struct {
 		ByHand:     each(keepUnnamedSecrets),
 		BackToGood: each(keepRotations),
 		Exact:      each(keepOnlyRotations),
+	}},
+	{Secrets, []Stage{AtOnce, Planning}, [intents]rule{
+		BackToGood: each(warnOfEarlierSecrets),
+		Exact:      each(warnOfEarlierSecrets),
 	}},
 	{Variables, []Stage{AtOnce, Choosing}, [intents]rule{
 		// The client reads a file with the variables that are set.

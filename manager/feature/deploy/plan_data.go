@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
@@ -166,6 +167,10 @@ func (p *planner) planVersions(ctx context.Context) error {
 				return about(want.Kind, want.Name, err)
 			}
 			p.note(want.Kind, want.Name, project.Update, fields(have, want))
+			// Package revise cannot see this for a secret that is reloaded in place, since no spec names its version.
+			if want.Kind == store.KindSecret && want.Version < have.Version {
+				p.warn(revise.EarlierSecretWarning(want.Name, want.Version, have.Version))
+			}
 		case p.findData(want.Kind, want.Name) != nil:
 			p.warn(fmt.Sprintf("%s %s was replaced since that revision: it keeps its content", want.Kind, want.Name))
 		}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/store"
 )
@@ -53,6 +55,41 @@ func TestARollbackNamesASecretFileThatStays(t *testing.T) {
 					}
 				}
 				c.webHas(test.want)
+			})
+		})
+	}
+}
+
+func TestARollbackNamesASecretThatGoesBack(t *testing.T) {
+	ofStack := func(c *cluster) []string {
+		return c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded).Warnings
+	}
+	ofService := func(c *cluster) []string {
+		web := c.service("web")
+		request := &api.UpdateRequest{Ref: web.Id, Version: web.Meta.Version, Rollback: endpoint.RollbackLastGood, RollbackTo: 1}
+		reply, err := c.control.UpdateService(c.Context(), request)
+		c.must(nil, err)
+		return reply.Warnings
+	}
+
+	for _, test := range []struct {
+		name, script string
+		rollBack     func(*cluster) []string
+		warnings     int
+	}{
+		{"stack", "deploy a; deploy b key=new", ofStack, 1},
+		{"service", "deploy a; deploy b key=new", ofService, 1},
+		{"numbered revision", "deploy a; deploy b key=new", func(c *cluster) []string { return c.rollBackExactly(1) }, 1},
+		{"a stack keeps a rotation by hand", "deploy a; deploy b; rotate", ofStack, 0},
+		{"a service keeps a rotation by hand", "deploy a; deploy b; rotate", ofService, 0},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.play(test.script)
+				said := strings.Join(test.rollBack(c), "\n")
+				if strings.Count(said, "skein secret rollback --to 2 shop_key") != test.warnings {
+					c.Errorf("got the warnings %q", said)
+				}
 			})
 		})
 	}
