@@ -117,6 +117,11 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	case d.Strict && len(d.stack.Ignored) > 0:
 		return errors.New("--strict refuses files with ignored keys")
 	}
+	if d.Strict {
+		if err := source.checkBlankedCredentials(d.Name, d.stack); err != nil {
+			return err
+		}
+	}
 	if source.preview != nil {
 		source.preview.replaceBinds(d.stack)
 	}
