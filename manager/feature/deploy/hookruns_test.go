@@ -21,7 +21,7 @@ func TestWhichHooksMayRunAgainAfterARestore(t *testing.T) {
 		return func(c *cluster) { c.play(script) }
 	}
 	second := release("v1", "v2", "v2", project.Succeeded)
-	failsBeforeHook := release("crash", "v3", "v3", project.RolledBack)
+	failsBeforeHook := release("sick", "v3", "v3", project.RolledBack)
 
 	for _, test := range []struct {
 		name               string
