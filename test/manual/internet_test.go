@@ -30,7 +30,7 @@ const (
 	internet  = "192.168.77.1" // not in the cluster's subnet, where nodes would trust any registry
 	firstNode = "198.18.0.1"   // of the only cluster in a network namespace
 	hosts     = "127.0.0.1 localhost\n" + firstNode + " shop.example.com\n" +
-		internet + " acme-v02.api.letsencrypt.org registry.example.com registry.example logs.example.com nas.example.com chat.example.com watch.example.com\n"
+		internet + " acme-v02.api.letsencrypt.org images.example.com registry.example.com registry.example logs.example.com nas.example.com chat.example.com watch.example.com\n"
 )
 
 // serveInternet starts the servers that the pages name, and returns the environment that leads to them.
@@ -40,9 +40,10 @@ func serveInternet(t *testing.T) []string {
 	acme, issuer := letsEncrypt(t)
 	public := http.NewServeMux()
 	public.Handle("registry.example.com/", images)
+	public.Handle("images.example.com/", ciRegistry(t))
 	public.Handle("acme-v02.api.letsencrypt.org/", acme)
 	public.Handle("POST /{kind}/{token}", recordWebhooks(t))
-	trusted := serve(t, "443", public, "registry.example.com", "acme-v02.api.letsencrypt.org", "chat.example.com", "watch.example.com")
+	trusted := serve(t, "443", public, "registry.example.com", "images.example.com", "acme-v02.api.letsencrypt.org", "chat.example.com", "watch.example.com")
 	untrusted := serve(t, "5000", withPassword(images), "registry.example")
 	bucket := s3test.Start(t)
 	serve(t, "9000", bucket)

@@ -32,6 +32,9 @@ const databasesPage = "guides/replicated-databases"
 // balancersPage runs HAProxy and keepalived.
 const balancersPage = "guides/high-availability"
 
+// ciPage runs Debian's registry.
+const ciPage = "guides/ci"
+
 // tutorialPage makes an image of Python from the Debian packages that test/run downloads.
 const tutorialPage = "start/tutorial"
 
@@ -118,6 +121,9 @@ func runApart(t *testing.T, name, tools string) {
 	path := tools + ":" + os.Getenv("PATH")
 	if name == balancersPage {
 		path = unpacked.Launchers(unpacked.Tree(t, unpacked.Balancers)) + ":" + path
+	}
+	if name == ciPage {
+		path = unpacked.Launchers(unpacked.Tree(t, unpacked.Registry)) + ":" + path
 	}
 	page, err := filepath.Abs("../../docs/" + name + ".md")
 	check(t, err)

@@ -11,6 +11,7 @@ import (
 const (
 	PostgreSQL = "SKEIN_POSTGRESQL" // the server and its clients
 	Postfix    = "SKEIN_POSTFIX"
+	Registry   = "SKEIN_DOCKER_REGISTRY"
 	Balancers  = "SKEIN_BALANCERS" // HAProxy and keepalived
 )
 
