@@ -38,9 +38,9 @@ func TestBatchesAndNeeds(t *testing.T) {
 		calls, needs string
 	}{
 		{quick, "[skein/overlay/dns skein/agent][skein/test/manual -run=^TestPages$/^tutorial$]", "base apps postgresql python"},
-		{ci, "[skein/test/manual skein/test/anywhere -skip=^TestPages$/^tutorial$|^TestSwitch$]", "base apps plugins postgresql python"},
+		{ci, "[skein/test/manual skein/test/anywhere -skip=^TestPages$/^tutorial$|^TestSwitch$]", "base apps plugins postgresql python registry"},
 		{release, "[skein/test/anywhere -run=^TestSwitch$]", "base 02e4915f"},
-		{allTiers, "[skein/overlay/dns skein/test/manual skein/test/anywhere skein/agent]", "base 02e4915f apps plugins postgresql python"},
+		{allTiers, "[skein/overlay/dns skein/test/manual skein/test/anywhere skein/agent]", "base 02e4915f apps plugins postgresql python registry"},
 	} {
 		calls := ""
 		for _, b := range batchesOf(c.tier, packages) {
