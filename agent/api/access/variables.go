@@ -2,11 +2,14 @@ package access
 
 import (
 	"encoding/json"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 )
@@ -58,8 +61,13 @@ func (q *request) quotableLabel(setting string) string {
 	if !hasValue || q.http.URL.Query().Has(redact.Query) {
 		return setting
 	}
+
+	// The arguments of a backup's command may hold a password that no variable has supplied.
+	isCommand := strings.HasPrefix(label, backup.Label+".") && slices.Contains([]string{".dump", ".load", ".check"}, path.Ext(label))
+	hasArguments := isCommand && strings.ContainsAny(value, " \t\n,")
+
 	values := q.confidential(q.deployedStack)
-	if values == nil {
+	if values == nil || hasArguments {
 		return label + "=" + redact.Hidden
 	}
 	return label + "=" + values.Message(value)

@@ -65,12 +65,26 @@ func TestReadersSeeNoVariablesInCommands(t *testing.T) {
 
 func TestTheRefusalOfAGrantHasNoVariables(t *testing.T) {
 	const body = `{"Source":{"Values":{"DB_PASSWORD":"hunter2"}},"Services":[{"Spec":{"Name":"shop_db",
-		"Labels":{"com.docker.stack.namespace":"shop","skein.backup.data.dump":"dump -phunter2 -aopensesame"},
+		"Labels":{"com.docker.stack.namespace":"shop","skein.backup.data.to":"target -phunter2 -aopensesame"},
 		"TaskTemplate":{"ContainerSpec":{"Image":"db"}}}}]}`
 	for query, want := range map[string]string{"": "-p(hidden) -a(hidden)", "?show-credentials": "-phunter2 -aopensesame"} {
 		_, _, err := check("deploy:shop", "", "POST /skein/stacks/shop/plan"+query, body)
 		if !errdefs.IsPermissionDenied(err) || !strings.Contains(err.Error(), want) || query == "" && strings.Contains(err.Error(), "hunter") {
 			t.Errorf("%q: got %v, want %q", query, err, want)
 		}
+	}
+}
+
+func TestTheRefusalOfAGrantHasNoArguments(t *testing.T) {
+	for _, setting := range []string{"dump", "load", "check"} {
+		t.Run(setting, func(t *testing.T) {
+			body := `{"Services":[{"Spec":{"Name":"shop_db","TaskTemplate":{"ContainerSpec":{"Image":"db"}},
+				"Labels":{"com.docker.stack.namespace":"shop","skein.backup.data.` + setting + `":"mysql -pliteral"}}}]}`
+
+			_, _, err := check("deploy:shop", "", "POST /skein/stacks/shop/plan", body)
+			if !errdefs.IsPermissionDenied(err) || strings.Contains(err.Error(), "literal") {
+				t.Errorf("got %v", err)
+			}
+		})
 	}
 }
