@@ -32,7 +32,7 @@ func Try[C any](ctx context.Context, image string, own *C, ofCluster func(contex
 		if !IsRefusal(err) {
 			return err
 		}
-		refusal = RefusedError{fmt.Errorf(`%w (the cluster's login was refused; "skein registry login" renews it)`, err)}
+		refusal = RefusedError{fmt.Errorf(`%w (the cluster's login was refused; "skein registry login -u USER REGISTRY" renews it)`, err)}
 	}
 
 	// Some registries refuse an expired token even for a public image. Others report a private image as missing.

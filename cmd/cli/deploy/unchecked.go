@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/client"
@@ -49,12 +50,24 @@ func (r *run) noChanges() string {
 	if len(r.unchecked) == 0 {
 		return "No changes."
 	}
-	return "No changes. But " + counted(len(r.unchecked), "image") + " could not be checked for a new release."
+	return "No changes. But " + counted(len(r.uncheckedServices()), "image") + " could not be checked for a new release."
 }
 
 // printUnchecked keeps a verdict from being read as "the newest release runs".
 func (r *run) printUnchecked(w io.Writer) {
+	services := r.uncheckedServices()
 	for _, u := range r.unchecked {
-		fmt.Fprintln(w, printable.Line(fmt.Sprintf("Not checked: image %s of service %s: %s", u.Image, u.Service, u.Error)))
+		if names := services[u.Image]; names[0] == u.Service {
+			fmt.Fprintln(w, printable.Line(fmt.Sprintf("Not checked: image %s of service %s: %s", u.Image, strings.Join(names, ", "), u.Error)))
+		}
 	}
+}
+
+// uncheckedServices returns the services of each unchecked image.
+func (r *run) uncheckedServices() map[string][]string {
+	services := map[string][]string{}
+	for _, u := range r.unchecked {
+		services[u.Image] = append(services[u.Image], u.Service)
+	}
+	return services
 }

@@ -82,11 +82,15 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			unchecked := judgeLookup(spec.Name, image, have, images[cmp.Or(built, tagged(image))], err)
 			keep = false
 			if unchecked != nil && built == "" {
-				if err := d.recordUnchecked(*unchecked, have); err != nil {
+				keep = unchecked.Kept
+				hasSubstitute := err == nil
+				if !keep && !hasSubstitute {
+					hasSubstitute = pinLikeSibling(task, image, deployed)
+				}
+				if err := d.recordUnchecked(*unchecked, have, hasSubstitute); err != nil {
 					return p, err
 				}
-				keep = unchecked.Kept
-				notes = append(notes, s.uncheckedNote(key, *unchecked, err == nil))
+				notes = append(notes, s.uncheckedNote(key, *unchecked, hasSubstitute))
 			}
 		}
 		if keep {

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api"
 	"skein/manager/api/imagecheck"
 	"skein/manager/api/printable"
 )
@@ -49,24 +50,44 @@ func judgeLookup(service, image string, have swarm.ServiceSpec, found client.Dis
 	}
 }
 
+// pinLikeSibling gives a task the digest that another service of the stack has for its tag, and reports whether there is one. A hook needs
+// that after a failed release: no rollback restores its image, and nodes know the running one only by its digest.
+func pinLikeSibling(task *swarm.TaskSpec, image string, deployed map[string]swarm.Service) bool {
+	for _, sibling := range sorted(deployed) {
+		its := sibling.Spec.TaskTemplate
+		if runs(sibling.Spec, image) && strings.Contains(its.ContainerSpec.Image, "@") {
+			task.ContainerSpec.Image = its.ContainerSpec.Image
+			task.Placement.Platforms = orZero(its.Placement).Platforms
+			return true
+		}
+	}
+	return false
+}
+
 // recordUnchecked adds an image to UncheckedImages. It returns an error if --strict refuses the deploy for it.
-func (d *Deployment) recordUnchecked(u imagecheck.Unchecked, have swarm.ServiceSpec) error {
+func (d *Deployment) recordUnchecked(u imagecheck.Unchecked, have swarm.ServiceSpec, hasSubstitute bool) error {
 	if strings.Contains(u.Image, "@") {
 		return nil // A digest cannot move.
 	}
 	d.unchecked = append(d.unchecked, u)
 
-	// An outage ends by itself, but with an expired credential every later deploy would keep the old release too.
-	wasResolved := u.Kept && strings.Contains(have.TaskTemplate.ContainerSpec.Image, "@")
-	if !d.Strict || u.Cause != imagecheck.CredentialRefused || !wasResolved {
+	// An outage ends by itself, but with an expired credential no later deploy would get its release either.
+	if !d.Strict || u.Cause != imagecheck.CredentialRefused {
+		return nil
+	}
+
+	running := orZero(have.TaskTemplate.ContainerSpec).Image
+	cameFromRegistry := strings.Contains(running, "@") && api.RegistryOf(running) == api.RegistryOf(u.Image)
+	getsOtherImage := hasSubstitute && !u.Kept
+	if !cameFromRegistry || getsOtherImage {
 		return nil
 	}
 	return fmt.Errorf("image %s of service %s cannot be checked for a new release: %s\n"+
-		"Renew the login, or deploy your other changes with --resolve-image changed.\n"+
+		"Renew the login, or deploy your other changes with the deployed tag and --resolve-image changed.\n"+
 		"--strict refuses this: nothing was changed", u.Image, u.Service, printable.Line(u.Error))
 }
 
-// uncheckedNote is the warning at the image's line of the files. hasSubstitute says that the daemon has named a digest all the same.
+// uncheckedNote is the warning at the image's line of the files. hasSubstitute says that the service gets a digest all the same.
 func (s *Stack) uncheckedNote(key string, u imagecheck.Unchecked, hasSubstitute bool) stackfile.Note {
 	result := "each node will look for it"
 	if u.Kept {

@@ -27,7 +27,9 @@ func TestUncheckedImages(t *testing.T) {
 		{name: "no credential", image: "app:1", running: pinned, err: errdefs.ErrUnauthenticated, kept: true},
 		{name: "digest", image: pinned, running: pinned, err: refused, kept: true},
 		{name: "never resolved", image: "app:1", running: "app:1", err: refused, kept: true},
-		{name: "another tag", image: "app:2", running: pinned, err: refused},
+		{name: "another tag", image: "app:2", running: pinned, err: refused, strictRefuses: true},
+		{name: "another tag in an outage", image: "app:2", running: pinned, err: errdefs.ErrUnavailable},
+		{name: "another registry", image: "images.example.com/app:2", running: pinned, err: refused},
 		{name: "newer copy", image: "app:1", running: pinned, substitute: other},
 		{name: "same copy", image: "app:1", running: pinned, substitute: deployed, kept: true, strictRefuses: true},
 		{name: "another service's image", image: "app:1", running: pinned, substitute: other, ofService: "true", kept: true, strictRefuses: true},
@@ -47,9 +49,30 @@ func TestUncheckedImages(t *testing.T) {
 			}
 			for _, strict := range []bool{false, true} {
 				d := Deployment{Options: Options{Strict: strict}}
-				if err := d.recordUnchecked(*unchecked, have); (err != nil) != (strict && c.strictRefuses) {
+				if err := d.recordUnchecked(*unchecked, have, c.err == nil); (err != nil) != (strict && c.strictRefuses) {
 					t.Errorf("strict %t: %v", strict, err)
 				}
+			}
+		})
+	}
+}
+
+func TestHookGetsTheDigestOfItsSibling(t *testing.T) {
+	pinned := "app:1@" + digest.FromString("deployed").String()
+	deployed := map[string]swarm.Service{}
+	for name, image := range map[string]string{"cron": "app:1", "migrate": "app:2", "web": pinned} {
+		deployed[name] = swarm.Service{Spec: swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: image}}}}
+	}
+
+	for _, test := range []struct{ name, image, want string }{
+		{name: "the running release", image: "app:1", want: pinned},
+		{name: "a release that was never resolved", image: "app:2", want: "app:2"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			task := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: test.image}, Placement: &swarm.Placement{}}
+			found := pinLikeSibling(&task, test.image, deployed)
+			if task.ContainerSpec.Image != test.want || found != (test.want == pinned) {
+				t.Errorf("got %s, %t", task.ContainerSpec.Image, found)
 			}
 		})
 	}
