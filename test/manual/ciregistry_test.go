@@ -54,6 +54,9 @@ func ciRegistry(t *testing.T) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, _ := os.ReadFile(filepath.Join(dir, "status")) // without the file, the registry responds
 		if status, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+			if status == http.StatusTooManyRequests {
+				w.Header().Set("Retry-After", "3600") // a quota that is used up, which no deploy waits for
+			}
 			http.Error(w, http.StatusText(status), status)
 			return
 		}

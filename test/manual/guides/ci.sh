@@ -34,7 +34,10 @@ be_admin() {
 	on n1
 }
 admin() (be_admin && skein "$@")
-serves() { prints "^$1\$" curl -fsS http://shop.example.com; }
+serves() {
+	prints "^$1\$" curl -fsS http://shop.example.com
+	echo "[${SECONDS}s] the app serves $1"
+}
 
 # The job has nothing but the workflow's variables. The first address of the managers' name refuses connections.
 printf '%s managers.example.com\n' 127.0.0.1 "$NODE_ADDRESS" >>/etc/hosts
@@ -138,16 +141,14 @@ echo 429 >~/registry/status
 GREETING=fixed prints 'shop/web:bbbbbbb.*(429|limits requests)' step Deploy
 serves 'bbbbbbb fixed'
 
+# The registry stays down from here on, so n1 can get its copy only from n2.
 echo 503 >~/registry/status
+admin node update --availability active "$CLUSTER-n1"
 prints 'shop/web:bbbbbbb.*503' step Deploy
 serves 'bbbbbbb fixed'
 
-# The registry is up while n1 gets its copy, so that a download would be counted. It is down again when n2 dies.
-rm ~/registry/status
 be_admin
-skein node update --availability active "$CLUSTER-n1"
 await images.example.com/shop/web skein image ls -a --digests
-echo 503 >~/registry/status
 prints "^$CLUSTER-n2\$" node_of shop_web
 skein cluster set node.down-grace=0s
 dev kill n2
