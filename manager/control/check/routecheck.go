@@ -69,6 +69,10 @@ func Routes(tx store.WriteTx, rec *api.ServiceRecord, old *store.Service, hosts 
 	return slices.Concat(open, warnings, takenPorts(tx, &spec, hosts)), nil
 }
 
+// takenHostAdvice is the same for everybody, so that it tells a deployer nothing about the other stack.
+const takenHostAdvice = "use another host, such as a subdomain that is still free, or remove the routes there first. " +
+	"To share one host by path, put both apps into one stack, or route the host to your own reverse proxy on a network that both stacks join"
+
 // Hosts refuses a route of spec whose host another stack has, and warns of one that another service of its own stack has.
 func Hosts(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []string, err error) {
 	if err := cmp.Or(sparePage(tx, spec), routestate.CheckAnyHost(tx, spec)); err != nil {
@@ -89,7 +93,7 @@ func Hosts(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []string, err err
 				for _, r := range byParent[wildcard] {
 					switch overlap := r.Host == taken.Host || r.Host == wildcard || taken.Host == wildcard; {
 					case overlap && stackOf(theirs) != stackOf(spec):
-						return nil, errkind.Conflict("service %s: route %s: host %s belongs to %s: use another host, or remove the routes there first", spec.Name, r, taken.Host, owner(theirs))
+						return nil, errkind.Conflict("service %s: route %s: host %s belongs to %s: %s", spec.Name, r, taken.Host, owner(theirs), takenHostAdvice)
 					case r.Same(taken) && theirs == other.Spec:
 						warnings = append(warnings, fmt.Sprintf("service %s has the route %s too: the older of the two gets the requests", other.Name, r))
 					}
