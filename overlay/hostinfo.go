@@ -30,6 +30,8 @@ type Facts struct {
 	Unswitched []uint32
 	// TunnelErr says why there is no WireGuard tunnel.
 	TunnelErr error
+	// MeshPool is that of the config.
+	MeshPool netip.Prefix
 }
 
 // FactRoute is a route of the node that Skein did not create.
@@ -54,6 +56,7 @@ func (d *Driver) Facts() (Facts, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f.Encryption, f.Unswitched, f.TunnelErr = d.cfg.Encryption, d.underlay.ways.unswitched(), d.encryption.err
+	f.MeshPool = d.cfg.MeshPool
 	if d.have {
 		if mtu, err := d.host.DeviceMTU(d.underlay.addr()); err == nil {
 			f.UnderlayMTU = mtu
