@@ -272,7 +272,7 @@ var (
 	SearchAudit = add[None, logspb.Result[logspb.AuditEntry]]("GET /skein/audit", Row{By: Leader,
 		Query: "pattern since until limit", Doc: "Searches the audit logs. A node in no cluster searches its own."})
 	ListApps = add[None, []health.App]("GET /skein/apps", Row{By: Leader, Right: AnyUser, Shows: ByStack,
-		Doc: "Tells whether each stack and service is healthy, degraded or down, and why."})
+		Query: "survival", Doc: "Tells whether each stack and service is healthy, degraded or down, and why. For the stack or service that `survival` names, it adds what the loss of a machine would do."})
 	ListConditions = add[None, []health.Condition]("GET /skein/conditions", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Doc: "Lists all that is wrong with services, volumes, certificates, nodes and the cluster, the worst first."})
 	ListAlerts = add[None, []alert.Alert]("GET /skein/alerts", Row{By: Leader, Right: AnyUser, Shows: ByStack,

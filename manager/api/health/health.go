@@ -42,6 +42,8 @@ type Service struct {
 	Unsure []Code `json:",omitempty"`
 	// Unserved says, by host and path, why a route does not lead to the service. See NoReplica and PortTaken.
 	Unserved map[string]string `json:",omitempty"`
+	// Survival is set only on request, and only for a service that has running tasks and is no job.
+	Survival *Survival `json:",omitempty"`
 }
 
 // Has reports whether one of the codes is a reason.
