@@ -319,6 +319,8 @@ var (
 		Query: "service", Doc: "Lists the moves of tasks that would level the nodes."})
 	Rebalance = add[None, []TaskMove]("POST /skein/rebalance", Row{By: Manager,
 		Query: "service", Doc: "Asks for the moves that level the nodes."})
+	GetBalance = add[None, Balance]("GET /skein/rebalance/outcome", Row{By: Leader,
+		Query: "service", Doc: "Tells how many tasks each node has after a rebalance, and why tasks stay on the fuller ones."})
 	GetUpgrade = add[None, UpgradeStatus]("GET /skein/upgrade", Row{By: Manager,
 		Doc: "Tells how far the cluster is with a new version."})
 	FinishUpgrade = add[UpgradeRequest, UpgradeStatus]("POST /skein/upgrade", Row{By: Manager,
