@@ -12,15 +12,23 @@ const AnnotationVolumes = "skein.image.volumes"
 // The anonymous volumes of these images, and those at or below these paths, are caches.
 var (
 	cacheImages = []string{"redis", "valkey"}
-	cachePaths  = []string{"/tmp", "/run", "/var/tmp", "/var/cache", "/var/log"}
+	cachePaths  = []string{"/tmp", "/run", "/var/run", "/var/tmp", "/var/cache", "/var/log"}
 )
 
 // IsCache reports whether the anonymous volume of an image at a path in its containers is a cache, for which no task waits.
 func IsCache(image, target string) bool {
 	image, _, _ = strings.Cut(image, "@")
 	repository, _, _ := strings.Cut(path.Base(image), ":")
-	isWithin := func(dir string) bool { return strings.HasPrefix(path.Clean(target)+"/", dir+"/") }
-	return slices.Contains(cacheImages, repository) || slices.ContainsFunc(cachePaths, isWithin)
+	return slices.Contains(cacheImages, repository) || IsCachePath(target)
+}
+
+// IsCachePath reports whether a path in a container is one where programs keep only what they can make again or do without.
+func IsCachePath(target string) bool {
+	target = path.Clean(target)
+	isWithin := func(dir string) bool { return strings.HasPrefix(target+"/", dir+"/") }
+
+	// What is below a node_modules does not count: an app that npm has installed may keep its data there.
+	return path.Base(target) == "node_modules" || slices.ContainsFunc(cachePaths, isWithin)
 }
 
 // NoteOnAnonymous is what a plan says of an anonymous volume, given whether a task that has written to it waits for it.
@@ -30,3 +38,6 @@ func NoteOnAnonymous(holds bool) string {
 	}
 	return "anonymous volume: its replica keeps it across deploys, but it does not survive its node. Name it if it holds data"
 }
+
+// NoteOnScratchFolder is what a plan says of a folder such as ./logs, if its services have no other data.
+const NoteOnScratchFolder = "tasks that write to this folder stay on its node, and do not fail over. If they can do without its files, give their services the label skein.volume.home=off"
