@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/alert"
+	"skein/manager/api/health"
 	"skein/manager/feature/apps"
 	"skein/manager/store"
 	"skein/runtime/aligned"
@@ -142,10 +143,10 @@ func (e *evaluator) due(tx store.ReadTx, active map[string]alert.Alert, now time
 		case silenced(a, quiet) || tx.Cluster().GetFeatureLevel() < levelOf(a.Kind):
 		case fires && fired.PartOf.ID != "" && !activeIDs[fired.PartOf.ID]:
 			// It outlasts what was taken for its cause, and people have been told that all is well.
-			disagree(name, patienceFor(a.Kind))
+			disagree(name, patienceFor(a))
 		case !fires && count[a.Kind] < maxOfKind:
 			count[a.Kind]++
-			disagree(name, patienceFor(a.Kind))
+			disagree(name, patienceFor(a))
 		}
 	}
 	return names
@@ -163,16 +164,28 @@ func levelOf(kind string) uint32 {
 }
 
 // patienceFor returns how long a condition must hold before its alert fires.
-func patienceFor(kind string) time.Duration {
-	switch kind {
+func patienceFor(a alert.Alert) time.Duration {
+	switch a.Kind {
 	case alert.FailedDeploy, alert.Recovery, alert.ClonedNode:
 		return 0 // it does not pass by itself
 	case alert.ServiceDown, alert.Dependency:
 		return downAfter
 	case alert.Requests:
-		return failingAfter
+		return failingAfter - timeToShow(health.Code(a.Code))
 	}
 	return fireAfter
+}
+
+// timeToShow returns how long a site with steady traffic has been failing when its condition appears. That time counts towards
+// failingAfter. The judge looks at the last minute's requests, of which a fault must first make up its share.
+func timeToShow(code health.Code) time.Duration {
+	switch code {
+	case health.Refuses: // nearly all requests
+		return time.Minute
+	case health.Hangs, health.RedirectLoop: // half of them
+		return 30 * time.Second
+	}
+	return 0
 }
 
 // change fires an alert whose condition holds, and resolves any other. It keeps active up to date.
