@@ -159,6 +159,7 @@ func (r report) check(host string, diskPercent int) (found []Finding) {
 		if m.LostAddress != nil {
 			found = append(found, lostAddress(m.LostAddress))
 		}
+		found = append(found, checkTailscale(host, m)...)
 		if m.SessionError != "" {
 			found = append(found, problem("session", sessionFix(host, cmp.Or(m.SessionReason, older.FromErrorText(m.SessionError)).Code), "no session with the leader: %s", m.SessionError))
 		}

@@ -67,6 +67,8 @@ func (c Checkup) Answer(ctx context.Context, container string) (any, error) {
 			r.Warnings = append(r.Warnings, err.Error())
 		}
 		m.Device, m.MTU, m.PathMTU = Device(underlay), host.UnderlayMTU, host.PathMTU
+		m.MeshPool = host.MeshPool
+		m.TailscaleDevice = tailscaleDevice()
 	}
 	r.Member, r.Ended = m, time.Now()
 	return r, nil
