@@ -103,6 +103,8 @@ func appCommands(root *cobra.Command, d daemon.Client, docker *command.DockerCli
 		return child(child(other, "service"), "logs")
 	})
 	apps.ExtendRestart(d, child(root, "restart"))
+	apps.ExplainOffAndOn(d, child(root, "stop"))
+	apps.ExplainOffAndOn(d, child(root, "start"))
 	service := child(root, "service")
 	return []*cobra.Command{apps.StatusCommand(d), apps.ScaleCommand(d, child(service, "scale")), apps.RollbackCommand(d, docker, child(service, "rollback"))}
 }

@@ -18,6 +18,7 @@ var synonyms = map[string][]string{
 	"set":     {"create", "add", "update"},
 	"update":  {"edit", "set", "change"},
 	"inspect": {"show", "get", "describe"},
+	"deploy":  {"up"},
 }
 
 // Guard has a command and all groups below it refuse a word that is none of their verbs, and name the nearest one. Left alone, cobra prints
