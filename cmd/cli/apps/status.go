@@ -32,6 +32,7 @@ type service struct {
 	Addresses []string
 	UpdatedAt time.Time
 	job       bool
+	ranked    []deploy.RankedAddress
 }
 
 type app struct {
@@ -71,18 +72,20 @@ var appTable = output.Table[app]{
 
 func (s service) addresses() []string { return distinct(s.Addresses) }
 
-// mainAddress returns the app's first URL, or else its first port, with the number of its other addresses. It is nil without any.
+// mainAddress returns the app's address of the best rank, with the number of its other addresses. It is nil without any.
 func (a app) mainAddress() []string {
 	var all []string
+	var ranked []deploy.RankedAddress
 	for _, s := range a.Services {
 		all = append(all, s.Addresses...)
+		ranked = append(ranked, s.ranked...)
 	}
 	all = distinct(all)
 	if len(all) <= 1 {
 		return all
 	}
-	firstURL := slices.IndexFunc(all, func(address string) bool { return strings.HasPrefix(address, "http") })
-	return []string{fmt.Sprintf("%s +%d", all[max(0, firstURL)], len(all)-1)}
+	best := slices.MinFunc(ranked, func(a, b deploy.RankedAddress) int { return cmp.Compare(a.Rank, b.Rank) })
+	return []string{fmt.Sprintf("%s +%d", best.Text, len(all)-1)}
 }
 
 func distinct(list []string) (kept []string) {
@@ -257,6 +260,7 @@ func read(d daemon.Client, cmd *cobra.Command) (apps []app, _ error) {
 			if is := byID[s.ID]; is.Spec.TaskTemplate.ContainerSpec != nil {
 				s.Image, _, _ = strings.Cut(is.Spec.TaskTemplate.ContainerSpec.Image, "@")
 				s.Addresses, s.UpdatedAt = deploy.Addresses(is, certificates, cmp.Or(info.Swarm.NodeAddr, "NODE")), is.UpdatedAt
+				s.ranked = deploy.RankedAddresses(is, certificates, cmp.Or(info.Swarm.NodeAddr, "NODE"))
 				s.job = isJob(is.Spec)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
 	"skein/manager/api/hostaddr"
+	"skein/manager/api/knownport"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
@@ -81,6 +82,7 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, f
 type serviceAddress struct {
 	text        string
 	onEveryNode bool // a port of the routing mesh
+	rank        knownport.Rank
 }
 
 // addressLines gives each address a line, except that successive ports of the routing mesh share one.
@@ -106,6 +108,21 @@ func Addresses(s swarm.Service, certificates []certificate.Status, node string) 
 	return addressLines(judgedAddresses(s, health.Service{}, nil, certificates, node), 1)
 }
 
+// RankedAddress is one of the Addresses, with its place among those of an app.
+type RankedAddress struct {
+	Text string
+	Rank knownport.Rank
+}
+
+// RankedAddresses returns the Addresses with their ranks.
+func RankedAddresses(s swarm.Service, certificates []certificate.Status, node string) (ranked []RankedAddress) {
+	addresses := judgedAddresses(s, health.Service{}, nil, certificates, node)
+	for i, text := range addressLines(addresses, 1) {
+		ranked = append(ranked, RankedAddress{Text: text, Rank: addresses[i].rank})
+	}
+	return ranked
+}
+
 // judgedAddresses has the reason in the place of each address that the leader knows not to work.
 func judgedAddresses(s swarm.Service, judged health.Service, faults routeFaults, certificates []certificate.Status, node string) (list []serviceAddress) {
 	for _, r := range route.Of(s.Spec.Labels) {
@@ -114,17 +131,19 @@ func judgedAddresses(s swarm.Service, judged health.Service, faults routeFaults,
 		} else if fault := faults[r.String()]; fault != "" {
 			list = append(list, serviceAddress{text: fmt.Sprintf("%s %s. See: skein why %s", routeURL(r, certificates), fault, s.Spec.Name)})
 		} else if r.Host != route.AnyHost {
-			list = append(list, serviceAddress{text: routeURL(r, certificates)})
+			list = append(list, serviceAddress{text: routeURL(r, certificates), rank: knownport.Route})
 		}
 	}
 	if judged.Has(health.NoReplica) {
 		s.Endpoint.Ports = nil
 	}
 	for i, p := range s.Endpoint.Ports {
-		list = append(list, portAddress(s, p, node, hostaddr.At(&s.Spec, i)))
+		address := portAddress(s, p, node, hostaddr.At(&s.Spec, i))
+		address.rank = knownport.RankOf(p)
+		list = append(list, address)
 	}
 	if n := len(list); n > maxAddresses {
-		list = append(list[:maxAddresses-1], serviceAddress{text: fmt.Sprintf("and %d more", n-maxAddresses+1)})
+		list = append(list[:maxAddresses-1], serviceAddress{text: fmt.Sprintf("and %d more", n-maxAddresses+1), rank: knownport.Backend})
 	}
 	return list
 }

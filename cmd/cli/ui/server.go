@@ -17,6 +17,7 @@ import (
 	"github.com/docker/cli/cli/config/configfile"
 	"github.com/moby/moby/client"
 
+	"skein/manager/api/knownport"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -140,7 +141,10 @@ func index(w http.ResponseWriter, _ *http.Request) error {
 
 func describe(_ *server, w http.ResponseWriter, _ *http.Request) error {
 	_, err := fs.Stat(static, "static/lib")
-	return writeJSON(w, struct{ Libraries bool }{err == nil})
+	return writeJSON(w, struct {
+		Libraries bool
+		PortRanks map[string]knownport.Rank
+	}{err == nil, knownport.Ranks()})
 }
 
 // handler returns an error only if no answer has begun. The error is sent as the daemon's are.

@@ -10,16 +10,12 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/hostaddr"
+	"skein/manager/api/knownport"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/control/check"
 	"skein/manager/store"
 )
-
-// databasePorts are published by many files that were written for a laptop.
-var databasePorts = map[uint32]string{
-	1433: "SQL Server", 3306: "MySQL", 5432: "PostgreSQL", 6379: "Redis", 9200: "Elasticsearch", 11211: "Memcached", 27017: "MongoDB",
-}
 
 // shownFields are the changed fields of a service. Of a new one they are the host addresses of its ports, for clients that do not know
 // Change.Ports.
@@ -109,7 +105,7 @@ func (p *planner) warnOfOpenedPorts(old, spec *swarm.ServiceSpec) {
 	}
 	for _, port := range publishedPorts(spec) {
 		subject := "port " + portName(port) + " of " + spec.Name
-		switch database := databasePorts[port.TargetPort]; {
+		switch database := knownport.Database(port.TargetPort); {
 		case wasPublic[port.TargetPort] || hostaddr.Of(spec.Labels, port) != nil:
 		case wasPublished[port.TargetPort]:
 			p.noticeAbout(project.Exposes, subject, "no longer limited to an address, so anyone who can reach a node can connect")

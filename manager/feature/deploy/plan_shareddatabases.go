@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/knownport"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/placement"
@@ -17,7 +18,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// databaseImages says where the usual images of the databases in databasePorts keep their files. The directory matters, because two stacks
+// databaseImages says where the usual images of the databases in knownport keep their files. The directory matters, because two stacks
 // may well share a folder of init scripts or dumps.
 var databaseImages = []struct {
 	port      uint32
@@ -141,7 +142,7 @@ func databaseDirectory(container *swarm.ContainerSpec) (product, directory strin
 				directory = path.Clean(value)
 			}
 		}
-		return databasePorts[known.port], directory
+		return knownport.Database(known.port), directory
 	}
 	return "", ""
 }

@@ -3,7 +3,8 @@
 const keyName = 'Skein-Key';
 
 // ended says why there is no session; Libraries, whether the build has xterm and uPlot; Team, whether managers serve the page.
-export const session = {ended: '', Libraries: false, Team: false, Provider: ''};
+// PortRanks is the table of the Go package knownport.
+export const session = {ended: '', Libraries: false, Team: false, Provider: '', PortRanks: /** @type {Record<string, number>} */ ({})};
 let logins = 0;
 
 /**

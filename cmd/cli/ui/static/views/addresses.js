@@ -1,5 +1,6 @@
 // Where services answer: their routes, and their published ports.
 
+import {session} from '../api.js';
 import {lines, muted, optional} from '../parts.js';
 import {me} from '../store.js';
 import {routesPath, siteLink} from './routes.js';
@@ -11,20 +12,24 @@ const maxPorts = 6; // a service may publish a range of a thousand
 export function addresses(services) {
   const routes = optional(routesPath).filter(route => services.some(s => s.ID === route.ServiceID));
   const ports = services.flatMap(({ID}) => portAddresses(serviceByID(ID)));
+  ports.sort((a, b) => a.rank - b.rank);
   return [
     lines(routes.map(route => siteLink(route.Name))),
-    lines(ports.slice(0, maxPorts)),
+    lines(ports.slice(0, maxPorts).map(port => port.content)),
     ports.length > maxPorts && muted(`and ${ports.length - maxPorts} more`),
   ];
 }
 
 /**
  * @param {docker.Service} [service] missing until the list of services has arrived
- * @returns {Content[]}
+ * @returns {{rank: number, content: Content}[]} web ports have the lowest rank, and databases the highest
  */
 function portAddresses(service) {
   const ports = service?.Endpoint?.Ports ?? [];
-  return ports.map((port, index) => portAddress(port, boundAddresses(service.Spec, index), me().info.Swarm.NodeAddr));
+  return ports.map((port, index) => ({
+    rank: session.PortRanks[`${port.TargetPort}/${port.Protocol}`] ?? 0,
+    content: portAddress(port, boundAddresses(service.Spec, index), me().info.Swarm.NodeAddr),
+  }));
 }
 
 /**
