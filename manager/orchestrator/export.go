@@ -42,3 +42,9 @@ func SameTemplate(a, b swarm.TaskSpec) bool {
 	sameConstraints := slices.Equal(fill(&a.Placement).Constraints, fill(&b.Placement).Constraints)
 	return sameConstraints && !ReplacesTasks(&swarm.ServiceSpec{TaskTemplate: a}, &swarm.ServiceSpec{TaskTemplate: b})
 }
+
+// ReplacesLost reports whether the restart policy gives a running task a successor when its node is lost.
+func ReplacesLost(svc *store.Service, t *store.Task) bool {
+	p := &pass{svc: svc}
+	return p.conditionAllows(p.policy(t), t)
+}
