@@ -77,11 +77,17 @@ func notableVolumes(p project.Plan) (notable []volume.Planned) {
 		copies[v.Name] += len(v.Nodes)
 	}
 	for _, v := range p.Volumes {
-		if v.Effect != volume.Kept || copies[v.Name] > 1 || mountsChange {
+		if v.Effect != volume.Kept || copies[v.Name] > 1 || mountsChange || beginsHolding(p, v) {
 			notable = append(notable, v)
 		}
 	}
 	return notable
+}
+
+// beginsHolding reports whether a task waits for an anonymous volume from this deploy on. A plan lists that of an unchanged service only then.
+func beginsHolding(p project.Plan, v volume.Planned) bool {
+	changesOwner := func(c project.Change) bool { return c.Kind == "service" && strings.HasPrefix(v.Name, c.Name+".") }
+	return v.Kind == volume.Unnamed && v.Note != "" && !slices.ContainsFunc(p.Changes, changesOwner)
 }
 
 // withoutBackupNotes leaves out what backupWarning says.

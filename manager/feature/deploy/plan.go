@@ -60,6 +60,7 @@ type planner struct {
 	ofProject      map[string]bool    // paths of the nodes that the files bind by a relative path
 	placeholderIDs map[string]string  // by name
 	beginsHolding  bool               // see volumes.Outlook
+	couldFailOver  []string           // the ids of the services that could before this deploy
 
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
@@ -138,13 +139,13 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
-		p.warnOfFailingServices, p.setPlaceholdersAside,
+		p.warnOfFailingServices, p.noteFailover, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
-		p.describeRollout,
+		p.warnOfEndedFailover, p.describeRollout,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
