@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -133,7 +134,7 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "status [STACK|SERVICE]", Short: "Show the apps with their health and addresses", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete(d)}
 	o := output.ListFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		apps, err := read(d, cmd)
+		apps, err := read(d, cmd, cmp.Or(args...))
 		if err != nil {
 			return err
 		}
@@ -154,6 +155,7 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 		if len(args) == 0 {
 			return warnOfOtherConditions(d, cmd)
 		}
+		printSurvival(cmd.OutOrStdout(), shown)
 		return nil
 	}
 	return cmd
@@ -236,12 +238,18 @@ func showOne(cmd *cobra.Command, o *output.Options, apps []app, name string) (sh
 	return shown, printFitted(cmd.OutOrStdout(), o, serviceTable, shown, service.addresses)
 }
 
-func read(d daemon.Client, cmd *cobra.Command) (apps []app, _ error) {
+// read returns all apps. The stack or service that forecastFor names, if any, also gets its health.Survival.
+func read(d daemon.Client, cmd *cobra.Command, forecastFor string) (apps []app, _ error) {
+	appsPath := endpoint.ListApps.Path
+	if forecastFor != "" {
+		appsPath += "?survival=" + url.QueryEscape(forecastFor)
+	}
+
 	var specs []swarm.Service
 	if err := d.Get(cmd, "/services", &specs); err != nil {
 		return nil, err
 	}
-	if err := d.Get(cmd, endpoint.ListApps.Path, &apps); errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
+	if err := d.Get(cmd, appsPath, &apps); errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
 		return nil, errors.New(`the managers are too old to tell the health of apps: run "skein upgrade", or use "skein service ls"`)
 	} else if err != nil {
 		return nil, err

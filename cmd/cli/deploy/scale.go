@@ -22,9 +22,7 @@ import (
 func ExtendServiceScale(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) {
 	scale := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if detach, _ := cmd.Flags().GetBool("detach"); detach {
-			return scale(cmd, args)
-		}
+		detach, _ := cmd.Flags().GetBool("detach")
 		scaled := &updatedServices{APIClient: docker.Client()}
 		if err := command.WithAPIClient(scaled)(docker); err != nil {
 			return err
@@ -33,14 +31,21 @@ func ExtendServiceScale(c daemon.Client, docker *command.DockerCli, cmd *cobra.C
 		errs := []error{scale(cmd, args)}
 		r := newRun(c, cmd)
 		for _, name := range scaled.names {
+			r.noteColocation(name)
+			if detach {
+				continue
+			}
+
 			confirmed, err := r.awaitScaleDown(name)
 			if err == nil {
 				quiet := !confirmed
-				err = service.WaitOnService(cmd.Context(), docker, name, quiet)
+				err = service.WaitOnService(cmd.Context(), withoutRepeats(docker), name, quiet)
 			}
 			if err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, err))
+				continue
 			}
+			r.noteColocation(name) // A service that had no replicas has a forecast only now.
 		}
 		return errors.Join(errs...)
 	}

@@ -20,6 +20,7 @@ import (
 	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
 	"skein/manager/feature/metrics"
+	"skein/manager/feature/survival"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 )
@@ -50,6 +51,8 @@ type Judge struct {
 	tallies  tallies
 	sites    sites
 	logLines logLines
+
+	forecaster survival.Forecaster
 }
 
 // LeaderView is what the leader knows of the other managers, of a second cluster and of second machines.
@@ -71,8 +74,11 @@ type Report struct {
 
 // Feature answers GET /skein/apps and /skein/conditions.
 func (j *Judge) Feature() feature.Feature {
-	listApps := func(ctx context.Context, _ feature.Request) ([]health.App, error) {
+	listApps := func(ctx context.Context, r feature.Request) ([]health.App, error) {
 		report, err := j.Report(ctx, time.Now())
+		if name := r.Query.Get("survival"); name != "" && err == nil {
+			j.addSurvival(ctx, report.Apps, name)
+		}
 		return report.Apps, err
 	}
 	listConditions := func(ctx context.Context, _ feature.Request) ([]health.Condition, error) {

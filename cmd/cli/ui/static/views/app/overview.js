@@ -14,10 +14,11 @@ import {serviceByID} from '../tasks.js';
 import {alertsCard} from './alerts.js';
 import {healthCard} from './health.js';
 import {shortName} from './model.js';
+import {survivalCard} from './survival.js';
 import {openTerminal} from './terminal.js';
 
 /** @param {health.App} app */
-export const overviewTab = app => [healthCard(app), alertsCard(app.Name), servicesCard(app), serviceCharts(app)];
+export const overviewTab = app => [healthCard(app), alertsCard(app.Name), servicesCard(app), survivalCard(app), serviceCharts(app)];
 
 /** @param {health.App} app */
 function servicesCard(app) {
