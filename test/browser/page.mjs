@@ -274,6 +274,26 @@ const steps = {
     }
   },
 
+  async 'see what the loss of a machine does'() {
+    await go('apps/shop');
+    await see('If a machine is lost', 'h2');
+    const apps = JSON.parse((await ask('GET', '/api/skein/apps?survival=shop')).text);
+    const web = apps.find(app => app.Stack === 'shop').Services.find(service => service.Name === 'shop_web');
+    await row('web', web.Survival.Nodes[0], web.Survival.Survives ? 'survives' : 'stops').waitFor();
+
+    await go('nodes');
+    await see('Nodes', 'h1');
+    web.Survival = {Nodes: ['n9'], Survives: false, Risks: [{Node: 'n9', Cause: 'quorum', Text: 'no quorum', Fix: 'add managers'}]};
+    await withAnswer(/skein\/apps\?survival/, apps, async () => {
+      await go('apps/shop');
+      await row('web', 'n9', 'stops').waitFor();
+      await see('add managers');
+      await check('app-survival');
+    });
+    await go('nodes');
+    await see('Nodes', 'h1');
+  },
+
   async 'see that a deploy is stuck, and who started it'() {
     const running = {Revision: 9, State: 'running', Author: 'node a', ClaimedBy: 'ann@laptop', Started: new Date()};
     const apps = JSON.parse((await ask('GET', '/api/skein/apps')).text);

@@ -54,6 +54,7 @@ var suites = []suite{
 	{folder: "test/machines", tier: ci},
 
 	{folder: "test/anywhere", test: "TestSwitch", tier: release, needs: "02e4915f"},
+	{folder: "test/data", test: "TestForecast", tier: release},
 	{folder: "test/bench", test: "TestRuntimeSteps", tier: release},
 	{folder: "test/machines", test: "TestMachines", tier: release, needs: "machines postgresql apps python plugins", longNeeds: "swarm last-release netplan"},
 	{folder: "test/machines", test: "TestRealApps", tier: release, needs: "machines apps real-apps plugins"},
