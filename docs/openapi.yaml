@@ -1078,6 +1078,9 @@ components:
           type:
             - object
             - "null"
+        MeshPool:
+          description: MeshPool is the range of the routing mesh. Older nodes do not report it.
+          type: string
         NotAfter:
           description: of its certificate
           format: date-time
@@ -1103,6 +1106,9 @@ components:
           type:
             - array
             - "null"
+        TailscaleDevice:
+          description: TailscaleDevice is the name of the network device of Tailscale, if that is connected.
+          type: string
       type: object
     checkup.Mount:
       description: Mount is a mount as the task sees it.
@@ -1481,6 +1487,24 @@ components:
         UsageData:
           $ref: '#/components/schemas/dockervolume.UsageData'
       type: object
+    endpoint.Balance:
+      description: Balance is how the tasks are distributed once the moves of a rebalance are done.
+      properties:
+        Nodes:
+          description: Nodes are those that take new tasks.
+          items:
+            $ref: '#/components/schemas/endpoint.NodeTasks'
+          type:
+            - array
+            - "null"
+        Staying:
+          description: Staying are the tasks that remain on a node with at least two tasks more than another.
+          items:
+            $ref: '#/components/schemas/endpoint.StayingTask'
+          type:
+            - array
+            - "null"
+      type: object
     endpoint.ClusterImage:
       description: ClusterImage is a name of the cluster with what it means.
       properties:
@@ -1767,6 +1791,14 @@ components:
         Version:
           type: string
       type: object
+    endpoint.NodeTasks:
+      description: NodeTasks counts the replicas on a node. Global services and jobs are left out.
+      properties:
+        Hostname:
+          type: string
+        Tasks:
+          type: integer
+      type: object
     endpoint.RegistryPruneRequest:
       description: RegistryPruneRequest asks for a clean-up.
       properties:
@@ -1914,6 +1946,18 @@ components:
       description: StateVersion grows with each change of the cluster's state.
       properties:
         Version:
+          type: integer
+      type: object
+    endpoint.StayingTask:
+      description: StayingTask is a task that a rebalance does not move.
+      properties:
+        Hostname:
+          type: string
+        Reason:
+          type: string
+        ServiceName:
+          type: string
+        Slot:
           type: integer
       type: object
     endpoint.TaskMove:
@@ -2092,6 +2136,21 @@ components:
         Text:
           type: string
       type: object
+    health.Risk:
+      description: Risk is a node whose loss stops a service.
+      properties:
+        Cause:
+          type: string
+        Fix:
+          description: Text explains the cause, and Fix is one way out.
+          type: string
+        Node:
+          description: the host name
+          type: string
+        Text:
+          description: Text explains the cause, and Fix is one way out.
+          type: string
+      type: object
     health.Service:
       description: Service is the judgement of one.
       properties:
@@ -2115,6 +2174,9 @@ components:
           type: integer
         State:
           type: string
+        Survival:
+          $ref: '#/components/schemas/health.Survival'
+          description: Survival is set only on request, and only for a service that has running tasks and is no job.
         Traffic:
           $ref: '#/components/schemas/health.Traffic'
         UnsavedFiles:
@@ -2141,6 +2203,30 @@ components:
         Wanted:
           description: tasks; a job wants none
           type: integer
+      type: object
+    health.Survival:
+      description: Survival says what the loss of one machine would do to a service. It is a forecast, and has no effect on the service's State.
+      properties:
+        Colocated:
+          description: Colocated says why all of its several replicas must run on one node, and how to spread them. It is empty if they need not.
+          type: string
+        Nodes:
+          description: Nodes are the host names of the nodes that have its tasks.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Risks:
+          description: Risks has one entry for each node whose loss stops the service.
+          items:
+            $ref: '#/components/schemas/health.Risk'
+          type:
+            - array
+            - "null"
+        Survives:
+          description: Survives is set if, whichever machine is lost, at least one task runs afterwards, on its data and without a person.
+          type: boolean
       type: object
     health.Traffic:
       description: Traffic is what the routes of a service have counted lately.
@@ -5158,8 +5244,13 @@ paths:
       x-right: any; users see what is in their stacks
   /skein/apps:
     get:
-      description: Tells whether each stack and service is healthy, degraded or down, and why.
+      description: Tells whether each stack and service is healthy, degraded or down, and why. For the stack or service that `survival` names, it adds what the loss of a machine would do.
       operationId: ListApps
+      parameters:
+        - in: query
+          name: survival
+          schema:
+            type: string
       responses:
         "200":
           content:
@@ -7238,6 +7329,29 @@ paths:
         - The cluster
       x-answered-by: the node, if it is a manager
       x-audited: true
+      x-right: admin
+  /skein/rebalance/outcome:
+    get:
+      description: Tells how many tasks each node has after a rebalance, and why tasks stay on the fuller ones.
+      operationId: GetBalance
+      parameters:
+        - in: query
+          name: service
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.Balance'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
+      x-audited: false
       x-right: admin
   /skein/receivers:
     get:
