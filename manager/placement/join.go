@@ -83,7 +83,7 @@ func (j *joins) noteNode(id string, since int64) {
 }
 
 func (j *joins) noteService(id string, svc *store.Service) {
-	if svc != nil && mayMove(svc) && cmp.Or(svc.Spec.Labels[LabelRebalance], j.standard) == "join" {
+	if svc != nil && whySpecStays(svc) == "" && cmp.Or(svc.Spec.Labels[LabelRebalance], j.standard) == "join" {
 		j.services[id] = true
 		return
 	}
@@ -148,7 +148,7 @@ func (p *Placement) planJoins(view store.ReadTx, since int64, now time.Time) (ch
 		if !p.joins.services[svc.Id] || p.joins.done[svc.Id] >= since || decision.Frozen(view, svc) {
 			continue
 		}
-		moves, later := p.level(view, svc)
+		moves, _, later := p.level(view, svc)
 		if busy = busy || later || len(moves) > 0; len(moves) == 0 {
 			if !later {
 				p.joins.done[svc.Id] = since

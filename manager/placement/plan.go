@@ -4,6 +4,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/load"
 	"skein/manager/store"
 	"skein/manager/store/memberstate"
@@ -27,40 +28,78 @@ type Move struct {
 // Plan lists the moves that level services out, all of them or one by its id. It is made from the store alone; once its moves are done, the
 // next one is empty. A service with moves on the way, with an update on the way, or with volumes that live on its nodes is left alone.
 func Plan(view store.ReadTx, service string) []Move {
-	p := New()
-	p.reset(view)
-	var moves []Move
-	for _, svc := range view.Services() {
-		if service == "" || svc.Id == service {
-			more, _ := p.level(view, svc)
-			moves = append(moves, more...)
-		}
-	}
+	moves, _ := New().plan(view, service)
 	return moves
 }
 
-// mayMove: a service with one replica might not bear two side by side, so it moves only if it says so.
-func mayMove(svc *store.Service) bool {
-	if memberstate.IsMember(svc) {
-		return false // a move would run the member twice
+// plan also returns, for each service that it has looked at, why that was left alone, or "".
+func (p *Placement) plan(view store.ReadTx, service string) (moves []Move, reasons map[string]endpoint.StayReason) {
+	p.reset(view)
+	reasons = map[string]endpoint.StayReason{}
+	for _, svc := range view.Services() {
+		if service == "" || svc.Id == service {
+			more, why, _ := p.level(view, svc)
+			moves = append(moves, more...)
+			reasons[svc.Id] = why
+		}
 	}
-	label := svc.Spec.Labels[LabelRebalance]
-	strategy := strategyOf(svc)
-	r := svc.Spec.Mode.Replicated
-	_, most := load.Bounds(svc.Spec)
-	return label != "off" && strategy == scheduler.Spread && r != nil && r.Replicas != nil && (*r.Replicas > 1 || label != "" || load.Autoscaled(svc.Spec) && most > 1) &&
-		len(store.HomeVolumes(svc, svc.Revision)) == 0 && svc.Spec.Labels[store.LabelVolumeGroup] == ""
+	return moves, reasons
 }
 
-// level lists the moves of one service, and holds them in the mirror as if they were done. A service that is busy can be levelled later.
-func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, busy bool) {
-	stays := true // also if its volumes cannot be read
-	_ = store.Try(func() { stays = !mayMove(svc) || volumes.Open(view, nil).HasData(svc) })
-	if stays {
-		return nil, false
+// whySpecStays returns what in the spec of a service keeps its tasks from being moved, "" if nothing does.
+func whySpecStays(svc *store.Service) endpoint.StayReason {
+	label := svc.Spec.Labels[LabelRebalance]
+	replicated := svc.Spec.Mode.Replicated
+	_, most := load.Bounds(svc.Spec)
+	mayScaleUp := load.Autoscaled(svc.Spec) && most > 1
+
+	switch {
+	case memberstate.IsMember(svc):
+		return endpoint.StaysMember // A move would run the member twice.
+	case len(store.HomeVolumes(svc, svc.Revision)) > 0:
+		return endpoint.StaysWithData
+	case svc.Spec.Labels[store.LabelVolumeGroup] != "":
+		return endpoint.StaysInGroup
+	case label == "off", replicated == nil, replicated.Replicas == nil:
+		return endpoint.StaysOff
+	case strategyOf(svc) != scheduler.Spread:
+		return endpoint.StaysPacked
+	case *replicated.Replicas <= 1 && label == "" && !mayScaleUp:
+		return endpoint.StaysSingle // It might not bear two tasks side by side, so it moves only if it says so.
+	}
+	return ""
+}
+
+// whyStays is whySpecStays with the data that nodes have reported. That comes before any label, whose change would not move it.
+func whyStays(view store.ReadTx, svc *store.Service) endpoint.StayReason {
+	why := whySpecStays(svc)
+	if why == endpoint.StaysMember || why == endpoint.StaysWithData {
+		return why
+	}
+
+	err := store.Try(func() {
+		switch catalog := volumes.Open(view, nil); {
+		case !catalog.HasData(svc):
+		case catalog.WritesData(svc.Spec):
+			why = endpoint.StaysWithData
+		case why != endpoint.StaysInGroup:
+			why = endpoint.StaysWithCache
+		}
+	})
+	if err != nil {
+		return endpoint.StaysWithData // Its volumes cannot be read.
+	}
+	return why
+}
+
+// level lists the moves of one service, or says why it is left alone. It holds the moves in the mirror as if they were done. A service
+// that is busy can be levelled later.
+func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, _ endpoint.StayReason, busy bool) {
+	if why := whyStays(view, svc); why != "" {
+		return nil, why, false
 	}
 	if state := swarm.UpdateState(svc.UpdateStatus.GetState()); state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted {
-		return nil, true
+		return nil, endpoint.StaysChanging, true
 	}
 	tasks, movable := map[string][]*store.Task{}, map[string]int{}
 	req := p.requirements(view, &store.Task{ServiceID: svc.Id, Revision: svc.Revision}) // successors are of this revision
@@ -69,10 +108,10 @@ func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, 
 			continue
 		}
 		if t.State != api.TaskRunning || t.Desired != api.TaskRunning || t.Slot == 0 || view.TaskExtra(t.ID).GetMoving() {
-			return nil, true // something of it is on the way
+			return nil, endpoint.StaysChanging, true // something of it is on the way
 		}
 		if r := p.requirements(view, t); r.err != nil || req.err != nil || !r.HoldsAs(req.Requirements) {
-			return nil, false
+			return nil, endpoint.StaysChanging, false
 		}
 		tasks[t.NodeID] = append(tasks[t.NodeID], t)
 		movable[t.NodeID]++
@@ -82,5 +121,5 @@ func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, 
 		moves = append(moves, Move{tasks[m.From][last], m.To})
 		tasks[m.From] = tasks[m.From][:last]
 	}
-	return moves, len(moves) == maxMoves
+	return moves, "", len(moves) == maxMoves
 }

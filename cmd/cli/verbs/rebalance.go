@@ -1,14 +1,22 @@
 package verbs
 
 import (
+	"cmp"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
 )
 
 // moveRow is one line of /skein/rebalance.
@@ -25,26 +33,42 @@ func RebalanceCommand(d daemon.Client) *cobra.Command {
 		Use: "rebalance [SERVICE]", Short: "Show which tasks should move to level the nodes, or move them", Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: d.CompleteSpecs("/services"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, method := "/skein/rebalance", http.MethodGet
+			query, method := "", http.MethodGet
 			if len(args) > 0 {
-				path += "?service=" + url.QueryEscape(args[0])
+				query = "?service=" + url.QueryEscape(args[0])
 			}
 			if apply {
 				method = http.MethodPost
 			}
+
+			// This is asked first, because a service whose moves have begun only counts as changing.
+			var balance endpoint.Balance
+			var balanceErr error
+			if o.IsTable() {
+				balanceErr = d.Get(cmd, endpoint.GetBalance.Path+query, &balance)
+			}
 			var rows []moveRow
-			if err := d.Ask(cmd, method, path, nil, &rows); err != nil {
+			if err := d.Ask(cmd, method, endpoint.Rebalance.Path+query, nil, &rows); err != nil {
 				return err
 			}
+
 			if len(rows) == 0 && o.IsTable() {
-				fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the nodes are level, or what runs is about to change anyway.")
-				return nil
-			}
-			if err := moveTable.Print(cmd.OutOrStdout(), o, rows); err != nil {
+				fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move.")
+			} else if err := moveTable.Print(cmd.OutOrStdout(), o, rows); err != nil {
 				return err
 			}
+
 			switch {
-			case !o.IsTable():
+			case errdefs.IsNotFound(balanceErr), errdefs.IsNotImplemented(balanceErr):
+				fmt.Fprintln(cmd.ErrOrStderr(), "The manager's version does not say which tasks stay. Single replicas and tasks with data usually do.")
+			case balanceErr != nil:
+				fmt.Fprintln(cmd.ErrOrStderr(), "Could not ask which tasks stay:", balanceErr)
+			default:
+				printBalance(cmd.ErrOrStderr(), balance, len(rows) > 0)
+			}
+
+			switch {
+			case !o.IsTable(), len(rows) == 0:
 			case apply:
 				fmt.Fprintln(cmd.ErrOrStderr(), `These tasks are being moved. Follow them with "skein service ps SERVICE".`)
 			default:
@@ -64,4 +88,45 @@ var moveTable = output.Table[moveRow]{
 	Row: func(r moveRow) []string {
 		return []string{fmt.Sprintf("%s.%d", r.ServiceName, r.Slot), r.FromHostname, r.ToHostname}
 	},
+}
+
+// stayAdvice has the cause of each reason, and what lets such tasks move.
+var stayAdvice = map[endpoint.StayReason]string{
+	endpoint.StaysMember:    `members of a set, which must not run twice. "skein volume mv VOLUME NODE" moves one with its data, a drain one without`,
+	endpoint.StaysWithData:  `their data is on their node. "skein volume mv VOLUME NODE" moves it`,
+	endpoint.StaysWithCache: "they have anonymous volumes. If those may always start empty, set the labels skein.volume.home=off and skein.rebalance=on",
+	endpoint.StaysInGroup:   `they run with their volume group. Move its data with "skein volume mv VOLUME NODE", or remove the label skein.volume.group`,
+	endpoint.StaysOff:       "rebalancing is off for them. Set the label skein.rebalance=on",
+	endpoint.StaysPacked:    "their strategy is binpack. Set the label skein.placement.strategy=spread",
+	endpoint.StaysSingle:    "single replicas. If two tasks may run at once during the move, set the label skein.rebalance=on",
+	endpoint.StaysChanging:  "their service is starting, updating or moving. Try again when it has finished",
+	endpoint.StaysNoNode:    `no emptier node takes them. Check their placement, reservations and host ports, and "skein node ls"`,
+	endpoint.StaysSpread:    "a move would not spread their service any better",
+}
+
+// printBalance prints the replicas on each node, and the tasks that stay on the fuller ones, grouped by reason.
+func printBalance(w io.Writer, balance endpoint.Balance, hasMoves bool) {
+	if len(balance.Nodes) == 0 {
+		return
+	}
+
+	var counts []string
+	for _, n := range balance.Nodes {
+		counts = append(counts, fmt.Sprintf("%d on %s", n.Tasks, n.Hostname))
+	}
+	heading := "Replicas:"
+	if hasMoves {
+		heading = "Replicas after these moves:"
+	}
+	fmt.Fprintln(w, heading, printable.Line(strings.Join(counts, ", ")))
+
+	tasksByReason := map[endpoint.StayReason][]string{}
+	for _, t := range balance.Staying {
+		tasksByReason[t.Reason] = append(tasksByReason[t.Reason], fmt.Sprintf("%s.%d", t.ServiceName, t.Slot))
+	}
+	for _, why := range slices.Sorted(maps.Keys(tasksByReason)) {
+		advice := cmp.Or(stayAdvice[why], string(why)) // A newer manager may have more reasons.
+		fmt.Fprintln(w, "Staying:", printable.Line(strings.Join(tasksByReason[why], ", ")))
+		fmt.Fprintln(w, "    "+printable.Line(advice))
+	}
 }

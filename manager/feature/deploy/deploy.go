@@ -52,6 +52,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 			endpoint.Bind(endpoint.CancelDeploy, s.cancel),
 			endpoint.Bind(endpoint.GetVerdict, s.serviceVerdict),
 			endpoint.BindBody(endpoint.PlanUpdate, s.planService),
+			endpoint.Bind(endpoint.GetBalance, s.balance),
 			endpoint.Bind(endpoint.ListMemberSets, s.listMemberSets),
 			endpoint.Bind(endpoint.PlanDrain, s.planDrain),
 		),
