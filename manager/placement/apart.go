@@ -6,7 +6,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
-	"skein/manager/store/adjusted"
 	"skein/manager/store/memberstate"
 	"skein/runtime/reason"
 	"skein/scheduler"
@@ -21,6 +20,7 @@ type separation struct {
 	view    store.ReadTx
 	stacks  map[string][]*store.Service // nil until it is needed
 	decided map[slotID]string           // the nodes of this pass, which the view does not show
+	data    dataByNode                  // nil until it is needed
 }
 
 func (p *Placement) newSeparation(view store.ReadTx, groups []*group) *separation {
@@ -40,14 +40,26 @@ func concernsMembers(view store.ReadTx, k store.Key) bool {
 	return k.Kind == store.KindService || k.Kind == store.KindTask && memberstate.IsMember(view.Service(k.ServiceID))
 }
 
-// note records the node of a group's first task. The tasks that are kept apart have a group each.
+// note records the nodes of a group's first tasks, if other tasks may have to avoid or prefer them.
 func (s *separation) note(g *group, nodes []string) {
-	if len(nodes) > 0 {
-		s.decided[slotID{g.Service, g.tasks[0].Slot}] = nodes[0]
+	svc := s.view.Service(g.Service)
+	if svc == nil {
+		return
+	}
+	ownsData := hasData(svc.Spec)
+	if !ownsData && !memberstate.IsMember(svc) {
+		return
+	}
+
+	for i, node := range nodes {
+		s.decided[slotID{g.Service, g.tasks[i].Slot}] = node
+		if ownsData && s.data != nil {
+			s.data.add(node, svc.Spec)
+		}
 	}
 }
 
-// narrow keeps a group off the nodes of its peers.
+// narrow keeps a group off the nodes of its peers, and new data near that of its stack.
 func (s *separation) narrow(g *group) {
 	svc := s.view.Service(g.Service)
 	if svc == nil || g.Node != "" || g.err != nil {
@@ -56,10 +68,26 @@ func (s *separation) narrow(g *group) {
 	g.err = store.Try(func() {
 		if memberstate.IsMember(svc) {
 			s.separateMember(g, svc)
-		} else if g.Strategy == scheduler.Spread && s.isSingleWithVolume(svc) {
-			s.preferFewestPeers(g, s.countPeers(svc, g.tasks[0].Slot, func(other *store.Service) bool { return looksAlike(svc, other) }))
+		} else if g.Strategy == scheduler.Spread && s.createsData(g, svc) {
+			s.narrowForNewData(g, svc)
 		}
 	})
+}
+
+// narrowForNewData prefers the nodes without a service that looks like a peer, and among those the one with the stack's other data.
+func (s *separation) narrowForNewData(g *group, svc *store.Service) {
+	owners := s.ownersIn(svc)
+	own := ownerOf(svc.Spec)
+	isPeer := func(other *store.Service) bool {
+		return ownerOf(other.Spec) != own && anyLookAlike(owners[own], owners[ownerOf(other.Spec)])
+	}
+
+	s.preferFewestPeers(g, s.countPeers(svc, g.tasks[0].Slot, isPeer))
+
+	// Services that mount the same name outside a volume group have a copy each. On one node they would write to the same files.
+	if !isSourceMountedByOthers(owners, own) {
+		s.preferStackData(g, own.stack, owners[own])
+	}
 }
 
 func (s *separation) separateMember(g *group, svc *store.Service) {
@@ -154,30 +182,6 @@ func (s *separation) stackOf(svc *store.Service) []*store.Service {
 		s.stacks = servicesByStack(s.view)
 	}
 	return s.stacks[svc.Spec.Labels[api.StackLabel]]
-}
-
-// isSingleWithVolume reports whether a service has the form of one member in a stack. Several replicas are spread among themselves.
-func (s *separation) isSingleWithVolume(svc *store.Service) bool {
-	inStack := svc.Spec.Labels[api.StackLabel] != ""
-	return inStack && len(store.HomeVolumes(svc, svc.Revision)) > 0 && adjusted.Replicas(s.view, svc) == 1
-}
-
-// looksAlike reports whether two services have the same image, and each has a volume that the other has not.
-func looksAlike(a, b *store.Service) bool {
-	return hasOwnVolume(a, b) && hasOwnVolume(b, a) && imageIdentity(a) == imageIdentity(b)
-}
-
-func hasOwnVolume(svc, other *store.Service) bool {
-	others := store.LocalVolumes(other.Spec)
-	return slices.ContainsFunc(store.HomeVolumes(svc, svc.Revision), func(name string) bool {
-		return !slices.Contains(others, name) || strings.Contains(name, ".Service.")
-	})
-}
-
-// imageIdentity is the digest where there is one, because a build gives the image of each service a name of its own.
-func imageIdentity(svc *store.Service) string {
-	image := svc.Spec.TaskTemplate.ContainerSpec.Image
-	return image[strings.IndexByte(image, '@')+1:]
 }
 
 // avoid keeps the group off the nodes that have more than so many peers.

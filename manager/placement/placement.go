@@ -14,6 +14,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/loop"
 	"skein/manager/store"
@@ -59,6 +61,8 @@ type Placement struct {
 	failures map[string]map[string][]failure // by service and node
 
 	successors map[string]slotID // placed tasks because of which an older one of their slot does not count for the spread
+
+	expected map[string]*swarm.ServiceSpec // only in a forecast: see Expect
 
 	changed  bool // all pending tasks must be looked at
 	forData  bool // one of them has data, so it matters to them what becomes of volumes and of other services
@@ -159,7 +163,7 @@ func (p *Placement) reset(view store.ReadTx) {
 	*p = Placement{
 		sched: scheduler.New(), held: map[string]holding{}, pending: map[string]map[string]struct{}{},
 		reqs: map[revision]*requirements{}, failures: map[string]map[string][]failure{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
-		endless: endlessLogs(view), successors: map[string]slotID{},
+		endless: endlessLogs(view), successors: map[string]slotID{}, expected: p.expected,
 	}
 	for _, n := range view.Nodes() {
 		p.sched.SetNode(NodeOf(n))

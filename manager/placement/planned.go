@@ -12,15 +12,20 @@ import (
 // on which task happens to start first. It exists while the deploy runs.
 const Planned store.Collection[map[uint64]string] = "planned-nodes"
 
+// plannedNodes returns none if the plan cannot be read.
+func plannedNodes(view store.ReadTx, service string) (planned map[uint64]string) {
+	if err := store.Try(func() { planned = Planned.Get(view, service).Value }); err != nil {
+		slog.Error("tasks are placed without their plan", "service", service, "err", err)
+	}
+	return planned
+}
+
 // followPlan gives a slot's first attempt its planned node if it fits there, unless the plan would by now make the spread worse.
 func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 	if g.Node != "" {
 		return
 	}
-	var planned map[uint64]string
-	if err := store.Try(func() { planned = Planned.Get(view, g.Service).Value }); err != nil {
-		slog.Error("tasks are placed without their plan", "service", g.Service, "err", err)
-	}
+	planned := plannedNodes(view, g.Service)
 	var destinations []string // of slots that change their node
 	for _, c := range choices {
 		one := g.Group

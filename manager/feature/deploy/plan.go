@@ -183,6 +183,15 @@ func (p *planner) planTasks(ctx context.Context) error {
 			before[st.Name] = forecast.TasksOf(tx, ids[st.Name])
 		}
 	})
+
+	expected := map[string]*swarm.ServiceSpec{}
+	for name, svc := range p.target.Services {
+		if svc.Spec != nil {
+			expected[name] = svc.Spec
+		}
+	}
+	p.cluster.Placement.Expect(expected)
+
 	for _, wave := range waves {
 		if err := p.simulate(ctx, wave, ids); errors.Is(err, forecast.ErrTooLong) {
 			p.warn(err.Error())

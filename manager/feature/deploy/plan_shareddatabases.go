@@ -9,7 +9,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/knownport"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/placement"
@@ -17,22 +16,6 @@ import (
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
-
-// databaseImages says where the usual images of the databases in knownport keep their files. The directory matters, because two stacks
-// may well share a folder of init scripts or dumps.
-var databaseImages = []struct {
-	port      uint32
-	names     []string // how the repository ends
-	directory string
-	variable  string // names another directory
-}{
-	{port: 1433, names: []string{"mssql/server"}, directory: "/var/opt/mssql/data"},
-	{port: 3306, names: []string{"mysql", "mariadb"}, directory: "/var/lib/mysql"},
-	{port: 5432, names: []string{"postgres", "postgis", "pgvector", "timescaledb"}, directory: "/var/lib/postgresql/data", variable: "PGDATA"},
-	{port: 6379, names: []string{"redis", "valkey"}, directory: "/data"},
-	{port: 9200, names: []string{"elasticsearch"}, directory: "/usr/share/elasticsearch/data"},
-	{port: 27017, names: []string{"mongo"}, directory: "/data/db"},
-}
 
 // boundDatabase is a database server whose files are in a bind mount.
 type boundDatabase struct {
@@ -126,23 +109,18 @@ func boundDatabaseOf(spec *swarm.ServiceSpec) (_ boundDatabase, found bool) {
 }
 
 // databaseDirectory returns the database of a container's image, whatever its tag, and where it keeps its files. Both are "" for other images.
+// The directory matters, because two stacks may well share a folder of init scripts or dumps.
 func databaseDirectory(container *swarm.ContainerSpec) (product, directory string) {
-	image, _, _ := strings.Cut(container.Image, "@")
-	namespace, nameAndTag := path.Split(image)
-	name, _, _ := strings.Cut(nameAndTag, ":")
-	endsIn := func(ending string) bool { return strings.HasSuffix("/"+namespace+name, "/"+ending) }
-
-	for _, known := range databaseImages {
-		if !slices.ContainsFunc(known.names, endsIn) {
-			continue
-		}
-		directory = known.directory
-		for _, entry := range container.Env {
-			if key, value, _ := strings.Cut(entry, "="); key == known.variable && path.IsAbs(value) {
-				directory = path.Clean(value)
-			}
-		}
-		return knownport.Database(known.port), directory
+	known, _ := volume.DatabaseOf(container.Image)
+	if known.Directory == "" {
+		return "", ""
 	}
-	return "", ""
+
+	directory = known.Directory
+	for _, entry := range container.Env {
+		if key, value, _ := strings.Cut(entry, "="); key == known.Variable && path.IsAbs(value) {
+			directory = path.Clean(value)
+		}
+	}
+	return known.Product, directory
 }

@@ -44,6 +44,8 @@ type Cluster struct {
 	Together map[string]bool
 	// StopFirst has the ids of start-first services of which a running task ended to make room for its successor.
 	StopFirst map[string]bool
+	// Placement is the controller that places the tasks of the copy.
+	Placement *placement.Placement
 
 	now                 time.Time
 	drivers             []*loop.Driver
@@ -58,12 +60,13 @@ func Copy(from *store.Store, now time.Time) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{now: now, Preempted: map[string]int{}, Together: map[string]bool{}, StopFirst: map[string]bool{}}
+	c.Placement = placement.New()
 	c.Store = store.New(c)
 	if err := c.Restore(&snapshot); err != nil {
 		return nil, err
 	}
 	c.Base, c.watcher = c.Version(), c.Watch(store.KindService, store.KindTask)
-	for _, ctl := range []loop.Controller{csi.Forecast{}, orchestrator.New(), placement.New(), nodes{c}} {
+	for _, ctl := range []loop.Controller{csi.Forecast{}, orchestrator.New(), c.Placement, nodes{c}} {
 		c.drivers = append(c.drivers, loop.NewDriver(c.Store, ctl))
 	}
 	return c, nil
