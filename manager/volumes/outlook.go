@@ -161,7 +161,7 @@ func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
 func (o *Outlook) Planned() (list []volume.Planned) {
 	for _, name := range slices.Sorted(maps.Keys(o.volumes)) {
 		p := o.volumes[name]
-		note, always := p.note(name, len(o.c.tx.Nodes()) > 1)
+		note, always := p.note(o.c, name)
 		for _, effect := range slices.Sorted(maps.Keys(p.nodes)) {
 			v := volume.Planned{Name: name, Kind: p.kind, Effect: effect, Nodes: slices.Compact(slices.Sorted(slices.Values(p.nodes[effect])))}
 			switch {
@@ -195,11 +195,12 @@ func (o *Outlook) createsData() bool {
 }
 
 // note returns what a person should know of a volume, and whether to say so even if nothing changes.
-func (p *prospect) note(name string, severalNodes bool) (_ string, always bool) {
+func (p *prospect) note(c *Catalog, name string) (_ string, always bool) {
 	nodes := slices.Concat(p.nodes[volume.Kept], p.nodes[volume.CreatedEmpty])
 	slices.Sort(nodes)
 	sharing := slices.DeleteFunc(slices.Clone(p.users), func(svc *store.Service) bool { return KeepsOwnCopies(svc.Spec) })
 	several := func(svc *store.Service) bool { return !isSingle(svc.Spec) || svc.Job() || cronjob.Is(svc.Spec) }
+	hasRealData := func(svc *store.Service) bool { return !c.HasOnlyScratchFolders(svc) }
 	switch {
 	case p.formerName != "":
 		return "it is volume " + p.formerName + " under a new name", false
@@ -208,7 +209,9 @@ func (p *prospect) note(name string, severalNodes bool) (_ string, always bool) 
 	case len(sharing) == 0 || !p.writes:
 	case len(slices.Compact(nodes)) > 1:
 		return fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, shellquote.Word(name), store.LabelVolumeHome), true
-	case !severalNodes:
+	case len(c.tx.Nodes()) <= 1:
+	case p.kind == volume.Bind && !slices.ContainsFunc(p.users, hasRealData):
+		return volume.NoteOnScratchFolder, false
 	case p.kind == volume.Bind:
 		return "each replica stays on the node where it first writes to this path, unless that is a network file system", false
 	case hasGroupLabel(sharing[0]) && (len(sharing) > 1 || several(sharing[0])):

@@ -45,6 +45,9 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 		for _, target := range slices.Sorted(maps.Keys(declaredVolumes(r.cmd.Context(), docker.Client(), c.Image, s.RegistryAuth))) {
 			name := volume.UnnamedName(spec.Name, slot, target)
 			mounted := slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
+			if !mounted && !volume.IsCache(c.Image, target) {
+				withdrawScratchAdvice(plan.Volumes, c.Mounts)
+			}
 			if !mounted && !slices.ContainsFunc(plan.Volumes, func(v volume.Planned) bool { return v.Name == name }) {
 				holds := slices.Contains(plan.WaitForAnonymous, spec.Name) && !volume.IsCache(c.Image, target)
 				plan.Volumes = append(plan.Volumes, volume.Planned{Name: name, Kind: volume.Unnamed, Effect: volume.CreatedEmpty, Note: volume.NoteOnAnonymous(holds)})
@@ -52,6 +55,18 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 		}
 	}
 	return plan, nil
+}
+
+// withdrawScratchAdvice is for a service whose image declares a volume for data, which the manager does not know before a task has run.
+// The label that frees the service from its folders would let it start without that data too.
+func withdrawScratchAdvice(planned []volume.Planned, mounts []mount.Mount) {
+	for i, v := range planned {
+		// The manager may have given a folder the path of an earlier checkout, so only the last element is compared.
+		isMounted := slices.ContainsFunc(mounts, func(m mount.Mount) bool { return path.Base(m.Source) == path.Base(v.Name) })
+		if isMounted && v.Note == volume.NoteOnScratchFolder {
+			planned[i].Note = ""
+		}
+	}
 }
 
 // declaredVolumes returns the paths of an image's volumes, as the daemon or else the registry has it. It returns none if neither answers.

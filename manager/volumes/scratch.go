@@ -1,0 +1,60 @@
+package volumes
+
+import (
+	"path"
+	"slices"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// scratchNames are what people call project folders whose files an app can do without. A name proves nothing, so such a folder holds
+// its tasks like any other, and Skein only names the label that frees them.
+var scratchNames = []string{"log", "logs", "tmp", "cache"}
+
+// HasOnlyScratchFolders reports whether nothing but folders such as ./logs keeps a service and its volume group on their node. The
+// label that frees a service applies to all of its data, so it must not be advised for any other.
+func (c *Catalog) HasOnlyScratchFolders(svc *store.Service) bool {
+	if !hasGroupLabel(svc) {
+		return c.writesOnlyScratch(svc)
+	}
+
+	// A deploy names a group of folders after a member. Any other name is the user's own wish to keep the services together.
+	group := c.GroupOf(svc)
+	if c.tx.ServiceByName(group.Name()) == nil {
+		return false
+	}
+	// A member that only reads the folder, such as a log shipper, would no longer see the files.
+	return !slices.ContainsFunc(c.stackOf(svc), func(member *store.Service) bool { return group.Has(member) && !c.writesOnlyScratch(member) })
+}
+
+func (c *Catalog) writesOnlyScratch(svc *store.Service) bool {
+	container := containerOf(svc.Spec)
+	_, isDatabase := volume.DatabaseOf(container.Image)
+	hasAnonymousData := slices.ContainsFunc(c.Unnamed(svc.Spec), func(cp *Copy) bool { return !isCache(svc.Spec, cp) })
+	if isDatabase || hasAnonymousData {
+		return false
+	}
+
+	hasScratch := false
+	for _, m := range container.Mounts {
+		switch {
+		case c.isScratchFolder(m):
+			hasScratch = true
+		case isAnonymous(m) && volume.IsCachePath(m.Target):
+		case volume.IsLocal(m), volume.DataBind(m) != "":
+			return false
+		}
+	}
+	return hasScratch
+}
+
+func (c *Catalog) isScratchFolder(m mount.Mount) bool {
+	folder := volume.DataBind(m)
+	if folder == "" || !c.IsFolder(folder) {
+		return false
+	}
+	return volume.IsCachePath(m.Target) || slices.Contains(scratchNames, path.Base(folder))
+}
