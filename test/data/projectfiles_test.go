@@ -46,7 +46,7 @@ services:
 
 	// The other node has never had version 1, which the backup brings there.
 	s.writeValue("shop_web", "/app/upload", "damaged")
-	first := s.hostnameOf(s.replicas()["web"][0])
+	first := s.Name + "-" + s.replicas()["web"][0].node.Name
 	s.do(manager, "", "node", "update", "--availability", "drain", "--move-volumes", first)
 	taskSees("upload", "damaged")
 	s.do(manager, "restored", "backup", "restore", s.dir)
