@@ -104,7 +104,8 @@ func (s service) dataRisk(t *store.Task, host, name string) *health.Risk {
 	// The label frees a service of all its data, so it is no advice for one that has more, or that shares it.
 	risk := noStandby(host, name)
 	isOnlyData := slices.Equal(held, []string{name}) && len(catalog.Users(catalog.On(name, t.NodeID))) == 1
-	if isOnlyData && !isNamedVolume(name) {
+	_, isDatabase := volume.DatabaseOf(s.Spec.TaskTemplate.ContainerSpec.Image)
+	if isOnlyData && !isNamedVolume(name) && !isDatabase {
 		risk.Fix += ", or if the files may be lost, set the label " + store.LabelVolumeHome + "=off"
 	}
 	return risk
