@@ -121,8 +121,9 @@ func looksAlike(a, b *swarm.ServiceSpec) bool {
 	}
 
 	// A replica is often built from the primary's image. Then only a directory such as /var/lib/mysql tells what it runs.
+	// A plain /data does not, since all kinds of programs use it.
 	isSameStateDirectory := func(target string) bool {
-		return strings.HasPrefix(target, "/var/lib/") && slices.Contains(targetsOfB, target)
+		return path.Dir(target) != "/" && slices.Contains(targetsOfB, target)
 	}
 	return programOf(a) == programOf(b) || slices.ContainsFunc(targetsOfA, isSameStateDirectory)
 }

@@ -126,6 +126,10 @@ func TestNewDataOfOneStack(t *testing.T) {
 			withOwnData("db", "mysql", mounting("volume", "a", "/var/lib/mysql")),
 			withOwnData("replica", "v1", mounting("volume", "b", "/var/lib/mysql")),
 		}, []int{1, 1}},
+		{"two built images with one data directory", services{
+			withOwnData("db", "v1", mounting("volume", "a", "/data/db")),
+			withOwnData("replica", "v2", mounting("volume", "b", "/data/db")),
+		}, []int{1, 1}},
 		{"a replica whose volume a job prepares", services{
 			db, withOwnData("seed", "v1", withVolume("shop_replica"), hook("before"), afterDB), withOwnData("replica", "postgres:16"),
 		}, []int{1, 2}},
