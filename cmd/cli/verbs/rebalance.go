@@ -92,10 +92,10 @@ var moveTable = output.Table[moveRow]{
 
 // stayAdvice has the cause of each reason, and what lets such tasks move.
 var stayAdvice = map[endpoint.StayReason]string{
-	endpoint.StaysMember:    `members of a set, which must not run twice. "skein volume mv VOLUME NODE" moves one with its data, a drain one without`,
-	endpoint.StaysWithData:  `their data is on their node. "skein volume mv VOLUME NODE" moves it`,
+	endpoint.StaysMember:    `members of a set, which must not run twice. "skein volume mv --live VOLUME NODE" moves one with its data, a drain one without`,
+	endpoint.StaysWithData:  `their data is on their node. "skein volume mv --live VOLUME NODE" moves it`,
 	endpoint.StaysWithCache: "they have anonymous volumes. If those may always start empty, set the labels skein.volume.home=off and skein.rebalance=on",
-	endpoint.StaysInGroup:   `they run with their volume group. Move its data with "skein volume mv VOLUME NODE", or remove the label skein.volume.group`,
+	endpoint.StaysInGroup:   `they run with their volume group. Move its data with "skein volume mv --live VOLUME NODE", or remove the label skein.volume.group`,
 	endpoint.StaysOff:       "rebalancing is off for them. Set the label skein.rebalance=on",
 	endpoint.StaysPacked:    "their strategy is binpack. Set the label skein.placement.strategy=spread",
 	endpoint.StaysSingle:    "single replicas. If two tasks may run at once during the move, set the label skein.rebalance=on",
