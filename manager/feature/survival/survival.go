@@ -128,9 +128,15 @@ func (s service) forecast() (_ *health.Survival, contested bool) {
 	}
 
 	for _, id := range s.quorumNodes {
-		// More managers would not help a service that is tied to the node, so the tie is the cause to name.
+		// More managers alone would not help a service that is tied to the node, so the tie is the cause to name.
 		isOwnNode := slices.Equal(s.nodeIDs, []string{id})
-		if isOwnNode && tie != nil || s.outlivesQuorum(id) {
+		if isOwnNode && tie != nil {
+			if s.machines > 1 {
+				forecast.Risks[0].Fix += ". Failover also needs three managers"
+			}
+			continue
+		}
+		if s.outlivesQuorum(id) {
 			continue
 		}
 		forecast.Risks = append(forecast.Risks, s.quorumRisk(id))

@@ -5,6 +5,7 @@ package survival
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 
 	"skein/manager/api/health"
@@ -101,12 +102,17 @@ func (s service) dataRisk(t *store.Task, host, name string) *health.Risk {
 		return groupStays(host, group.Name())
 	}
 
+	// A standby copy of a volume does not help while a folder holds the task too.
+	if i := slices.IndexFunc(held, path.IsAbs); i >= 0 {
+		name = held[i]
+	}
+
 	// The label frees a service of all its data, so it is no advice for one that has more, or that shares it.
 	risk := noStandby(host, name)
 	isOnlyData := slices.Equal(held, []string{name}) && len(catalog.Users(catalog.On(name, t.NodeID))) == 1
 	_, isDatabase := volume.DatabaseOf(s.Spec.TaskTemplate.ContainerSpec.Image)
 	if isOnlyData && !isNamedVolume(name) && !isDatabase {
-		risk.Fix += ", or if the files may be lost, set the label " + store.LabelVolumeHome + "=off"
+		risk.Fix += ", or if the files may be lost, set " + store.LabelVolumeHome + "=off under deploy.labels"
 	}
 	return risk
 }

@@ -46,6 +46,7 @@ type layoutService struct {
 	disposable bool // it may start without what it has written
 
 	cause     health.RiskCause // of its first risk; empty if it survives
+	mentions  string           // a part of that risk's text or fix
 	colocated bool
 	staysDown bool // also after its machine is back
 }
@@ -110,6 +111,7 @@ func layouts() []layout {
 		{name: "manual standby", services: services{{mounts: named, labels: standbyLabels(), cause: health.RiskManualFailover}}},
 		{name: "standby without a place", services: services{{mounts: named, labels: automatic, constraint: onN1, cause: health.RiskNoOtherNode}}},
 		{name: "standby beyond max-loss", services: services{{mounts: named, labels: standbyLabels("failover=60s", "max-loss=30s"), cause: health.RiskStandbyNotReady}}},
+		{name: "volume beside a bind", services: services{{mounts: slices.Concat(named, bind), cause: health.RiskNoStandby, mentions: "/mnt/media"}}},
 		{name: "standby beside a bind", services: services{{mounts: slices.Concat(named, bind), labels: automatic, cause: health.RiskNoStandby}}},
 		{name: "standby without room", services: services{{mounts: named, labels: automatic, gib: 3, staysDown: true, cause: health.RiskNoOtherNode}, {replicas: 2, gib: 3}}},
 		{name: "standby with room by preemption", services: services{{mounts: named, labels: urgent, gib: 3}, {replicas: 2, gib: 3}}},
@@ -117,7 +119,7 @@ func layouts() []layout {
 		{name: "cluster volume of one node", driverOn: onN1, services: services{{mounts: disk, labels: declared, cause: health.RiskClusterVolume}}},
 
 		{name: "one machine", machines: 1, managers: 1, services: services{{replicas: 2, mounts: named, cause: health.RiskOnlyMachine}}},
-		{name: "one manager", managers: 1, services: services{{replicas: 3}, {constraint: "node.role==worker"}, {constraint: onN0, cause: health.RiskNoOtherNode}}},
+		{name: "one manager", managers: 1, services: services{{replicas: 3}, {constraint: "node.role==worker"}, {constraint: onN0, cause: health.RiskNoOtherNode, mentions: "three managers"}}},
 		{name: "two managers", managers: 2, services: services{{constraint: offN2, cause: health.RiskQuorum}}},
 		{name: "standby on workers", managers: 1, services: services{{mounts: named, labels: automatic, constraint: "node.role==worker"}}},
 		{name: "standby on two machines", machines: 2, managers: 1, services: services{{mounts: named, labels: automatic, cause: health.RiskQuorum}}},
@@ -324,6 +326,9 @@ func (r layoutRun) checkCauses() {
 		r.t.Logf("%s: %+v", name, *got)
 		if cmp.Or(got.Risks...).Cause != want.cause || got.Survives != (want.cause == "") || (got.Colocated != "") != want.colocated {
 			r.t.Errorf("%s: want the cause %q, colocated: %v", name, want.cause, want.colocated)
+		}
+		if risk := cmp.Or(got.Risks...); !strings.Contains(risk.Text+risk.Fix, want.mentions) {
+			r.t.Errorf("%s: the risk does not mention %q", name, want.mentions)
 		}
 	}
 }
