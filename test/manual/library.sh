@@ -65,7 +65,8 @@ docker() { client docker "$@"; }
 
 fill() { placeholders[$1]=$2; }
 answer() { keys=$(printf '%s\n' "$@"); }
-yaml() { awk -v RS='```' -v text="$1" 'sub(/^yaml\n/, "") && index($0, text) { printf "%s", $0; found = 1; exit } END { exit !found }' "$PAGE"; }
+yaml() { code yaml "$1"; }
+code() { awk -v RS='```' -v language="$1" -v text="$2" 'sub("^" language "\n", "") && index($0, text) { printf "%s", $0; found = 1; exit } END { exit !found }' "$PAGE"; }
 
 matches() { got=$("${@:2}" 2>&1) && grep -Eq -- "$1" <<<"$got"; }
 prints() { matches "$@" || fail "${*:2}: want $1 in: $got"; }

@@ -40,7 +40,7 @@ func commandBlocks(page string) (blocks [][]command, err error) {
 	for i := 1; i < len(parts); i += 2 {
 		language, body, _ := strings.Cut(parts[i], "\n")
 		switch language {
-		case "yaml", "json", "text":
+		case "yaml", "json", "python", "dockerfile", "text":
 		case "output":
 			if len(blocks) == 0 {
 				return nil, fmt.Errorf("no command stands before the output: %s", body)

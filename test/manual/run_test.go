@@ -24,7 +24,7 @@ import (
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", balancersPage, "guides/previews", "guides/standby", "guides/volumes", databasesPage}
+var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", balancersPage, "guides/previews", "guides/standby", "guides/volumes", databasesPage, uploadsPage}
 
 // databasesPage needs images that only "test/run -long" makes, and restarts its cluster several times.
 const databasesPage = "guides/replicated-databases"
@@ -40,6 +40,9 @@ const tutorialPage = "start/tutorial"
 
 // transcriptsPage has the whole output of deploys of the tutorial's app, and of a larger stack.
 const transcriptsPage = "guides/deploy-output"
+
+// uploadsPage runs Django and an S3 server, and waits for the failover of each of three machines.
+const uploadsPage = "guides/uploads"
 
 // pageEnv names the page in the process that runs it.
 const pageEnv = "MANUAL_PAGE"
@@ -118,6 +121,9 @@ func runApart(t *testing.T, name, tools string) {
 		}
 		limit *= 3
 	}
+	if name == uploadsPage {
+		limit *= 3
+	}
 	path := tools + ":" + os.Getenv("PATH")
 	if name == balancersPage {
 		path = unpacked.Launchers(unpacked.Tree(t, unpacked.Balancers)) + ":" + path
@@ -140,6 +146,14 @@ func runApart(t *testing.T, name, tools string) {
 		for _, variable := range []string{"SKEIN_APPS_PACKAGES", "SKEIN_PYTHON_PACKAGES"} {
 			if os.Getenv(variable) == "" {
 				t.Skip("needs " + variable + ", which test/run sets")
+			}
+			cmd.Env = append(cmd.Env, variable+"="+os.Getenv(variable))
+		}
+	}
+	if name == uploadsPage {
+		for _, variable := range []string{"SKEIN_APPS_PACKAGES", "SKEIN_DJANGO_LIBRARIES", "SKEIN_S3_PROGRAMS"} {
+			if os.Getenv(variable) == "" {
+				t.Skip("needs " + variable + ", which test/run -long sets on a machine that has micromamba")
 			}
 			cmd.Env = append(cmd.Env, variable+"="+os.Getenv(variable))
 		}

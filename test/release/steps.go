@@ -79,7 +79,7 @@ func allSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: ". test/setup base kernel machines netplan swarm postgresql apps real-apps python plugins registry balancers replicated last-release " + strings.Join(formerReleases(), " "),
+		command: ". test/setup base kernel machines netplan swarm postgresql apps real-apps python plugins registry balancers replicated uploads last-release " + strings.Join(formerReleases(), " "),
 	}
 	suites := step{
 		name:    "suites",
@@ -91,7 +91,7 @@ func allSteps(o options) []step {
 		about:    "the commands of the manual's pages, also of the slow ones that CI leaves out",
 		command:  "test/run ./test/manual -v -count=1 -timeout 0 -run '^TestPages$' -long",
 		inputs:   []string{"docs/start", "docs/guides", "docs/operate", "docs/example", "test/manual"},
-		evidence: goTests("TestPages/backups", "TestPages/volumes"),
+		evidence: goTests("TestPages/backups", "TestPages/volumes", "TestPages/uploads"),
 	}
 	lastReleaseTests := step{
 		name:     "last-release-tests",

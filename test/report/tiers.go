@@ -44,7 +44,7 @@ var suites = []suite{
 	{folder: "test/browser", tier: ci, needs: "browser"},
 	{folder: "test/apps", tier: ci, needs: "apps plugins"},
 	{folder: "test/deploy", tier: ci, needs: "plugins"},
-	{folder: "test/manual", tier: ci, needs: "postgresql plugins apps python registry", longNeeds: "balancers replicated"},
+	{folder: "test/manual", tier: ci, needs: "postgresql plugins apps python registry", longNeeds: "balancers replicated uploads"},
 	{folder: "test/anywhere", tier: ci},
 	{folder: "test/soak", tier: ci},
 	{folder: "test/attack", tier: ci},
