@@ -99,3 +99,6 @@ prints PG_VERSION ls _data
 said '^42$'
 @run restic
 said volume-shop_pg@
+
+@skip backup run shop_pg # a major upgrade needs two versions of PostgreSQL, and the tests have one
+@skip backup run shop_pg17 # the second half of that upgrade
