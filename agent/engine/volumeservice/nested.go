@@ -22,6 +22,10 @@ func isInside(path, folder string) bool {
 
 // bindsInside returns the recorded binds below a folder that exist and are no spares.
 func (s folderStorage) bindsInside(folder string) (inner []string) {
+	if !isFolder(folder) {
+		return nil
+	}
+
 	for _, bind := range s.table.Paths() {
 		if !isInside(bind, folder) || !s.Has(bind) {
 			continue
