@@ -126,7 +126,11 @@ func TestRegistryIsAway(t *testing.T) {
 		cluster.APIClient, cluster.services = registry, append(cluster.services, registry.have)
 		d, _, said := prepared(t, cluster, Options{ResolveImage: "always"})
 		p := must(d.Project(t.Context()))
-		if len(registry.asked) != 1 || p.Services[1].Spec.TaskTemplate.ContainerSpec.Image != tagged(c.file) {
+		ofNew := tagged(c.file)
+		if c.kept {
+			ofNew = c.runs // It gets the image that its sibling has for the tag.
+		}
+		if len(registry.asked) != 1 || p.Services[1].Spec.TaskTemplate.ContainerSpec.Image != ofNew {
 			t.Errorf("%s: asked for %v, and the new service is %s", c.file, registry.asked, asJSON(p.Services[1]))
 		}
 		if strings.Contains(said.String(), "keeps the image that it has: toomanyrequests") != c.kept {
