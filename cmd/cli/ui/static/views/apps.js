@@ -1,7 +1,7 @@
 // Stacks and single services, with the leader's judgement of their health.
 
 import {number, sortBy, sum} from '../format.js';
-import {badge, button, heading, link, load, note, optional, time} from '../parts.js';
+import {badge, button, heading, link, load, note, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 import {addresses} from './addresses.js';
@@ -9,19 +9,6 @@ import {editFile} from './app/editor.js';
 import {clusterConditions, conditionsCard, firstCause} from './app/health.js';
 import {appsPath} from './app/model.js';
 import {appPage} from './app/page.js';
-
-/** @type {WeakMap<health.App[], Map<string, health.Service>>} */
-const indexes = new WeakMap(); // a table asks for each of its rows
-
-/**
- * The judgement of a service; none if the managers are too old for it.
- * @param {string} id
- */
-export function judgement(id) {
-  const list = optional(appsPath);
-  if (!indexes.has(list)) indexes.set(list, new Map(list.flatMap(app => app.Services.map(s => [s.ID, s]))));
-  return indexes.get(list).get(id);
-}
 
 /** @param {health.Service[]} services */
 const tasks = services => `${number(sum(services, s => s.Running))}/${number(sum(services, s => s.Wanted))}`;

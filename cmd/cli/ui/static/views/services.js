@@ -6,7 +6,7 @@ import {logs} from '../logs.js';
 import {badge, button, card, code, facts, heading, json, lines, link, load, meter, note, optional, pairs, tabs, time} from '../parts.js';
 import {me, read} from '../store.js';
 import {table} from '../table.js';
-import {judgement} from './apps.js';
+import {judgement} from './app/health.js';
 import {addRoute, restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
 import {charts} from './metrics.js';

@@ -3,7 +3,20 @@
 import {h} from '../../dom.js';
 import {count, plain, sentence} from '../../format.js';
 import {badge, card, linkTo, muted, optional, output} from '../../parts.js';
-import {shortName} from './model.js';
+import {appsPath, shortName} from './model.js';
+
+/** @type {WeakMap<health.App[], Map<string, health.Service>>} */
+const indexes = new WeakMap(); // a table asks for each of its rows
+
+/**
+ * The judgement of a service; none if the managers are too old for it.
+ * @param {string} id
+ */
+export function judgement(id) {
+  const list = optional(appsPath);
+  if (!indexes.has(list)) indexes.set(list, new Map(list.flatMap(app => app.Services.map(s => [s.ID, s]))));
+  return indexes.get(list).get(id);
+}
 
 /**
  * An older leader sends only the reasons of each service.
