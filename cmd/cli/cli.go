@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/input"
 	"skein/cmd/cli/remote"
 	"skein/cmd/cli/verbs"
 	"skein/manager/api/printable"
@@ -83,6 +84,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	}
 	d := daemon.New(docker, options)
 	commands.AddCommands(root, docker)
+	interruptDockerInput(root, docker)
 	replaceBuild(root, d)
 	adaptDocker(root, docker)
 	markExperimental(root)
@@ -118,6 +120,7 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writ
 	verbs.Guard(root)
 	allowDays(root)
 	root.SetArgs(args)
+	root.SetIn(input.Interruptible(ctx, root.InOrStdin()))
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return 0

@@ -96,7 +96,10 @@ func confirm(in io.Reader, out io.Writer, stateDir string) error {
 		fmt.Fprintf(out, "  %q\n", d.Name())
 	}
 	fmt.Fprint(out, "Delete them? [y/N] ")
-	answer, _ := bufio.NewReader(in).ReadString('\n')
+	answer, err := bufio.NewReader(in).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("nothing was changed: read the answer: %w", err)
+	}
 	if a := strings.ToLower(strings.TrimSpace(answer)); a != "y" && a != "yes" {
 		return errors.New("nothing was changed")
 	}

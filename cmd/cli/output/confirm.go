@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/input"
 )
 
 // Confirm asks a question on standard error, and reports whether the answer is yes.
@@ -17,15 +19,8 @@ func Confirm(cmd *cobra.Command, question string) (bool, error) {
 // Ask prints a prompt on standard error, and returns the line that the user types.
 func Ask(cmd *cobra.Command, prompt string) (string, error) {
 	fmt.Fprint(cmd.ErrOrStderr(), prompt)
-	answer := make(chan string, 1)
-	go func() { // a signal does not end the read
+	return input.Await(cmd.Context(), func() (string, error) {
 		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-		answer <- strings.TrimSpace(line)
-	}()
-	select {
-	case <-cmd.Context().Done():
-		return "", cmd.Context().Err()
-	case word := <-answer:
-		return word, nil
-	}
+		return strings.TrimSpace(line), nil
+	})
 }

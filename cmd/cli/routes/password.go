@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/term"
 
+	"skein/cmd/cli/input"
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/route"
 )
@@ -62,7 +63,7 @@ func readPassword(cmd *cobra.Command) ([]byte, error) {
 	for i, prompt := range []string{"Password: ", "Once more: "} {
 		var err error
 		fmt.Fprint(cmd.ErrOrStderr(), prompt)
-		typed[i], err = term.ReadPassword(int(os.Stdin.Fd()))
+		typed[i], err = input.Password(cmd.Context())
 		if fmt.Fprintln(cmd.ErrOrStderr()); err != nil {
 			return nil, err
 		}

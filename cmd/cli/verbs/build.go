@@ -101,7 +101,7 @@ func runBuild(d daemon.Client, cmd *cobra.Command, f *buildFlags) error {
 	if err != nil {
 		return err
 	}
-	f.Stdin = docker.In()
+	f.Stdin = cmd.InOrStdin()
 	f.Credentials = daemon.Logins(docker.ConfigFile())
 	if f.quiet {
 		f.progress = "quiet"

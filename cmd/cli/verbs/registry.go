@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/input"
 	"skein/cmd/cli/output"
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/endpoint"
@@ -73,7 +74,7 @@ func readPassword(cmd *cobra.Command, stdin bool) (string, error) {
 		b, err = stackfile.Text("the password", cmd.InOrStdin())
 	case term.IsTerminal(int(os.Stdin.Fd())):
 		fmt.Fprint(cmd.ErrOrStderr(), "Password: ")
-		b, err = term.ReadPassword(int(os.Stdin.Fd()))
+		b, err = input.Password(cmd.Context())
 		fmt.Fprintln(cmd.ErrOrStderr())
 	default:
 		return "", errors.New("no terminal to ask for the password: give it with --password-stdin")
