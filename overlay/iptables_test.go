@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 // shell runs a script in a host's namespace, and returns its output.
@@ -25,7 +27,7 @@ func (l *lab) shell(h *labHost, script, input string) string {
 
 func needIptables(t *testing.T) {
 	if _, err := exec.LookPath("iptables-nft"); err != nil {
-		t.Skipf("needs Debian's package iptables: %v", err)
+		skip.NeedsSetup(t, "needs Debian's package iptables: %v", err)
 	}
 }
 

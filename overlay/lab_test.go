@@ -20,6 +20,7 @@ import (
 	"skein/overlay/crypt"
 	"skein/overlay/ident"
 	"skein/overlay/link"
+	"skein/test/skip"
 )
 
 // lab is a few hosts on a switch and a client in another subnet behind it, all of them network namespaces.
@@ -128,7 +129,7 @@ func (l *lab) namespace(name string) *link.NS {
 	path := filepath.Join(l.dir, name)
 	ns, err := link.CreateNS(path)
 	if errors.Is(err, unix.EPERM) {
-		l.t.Skip("needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
+		skip.NeedsSetup(l.t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
 	}
 	l.must(err)
 	l.t.Cleanup(func() {

@@ -13,12 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/link"
+	"skein/test/skip"
 )
 
 func (l *lab) nft(ns *link.NS, script string) {
 	l.t.Helper()
 	if _, err := exec.LookPath("nft"); err != nil {
-		l.t.Skip("needs Debian's package nftables")
+		skip.NeedsSetup(l.t, "needs Debian's package nftables")
 	}
 	cmd := exec.Command("nft", "-f", "-")
 	cmd.Stdin = strings.NewReader(script)

@@ -15,6 +15,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/streams"
 	"skein/runtime"
+	"skein/test/skip"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -128,7 +129,7 @@ func TestExitCodeIsKnownWhenAnAttachEnds(t *testing.T) {
 
 func TestCopyKeepsOwnersWithoutAUser(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	b := newBench(t)
 	file := new(bytes.Buffer)

@@ -11,12 +11,13 @@ import (
 
 	"skein/agent/engine/record"
 	"skein/runtime"
+	"skein/test/skip"
 )
 
 // TestMountedVolume: a volume with options is mounted from the first start that needs it to the last end, and over a restart of the daemon.
 func TestMountedVolume(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount")
+		skip.NeedsSetup(t, "needs root to mount")
 	}
 	b := newBench(t)
 	device := t.TempDir()

@@ -13,12 +13,13 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/agent/api/dockerapi"
+	"skein/test/skip"
 )
 
 // Volumes and binds of a container that does not run are there for a copy, and what it writes is in them.
 func TestArchiveOnMounts(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	b := newBench(t)
 	b.images.fill(t)

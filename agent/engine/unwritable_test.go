@@ -12,6 +12,7 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/record"
+	"skein/test/skip"
 )
 
 // smallDisk is a bench whose state directory is a file system of its own.
@@ -19,7 +20,7 @@ type smallDisk struct{ *bench }
 
 func newSmallDisk(t *testing.T) smallDisk {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	d := smallDisk{&bench{t: t, dir: t.TempDir(), sup: newFakeSupervisor(), images: newFakeImages(t), net: newFakeNetwork()}}
 	d.check(unix.Mount("small", d.dir, "tmpfs", 0, "size=2m"))

@@ -26,6 +26,7 @@ import (
 	"skein/agent/api/dockerapi/dockerapitest"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
+	"skein/test/skip"
 )
 
 // fakeContainers are those of a test, by name.
@@ -78,7 +79,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	if os.Getuid() != 0 {
-		t.Skip("the image store needs root")
+		skip.NeedsSetup(t, "the image store needs root")
 	}
 	store, err := image.Open(image.Config{Root: filepath.Join(t.TempDir(), "images")})
 	if err != nil {

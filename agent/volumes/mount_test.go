@@ -9,6 +9,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/sys/mountinfo"
+
+	"skein/test/skip"
 )
 
 // bindOptions are those of a volume that is a directory of the node.
@@ -143,6 +145,6 @@ func open(t *testing.T, dir string) *Store {
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount")
+		skip.NeedsSetup(t, "needs root to mount")
 	}
 }

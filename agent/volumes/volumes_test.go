@@ -8,6 +8,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func TestCreateRemove(t *testing.T) {
@@ -57,7 +59,7 @@ func TestCreateRemove(t *testing.T) {
 
 func TestPopulate(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("files of other owners need root")
+		skip.NeedsSetup(t, "files of other owners need root")
 	}
 	src := t.TempDir()
 	must := func(err error) {

@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
+
+	"skein/test/skip"
 )
 
 // configured loads a configuration as the command does.
@@ -40,7 +42,7 @@ func configured(t *testing.T, file string, args ...string) (Config, error) {
 
 func needRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("the daemon's configuration is refused without root")
+		skip.NeedsSetup(t, "the daemon's configuration is refused without root")
 	}
 }
 

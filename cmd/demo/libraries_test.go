@@ -8,16 +8,18 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"skein/test/skip"
 )
 
 // TestLibraries: with its libraries alone a program runs.
 func TestLibraries(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root for chroot")
+		skip.NeedsSetup(t, "needs root for chroot")
 	}
 	program, err := exec.LookPath("cat")
 	if err != nil {
-		t.Skip(err)
+		skip.NeedsSetup(t, "%v", err)
 	}
 	cat := exec.Command(program)
 	in, _ := cat.StdinPipe()

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/sandbox"
+	"skein/test/skip"
 )
 
 // shell runs the command, which is built once, static, and is the program inside the containers too.
@@ -32,11 +33,11 @@ type shell struct {
 
 func newShell(t *testing.T) *shell {
 	if os.Getuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=755"); err != nil {
-		t.Skip("cannot mount: ", err)
+		skip.NeedsSetup(t, "cannot mount: %v", err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	s := &shell{t: t, dir: dir, bundle: filepath.Join(dir, "bundle"), root: filepath.Join(dir, "state"), bin: filepath.Join(dir, "bundle/rootfs/skein-oci")}

@@ -13,6 +13,7 @@ import (
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/reach"
+	"skein/test/skip"
 
 	"golang.org/x/sys/unix"
 )
@@ -127,7 +128,7 @@ func options(t *testing.T, store FDStore) Options {
 	t.Helper()
 	ns, err := link.NewNS()
 	if errors.Is(err, unix.EPERM) {
-		t.Skip("needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
+		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
 	}
 	conn, e := link.Dial(ns)
 	if err = errors.Join(err, e, conn.SetUp(ident.Loopback, true)); err != nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 // here opens this process's own namespace: reading it needs no rights.
@@ -16,7 +18,7 @@ func here(t *testing.T) *Namespace {
 	t.Helper()
 	n, err := Of(os.Getpid())
 	if err != nil {
-		t.Skipf("the namespace cannot be opened: %v", err)
+		skip.NeedsSetup(t, "the namespace cannot be opened: %v", err)
 	}
 	t.Cleanup(func() { n.Close() })
 	return n
@@ -29,7 +31,7 @@ func of(all []Socket, local netip.AddrPort) []Socket {
 
 func TestTCP(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: enters a network namespace")
+		skip.NeedsSetup(t, "needs root: enters a network namespace")
 	}
 	n := here(t)
 	for _, at := range []string{"127.0.0.1:0", "[::1]:0"} {
@@ -77,7 +79,7 @@ func TestTCP(t *testing.T) {
 
 func TestUDP(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: enters a network namespace")
+		skip.NeedsSetup(t, "needs root: enters a network namespace")
 	}
 	n := here(t)
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -97,7 +99,7 @@ func TestUDP(t *testing.T) {
 // Without sock_diag the same is found in /proc.
 func TestProc(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: enters a network namespace")
+		skip.NeedsSetup(t, "needs root: enters a network namespace")
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

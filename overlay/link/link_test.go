@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func testNS(t *testing.T) (*NS, *Conn) {
@@ -15,7 +17,7 @@ func testNS(t *testing.T) (*NS, *Conn) {
 	path := filepath.Join(t.TempDir(), "ns")
 	ns, err := CreateNS(path)
 	if errors.Is(err, unix.EPERM) {
-		t.Skip("needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
+		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +46,7 @@ func TestNSFiles(t *testing.T) {
 	}
 	a, err := CreateNS(path)
 	if errors.Is(err, unix.EPERM) {
-		t.Skip("needs CAP_SYS_ADMIN")
+		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN")
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/link"
+	"skein/test/skip"
 )
 
 func testSyncer(t *testing.T) (*link.NS, *Syncer) {
@@ -18,7 +19,7 @@ func testSyncer(t *testing.T) (*link.NS, *Syncer) {
 	path := filepath.Join(t.TempDir(), "ns")
 	ns, err := link.CreateNS(path)
 	if errors.Is(err, unix.EPERM) {
-		t.Skip("needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
+		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
 	}
 	if err != nil {
 		t.Fatal(err)

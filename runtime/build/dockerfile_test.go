@@ -16,6 +16,7 @@ import (
 
 	"skein/runtime/build"
 	"skein/runtime/build/client"
+	"skein/test/skip"
 )
 
 type files = map[string]string
@@ -160,7 +161,7 @@ git clone -q --bare work repo.git; git --exec-path`
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "GIT_CONFIG_NOSYSTEM=1", "HOME="+root)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Skipf("make a repository: %v\n%s", err, out)
+		skip.NeedsSetup(t, "make a repository: %v\n%s", err, out)
 	}
 	mux.Handle("/repo.git/", &cgi.Handler{Path: filepath.Join(strings.TrimSpace(string(out)), "git-http-backend"), Env: []string{"GIT_PROJECT_ROOT=" + root, "GIT_HTTP_EXPORT_ALL=1"}})
 	return mux

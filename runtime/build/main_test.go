@@ -10,6 +10,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 const inNamespace = "BUILD_TEST_IN_NAMESPACE"
@@ -18,7 +20,7 @@ const inNamespace = "BUILD_TEST_IN_NAMESPACE"
 func TestMain(m *testing.M) {
 	logrus.SetOutput(io.Discard)
 	if os.Geteuid() != 0 {
-		fmt.Println("skipped: builds mount file systems, which needs root")
+		fmt.Println("skipped: builds mount file systems, which needs root" + skip.SetupHint)
 		return
 	}
 	if os.Getenv(inNamespace) == "" {

@@ -17,6 +17,7 @@ import (
 	"skein/runtime/build"
 	"skein/runtime/build/client"
 	"skein/runtime/image"
+	"skein/test/skip"
 )
 
 // node is a builder on an image store of its own. It is a client.Daemon.
@@ -170,7 +171,7 @@ func busybox(t testing.TB) string {
 	t.Helper()
 	p, err := exec.LookPath("busybox")
 	if err != nil {
-		t.Skip("no busybox on this machine: steps need a static shell")
+		skip.NeedsSetup(t, "no busybox on this machine: steps need a static shell")
 	}
 	b, err := os.ReadFile(p)
 	if err != nil {

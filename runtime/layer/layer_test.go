@@ -191,7 +191,7 @@ func TestApply(t *testing.T) {
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: owners and whiteouts")
+		skip.NeedsSetup(t, "needs root: owners and whiteouts")
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func TestDecoderServesOneLayerAtATime(t *testing.T) {
@@ -47,7 +49,7 @@ func TestDecoderServesOneLayerAtATime(t *testing.T) {
 // A file does not keep the group that it inherits when it is made.
 func TestFileInSetgidDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: sets owners")
+		skip.NeedsSetup(t, "needs root: sets owners")
 	}
 	var archive bytes.Buffer
 	w, dir := tar.NewWriter(&archive), t.TempDir()

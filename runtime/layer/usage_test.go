@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"skein/test/skip"
 )
 
 func du(t *testing.T, unit, dir string) (n int64) {
@@ -24,7 +26,7 @@ func du(t *testing.T, unit, dir string) (n int64) {
 
 func TestUsageIsThatOfDu(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes whiteouts")
+		skip.NeedsSetup(t, "needs root: makes whiteouts")
 	}
 	large := strings.Repeat("x", 300<<10)
 	marked := e(reg, "f", "x")

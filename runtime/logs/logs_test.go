@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"skein/test/skip"
 )
 
 func open(t *testing.T, cfg Config) (*Writer, string) {
@@ -345,7 +347,7 @@ func testFollow(t *testing.T, cfg Config) {
 func TestFullDisk(t *testing.T) {
 	w, err := Open(Config{Path: "/dev/full"})
 	if err != nil {
-		t.Skip(err)
+		skip.NeedsSetup(t, "%v", err)
 	}
 	defer w.Close()
 	fmt.Fprint(w.Stream("stdout", nil), "a\nb\n")

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 // The tests need three processes: the test, one whose mount namespace plays the host's, and one in that which calls Enter.
@@ -33,7 +35,7 @@ func TestMain(m *testing.M) {
 
 func TestEnter(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes mount namespaces")
+		skip.NeedsSetup(t, "needs root: makes mount namespaces")
 	}
 	for _, mode := range []string{"shared", "private"} {
 		t.Run(mode, func(t *testing.T) {

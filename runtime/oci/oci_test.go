@@ -32,12 +32,12 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	if os.Getuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	dir := t.TempDir()
 	_ = os.Chmod(filepath.Dir(dir), 0o755) // a mapped root must get there
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=755"); err != nil {
-		t.Skip("cannot mount: ", err)
+		skip.NeedsSetup(t, "cannot mount: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {

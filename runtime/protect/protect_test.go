@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func TestSiblingOfContainers(t *testing.T) {
@@ -37,7 +39,7 @@ func TestLockedCodeCannotBeEvicted(t *testing.T) {
 	t.Cleanup(func() { _ = unix.Munlockall() })
 	err := lockProgram()
 	if errors.Is(err, unix.ENOMEM) || errors.Is(err, unix.EPERM) {
-		t.Skipf("this user may not lock so much memory: %v", err)
+		skip.NeedsSetup(t, "this user may not lock so much memory: %v", err)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"skein/runtime/cgroup"
+	"skein/test/skip"
 )
 
 func TestYield(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes cgroups")
+		skip.NeedsSetup(t, "needs root: makes cgroups")
 	}
 	check := func(err error) {
 		t.Helper()

@@ -17,7 +17,7 @@ import (
 // the ways of older kernels.
 func TestMountOverlay(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	for _, tc := range []struct {
 		name           string
@@ -129,7 +129,7 @@ func read(t *testing.T, name string) string {
 
 func TestVolatileOverlayIsMountedAgain(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	plain := []runtime.Mount{{Type: "overlay", Options: overlayDirs(t, "s", 2)}}
 	for i, m := range [][]runtime.Mount{Volatile(plain), Volatile(plain), plain} {
@@ -144,7 +144,7 @@ func TestVolatileOverlayIsMountedAgain(t *testing.T) {
 
 func TestVolatileOverlayIsMountedAgainByAnOlderSupervisor(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	plain := []runtime.Mount{{Type: "overlay", Options: overlayDirs(t, "s", 1)}}
 	for i := range 3 {

@@ -13,12 +13,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 // withBoundFile starts a process that alone has a file bound at target, and returns its pid.
 func withBoundFile(t *testing.T, source, target string) int {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	cmd := exec.CommandContext(t.Context(), "sleep", "600")
 	err := onOwnThread(func() error {
@@ -28,7 +30,7 @@ func withBoundFile(t *testing.T, source, target string) int {
 		return errors.Join(unix.Mount(source, target, "", unix.MS_BIND, ""), cmd.Start())
 	})
 	if errors.Is(err, unix.EPERM) {
-		t.Skip("may not mount")
+		skip.NeedsSetup(t, "may not mount")
 	} else if err != nil {
 		t.Fatal(err)
 	}

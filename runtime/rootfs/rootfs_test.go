@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func TestOptions(t *testing.T) {
@@ -36,11 +38,11 @@ func TestOptions(t *testing.T) {
 // TestProbe: what the probe promises is true of this kernel.
 func TestProbe(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	fd, err := unix.Fsopen("overlay", unix.FSOPEN_CLOEXEC)
 	if err != nil {
-		t.Skip(err)
+		skip.NeedsSetup(t, "%v", err)
 	}
 	defer unix.Close(fd)
 	for range 2 {

@@ -8,11 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/rootfs"
+	"skein/test/skip"
 )
 
 func TestWhoUsesTheTemplate(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("mount namespaces need root")
+		skip.NeedsSetup(t, "mount namespaces need root")
 	}
 	template, err := rootfs.NewTemplate()
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 	"skein/runtime/cgroup"
 	"skein/runtime/logs"
 	"skein/runtime/sandbox"
+	"skein/test/skip"
 )
 
 var base string // directory with the root filesystem of all test containers
@@ -43,7 +44,7 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	if os.Geteuid() != 0 {
-		fmt.Println("skipped: needs root")
+		fmt.Println("skipped: needs root" + skip.SetupHint)
 		os.Exit(0)
 	}
 	dir, err := os.MkdirTemp("", "skein-supervisor-test")

@@ -259,7 +259,7 @@ func TestPrivateMemory(t *testing.T) {
 	}
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", z.PID()))
 	if err != nil {
-		t.Skip(err)
+		skip.NeedsSetup(t, "%v", err)
 	}
 	for l := range strings.Lines(string(b)) {
 		if v, ok := strings.CutPrefix(l, "RssAnon:"); ok && strings.Fields(v)[0] != "4" {

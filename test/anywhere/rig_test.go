@@ -23,9 +23,13 @@ import (
 	"skein/overlay/link"
 	"skein/test/lab"
 	_ "skein/test/programs"
+	"skein/test/tier"
 )
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m)) }
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/anywhere")
+	os.Exit(lab.Main(m))
+}
 
 // marker is in every request, answer, name, image and command.
 const marker = "plantedmarker"

@@ -14,11 +14,15 @@ import (
 	"time"
 
 	"skein/test/lab"
+	"skein/test/tier"
 )
 
 var deploys = flag.Int("deploys", 2, "how many deploys follow the first, under traffic; the long form has 10")
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m)) }
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/apps")
+	os.Exit(lab.Main(m))
+}
 
 // command is one of the manager's user, who is in the folder of the apps.
 func command(t *testing.T, l *lab.Lab, version int, args ...string) *exec.Cmd {

@@ -8,6 +8,7 @@ import (
 
 	"skein/runtime/cgroup"
 	"skein/runtime/supervisor"
+	"skein/test/tier"
 )
 
 // long selects the long mode: every race runs at least 10,000 rounds and every flood its full size. go test ./test/attack -args -long
@@ -39,6 +40,7 @@ func TestMain(m *testing.M) {
 		fmt.Println("the host's file runs inside a container")
 		os.Exit(99)
 	}
+	tier.SkipLater(m, "test/attack")
 	code := m.Run()
 	removeBuilt()
 	if err := cgroup.RemoveTree(ownGroups()); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/test/images"
+	"skein/test/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) {
 		main() // what the program starts itself as
 		return
 	}
+	tier.SkipLater(m, "test/bench")
 	os.Exit(m.Run())
 }
 

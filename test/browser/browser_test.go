@@ -22,9 +22,13 @@ import (
 	"time"
 
 	"skein/test/lab"
+	"skein/test/tier"
 )
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m)) }
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/browser")
+	os.Exit(lab.Main(m))
+}
 
 func TestPage(t *testing.T) { walk(t, "page.mjs") }
 

@@ -20,6 +20,7 @@ import (
 	"skein/cmd/dev"
 	"skein/test/images"
 	"skein/test/lab"
+	"skein/test/tier"
 )
 
 // shared is the cluster. The first test that needs it starts it.
@@ -62,6 +63,7 @@ var startShared = sync.OnceValue(func() (err error) {
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "6") // they mostly wait; the command line overrides it
+	tier.SkipLater(m, "test/deploy")
 	code := lab.Main(m)
 	if code != 0 && shared.Cluster != nil {
 		for _, n := range shared.Nodes {

@@ -24,6 +24,7 @@ import (
 	"skein/cmd/dev"
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
+	"skein/test/skip"
 )
 
 // Lab is a cluster and a registry. It is removed with the test, which fails if anything is left.
@@ -42,7 +43,7 @@ const Patience = 2 * time.Minute
 func NeedRoot(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces, mounts and cgroups")
+		skip.NeedsSetup(t, "needs root: makes network namespaces, mounts and cgroups")
 	}
 	if testing.Short() {
 		t.Skip("-short: real clusters are left out")
@@ -227,7 +228,7 @@ func (l *Lab) Docker(node int, args ...string) (stdout, stderr string, code int)
 	l.t.Helper()
 	path, err := exec.LookPath("docker")
 	if err != nil {
-		l.t.Skip("no docker command line on this machine")
+		skip.NeedsSetup(l.t, "no docker command line on this machine")
 	}
 	return l.run(path, append([]string{"-H", "unix://" + l.Nodes[node].Socket}, args...)...)
 }

@@ -18,6 +18,7 @@ import (
 
 	"skein/test/lab"
 	_ "skein/test/programs"
+	"skein/test/tier"
 )
 
 var long = flag.Bool("long", false, "also reboots, reloads, upgrades, kills, bad machines, a move from Swarm and random histories; takes half an hour")
@@ -50,6 +51,7 @@ const (
 // TestMain makes a release or takes the given one, which needs the network, and runs the tests again without one.
 func TestMain(m *testing.M) {
 	flag.Parse()
+	tier.SkipLater(m, "test/machines")
 	if os.Getenv(releaseEnv) != "" || os.Geteuid() != 0 || testing.Short() || os.Getenv("SKEIN_MACHINE_TREE") == "" {
 		os.Exit(m.Run())
 	}

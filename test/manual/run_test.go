@@ -18,6 +18,8 @@ import (
 	"skein/test/images"
 	"skein/test/lab"
 	"skein/test/manual/shown"
+	"skein/test/skip"
+	"skein/test/tier"
 	"skein/test/unpacked"
 )
 
@@ -70,6 +72,7 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	_ = flag.Set("test.parallel", "5") // they mostly wait; the command line overrides it
+	tier.SkipLater(m, "test/manual")
 	os.Exit(lab.Main(m))
 }
 
@@ -95,7 +98,7 @@ func TestPages(t *testing.T) {
 func makeTools(t *testing.T) string {
 	for _, name := range []string{"age", "busybox", "curl", "docker", "git", "jq", "openssl", "restic", "script", "zstd"} {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Skip("needs the program " + name)
+			skip.NeedsSetup(t, "needs the program %s", name)
 		}
 	}
 	dir := t.TempDir()

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"skein/test/tier"
 )
 
 func main() {
@@ -65,13 +67,15 @@ func runRequest(args []string) error {
 }
 
 func environment(asked request) ([]string, error) {
+	env := append(os.Environ(), tier.RunnerVariable+"=1")
 	if !asked.has("race") {
-		return os.Environ(), nil
+		return env, nil
 	}
+
 	// The detector needs C. By default it makes each program sleep for a second at its end.
 	suppressions, err := filepath.Abs("test/report/races.txt")
 	options := fmt.Sprintf("GORACE=atexit_sleep_ms=0 suppressions=%q %s", suppressions, os.Getenv("GORACE"))
-	return append(os.Environ(), "CGO_ENABLED=1", options), err
+	return append(env, "CGO_ENABLED=1", options), err
 }
 
 // run reports on calls of go test -json, one after the other.

@@ -13,6 +13,7 @@ import (
 
 	"skein/test/known"
 	"skein/test/skip"
+	"skein/test/tier"
 )
 
 // event is a line of go test -json: see go doc test2json.
@@ -105,6 +106,8 @@ func omissions(last event, events []event) (found []omission) {
 		switch m := logged.FindStringSubmatch(e.Output); {
 		case e.Test == "" && e.Output == "PASS\n":
 			ran = true
+		case e.Test == "" && strings.HasPrefix(e.Output, tier.Notice):
+			found = append(found, omission{pkg: e.Package, test: "later tiers", reason: strings.TrimSpace(e.Output)})
 		case e.Test == "":
 			if reasons[""] == "" {
 				reasons[""] = strings.TrimSpace(e.Output)
@@ -135,7 +138,7 @@ func (r *report) summarize() error {
 		return nil
 	}
 	r.list("Skipped, but must run as root:", r.refuses)
-	return errors.New("tests skipped: add what they need to test/setup and test/report/tiers.go, or call skip.Lacking if it cannot be installed")
+	return errors.New("tests skipped: add what they need to test/setup and test/tier/tier.go, or call skip.Lacking if it cannot be installed")
 }
 
 // maxNames keeps the list short without root, when hundreds of tests skip.

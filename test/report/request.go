@@ -6,11 +6,13 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"skein/test/tier"
 )
 
 // request is the command line of test/run.
 type request struct {
-	tier     tier
+	tier     tier.Tier
 	patterns []string // of packages
 	flags    []string // for go test
 }
@@ -30,9 +32,9 @@ func parseRequest(args []string) (request, error) {
 		switch {
 		case name == "tier" && valueFollows:
 			i++
-			r.tier = tier(args[i])
+			r.tier = tier.Tier(args[i])
 		case strings.HasPrefix(name, "tier="):
-			r.tier = tier(strings.TrimPrefix(name, "tier="))
+			r.tier = tier.Tier(strings.TrimPrefix(name, "tier="))
 		case slices.Contains(flagsWithPaths, name) && valueFollows:
 			i++
 			r.flags = append(r.flags, arg, args[i])
@@ -46,10 +48,10 @@ func parseRequest(args []string) (request, error) {
 	namesTests := len(r.patterns) > 0 || r.has("run")
 	switch {
 	case r.tier == "" && namesTests:
-		r.tier = allTiers
+		r.tier = tier.All
 	case r.tier == "":
-		r.tier = quick
-	case r.tier != allTiers && !slices.Contains(tiers, r.tier):
+		r.tier = tier.Quick
+	case r.tier != tier.All && !slices.Contains(tier.InOrder, r.tier):
 		return r, fmt.Errorf("there is no tier %q: choose quick, ci, release or all", r.tier)
 	}
 	if len(r.patterns) == 0 {

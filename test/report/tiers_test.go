@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"skein/test/tier"
 )
 
 func TestParseRequest(t *testing.T) {
@@ -34,13 +36,13 @@ func TestParseRequest(t *testing.T) {
 func TestBatchesAndNeeds(t *testing.T) {
 	packages := []string{"skein/agent", "skein/overlay/dns", "skein/test/anywhere", "skein/test/manual"}
 	for _, c := range []struct {
-		tier         tier
+		tier         tier.Tier
 		calls, needs string
 	}{
-		{quick, "[skein/overlay/dns skein/agent][skein/test/manual -run=^TestPages$/^tutorial$]", "base apps postgresql python"},
-		{ci, "[skein/test/manual skein/test/anywhere -skip=^TestPages$/^tutorial$|^TestSwitch$]", "base apps plugins postgresql python registry"},
-		{release, "[skein/test/anywhere -run=^TestSwitch$]", "base 02e4915f"},
-		{allTiers, "[skein/overlay/dns skein/test/manual skein/test/anywhere skein/agent]", "base 02e4915f apps plugins postgresql python registry"},
+		{tier.Quick, "[skein/overlay/dns skein/agent][skein/test/manual -run=^TestPages$/^tutorial$]", "base apps postgresql python"},
+		{tier.CI, "[skein/test/manual skein/test/anywhere -skip=^TestPages$/^tutorial$|^TestSwitch$]", "base apps plugins postgresql python registry"},
+		{tier.Release, "[skein/test/anywhere -run=^TestSwitch$]", "base 02e4915f"},
+		{tier.All, "[skein/overlay/dns skein/test/manual skein/test/anywhere skein/agent]", "base 02e4915f apps plugins postgresql python registry"},
 	} {
 		calls := ""
 		for _, b := range batchesOf(c.tier, packages) {
@@ -69,20 +71,20 @@ func TestNoTestIsDropped(t *testing.T) {
 			}
 		}
 	}
-	for _, s := range suites {
-		if !slices.ContainsFunc(packages, s.includes) {
-			t.Errorf("%s does not exist", s.folder)
+	for _, s := range tier.Suites {
+		if !slices.ContainsFunc(packages, s.Includes) {
+			t.Errorf("%s does not exist", s.Folder)
 		}
-		if s.test == "" {
+		if s.Test == "" {
 			continue
 		}
-		folderTier, _ := placeOf("skein/" + s.folder)
-		function, _, _ := strings.Cut(s.test, "/")
+		folderTier, _ := tier.PlaceOf("skein/" + s.Folder)
+		function, _, _ := strings.Cut(s.Test, "/")
 		skippedIn := slices.DeleteFunc(slices.Clone(declaredIn[function]), func(pkg string) bool {
-			own, _ := placeOf(pkg)
+			own, _ := tier.PlaceOf(pkg)
 			return own != folderTier
 		})
-		if folderTier == s.tier || !slices.Equal(skippedIn, []string{"skein/" + s.folder}) {
+		if folderTier == s.Tier || !slices.Equal(skippedIn, []string{"skein/" + s.Folder}) {
 			t.Errorf("%v must have another tier than its folder, and be the only test of that name there; found in %v", s, skippedIn)
 		}
 	}
@@ -94,13 +96,13 @@ func TestTheMapGivesEachFoldersTier(t *testing.T) {
 	for _, row := range rows {
 		documented[row[1]] = row[2]
 	}
-	for _, s := range suites {
-		want := string(s.tier)
-		if s.test != "" {
-			want = "`" + s.test + "`: " + want
+	for _, s := range tier.Suites {
+		want := string(s.Tier)
+		if s.Test != "" {
+			want = "`" + s.Test + "`: " + want
 		}
-		if strings.HasPrefix(s.folder, "test/") && !slices.Contains(strings.Split(documented[s.folder], "; "), want) {
-			t.Errorf("test/README.md gives %s the tier %q, which lacks %q", s.folder, documented[s.folder], want)
+		if strings.HasPrefix(s.Folder, "test/") && !slices.Contains(strings.Split(documented[s.Folder], "; "), want) {
+			t.Errorf("test/README.md gives %s the tier %q, which lacks %q", s.Folder, documented[s.Folder], want)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Package skip marks the skips that no setup can avoid. As root, test/run takes every other skip for a failure.
+// Package skip says why a test cannot run. As root, test/run takes every skip for a failure, except those of Lacking.
 package skip
 
 import (
@@ -14,4 +14,13 @@ func Lacking(t testing.TB, format string, args ...any) {
 	t.Helper()
 	t.Attr(Attribute, "true")
 	t.Skip("for lack of " + fmt.Sprintf(format, args...))
+}
+
+// SetupHint ends the message of a skip that test/run avoids.
+const SetupHint = " (test/run, as root, sets up what the tests need)"
+
+// NeedsSetup skips a test for lack of root or of a program, and says how to run it.
+func NeedsSetup(t testing.TB, format string, args ...any) {
+	t.Helper()
+	t.Skip(fmt.Sprintf(format, args...) + SetupHint)
 }

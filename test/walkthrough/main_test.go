@@ -11,6 +11,10 @@ import (
 	"testing"
 
 	"skein/test/lab"
+	"skein/test/tier"
 )
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m)) }
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/walkthrough")
+	os.Exit(lab.Main(m))
+}

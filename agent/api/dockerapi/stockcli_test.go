@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 var stockCLI, noStockCLI = exec.LookPath("docker")
@@ -14,7 +16,7 @@ var stockCLI, noStockCLI = exec.LookPath("docker")
 // TestStockCLI runs docker's own client against the API.
 func TestStockCLI(t *testing.T) {
 	if noStockCLI != nil {
-		t.Skipf("no docker client: %v", noStockCLI)
+		skip.NeedsSetup(t, "no docker client: %v", noStockCLI)
 	}
 	_, c, h := newHandler()
 	sock := serve(t, h)
@@ -119,7 +121,7 @@ func TestStockCLI(t *testing.T) {
 // TestStockCLIProgress creates, scales and updates a service in the foreground until docker's client says that it converged.
 func TestStockCLIProgress(t *testing.T) {
 	if noStockCLI != nil {
-		t.Skipf("no docker client: %v", noStockCLI)
+		skip.NeedsSetup(t, "no docker client: %v", noStockCLI)
 	}
 	_, _, h := newHandler()
 	sock := serve(t, h)

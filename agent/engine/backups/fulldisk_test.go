@@ -18,6 +18,7 @@ import (
 	"skein/agent/volumes"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
+	"skein/test/skip"
 )
 
 // fullDisk is a node whose volume "uploads" takes 80 % of an ext4 disk.
@@ -47,7 +48,7 @@ func runScript(t *testing.T, dir, script string) string {
 
 func newFullDisk(t *testing.T) fullDisk {
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil || os.Getuid() != 0 {
-		t.Skip("needs root and Debian's package e2fsprogs")
+		skip.NeedsSetup(t, "needs root and Debian's package e2fsprogs")
 	}
 	dir := t.TempDir()
 	runScript(t, dir, "truncate -s 8M disk; mkfs.ext4 -q -m 0 -b 4096 -O ^has_journal disk; mkdir ext4; mount -o loop disk ext4")
@@ -94,7 +95,7 @@ func (r *receiver) Send(p *backuppb.Piece) error {
 // emptyRepository has a key that is cheap to open.
 func emptyRepository(t *testing.T) *backuppb.Repository {
 	if err := destination.NeedRestic(); err != nil {
-		t.Skip(err)
+		skip.NeedsSetup(t, "%v", err)
 	}
 	dir := t.TempDir()
 	succeed(t, os.CopyFS(dir, os.DirFS("../../../manager/api/backup/destination/testdata/repository")))

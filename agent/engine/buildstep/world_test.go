@@ -28,6 +28,7 @@ import (
 	"skein/runtime/image"
 	"skein/runtime/mountns"
 	"skein/runtime/supervisor"
+	"skein/test/skip"
 )
 
 // hostMounts is the mount namespace of the supervisor; the tests' own one has the steps' root filesystems, as the daemon's has.
@@ -45,7 +46,7 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	if os.Geteuid() != 0 {
-		fmt.Println("skipped: needs root")
+		fmt.Println("skipped: needs root" + skip.SetupHint)
 		os.Exit(0)
 	}
 	dir := os.Getenv(dirEnv)

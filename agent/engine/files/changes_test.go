@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 var changeKinds = [...]string{"C", "A", "D"}
@@ -59,7 +61,7 @@ func layerDir(t *testing.T, entries ...string) *os.File {
 
 func TestChanges(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root for whiteouts")
+		skip.NeedsSetup(t, "needs root for whiteouts")
 	}
 	below := []string{"d etc", "f etc/passwd", "d bin", "f bin/sh", "f bin/ls", "d home", "f home/a", "f home/b", "d deep", "d deep/er", "f deep/er/x", "f now-dir", "d now-file"}
 	for _, tc := range []struct {

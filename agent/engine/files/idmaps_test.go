@@ -11,11 +11,13 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"skein/test/skip"
 )
 
 func TestCopyMapsOwners(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("changing owners needs root")
+		skip.NeedsSetup(t, "changing owners needs root")
 	}
 	ids := IDMaps{UIDs: []specs.LinuxIDMapping{{HostID: 1000, Size: 10}, {ContainerID: 10, HostID: 5000, Size: 10}}, GIDs: []specs.LinuxIDMapping{{HostID: 2000, Size: 10}}}
 	root, err := os.Open(t.TempDir())

@@ -9,11 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/test/skip"
 )
 
 func TestMountPointsShowOnlyWhereTheImageHasNothing(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }

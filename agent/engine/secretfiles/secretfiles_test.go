@@ -25,7 +25,7 @@ func inMemory(t *testing.T, path string) bool {
 func TestOnADisk(t *testing.T) {
 	run := t.TempDir()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	if inMemory(t, run) {
 		skip.Lacking(t, "a TMPDIR on a disk")

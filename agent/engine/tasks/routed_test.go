@@ -22,6 +22,7 @@ import (
 	"skein/manager/api/route"
 	"skein/overlay/diag"
 	"skein/runtime/immutable"
+	"skein/test/skip"
 )
 
 func sockets(addresses string) (list []diag.Socket) {
@@ -50,7 +51,7 @@ func TestUnreachable(t *testing.T) {
 
 func TestListenersOfTheKernel(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: enters a network namespace")
+		skip.NeedsSetup(t, "needs root: enters a network namespace")
 	}
 	for network, reached := range map[string]bool{"tcp": true, "tcp4": true, "tcp6": false} {
 		l, err := net.Listen(network, ":0")

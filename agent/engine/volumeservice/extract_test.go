@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/layer"
+	"skein/test/skip"
 )
 
 // archive returns what a command writes in a directory with the volumes data and one.
@@ -150,7 +151,7 @@ func TestMarkersOfOlderBackups(t *testing.T) {
 	gone := filepath.Join(volumeData, "gone")
 	err := errors.Join(os.Mkdir(filepath.Join(dir, volumeData), 0o755), unix.Mknod(filepath.Join(dir, gone), unix.S_IFCHR, 0))
 	if err != nil {
-		t.Skipf("needs to make a whiteout: %v", err)
+		skip.NeedsSetup(t, "needs to make a whiteout: %v", err)
 	}
 	var backup bytes.Buffer
 	to := t.TempDir()

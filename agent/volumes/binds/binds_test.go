@@ -52,7 +52,7 @@ func TestMountPointIsNotTheData(t *testing.T) {
 		skip.Lacking(t, "a TMPDIR on the root file system")
 	}
 	if err := unix.Mount("disk", data, "tmpfs", 0, ""); err != nil {
-		t.Skipf("needs to mount: %v", err)
+		skip.NeedsSetup(t, "needs to mount: %v", err)
 	}
 	table := Open(filepath.Join(t.TempDir(), "binds.json"), slog.New(slog.DiscardHandler))
 	mounted, err := table.Look(data)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/reason"
+	"skein/test/skip"
 )
 
 func TestWhichFilesStayInPlace(t *testing.T) {
@@ -36,7 +37,7 @@ func shell(t *testing.T, dir, script string) {
 
 func newExt4(t *testing.T, size string) string {
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil || os.Getuid() != 0 {
-		t.Skip("needs root and Debian's package e2fsprogs")
+		skip.NeedsSetup(t, "needs root and Debian's package e2fsprogs")
 	}
 	dir := t.TempDir()
 	shell(t, dir, "truncate -s "+size+" disk; mkfs.ext4 -q -m 0 -b 4096 -O ^has_journal disk; mkdir ext4; mount -o loop disk ext4")

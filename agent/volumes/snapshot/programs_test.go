@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 var snapshots = flag.Int("snapshots", 5, "how many are made of each program")
@@ -40,7 +42,7 @@ func eachSnapshot(t *testing.T, r *remote, acknowledged *atomic.Int64, pause sti
 
 func TestSQLite(t *testing.T) {
 	if _, err := exec.LookPath("sqlite3"); err != nil {
-		t.Skip("needs Debian's package sqlite3")
+		skip.NeedsSetup(t, "needs Debian's package sqlite3")
 	}
 	onFileSystems(t, func(t *testing.T, dir string) {
 		for _, mode := range []string{"wal", "delete"} {

@@ -22,6 +22,7 @@ import (
 
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
+	"skein/test/skip"
 )
 
 func must[T any](v T, err error) T {
@@ -40,7 +41,7 @@ func onFileSystems(t *testing.T, test func(t *testing.T, dir string)) {
 	t.Run("xfs", func(t *testing.T) {
 		t.Parallel()
 		if _, err := exec.LookPath("mkfs.xfs"); err != nil || os.Getuid() != 0 {
-			t.Skip("needs root and Debian's package xfsprogs")
+			skip.NeedsSetup(t, "needs root and Debian's package xfsprogs")
 		}
 		dir := t.TempDir()
 		const script = `truncate -s 2G "$1/disk" && mkfs.xfs -q "$1/disk" && mkdir "$1/xfs" && mount -o loop "$1/disk" "$1/xfs"`

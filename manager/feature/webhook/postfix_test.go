@@ -18,6 +18,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/feature"
 	"skein/manager/store/storetest"
+	"skein/test/skip"
 	"skein/test/unpacked"
 )
 
@@ -59,7 +60,7 @@ func startPostfix(t *testing.T, settings ...string) postfix {
 	const shared = "/usr/share/postfix/"
 	tree := unpacked.Tree(t, unpacked.Postfix)
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	dir, err := os.MkdirTemp("", "postfix") // unlike t.TempDir, open to Postfix's user, and short enough for its sockets
 	if err != nil {

@@ -34,6 +34,7 @@ import (
 	"skein/manager/store"
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
+	"skein/test/skip"
 )
 
 // member is a worker that shares images, as cmd/daemon puts it together, without containers.
@@ -218,7 +219,7 @@ func (m *member) pull(t *testing.T, ref string) error {
 func needsRoot(t *testing.T) {
 	t.Helper()
 	if os.Getuid() != 0 {
-		t.Skip("image stores make layers of other owners: run as root")
+		skip.NeedsSetup(t, "image stores make layers of other owners: run as root")
 	}
 }
 

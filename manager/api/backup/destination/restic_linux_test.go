@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 // newRepository returns an empty repository and a node that uses it. The key in testdata has the cheapest parameters of scrypt: with one
@@ -19,7 +21,7 @@ import (
 func newRepository(t *testing.T) *Restic {
 	t.Helper()
 	if err := NeedRestic(); err != nil {
-		t.Skip(err)
+		skip.NeedsSetup(t, "%v", err)
 	}
 	path := t.TempDir()
 	must(t, os.CopyFS(path, os.DirFS("testdata/repository")))
@@ -85,7 +87,7 @@ func TestInterruptedResticLeavesNoLockAndNoSnapshot(t *testing.T) {
 func TestOnlyTheLockOfAnEndedResticIsRemoved(t *testing.T) {
 	t.Parallel()
 	if !canDisguise() {
-		t.Skip("needs root")
+		skip.NeedsSetup(t, "needs root")
 	}
 	ctx := t.Context()
 	r := newRepository(t)

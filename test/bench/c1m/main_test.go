@@ -1,0 +1,12 @@
+package c1m
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/bench/c1m")
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package netbench
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/bench/netbench")
+	m.Run()
+}

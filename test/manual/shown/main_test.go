@@ -1,0 +1,12 @@
+package shown
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/manual/shown")
+	m.Run()
+}

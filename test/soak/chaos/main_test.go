@@ -1,0 +1,12 @@
+package chaos
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/chaos")
+	m.Run()
+}

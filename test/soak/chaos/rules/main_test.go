@@ -1,0 +1,12 @@
+package rules
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/chaos/rules")
+	m.Run()
+}

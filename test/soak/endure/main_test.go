@@ -1,0 +1,12 @@
+package endure
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/endure")
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package flow
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/flow")
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package linear
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/linear")
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package matrix
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/matrix")
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package nemesis
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/nemesis")
+	m.Run()
+}

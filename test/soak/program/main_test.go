@@ -1,0 +1,12 @@
+package program
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/program")
+	m.Run()
+}

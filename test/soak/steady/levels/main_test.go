@@ -1,0 +1,12 @@
+package levels
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/steady/levels")
+	m.Run()
+}

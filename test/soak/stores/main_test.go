@@ -1,0 +1,12 @@
+package stores
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/stores")
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package truth
+
+import (
+	"testing"
+
+	"skein/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.SkipLater(m, "test/soak/truth")
+	m.Run()
+}
