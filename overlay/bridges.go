@@ -23,7 +23,6 @@ type (
 
 // Modes of a bridge's gateway.
 const (
-	ModeNAT         = bridge.ModeNAT
 	ModeRouted      = bridge.ModeRouted
 	ModeUnprotected = bridge.ModeUnprotected
 )

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/orchestrator"
 )
 
 // Defaults of a spec, as docker shows them with insertDefaults.
 const (
 	defaultRestartDelay = 5 * time.Second
-	defaultMonitor      = 5 * time.Second
 	defaultGrace        = 10 * time.Second
 )
 
@@ -43,7 +44,7 @@ func insertDefaults(spec *swarm.ServiceSpec) error {
 			*u = &swarm.UpdateConfig{Parallelism: 1, FailureAction: swarm.UpdateFailureActionPause, Order: swarm.UpdateOrderStopFirst}
 		}
 		if (*u).Monitor == 0 {
-			(*u).Monitor = defaultMonitor
+			(*u).Monitor = orchestrator.DefaultMonitor
 		}
 	}
 	full.EndpointSpec = cmp.Or(full.EndpointSpec, &swarm.EndpointSpec{Mode: swarm.ResolutionModeVIP})

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api"
-	"skein/manager/orchestrator"
+	"skein/manager/api/setting"
 )
 
 // live begins a session that lasts until the test's end.
@@ -41,9 +41,9 @@ func TestEndAfterIsTold(t *testing.T) {
 		_, leave := l.live("w2")
 		defer leave()
 		after(24 * time.Hour)
-		l.relabel("web", map[string]string{orchestrator.LabelEndAfter: "90s"})
+		l.relabel("web", map[string]string{setting.EndAfter.Name: "90s"})
 		after(90 * time.Second)
-		l.relabel("web", map[string]string{orchestrator.LabelEndAfter: orchestrator.EndAfterOff})
+		l.relabel("web", map[string]string{setting.EndAfter.Name: "off"})
 		after(0)
 	})
 }

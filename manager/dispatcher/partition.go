@@ -27,10 +27,8 @@ const (
 	// settleWithin is how much later than the first of them others may have been heard that went at the same time.
 	settleWithin = heartbeat + heartbeat/4
 
-	// LabelDownShare and LabelDownHold are labels of the cluster: the share of nodes in percent that may be declared down at once, and the time
-	// after which those that are held back count as down all the same.
+	// LabelDownShare is a label of the cluster: the share of nodes in percent that may be declared down at once.
 	LabelDownShare = "skein.node.down-share"
-	LabelDownHold  = "skein.node.down-hold"
 )
 
 // caution is what the cluster's spec says of nodes that fall silent together.

@@ -21,12 +21,6 @@ import (
 	"skein/scheduler"
 )
 
-// LabelEndAfter is a label of services, nodes and the cluster, the first that is set counts: a duration, or Off.
-const (
-	LabelEndAfter = "skein.node.end-after"
-	EndAfterOff   = "off"
-)
-
 // defaultEndAfter leaves people a day to see that all daemons of a cluster are gone, with a bad setting say: then nobody replaces what ends.
 var defaultEndAfter = setting.EndAfter.DefaultValue()
 

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/store"
 )
 
@@ -88,13 +89,15 @@ func TestEndAfter(t *testing.T) {
 		}},
 		"never replaced": {change: func(v *view) { v.service.Spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: "none"} }},
 		"set by the service": {want: time.Minute, change: func(v *view) {
-			v.service.Spec.Labels, v.nodes[1].Labels, v.labels = label(LabelEndAfter, "1m"), label(LabelEndAfter, "2m"), label(LabelEndAfter, "3m")
+			v.service.Spec.Labels, v.nodes[1].Labels, v.labels = label(setting.EndAfter.Name, "1m"), label(setting.EndAfter.Name, "2m"), label(setting.EndAfter.Name, "3m")
 		}},
-		"set by the node":     {want: 2 * time.Minute, change: func(v *view) { v.nodes[1].Labels, v.labels = label(LabelEndAfter, "2m"), label(LabelEndAfter, "3m") }},
-		"set by the cluster":  {want: 3 * time.Minute, change: func(v *view) { v.labels = label(LabelEndAfter, "3m") }},
-		"off for the cluster": {change: func(v *view) { v.labels = label(LabelEndAfter, EndAfterOff) }},
+		"set by the node": {want: 2 * time.Minute, change: func(v *view) {
+			v.nodes[1].Labels, v.labels = label(setting.EndAfter.Name, "2m"), label(setting.EndAfter.Name, "3m")
+		}},
+		"set by the cluster":  {want: 3 * time.Minute, change: func(v *view) { v.labels = label(setting.EndAfter.Name, "3m") }},
+		"off for the cluster": {change: func(v *view) { v.labels = label(setting.EndAfter.Name, "off") }},
 		"off, but not for the service": {want: time.Minute, change: func(v *view) {
-			v.service.Spec.Labels, v.labels = label(LabelEndAfter, "1m"), label(LabelEndAfter, EndAfterOff)
+			v.service.Spec.Labels, v.labels = label(setting.EndAfter.Name, "1m"), label(setting.EndAfter.Name, "off")
 		}},
 		"replaced late":                   {want: defaultEndAfter + 2*time.Hour, change: func(v *view) { v.labels = label("skein.node.down-grace", "2h") }},
 		"of a revision that nobody knows": {task: store.Task{NodeID: "w1", Slot: 1, Revision: 7}},
@@ -138,7 +141,7 @@ func TestRefresh(t *testing.T) {
 		{"a node joins", func() { v.nodes = append(v.nodes, machine("w3", "worker", "ready")) }, true, defaultEndAfter},
 		{"a label of the service", func() {
 			spec := *v.service.Spec
-			spec.Labels = map[string]string{LabelEndAfter: "1m"}
+			spec.Labels = map[string]string{setting.EndAfter.Name: "1m"}
 			v.service = &store.Service{Spec: &spec, Revs: v.service.Revs}
 		}, true, time.Minute},
 		{"the service goes", func() { v.service = nil }, true, 0},

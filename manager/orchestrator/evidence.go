@@ -112,7 +112,7 @@ func MonitorPeriods(view store.ReadTx, t *store.Task) []int64 {
 		return nil
 	}
 	spec := svc.Revs[t.Revision]
-	periods := []int64{int64(defaultUpdateMonitor)}
+	periods := []int64{int64(DefaultMonitor)}
 	for _, config := range []*swarm.UpdateConfig{spec.UpdateConfig, spec.RollbackConfig} {
 		// An update stretches the monitor time beyond its delay, and a deploy of a new service does not.
 		periods = append(periods, int64(updateConfig(config).Monitor))

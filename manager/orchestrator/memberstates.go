@@ -128,7 +128,7 @@ func (r *memberReader) hasSettled(svc *store.Service, t *store.Task, monitor int
 		return !r.isAhead(lookAgain) && passed
 	}
 	// A member in a crash loop runs for moments, and those must not let another one go.
-	return !r.isAhead(t.Started + min(monitor, int64(defaultUpdateMonitor)))
+	return !r.isAhead(t.Started + min(monitor, int64(DefaultMonitor)))
 }
 
 // restarts reports whether a slot that does not serve was taken down on purpose, and is expected back.

@@ -11,15 +11,6 @@ import (
 	"skein/manager/store"
 )
 
-// Labels that set how nodes are drained and given up. Control refuses values that do not parse; here they count as not set.
-const (
-	LabelDrainParallelism = "skein.drain.parallelism"
-	LabelDrainOrder       = "skein.drain.order"
-	LabelDownGrace        = "skein.node.down-grace"
-	LabelOrphanAfter      = "skein.node.orphan-after"
-	LabelReplaceRate      = "skein.replace.rate"
-)
-
 const (
 	// leastRate is how many tasks of a service may be replaced in a second, at least.
 	leastRate = 500

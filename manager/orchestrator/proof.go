@@ -14,7 +14,7 @@ import (
 // then fails would otherwise have replaced every replica by the time that its first task shows it.
 
 // maxProofTime is the part of the monitor time that proves a task. Nodes confirm this running time whatever the spec says: see MonitorPeriods.
-const maxProofTime time.Duration = defaultUpdateMonitor
+const maxProofTime time.Duration = DefaultMonitor
 
 // noteProof fills in what the slot's new tasks contribute to the proof of their version.
 func (p *pass) noteProof(s *slot, fresh []*store.Task, sh *share) {

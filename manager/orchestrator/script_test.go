@@ -18,6 +18,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
@@ -305,7 +306,7 @@ func setSpec(t testing.TB, spec *swarm.ServiceSpec, arg string) {
 	case "force":
 		tt.ForceUpdate = n
 	case "priority":
-		spec.Labels = map[string]string{placement.LabelPriority: value}
+		spec.Labels = map[string]string{setting.Priority.Name: value}
 	case "option":
 		name, v, _ := strings.Cut(value, "=")
 		spec.Labels = map[string]string{name: v}

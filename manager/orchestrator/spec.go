@@ -16,10 +16,12 @@ import (
 
 // Defaults where the spec says nothing, as Docker's.
 const (
-	defaultRestartDelay  = 5 * time.Second
-	defaultUpdateMonitor = 5 * time.Second
-	defaultParallelism   = 1
+	defaultRestartDelay = 5 * time.Second
+	defaultParallelism  = 1
 )
+
+// DefaultMonitor is how long an update watches a new task for failure if the spec sets no time. It is Docker's default.
+const DefaultMonitor = 5 * time.Second
 
 // minFactsGrowth is how many specs are added to the cache at least before it is searched for obsolete ones.
 const minFactsGrowth = 16
@@ -139,7 +141,7 @@ func updateConfig(c *swarm.UpdateConfig) swarm.UpdateConfig {
 		u = *c
 	}
 	u.FailureAction = cmp.Or(u.FailureAction, swarm.UpdateFailureActionPause)
-	u.Monitor = cmp.Or(u.Monitor, defaultUpdateMonitor)
+	u.Monitor = cmp.Or(u.Monitor, DefaultMonitor)
 	if u.Monitor <= u.Delay {
 		u.Monitor = u.Delay + time.Second
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 )
@@ -14,7 +15,7 @@ func TestFrozenServiceIsNotPreempted(t *testing.T) {
 	w.service("low", labelled(memory(600), api.LabelFreeze, "on"))
 	w.tasks("low", 1)
 	w.settle()
-	w.service("high", labelled(memory(600), LabelPriority, "7"))
+	w.service("high", labelled(memory(600), setting.Priority.Name, "7"))
 	w.tasks("high", 1)
 	w.settle()
 	w.want("high", "no suitable node (insufficient resources on 1 node: 600 MiB memory)")

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/api/volumepb"
 	"skein/manager/loop"
 	"skein/manager/store"
@@ -291,8 +292,8 @@ func TestWishes(t *testing.T) {
 	w.tasks("packed", 4)
 	w.settle()
 	w.want("packed", "a | a | a | b")
-	w.service("low", labelled(memory(600), LabelPriority, "-1"))
-	w.service("high", labelled(memory(600), LabelPriority, "5"))
+	w.service("low", labelled(memory(600), setting.Priority.Name, "-1"))
+	w.service("high", labelled(memory(600), setting.Priority.Name, "5"))
 	w.tasks("low", 1)
 	w.tasks("high", 1)
 	w.settle()
@@ -371,15 +372,15 @@ func TestPreemption(t *testing.T) {
 		mb             int64
 		n              int
 	}{{"low", "-5", 300, 2}, {"mid", "1", 300, 1}} {
-		w.service(s.name, labelled(memory(s.mb), LabelPriority, s.priority))
+		w.service(s.name, labelled(memory(s.mb), setting.Priority.Name, s.priority))
 		w.tasks(s.name, s.n)
 		w.settle()
 	}
-	w.service("equal", labelled(memory(300), LabelPriority, "-5"))
+	w.service("equal", labelled(memory(300), setting.Priority.Name, "-5"))
 	w.tasks("equal", 1)
 	w.settle()
 	w.want("equal", "no suitable node (insufficient resources on 1 node: 300 MiB memory)")
-	w.service("high", labelled(memory(350), LabelPriority, "7"))
+	w.service("high", labelled(memory(350), setting.Priority.Name, "7"))
 	w.tasks("high", 1)
 	w.settle()
 	told := func() (out []string) {

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -63,7 +64,7 @@ func (w *world) random(rnd *rand.Rand, step int, priorities bool) {
 			spec.TaskTemplate.Placement.Constraints = []string{fmt.Sprint("node.hostname!=n", rnd.IntN(5))}
 		}
 		if priorities {
-			spec.Labels = map[string]string{LabelPriority: fmt.Sprint(rnd.IntN(3))}
+			spec.Labels = map[string]string{setting.Priority.Name: fmt.Sprint(rnd.IntN(3))}
 		}
 		id := fmt.Sprint("s", step)
 		w.service(id, spec)

@@ -11,8 +11,6 @@ import (
 const (
 	// LabelStrategy is "spread" (the default) or "binpack".
 	LabelStrategy = "skein.placement.strategy"
-	// LabelPriority is a number; tasks of a higher one are placed first.
-	LabelPriority = "skein.priority"
 	// MaxPriority bounds priorities, both ways.
 	MaxPriority = setting.MaxPriority
 	// previewPriority is below all that a label can ask for.

@@ -15,11 +15,8 @@ import (
 // LabelResources is the group of labels that ParseResources reads.
 const LabelResources = "skein.resources"
 
-// The values of the label skein.resources.mode.
-const (
-	ModeRecommend = "recommend"
-	ModeAuto      = "auto"
-)
+// ModeAuto is the value of the label skein.resources.mode that applies recommendations.
+const ModeAuto = "auto"
 
 // Resources says how a service's limits and reservations follow what its tasks use.
 type Resources struct {
@@ -49,7 +46,7 @@ func SizeOf(spec *swarm.ServiceSpec) (s Size) {
 	return s
 }
 
-// ResourceMode returns ModeRecommend, ModeAuto or nothing.
+// ResourceMode returns "recommend", ModeAuto or nothing.
 func ResourceMode(spec *swarm.ServiceSpec) string { return spec.Labels[LabelResources+".mode"] }
 
 // ParseResources reads a service's labels. Its error names the label at fault.

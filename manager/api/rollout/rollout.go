@@ -18,10 +18,7 @@ const (
 	LabelBlueGreen = "skein.blue-green"
 )
 
-// LabelCompareAnswers, set to off, keeps failed requests from failing a deploy, or a canary without max-errors.
-const LabelCompareAnswers = "skein.compare-answers"
-
-// ComparesAnswers reports whether a service leaves that comparison on.
+// ComparesAnswers reports whether failed requests may fail a service's deploy, or its canary without max-errors.
 func ComparesAnswers(labels map[string]string) bool { return setting.CompareAnswers.Get(labels) }
 
 // HasMaxErrors reports whether the MaxErrors of the settings comes from the labels, and is not the default.

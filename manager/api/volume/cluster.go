@@ -21,7 +21,6 @@ import (
 // Labels of a service's containers that make it a CSI driver.
 const (
 	LabelDriver       = "skein.csi.driver" // its name
-	LabelDriverRole   = "skein.csi.role"   // node, controller, or both
 	LabelDriverSocket = "skein.csi.socket" // where it listens, in its container
 	LabelDriverFence  = "skein.csi.fence"  // a Fence
 )

@@ -7,7 +7,6 @@ const Path = "/skein/clustervolumes"
 // LabelWriters on a service, with the value WritersMany, lets an old and a new task write to a volume side by side.
 const (
 	LabelWriters = "skein.volume.writers"
-	WritersOne   = "one"
 	WritersMany  = "many"
 )
 

@@ -51,7 +51,7 @@ func failsInFallback(tx store.ReadTx, svc *store.Service, fallback revision, now
 
 // staysUp reports whether a task runs, and for longer than a moment between two crashes.
 func (r *reading) staysUp(t *store.Task) bool {
-	return r.runs(t) && r.now.Sub(time.Unix(0, t.Started)) >= defaultMonitor
+	return r.runs(t) && r.now.Sub(time.Unix(0, t.Started)) >= orchestrator.DefaultMonitor
 }
 
 // failuresInARow returns how often the current spec has just failed in a slot, given its tasks with the oldest first.

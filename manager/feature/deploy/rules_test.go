@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -170,11 +171,11 @@ func TestMonitorPeriod(t *testing.T) {
 		created time.Time
 		want    time.Duration
 	}{
-		"not set":                 {0, began, defaultMonitor},
+		"not set":                 {0, began, orchestrator.DefaultMonitor},
 		"short":                   {time.Second, began, time.Second},
 		"long":                    {time.Hour, began, time.Hour},
 		"short, of an older task": {time.Second, earlier, time.Second},
-		"long, of an older task":  {time.Hour, earlier, defaultMonitor},
+		"long, of an older task":  {time.Hour, earlier, orchestrator.DefaultMonitor},
 	} {
 		spec := &swarm.ServiceSpec{UpdateConfig: &swarm.UpdateConfig{Monitor: c.monitor}}
 		r := &reading{svc: &store.Service{Spec: spec}, since: began}

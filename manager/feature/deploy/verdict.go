@@ -23,7 +23,6 @@ import (
 )
 
 const (
-	defaultMonitor = 5 * time.Second
 	// maxCrashes in a row fail a slot that no rolling update watches. Many programs exit until their database answers.
 	maxCrashes = orchestrator.CrashLoopLength
 )
@@ -293,11 +292,11 @@ func (r *reading) recent(unixNano int64) bool { return !time.Unix(0, unixNano).B
 func (r *reading) monitorPeriod(t *store.Task) time.Duration {
 	u := r.svc.Spec.UpdateConfig
 	if u == nil || u.Monitor <= 0 {
-		return defaultMonitor
+		return orchestrator.DefaultMonitor
 	}
 	// A long period is meant for the tasks of this change. One that was there before must not hold up the verdict for that long.
 	if !r.recent(t.Created) {
-		return min(u.Monitor, defaultMonitor)
+		return min(u.Monitor, orchestrator.DefaultMonitor)
 	}
 	return u.Monitor
 }

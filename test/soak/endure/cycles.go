@@ -14,10 +14,9 @@ import (
 
 // Memory may move with the garbage collector's pace, but not grow with the number of cycles.
 const (
-	quarters       = 4
-	memoryTrend    = 6 << 20 // of a process, from the first quarter's end to the last's
-	daemonTrend    = 16 << 20
-	cyclesPerCheck = 500
+	quarters    = 4
+	memoryTrend = 6 << 20 // of a process, from the first quarter's end to the last's
+	daemonTrend = 16 << 20
 )
 
 // cycling is how containers of one kind come and go.

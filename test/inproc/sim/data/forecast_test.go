@@ -18,9 +18,9 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
+	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 	"skein/manager/feature/survival"
-	"skein/manager/placement"
 	"skein/manager/store"
 )
 
@@ -76,7 +76,7 @@ func layouts() []layout {
 		grouped   = map[string]string{store.LabelVolumeGroup: "group"}
 	)
 	urgent := maps.Clone(automatic)
-	urgent[placement.LabelPriority] = "10"
+	urgent[setting.Priority.Name] = "10"
 
 	type services = []layoutService
 	return []layout{
@@ -94,7 +94,7 @@ func layouts() []layout {
 		{name: "taken host port", services: services{{replicas: 2, hostPort: true}, {hostPort: true, cause: health.RiskNoOtherNode}}},
 		{name: "room elsewhere", services: services{{gib: 3}, {gib: 3}}},
 		{name: "no room elsewhere", services: services{{replicas: 2, gib: 3}, {gib: 3, cause: health.RiskNoOtherNode}}},
-		{name: "room by preemption", services: services{{replicas: 2, gib: 3}, {gib: 3, labels: map[string]string{placement.LabelPriority: "10"}}}},
+		{name: "room by preemption", services: services{{replicas: 2, gib: 3}, {gib: 3, labels: map[string]string{setting.Priority.Name: "10"}}}},
 
 		{name: "named volume", services: services{{mounts: named, cause: health.RiskNoStandby}, {}}},
 		{name: "replicas share a volume", services: services{{replicas: 3, mounts: named, cause: health.RiskNoStandby, colocated: true}}},
