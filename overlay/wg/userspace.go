@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"time"
@@ -49,6 +51,14 @@ func (u *Userspace) Close() {
 	u.dev.Close()
 	close(u.tun.events)
 	u.bind.release()
+	go freeBuffers() // On a large manager, a collection takes too long to wait for.
+}
+
+// freeBuffers returns the packet buffers of a closed device to the system. They are in a sync.Pool, so the next collection would count them
+// as live and raise the heap's target by twice their size. The buffers of further devices would then pile up until that target is reached.
+func freeBuffers() {
+	runtime.GC()
+	debug.FreeOSMemory() // This second collection empties the pools.
 }
 
 // SetKey implements Device.
