@@ -28,7 +28,7 @@ const (
 	Closing     = 11
 )
 
-// Socket is one socket. Times and queues are of TCP connections only; without sock_diag the times are zero.
+// Socket is one socket. Times and queues are of TCP connections only; without sock_diag the times and segment counts are zero.
 type Socket struct {
 	Local, Remote netip.AddrPort // IPv4 addresses are plain, also those of dual-stack sockets
 	State         byte
@@ -36,6 +36,8 @@ type Socket struct {
 	Received      time.Duration // since the last data came in
 	Sent          time.Duration // since the last data went out
 	NeverSent     bool          // no data has gone out yet
+	SegmentsIn    uint32        // segments with data that have come in; wraps around
+	SegmentsOut   uint32        // segments with data that have gone out; wraps around
 	Unread        uint32        // bytes that came in and were not read; of a listener, connections not accepted yet
 	Unsent        uint32        // bytes written that the peer has not confirmed, its end included
 }
@@ -85,8 +87,9 @@ const (
 	infoAttr         = 2 // INET_DIAG_INFO: struct tcp_info
 	infoSent         = 44
 	infoReceived     = 52
-	infoDataSegments = 156 // those sent
-	v6OnlyAttr       = 11  // INET_DIAG_SKV6ONLY
+	infoSegmentsIn   = 152
+	infoSegmentsOut  = 156
+	v6OnlyAttr       = 11 // INET_DIAG_SKV6ONLY
 )
 
 func (n *Namespace) list(protocol byte, states []byte) ([]Socket, error) {
@@ -162,8 +165,10 @@ func parse(b []byte) (Socket, error) {
 			s.Sent = time.Duration(binary.NativeEndian.Uint32(v[infoSent:])) * time.Millisecond
 			s.Received = time.Duration(binary.NativeEndian.Uint32(v[infoReceived:])) * time.Millisecond
 		}
-		if typ == infoAttr && len(v) >= infoDataSegments+4 {
-			s.NeverSent = binary.NativeEndian.Uint32(v[infoDataSegments:]) == 0
+		if typ == infoAttr && len(v) >= infoSegmentsOut+4 {
+			s.SegmentsIn = binary.NativeEndian.Uint32(v[infoSegmentsIn:])
+			s.SegmentsOut = binary.NativeEndian.Uint32(v[infoSegmentsOut:])
+			s.NeverSent = s.SegmentsOut == 0
 		}
 	}
 	return s, nil

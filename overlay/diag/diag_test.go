@@ -71,6 +71,9 @@ func TestTCP(t *testing.T) {
 		if len(got) != 1 || got[0].State != Established || got[0].Remote != c.LocalAddr().(*net.TCPAddr).AddrPort() || got[0].Unread != 8 {
 			t.Fatalf("%s: connections %+v", at, got)
 		}
+		if got[0].SegmentsIn == 0 || got[0].SegmentsOut != 0 {
+			t.Errorf("%s: %d segments in and %d out, want only incoming ones", at, got[0].SegmentsIn, got[0].SegmentsOut)
+		}
 		if got[0].Received < 20*time.Millisecond || got[0].Received > 20*time.Second {
 			t.Errorf("%s: received %v ago", at, got[0].Received)
 		}

@@ -115,6 +115,7 @@ type connection struct{ local, remote netip.AddrPort }
 type asks struct {
 	last  time.Time
 	count int
+	first diag.Socket // the connection as it was first seen
 }
 
 func newCrowd(now time.Time, limit time.Duration, all bool) *crowd {
@@ -198,15 +199,19 @@ func (c *crowd) hasOpenRequest(now time.Time, s diag.Socket) bool {
 
 // turning tells that client and server take turns: the client asks again and again and has each time its answer at once.
 func (c *crowd) turning(now time.Time, s diag.Socket) bool {
-	if s.Received == 0 && s.Sent == 0 { // times are not known
-		return false
-	}
 	k := connection{s.Local, s.Remote}
 	a := c.asks[k]
 	if a == nil {
-		a = &asks{last: c.since}
+		a = &asks{last: c.since, first: s}
 		c.asks[k] = a
 	}
+
+	// Both times are zero when data went both ways within one tick of the kernel's clock, or when the kernel reports no times.
+	// Then only the segments can tell quick requests from a transfer whose receiver confirms each part, as in HTTP/2.
+	if s.Received == 0 && s.Sent == 0 && !isBalancedExchange(a.first, s) {
+		return false
+	}
+
 	if asked := now.Add(-s.Received); asked.Sub(a.last) > tickLength {
 		a.last = asked
 		a.count++
@@ -215,4 +220,14 @@ func (c *crowd) turning(now time.Time, s diag.Socket) bool {
 		return a.count > turns && s.Received <= shortAnswer
 	}
 	return a.count >= turns && s.Received-s.Sent <= shortAnswer
+}
+
+// isBalancedExchange reports whether both sides of a connection have sent about as many segments between two readings.
+func isBalancedExchange(before, after diag.Socket) bool {
+	const maxRatio = 2 // Headers and body often have a segment each.
+
+	in := after.SegmentsIn - before.SegmentsIn
+	out := after.SegmentsOut - before.SegmentsOut
+	fewer := min(in, out)
+	return fewer > 0 && max(in, out)/fewer <= maxRatio
 }

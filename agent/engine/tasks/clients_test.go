@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"math"
 	"net/netip"
 	"testing"
 	"time"
@@ -159,6 +160,54 @@ func TestOnlyReplicaFinishesItsOpenRequests(t *testing.T) {
 			begin := time.Now()
 			if got := newCrowd(begin, -limit, false).look(begin.Add(tt.waited), []diag.Socket{s}); got != tt.want {
 				t.Errorf("got %v, want %v", got, tt.want)
+			}
+		})
+	}
+}
+
+// On a busy connection the kernel reports zero for both times, and the last response is never acknowledged yet.
+func TestConnectionBusyInEveryTick(t *testing.T) {
+	const limit = 15 * time.Second
+	tests := []struct {
+		name         string
+		earlierOut   uint32 // segments sent before the task left rotation
+		in, out      uint32 // segments from one poll to the next
+		hasLabel     bool
+		wantFullWait bool
+	}{
+		{name: "short requests", in: 1, out: 1},
+		{name: "headers and body apart", in: 1, out: 2},
+		{name: "short requests after a download", earlierOut: 1e6, in: 1, out: 1},
+		{name: "the counter wraps around", earlierOut: math.MaxUint32 - 10, in: 1, out: 1},
+		{name: "a drain timeout is set", in: 1, out: 1, hasLabel: true, wantFullWait: true},
+		{name: "a download with flow control", in: 1, out: 3, wantFullWait: true},
+		{name: "an upload with flow control", in: 3, out: 1, wantFullWait: true},
+		{name: "a kernel without sock_diag", wantFullWait: true},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			s := diag.Socket{
+				State:       diag.Established,
+				Local:       netip.MustParseAddrPort("10.0.0.2:80"),
+				Remote:      netip.MustParseAddrPort("10.0.0.3:40000"),
+				SegmentsOut: tt.earlierOut,
+				Unsent:      100,
+			}
+			begin := time.Now()
+			crowd := newCrowd(begin, limit, tt.hasLabel)
+
+			var waited time.Duration
+			for crowd.look(begin.Add(waited), []diag.Socket{s}) != gone {
+				waited += momentPoll
+				s.SegmentsIn += tt.in
+				s.SegmentsOut += tt.out
+			}
+
+			if tt.wantFullWait && waited != limit {
+				t.Errorf("waited %v, want %v", waited, limit)
+			}
+			if !tt.wantFullWait && waited > time.Second {
+				t.Errorf("waited %v, want at most a second", waited)
 			}
 		})
 	}
