@@ -135,7 +135,7 @@ func (c *comparison) eachApp(f func(realApp) error) {
 			passed = append(passed, app)
 			continue
 		}
-		status, _ := c.laptop.try(asAnn("skein status " + app.name))
+		status, _ := c.laptop.try(asAnn("skein status " + app.name + "; skein logs --tail 40 " + app.name))
 		c.Errorf("%s fails at %s: %v\n%s", app.name, c.step, err, status)
 	}
 
