@@ -479,7 +479,9 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 			if err := store.Try(func() { b = bindingOf(view, catalog, t) }); err != nil {
 				b.wait = err.Error()
 			}
-			p.forData = p.forData || b.wait != "" || b.volume != "" || b.shares.Exists() || b.csi
+
+			dependsOnData := b.wait != "" || b.volume != "" || b.shares.Exists() || b.csi
+			p.forData = p.forData || dependsOnData
 			p.forDisks = p.forDisks || b.csi
 			k := key{revision: revision{t.ServiceID, t.Revision}, binding: b}
 			if isMember {
