@@ -84,3 +84,13 @@ func TestCredential(t *testing.T) {
 		})
 	}
 }
+
+func TestUnreachableManagersAreNoRefusal(t *testing.T) {
+	unreachable := func(context.Context, string) (*registry.AuthConfig, error) { return nil, errdefs.ErrUnavailable }
+	login := share.Login{Images: &remote{}, Credential: unreachable}
+
+	_, err := login.Distribution(t.Context(), "r.example/web", nil)
+	if !errdefs.IsUnavailable(err) || imagecheck.CauseOf(err) != imagecheck.Unavailable {
+		t.Errorf("got %v, want the managers' error", err)
+	}
+}
