@@ -24,9 +24,9 @@ const (
 
 const (
 	dialTimeout = 2 * time.Second // a lost SYN is sent once more
-	// backendIdle is below the shortest time for which common servers keep a connection (gunicorn: 2 s). A POST that meets the
-	// server's close could not be repeated.
-	backendIdle    = 1500 * time.Millisecond
+	// backendIdle is half the shortest time for which common servers keep a connection (gunicorn: 2 s), since a busy server is late to
+	// notice a request. A POST that meets the server's close could not be repeated.
+	backendIdle    = time.Second
 	maxIdle        = 1024            // connections to one task
 	failingFor     = 2 * time.Second // others are preferred to a task that took no connection
 	lostSilence    = 2 * time.Second // ends a connection to a task that is gone, or whose node is down

@@ -23,15 +23,16 @@ type direct struct {
 	timeout time.Duration
 
 	mu     sync.Mutex
-	idle   []*directConn // the oldest first
+	idle   []*directConn // in the order of their return
 	expiry *time.Timer   // nil: none is running
 }
 
 type directConn struct {
 	*watchedConn
-	limit     io.LimitedReader // bounds the header
-	r         *bufio.Reader
-	w         *bufio.Writer
+	limit io.LimitedReader // bounds the header
+	r     *bufio.Reader
+	w     *bufio.Writer
+	// idleSince is when the last response began. The task's keep-alive timeout may run from then, while a slow client still reads.
 	idleSince time.Time
 }
 
@@ -68,6 +69,7 @@ func (d *direct) exchange(c *directConn, req *http.Request) (*http.Response, err
 		return nil, err
 	}
 	c.limit.N = math.MaxInt64
+	c.idleSince = time.Now()
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		resp.Body = upgradedConn{c, c.r} // the end of the request's context closes it at the latest
 		return resp, nil
@@ -88,7 +90,7 @@ func (c *directConn) silent() bool {
 	}) == unix.EAGAIN
 }
 
-// take returns the connection that was used last; nil if there is none, or it is spoilt.
+// take returns the connection that was used last; nil if there is none, or it is spoilt or too old.
 func (d *direct) take() (c *directConn) {
 	d.mu.Lock()
 	if n := len(d.idle); n > 0 {
@@ -96,7 +98,9 @@ func (d *direct) take() (c *directConn) {
 		d.idle = slices.Delete(d.idle, n-1, n)
 	}
 	d.mu.Unlock()
-	if c != nil && !c.silent() {
+
+	// The expiry timer only frees resources, and can be a whole period late.
+	if c != nil && (time.Since(c.idleSince) >= backendIdle || !c.silent()) {
 		c.Close()
 		return nil
 	}
@@ -110,7 +114,7 @@ func (d *direct) put(c *directConn) bool {
 	if len(d.idle) == maxIdle {
 		return false
 	}
-	c.idleSince, d.idle = time.Now(), append(d.idle, c)
+	d.idle = append(d.idle, c)
 	if d.expiry == nil {
 		d.expiry = time.AfterFunc(backendIdle, func() { d.closeIdle(backendIdle) })
 	}

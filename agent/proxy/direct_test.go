@@ -2,11 +2,16 @@ package proxy
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // Whatever a task answered, the next client gets its own response.
@@ -54,4 +59,64 @@ func TestStreamIsFlushedAndEndsWithItsClient(t *testing.T) {
 	r.want(fmt.Sprint(bufio.NewReader(resp.Body).ReadString('\n')), "event")
 	resp.Body.Close()
 	r.await("the end of the request", func() bool { return r.traffic("web").inFlight.Load() == 0 })
+}
+
+// A server may close a connection at its keep-alive timeout although a POST is on the way, so none may be sent near that time.
+func TestOldConnectionIsNotReused(t *testing.T) {
+	const moment = backendIdle / 10
+	tests := []struct {
+		name            string
+		pauses          []time.Duration // before each request
+		readingTime     time.Duration   // of each response
+		wantConnections int
+	}{
+		{name: "steady requests", pauses: []time.Duration{0, 9 * moment, 9 * moment, 9 * moment}, wantConnections: 1},
+		{name: "a pause", pauses: []time.Duration{0, 11 * moment}, wantConnections: 2},
+		{name: "a pause that ends between two runs of the timer", pauses: []time.Duration{0, moment, 18 * moment}, wantConnections: 2},
+		{name: "a client that reads slowly", pauses: []time.Duration{0, 0}, readingTime: 11 * moment, wantConnections: 2},
+	}
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				connections := 0
+				pool := &direct{dial: func(context.Context) (*watchedConn, error) {
+					connections++
+					conn, err := net.DialTCP("tcp", nil, server.Listener.Addr().(*net.TCPAddr))
+					return &watchedConn{TCPConn: conn, closed: func() {}}, err
+				}}
+				defer pool.closeIdle(0)
+
+				for _, pause := range tt.pauses {
+					time.Sleep(pause)
+					postAndRead(t, pool, server.URL, tt.readingTime)
+				}
+
+				if connections != tt.wantConnections {
+					t.Errorf("opened %d connections, want %d", connections, tt.wantConnections)
+				}
+			})
+		})
+	}
+}
+
+func postAndRead(t *testing.T, pool *direct, url string, readingTime time.Duration) {
+	t.Helper()
+	req, err := http.NewRequest(http.MethodPost, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	resp, err := pool.RoundTrip(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+
+	time.Sleep(readingTime)
+	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+		t.Fatal(err)
+	}
 }
