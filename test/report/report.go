@@ -34,6 +34,7 @@ type report struct {
 	progress      progress
 	omitted       []omission
 	knownFailures []string
+	recap         string
 }
 
 // read prints the result of each package when that ends.
@@ -65,6 +66,7 @@ func (r *report) read(events io.Reader) error {
 func (r *report) end(last event, events []event) {
 	omitted := omissions(last, events)
 	r.omitted = append(r.omitted, omitted...)
+	r.recap += recapOf(events)
 	hasNoTests := last.Action == "skip"
 	if r.verbose || hasNoTests {
 		return
@@ -134,6 +136,9 @@ func (r *report) summarize() error {
 		fmt.Fprintf(r.out, "\nKnown failures, described in docs/reference/limits.md:\n  %s\n", strings.Join(r.knownFailures, "\n  "))
 	}
 	r.list("Left out:", func(o omission) bool { return !r.refuses(o) })
+	if r.recap != "" {
+		fmt.Fprintf(r.out, "\nLast messages of the failed tests:\n%s", r.recap)
+	}
 	if !slices.ContainsFunc(r.omitted, r.refuses) {
 		return nil
 	}

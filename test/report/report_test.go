@@ -16,6 +16,7 @@ func TestReport(t *testing.T) {
 		{"kinds", "Passes", true, false, "ok *kinds*\n"},
 		{"kinds", "Nothing", true, false, "ok *kinds*[no tests to run]\n"},
 		{"kinds", "Passes|Fails", false, true, "*: wrong sum\n--- FAIL: TestFails *\nFAIL\nFAIL\t*kinds*\n"},
+		{"kinds", "Passes|Buries", false, true, strings.Repeat("*\n", 35) + "\nLast messages of the failed tests:\n*kinds: TestBuriesItsCause\n*: wrong sum\n*: a daemon's log\n"},
 		{"kinds", "Dies", false, true, "*: last words\nFAIL\t*kinds*\n"},
 		{"kinds", "Tool", false, false, "ok *\n\nLeft out:\n  needs a hammer\n    *kinds: TestTool/sub\n"},
 		{"kinds", "Tool", true, true, "FAIL\t*kinds\t[skipped tests]\n\nSkipped, but must run as root:\n  needs a hammer\n    *kinds: TestTool/sub\n"},

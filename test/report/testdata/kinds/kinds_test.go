@@ -2,6 +2,7 @@ package kinds
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"skein/test/skip"
@@ -10,6 +11,11 @@ import (
 func TestPasses(t *testing.T) { t.Log("chatter") }
 
 func TestFails(t *testing.T) { t.Error("wrong sum") }
+
+func TestBuriesItsCause(t *testing.T) {
+	t.Error("wrong sum")
+	t.Log("a daemon's log" + strings.Repeat("\nchatter", 30))
+}
 
 func TestDies(t *testing.T) {
 	t.Log("last words")
