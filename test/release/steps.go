@@ -257,8 +257,8 @@ func machineSteps(o options) []step {
 		},
 	}
 	if o.scale >= thoroughScale {
-		steps = append(steps, long(machineCases("machines-long", "reboots under traffic, killed commands, a move from Swarm, a restore",
-			"cluster", "bad", "private", "limit", "twins", "migration", "restore")))
+		steps = append(steps, long(machineCases("machines-long", "reboots under traffic, killed commands, the removal of a machine with data, a move from Swarm, a restore",
+			"cluster", "bad", "private", "removal", "limit", "twins", "migration", "restore")))
 		steps = append(steps, long(machineCases("machines-addresses", "a floating address, and machines whose addresses change", "floating", "addresses")))
 	}
 	steps = inLane(laneMachines, steps)
