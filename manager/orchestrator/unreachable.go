@@ -118,6 +118,21 @@ func (p *pass) predecessorOf(s *slot) api.Predecessor {
 		return api.Predecessor_UNREACHABLE
 	case slices.ContainsFunc(s.wanted, leavesRoom), slices.ContainsFunc(s.leave, leavesRoom), slices.ContainsFunc(s.lost, hadClaim):
 		return api.Predecessor_SERVING
+	case p.resumesHandover(s):
+		return api.Predecessor_SERVING
 	}
 	return api.Predecessor_NOT_RUNNING
+}
+
+// resumesHandover reports whether a global slot still stops its old version during an update. If its node was down for a moment, the first
+// successor is gone, and nothing hands its claim on. Without one, the next would pass for stranded while it waits for the host port.
+func (p *pass) resumesHandover(s *slot) bool {
+	if s.node == "" || !p.updating() {
+		return false
+	}
+
+	return slices.ContainsFunc(s.tasks, func(t *store.Task) bool {
+		isStopping := t.State == api.TaskRunning && t.Desired == api.TaskShutdown
+		return isStopping && !p.clean(t)
+	})
 }
