@@ -32,6 +32,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 //
 //	node NAME [ready|down|active|pause|drain|cpu=2|mem=1G|level=4|unfit=DISK_FULL|label.zone=x|remove]...
 //	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|priority=]...  create or change
+//	lineage              note later changes of services, as control does
 //	rollback NAME        as control does it by hand
 //	remove NAME
 //	fallback NAME, defaultorder NAME   what a deploy notes in package updatestate
@@ -109,6 +110,8 @@ func (sc *script) command(line string) {
 		sc.node(args[1], args[2:])
 	case "service":
 		sc.service(args[1], args[2:])
+	case "lineage":
+		sc.notesLineage = true
 	case "rollback":
 		sc.rollback(args[1])
 	case "fallback":

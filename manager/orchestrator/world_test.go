@@ -27,6 +27,8 @@ type world struct {
 	quorumLost bool
 	names      map[string]string // task id → web.1#2
 	gens       map[string]int    // web.1 → tasks seen
+
+	notesLineage bool
 }
 
 type driven struct {
@@ -204,7 +206,12 @@ func (w *world) putService(id string, spec *swarm.ServiceSpec, status *api.Updat
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return w.try(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: id, Name: id, SpecJson: text, UpdateStatus: status}}})
+
+	rec := &api.ServiceRecord{Id: id, Name: id, SpecJson: text, UpdateStatus: status}
+	if w.notesLineage {
+		w.store.View(func(tx store.ReadTx) { NoteUpdate(tx, tx.Service(id), rec) })
+	}
+	return w.try(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 }
 
 func (w *world) report(t *store.Task, state api.TaskState, text string) {
