@@ -132,7 +132,7 @@ func (s *service) state() string {
 }
 
 func (s *service) check() []Finding {
-	current := where(s.slots, s.wanted)
+	current := where(s.withoutAbandonedTasks(), s.wanted)
 	var found []Finding
 	if cronjob.Is(&s.Spec) {
 		found, current = s.checkCron()
