@@ -13,6 +13,10 @@ var failures = []failure{{
 		"TestRollouts/seed=98048000067",               // the only node kills the tasks of a deploy and of its rollback
 	},
 }, {
+	limit:     "a deploy that begins while an app's nodes are down ignores HTTP errors",
+	rule:      "4 success needs evidence",
+	sometimes: []string{scripts + "errors-while-nodes-are-down.script", "TestRollouts/seed=16425000104"},
+}, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
 	always:    []string{"TestStorageStories/disaster-within-pair"},
