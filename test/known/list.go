@@ -17,6 +17,13 @@ var failures = []failure{{
 	rule:      "4 success needs evidence",
 	sometimes: []string{scripts + "errors-while-nodes-are-down.script", "TestRollouts/seed=16425000104"},
 }, {
+	limit: "an update can exceed its parallelism while tasks compete for a host port",
+	rule:  "I10",
+	always: []string{
+		"TestSeeds/seed=16425000649", // a node returns from a reboot, and another service gets the port
+		"TestSeeds/seed=16425000995", // a task of the superseded update gets the port, starts, and is stopped
+	},
+}, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
 	always:    []string{"TestStorageStories/disaster-within-pair"},

@@ -123,8 +123,8 @@ func goTests(names ...string) (evidence []string) {
 func sourceSteps(o options) []step {
 	controlSeeds := o.scale.of(300)
 	control := simulation("simulation", "the control plane", "./test/inproc/sim/world -seeds 0", "TestSeeds")
-	// The test replays the seeds that have failed. The program plays the new ones on all processors.
-	control.command += fmt.Sprintf("; go run ./test/inproc/sim -seeds %d -from %d", controlSeeds, o.firstSeed)
+	// The test replays the seeds that have failed, and knows which still do. The program plays the new ones on all processors.
+	control.command += fmt.Sprintf("; go run ./test/inproc/sim -new -seeds %d -from %d", controlSeeds, o.firstSeed)
 	control.evidence = append(control.evidence, fmt.Sprintf("%d histories from seed %d: 0 failed", controlSeeds, o.firstSeed))
 	return []step{
 		control,

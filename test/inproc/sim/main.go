@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -25,13 +26,26 @@ func main() {
 	workers := flag.Int("workers", runtime.NumCPU(), "histories at the same time")
 	trace := flag.Bool("trace", false, "tell the whole history of a failure, not only its end")
 	keep := flag.Int("failures", 3, "stop after so many failures")
+	onlyNew := flag.Bool("new", false, "play further seeds in place of those in "+seeds.ListPath+", which TestSeeds replays")
 	flag.Parse()
-	if !play(*from, *count, *busy, *workers, *keep, *trace) {
+
+	var replayed []uint64
+	if *onlyNew {
+		replayed = seeds.Control.Seeds(0, 0)
+	}
+	var chosen []uint64
+	for seed := *from; uint64(len(chosen)) < *count; seed++ {
+		if !slices.Contains(replayed, seed) {
+			chosen = append(chosen, seed)
+		}
+	}
+
+	if !play(*from, chosen, *busy, *workers, *keep, *trace) {
 		os.Exit(1)
 	}
 }
 
-func play(from, count uint64, busy time.Duration, workers, keep int, trace bool) bool {
+func play(from uint64, chosen []uint64, busy time.Duration, workers, keep int, trace bool) bool {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // then it tells how far it got
 	defer stop()
 	began := time.Now()
@@ -44,12 +58,12 @@ func play(from, count uint64, busy time.Duration, workers, keep int, trace bool)
 			for {
 				i := next.Add(1) - 1
 				mu.Lock()
-				over := i >= count || failures >= keep || ctx.Err() != nil
+				over := i >= uint64(len(chosen)) || failures >= keep || ctx.Err() != nil
 				mu.Unlock()
 				if over {
 					return
 				}
-				r := world.Run(world.Config{Seed: from + i, Busy: busy, Trace: trace})
+				r := world.Run(world.Config{Seed: chosen[i], Busy: busy, Trace: trace})
 				done.Add(1)
 				entries.Add(uint64(r.Entries))
 				events.Add(uint64(r.Events))
