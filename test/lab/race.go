@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,8 +8,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
-
-	"skein/test/images"
 )
 
 // races has the reports of the race detector in the programs that tests start: daemons, supervisors and command lines.
@@ -26,11 +23,8 @@ func racing() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
-// BuildSkein compiles skein into the file out: with the race detector if the tests have it, and Main fails on what that reports.
-func BuildSkein(out string) error {
-	if !racing() {
-		return images.Build(context.Background(), out, "skein/cmd/skein")
-	}
+// buildRacing compiles skein with the race detector. Main fails on what that reports.
+func buildRacing(out string) error {
 	// Static, as tests put it into images, and so without the look-ups of the C library. See images.Build for why this is no go build.
 	cmd := exec.Command("go", "run", "-race", "-tags=netgo,osusergo", "-ldflags=-w -linkmode=external -extldflags=-static", "-exec", "install", "skein/cmd/skein", out)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")

@@ -15,6 +15,12 @@ const RunnerVariable = "SKEIN_TEST_RUNNER"
 // Notice begins the line that SkipLater prints. test/report counts that line as a skip, so CI cannot lose a suite unnoticed.
 const Notice = "skipped, not in the quick tier: "
 
+// limited is set before any test starts.
+var limited bool
+
+// Limited reports whether this is a plain "go test", which SkipLater has limited to the package's quick tests.
+func Limited() bool { return limited }
+
 // SkipLater limits a plain "go test" to the quick tier. The TestMain of each package in a later tier calls it with the package's folder.
 // It parses the flags, and exits if the package has no quick test.
 func SkipLater(m *testing.M, folder string) {
@@ -38,6 +44,7 @@ func SkipLater(m *testing.M, folder string) {
 		setFlag("test.run", "^$")
 		os.Exit(m.Run())
 	}
+	limited = true
 	setFlag("test.run", strings.Join(patterns, "|"))
 }
 
