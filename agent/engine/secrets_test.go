@@ -13,10 +13,13 @@ import (
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/runtime"
+	"skein/test/skip"
 )
 
 // A task's secrets and configs are files with the wished owner and mode, bound read-only, and gone when it ends.
 func TestSecretsAndConfigs(t *testing.T) {
+	skip.WithoutRoot(t, "mount")
+
 	b := newBench(t)
 	cs := &swarm.ContainerSpec{Image: "busybox", Env: []string{"COLOUR=red"},
 		Secrets: []*swarm.SecretReference{{SecretID: "s1", SecretName: "pw", File: &swarm.SecretReferenceFileTarget{Name: "pw", UID: "0", GID: "7", Mode: 0o400}}},

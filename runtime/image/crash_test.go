@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/image"
+	"skein/test/skip"
 )
 
 // runChild is this test program in a process of its own: it pulls again and again until it is killed, or once onto a small disk.
@@ -116,6 +117,8 @@ func (w slowWriter) Write(b []byte) (int, error) {
 }
 
 func TestReopenAfterKill(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	t.Parallel()
 	reg, _ := newRegistry(t)
 	threeLayers(t, "gzip zstd none").push(t, reg, "web:v1")
@@ -206,6 +209,8 @@ func noMountsBelow(t *testing.T, root string) {
 }
 
 func TestDiskFull(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	reg, host := newRegistry(t)
 	// Well compressible: the blob fits, the files do not.
 	build(t, "gzip", tarOf(t, f("zeros", strings.Repeat("0", 16<<20)))).push(t, reg, "web:big")

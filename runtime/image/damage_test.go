@@ -9,10 +9,13 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/runtime/image"
+	"skein/test/skip"
 )
 
 // TestDamagedDatabase: a store whose databases are damaged or gone is not opened, and nothing in it is deleted.
 func TestDamagedDatabase(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	cut := func(path string) error {
 		st, err := os.Stat(path)
 		if err != nil {

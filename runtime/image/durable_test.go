@@ -10,10 +10,13 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/runtime/image/registry"
+	"skein/test/skip"
 )
 
 // TestSharedLayerIsOnDisk: an image whose layers another pull has just unpacked, and has not synced yet, gets its name only after a sync.
 func TestSharedLayerIsOnDisk(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	reg, err := registry.New(registry.Config{})
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
+	"skein/test/skip"
 )
 
 var amd64 = ocispec.Platform{OS: "linux", Architecture: "amd64"}
@@ -38,6 +39,8 @@ func newRegistry(t *testing.T) (*registry.Registry, string) {
 
 func openStore(t *testing.T, root string) image.Store {
 	t.Helper()
+	skip.WithoutRoot(t, "unpack layers")
+
 	s, err := image.Open(image.Config{Root: root})
 	if err != nil {
 		t.Fatal(err)

@@ -23,6 +23,7 @@ import (
 
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
+	"skein/test/skip"
 )
 
 // front serves a registry through a function that may answer in its stead.
@@ -497,6 +498,8 @@ func TestRedirectOfTokenRequest(t *testing.T) {
 }
 
 func TestMirror(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	reg, mirror := newRegistry(t)
 	build(t, "gzip", tarOf(t, f("x", "1"))).push(t, reg, "library/web:v1")
 	s, err := image.Open(image.Config{Root: filepath.Join(t.TempDir(), "images"), Mirrors: map[string][]string{"docker.io": {"http://" + mirror}}})

@@ -15,6 +15,7 @@ import (
 
 	"skein/runtime"
 	"skein/runtime/image"
+	"skein/test/skip"
 )
 
 // leftoverInfo is info.json as 02e4915 writes it, with the key, the top layer and the image to be filled in.
@@ -29,6 +30,8 @@ func upperDir(m runtime.Mount) string {
 // TestLeftoverRootFilesystem: the files of a container with --rm come through, wherever 02e4915 or this version was killed while it moved
 // them from o/short to the snapshots.
 func TestLeftoverRootFilesystem(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	exchange := func(a, b string) error {
 		return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"skein/runtime/image"
 	"skein/runtime/image/imagetest"
+	"skein/test/skip"
 )
 
 func TestRemoveFreesContent(t *testing.T) {
@@ -394,6 +395,8 @@ func TestOpenTwice(t *testing.T) {
 
 // TestCloseEndsEverything: no goroutine and no descriptor outlives the store.
 func TestCloseEndsEverything(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	reg, host := newRegistry(t)
 	threeLayers(t, "gzip").push(t, reg, "web:v1")
 	fds := func() int {

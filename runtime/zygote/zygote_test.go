@@ -16,6 +16,8 @@ import (
 
 func newZygote(t *testing.T) (*Pool, *Zygote) {
 	t.Helper()
+	skip.WithoutRoot(t, "start a zygote")
+
 	pool, err := NewPool(8)
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package skip
 
 import (
 	"fmt"
+	"os"
 	"testing"
 )
 
@@ -23,4 +24,12 @@ const SetupHint = " (test/run, as root, sets up what the tests need)"
 func NeedsSetup(t testing.TB, format string, args ...any) {
 	t.Helper()
 	t.Skip(fmt.Sprintf(format, args...) + SetupHint)
+}
+
+// WithoutRoot skips a test unless root runs it. The purpose completes "needs root to".
+func WithoutRoot(t testing.TB, purpose string) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		NeedsSetup(t, "needs root to %s", purpose)
+	}
 }

@@ -25,6 +25,7 @@ import (
 	"skein/runtime/image"
 	"skein/runtime/image/push"
 	"skein/runtime/image/registry"
+	"skein/test/skip"
 )
 
 // serve runs a registry on loopback; f sees each request first and reports whether it answered.
@@ -50,6 +51,8 @@ func TestMain(m *testing.M) {
 
 func newStore(t *testing.T) image.Store {
 	t.Helper()
+	skip.WithoutRoot(t, "unpack layers")
+
 	s, err := image.Open(image.Config{Root: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"skein/runtime/image/registry"
 	"skein/runtime/image/registry/nodestore"
 	"skein/runtime/image/registry/registrytest"
+	"skein/test/skip"
 )
 
 // node is an image store that can be closed and opened again.
@@ -119,6 +120,8 @@ func TestRestart(t *testing.T) {
 
 // The daemon's own pushes move no bytes, and images of the node can be pulled by a tag that was never pushed.
 func TestNodesOwnImages(t *testing.T) {
+	skip.WithoutRoot(t, "unpack layers")
+
 	n := newNode(t)
 	art, err := image.FromBinary("/app", []byte("\x7fELF program"), ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, ocispec.ImageConfig{})
 	if err != nil {
