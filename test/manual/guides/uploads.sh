@@ -9,6 +9,7 @@ jq -n '{identities: [{name: "shop", credentials: [{accessKey: env.S3_KEY, secret
 unshare --mount sh -c 'mount -t tmpfs tmpfs /tmp && exec "$@"' - \
 	weed server -dir=/mnt/s3 -ip=127.0.0.1 -master.telemetry=false -master.volumeSizeLimitMB=16 -volume.max=40 -volume.preStopSeconds=0 \
 	-s3 -s3.ip.bind="$s3_address" -s3.port.iceberg=0 -s3.config=/mnt/s3.json >~/s3.log 2>&1 &
+s3_server=$!
 with_endpoint() { sed "s|https://s3.example.com|http://$s3_address:8333|"; }
 for remote in store offsite; do
 	code text '[store]' | with_endpoint | sed "s/store/$remote/; s/KEY/$S3_KEY/; s/SECRET/$S3_SECRET/"
@@ -147,3 +148,7 @@ while [ -n "$remaining" ]; do
 		await shop_pg skein volume rm --force --node "$CLUSTER-$victim" shop_pg
 	fi
 done
+
+# SeaweedFS has inherited the test's output as descriptor 3, so it must end before this script does. Its data is of no further use.
+kill -KILL "$s3_server"
+wait "$s3_server" || true
