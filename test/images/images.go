@@ -3,12 +3,10 @@ package images
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"time"
@@ -17,28 +15,13 @@ import (
 
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
+	"skein/test/compile"
 	_ "skein/test/programs"
 )
 
-// BinaryVariable names a skein executable that the tests run instead of building one. That is how a release is tested as shipped.
-const BinaryVariable = "SKEIN_TEST_BINARY"
-
-// Build compiles a package without cgo into the file out.
+// Build compiles a program for an image into the file out.
 func Build(ctx context.Context, out, pkg string) error {
-	if given := os.Getenv(BinaryVariable); given != "" && pkg == "skein/cmd/skein" {
-		program, err := os.ReadFile(given)
-		if err != nil {
-			return fmt.Errorf("%s: %w", BinaryVariable, err)
-		}
-		return os.WriteFile(out, program, 0o755)
-	}
-	// Unlike go build, go run keeps what it links in its cache: a dozen packages of tests need the same large program.
-	cmd := exec.CommandContext(ctx, "go", "run", "-exec", "install", pkg, out)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if msg, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w: %s", pkg, err, msg)
-	}
-	return nil
+	return compile.Program(ctx, out, pkg, compile.Options{})
 }
 
 // BuildAll compiles packages, by name of the file, into dir, and skein itself unless there is an executable of it already. It returns that.
@@ -52,7 +35,7 @@ func BuildAll(ctx context.Context, dir, binary string, programs map[string]strin
 		return binary, nil
 	}
 	skein = filepath.Join(dir, "skein")
-	return skein, Build(ctx, skein, "skein/cmd/skein")
+	return skein, compile.Skein(ctx, skein, compile.Options{})
 }
 
 // Program is a static executable that becomes an image of one file.

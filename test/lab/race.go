@@ -3,7 +3,6 @@ package lab
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -21,17 +20,6 @@ var races struct {
 func racing() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-}
-
-// buildRacing compiles skein with the race detector. Main fails on what that reports.
-func buildRacing(out string) error {
-	// Static, as tests put it into images, and so without the look-ups of the C library. See images.Build for why this is no go build.
-	cmd := exec.Command("go", "run", "-race", "-tags=netgo,osusergo", "-ldflags=-w -linkmode=external -extldflags=-static", "-exec", "install", "skein/cmd/skein", out)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
-	if msg, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build skein with the race detector: %w: %s", err, msg)
-	}
-	return nil
 }
 
 // collectRaces has the processes that start from now on report into files: a daemon is killed in the end, so its exit code says nothing.

@@ -15,7 +15,7 @@ import (
 	"skein/cmd/daemon"
 	"skein/cmd/release/packaging"
 	"skein/manager/api"
-	"skein/test/images"
+	"skein/test/compile"
 )
 
 // givenReleaseEnv names a directory that cmd/release has written. The machines then install those very packages.
@@ -34,7 +34,7 @@ func provideRelease(dir string) error {
 	if given := os.Getenv(givenReleaseEnv); given != "" {
 		return linkRelease(dir, given)
 	}
-	if err := images.Build(context.Background(), filepath.Join(dir, "skein"), "skein/cmd/skein"); err != nil {
+	if err := compile.Skein(context.Background(), filepath.Join(dir, "skein"), compile.Options{}); err != nil {
 		return err
 	}
 	return makeRelease(dir, "skein", "dist")

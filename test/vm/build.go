@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+
+	"skein/test/compile"
 )
 
 // moduleDirs are the parts of the kernel's modules that the guest gets; they are loaded by the kernel when something asks for them.
@@ -31,12 +33,12 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 			return err
 		}
 	}
-	if err := compile(ctx, c.arch, filepath.Join(root, "init"), "skein/test/vm"); err != nil {
+	if err := compile.Program(ctx, filepath.Join(root, "init"), "skein/test/vm", compile.Options{Arch: c.arch}); err != nil {
 		return err
 	}
 	if c.skein == "" {
 		c.skein = filepath.Join(tmp, "skein")
-		if err := compile(ctx, c.arch, c.skein, "skein/cmd/skein"); err != nil {
+		if err := compile.Skein(ctx, c.skein, compile.Options{Arch: c.arch}); err != nil {
 			return err
 		}
 	}
@@ -82,15 +84,6 @@ func (c config) guestBusybox() string {
 		return c.busybox
 	}
 	return filepath.Join(c.root, "bin/busybox")
-}
-
-func compile(ctx context.Context, arch, out, pkg string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", out, pkg)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOARCH="+arch)
-	if b, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build %s: %w\n%s", pkg, err, b)
-	}
-	return nil
 }
 
 // tools copies the host's programs that driverChecks run, with their libraries. One that is missing fails its check.

@@ -18,6 +18,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/test/compile"
 	"skein/test/images"
 )
 
@@ -113,7 +114,7 @@ func (w *world) build(ctx context.Context) error {
 		"webapp-v2": {"-ldflags", "-s -w -X main.version=v2", "skein/cmd/demo/webapp"},
 	}
 	if w.opts.binary == "" {
-		if err := images.Build(ctx, filepath.Join(w.dir, "skein"), "skein/cmd/skein"); err != nil {
+		if err := compile.Skein(ctx, filepath.Join(w.dir, "skein"), compile.Options{}); err != nil {
 			return err
 		}
 	} else if err := os.Symlink(w.opts.binary, filepath.Join(w.dir, "skein")); err != nil {

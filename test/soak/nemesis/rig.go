@@ -74,16 +74,13 @@ func (r *Rig) build(ctx context.Context, binary string) (err error) {
 	if r.dir, err = os.MkdirTemp("", "skein-rig-"); err != nil {
 		return err
 	}
-	programs := map[string]string{"noop": "skein/test/bench/noop"}
-	if binary == "" {
-		programs["skein"] = "skein/cmd/skein"
-	} else if err := os.Symlink(binary, filepath.Join(r.dir, "skein")); err != nil {
-		return err
+
+	_, err = images.BuildAll(ctx, r.dir, binary, map[string]string{"noop": "skein/test/bench/noop"})
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(r.dir))
 	}
-	for out, pkg := range programs {
-		if err := images.Build(ctx, filepath.Join(r.dir, out), pkg); err != nil {
-			return errors.Join(err, os.RemoveAll(r.dir))
-		}
+	if binary != "" {
+		return os.Symlink(binary, filepath.Join(r.dir, "skein"))
 	}
 	return nil
 }
