@@ -1,6 +1,6 @@
 // Command release builds dist/ and runs the long tests against those very files. It needs root, and runs in the root of a clone.
 //
-//	go run ./test/release [-arch amd64] [-clients ""] [-scale 10] [-seed N] [-only STEP,...] [-list]
+//	go run ./test/release [-search] [-arch amd64] [-clients ""] [-scale 10] [-seed N] [-only STEP,...] [-list]
 //
 // It remembers the steps that have passed, so the same command resumes. The exit code is 0 only if all steps have passed;
 // it is 1 if one has failed, 3 if some are missing, and 2 if the run itself failed. See docs/contributing/releasing.md.
@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -28,6 +29,7 @@ type options struct {
 	dir                     string
 	scale                   scale
 	firstSeed               uint64
+	search                  bool
 	only                    map[string]bool
 }
 
@@ -39,8 +41,9 @@ func main() {
 	flag.StringVar(&o.archs, "arch", "amd64,arm64", "architectures to build; that of this machine is tested")
 	flag.StringVar(&o.clients, "clients", "darwin,windows", "other systems that get the client")
 	flag.StringVar(&o.dir, "o", "dist", "directory of the release, the report and the logs")
-	flag.Float64Var((*float64)(&o.scale), "scale", 1, fmt.Sprintf("multiplies seeds, minutes and rounds; %d or more also adds the slow cases", thoroughScale))
-	flag.Uint64Var(&o.firstSeed, "seed", 0, "the first seed of all random steps; 0 derives it from the version")
+	flag.BoolVar(&o.search, "search", false, "play new seeds instead of testing a release; writes into the folder \"search\" below -o")
+	flag.Float64Var((*float64)(&o.scale), "scale", 1, "multiplies seeds, minutes and rounds")
+	flag.Uint64Var(&o.firstSeed, "seed", 0, "the first seed of all random steps (default: fixed, or with -search derived from the version)")
 	only := flag.String("only", "", "run these steps and no others, even if they have passed; separate them by commas")
 	list := flag.Bool("list", false, "print the steps and their commands, and end")
 	flag.Parse()
@@ -73,7 +76,7 @@ func main() {
 	if err != nil {
 		fail(err)
 	}
-	fmt.Printf("\n%s\nThe whole report is in %s.\n", summary, filepath.Join(o.dir, reportName))
+	fmt.Printf("\n%s\nThe whole report is in %s.\n", summary, filepath.Join(r.dir, reportName))
 	os.Exit(exitCodes[r.verdict()])
 }
 
@@ -91,7 +94,14 @@ func newRun(o options, only string) (*run, error) {
 		return nil, err
 	}
 	o.version = cmp.Or(o.version, constants.Version)
-	o.firstSeed = cmp.Or(o.firstSeed, firstSeedOf(o.version))
+	o.firstSeed = cmp.Or(o.firstSeed, o.defaultSeed())
+	if o.search {
+		// A search runs only this machine's files, and its report must not take the place of a release's.
+		o.archs = runtime.GOARCH
+		o.clients = ""
+		o.dir = filepath.Join(o.dir, "search")
+	}
+
 	o.dir, err = filepath.Abs(o.dir)
 	if err != nil {
 		return nil, err

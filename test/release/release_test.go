@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -178,7 +179,7 @@ func TestAnInterruptedStepHasNotPassed(t *testing.T) {
 
 func TestStepsNameWhatExists(t *testing.T) {
 	seen := map[string]bool{}
-	for _, st := range allSteps(options{scale: thoroughScale}) {
+	for _, st := range allSteps(options{scale: 1}) {
 		if seen[st.name] {
 			t.Errorf("two steps are called %s", st.name)
 		}
@@ -191,20 +192,24 @@ func TestStepsNameWhatExists(t *testing.T) {
 	}
 }
 
-func TestCoverage(t *testing.T) {
-	packages, err := readCoverage(strings.NewReader(`mode: set
-skein/agent/volumes/a.go:1.1,2.2 3 1
-skein/agent/volumes/a.go:3.1,4.2 5 0
-skein/agent/volumes/lease/b.go:1.1,2.2 2 0
-skein/manager/orchestrator/c.go:1.1,2.2 7 0
-skein/agent/volumes/a.go:1.1,2.2 3 0
-skein/agent/volumes/lease/b.go:1.1,2.2 2 1
-`))
+func TestEachCaseOfMachinesRunsOnce(t *testing.T) {
+	source, err := os.ReadFile("../machines/firstpage_test.go")
 	must(t, err)
-	if want := []statements{{"agent/volumes", 3, 8}, {"agent/volumes/lease", 2, 2}, {"manager/orchestrator", 0, 7}}; !slices.Equal(packages, want) {
-		t.Errorf("got the packages %v, want %v", packages, want)
+	cases := regexp.MustCompile(`t\.Run\("([\w-]+)"`).FindAllStringSubmatch(string(source), -1)
+	if len(cases) == 0 {
+		t.Fatal("found no case of TestMachines")
 	}
-	if got, want := sumAreas(packages), []statements{{"data", 5, 10}, {"deploy", 0, 7}}; !slices.Equal(got, want) {
-		t.Errorf("got the areas %v, want %v", got, want)
+
+	for _, found := range cases {
+		name := "TestMachines/" + found[1]
+		var runBy []string
+		for _, st := range allSteps(options{scale: 1}) {
+			if slices.Contains(st.evidence, goTests(name)[0]) {
+				runBy = append(runBy, st.name)
+			}
+		}
+		if len(runBy) != 1 {
+			t.Errorf("%s is run by the steps %v, want one", name, runBy)
+		}
 	}
 }

@@ -7,27 +7,16 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 )
 
 // writeReport puts the report beside the packages, and returns its summary.
 func (r *run) writeReport() (summary string, _ error) {
-	packages, err := r.coverage()
-	if err != nil {
-		return "", err
-	}
 	var report strings.Builder
 	r.printVerdict(&report)
 	r.printSteps(&report)
-	if len(packages) > 0 {
-		fmt.Fprint(&report, "\n## Statement coverage\n\nBy the packages' own tests and the simulators. What runs only on real clusters is not counted.\n")
-		printCoverage(&report, "area", sumAreas(packages))
-	}
 	summary = report.String()
-	if len(packages) > 0 {
-		printCoverage(&report, "package", packages)
-	}
+
 	fmt.Fprintf(&report, "\n## Files\n\n```\n%s```\n\n## Commands\n\n```sh\n", r.built.checksums)
 	for _, st := range r.steps {
 		fmt.Fprintf(&report, "# %s\n%s\n", st.name, st.command)
@@ -37,7 +26,11 @@ func (r *run) writeReport() (summary string, _ error) {
 }
 
 func (r *run) printVerdict(out io.Writer) {
-	fmt.Fprintf(out, "# Skein %s: %s at scale %v\n\n", cmp.Or(r.built.version, r.version), r.verdict(), r.scale)
+	title := "Skein"
+	if r.search {
+		title = "Search for failing seeds in Skein"
+	}
+	fmt.Fprintf(out, "# %s %s: %s at scale %v\n\n", title, cmp.Or(r.built.version, r.version), r.verdict(), r.scale)
 	fmt.Fprintf(out, "- Commit: %s", r.source.commit)
 	if r.source.isModified {
 		fmt.Fprint(out, ", with changes that were not committed")
@@ -66,26 +59,5 @@ func (r *run) printSteps(out io.Writer) {
 			outcome += fmt.Sprintf(", but failed before (%d×)", last.Failures)
 		}
 		fmt.Fprintf(out, "| %s | %s | %s | %.8s | %s |\n", st.name, outcome, duration, last.Commit, st.about)
-	}
-}
-
-// coverage returns nothing unless its step has passed for this release: the profile may be that of another.
-func (r *run) coverage() ([]statements, error) {
-	isMeasured := func(st step) bool { return st.name == coverageStep && r.resultOf(st).Verdict == passed }
-	if !slices.ContainsFunc(r.steps, isMeasured) {
-		return nil, nil
-	}
-	profile, err := os.Open(filepath.Join(r.dir, coverageProfile))
-	if err != nil {
-		return nil, fmt.Errorf("%w: measure it again with -only %s", err, coverageStep)
-	}
-	defer profile.Close()
-	return readCoverage(profile)
-}
-
-func printCoverage(out io.Writer, kind string, rows []statements) {
-	fmt.Fprintf(out, "\n| %s | covered | statements |\n|---|--:|--:|\n", kind)
-	for _, row := range rows {
-		fmt.Fprintf(out, "| %s | %.1f %% | %d of %d |\n", row.name, row.percent(), row.covered, row.total)
 	}
 }

@@ -69,14 +69,15 @@ func (r *run) all(ctx context.Context) error {
 		return err
 	}
 	var lanes sync.WaitGroup
-	var clustersErr, machinesErr error
-	lanes.Go(func() { clustersErr = r.doLane(ctx, laneClusters) })
-	lanes.Go(func() { machinesErr = r.doLane(ctx, laneMachines) })
+	laneErrors := make([]error, len(concurrentLanes))
+	for i, l := range concurrentLanes {
+		lanes.Go(func() { laneErrors[i] = r.doLane(ctx, l) })
+	}
 	lanes.Wait()
 
 	// The report is about the files that lie there now. If they have changed meanwhile, no result holds for them.
 	r.built, err = readArtifacts(r.dir)
-	return errors.Join(clustersErr, machinesErr, err)
+	return errors.Join(append(laneErrors, err)...)
 }
 
 func (r *run) doLane(ctx context.Context, l lane) error {
@@ -109,10 +110,10 @@ func (r *run) doIfDue(ctx context.Context, st step) error {
 	}
 	r.say("%s: %s", st.name, st.about)
 
-	limit := time.Duration(r.scale.of(30)+30) * time.Minute
+	limit := time.Duration(r.size().of(30)+60) * time.Minute
 	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it did not end within %v", limit))
 	defer cancel()
-	env := []string{"CGO_ENABLED=0", "SKEIN_TEST_RELEASE=" + r.dir, "SKEIN_TEST_BINARY=" + r.built.binary}
+	env := []string{"SKEIN_TEST_RELEASE=" + r.dir, "SKEIN_TEST_BINARY=" + r.built.binary}
 	began := time.Now()
 	failure := execute(limited, st, env, logPath)
 	if ctx.Err() != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -32,6 +33,38 @@ func TestRandomStepsGetTheSeed(t *testing.T) {
 	if got := strings.Join(seeded, " "); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+
+	var searched []string
+	for _, st := range allSteps(options{scale: 1, search: true}) {
+		searched = append(searched, st.name)
+	}
+	if got := strings.Join(searched, " "); got != "build "+want {
+		t.Errorf("a search has the steps %s, want the build and %s", got, want)
+	}
+}
+
+func TestOnlyASearchPlaysNewSeeds(t *testing.T) {
+	tests := []struct {
+		name    string
+		options options
+		want    string // the minutes and the seed of one run of chaos
+	}{
+		{"a release", options{version: "1.0.0"}, "-minutes 3 -seed 16425000000 "},
+		{"the next release", options{version: "1.1.0"}, "-minutes 3 -seed 16425000000 "},
+		{"a seed that has failed", options{version: "1.1.0"}, "-minutes 12 -seed 98048000000 "},
+		{"a search", options{version: "1.1.0", search: true}, fmt.Sprintf("-minutes 12 -seed %d ", firstSeedOf("1.1.0"))},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			o := test.options
+			o.scale = 1
+			o.firstSeed = o.defaultSeed()
+
+			if script := soakSeeds(seeds.Chaos, o, chaosCommand); !strings.Contains(script, test.want) {
+				t.Errorf("%q is not in %s", test.want, script)
+			}
+		})
+	}
 }
 
 func TestAFailedSeedJoinsTheList(t *testing.T) {
@@ -41,8 +74,8 @@ func TestAFailedSeedJoinsTheList(t *testing.T) {
 	must(t, os.WriteFile(list, []byte("teams 1\n"), 0o600))
 	steps := []step{
 		{name: buildStep, command: fakeBuild},
-		{name: "chaos", command: soakSeeds(seeds.Chaos, 7, `sh -c '[ $1 != 7 ]'`)},
-		{name: "power", command: soakSeeds(seeds.Power, 8, "true")},
+		{name: "chaos", command: soakSeeds(seeds.Chaos, options{firstSeed: 7}, func(scale) string { return `sh -c '[ $1 != 7 ]'` })},
+		{name: "power", command: soakSeeds(seeds.Power, options{firstSeed: 8}, func(scale) string { return "true" })},
 	}
 	r := &run{options: options{dir: t.TempDir(), scale: 1}, steps: steps, seedList: list, progress: io.Discard}
 	must(t, r.all(t.Context()))

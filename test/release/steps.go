@@ -23,6 +23,8 @@ type step struct {
 	evidence []string
 	// server names what the step must reach outside this machine, if anything: see exitUnavailable.
 	server string
+	// isSeeded marks a step that plays random histories, and so takes part in a search.
+	isSeeded bool
 }
 
 // A lane is a queue of steps that run one after the other.
@@ -31,16 +33,16 @@ type lane int
 const (
 	// laneAlone is for steps that keep all processors busy. They run first, with nothing beside them.
 	laneAlone lane = iota
-	// laneClusters and laneMachines run side by side, because their steps mostly wait.
 	// Two upgrade tests would take the same name for their cluster, so they must share a lane.
 	laneClusters
 	laneMachines
+	laneManual
 )
 
-const (
-	buildStep    = "build"
-	coverageStep = "coverage"
-)
+// concurrentLanes run side by side, because their steps mostly wait.
+var concurrentLanes = []lane{laneClusters, laneMachines, laneManual}
+
+const buildStep = "build"
 
 // releasedCommits has a line for each release, the oldest first. test/setup builds them.
 //
@@ -57,20 +59,30 @@ func formerReleases() (commits []string) {
 
 const (
 	firstRelease = "822ae58a"
-	// firstMachineRelease is the first that has "skein machine", and the last in which apps have no record.
-	firstMachineRelease = "76719064"
+	// lastReleaseWithoutApps is the last in which apps have no record.
+	lastReleaseWithoutApps = "76719064"
 )
 
-// thoroughScale is the scale from which the tests that have no size are run in full.
-const thoroughScale = 4
-
-// scale multiplies the sizes of the steps. At 1 they fit into about half an hour on two cores.
+// scale multiplies seeds, minutes and rounds. It never decides which cases run.
 type scale float64
 
 func (s scale) of(size int) int { return max(1, int(math.Round(float64(size)*float64(s)))) }
 
-// allSteps returns all that a release must pass, the build first.
+// allSteps returns the steps of a release or of a search, the build first.
 func allSteps(o options) []step {
+	steps := releaseSteps(o)
+	if o.search {
+		steps = slices.DeleteFunc(steps, func(st step) bool { return !st.isSeeded && st.name != buildStep })
+	}
+
+	// With other flags than the tests have, a step would compile all packages again.
+	for i := range steps {
+		steps[i].command = ". test/flags; " + steps[i].command
+	}
+	return steps
+}
+
+func releaseSteps(o options) []step {
 	build := step{
 		name:    buildStep,
 		about:   "builds the release",
@@ -86,10 +98,12 @@ func allSteps(o options) []step {
 		about:   "the tests that CI leaves to the release, apart from TestMachines",
 		command: "test/run -tier=release -count=1 -skip='^TestMachines$'",
 	}
+	// machines-tutorial follows the tutorial with this binary, and clone runs its script.
 	manual := step{
 		name:     "manual",
 		about:    "the commands of the manual's pages, also of the slow ones that CI leaves out",
-		command:  "test/run ./test/manual -v -count=1 -timeout 0 -run '^TestPages$' -long",
+		command:  "test/run ./test/manual -v -count=1 -timeout 0 -run '^TestPages$' -skip '^TestPages$/^tutorial$' -long",
+		lane:     laneManual,
 		inputs:   []string{"docs/start", "docs/guides", "docs/operate", "docs/example", "test/manual"},
 		evidence: goTests("TestPages/backups", "TestPages/volumes", "TestPages/uploads"),
 	}
@@ -97,13 +111,14 @@ func allSteps(o options) []step {
 		name:     "last-release-tests",
 		about:    "the last release's own tests and manual pass with this binary",
 		command:  `test/release/last-release-tests "$SKEIN_TEST_BINARY"`,
+		lane:     laneManual,
 		inputs:   []string{"test/release/last-release-tests", "test/release/commits.txt", "test/release/accepted"},
 		evidence: []string{"ok  \tskein/test/manual\t", "ok  \tskein/test/deploy\t", "ok  \tskein/test/e2e\t"},
 	}
 	return slices.Concat(
 		[]step{build, prepare, checkVulnerabilities()},
 		sourceSteps(o),
-		[]step{suites, manual, lastReleaseTests, kernelStep(o.scale)},
+		[]step{suites, manual, lastReleaseTests, kernelStep()},
 		clusterSteps(o),
 		machineSteps(o),
 	)
@@ -121,7 +136,7 @@ func goTests(names ...string) (evidence []string) {
 
 // sourceSteps cannot use the binary: a simulation links the code that it tests, to give it a virtual clock.
 func sourceSteps(o options) []step {
-	controlSeeds := o.scale.of(300)
+	controlSeeds := o.size().of(300)
 	control := simulation("simulation", "the control plane", "./test/inproc/sim/world -seeds 0", "TestSeeds")
 	// The test replays the seeds that have failed, and knows which still do. The program plays the new ones on all processors.
 	control.command += fmt.Sprintf("; go run ./test/inproc/sim -new -seeds %d -from %d", controlSeeds, o.firstSeed)
@@ -129,17 +144,16 @@ func sourceSteps(o options) []step {
 	return []step{
 		control,
 		simulation("simulation-data", "volumes, standby copies, rollouts and teams",
-			fmt.Sprintf("./test/inproc/sim/data -seeds %d -teams %d -from %d", o.scale.of(100), o.scale.of(30), o.firstSeed),
+			fmt.Sprintf("./test/inproc/sim/data -seeds %d -teams %d -from %d", o.size().of(100), o.size().of(30), o.firstSeed),
 			"TestHistories", "TestSurvivalHistories", "TestStorageHistories", "TestRollouts", "TestTeamHistories", "TestRolloutScripts"),
 		simulation("simulation-machines", "machine commands",
-			fmt.Sprintf("./cmd/cli/machine -seeds %d -seed %d", o.scale.of(500), o.firstSeed), "TestHistories"),
+			fmt.Sprintf("./cmd/cli/machine -seeds %d -seed %d", o.size().of(500), o.firstSeed), "TestHistories"),
 		simulation("simulation-orchestrator", "the orchestrator",
-			fmt.Sprintf("./manager/orchestrator -seeds %d -from %d", o.scale.of(250), o.firstSeed), "TestSimulation"),
+			fmt.Sprintf("./manager/orchestrator -seeds %d -from %d", o.size().of(250), o.firstSeed), "TestSimulation"),
 		simulation("simulation-members", "member sets",
-			fmt.Sprintf("./manager/feature/deploy -member-seeds %d -from %d", o.scale.of(50), o.firstSeed), "TestMembersUnderRandomHistories"),
+			fmt.Sprintf("./manager/feature/deploy -member-seeds %d -from %d", o.size().of(50), o.firstSeed), "TestMembersUnderRandomHistories"),
 		simulation("simulation-backups", "the retention of backups",
-			fmt.Sprintf("./manager/volumes/history -histories %d -from %d", o.scale.of(1000), o.firstSeed), "TestRandomHistories"),
-		measureCoverage(),
+			fmt.Sprintf("./manager/volumes/history -histories %d -from %d", o.size().of(1000), o.firstSeed), "TestRandomHistories"),
 	}
 }
 
@@ -150,17 +164,15 @@ func simulation(name, subject, packageAndFlags string, tests ...string) step {
 		command:  fmt.Sprintf("test/run %s -v -count=1 -timeout 0 -run '^(%s)$'", packageAndFlags, strings.Join(tests, "|")),
 		inputs:   []string{seeds.ListPath, "test/known", "test/inproc/sim/data/testdata"},
 		evidence: goTests(tests...),
+		isSeeded: true,
 	}
 }
 
-func kernelStep(s scale) step {
-	about, checks := "containers, layers, limits and a service on three nodes", `^(layers (load|2 |30 )|plain |cluster )`
-	if s >= thoroughScale {
-		about, checks = "all checks but those of storage drivers", `^(layers |plain |cluster |WireGuard|delegated |partly )`
-	}
+func kernelStep() step {
+	const checks = `^(layers |plain |cluster |WireGuard|delegated |partly )`
 	return step{
 		name:     "old-kernel",
-		about:    "Debian 12's kernel in QEMU: " + about,
+		about:    "Debian 12's kernel in QEMU: all checks but those of storage drivers",
 		command:  `. test/setup base kernel; go run ./test/vm -skein "$SKEIN_TEST_BINARY" -timeout 20m -run ` + quote(checks),
 		evidence: []string{"PASS plain bridge network", "PASS layers 30 run", "PASS cluster service"},
 	}
@@ -173,17 +185,27 @@ func upgradeTest(commit string) string {
 	return ". test/setup " + commit + "; test/run ./test/data -v -count=1 -run '^TestUpgrade$' -former " + formerBinary(commit)
 }
 
+func chaosCommand(size scale) string {
+	return fmt.Sprintf(`go run ./test/soak chaos -name relc -binary "$SKEIN_TEST_BINARY" -minutes %d`, size.of(3))
+}
+
+func powerCommand(size scale) string {
+	return fmt.Sprintf(`go run ./test/soak power -name relp -binary "$SKEIN_TEST_BINARY" -rounds %d -rot %d`, size.of(10), size.of(3))
+}
+
 func clusterSteps(o options) []step {
-	minutes, cuts, damages := o.scale.of(3), o.scale.of(10), o.scale.of(3)
 	steps := []step{{
-		name:    "chaos",
-		about:   fmt.Sprintf("%d min of random faults on five nodes under traffic", minutes),
-		command: soakSeeds(seeds.Chaos, o.firstSeed, fmt.Sprintf(`go run ./test/soak chaos -name relc -binary "$SKEIN_TEST_BINARY" -minutes %d`, minutes)),
+		name:     "chaos",
+		about:    "random faults on five nodes under traffic",
+		command:  soakSeeds(seeds.Chaos, o, chaosCommand),
+		isSeeded: true,
 	}, {
-		name:    "power",
-		about:   fmt.Sprintf("%d power cuts of all managers, and %d damaged files", cuts, damages),
-		command: soakSeeds(seeds.Power, o.firstSeed, fmt.Sprintf(`go run ./test/soak power -name relp -binary "$SKEIN_TEST_BINARY" -rounds %d -rot %d`, cuts, damages)),
+		name:     "power",
+		about:    "power cuts of all managers, and damaged files",
+		command:  soakSeeds(seeds.Power, o, powerCommand),
+		isSeeded: true,
 	}}
+
 	var binaries []string
 	for _, commit := range formerReleases() {
 		binaries = append(binaries, formerBinary(commit))
@@ -201,7 +223,7 @@ func clusterSteps(o options) []step {
 	steps = append(steps, step{
 		name:     "upgrade-apps",
 		about:    "an app and a preview of release 76719064 keep their containers through an upgrade",
-		command:  upgradeTest(firstMachineRelease) + " -adopt",
+		command:  upgradeTest(lastReleaseWithoutApps) + " -adopt",
 		evidence: goTests("TestUpgrade"),
 	}, step{
 		name:  "downgrade",
@@ -228,25 +250,23 @@ var packagingInputs = []string{"cmd/release"}
 var tutorialInputs = []string{"docs/start/tutorial.md", "docs/example", "test/manual/start/tutorial.sh"}
 
 func machineSteps(o options) []step {
-	long := func(st step) step {
-		st.command += " -long"
-		return st
-	}
-	firstPage := machineCases("machines", "the first page of the manual on three machines with firewalls, and bad machines", "cluster", "bad")
+	firstPage := machineCases("machines", "the first page of the manual on three machines with firewalls, reboots under traffic, killed commands, and bad machines", "cluster", "bad")
 	firstPage.inputs = append(firstPage.inputs, "docs/start/getting-started.md", "docs/example")
-	tutorial := long(machineCases("machines-tutorial", "the tutorial on a clean machine", "tutorial"))
+	tutorial := machineCases("machines-tutorial", "the tutorial on a clean machine", "tutorial")
 	tutorial.inputs = append(tutorial.inputs, tutorialInputs...)
-	operate := long(machineCases("machines-operate", "the manual's pages on machines and disaster recovery", "machines-page", "recovery-page"))
+	operate := machineCases("machines-operate", "the manual's pages on machines and disaster recovery", "machines-page", "recovery-page")
 	operate.inputs = append(operate.inputs, "docs/operate/machines.md", "docs/operate/recovery.md")
-	historyCount := o.scale.of(1)
-	histories := long(machineCases("machines-histories", fmt.Sprintf("random lives of a cluster, with interrupted commands: %d", historyCount), "histories"))
+	historyCount := o.size().of(1)
+	histories := machineCases("machines-histories", fmt.Sprintf("random lives of a cluster, with interrupted commands: %d", historyCount), "histories")
 	histories.command += fmt.Sprintf(" -histories %d -from %d", historyCount, o.firstSeed)
 	histories.inputs = append(histories.inputs, seeds.ListPath)
+	histories.isSeeded = true
+
 	steps := []step{
 		firstPage,
 		tutorial,
 		operate,
-		long(machineCases("machines-slow-upgrade", "an upgrade in which a daemon takes long to start", "slow-upgrade")),
+		machineCases("machines-slow-upgrade", "an upgrade in which a daemon takes long to start", "slow-upgrade"),
 		histories,
 		{
 			name:     "clone",
@@ -255,22 +275,15 @@ func machineSteps(o options) []step {
 			inputs:   slices.Concat(packagingInputs, tutorialInputs, []string{"cmd/install"}),
 			evidence: goTests("TestPages/tutorial", "TestInstalledFromClone"),
 		},
+		machineCases("machines-long", "a private network, the removal of a machine with data, a move from Swarm, a restore",
+			"private", "removal", "limit", "twins", "migration", "restore"),
+		machineCases("machines-addresses", "a floating address, and machines whose addresses change", "floating", "addresses"),
 	}
-	if o.scale >= thoroughScale {
-		steps = append(steps, long(machineCases("machines-long", "reboots under traffic, killed commands, the removal of a machine with data, a move from Swarm, a restore",
-			"cluster", "bad", "private", "removal", "limit", "twins", "migration", "restore")))
-		steps = append(steps, long(machineCases("machines-addresses", "a floating address, and machines whose addresses change", "floating", "addresses")))
-	}
-	steps = inLane(laneMachines, steps)
 
-	// These run alone. Beside a busy cluster any daemon may start slowly, which is the case of machines-slow-upgrade.
-	releases := formerReleases()
-	for _, commit := range releases[slices.Index(releases, firstMachineRelease):] {
-		upgrade := long(machineCases("machines-upgrade-"+commit, "three machines of that release are upgraded under traffic, and keep their containers", "upgrade"))
-		upgrade.command = ". test/setup " + commit + "; " + upgrade.command + " -former " + formerBinary(commit)
-		steps = append(steps, upgrade)
-	}
-	return steps
+	// This runs alone. Beside a busy cluster any daemon may start slowly, which is the case of machines-slow-upgrade.
+	upgrade := machineCases("machines-upgrade", "three machines of the last release are upgraded under traffic, and keep their containers", "upgrade")
+	upgrade.inputs = append(upgrade.inputs, "test/release/commits.txt")
+	return append(inLane(laneMachines, steps), upgrade)
 }
 
 // machineCases returns a step of test/machines, which installs the .deb of the release.
@@ -278,7 +291,7 @@ func machineCases(name, about string, cases ...string) step {
 	st := step{
 		name:    name,
 		about:   about + "; from the .deb",
-		command: fmt.Sprintf("test/run ./test/machines -v -count=1 -timeout 0 -run '^TestMachines$/^(%s)$'", strings.Join(cases, "|")),
+		command: fmt.Sprintf("test/run ./test/machines -v -count=1 -timeout 0 -run '^TestMachines$/^(%s)$' -long", strings.Join(cases, "|")),
 		inputs:  slices.Clone(packagingInputs),
 	}
 	for _, name := range cases {
