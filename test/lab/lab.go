@@ -42,9 +42,7 @@ const Patience = 2 * time.Minute
 // NeedRoot skips tests that cannot run here.
 func NeedRoot(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: makes network namespaces, mounts and cgroups")
-	}
+	skip.WithoutRoot(t, "make network namespaces, mounts and cgroups")
 	if testing.Short() {
 		t.Skip("-short: real clusters are left out")
 	}
