@@ -13,4 +13,5 @@ func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, deployedStacks)
 	storetest.CheckGolden(t, leftSettings)
 	storetest.CheckGolden(t, givenNames)
+	storetest.CheckGolden(t, Projects)
 }
