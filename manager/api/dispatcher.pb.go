@@ -2045,6 +2045,7 @@ type Assignment struct {
 	DependsOn         []string               `protobuf:"bytes,36,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`                        // names of the services that its own depends on, also through others: at a shutdown their tasks stop after it
 	ServiceListens    []uint32               `protobuf:"varint,37,rep,packed,name=service_listens,json=serviceListens,proto3" json:"service_listens,omitempty"` // until it runs: the TCP ports on which the other tasks of its service listen, or its predecessor did
 	Updating          bool                   `protobuf:"varint,38,opt,name=updating,proto3" json:"updating,omitempty"`                                          // with service_listens: it is a task of the new version in an update, which is no rollback
+	Spare             bool                   `protobuf:"varint,39,opt,name=spare,proto3" json:"spare,omitempty"`                                                // its service can do without it, so the kernel kills it first when the node runs out of memory
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2271,6 +2272,13 @@ func (x *Assignment) GetServiceListens() []uint32 {
 func (x *Assignment) GetUpdating() bool {
 	if x != nil {
 		return x.Updating
+	}
+	return false
+}
+
+func (x *Assignment) GetSpare() bool {
+	if x != nil {
+		return x.Spare
 	}
 	return false
 }
@@ -3143,7 +3151,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xc7\a\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xdd\a\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -3177,7 +3185,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"depends_on\x18$ \x03(\tR\tdependsOn\x12'\n" +
 	"\x0fservice_listens\x18% \x03(\rR\x0eserviceListens\x12\x1a\n" +
-	"\bupdating\x18& \x01(\bR\bupdating\"\xc8\x04\n" +
+	"\bupdating\x18& \x01(\bR\bupdating\x12\x14\n" +
+	"\x05spare\x18' \x01(\bR\x05spare\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +

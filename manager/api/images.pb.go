@@ -1085,8 +1085,9 @@ func (x *SyncImagesReply) GetSurplus() []string {
 type NeededImage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
-	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`                // in words: "service web"
-	Elsewhere     bool                   `protobuf:"varint,3,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"` // another node that is up has it
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`                                       // in words: "service web"
+	Elsewhere     bool                   `protobuf:"varint,3,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"`                        // another node that is up has it
+	ForRollback   bool                   `protobuf:"varint,4,opt,name=for_rollback,json=forRollback,proto3" json:"for_rollback,omitempty"` // no service runs it now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1138,6 +1139,13 @@ func (x *NeededImage) GetBy() string {
 func (x *NeededImage) GetElsewhere() bool {
 	if x != nil {
 		return x.Elsewhere
+	}
+	return false
+}
+
+func (x *NeededImage) GetForRollback() bool {
+	if x != nil {
+		return x.ForRollback
 	}
 	return false
 }
@@ -1346,11 +1354,12 @@ const file_images_proto_rawDesc = "" +
 	"\x04copy\x18\x03 \x01(\v2\x17.skein.api.v1.ImageCopyR\x04copy\x12\x1f\n" +
 	"\vagain_nanos\x18\x04 \x01(\x03R\n" +
 	"againNanos\x12\x18\n" +
-	"\asurplus\x18\x05 \x03(\tR\asurplus\"S\n" +
+	"\asurplus\x18\x05 \x03(\tR\asurplus\"v\n" +
 	"\vNeededImage\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x1c\n" +
-	"\telsewhere\x18\x03 \x01(\bR\telsewhere\"N\n" +
+	"\telsewhere\x18\x03 \x01(\bR\telsewhere\x12!\n" +
+	"\ffor_rollback\x18\x04 \x01(\bR\vforRollback\"N\n" +
 	"\bOldImage\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x14\n" +

@@ -95,7 +95,7 @@ func (k *keeper) judge(r *api.SyncImagesRequest, now time.Time) (needed []*api.N
 		switch {
 		case isNeeded && (img != nil || !h.Pulled):
 			elsewhere := h.Leaving && slices.ContainsFunc(k.nodes, func(o *store.Node) bool { return isReady(o) && k.held(o.Id, h.Digest) != nil })
-			needed = append(needed, &api.NeededImage{Digest: h.Digest, By: n.by, Elsewhere: elsewhere})
+			needed = append(needed, &api.NeededImage{Digest: h.Digest, By: n.by, Elsewhere: elsewhere, ForRollback: !n.current})
 		case !isNeeded && img != nil && k.isOld(r.NodeId, h.Digest, now):
 			old = append(old, &api.OldImage{Digest: h.Digest, Names: img.Names, Named: img.named && !k.isCopy(r.NodeId, h.Digest)})
 		}

@@ -29,6 +29,12 @@ type Report struct {
 	OutdatedRestic string   `json:",omitempty"` // its version, if that is too old
 	Warnings       []string `json:",omitempty"`
 	Member         *Member  `json:",omitempty"` // nil outside a cluster
+
+	MemoryUsers MemoryUsers `json:",omitempty"`
+	// RouterConntrack is the fullest connection tracking table among the routers of overlay networks.
+	RouterConntrack Usage `json:",omitzero"`
+	// LowLimits are the sysctls that are lower than a node needs, each with the value that it needs.
+	LowLimits map[string]uint64 `json:",omitempty"`
 }
 
 // Usage is how much is left of something. Total is 0 without a limit.
@@ -41,7 +47,8 @@ func (u Usage) Below(percent float64) bool { return float64(u.Free) < float64(u.
 type Disk struct {
 	Path          string
 	Bytes, Inodes Usage
-	Reserve       uint64 `json:",omitempty"` // free bytes below which a manager takes no writes
+	Reserve       uint64 `json:",omitempty"` // free bytes below which a manager hands over the leadership, or else refuses deploys
+	RollbackBytes int64  `json:",omitempty"` // of images that are kept only for rollbacks; measured on a disk that is half full
 	ReadOnly      bool   `json:",omitempty"`
 }
 

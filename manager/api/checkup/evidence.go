@@ -14,6 +14,7 @@ type Evidence struct {
 
 	Periods, Throttled uint64 // of its CPU limit: those in which it ran, and those in which it had to wait
 	MemoryKills        uint64
+	KilledBelowLimit   bool   `json:",omitempty"` // the node ran out of memory: the task has not reached a limit of its own
 	RefusedForks       uint64 // by its limit of processes
 	Zombies            int
 	Files, MaxFiles    uint64 // of the process that is nearest to its limit of open files

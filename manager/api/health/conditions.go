@@ -148,3 +148,6 @@ func RenewalIsOverdue(left, lifetime time.Duration) bool {
 func LacksQuorumMargin(managers, reachable int) bool {
 	return managers > 1 && reachable <= managers/2+1
 }
+
+// KillNotice is how long a service counts as degraded after the kernel has killed one of its processes.
+const KillNotice = 15 * time.Minute

@@ -189,12 +189,14 @@ func (x *Limits) GetFixedSwap() bool {
 }
 
 type SampleReply struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Tasks          []*TaskSample          `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`                           // of those that run
-	DiskBytes      int64                  `protobuf:"varint,2,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"` // in use on the file system of the state directory
-	TotalDiskBytes int64                  `protobuf:"varint,3,opt,name=total_disk_bytes,json=totalDiskBytes,proto3" json:"total_disk_bytes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state                protoimpl.MessageState `protogen:"open.v1"`
+	Tasks                []*TaskSample          `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`                           // of those that run
+	DiskBytes            int64                  `protobuf:"varint,2,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"` // in use on the file system of the state directory
+	TotalDiskBytes       int64                  `protobuf:"varint,3,opt,name=total_disk_bytes,json=totalDiskBytes,proto3" json:"total_disk_bytes,omitempty"`
+	AvailableMemoryBytes int64                  `protobuf:"varint,4,opt,name=available_memory_bytes,json=availableMemoryBytes,proto3" json:"available_memory_bytes,omitempty"` // page cache included, swap not
+	TotalMemoryBytes     int64                  `protobuf:"varint,5,opt,name=total_memory_bytes,json=totalMemoryBytes,proto3" json:"total_memory_bytes,omitempty"`             // 0 from a node of an older version
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *SampleReply) Reset() {
@@ -244,6 +246,20 @@ func (x *SampleReply) GetDiskBytes() int64 {
 func (x *SampleReply) GetTotalDiskBytes() int64 {
 	if x != nil {
 		return x.TotalDiskBytes
+	}
+	return 0
+}
+
+func (x *SampleReply) GetAvailableMemoryBytes() int64 {
+	if x != nil {
+		return x.AvailableMemoryBytes
+	}
+	return 0
+}
+
+func (x *SampleReply) GetTotalMemoryBytes() int64 {
+	if x != nil {
+		return x.TotalMemoryBytes
 	}
 	return 0
 }
@@ -355,12 +371,14 @@ const file_usage_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\x128\n" +
 	"\x18memory_reservation_bytes\x18\x03 \x01(\x03R\x16memoryReservationBytes\x12\x1d\n" +
 	"\n" +
-	"fixed_swap\x18\x04 \x01(\bR\tfixedSwap\"\x88\x01\n" +
+	"fixed_swap\x18\x04 \x01(\bR\tfixedSwap\"\xec\x01\n" +
 	"\vSampleReply\x120\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x1a.skein.usage.v1.TaskSampleR\x05tasks\x12\x1d\n" +
 	"\n" +
 	"disk_bytes\x18\x02 \x01(\x03R\tdiskBytes\x12(\n" +
-	"\x10total_disk_bytes\x18\x03 \x01(\x03R\x0etotalDiskBytes\"\xe6\x01\n" +
+	"\x10total_disk_bytes\x18\x03 \x01(\x03R\x0etotalDiskBytes\x124\n" +
+	"\x16available_memory_bytes\x18\x04 \x01(\x03R\x14availableMemoryBytes\x12,\n" +
+	"\x12total_memory_bytes\x18\x05 \x01(\x03R\x10totalMemoryBytes\"\xe6\x01\n" +
 	"\n" +
 	"TaskSample\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
