@@ -101,6 +101,8 @@ type Exit struct {
 	Code      int
 	OOMKilled bool
 	At        time.Time
+	// OOMBelowLimit says with OOMKilled that the container had not reached a limit of its own, so the machine ran out of memory.
+	OOMBelowLimit bool `json:",omitempty"`
 	// Err says why the process could not be executed (Code 126 or 127), else it is empty.
 	Err string
 	// Unattended says that the supervisor ended it, as EndAfter asked.

@@ -56,7 +56,7 @@ const (
 	Leaving          Code = "leaving"           // it is unhealthy, gets no new clients, and is about to be ended
 	CheckFails       Code = "check-fails"       // it fails its health check and still gets clients; see Reason.Check
 	Exited           Code = "exited"
-	OutOfMemory      Code = "out-of-memory"
+	OutOfMemory      Code = "out-of-memory" // Node: the one that ran out, unless the task reached its own limit
 	Unhealthy        Code = "unhealthy"
 	ProbeNotRun      Code = "probe-not-executable"
 	ProbeTimeout     Code = "probe-timeout"

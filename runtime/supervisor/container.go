@@ -287,6 +287,7 @@ func (c *container) ended(p *process, exit runtime.Exit) {
 		pending.release()
 	}
 	exit.OOMKilled = exit.Err == "" && c.group.OOMKills() > 0
+	exit.OOMBelowLimit = exit.OOMKilled && !c.group.ReachedMemoryLimit()
 	p.drain()
 	exit.OutputLost = p.out.droppedStarter()
 	if c.log != nil && !c.log.Flush(time.Now().Add(drainLimit)) {
