@@ -204,12 +204,21 @@ func flowsTo(ports []string) []link.Message {
 
 // noFlows says that the namespace has no entries; false when it cannot be told.
 func (s *Syncer) noFlows() bool {
+	count, known := s.CountFlows()
+	return known && count == 0
+}
+
+// CountFlows returns the number of entries in the namespace's connection tracking.
+func (s *Syncer) CountFlows() (count uint32, known bool) {
 	_, b, err := s.sock.Get(link.Message{Type: ctGetStats, Body: []byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, 0}})
 	if err != nil || len(b) < 4 {
-		return false
+		return 0, false
 	}
 	entries := link.Attribute(b[4:], ctaGlobalEntries)
-	return len(entries) == 4 && binary.BigEndian.Uint32(entries) == 0
+	if len(entries) != 4 {
+		return 0, false
+	}
+	return binary.BigEndian.Uint32(entries), true
 }
 
 // tuple reads one direction of an entry; ports of protocols without are zero.
