@@ -553,8 +553,11 @@ func TestDiskReserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	free.Store(1 << 19)
-	if err := write(); !errdefs.IsResourceExhausted(err) {
-		t.Errorf("a write on a full disk: %v", err)
+	if err := write(); err != nil {
+		t.Errorf("a write that may use the reserve: %v", err)
+	}
+	if _, _, err := m.store.Batch(store.AddingLoad(within(t)), []*api.Txn{node("n1")}); !errdefs.IsResourceExhausted(err) {
+		t.Errorf("a deploy on a full disk: %v", err)
 	} else {
 		t.Log(err)
 	}
@@ -642,8 +645,11 @@ func testFullLeaderHandsOver(t *testing.T, h *hub) {
 	lead = leader(t, all)
 	term := lead.Term()
 	for range 4 {
-		if err := write(lead, "n4"); !errdefs.IsResourceExhausted(err) {
-			t.Errorf("a write while all disks are full: %v, want resource exhausted", err)
+		if err := write(lead, "n4"); err != nil {
+			t.Errorf("a write that may use the reserve: %v", err)
+		}
+		if _, _, err := lead.store.Batch(store.AddingLoad(within(t)), []*api.Txn{node("n4")}); !errdefs.IsResourceExhausted(err) {
+			t.Errorf("a deploy while all disks are full: %v, want resource exhausted", err)
 		}
 		time.Sleep(10 * time.Second)
 	}

@@ -158,11 +158,11 @@ func voteSum(k, v []byte) uint32 {
 	return crc32.Update(crc32.Update(0, table, k), table, v)
 }
 
-// written runs a write. A full disk is given the reserve once and else is an error raft retries: nothing was written. Any other failure
+// written runs a write. A full disk is given the reserve while it lasts, and else is an error raft retries: nothing was written. Any other failure
 // leaves open what the disk holds (a failed fsync may have dropped pages), so the process ends.
 func (s *logStore) written(doing string, write func() error) error {
 	err := s.faulty(write)
-	if errors.Is(err, syscall.ENOSPC) && s.reserve.release() {
+	for errors.Is(err, syscall.ENOSPC) && s.reserve.releaseTo(s.path) {
 		err = s.faulty(write)
 	}
 	if err == nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, bbolterrors.ErrDatabaseNotOpen) {

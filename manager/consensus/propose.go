@@ -146,7 +146,7 @@ func (n *Node) proposeLoop() {
 }
 
 func (n *Node) propose(batch []item) {
-	batch = n.dropAbandoned(batch)
+	batch = n.dropForFullDisk(n.dropAbandoned(batch))
 	if len(batch) == 0 {
 		n.queue.landed()
 		return
@@ -190,9 +190,6 @@ func (n *Node) outcome(f raft.Future) error {
 }
 
 func (n *Node) apply(batch []item) (raft.ApplyFuture, error) {
-	if err := n.reserve.check(); err != nil {
-		return nil, n.handOver(err)
-	}
 	txns := make([]*api.Txn, len(batch))
 	for i, it := range batch {
 		txns[i] = it.txn
@@ -213,6 +210,30 @@ func (n *Node) dropAbandoned(batch []item) []item {
 			continue
 		}
 		kept = append(kept, it)
+	}
+	return kept
+}
+
+// dropForFullDisk refuses what a nearly full disk does not allow: everything if another manager takes over, and else what the reserve is not for.
+func (n *Node) dropForFullDisk(batch []item) []item {
+	full := n.reserve.check()
+	if full == nil {
+		return batch
+	}
+
+	if n.handOver(full) {
+		err := errkind.Unavailable("write to the cluster: this manager has no room for writes (%v) and handed the leadership to another: try again", full)
+		n.finish(batch, 0, nil, api.NotDone(err))
+		return nil
+	}
+
+	kept := batch[:0]
+	for _, it := range batch {
+		if n.reserve.spendOn(it) {
+			kept = append(kept, it)
+		} else {
+			n.finish([]item{it}, 0, nil, full)
+		}
 	}
 	return kept
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"skein/manager/api"
-	"skein/runtime/errkind"
 )
 
 const (
@@ -109,17 +108,17 @@ func (n *Node) keepsUp(ctx context.Context, follower Peer) bool {
 	return n.catchUp(ctx, "hand over the leadership", follower.ID, follower.Addr) == nil
 }
 
-// handOver answers a write that the reserve refused with the error full. That happens before the node counts as full. If another manager
-// takes over, the answer says that the write may be sent again. Only proposeLoop calls it.
-func (n *Node) handOver(full error) error {
+// handOver reports whether another manager takes over from this one, whose disk is nearly full. That happens before the node counts as
+// full. Only proposeLoop calls it.
+func (n *Node) handOver(full error) bool {
 	if time.Since(n.noSuccessorAt) < reviewEvery {
-		return full
+		return false
 	}
 	if !n.transferToBetter(context.Background(), api.LogHealth_NO_ROOM, full.Error()) {
 		n.noSuccessorAt = time.Now()
-		return full
+		return false
 	}
-	return api.NotDone(errkind.Unavailable("write to the cluster: this manager has no room for writes (%v) and handed the leadership to another: try again", full))
+	return true
 }
 
 // abstains reports whether this manager should not stand for election now. It does stand once the others have had their chance: all may
