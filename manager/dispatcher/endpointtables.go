@@ -39,6 +39,7 @@ type spread struct {
 	keepsFallback map[string]bool     // services whose old tasks stand by, out of rotation
 	withdrawn     map[string][]uint64 // by service, the revisions that a deploy has taken out of rotation
 	unhealthy     unhealthyOrders
+	spares        map[string]orchestrator.Spares // by service
 
 	underWay map[string]time.Time // since when tasks start or drain
 	sent     time.Time            // of the last delta
@@ -50,6 +51,7 @@ func newSpread() *spread {
 		holds:    map[string]*hold{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
 		keepsFallback: map[string]bool{}, withdrawn: map[string][]uint64{}, unhealthy: unhealthyOrders{}, underWay: map[string]time.Time{},
+		spares: map[string]orchestrator.Spares{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s
