@@ -47,7 +47,9 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 		case health.Requests, health.Slow, health.Hangs, health.Refuses:
 			add(string(r.Code), Fix{}, r)
 		case health.Memory:
-			add("memory-kill", s.moreMemory(s.Spec.TaskTemplate), r, "out-of-memory")
+			if !hasCheck(known, "out-of-memory") {
+				found = append(found, s.recentMemoryKill(r))
+			}
 		case health.JobFailed:
 			if cronjob.Is(&s.Spec) { // of another job, checkSlots explains the task
 				add("cron", Fix{}, r, "cron")
@@ -55,6 +57,10 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 		case health.JobHangs:
 			add("cron-hangs", s.update("--detach --label-add {}={}", cronjob.Label+".deadline", need("DURATION")).WithNote("A run that takes longer is ended."), r)
 		}
+	}
+
+	if !hasCheck(slices.Concat(known, found), "out-of-memory", "memory-kill") {
+		found = append(found, s.pastShortage()...)
 	}
 	return found
 }

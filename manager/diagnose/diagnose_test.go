@@ -179,6 +179,8 @@ func TestDoctor(t *testing.T) {
 		"kernel":             {reports(`{"Kernel":"5.4.0-1"}`), "advice kernel $"},
 		"cgroups":            {reports(`{"MissingCgroups":["memory"],"CgroupVersion":"2"}`), "advice cgroups $"},
 		"conntrack":          {reports(`{"Conntrack":{"Total":100}}`), "problem conntrack c$ sysctl -w net.netfilter.nf_conntrack_max=200"},
+		"a router's table":   {reports(`{"Conntrack":{"Free":90,"Total":100},"RouterConntrack":{"Total":100}}`), "advice conntrack c$ sysctl -w net.netfilter.nf_conntrack_max=200"},
+		"a low limit":        {reports(`{"LowLimits":{"net.netfilter.nf_conntrack_max":262144,"kernel.panic":1}}`), "advice kernel-limit c$ sysctl -w net.netfilter.nf_conntrack_max=262144"},
 		"node's certificate": {reports(`{"Member":{"NotBefore":"1999-10-01T00:00:00Z"}}`), "problem node-certificate c$ systemctl restart skein"},
 		"small MTU":          {reports(`{"Member":{"MTU":1400}}`), "advice mtu c$ ip link set dev eth0 mtu 1500"},
 		"jumbo MTU":          {reports(`{"Member":{"MTU":9000,"PathMTU":1500}}`), "advice path-mtu c$ ip link set dev eth0 mtu 1500"},

@@ -12,7 +12,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/health"
-	"skein/manager/api/printable"
 )
 
 const (
@@ -162,7 +161,7 @@ func hasCheck(list []Finding, checks ...string) bool {
 func (q *inquiry) checkLimits() (found []Finding) {
 	name, limit := q.taskName(q.task), limits(q.task.Spec)
 	if q.MemoryKills > 0 {
-		f := q.outOfMemory("memory-kill", fmt.Sprintf("%d processes inside %s", q.MemoryKills, name), q.task)
+		f := q.outOfMemory("memory-kill", fmt.Sprintf("%d processes inside %s", q.MemoryKills, name), q.task, q.KilledBelowLimit)
 		if !q.health().Has(health.Memory) && q.now.Sub(q.task.Status.Timestamp) > lately {
 			f = q.weigh(f, nil)
 		}
@@ -186,18 +185,4 @@ func (q *inquiry) checkLimits() (found []Finding) {
 		found = append(found, q.weigh(problem("open-files", fix, "%s has %d open files, and its limit is %d", name, q.Files, q.MaxFiles), lines))
 	}
 	return found
-}
-
-func (s *service) outOfMemory(check, victim string, t api.Task) Finding {
-	if limit := limits(t.Spec).MemoryBytes; limit > 0 {
-		return problem(check, s.moreMemory(t.Spec), "the kernel killed %s at its memory limit of %s", victim, printable.Bytes(limit))
-	}
-	return problem(check, s.moreMemory(t.Spec), "the kernel killed %s when node %s had no memory left", victim, s.hostOf(t.NodeID))
-}
-
-func (s *service) moreMemory(spec swarm.TaskSpec) Fix {
-	if limit := limits(spec).MemoryBytes; limit > 0 {
-		return s.update("--limit-memory {}", mebibytes(2*limit))
-	}
-	return s.update("--reserve-memory {}", need("SIZE"))
 }

@@ -33,7 +33,7 @@ func (s *service) exitFailure(t api.Task, log string) Finding {
 		}
 		return problem("unhealthy", fix, "the health check failed, %s after the task was created", printable.Duration(t.Status.Timestamp.Sub(t.CreatedAt)))
 	case why == reason.OutOfMemory:
-		return s.outOfMemory("out-of-memory", "it", t)
+		return s.outOfMemory("out-of-memory", "it", t, t.Why().Node != "")
 	case spec.ReadOnly && strings.Contains(log, "read-only file system"):
 		return problem("read-only", s.writableRoot(), "the program tried to write to its read-only root file system, and crashed (exit code %d)", code)
 	case limit.Pids > 0 && containsAny(log, "resource temporarily unavailable", "can't fork", "cannot fork"):

@@ -60,7 +60,7 @@ func readLog(host string) Fix {
 }
 
 func freeDisk(host string) Fix {
-	return run("skein system prune --all").On(host).WithNote(`It asks, then deletes stopped containers and unused images, but no volume. "skein system df" shows what takes the space.`)
+	return run("skein system prune --all").On(host).WithNote(`It asks, then deletes stopped containers, unused images and the files of older ended tasks, but no volume. "skein system df" shows what takes the space.`)
 }
 
 func warning(host, text string) Finding {
@@ -201,7 +201,7 @@ func checkDisk(host string, d checkup.Disk, fullAt int) []Finding {
 		fix := run(`mount -o remount,rw "$(findmnt -no TARGET -T {})"`, d.Path).On(host).WithNote("Look at dmesg first: after errors the disk needs fsck.")
 		f = problem("disk-read-only", fix, "the disk of %s is read-only", d.Path)
 	case d.Bytes.Total > 0 && d.Bytes.Free < d.Reserve:
-		f.Cause += ": a manager takes no writes below " + printable.Bytes(d.Reserve)
+		f.Cause += ": a manager refuses deploys below " + printable.Bytes(d.Reserve)
 	case health.DiskIsFull(int64(d.Bytes.Total-d.Bytes.Free), int64(d.Bytes.Total), fullAt):
 	case d.Inodes.Below(fullPercent):
 		f = problem("inodes", f.Fix, "the disk of %s has %d of %d inodes free", d.Path, d.Inodes.Free, d.Inodes.Total)
@@ -209,6 +209,10 @@ func checkDisk(host string, d checkup.Disk, fullAt int) []Finding {
 		f.Severity = checkup.Advice
 	default:
 		return nil
+	}
+
+	if d.RollbackBytes > 0 {
+		f = f.With(fmt.Sprintf(`images for rollbacks take %s: a prune keeps them, and "skein rmi --force" deletes one of those in "skein images --all"`, printable.Bytes(d.RollbackBytes)))
 	}
 	return []Finding{f}
 }
@@ -232,10 +236,7 @@ func (r report) checkKernel(host string) (found []Finding) {
 		fix := run("skein service update --reserve-memory {} {}", need("SIZE"), need("SERVICE")).WithNote(`Tasks that reserve what they use go where there is room. "skein stats" on the node shows who uses it.`)
 		found = append(found, problem("memory", fix, "%s of %s of memory is available", printable.Bytes(u.Free), printable.Bytes(u.Total)))
 	}
-	if u := r.Conntrack; u.Below(fullPercent) {
-		fix := run("sysctl -w net.netfilter.nf_conntrack_max={}", 2*u.Total).On(host)
-		found = append(found, problem("conntrack", fix, "%d of %d conntrack entries are free: without one, new connections are dropped", u.Free, u.Total))
-	}
+	found = append(found, r.checkTables(host)...)
 	if u := r.Files; u.Below(fullPercent) {
 		fix := run(`prlimit --nofile={} --pid "$(systemctl show -P MainPID skein)"`, 2*u.Total).On(host).WithNote("LimitNOFILE in its unit makes that last.")
 		found = append(found, problem("open-files", fix, "the daemon has %d of %d file descriptors left", u.Free, u.Total))

@@ -24,7 +24,7 @@ import (
 const (
 	// startPatience is how long a task may pull its image and pass its health check before it counts as missing.
 	startPatience = 10 * time.Minute
-	killNotice    = 15 * time.Minute
+	killNotice    = health.KillNotice
 
 	crashes     = orchestrator.CrashLoopLength
 	crashWindow = 15 * time.Minute // for tasks that live too long for the orchestrator to count them as crashes
