@@ -32,7 +32,9 @@ import (
 	"skein/manager/feature/previews"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
+	"skein/manager/feature/usage"
 	"skein/manager/feature/webhook"
+	"skein/manager/headroom"
 	"skein/manager/store"
 )
 
@@ -41,7 +43,7 @@ type ACME = certificates.Config
 
 // addFeatures puts the parts above services together.
 func addFeatures(m *Manager, controlConfig control.Config) {
-	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger.With("component", "manager")}
+	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Headroom: m.headroom, Log: m.cfg.Logger.With("component", "manager")}
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
 	autoscaler := autoscale.New(env, proxies)
@@ -99,6 +101,13 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	for _, f := range m.features {
 		maps.Copy(m.srv.local, f.Services)
 	}
+}
+
+// surveyHeadroom is the headroom.Survey of this manager. Calls may overlap, so each has its own connections.
+func (m *Manager) surveyHeadroom(ctx context.Context, tasksByNode map[string][]string) map[string]headroom.Reading {
+	sampler := usage.NewSampler(m.store, m.cfg.DialNode)
+	defer sampler.Close()
+	return usage.Readings(sampler.Survey(ctx, tasksByNode))
 }
 
 // publish tells the events of features on this manager, and copies the history of the leader, until ctx is done.

@@ -60,7 +60,7 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 	}
 	moved, known := m.moved(node), m.knownBefore(node) // before the group hears of it
 	part("dispatcher", func() error { return d.Run(ctx) })
-	for _, c := range orchestrator.Controllers() {
+	for _, c := range orchestrator.Controllers(m.headroom.Room) {
 		part(c.Name(), func() error { return loop.Run(ctx, m.store, c) })
 	}
 	part("keys", func() error { return loop.Run(ctx, m.store, ca.NewKeeper()) })

@@ -39,6 +39,7 @@ import (
 	"skein/manager/dispatcher"
 	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
+	"skein/manager/headroom"
 	"skein/manager/images"
 	"skein/manager/images/login"
 	"skein/manager/placement"
@@ -125,6 +126,7 @@ type Manager struct {
 	followHistory func(context.Context, api.FeaturesClient)
 	recall        *recall.Recall
 	clones        clones.Guard
+	headroom      *headroom.Meter
 
 	// ReadBackup writes what a target has of a volume. It needs no leader.
 	ReadBackup func(context.Context, backup.Get, io.Writer) error
@@ -168,8 +170,10 @@ func New(cfg Config) (*Manager, error) {
 	m.srv.members = &membership{m: m}
 	m.srv.images = images.New(images.Config{Store: m.store, Linearize: group{m}.Linearize, Logger: cfg.Logger})
 	m.srv.users = users.New(m.store, group{m}.Linearize)
+	m.headroom = headroom.New(m.store, m.surveyHeadroom)
 	controlConfig := control.Config{
-		Store: m.store, Managers: group{m}, Observer: m.observer, Reaches: m.reaches, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
+		Headroom: m.headroom,
+		Store:    m.store, Managers: group{m}, Observer: m.observer, Reaches: m.reaches, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 			load.CheckSpec,

@@ -102,7 +102,7 @@ func (s *Server) CreateDependency(ctx context.Context, r *api.DependencyRequest)
 	if rec.SpecJson, err = json.Marshal(spec); err != nil {
 		return nil, err
 	}
-	err = s.write(ctx, func(tx store.WriteTx) error {
+	err = s.write(store.AddingLoad(ctx), func(tx store.WriteTx) error {
 		if d, err := tx.FindDependency(r.Kind, rec.Name); err == nil && d.Name == rec.Name {
 			return errkind.Exists("%s %s already exists", r.Kind, rec.Name)
 		}

@@ -41,7 +41,7 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateRequest) (*api.
 		return nil, err
 	}
 	facts := s.facts(ctx, true)
-	err = s.write(ctx, func(tx store.WriteTx) error {
+	err = s.write(store.AddingLoad(ctx), func(tx store.WriteTx) error {
 		if tx.NetworkByName(rec.Name) != nil {
 			return errkind.Exists("network with name %s already exists", rec.Name)
 		}

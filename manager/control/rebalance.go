@@ -23,7 +23,7 @@ func (s *Server) Rebalance(ctx context.Context, r *api.RebalanceRequest) (*api.R
 			service = svc.Id
 		}
 		reply, ids = &api.RebalanceReply{}, nil
-		for _, m := range placement.Plan(tx, service) {
+		for _, m := range placement.Plan(tx, s.cfg.Headroom.Room(), service) {
 			ids = append(ids, m.Task.ID)
 			reply.Moves = append(reply.Moves, &api.TaskMovePlan{
 				TaskId: m.Task.ID, ServiceId: m.Task.ServiceID, ServiceName: tx.Service(m.Task.ServiceID).Name, Slot: m.Task.Slot,

@@ -20,6 +20,7 @@ import (
 	"skein/manager/auth/ca"
 	"skein/manager/control/check"
 	"skein/manager/dispatcher"
+	"skein/manager/headroom"
 	"skein/manager/images/login"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -71,8 +72,10 @@ type Config struct {
 	Checks []func(*swarm.ServiceSpec) error
 	// Clouds gets credentials for registries that take only short-lived ones; nil: for none.
 	Clouds *login.Client
-	Now    func() time.Time
-	Logger *slog.Logger
+	// Headroom measures what the nodes have left. May be nil.
+	Headroom *headroom.Meter
+	Now      func() time.Time
+	Logger   *slog.Logger
 }
 
 // Server implements api.ControlServer.

@@ -38,8 +38,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	named := spec.Name != ""
 	rec := &api.ServiceRecord{Id: api.NewID(), RegistryAuth: auth}
 	facts := s.portFacts(ctx, spec, check.NewPorts(spec, nil))
+	s.cfg.Headroom.Refresh(ctx)
 	var warnings, idle, ofRoutes []string
-	err = s.write(ctx, func(tx store.WriteTx) error {
+	err = s.write(store.AddingLoad(ctx), func(tx store.WriteTx) error {
 		if !named {
 			spec.Name = freeName(tx)
 		}
@@ -155,6 +156,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		return nil, err
 	}
 	facts := s.portFacts(ctx, spec, s.addedPorts(r.Ref, spec))
+	ctx, ofMemory := s.weighUpdate(ctx, r.Ref, spec)
 	var name string
 	var warnings, idle, ofRoutes []string
 	err = s.write(ctx, func(tx store.WriteTx) error {
@@ -227,7 +229,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		return nil, err
 	}
 	s.log.Info("service updated", "name", name, "rollback", r.Rollback != "")
-	return &api.Updated{Warnings: append(warnings, ofRoutes...)}, nil
+	return &api.Updated{Warnings: slices.Concat(warnings, ofRoutes, ofMemory)}, nil
 }
 
 // mayKeep refuses credentials that a manager of an older version would drop.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/headroom"
 	"skein/manager/store"
 )
 
@@ -21,6 +22,8 @@ type Env struct {
 	Linearize func(context.Context) error
 	// DialNode connects to a node's RpcAddr. The caller closes the connection.
 	DialNode func(id, addr string) (*grpc.ClientConn, error)
+	// Headroom measures what the nodes have left. May be nil.
+	Headroom *headroom.Meter
 	Log      *slog.Logger
 }
 

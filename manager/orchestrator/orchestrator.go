@@ -35,8 +35,9 @@ import (
 const maxCreates = 10_000
 
 // Controllers returns fresh controllers for one leadership term, placement and volumes included; run each with loop.Run.
-func Controllers() []loop.Controller {
-	return []loop.Controller{New(), NewReaper(), placement.New(), &volumes.Adopter{}}
+// Without room, placement knows no measurements.
+func Controllers(room func() placement.Room) []loop.Controller {
+	return []loop.Controller{New(), NewReaper(), placement.NewWithRoom(room), &volumes.Adopter{}}
 }
 
 // Orchestrator is the controller's value for one leadership term.

@@ -31,7 +31,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 // virtual clock. Commands:
 //
 //	node NAME [ready|down|active|pause|drain|cpu=2|mem=1G|level=4|unfit=DISK_FULL|label.zone=x|remove]...
-//	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|priority=]...  create or change
+//	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|addlabel=|priority=]...  create or change
 //	lineage              note later changes of services, as control does
 //	rollback NAME        as control does it by hand
 //	remove NAME
@@ -313,6 +313,12 @@ func setSpec(t testing.TB, spec *swarm.ServiceSpec, arg string) {
 	case "option":
 		name, v, _ := strings.Cut(value, "=")
 		spec.Labels = map[string]string{name: v}
+	case "addlabel":
+		name, v, _ := strings.Cut(value, "=")
+		if spec.Labels == nil {
+			spec.Labels = map[string]string{}
+		}
+		spec.Labels[name] = v
 	case "label":
 		spec.Labels = map[string]string{"l": value}
 	default:
@@ -462,7 +468,7 @@ func (sc *script) pretty(message string) string {
 func (sc *script) rebalance() {
 	var ids []string
 	sc.view(func(tx store.ReadTx) {
-		for _, m := range placement.Plan(tx, "") {
+		for _, m := range placement.Plan(tx, sc.room, "") {
 			fmt.Fprintf(&sc.out, "  move %s from %s to %s\n", sc.name(m.Task), m.Task.NodeID, m.To)
 			ids = append(ids, m.Task.ID)
 		}

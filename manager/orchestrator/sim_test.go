@@ -51,7 +51,12 @@ func simulate(t *testing.T, seed uint64) {
 	for i := range 3 + s.r.IntN(3) {
 		s.node(fmt.Sprint("n", i), []string{"ready", fmt.Sprintf("mem=%dG", 4+s.r.IntN(5)), fmt.Sprintf("label.zone=%d", i%2)})
 	}
+	// Measurements have a source of their own, so that a seed keeps its events.
+	measurements := rand.New(rand.NewPCG(seed, 8))
 	for range 60 {
+		if seed%2 == 0 {
+			s.measure(measurements)
+		}
 		s.event()
 		s.step()
 	}
@@ -78,6 +83,7 @@ func (s *sim) step() {
 	}
 	s.loseQuorum(false)
 	s.check()
+	s.checkSpares()
 }
 
 // work is what agents do: each task moves by one state at most, now and then.

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/loop"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
@@ -29,6 +30,7 @@ type world struct {
 	gens       map[string]int    // web.1 → tasks seen
 
 	notesLineage bool
+	room         placement.Room
 }
 
 type driven struct {
@@ -56,7 +58,7 @@ func (w *world) newTerm() {
 		d.watcher.Close()
 	}
 	w.loops = nil
-	for _, c := range append(Controllers(), &monitorReports{}) {
+	for _, c := range append(Controllers(func() placement.Room { return w.room }), &monitorReports{}) {
 		w.loops = append(w.loops, &driven{Driver: loop.NewDriver(w.store, c), watcher: w.store.Watch(c.Kinds()...)})
 	}
 }

@@ -21,10 +21,11 @@ type separation struct {
 	stacks  map[string][]*store.Service // nil until it is needed
 	decided map[slotID]string           // the nodes of this pass, which the view does not show
 	data    dataByNode                  // nil until it is needed
+	room    Room                        // nil if every node has room
 }
 
 func (p *Placement) newSeparation(view store.ReadTx, groups []*group) *separation {
-	s := &separation{p: p, view: view, decided: map[slotID]string{}}
+	s := &separation{p: p, view: view, decided: map[slotID]string{}, room: p.scarceRoom()}
 	p.forPeers = p.forPeers && !p.changed
 	for _, g := range groups {
 		// A task that can only go to its data has its node before any other chooses.
@@ -59,22 +60,26 @@ func (s *separation) note(g *group, nodes []string) {
 	}
 }
 
-// narrow keeps a group off the nodes of its peers, and new data near that of its stack.
+// narrow keeps a group off the nodes of its peers and those that lack room, and new data near that of its stack.
 func (s *separation) narrow(g *group) {
 	svc := s.view.Service(g.Service)
 	if svc == nil || g.Node != "" || g.err != nil {
 		return
 	}
 	g.err = store.Try(func() {
-		if memberstate.IsMember(svc) {
+		switch {
+		case memberstate.IsMember(svc):
 			s.separateMember(g, svc)
-		} else if g.Strategy == scheduler.Spread && s.createsData(g, svc) {
+			s.preferRoom(g, svc)
+		case g.Strategy == scheduler.Spread && s.createsData(g, svc):
 			s.narrowForNewData(g, svc)
+		default:
+			s.preferRoom(g, svc)
 		}
 	})
 }
 
-// narrowForNewData prefers the nodes without a service that looks like a peer, and among those the one with the stack's other data.
+// narrowForNewData prefers the nodes without a service that looks like a peer, then those with room, and among those the one with the stack's other data.
 func (s *separation) narrowForNewData(g *group, svc *store.Service) {
 	owners := s.ownersIn(svc)
 	own := ownerOf(svc.Spec)
@@ -83,6 +88,7 @@ func (s *separation) narrowForNewData(g *group, svc *store.Service) {
 	}
 
 	s.preferFewestPeers(g, s.countPeers(svc, g.tasks[0].Slot, isPeer))
+	s.preferRoom(g, svc)
 
 	// Services that mount the same name outside a volume group have a copy each. On one node they would write to the same files.
 	if !isSourceMountedByOthers(owners, own) {

@@ -13,8 +13,9 @@ import (
 
 // Balance says what the moves of Plan would leave: the replicas on each node, and why those on the fuller nodes stay there. Given the id
 // of a service, it names only the tasks of that one.
-func Balance(view store.ReadTx, service string) endpoint.Balance {
+func Balance(view store.ReadTx, room Room, service string) endpoint.Balance {
 	p := New()
+	p.Assume(room)
 	moves, reasons := p.plan(view, service)
 	destinations := map[string]string{}
 	for _, m := range moves {

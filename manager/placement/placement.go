@@ -63,6 +63,7 @@ type Placement struct {
 	successors map[string]slotID // placed tasks because of which an older one of their slot does not count for the spread
 
 	expected map[string]*swarm.ServiceSpec // only in a forecast: see Expect
+	room     func() Room                   // nil without measurements
 
 	changed  bool // all pending tasks must be looked at
 	forData  bool // one of them has data, so it matters to them what becomes of volumes and of other services
@@ -163,7 +164,7 @@ func (p *Placement) reset(view store.ReadTx) {
 	*p = Placement{
 		sched: scheduler.New(), held: map[string]holding{}, pending: map[string]map[string]struct{}{},
 		reqs: map[revision]*requirements{}, failures: map[string]map[string][]failure{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
-		endless: endlessLogs(view), successors: map[string]slotID{}, expected: p.expected,
+		endless: endlessLogs(view), successors: map[string]slotID{}, expected: p.expected, room: p.room,
 	}
 	for _, n := range view.Nodes() {
 		p.sched.SetNode(NodeOf(n))
@@ -489,12 +490,7 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 			}
 			g := byKey[k]
 			if g == nil {
-				r := p.requirements(view, t)
-				g = &group{err: r.err, need: r.need + "\x00" + b.node + b.avoids + b.diskLimit, bound: b, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: b.narrow(r.Requirements)}}
-				if b.wait != "" {
-					g.err = cmp.Or(g.err, b.reason.Mark(errors.New(b.wait)))
-				}
-				g.Strategy, g.priority = wishes(view, view.Service(t.ServiceID))
+				g = p.newGroup(view, t, b)
 				byKey[k] = g
 				out = append(out, g)
 			}
@@ -508,6 +504,17 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 			cmp.Compare(x.Created, y.Created), cmp.Compare(x.ServiceID, y.ServiceID), cmp.Compare(x.Revision, y.Revision), cmp.Compare(x.NodeID, y.NodeID), cmp.Compare(x.Slot, y.Slot))
 	})
 	return out
+}
+
+// newGroup returns an empty group for tasks like t.
+func (p *Placement) newGroup(view store.ReadTx, t *store.Task, b binding) *group {
+	r := p.requirements(view, t)
+	g := &group{err: r.err, need: r.need + "\x00" + b.node + b.avoids + b.diskLimit, bound: b, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: b.narrow(r.Requirements)}}
+	if b.wait != "" {
+		g.err = cmp.Or(g.err, b.reason.Mark(errors.New(b.wait)))
+	}
+	g.Strategy, g.priority = wishes(view, view.Service(t.ServiceID))
+	return g
 }
 
 // due returns those of a service's pending tasks that are to be decided on, by their claim and their slot.

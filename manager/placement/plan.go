@@ -25,10 +25,12 @@ type Move struct {
 	To   string
 }
 
-// Plan lists the moves that level services out, all of them or one by its id. It is made from the store alone; once its moves are done, the
+// Plan lists the moves that level services out, all of them or one by its id. It is made from the store and room alone; once its moves are done, the
 // next one is empty. A service with moves on the way, with an update on the way, or with volumes that live on its nodes is left alone.
-func Plan(view store.ReadTx, service string) []Move {
-	moves, _ := New().plan(view, service)
+func Plan(view store.ReadTx, room Room, service string) []Move {
+	p := New()
+	p.Assume(room)
+	moves, _ := p.plan(view, service)
 	return moves
 }
 
@@ -103,6 +105,7 @@ func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, 
 	}
 	tasks, movable := map[string][]*store.Task{}, map[string]int{}
 	req := p.requirements(view, &store.Task{ServiceID: svc.Id, Revision: svc.Revision}) // successors are of this revision
+	var running []*store.Task
 	for _, t := range view.TasksByService(svc.Id) {
 		if t.Desired > api.TaskRunning {
 			continue
@@ -115,8 +118,9 @@ func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, 
 		}
 		tasks[t.NodeID] = append(tasks[t.NodeID], t)
 		movable[t.NodeID]++
+		running = append(running, t)
 	}
-	for _, m := range p.sched.Level(scheduler.Group{Service: svc.Id, Req: req.Requirements}, movable, maxMoves) {
+	for _, m := range p.sched.Level(p.levelledGroup(view, svc, req.Requirements, running), movable, maxMoves) {
 		last := len(tasks[m.From]) - 1
 		moves = append(moves, Move{tasks[m.From][last], m.To})
 		tasks[m.From] = tasks[m.From][:last]

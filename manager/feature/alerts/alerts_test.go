@@ -104,7 +104,7 @@ func (w *world) term(length time.Duration, want ...string) {
 func (w *world) work(length time.Duration) []string {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var all sync.WaitGroup
-	for _, c := range orchestrator.Controllers() {
+	for _, c := range orchestrator.Controllers(nil) {
 		all.Go(func() { _ = loop.Run(ctx, w.Store, c) })
 	}
 	w.requests.Store(0)

@@ -18,6 +18,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/usage"
+	"skein/manager/headroom"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 )
@@ -142,6 +143,10 @@ func (t *term) round(ctx context.Context) {
 	now, free, statuses := time.Now(), room{}, map[string]load.Status{}
 	var txns []*api.Txn
 	metricErrors := map[string]error{}
+
+	// However many services grow, a silent node delays the round only once.
+	measuring, cancel := context.WithTimeout(ctx, headroom.MaxWait)
+	defer cancel()
 	for _, id := range slices.Sorted(maps.Keys(t.services)) {
 		s := t.services[id]
 		if s.scaler != nil {
@@ -151,21 +156,38 @@ func (t *term) round(ctx context.Context) {
 				s.scaler.traffic = t.proxies.Traffic(id)
 			}
 		}
-		err := t.Store.View(func(tx store.ReadTx) {
-			if changes := s.decide(tx, used, free, now); len(changes) > 0 {
-				txns = append(txns, unlessChanged(id, tx.Service(id), changes))
-			} else if !hasLabels(tx.Service(id)) && len(leftovers(tx, id)) == 0 {
-				delete(t.services, id)
-			}
-		})
+		txn, err := t.decide(measuring, s, used, free, now)
 		if err != nil {
 			t.Log.Error("a service does not follow its load", "service", id, "err", err)
+		} else if txn != nil {
+			txns = append(txns, txn)
 		}
 		statuses[id] = s.status
 	}
 	t.commit(ctx, txns)
 	t.statuses.Store(&statuses)
 	t.metricErrors.Store(&metricErrors)
+}
+
+// decide returns the transaction of one service in a round, or nil.
+func (t *term) decide(ctx context.Context, s *service, used usage.Round, free room, now time.Time) (*api.Txn, error) {
+	var svc *store.Service
+	var changes []*api.Change
+	err := t.Store.View(func(tx store.ReadTx) {
+		svc = tx.Service(s.id)
+		changes = s.decide(tx, used, free, now)
+		if len(changes) == 0 && !hasLabels(svc) && len(leftovers(tx, s.id)) == 0 {
+			delete(t.services, s.id)
+		}
+	})
+
+	if s.scaler != nil {
+		changes = append(s.scaler.takeStep(ctx, t.Headroom, now), changes...)
+	}
+	if err != nil || len(changes) == 0 {
+		return nil, err
+	}
+	return unlessChanged(s.id, svc, changes), nil
 }
 
 // unlessChanged is a transaction that is refused if somebody has written the service since. The service may be nil.

@@ -2,6 +2,7 @@ package autoscale
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/api/route"
+	"skein/manager/headroom"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
@@ -38,6 +40,36 @@ type scaler struct {
 	overload overload
 	needs    needs
 	chosen   int // in the last round
+
+	step     *step  // of this round, until the round has taken it
+	shortage string // why the last step did not fit into memory
+}
+
+// step is a change of the replicas.
+type step struct {
+	svc      *store.Service
+	version  uint64 // of the document in adjusted.Scales
+	from, to int
+	reason   string
+}
+
+// takeStep returns the changes for the step of this round, if there is one. It asks the nodes, so it must run outside a view.
+func (s *scaler) takeStep(ctx context.Context, meter *headroom.Meter, now time.Time) []*api.Change {
+	next := s.step
+	if next == nil {
+		return nil
+	}
+	s.step = nil
+
+	s.shortage = meter.ScaleWarning(ctx, next.svc.Id, next.to-next.from)
+	return scaleTo(next.svc, next.version, next.from, next.to, s.withShortage(next.reason), now)
+}
+
+func (s *scaler) withShortage(reason string) string {
+	if s.shortage == "" {
+		return reason
+	}
+	return reason + "; warning of the last scale-up: " + s.shortage
 }
 
 // needs gives the most replicas that were needed within the cool-down. Later entries have fewer.
@@ -82,7 +114,7 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 		want, reason = have, fmt.Sprintf("frozen; it would have %d: %s", want, reason)
 	}
 	s.chosen = want
-	status := &load.Scaling{Replicas: want, Running: len(o.running), Min: least, Max: most, Reason: reason, Changed: doc.Value.Time}
+	status := &load.Scaling{Replicas: want, Running: len(o.running), Min: least, Max: most, Reason: s.withShortage(reason), Changed: doc.Value.Time}
 	for _, sig := range signals {
 		sig.Replicas = roundUp(sig.least)
 		status.Signals = append(status.Signals, sig.Signal)
@@ -90,7 +122,8 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 	switch {
 	case want != have:
 		status.Changed = o.now
-		return status, scaleTo(o.svc, doc.Version, have, want, reason, o.now)
+		status.Reason = reason
+		s.step = &step{svc: o.svc, version: doc.Version, from: have, to: want, reason: reason}
 	case doc.Version == 0 || doc.Value.Replicas != have: // by a person's new bounds or revision
 		kept := adjusted.Scale{Replicas: have, Revision: o.svc.Revision, Time: doc.Value.Time}
 		return status, []*api.Change{adjusted.Scales.Expect(o.svc.Id, doc.Version), adjusted.Scales.Put(o.svc.Id, kept)}

@@ -130,7 +130,7 @@ type observation struct {
 	starting bool      // a task is on its way
 	missing  string    // why a running task was not measured
 	refused  string    // why a task does not have its limits
-	killed   time.Time // when a task last ran out of memory
+	killed   time.Time // when a task was last killed at its memory limit
 	frozen   bool
 	updating bool
 }
@@ -147,7 +147,9 @@ func observe(tx store.ReadTx, svc *store.Service, used usage.Round, now time.Tim
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
 		switch {
 		case t.State() == api.TaskFailed:
-			if at := time.Unix(0, t.Updated()); at.After(o.killed) && t.Status().Why().Code == reason.OutOfMemory {
+			why := t.Status().Why()
+			reachedLimit := why.Code == reason.OutOfMemory && why.Node == ""
+			if at := time.Unix(0, t.Updated()); at.After(o.killed) && reachedLimit {
 				o.killed = at
 			}
 		case !t.Live() || t.Desired() != api.TaskRunning || orchestrator.Unreachable(tx, t, now):

@@ -77,7 +77,7 @@ func (w *world) elect() {
 	w.traffic.Total = route.Counters{}
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var all sync.WaitGroup
-	for _, c := range orchestrator.Controllers() {
+	for _, c := range orchestrator.Controllers(nil) {
 		all.Go(func() { _ = loop.Run(ctx, w.Store, c) })
 	}
 	all.Go(func() { _ = w.lead(ctx) })

@@ -75,7 +75,7 @@ func (w *world) do(word string) {
 	case word == "lead":
 		var ctx context.Context
 		ctx, w.stop = context.WithCancel(w.t.Context())
-		for _, c := range append(orchestrator.Controllers(), &controller{}) {
+		for _, c := range append(orchestrator.Controllers(nil), &controller{}) {
 			go func() { _ = loop.Run(ctx, w.store, c) }()
 		}
 	case word == "stop":

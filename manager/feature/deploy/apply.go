@@ -52,6 +52,8 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	if err != nil {
 		return project.Plan{}, s.hideInRefusal(req, err)
 	}
+	s.shown.remember(p.plan.Digest, p.room)
+	s.warnOfMemory(ctx, p)
 	if err := s.warnOfDeletedBackups(ctx, p); err != nil {
 		return project.Plan{}, err
 	}
@@ -171,6 +173,9 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 	}
 	if req.Plan != "" && req.Plan != p.plan.Digest {
 		return nil, errChanged(req.stack)
+	}
+	if isRollback := req.earlier != nil; !isRollback {
+		ctx = store.AddingLoad(ctx)
 	}
 	err = s.update(ctx, func(tx store.WriteTx) error {
 		if digest(capture(tx, req.stack)) != digest(p.before) {

@@ -22,7 +22,7 @@ func (s *server) balance(_ context.Context, r feature.Request) (balance endpoint
 			}
 			serviceID = svc.Id
 		}
-		balance = placement.Balance(tx, serviceID)
+		balance = placement.Balance(tx, s.Headroom.Room(), serviceID)
 	})
 	if err != nil {
 		return balance, err

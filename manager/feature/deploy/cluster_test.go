@@ -28,6 +28,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/secrets"
+	"skein/manager/headroom"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -45,7 +46,8 @@ type cluster struct {
 	routes  map[string]feature.Handler
 	logs    *bufconn.Listener
 	resign  func()
-	answers answers.Source // for the next term
+	answers answers.Source  // for the next term
+	meter   *headroom.Meter // likewise
 
 	rand *rand.Rand
 	due  map[string]time.Time
@@ -85,7 +87,7 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 // elect begins a term that has nothing of the last one but the store.
 func (c *cluster) elect() {
 	cfg := control.Config{Store: c.store, Managers: alone{}, Observer: func() control.Observer { return softStates{c: c} }, Logger: slog.New(slog.DiscardHandler)}
-	f := New(feature.Env{Store: c.store, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
+	f := New(feature.Env{Store: c.store, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.logs.DialContext(ctx) }))
 	}}, cfg, c.answers)
@@ -95,7 +97,7 @@ func (c *cluster) elect() {
 	rotations := secrets.New(feature.Env{Store: c.store}, c.answers, Idle)
 	maps.Copy(f.Routes, rotations.Routes)
 	term.Go(func() { _ = rotations.Run(ctx, c.store) })
-	for _, ctl := range orchestrator.Controllers() {
+	for _, ctl := range orchestrator.Controllers(c.meter.Room) {
 		term.Go(func() { _ = loop.Run(ctx, c.store, ctl) })
 	}
 	c.control, c.routes, c.resign = control.New(cfg), f.Routes, func() { cancel(); term.Wait() }

@@ -23,6 +23,7 @@ type server struct {
 	// planning admits one plan at a time: each has a copy of the store.
 	planning chan struct{}
 	line     line
+	shown    shownPlans
 }
 
 // New returns the feature. Plans are checked by a control server with the given configuration. Without a source, deploys compare no answers.

@@ -17,6 +17,8 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/control"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/headroom"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
@@ -65,6 +67,9 @@ type planner struct {
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
 
+	room   placement.Room    // the measurements by which tasks were placed
+	growth []headroom.Growth // of the services that have tasks already
+
 	variablesVersion uint64 // of the variables in force, as the plan saw them
 }
 
@@ -97,6 +102,7 @@ func (alone) Linearize(context.Context) error { return nil }
 
 // plan changes nothing. Its error is what the cluster would refuse.
 func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
+	room := s.roomFor(ctx, req)
 	select {
 	case s.planning <- struct{}{}:
 		defer func() { <-s.planning }()
@@ -107,8 +113,10 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &planner{request: req, cluster: cluster, writes: &recorder{Store: cluster.Store}, fields: map[string][]project.Field{}}
+	cluster.Placement.Assume(room)
+	p := &planner{request: req, room: room, cluster: cluster, writes: &recorder{Store: cluster.Store}, fields: map[string][]project.Field{}}
 	cfg := s.control
+	cfg.Headroom = nil // The plan has one warning for all services.
 	cfg.Store, cfg.Managers, cfg.Logger = p.writes, alone{cfg.Managers}, slog.New(slog.DiscardHandler)
 	p.control, p.plan = control.New(cfg), project.Plan{Stack: req.stack, Changes: []project.Change{}}
 	undecodable := store.Try(func() { err = p.run(ctx) })
@@ -207,6 +215,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 			}
 			after := forecast.TasksOf(tx, ids[st.Name])
 			tasks, nodes := forecast.Compare(tx, before[st.Name], after)
+			p.noteGrowth(tx, ids[st.Name], before[st.Name], after)
 			p.plan.Changes = append(p.plan.Changes, project.Change{
 				Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].shownBatch(),
 				StopFirst:    p.cluster.StopFirst[ids[st.Name]],

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/series"
 	"skein/manager/feature"
 	"skein/manager/feature/usage"
+	"skein/manager/headroom"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -29,6 +30,7 @@ type History struct {
 	store            *store.Store
 	survey, resurvey func(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report
 	disconnect       func()
+	headroom         *headroom.Meter
 	traffic          func(serviceID string) route.Traffic
 	latest           atomic.Pointer[round]
 	copied           atomic.Pointer[round] // of earlier terms; only its points count
@@ -38,7 +40,7 @@ type History struct {
 // NewHistory returns an empty history. traffic is what the proxies counted for a service.
 func NewHistory(env feature.Env, traffic func(serviceID string) route.Traffic) *History {
 	sampler := usage.NewSampler(env.Store, env.DialNode)
-	h := &History{store: env.Store, survey: sampler.Survey, resurvey: sampler.Resurvey, disconnect: sampler.Close, traffic: traffic, wanted: make(chan struct{}, 1)}
+	h := &History{store: env.Store, headroom: env.Headroom, survey: sampler.Survey, resurvey: sampler.Resurvey, disconnect: sampler.Close, traffic: traffic, wanted: make(chan struct{}, 1)}
 	h.latest.Store(newRound())
 	h.copied.Store(newRound())
 	return h

@@ -158,6 +158,7 @@ func SlotName(svc *store.Service, t store.TaskRef) string {
 // surveyWithRates asks twice about new tasks: a rate takes two readings.
 func (h *History) surveyWithRates(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report {
 	reports, newByNode := h.survey(ctx, tasksByNode), map[string][]string{}
+	h.headroom.Note(usage.Readings(reports))
 	for node, r := range reports {
 		if len(r.New) > 0 {
 			newByNode[node] = r.New

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skein/manager/api/usagepb"
+	"skein/manager/headroom"
 )
 
 // surveyParallel keeps the handshakes of a large cluster from crowding out the leader's work.
@@ -18,6 +19,7 @@ type Report struct {
 	Tasks                     map[string]Use // by id: those that ran in this survey and in the one before
 	New                       []string       // ids of the others that run
 	DiskBytes, TotalDiskBytes int64          // of the file system of its state directory; 0: unknown
+	Room                      headroom.Reading
 	Err                       error
 }
 
@@ -98,5 +100,36 @@ func (s *Sampler) report(ctx context.Context, id string, n *node, tasks []string
 	if used, size := reply.DiskBytes, reply.TotalDiskBytes; 0 <= used && used <= size && size <= maxDiskBytes {
 		r.DiskBytes, r.TotalDiskBytes = used, size
 	}
+	r.Room = n.reading(reply, r)
 	return r
+}
+
+// reading needs no earlier survey: unlike CPU use, memory is no rate.
+func (n *node) reading(reply *usagepb.SampleReply, r Report) headroom.Reading {
+	reading := headroom.Reading{TaskMemory: map[string]int64{}}
+	if r.TotalDiskBytes > 0 {
+		reading.DiskPercent = int(100 * r.DiskBytes / r.TotalDiskBytes)
+	}
+	if available, total := reply.AvailableMemoryBytes, reply.TotalMemoryBytes; 0 <= available && available <= total && total <= maxMemoryBytes {
+		reading.AvailableMemory = available
+		reading.TotalMemory = total
+	}
+
+	for id, sample := range n.last {
+		if sample != nil {
+			reading.TaskMemory[id] = min(sample.MemoryBytes, maxMemoryBytes)
+		}
+	}
+	return reading
+}
+
+// Readings returns those of the nodes that have answered.
+func Readings(reports map[string]Report) map[string]headroom.Reading {
+	readings := map[string]headroom.Reading{}
+	for id, report := range reports {
+		if report.Err == nil {
+			readings[id] = report.Room
+		}
+	}
+	return readings
 }

@@ -206,7 +206,7 @@ func (w *world) elect() {
 		maps.Copy(t.routes, f.Routes)
 		parts.Go(func() { _ = f.Run(ctx, t.store) })
 	}
-	for _, c := range orchestrator.Controllers() {
+	for _, c := range orchestrator.Controllers(nil) {
 		parts.Go(func() { _ = loop.Run(ctx, t.store, w.defect.controller(c)) })
 	}
 	cfg.Store = w.defect.store(t.store)

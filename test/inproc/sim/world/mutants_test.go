@@ -40,7 +40,7 @@ func (m mutant) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.Ch
 // mutate plants a defect in one of a term's controllers.
 func mutate(name string, m mutant) Hooks {
 	return Hooks{Controllers: func() []loop.Controller {
-		out := orchestrator.Controllers()
+		out := orchestrator.Controllers(nil)
 		for i, c := range out {
 			if c.Name() == name {
 				planted := m

@@ -218,7 +218,7 @@ func (w *World) controllers() []loop.Controller {
 	if w.cfg.Hooks.Controllers != nil {
 		return w.cfg.Hooks.Controllers()
 	}
-	return orchestrator.Controllers()
+	return orchestrator.Controllers(nil)
 }
 
 // begin makes the cluster: three or five managers, some workers, a first leader, users and faults.

@@ -1,0 +1,103 @@
+package deploy
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/feature/deploy/forecast"
+	"skein/manager/headroom"
+	"skein/manager/placement"
+	"skein/manager/store"
+)
+
+// rememberedPlans bounds shownPlans.
+const rememberedPlans = 200
+
+// shownPlans has the measurements behind the latest plans of this leader. A plan's digest covers its nodes, so with newer measurements an
+// approved plan could be stale although nobody has changed anything.
+type shownPlans struct {
+	mu    sync.Mutex
+	plans []shownPlan // the oldest first
+}
+
+type shownPlan struct {
+	digest string
+	room   placement.Room
+}
+
+func (s *shownPlans) remember(digest string, room placement.Room) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.plans = slices.DeleteFunc(s.plans, func(plan shownPlan) bool { return plan.digest == digest })
+	s.plans = append(s.plans, shownPlan{digest, room})
+	s.plans = s.plans[max(0, len(s.plans)-rememberedPlans):]
+}
+
+func (s *shownPlans) roomOf(digest string) (_ placement.Room, found bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, plan := range s.plans {
+		if plan.digest == digest {
+			return plan.room, true
+		}
+	}
+	return nil, false
+}
+
+// roomFor returns the measurements by which a request is planned.
+func (s *server) roomFor(ctx context.Context, req *request) placement.Room {
+	if room, isApproved := s.shown.roomOf(req.Plan); isApproved {
+		return room
+	}
+	s.Headroom.Refresh(ctx)
+	return s.Headroom.Room()
+}
+
+// noteGrowth records where a service gains and loses tasks. Only one that has tasks can be measured.
+func (p *planner) noteGrowth(tx store.ReadTx, serviceID string, before, after forecast.Tasks) {
+	if len(before) == 0 {
+		return
+	}
+	startsFirst := false
+	if svc := tx.Service(serviceID); svc != nil && svc.Spec.UpdateConfig != nil {
+		startsFirst = svc.Spec.UpdateConfig.Order == swarm.UpdateOrderStartFirst && !p.cluster.StopFirst[serviceID]
+	}
+
+	growth := headroom.Growth{ServiceID: serviceID, Added: map[string]int{}, Overlaps: map[string]bool{}}
+	for _, t := range before {
+		if t.Live() {
+			growth.Added[t.NodeID]--
+		}
+	}
+	for slot, t := range after {
+		if !t.Live() {
+			continue
+		}
+		growth.Added[t.NodeID]++
+
+		old := before[slot]
+		isReplaced := old != nil && old.Live() && old.ID != t.ID
+		if startsFirst && isReplaced && old.NodeID == t.NodeID {
+			growth.Overlaps[t.NodeID] = true
+		}
+	}
+	p.growth = append(p.growth, growth)
+}
+
+// warnOfMemory is only for plans that are shown. It is an estimate, so it asks for no consent and is not part of the digest.
+func (s *server) warnOfMemory(ctx context.Context, p *planner) {
+	shortage := s.Headroom.Warning(ctx, p.growth)
+	if shortage == "" {
+		return
+	}
+
+	fix := "run fewer replicas, or add memory or a machine"
+	if slices.ContainsFunc(p.growth, func(g headroom.Growth) bool { return len(g.Overlaps) > 0 }) {
+		fix += `. With "order: stop-first" in update_config, old and new tasks do not run side by side`
+	}
+	p.warn(shortage + ": " + fix)
+	p.rankNotices()
+}
