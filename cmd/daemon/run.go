@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/api/dockerapi"
+	"skein/agent/engine/statecopy"
 	"skein/agent/images/share"
 	"skein/agent/telemetry"
 	"skein/cmd/daemon/member"
@@ -41,6 +42,9 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		return err
 	}
 	defer unlock()
+	if err := statecopy.Check(cfg.StateDir, cfg.CgroupParent); err != nil {
+		return err
+	}
 	defer destination.AwaitRestic(cfg.resticDir())
 	// Not dumpable: nothing of this node may read keys from our memory through /proc.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
