@@ -160,6 +160,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	reports := maps.Clone(a.known.reports)
 	a.mu.Unlock()
 	if len(assignments) > 0 {
+		a.markSpares(assignments)
 		a.tasks.Set(task.Set{Assignments: assignments, Networks: networks, Known: reports})
 	}
 	a.tables.poke() // the data plane first: it must work without managers
@@ -319,12 +320,27 @@ func (a *Agent) assign(u *api.AssignmentUpdate) {
 	set := a.known.merged
 	_, networks := a.known.assigned()
 	a.mu.Unlock()
+
+	a.markSpares(set)
 	if u.Full {
 		a.tasks.Set(task.Set{Assignments: set, Networks: networks, Confirmed: true, Abandon: a.kept.decide(set)})
 		wake(a.news)
 		return
 	}
 	a.tasks.Update(set, u.Removed, networks)
+}
+
+// markSpares must come before new tasks start, so that their first process has its OOM score.
+func (a *Agent) markSpares(assignments []*api.Assignment) {
+	marker, ok := a.cfg.Executor.(task.SpareMarker)
+	if !ok {
+		return
+	}
+	for _, assignment := range assignments {
+		if api.TaskState(assignment.Desired) < api.TaskRemove {
+			marker.MarkSpare(assignment.TaskId, assignment.Spare)
+		}
+	}
 }
 
 // replay merges a frame of the journal while it is loaded. A frame that does not fit is skipped: managers will say it again.

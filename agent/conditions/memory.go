@@ -59,16 +59,33 @@ func (m *memoryCheck) run(context.Context) *api.NodeCondition {
 }
 
 func (m *memoryCheck) findLowPool() (memoryPool, bool) {
-	if pool := m.machinePool(); pool.low() {
-		return pool, true
-	}
-	// The root has a limit too if the node itself runs in a container.
-	for group := path.Join("/", m.cgroupParent); ; group = path.Dir(group) {
-		if pool := m.cgroupPool(group); pool.low() {
+	for _, pool := range m.pools() {
+		if pool.low() {
 			return pool, true
 		}
+	}
+	return memoryPool{}, false
+}
+
+// AvailableMemory returns the bytes that containers below cgroupParent can still get, and of how many. Both are 0 if that is unknown.
+func AvailableMemory(cgroupParent string) (available, total int64) {
+	check := &memoryCheck{root: os.DirFS("/"), cgroupParent: cgroupParent}
+	var tightest memoryPool
+	for _, pool := range check.pools() {
+		if pool.total > 0 && (tightest.total == 0 || pool.available < tightest.available) {
+			tightest = pool
+		}
+	}
+	return max(tightest.available, 0), tightest.total
+}
+
+func (m *memoryCheck) pools() []memoryPool {
+	pools := []memoryPool{m.machinePool()}
+	// The root has a limit too if the node itself runs in a container.
+	for group := path.Join("/", m.cgroupParent); ; group = path.Dir(group) {
+		pools = append(pools, m.cgroupPool(group))
 		if group == "/" {
-			return memoryPool{}, false
+			return pools
 		}
 	}
 }

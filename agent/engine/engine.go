@@ -29,6 +29,7 @@ import (
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/logship"
 	"skein/agent/engine/networking"
+	"skein/agent/engine/oom"
 	"skein/agent/engine/record"
 	"skein/agent/engine/secretfiles"
 	"skein/agent/engine/spec"
@@ -87,6 +88,7 @@ type Engine struct {
 	Transients  *transient.Preparer
 	Volumes     *volumeservice.Service
 	Leases      *lease.Keeper
+	Memory      *oom.Service
 
 	cfg        Config
 	log        *slog.Logger
@@ -168,6 +170,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	e.work.Go(func() { _ = e.Attachments.Run(e.background, e.Networks.Readdress) })
 	e.work.Go(func() { e.volumes.DeleteLeft(e.background) })
 	e.work.Go(func() { e.backlog.run(e.background) })
+	e.work.Go(func() { e.Memory.Run(e.background) })
 	go e.Volumes.WatchMounts(e.background) // Nobody waits for it, since a disk may hang.
 	go e.Leases.WatchDisks(e.background, e.volumes.DiskFailed)
 	e.resume()

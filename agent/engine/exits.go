@@ -117,6 +117,8 @@ func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 		r.State.Status, r.State.Pid, r.State.ExitCode = container.StateExited, 0, code
 		r.State.OOMKilled, r.State.Error, r.State.FinishedAt = exit.OOMKilled, text, at
 		r.State.EndedBy = endCause(r.State, exit)
+		r.State.OOMBelowLimit = exit.OOMBelowLimit
+		r.State.LayerFreed = false
 		r.State.OutputLost = exit.OutputLost
 		if wantsRestart(*r) && !r.HostConfig.AutoRemove {
 			r.State.Status = container.StateRestarting // at once: who waits for the end does not take this for it

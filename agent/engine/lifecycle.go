@@ -167,6 +167,8 @@ func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Conta
 	if err := cmp.Or(createProcess(ctx, e.cfg, r, cfg), saved.Wait()); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
+	started := e.Memory.BeforeStart(ctx, r)
+	defer started()
 	e.streams.AwaitClients(ctx, c)
 	begun := time.Now().UTC() // before the process can end: the order of the two tells an old run's end from this one's
 	if err := cmp.Or(e.Leases.Admit(ctx, r.ID, volumeNames(r)), ctx.Err()); err != nil {

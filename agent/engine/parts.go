@@ -10,6 +10,7 @@ import (
 	"skein/agent/engine/inspect"
 	"skein/agent/engine/logship"
 	"skein/agent/engine/networking"
+	"skein/agent/engine/oom"
 	"skein/agent/engine/streams"
 	"skein/agent/engine/transient"
 	"skein/agent/engine/volumeservice"
@@ -23,6 +24,7 @@ func (e *Engine) wire() {
 	e.Volumes = volumeservice.New(volumeservice.Config{Containers: e.containers, Events: e.Bus, Lifecycle: e, Node: e.node, Logger: e.log, Store: e.volumes,
 		Binds: binds.Open(filepath.Join(e.cfg.StateDir, "binds.json"), e.log), Leases: e.Leases, Reserve: e.cfg.Reserve, Hostname: e.cfg.Hostname,
 		BaselineDir: filepath.Join(e.cfg.StateDir, "unwritten")})
+	e.Memory = oom.New(oom.Config{Containers: e.containers, Supervisor: e.cfg.Supervisor, Logger: e.log})
 	e.Attachments = clusternet.New(clusternet.Config{Containers: e.containers, Local: e.nets, Logger: e.log})
 	e.Networks = networking.New(networking.Config{Attachments: e.Attachments, Containers: e.containers, Driver: e.cfg.Network, Events: e.Bus, Logger: e.log, Local: e.nets, Clean: e.clean})
 	e.streams = streams.New(streams.Config{Containers: e.containers, Events: e.Bus, Supervisor: e.cfg.Supervisor, Watcher: e.logWatcher})

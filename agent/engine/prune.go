@@ -2,20 +2,26 @@ package engine
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/prune"
+	"skein/agent/engine/record"
+	"skein/agent/engine/snapshots"
+	"skein/manager/api"
 	"skein/runtime/errkind"
 )
 
-// ContainerPrune removes containers that do not run, but for tasks.
+// ContainerPrune removes containers that do not run, but for tasks. With api.FilterEndedTasks it frees the layers of ended tasks instead.
 func (e *Engine) ContainerPrune(ctx context.Context, f dockerapi.Filters) (container.PruneReport, error) {
 	rep := container.PruneReport{}
 	for k := range f {
-		if k != "label" && k != "label!" && k != "until" {
+		if !slices.Contains([]string{"label", "label!", "until", api.FilterEndedTasks}, k) {
 			return rep, errkind.Invalid("invalid filter '%s'", k)
 		}
 	}
@@ -23,6 +29,12 @@ func (e *Engine) ContainerPrune(ctx context.Context, f dockerapi.Filters) (conta
 	if err != nil {
 		return rep, err
 	}
+
+	if slices.Contains(f[api.FilterEndedTasks], "true") {
+		freed, err := e.freeEndedTasks(ctx, p, func() bool { return false })
+		return container.PruneReport{SpaceReclaimed: uint64(freed)}, err
+	}
+
 	for _, c := range e.containers.All() {
 		r := c.Record()
 		if r.State.Active() || r.State.Status == container.StateRestarting || r.Task != "" || p.Keeps(r.Config.Labels, r.Created) {
@@ -39,4 +51,49 @@ func (e *Engine) ContainerPrune(ctx context.Context, f dockerapi.Filters) (conta
 		rep.SpaceReclaimed += uint64(size)
 	}
 	return rep, nil
+}
+
+// FreeEndedTasks empties the writable layers of ended tasks, the oldest first, until that is enough. The containers stay, with their logs and volumes.
+func (e *Engine) FreeEndedTasks(ctx context.Context, isEnough func() bool) (freedBytes int64, _ error) {
+	return e.freeEndedTasks(ctx, prune.Filter{}, isEnough)
+}
+
+func (e *Engine) freeEndedTasks(ctx context.Context, filter prune.Filter, isEnough func() bool) (freedBytes int64, errs error) {
+	var records []record.Container
+	for _, c := range e.containers.All() {
+		records = append(records, c.Record())
+	}
+
+	for _, r := range prune.EndedTasks(records) {
+		if ctx.Err() != nil || isEnough() {
+			break
+		}
+		if filter.Keeps(r.Config.Labels, r.Created) {
+			continue
+		}
+		freed, err := e.freeLayer(ctx, r.ID)
+		freedBytes += freed
+		errs = errors.Join(errs, err)
+	}
+	return freedBytes, errs
+}
+
+func (e *Engine) freeLayer(ctx context.Context, id string) (freedBytes int64, _ error) {
+	c, err := e.containers.Acquire(id)
+	if err != nil {
+		return 0, nil // It was removed meanwhile.
+	}
+	defer c.Op.Unlock()
+
+	r := c.Record()
+	if r.State.Status != container.StateExited {
+		return 0, nil // Somebody has started it by hand.
+	}
+
+	size := e.inspector.SizeRw(ctx, r)
+	if err := snapshots.Empty(ctx, e.cfg.Images, r); err != nil {
+		return 0, fmt.Errorf("free the writable layer of %s: %w", r.Name, err)
+	}
+	c.Note(func(r *record.Container) { r.State.LayerFreed = true })
+	return size, nil
 }

@@ -16,11 +16,12 @@ import (
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sys/unix"
 
+	"skein/runtime/aligned"
 	store "skein/runtime/image"
 )
 
 const (
-	cleanupEvery    = time.Minute      // a look at the disk costs nothing
+	cleanupEvery    = 3 * time.Second  // a look at the disk costs nothing, and a small one fills quickly
 	cleanupRest     = 10 * time.Minute // after a clean-up that could not free enough: each image asks a registry
 	cleanupMargin   = 10               // percent of the disk: a clean-up goes on until so much less is in use
 	cleanupMinAge   = time.Hour        // what came just now is about to be used
@@ -40,7 +41,9 @@ type Cleanup struct {
 	Outside func(host string) bool
 	// Spared, when set, reports whether another part of the node has a use for an image, such as a running build.
 	Spared func(context.Context, store.Image) bool
-	Logger *slog.Logger
+	// FreeEndedTasks, when set, empties the writable layers of ended tasks until that is enough.
+	FreeEndedTasks func(ctx context.Context, isEnough func() bool) (freedBytes int64, _ error)
+	Logger         *slog.Logger
 }
 
 func (c *Cleanup) spares(ctx context.Context, img store.Image) bool {
@@ -72,23 +75,43 @@ func DiskCapacity(dir string) func() uint64 {
 
 // Run looks at the disk until ctx is done.
 func (c *Cleanup) Run(ctx context.Context) error {
-	t := time.NewTimer(cleanupEvery)
-	defer t.Stop()
+	var restUntil time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-t.C:
+		case <-aligned.After(cleanupEvery):
 		}
-		next := cleanupEvery
-		enough, err := c.clean(ctx, time.Now())
-		if err != nil && ctx.Err() == nil {
-			c.Logger.Error("clean up images", "err", err)
+
+		// Images go first, because a registry can give them back.
+		if now := time.Now(); !now.Before(restUntil) {
+			enough, err := c.clean(ctx, now)
+			if err != nil && ctx.Err() == nil {
+				c.Logger.Error("clean up images", "err", err)
+			}
+			if !enough {
+				restUntil = time.Now().Add(cleanupRest)
+			}
 		}
-		if !enough {
-			next = cleanupRest
-		}
-		t.Reset(next)
+		c.cleanEndedTasks(ctx)
+	}
+}
+
+func (c *Cleanup) cleanEndedTasks(ctx context.Context) {
+	isBelowMark := func() bool {
+		used, err := c.Usage()
+		return err != nil || used < float64(c.Percent)
+	}
+	if c.FreeEndedTasks == nil || isBelowMark() {
+		return
+	}
+
+	freed, err := c.FreeEndedTasks(ctx, isBelowMark)
+	if err != nil && ctx.Err() == nil {
+		c.Logger.Error("clean up after ended tasks", "err", err)
+	}
+	if freed > 0 {
+		c.Logger.Info("deleted the files of ended tasks because the disk fills up", "freed", freed)
 	}
 }
 
@@ -129,7 +152,7 @@ func (c *Cleanup) clean(ctx context.Context, now time.Time) (enough bool, err er
 	}
 	enough = used < float64(c.Percent)
 	if !enough {
-		c.Logger.Warn("the image disk is filling up and clean-up can free no more: remove unused images, containers or volumes",
+		c.Logger.Warn("the image disk is filling up and clean-up can free no more images: remove unused images, containers or volumes",
 			"disk in use", fmt.Sprintf("%.0f%%", used), "mark", fmt.Sprintf("%d%%", c.Percent))
 	}
 	return enough, nil

@@ -28,6 +28,12 @@ type Rotator interface {
 	SecretsChanged()
 }
 
+// SpareMarker is an Executor that has the kernel kill spare tasks first.
+type SpareMarker interface {
+	// MarkSpare applies Assignment.Spare to a task, whether it runs already or starts later. It does not block.
+	MarkSpare(taskID string, spare bool)
+}
+
 // Notice is an error of Controller.Wait that says what is wrong with a task that goes on running; empty: nothing any more.
 type Notice struct {
 	Code reason.Code
@@ -87,6 +93,23 @@ type Exit struct {
 	Sick reason.Code
 	// Cause is set if the node or an operator ended it.
 	Cause reason.Cause
+	// Shortage is set with OOM if the node ran out of memory, and the task had not reached a limit of its own.
+	Shortage *MemoryShortage
+}
+
+// MemoryShortage describes a node that has run out of memory.
+type MemoryShortage struct {
+	Hostname string
+	// LargestUsers lists for people what still uses its memory. It may be empty.
+	LargestUsers string
+}
+
+func (s MemoryShortage) String() string {
+	text := "node " + s.Hostname + " ran out"
+	if s.LargestUsers != "" {
+		text += "; the largest users besides this task: " + s.LargestUsers
+	}
+	return text
 }
 
 // Info identifies the running container.

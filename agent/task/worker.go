@@ -312,6 +312,9 @@ func (w *worker) ended(exit Exit) stage {
 		w.reportExit(api.TaskComplete, "finished", nil, exit)
 	default:
 		why := reason.Reason{Code: exitCode(exit), Cause: exit.Cause}
+		if exit.Shortage != nil && why.Code == reason.OutOfMemory {
+			why.Node = exit.Shortage.Hostname
+		}
 		w.reportExit(api.TaskFailed, "failed", why.Mark(exitError(exit)), exit)
 	}
 	return nil
@@ -349,6 +352,8 @@ func exitError(exit Exit) error {
 		return errors.New("task: exit status unknown")
 	case exit.Code == 0:
 		return fmt.Errorf("task: %s", exit.Err)
+	case exit.Shortage != nil:
+		return fmt.Errorf("task: non-zero exit (%d): out of memory: %s", exit.Code, exit.Shortage)
 	case exit.OOM:
 		return fmt.Errorf("task: non-zero exit (%d): out of memory: its limit is too low for what it does", exit.Code)
 	case exit.Err != "":

@@ -104,10 +104,10 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringArrayVar(&c.LogOptions, "log-opt", nil, "option of that log driver, as max-size=20m (in the config file an object, log-opts, as docker has it); without max-size and max-file, json-file keeps 5 files of 20 MB")
 	c.KeptLogs.flags(f)
 	f.StringVar(&c.BuildCache, "build-cache", "", "size limit of the build cache, such as 20g; the least recently used parts go first (default: a tenth of the disk)")
-	f.StringVar(&c.DiskReserve, "disk-reserve", "64m", "free space below which a manager takes no writes, so that a full disk cannot damage the log")
+	f.StringVar(&c.DiskReserve, "disk-reserve", "64m", "free space below which a manager hands over the leadership, or else refuses deploys, so that a full disk cannot damage the log")
 	f.BoolVar(&c.NoCopies, "no-registry-copies", false, "keep no spare copies here of images that were built on, pushed to or pulled by other nodes")
 	f.IntVar(&c.RegistryPort, "registry-port", defaultRegistryPort, "port of this node's image registry, on loopback and in a cluster also on the advertised address; 0: none")
-	f.IntVar(&c.ImageCleanup, "image-cleanup", 85, "disk usage in percent at which to remove unused images that can be pulled again, and old builds that have a tag; 0: never remove any image")
+	f.IntVar(&c.ImageCleanup, "image-cleanup", 85, "disk usage in percent at which to remove unused images that can be pulled again, old builds that have a tag, and the files of ended tasks; 0: never remove any of them")
 	f.StringVar(&c.ACMEDNSHook, "acme-dns-hook", "", "program that publishes TXT records for wildcard certificates, on managers; run as: PROGRAM present|cleanup NAME VALUE")
 	f.BoolVar(&c.ACMEPrivate, "acme-private-only", false, "order no certificates from a CA at a public address")
 }

@@ -58,7 +58,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 	}, endpoint.Bind(endpoint.Why, why), endpoint.Bind(endpoint.Doctor, doctor))
 	self := machine.Checkup{
 		StateDir: d.cfg.StateDir, RunDir: d.cfg.RunDir, Reserve: d.cfg.reserve, Engine: d.engine.API(), Network: d.network.Driver, Cluster: d.cluster,
-		Conditions: d.conditions.Current, Warnings: d.apiPortWarnings,
+		Conditions: d.conditions.Current, Warnings: d.apiPortWarnings, MemoryUsers: d.engine.Memory.Users, RollbackBytes: d.images.RollbackBytes,
 	}
 	return gateway.New(gateway.Config{
 		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,

@@ -11,6 +11,7 @@ import (
 	"skein/agent"
 	"skein/agent/api/dockerapi"
 	"skein/agent/api/gateway"
+	"skein/agent/conditions"
 	"skein/agent/engine"
 	"skein/agent/engine/machine"
 	"skein/agent/engine/tasks"
@@ -98,7 +99,10 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 	volumepb.RegisterNodeLeasesServer(s, d.leases)
 	volumepb.RegisterNodeDriversServer(s, d.csi)
 	logspb.RegisterLogsServer(s, d.logs)
-	usagepb.RegisterUsageServer(s, taskusage.New(d.engine, d.cfg.StateDir, d.network.Driver.FailedLookups))
+
+	usage := taskusage.New(d.engine, d.cfg.StateDir, d.network.Driver.FailedLookups)
+	usage.Memory = func() (int64, int64) { return conditions.AvailableMemory(d.cfg.CgroupParent) }
+	usagepb.RegisterUsageServer(s, usage)
 }
 
 // Parts implements member.Services.

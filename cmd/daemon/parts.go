@@ -87,6 +87,9 @@ func (d *daemon) run(ctx context.Context) (err error) {
 		return fmt.Errorf("network: %w", err)
 	}
 	defer driver.Close() // what removed containers leave goes before the process
+	if err := driver.RaiseLimits(); err != nil {
+		d.log.Warn(`the kernel's tables stay too small for a busy node: "skein doctor" names the settings`, "err", err)
+	}
 	d.network = machine.Network{Driver: driver, Log: d.log}
 	secrets := secretfiles.New(filepath.Join(d.cfg.RunDir, secretsDir))
 	if d.engine, err = d.newEngine(secrets); err != nil {
@@ -180,6 +183,7 @@ func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
 		Hostname: d.cfg.Hostname, Engine: d.engine.API(), Images: d.store, Network: d.network.Driver, Secrets: secrets,
 		Data: d.engine.Volumes.Sync, ClusterVolumes: d.csi, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
 		Seeds: seeds.New(filepath.Join(d.cfg.StateDir, "engine", "seeds")), VolumePath: d.engine.API().VolumePath, Writes: d.engine.Volumes,
+		Memory:  d.engine.Memory,
 		KeepLog: func(task string) { d.logs.Keep(d.engine.API().TaskLog(task)) },
 	})
 }
@@ -210,6 +214,7 @@ func (d *daemon) newImages() (*images.Backend, error) {
 func (d *daemon) newKeeper() *images.Keeper {
 	cleanup := &images.Cleanup{
 		Images: d.images, Percent: d.cfg.ImageCleanup, Usage: images.DiskUsage(d.cfg.imagesDir()), Outside: d.registry.IsOutside,
+		FreeEndedTasks: d.engine.FreeEndedTasks,
 		Spared: func(ctx context.Context, img image.Image) bool {
 			return slices.ContainsFunc(img.Targets, d.builder.Uses) || d.images.IsCopy(ctx, img)
 		},

@@ -8,10 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"skein/agent/api/dockerapi/legacy"
-	"skein/runtime/errkind"
-
 	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/api/dockerapi/legacy"
+	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 var containerFilters = []string{
@@ -103,7 +104,7 @@ func (h *handlers) containerCreate(w http.ResponseWriter, r *http.Request) error
 }
 
 func (h *handlers) containerPrune(w http.ResponseWriter, r *http.Request) error {
-	f, err := filtersQuery(r.URL.Query(), "until", "label", "label!")
+	f, err := filtersQuery(r.URL.Query(), "until", "label", "label!", api.FilterEndedTasks)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ type Checkup struct {
 	Cluster          Cluster
 	Conditions       func() api.Conditions
 	Warnings         func() []string // of the daemon's other parts
+	MemoryUsers      func(stack string) checkup.MemoryUsers
+	RollbackBytes    func(context.Context) int64
 }
 
 // Answer returns the node's report, or the listeners of a container if one is named.
@@ -44,7 +46,15 @@ func (c Checkup) Answer(ctx context.Context, container string) (any, error) {
 		}
 		return Listeners(found.State.Pid)
 	}
+
 	r := Read(c.StateDir, c.RunDir)
+	r.MemoryUsers = c.MemoryUsers("")
+	r.LowLimits = c.Network.LowLimits()
+	r.RouterConntrack = usage(c.Network.RouterConnections(), r.Conntrack.Total)
+	if disk := &r.Disks[0]; disk.Bytes.Below(50) { // It takes a call to the leader.
+		disk.RollbackBytes = c.RollbackBytes(ctx)
+	}
+
 	for _, condition := range c.Conditions() {
 		// The figures of the disks already give a full one a finding, with a better fix.
 		if condition.Kind != api.NodeCondition_DISK_FULL {

@@ -40,6 +40,7 @@ func (c Checkup) Examine(ctx context.Context, container string) (checkup.Evidenc
 	}
 	strain := stats.StrainOf(pid)
 	e.Periods, e.Throttled, e.MemoryKills, e.RefusedForks = strain.Periods, strain.Throttled, strain.MemoryKills, strain.RefusedForks
+	e.KilledBelowLimit = strain.MemoryKills > 0 && !strain.ReachedMemoryLimit
 	e.Zombies = strain.Zombies
 	readProcesses(&e, strain.Processes[:min(len(strain.Processes), maxProcesses)])
 	targets := slices.AppendSeq([]string{"/", "/dev/shm"}, maps.Keys(found.HostConfig.Tmpfs))

@@ -2,6 +2,7 @@ package record
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -55,8 +56,17 @@ type State struct {
 	Held          bool `json:",omitempty"` // its pause is the daemon's own, and ends with the daemon
 	// EndedBy says who ended the last run. It is empty if that ended by itself.
 	EndedBy reason.Cause `json:",omitempty"`
+	// OOMBelowLimit is that of runtime.Exit. It counts only with OOMKilled.
+	OOMBelowLimit bool `json:",omitempty"`
+	// LayerFreed spares the clean-up a second look at a writable layer that it has emptied since the last run.
+	LayerFreed bool `json:"-"`
 	// OutputLost is that of runtime.Exit, for the last run. It is not stored: the client's connection ends with the daemon.
 	OutputLost bool `json:"-"`
+}
+
+// Slot names the replica that a task's container belongs to: SERVICE.SLOT, or SERVICE.NODE for a global service.
+func (r Container) Slot() string {
+	return strings.TrimSuffix(r.Config.Labels["com.docker.swarm.task.name"], "."+r.Task)
 }
 
 // Published lists the ports that are reached by addresses of this node.

@@ -1,10 +1,12 @@
 package stats
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
 	"skein/agent/engine/kernel"
+	"skein/runtime/cgroup"
 )
 
 // Strain is how often a container has met its limits since its start.
@@ -12,6 +14,7 @@ type Strain struct {
 	Periods, Throttled, MemoryKills, RefusedForks uint64
 	Processes                                     []int
 	Zombies                                       int
+	ReachedMemoryLimit                            bool
 }
 
 // StrainOf reads the cgroups of a process.
@@ -19,6 +22,7 @@ func StrainOf(pid int) Strain {
 	g := groups(kernel.Groups(pid))
 	cpu := g.table("cpu", "cpu.stat", "cpu.stat")
 	s := Strain{Periods: cpu["nr_periods"], Throttled: cpu["nr_throttled"], MemoryKills: uint64(g.meter().Kills()), RefusedForks: g.table("pids", "pids.events", "pids.events")["max"]}
+	s.ReachedMemoryLimit = cgroup.ReachedMemoryLimit(cmp.Or(g["memory"], g[""]))
 	for word := range strings.FieldsSeq(g.text("pids", "cgroup.procs", "cgroup.procs")) {
 		n, _ := strconv.Atoi(word)
 		s.Processes = append(s.Processes, n)

@@ -53,14 +53,14 @@ func (t *controller) State(context.Context) (task.State, error) {
 	r, _, _ := c.Watch()
 	s := task.State{Created: true, Running: r.State.Active()}
 	if r.State.Status == container.StateExited {
-		s.Ended, s.Exit = true, exitOf(r)
+		s.Ended, s.Exit = true, t.exitOf(r)
 		t.dropFiles()
 	}
 	return s, nil
 }
 
-func exitOf(r record.Container) task.Exit {
-	return task.Exit{Code: r.State.ExitCode, OOM: r.State.OOMKilled, At: r.State.FinishedAt, Err: r.State.Error, Cause: r.State.EndedBy}
+func (t *controller) exitOf(r record.Container) task.Exit {
+	return task.Exit{Code: r.State.ExitCode, OOM: r.State.OOMKilled, At: r.State.FinishedAt, Err: r.State.Error, Cause: r.State.EndedBy, Shortage: t.shortageOf(r)}
 }
 
 // Prepare makes image and container present. Transient trouble is an ordinary error, to be retried.
@@ -201,7 +201,7 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 	for {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {
-			return exitOf(r), nil
+			return t.exitOf(r), nil
 		}
 		if change := t.checkChange(r, c.Health()); change != nil {
 			return task.Exit{}, change

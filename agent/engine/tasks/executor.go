@@ -66,7 +66,7 @@ type Given struct {
 	Files     []record.File
 }
 
-// Config of an Executor. All members are required but Auth, Data, ClusterVolumes and KeepLog.
+// Config of an Executor. All members are required but Auth, Data, ClusterVolumes, Memory and KeepLog.
 type Config struct {
 	Engine   Engine
 	Hostname string // of this node, for templates
@@ -79,6 +79,7 @@ type Config struct {
 	Data           Data
 	Writes         Writes
 	ClusterVolumes ClusterVolumes
+	Memory         Memory
 	// Auth asks the cluster for its credential for the registry of a task's image; nil: there is none. May be nil itself.
 	Auth   func(ctx context.Context, image string) (*image.Auth, error)
 	Logger *slog.Logger
@@ -125,6 +126,9 @@ func (x *Executor) RemoveTask(ctx context.Context, id string) error {
 }
 
 func remove(ctx context.Context, cfg Config, id string) error {
+	if cfg.Memory != nil {
+		cfg.Memory.Forget(id)
+	}
 	if cfg.ClusterVolumes != nil {
 		if err := cfg.ClusterVolumes.RemoveDriver(id); err != nil {
 			return err

@@ -31,6 +31,9 @@ type Engine interface {
 // Server is the node's usagepb.UsageServer.
 type Server struct {
 	usagepb.UnimplementedUsageServer
+	// Memory, if set, measures the node.
+	Memory func() (availableBytes, totalBytes int64)
+
 	engine   Engine
 	stateDir string
 	start    time.Time
@@ -51,6 +54,10 @@ func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usage
 	s.forgetRemoved()
 	reply := &usagepb.SampleReply{}
 	reply.DiskBytes, reply.TotalDiskBytes = kernel.Disk(s.stateDir)
+	if s.Memory != nil {
+		reply.AvailableMemoryBytes, reply.TotalMemoryBytes = s.Memory()
+	}
+
 	for _, t := range req.Tasks {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
