@@ -93,6 +93,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	extendImages(child(root, "image"), d)
 	extendSwarm(child(root, "swarm"), d)
 	extendVolumes(root, d)
+	extendSystemPrune(child(child(root, "system"), "prune"), docker)
 	own := slices.Concat(ownCommands(d), appCommands(root, d, docker), extra)
 	root.AddCommand(own...)
 	addFolderNames(root, d)

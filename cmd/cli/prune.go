@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"skein/manager/api"
+)
+
+// extendSystemPrune has --all free the files of ended tasks too. That is part of the first step, because the later ones can fail on a full disk.
+func extendSystemPrune(cmd *cobra.Command, docker *command.DockerCli) {
+	cmd.Flags().Lookup("all").Usage += ", and the files of older ended tasks"
+
+	prune := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if all, _ := cmd.Flags().GetBool("all"); all {
+			if err := command.WithAPIClient(prunesEndedTasks{docker.Client()})(docker); err != nil {
+				return err
+			}
+		}
+		return prune(cmd, args)
+	}
+}
+
+type prunesEndedTasks struct{ client.APIClient }
+
+func (p prunesEndedTasks) ContainerPrune(ctx context.Context, options client.ContainerPruneOptions) (client.ContainerPruneResult, error) {
+	result, err := p.APIClient.ContainerPrune(ctx, options)
+	if err != nil {
+		return result, err
+	}
+
+	options.Filters = options.Filters.Clone().Add(api.FilterEndedTasks, "true")
+	ofTasks, err := p.APIClient.ContainerPrune(ctx, options)
+	if errdefs.IsInvalidArgument(err) {
+		return result, nil // An older daemon does not know the filter.
+	}
+	result.Report.SpaceReclaimed += ofTasks.Report.SpaceReclaimed
+	return result, err
+}
