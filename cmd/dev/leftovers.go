@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
+
 	"skein/overlay/link"
 )
 
@@ -45,9 +47,21 @@ func Leftovers(name string) []string {
 	procs, _ := os.ReadDir("/proc")
 	for _, p := range procs {
 		pid, err := strconv.Atoi(p.Name())
-		if err == nil && inCgroup(pid, group) && !zombie(pid) {
+		if err == nil && inCgroup(pid, group) && !hasExited(pid) {
 			out = append(out, "process "+p.Name())
 		}
 	}
 	return out
+}
+
+// hasExited includes a process that the kernel is still tearing down, which may take a while after its cgroup counts as empty.
+func hasExited(pid int) bool {
+	const exiting = 0x4 // PF_EXITING, which a zombie has too
+
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		return true
+	}
+	stat, err := process.Stat()
+	return err != nil || stat.Flags&exiting != 0
 }
