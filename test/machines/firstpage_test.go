@@ -117,6 +117,7 @@ func TestMachines(t *testing.T) {
 		t.Run("floating", floatingAddress)
 		t.Run("addresses", changingAddresses)
 		t.Run("restore", restoreFromLaptop)
+		t.Run("larger-disk", largerDisk)
 	}
 }
 
@@ -184,8 +185,10 @@ func (r *rig) shutdown(m *machine) {
 	r.healthy()
 }
 
-func (m *machine) reboot() {
+func (m *machine) reboot() { m.rebootUntil("systemctl is-active skein") }
+
+func (m *machine) rebootUntil(isUp string) {
 	const id = "cat /proc/sys/kernel/random/boot_id"
 	before := m.must(id + "; systemd-run -q --on-active=1 --timer-property=AccuracySec=100ms systemctl reboot")
-	m.await("[ $(" + id + ") != " + before + " ] && systemctl is-active skein")
+	m.await("[ $(" + id + ") != " + before + " ] && " + isUp)
 }

@@ -119,6 +119,7 @@ func releaseSteps(o options) []step {
 		[]step{build, prepare, checkVulnerabilities()},
 		sourceSteps(o),
 		[]step{suites, manual, lastReleaseTests, kernelStep()},
+		smallGuestSteps(),
 		clusterSteps(o),
 		machineSteps(o),
 	)
@@ -176,6 +177,22 @@ func kernelStep() step {
 		command:  `. test/setup base kernel; go run ./test/vm -skein "$SKEIN_TEST_BINARY" -timeout 20m -run ` + quote(checks),
 		evidence: []string{"PASS plain bridge network", "PASS layers 30 run", "PASS cluster service"},
 	}
+}
+
+func smallGuestSteps() []step {
+	const guest = `. test/setup base kernel apps; go run ./test/vm -small -skein "$SKEIN_TEST_BINARY" -timeout 80m`
+	return []step{{
+		name:     "small-guest-scale",
+		about:    "a guest with 1 GB: the database survives too many replicas",
+		command:  guest + " -run scale",
+		evidence: []string{"PASS small scale"},
+	}, {
+		name:     "small-guest-connections",
+		about:    "a guest with 1 GB and the kernel's defaults takes 30,000 short connections",
+		command:  guest + " -run connections -icount",
+		lane:     laneManual, // Its clock does not notice a busy host.
+		evidence: []string{"PASS small connections by name", "PASS small connections by route"},
+	}}
 }
 
 // formerBinary is valid after ". test/setup COMMIT".
@@ -275,8 +292,8 @@ func machineSteps(o options) []step {
 			inputs:   slices.Concat(packagingInputs, tutorialInputs, []string{"cmd/install"}),
 			evidence: goTests("TestPages/tutorial", "TestInstalledFromClone"),
 		},
-		machineCases("machines-long", "a private network, the removal of a machine with data, a move from Swarm, a restore",
-			"private", "removal", "limit", "twins", "migration", "restore"),
+		machineCases("machines-long", "a private network, the removal of a machine with data, a move from Swarm, a restore, a larger disk",
+			"private", "removal", "limit", "twins", "migration", "restore", "larger-disk"),
 		machineCases("machines-addresses", "a floating address, and machines whose addresses change", "floating", "addresses"),
 	}
 

@@ -22,7 +22,7 @@ func moduleDirs(arch string) []string {
 		arch = "x86"
 	}
 	return []string{"net", "fs/overlayfs", "fs/nls", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko", "drivers/net/tun.ko", "lib", "crypto", "arch/" + arch + "/crypto",
-		"drivers/net/wireguard", "drivers/net/ipvlan", "drivers/block/loop.ko", "fs/xfs", "fs/quota", "fs/nfs", "fs/nfsd", "fs/nfs_common", "fs/lockd", "fs/fscache", "fs/netfs", "fs/smb"}
+		"drivers/net/wireguard", "drivers/net/ipvlan", "drivers/block/loop.ko", "drivers/block/virtio_blk.ko", "drivers/virtio", "fs/xfs", "fs/quota", "fs/nfs", "fs/nfsd", "fs/nfs_common", "fs/lockd", "fs/fscache", "fs/netfs", "fs/smb"}
 }
 
 // build makes the initramfs in file.
@@ -72,6 +72,11 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 	for name, content := range map[string]string{"bb.tar": string(archive), "layers.tar": string(layered), "etc/passwd": "root:x:0:0::/root:/bin/sh\n", "etc/group": "root:x:0:\n", "etc/hosts": "127.0.0.1 localhost\n",
 		"etc/vm-run": c.run, "etc/vm-unit": c.unitRun} {
 		if err := os.WriteFile(filepath.Join(root, name), []byte(content), 0o644); err != nil {
+			return err
+		}
+	}
+	if c.small {
+		if err := os.WriteFile(filepath.Join(root, smallMarker), nil, 0o644); err != nil {
 			return err
 		}
 	}

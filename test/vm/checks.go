@@ -16,6 +16,10 @@ const groupRoot = "/sys/fs/cgroup"
 
 // checks are what is tried, in order: one node with its groups below /skein, then a cluster, then a node in a delegated group.
 func checks() []check {
+	if _, err := os.Stat(smallMarker); err == nil {
+		return smallChecks()
+	}
+
 	list := []check{{"setup daemon", startPlain}}
 	list = append(list, layerChecks()...)
 	list = append(list, driverChecks()...)

@@ -12,7 +12,7 @@
 //
 // The kernel and its modules are used from DIR. So are qemu and its libraries when their packages were extracted there; otherwise the host's
 // is used. A busybox that is linked statically comes from the host. An initramfs is made of this program (init), the skein binary, busybox and the modules; the checks of checks.go run inside
-// and print PASS, FAIL or SKIP lines, which decide the exit code. No network, no disk: everything of the guest is in its memory. With --unit the test binaries of packages run in the guest too. The same program is init, the checks and the host side.
+// and print PASS, FAIL or SKIP lines, which decide the exit code. No network, and without --small no disk: everything of the guest is in its memory. With --unit the test binaries of packages run in the guest too. The same program is init, the checks and the host side.
 package main
 
 import (
@@ -38,7 +38,8 @@ type config struct {
 	arch, root, busybox, skein, run, unit, unitRun, accel string
 	memory                                                int
 	timeout                                               time.Duration
-	verbose                                               bool
+	verbose, small, icount                                bool
+	disk                                                  string // a file, with small
 }
 
 func main() {
@@ -59,7 +60,18 @@ func main() {
 		printCryptoSocket()
 		return
 	}
+	if len(os.Args) > 1 && os.Args[1] == "short-server" {
+		log.Fatal(shortServer())
+	}
+	if len(os.Args) > 2 && os.Args[1] == "short-client" {
+		if err := shortClient(os.Args[2]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	var c config
+	flag.BoolVar(&c.small, "small", false, "boot a machine with 1 GB of memory and a disk, and run the checks of small.go instead")
+	flag.BoolVar(&c.icount, "icount", false, "give the guest one processor of 500 million instructions a second by its own clock, however slow the host is")
 	flag.StringVar(&c.root, "root", os.Getenv("SKEIN_VM_ROOT"), "directory with the extracted package of a kernel, and of qemu unless it is installed")
 	flag.StringVar(&c.arch, "arch", "amd64", "architecture of the guest: amd64 or arm64")
 	flag.StringVar(&c.busybox, "busybox", "/usr/bin/busybox", "busybox, linked statically")
@@ -97,6 +109,13 @@ func host(ctx context.Context, c config, out io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(tmp)
+	if c.small {
+		c.memory = smallMemoryMiB
+		c.disk = filepath.Join(tmp, "disk")
+		if err := makeDisk(ctx, c.disk); err != nil {
+			return err
+		}
+	}
 	initrd := filepath.Join(tmp, "initramfs")
 	if err := build(ctx, c, tmp, initrd, strings.TrimPrefix(filepath.Base(kernels[0]), "vmlinuz-")); err != nil {
 		return fmt.Errorf("build the guest: %w", err)
@@ -112,10 +131,17 @@ var machines = map[string]struct{ program, board, cpu, console string }{
 
 func qemu(ctx context.Context, c config, kernel, initrd string) *exec.Cmd {
 	m := machines[c.arch]
-	args := []string{"-M", m.board, "-cpu", m.cpu, "-smp", "2", "-m", fmt.Sprint(c.memory), "-nographic", "-no-reboot", "-nodefaults", "-serial", "stdio", "-net", "none",
+	processors := "2"
+	if c.icount {
+		processors = "1" // With that clock they would only take turns.
+	}
+	args := []string{"-M", m.board, "-cpu", m.cpu, "-smp", processors, "-m", fmt.Sprint(c.memory), "-nographic", "-no-reboot", "-nodefaults", "-serial", "stdio", "-net", "none",
 		"-kernel", kernel, "-initrd", initrd, "-append", "console=" + m.console + " quiet loglevel=4 panic=-1 random.trust_cpu=on"}
 	args = append(args, "-accel", c.accel)
-	if c.arch != runtime.GOARCH { // the clock counts instructions, so that slow emulation makes nothing time out
+	if c.small {
+		args = append(args, "-drive", "if=virtio,format=raw,cache=unsafe,file="+c.disk)
+	}
+	if c.arch != runtime.GOARCH || c.icount { // the clock counts instructions, so that slow emulation makes nothing time out
 		args = append(args, "-icount", "shift=1")
 	}
 	program := filepath.Join(c.root, "usr/bin", m.program)

@@ -1,5 +1,6 @@
 cluster 0
-image shop-web
+image shop-web 'echo "{\"waiting_or_running\": 45}" >/www/queue; exec httpd -f -p 8080 -h /www'
+image shop-worker
 yaml 'name: shop' | sed '/x-skein:/,$d' >compose.yaml
 skein deploy >/dev/null
 @run skein scale
@@ -28,8 +29,13 @@ await '^0/0' replicas shop_web
 await shop_web skein decision ls
 prints '^shop-web$' curl -fsS http://shop.example.com
 
-use jobs_waiting
-prints jobs_waiting skein plan
+yaml 'name: shop' | sed '/x-skein:/,$d' >compose.yaml
+yaml waiting_or_running | sed 's/^/  /' >>compose.yaml
+deploy
+await 'skein cluster set' skein autoscale ls
+$(skein autoscale ls | grep -o 'skein cluster set [^ )]*') >/dev/null
+await '^2/2' replicas shop_worker
+
 use timezone 'mode: auto'
 deploy
 await '^shop_web +auto' skein autoscale resources

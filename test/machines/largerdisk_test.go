@@ -1,0 +1,39 @@
+package machines
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// largerDisk follows the manual's recipe for moving the state directory, with a service that writes until it is stopped.
+func largerDisk(t *testing.T) {
+	r := newRig(t)
+	r.serveDockerHub()
+	a := r.boot("a", "203.0.113.1")
+	a.findDockerHub()
+	r.ann("skein machine add -y root@a", true)
+	a.must(`mkdir /mnt/large; skein service create -q --name db --stop-signal TERM --mount src=db,dst=/data postgres:17 ` +
+		`sh -c 'trap "echo last >>/data/rows; exit" TERM; echo started >>/data/rows; while :; do sleep 0.1; done'`)
+
+	steps := r.stepsOf("operate/nodes.md")
+	first := slices.IndexFunc(steps, func(s step) bool { return strings.HasPrefix(s.command, "systemctl disable skein") })
+	last := slices.IndexFunc(steps, func(s step) bool { return strings.HasPrefix(s.command, "systemctl enable --now skein") })
+	if first < 0 || last < first {
+		t.Fatal("docs/operate/nodes.md has no recipe")
+	}
+	for _, s := range steps[first : last+1] {
+		if s.command == "reboot" {
+			a.rebootUntil("systemctl is-active multi-user.target")
+		} else {
+			a.must(s.command)
+		}
+	}
+
+	// The original must no longer be needed.
+	a.must("rm -r /var/lib/skein.old")
+	a.await(`[ "$(xargs </mnt/large/skein/engine/volumes/db/_data/rows)" = "started last started" ]`)
+	a.await("skein exec db -- grep last /data/rows")
+	a.must("systemctl restart skein && skein run --rm postgres:17 true")
+	a.must(`mkdir /tmp/app; printf 'FROM postgres:17\nRUN touch /built\n' >/tmp/app/Dockerfile; skein build -t app /tmp/app`)
+}

@@ -1,0 +1,188 @@
+package small
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"skein/runtime/backoff"
+)
+
+//go:embed testdata/compose.yaml
+var composeFile []byte
+
+// Cluster is an empty cluster for one case.
+type Cluster struct {
+	Binary   string // the skein executable
+	Socket   string // of the manager
+	Address  string // of the manager
+	Packages string // a directory that test/apps/packages has filled
+	Dir      string // an empty directory, which the caller removes
+	// StateDir is that of the worker, or of the manager if there is none. The database runs there.
+	StateDir string
+	// Slowdown stretches all times, for a machine that is emulated. It is 1 for any other.
+	Slowdown time.Duration
+}
+
+const (
+	requestEvery   = 200 * time.Millisecond
+	requestTimeout = 10 * time.Second
+	// aftermath is how long visitors go on after the user's command.
+	aftermath = 30 * time.Second
+	patience  = 2 * time.Minute
+)
+
+var warning = regexp.MustCompile(`need about \S+iB of memory .* only \S+B is available`)
+
+// shop is the app of one case.
+type shop struct {
+	Cluster
+	variables []string
+	output    strings.Builder
+}
+
+// Play deploys the shop, and does what the case says while visitors come. Its error means that there is no result.
+func (c Cluster) Play(ctx context.Context, played Case) (Result, error) {
+	s := &shop{Cluster: c, variables: append(slices.Clone(played.variables), fmt.Sprint("DB_MB=", played.databaseMB))}
+	if err := s.open(ctx, played); err != nil {
+		return Result{}, err
+	}
+
+	var result Result
+	stop := s.sendVisitors(ctx)
+	result.Refusal = played.act(ctx, s)
+	_ = backoff.Sleep(ctx, aftermath*c.Slowdown) // The end of ctx is reported below.
+	result.Requests, result.Failed = stop()
+	result.Output = s.output.String()
+	result.Warned = warning.MatchString(result.Output)
+
+	var err error
+	result.DatabaseRestarts, err = c.databaseRestarts()
+	return result, errors.Join(err, ctx.Err())
+}
+
+// databaseRestarts reads PostgreSQL's own log: it restarts within its task if one of its processes is killed, and the daemon may be dead.
+func (c Cluster) databaseRestarts() (int, error) {
+	log, err := os.ReadFile(filepath.Join(c.StateDir, "engine/volumes/shop_pg/_data/log"))
+	if err != nil {
+		return 0, err
+	}
+
+	starts := strings.Count(string(log), "starting PostgreSQL")
+	if starts == 0 {
+		return 0, fmt.Errorf("the database's log has no start:\n%s", log)
+	}
+	return starts - 1 + strings.Count(string(log), "terminated by signal"), nil
+}
+
+// open returns when the shop serves, and its database has filled its cache.
+func (s *shop) open(ctx context.Context, played Case) error {
+	if err := os.WriteFile(filepath.Join(s.Dir, "compose.yaml"), composeFile, 0o600); err != nil {
+		return err
+	}
+
+	// With this fill factor, each row takes a page.
+	const pagesPerMB = 128
+	fill := fmt.Sprintf("create table orders (note char(500)) with (fillfactor=10); insert into orders select '' from generate_series(1, %d)", played.databaseMB*pagesPerMB)
+	for _, args := range [][]string{
+		{"import", filepath.Join(s.Packages, "postgres.tar"), "debian-postgres"},
+		{"import", filepath.Join(s.Packages, "python.tar"), "debian-python"},
+		deployArgs("shop"),
+		{"scale", fmt.Sprint("shop_web=", played.replicas)},
+		{"exec", "shop_db", "--", "psql", "-h", "127.0.0.1", "-U", "app", "postgres", "-v", "ON_ERROR_STOP=1", "-c", fill, "-c", "checkpoint"},
+	} {
+		output, err := s.Skein(ctx, s.variables, args...)
+		if err != nil {
+			return err
+		}
+		if warning.MatchString(output) {
+			return fmt.Errorf("the shop fits, but Skein warns:\n%s", output)
+		}
+	}
+	return s.await(ctx, "a response of the shop", s.visit)
+}
+
+// Skein runs a command with further environment variables.
+func (c Cluster) Skein(ctx context.Context, variables []string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, c.Binary, append([]string{"-H", "unix://" + c.Socket}, args...)...)
+	cmd.Dir = c.Dir
+	cmd.Env = append(os.Environ(), variables...)
+
+	output, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("skein %s: %w\n%s", strings.Join(args, " "), err, output)
+	}
+	return string(output), err
+}
+
+// user runs a command of the case, and keeps its output.
+func (s *shop) user(ctx context.Context, variables []string, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience*s.Slowdown)
+	defer cancel()
+
+	output, err := s.Skein(ctx, slices.Concat(s.variables, variables), args...)
+	s.output.WriteString(output)
+	return err
+}
+
+func (s *shop) await(ctx context.Context, what string, holds func(context.Context) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, patience*s.Slowdown)
+	defer cancel()
+
+	for !holds(ctx) {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return fmt.Errorf("wait for %s: %w", what, err)
+		}
+	}
+	return nil
+}
+
+// sendVisitors sends requests at a fixed rate, however slow the responses are.
+func (s *shop) sendVisitors(ctx context.Context) (stop func() (requests, failed int)) {
+	var visitors sync.WaitGroup
+	var sent, lost atomic.Int64
+	sending, cancel := context.WithCancel(ctx)
+
+	visitors.Go(func() {
+		for backoff.Sleep(sending, requestEvery*s.Slowdown) == nil {
+			sent.Add(1)
+			visitors.Go(func() {
+				if !s.visit(ctx) {
+					lost.Add(1)
+				}
+			})
+		}
+	})
+	return func() (int, int) {
+		cancel()
+		visitors.Wait()
+		return int(sent.Load()), int(lost.Load())
+	}
+}
+
+func (s *shop) visit(ctx context.Context) (ok bool) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.Address, nil)
+	if err != nil {
+		return false
+	}
+	request.Host = "shop.test"
+
+	browser := http.Client{Timeout: requestTimeout * s.Slowdown, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := browser.Do(request)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusOK
+}
