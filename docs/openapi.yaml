@@ -904,7 +904,10 @@ components:
         ReadOnly:
           type: boolean
         Reserve:
-          description: free bytes below which a manager takes no writes
+          description: free bytes below which a manager hands over the leadership, or else refuses deploys
+          type: integer
+        RollbackBytes:
+          description: of images that are kept only for rollbacks; measured on a disk that is half full
           type: integer
       type: object
     checkup.Evidence:
@@ -926,6 +929,9 @@ components:
         Files:
           description: of the process that is nearest to its limit of open files
           type: integer
+        KilledBelowLimit:
+          description: 'the node ran out of memory: the task has not reached a limit of its own'
+          type: boolean
         Lookups:
           description: names that it could not resolve lately
           items:
@@ -1110,6 +1116,17 @@ components:
           description: TailscaleDevice is the name of the network device of Tailscale, if that is connected.
           type: string
       type: object
+    checkup.MemoryUser:
+      description: MemoryUser is a service, with all of its tasks on a node, or a standalone container.
+      properties:
+        Bytes:
+          description: without cached files
+          type: integer
+        Containers:
+          type: integer
+        Name:
+          type: string
+      type: object
     checkup.Mount:
       description: Mount is a mount as the task sees it.
       properties:
@@ -1159,12 +1176,25 @@ components:
         Kernel:
           description: release
           type: string
+        LowLimits:
+          additionalProperties:
+            type: integer
+          description: LowLimits are the sysctls that are lower than a node needs, each with the value that it needs.
+          type:
+            - object
+            - "null"
         Member:
           $ref: '#/components/schemas/checkup.Member'
           description: nil outside a cluster
         Memory:
           $ref: '#/components/schemas/checkup.Usage'
           description: bytes
+        MemoryUsers:
+          items:
+            $ref: '#/components/schemas/checkup.MemoryUser'
+          type:
+            - array
+            - "null"
         MissingCgroups:
           description: controllers
           items:
@@ -1178,6 +1208,9 @@ components:
         OutdatedRestic:
           description: its version, if that is too old
           type: string
+        RouterConntrack:
+          $ref: '#/components/schemas/checkup.Usage'
+          description: RouterConntrack is the fullest connection tracking table among the routers of overlay networks.
         Warnings:
           items:
             type: string
