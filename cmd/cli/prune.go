@@ -5,6 +5,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
+	"github.com/docker/go-units"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
@@ -39,6 +40,11 @@ func (p prunesEndedTasks) ContainerPrune(ctx context.Context, options client.Con
 	if errdefs.IsInvalidArgument(err) {
 		return result, nil // An older daemon does not know the filter.
 	}
-	result.Report.SpaceReclaimed += ofTasks.Report.SpaceReclaimed
+
+	// Docker's command prints this list, and counts the space only if it has an entry.
+	if freed := ofTasks.Report.SpaceReclaimed; freed > 0 {
+		result.Report.ContainersDeleted = append(result.Report.ContainersDeleted, "files of ended tasks: "+units.HumanSize(float64(freed)))
+		result.Report.SpaceReclaimed += freed
+	}
 	return result, err
 }
