@@ -12,7 +12,8 @@ func largerDisk(t *testing.T) {
 	r.serveDockerHub()
 	a := r.boot("a", "203.0.113.1")
 	a.findDockerHub()
-	r.ann("skein machine add -y root@a", true)
+	a.must("cd /tmp; curl -fsSO " + releaseURL + "/" + r.deb() + "; apt-get install -y ./" + r.deb())
+	a.must("skein swarm init --advertise-addr " + a.address)
 	a.must(`mkdir /mnt/large; skein service create -q --name db --stop-signal TERM --mount src=db,dst=/data postgres:17 ` +
 		`sh -c 'trap "echo last >>/data/rows; exit" TERM; echo started >>/data/rows; while :; do sleep 0.1; done'`)
 
