@@ -3,6 +3,7 @@ package apps
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"skein/test/lab"
@@ -23,8 +24,11 @@ func TestSmallMachines(t *testing.T) {
 			l := lab.NewOnDisks(t, fmt.Sprint("sm", i), 1, played.Workers, small.DiskMiB)
 			l.CapMemory(small.MemoryMiB)
 			manager := l.Nodes[0]
-			cluster := small.Cluster{Binary: l.Binary, Socket: manager.Socket, Address: manager.Address, Packages: packages, Dir: t.TempDir(), Slowdown: 1}
+			cluster := small.Cluster{Binary: l.Binary, Socket: manager.Socket, Address: manager.Address, Dir: t.TempDir(), Slowdown: 1}
 			cluster.StateDir = l.Nodes[played.Workers].StateDir
+			for _, name := range []string{"postgres", "python"} {
+				l.Must(0, "import", filepath.Join(packages, name+".tar"), "debian-"+name)
+			}
 
 			result, err := cluster.Play(t.Context(), played)
 			if err != nil {

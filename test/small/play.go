@@ -22,17 +22,18 @@ import (
 //go:embed testdata/compose.yaml
 var composeFile []byte
 
-// Cluster is an empty cluster for one case.
+// Cluster is for one case. It has the images debian-postgres and debian-python of test/apps/packages.
 type Cluster struct {
-	Binary   string // the skein executable
-	Socket   string // of the manager
-	Address  string // of the manager
-	Packages string // a directory that test/apps/packages has filled
-	Dir      string // an empty directory, which the caller removes
+	Binary  string // the skein executable
+	Socket  string // of the manager
+	Address string // of the manager
+	Dir     string // an empty directory, which the caller removes
 	// StateDir is that of the worker, or of the manager if there is none. The database runs there.
 	StateDir string
-	// Slowdown stretches all times, for a machine that is emulated. It is 1 for any other.
+	// Slowdown stretches the timeouts and the pause between requests, for a machine that is emulated. It is 1 for any other.
 	Slowdown time.Duration
+	// HasRunOut, if set, is awaited after the user's command: on such a machine new tasks take minutes to fill the memory.
+	HasRunOut func(context.Context) bool
 }
 
 const (
@@ -61,8 +62,11 @@ func (c Cluster) Play(ctx context.Context, played Case) (Result, error) {
 
 	var result Result
 	stop := s.sendVisitors(ctx)
-	result.Refusal = played.act(ctx, s)
-	_ = backoff.Sleep(ctx, aftermath*c.Slowdown) // The end of ctx is reported below.
+	result.Err = played.act(ctx, s)
+	if result.Err == nil && c.HasRunOut != nil {
+		result.Err = s.await(ctx, "an OOM kill", c.HasRunOut)
+	}
+	_ = backoff.Sleep(ctx, aftermath) // The end of ctx is reported below.
 	result.Requests, result.Failed = stop()
 	result.Output = s.output.String()
 	result.Warned = warning.MatchString(result.Output)
@@ -96,8 +100,6 @@ func (s *shop) open(ctx context.Context, played Case) error {
 	const pagesPerMB = 128
 	fill := fmt.Sprintf("create table orders (note char(500)) with (fillfactor=10); insert into orders select '' from generate_series(1, %d)", played.databaseMB*pagesPerMB)
 	for _, args := range [][]string{
-		{"import", filepath.Join(s.Packages, "postgres.tar"), "debian-postgres"},
-		{"import", filepath.Join(s.Packages, "python.tar"), "debian-python"},
 		deployArgs("shop"),
 		{"scale", fmt.Sprint("shop_web=", played.replicas)},
 		{"exec", "shop_db", "--", "psql", "-h", "127.0.0.1", "-U", "app", "postgres", "-v", "ON_ERROR_STOP=1", "-c", fill, "-c", "checkpoint"},

@@ -100,8 +100,8 @@ type Result struct {
 	DatabaseRestarts int
 	// Warned says that Skein has named the memory that is needed, and what is available.
 	Warned bool
-	// Refusal is the error of the user's command.
-	Refusal error
+	// Err says that the user's command has failed, or had no effect.
+	Err error
 	// Output is what the user's commands have printed.
 	Output string
 }
@@ -112,7 +112,7 @@ func (r Result) String() string {
 
 // Judge returns what is wrong with the result of a case.
 func (c Case) Judge(r Result) error {
-	faults := []error{r.Refusal}
+	faults := []error{r.Err}
 	if r.DatabaseRestarts > 0 {
 		faults = append(faults, errors.New("the database was killed"))
 	}

@@ -28,6 +28,21 @@ const (
 	conntrackMax     = "/proc/sys/net/netfilter/nf_conntrack_max"
 )
 
+// diskScript does on the host what takes minutes under emulation: it compiles Python's modules, and makes archives that "load" need not compress.
+const diskScript = `packages=$1 disk=$2
+mkdir "$disk.work"; cd "$disk.work"; mkdir python content
+tar -xf "$packages/python.tar" -C python
+chroot python /usr/bin/python3 -c 'import psycopg2, gunicorn.app.wsgiapp, gunicorn.glogging, gunicorn.workers.sync, encodings.idna'
+tar -cf python.tar -C python .
+cp "$packages/postgres.tar" .
+
+for name in python postgres; do
+	printf '{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:%.64s"]}}' "$(sha256sum <$name.tar)" >config.json
+	printf '[{"Config":"config.json","RepoTags":["debian-%s:latest"],"Layers":["%s.tar"]}]' $name $name >manifest.json
+	tar -cf content/$name.tar manifest.json config.json $name.tar
+done
+mkfs.ext4 -q -d content "$disk" 4G`
+
 // makeDisk writes a file system with the archives of the shop's images.
 func makeDisk(ctx context.Context, file string) error {
 	packages := os.Getenv("SKEIN_APPS_PACKAGES")
@@ -35,13 +50,7 @@ func makeDisk(ctx context.Context, file string) error {
 		return errors.New(`-small needs SKEIN_APPS_PACKAGES: run ". test/setup apps"`)
 	}
 
-	content := file + ".content"
-	for _, name := range []string{"postgres.tar", "python.tar"} {
-		if err := copyFile(filepath.Join(content, name), filepath.Join(packages, name), 0o644); err != nil {
-			return err
-		}
-	}
-	if out, err := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-d", content, file, "4G").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "sh", "-ec", diskScript, "sh", packages, file).CombinedOutput(); err != nil {
 		return fmt.Errorf("make the guest's disk: %w: %s", err, out)
 	}
 	return nil
@@ -111,18 +120,35 @@ func (g *guest) connectOften(client string, args ...string) error {
 }
 
 func scaleTooFar(g *guest) error {
-	const emulation = 5
-	cluster := small.Cluster{Binary: "/bin/skein", Socket: g.socket, Address: smallAddress, Packages: smallDisk, Dir: "/root", StateDir: "/var/lib/skein", Slowdown: emulation}
-	result, err := cluster.Play(context.Background(), small.Table[0])
+	const emulation = 10
+	cluster := small.Cluster{
+		Binary: "/bin/skein", Socket: g.socket, Address: smallAddress, Dir: "/root", StateDir: "/var/lib/skein",
+		Slowdown: emulation, HasRunOut: hasRunOut,
+	}
+	ctx := context.Background()
+	for _, archive := range []string{"postgres.tar", "python.tar"} {
+		if _, err := cluster.Skein(ctx, nil, "load", "-i", filepath.Join(smallDisk, archive)); err != nil {
+			return err
+		}
+	}
+
+	result, err := cluster.Play(ctx, small.Table[0])
 	if err != nil {
 		return err
 	}
-
-	_, kills, _ := strings.Cut(read("/proc/vmstat"), "oom_kill ")
-	kills, _, _ = strings.Cut(kills, "\n")
-	g.note("%s; %s OOM kills", result, kills)
-	if kills == "0" {
-		return errors.New("the machine has not run out of memory")
-	}
+	g.note("%s; %s OOM kills", result, counter("/proc/vmstat", "oom_kill"))
 	return small.Table[0].Judge(result)
+}
+
+func hasRunOut(context.Context) bool {
+	kills := counter("/proc/vmstat", "oom_kill")
+	fmt.Printf("%s available, %s OOM kills\n", counter("/proc/meminfo", "MemAvailable:"), kills) // -v shows it
+	return kills != "0"
+}
+
+// counter returns the value in the line of a file that begins with name.
+func counter(file, name string) string {
+	_, rest, _ := strings.Cut(read(file), "\n"+name+" ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
 }
