@@ -26,6 +26,8 @@ func largerDisk(t *testing.T) {
 	for _, s := range steps[first : last+1] {
 		if s.command == "reboot" {
 			a.rebootUntil("systemctl is-active multi-user.target")
+			// The new disk. This machine's root is an overlay, which cannot hold the layers of containers.
+			a.must("mkdir /var/lib/large && mount --bind /var/lib/large /mnt/large")
 		} else {
 			a.must(s.command)
 		}
