@@ -47,12 +47,9 @@ func (p *applier) run(ctx context.Context) error {
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	pauses := backoff.Doubling{First: applyRetryMin, Max: applyRetryMax}
-	var holds holdExpiry
-	var holdExpired <-chan time.Time
 	for {
 		retry.Stop()
 		if tables, ok := p.current(); ok {
-			tables, holdExpired = holds.apply(tables)
 			errs := p.network.SetTables(ctx, tables)
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -69,7 +66,6 @@ func (p *applier) run(ctx context.Context) error {
 			return ctx.Err()
 		case <-p.wake:
 		case <-retry.C:
-		case <-holdExpired:
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -143,6 +144,8 @@ func (s *Syncer) dumpSets(t *Table) error {
 				set.Name = cString(v)
 			case unix.NFTA_SET_KEY_LEN:
 				set.Key = []Type{{Size: int(be32(v))}}
+			case unix.NFTA_SET_TIMEOUT:
+				set.lifetime = time.Duration(binary.BigEndian.Uint64(v)) * time.Millisecond
 			case unix.NFTA_SET_DATA_TYPE:
 				set.Verdicts = be32(v) == verdictType
 			case unix.NFTA_SET_DATA_LEN:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -69,7 +70,7 @@ func MeshTable(v6family bool, p MeshParams) *Table {
 		{Name: "self", Key: []Type{f.addrType, f.addrType}},
 		{Name: "metadata", Key: []Type{f.addrType}},
 		{Name: "nodes", Key: []Type{f.addrType}},
-		{Name: "delayed", Key: []Type{TypeProto, TypeService}},
+		{Name: "delayed", Key: []Type{TypeProto, TypeService}, lifetime: maxDelay},
 		{Name: "bound", Key: []Type{TypeProto, TypeService}},
 		{Name: "bound_at", Key: []Type{f.addrType, TypeProto, TypeService}},
 	}}
@@ -132,6 +133,9 @@ func (b meshBuilder) otherAddr() []part {
 	w := b.f.addrLen / 4
 	return []part{loadProto(reg0), loadDport(reg0 + 1), in("bound", reg0), loadDst(reg0), loadProto(reg0 + w), loadDport(reg0 + w + 1), notIn("bound_at", reg0), ret}
 }
+
+// maxDelay is how long a port stays delayed at most. The kernel keeps this limit, since the daemon or its leader may die meanwhile.
+const maxDelay = 30 * time.Second
 
 // delay drops the first packet of a connection to a delayed port. It belongs in the nat chains, where the packet's conntrack entry is not
 // confirmed yet and goes with it. By the input hook, that of a client on this node would keep its retries from being translated.
@@ -252,7 +256,7 @@ func VIPTable(v6family bool, legs string, gateway netip.Addr) *Table {
 	f := familyOf(v6family)
 	w := f.addrLen / 4
 	t := &Table{Family: f.proto, Name: "skein_vip", Sets: []*Set{
-		{Name: "delayed", Key: []Type{f.addrType, TypeProto, TypeService}},
+		{Name: "delayed", Key: []Type{f.addrType, TypeProto, TypeService}, lifetime: maxDelay},
 		{Name: "undelayed", Key: []Type{f.addrType}},
 		{Name: "vips", Key: []Type{f.addrType}, Verdicts: true},
 		{Name: "slots", Key: []Type{f.addrType, TypeMark}, Value: []Type{f.addrType}},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -56,6 +57,8 @@ type Set struct {
 	Key      []Type
 	Value    []Type
 	Verdicts bool
+	// lifetime is after how long the kernel drops an element, also without a daemon; 0: never. Sync does not write it again then.
+	lifetime time.Duration
 	ledger   bool // packets fill it, so its elements are not compared; see dealt.go
 	elems    map[string]string
 	changed  map[string]element // keys that differ from the kernel, with what the kernel has
@@ -145,8 +148,12 @@ func (s *Set) Written() iter.Seq[string] { return maps.Keys(s.written) }
 
 // compare sets what changed by looking at all that the kernel has.
 func (s *Set) compare(kernel map[string]string) {
+	unwritten := s.changed
 	s.changed = map[string]element{}
 	for k, v := range s.elems {
+		if _, isNew := unwritten[k]; s.lifetime > 0 && !isNew {
+			continue // It may have expired.
+		}
 		if old, ok := kernel[k]; !ok || old != v {
 			s.changed[k] = element{old, ok}
 		}
@@ -376,7 +383,7 @@ func sameShape(a, b *Table) bool {
 }
 
 func (s *Set) sameShape(o *Set) bool {
-	return s.Name == o.Name && s.keyLen() == o.keyLen() && s.valueLen() == o.valueLen() && s.Verdicts == o.Verdicts
+	return s.Name == o.Name && s.keyLen() == o.keyLen() && s.valueLen() == o.valueLen() && s.Verdicts == o.Verdicts && s.lifetime == o.lifetime
 }
 
 func (s *Set) keyLen() int   { return fieldsLen(s.Key) }

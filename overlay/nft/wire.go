@@ -79,6 +79,9 @@ func elementChanges(t *Table) []link.Message {
 	var dels, adds []link.Message
 	for _, s := range t.Sets {
 		del, add := s.differences()
+		if s.lifetime > 0 { // To delete an element that has expired would fail the transaction.
+			dels = append(dels, elements(unix.NFT_MSG_NEWSETELEM, t, s, del)...)
+		}
 		dels = append(dels, elements(unix.NFT_MSG_DELSETELEM, t, s, del)...)
 		adds = append(adds, elements(unix.NFT_MSG_NEWSETELEM, t, s, add)...)
 	}
@@ -127,6 +130,10 @@ func newSet(t *Table, s *Set, id uint32) link.Message {
 		if s.ledger {
 			flags |= unix.NFT_SET_EVAL | unix.NFT_SET_TIMEOUT
 			a.BE32(unix.NFTA_SET_GC_INTERVAL, uint32(ledgerSweep.Milliseconds()))
+		}
+		if s.lifetime > 0 {
+			flags |= unix.NFT_SET_TIMEOUT
+			a.Bytes(unix.NFTA_SET_TIMEOUT, binary.BigEndian.AppendUint64(nil, uint64(s.lifetime.Milliseconds())))
 		}
 		a.Str(unix.NFTA_SET_TABLE, t.Name)
 		a.Str(unix.NFTA_SET_NAME, s.Name)
