@@ -81,7 +81,7 @@ func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, 
 		}
 		open := t.noteListeners(declared, sockets["tcp"])
 
-		closed := closedPorts(awaited, sockets, t.hasMoved(open))
+		closed := closedPorts(awaited, sockets, t.hasMoved(open) || t.isHealthyAndOpen(r, open))
 		if len(closed) == 0 {
 			return "", nil
 		}
@@ -107,9 +107,9 @@ func (p awaitedPort) isOpen(sockets []diag.Socket) bool {
 }
 
 // closedPorts returns the ports that are still worth waiting for, given the task's sockets by protocol.
-func closedPorts(awaited []awaitedPort, sockets map[string][]diag.Socket, moved bool) []awaitedPort {
+func closedPorts(awaited []awaitedPort, sockets map[string][]diag.Socket, onlyPublished bool) []awaitedPort {
 	return slices.DeleteFunc(slices.Clone(awaited), func(p awaitedPort) bool {
-		return p.isOpen(sockets[p.protocol]) || moved && !p.published
+		return p.isOpen(sockets[p.protocol]) || onlyPublished && !p.published
 	})
 }
 
@@ -119,6 +119,16 @@ func (t *controller) hasMoved(open []uint32) bool {
 	return slices.ContainsFunc(t.a.Ports, func(p *api.PortConfig) bool {
 		return p.Protocol == "tcp" && slices.Contains(open, p.Target) && !slices.Contains(t.a.ServiceListens, p.Target)
 	})
+}
+
+// isHealthyAndOpen reports whether the task has passed a health check, publishes TCP ports, and listens on all of those. Another port
+// that it exposes, such as a debugger's, may then be closed on purpose.
+func (t *controller) isHealthyAndOpen(r record.Container, open []uint32) bool {
+	isTCP := func(p *api.PortConfig) bool { return p.Protocol == "tcp" }
+	isClosed := func(p *api.PortConfig) bool { return isTCP(p) && !slices.Contains(open, p.Target) }
+
+	hasPassedCheck := r.HealthCheck() != nil // Ports are awaited after the check.
+	return hasPassedCheck && slices.ContainsFunc(t.a.Ports, isTCP) && !slices.ContainsFunc(t.a.Ports, isClosed)
 }
 
 // portWait returns how long these ports are waited for.
