@@ -137,5 +137,16 @@ func (u *updater) conclude(dockerErr error) error {
 	if errors.Is(dockerErr, errEnough) {
 		dockerErr = nil
 	}
-	return errors.Join(dockerErr, failure(fmt.Sprintf("Update of service %s %s", u.before.Spec.Name, u.verdict.State), u.verdict))
+	return errors.Join(dockerErr, failure(fmt.Sprintf("Update of service %s %s", u.before.Spec.Name, u.verdict.State), u.verdict), u.adviceIfPaused())
+}
+
+// adviceIfPaused returns the way out of a paused update, as the last line of the command's error.
+func (u *updater) adviceIfPaused() error {
+	now, err := u.APIClient.ServiceInspect(u.run.cmd.Context(), u.before.ID, client.ServiceInspectOptions{})
+
+	status := now.Service.UpdateStatus
+	if err == nil && status != nil && status.State == swarm.UpdateStatePaused {
+		return fmt.Errorf("the update is paused; to roll it back, run: skein service rollback %s", u.before.Spec.Name)
+	}
+	return nil
 }
