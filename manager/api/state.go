@@ -43,7 +43,7 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 10
+	FeatureLevel = 11
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2
@@ -84,6 +84,9 @@ const (
 	// LevelData is the level of managers that treat anonymous volumes and project folders as volumes of their stack, and of nodes that
 	// switch spares in, copy project folders and report what is unwritten.
 	LevelData = 10
+	// LevelCallers is the level of managers that heed skein.hold.timeout, and whose verdicts allow for a caller that changes with its
+	// backends and for nodes that were down.
+	LevelCallers = 11
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

@@ -42,6 +42,8 @@ func (m *managers) RemoveManager(_ context.Context, id string) error {
 
 type observer map[string]*api.TaskReport
 
+func (observer) LastHold(string) dispatcher.HeldConnections { return dispatcher.HeldConnections{} }
+
 func (o observer) SoftState(id string) *api.TaskReport { return o[id] }
 func (o observer) NetStatus(context.Context) (*api.NetStatusReply, error) {
 	return &api.NetStatusReply{Rows: []*api.NetStatusRow{{NodeId: "n"}}}, nil

@@ -50,6 +50,8 @@ type Managers interface {
 type Observer interface {
 	// SoftState is the newest report about a task, nil if the log has it already.
 	SoftState(taskID string) *api.TaskReport
+	// LastHold is when new connections to a service last had to wait.
+	LastHold(serviceID string) dispatcher.HeldConnections
 	// NetStatus tells which node applied which version of which table.
 	NetStatus(ctx context.Context) (*api.NetStatusReply, error)
 	// NetCheck has nodes compare their kernels with the record, and mend them.

@@ -86,6 +86,7 @@ type Dispatcher struct {
 	cfg       Config
 	writer    *writer
 	soft      *softStates
+	lastHolds sync.Map // HeldConnections by service id
 	calls     chan func()
 	done      chan struct{} // closed when Run ends
 	probes    chan struct{} // tokens

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/memberset"
+	"skein/manager/api/setting"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 )
@@ -19,11 +20,25 @@ type hold struct {
 	replaced  string   // task id
 	successor string   // task id, as of the last round; empty while there is none, as at the start of a volume move
 	ports     []uint32 // on which the replaced task listened
+	began     time.Time
 	timer     *time.Timer
 	over      bool
 
 	// A VIP leads to the successor as soon as that starts, but published ports only once it is ready.
 	vipPorts, meshPorts []uint32
+}
+
+// HeldConnections is a period in which new connections to a service had to wait.
+type HeldConnections struct {
+	Since time.Time
+	For   time.Duration
+}
+
+// LastHold returns the latest such period of a service in this term, or the zero value.
+func (d *Dispatcher) LastHold(serviceID string) HeldConnections {
+	stored, _ := d.lastHolds.Load(serviceID)
+	held, _ := stored.(HeldConnections)
+	return held
 }
 
 // addHold writes a service's hold into its records.
@@ -47,6 +62,10 @@ func (s *spread) addHold(serviceID string, records map[string]*api.ServiceEndpoi
 // both from one delta.
 func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
 	svc := tx.Service(serviceID)
+	if svc == nil {
+		defer d.lastHolds.Delete(serviceID)
+	}
+
 	var stopping, successor *store.Task
 	lacksReplica := d.listeners.services[serviceID] != nil && mayHold(svc) && wantsTask(tx, svc) && !d.served(tx, serviceID)
 	if lacksReplica {
@@ -55,7 +74,7 @@ func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
 
 	h := d.spread.holds[serviceID]
 	if stopping != nil && (h == nil || h.replaced != stopping.ID) {
-		h = d.beginHold(stopping)
+		h = d.beginHold(stopping, setting.HoldTimeout.Get(svc.Spec.Labels))
 	}
 	if h == nil {
 		return
@@ -64,6 +83,10 @@ func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
 	// The view may be ahead of the keys of this round, and a hold must not end before the endpoints show why.
 	for _, t := range tx.TasksByService(serviceID) {
 		d.refreshTask(tx, t.ID)
+	}
+
+	if len(h.vipPorts)+len(h.meshPorts) > 0 {
+		d.lastHolds.Store(serviceID, HeldConnections{Since: h.began, For: time.Since(h.began)})
 	}
 
 	h.vipPorts = nil
@@ -80,13 +103,13 @@ func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
 	d.spread.setService(serviceID, svc)
 }
 
-func (d *Dispatcher) beginHold(stopping *store.Task) *hold {
-	h := &hold{replaced: stopping.ID, ports: d.listeners.tasks[stopping.ID].ports}
+func (d *Dispatcher) beginHold(stopping *store.Task, timeout time.Duration) *hold {
+	h := &hold{replaced: stopping.ID, ports: d.listeners.tasks[stopping.ID].ports, began: time.Now(), over: timeout == 0}
 	expire := func() {
 		h.over = true
 		d.lookAgainAt(stopping.ServiceID)
 	}
-	h.timer = time.AfterFunc(api.MaxPortHold, func() { _ = d.do(d.ctx, expire) }) // it fails only when the term is over
+	h.timer = time.AfterFunc(timeout, func() { _ = d.do(d.ctx, expire) }) // it fails only when the term is over
 	d.spread.holds[stopping.ServiceID] = h
 	return h
 }

@@ -121,6 +121,9 @@ func TestWhatAReplacementAwaitsAndHolds(t *testing.T) {
 		return spec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{Replicas: &replicas} })
 	}
 	member := spec(func(s *swarm.ServiceSpec) { s.Labels = map[string]string{memberset.Label: "db"} })
+	holdTimeout := func(value string) event {
+		return spec(func(s *swarm.ServiceSpec) { s.Labels = map[string]string{"skein.hold.timeout": value} })
+	}
 	dnsrr := spec(func(s *swarm.ServiceSpec) { s.EndpointSpec = &swarm.EndpointSpec{Mode: swarm.ResolutionModeDNSRR} })
 
 	for _, tt := range []struct {
@@ -131,6 +134,9 @@ func TestWhatAReplacementAwaitsAndHolds(t *testing.T) {
 		{name: "the old task still serves", events: []event{create}, awaits: true},
 		{name: "the old task leaves rotation", events: []event{create, stop}, awaits: true, vip: true, mesh: true},
 		{name: "the old task has ended", events: []event{create, stop, stopped}, awaits: true, vip: true, mesh: true},
+		{name: "no hold is wanted", events: []event{holdTimeout("0s"), create, stop}, awaits: true},
+		{name: "a short hold lasts", events: []event{holdTimeout("1500ms"), create, stop}, awaits: true, vip: true, mesh: true},
+		{name: "a short hold is over", events: []event{holdTimeout("1500ms"), create, stop, stopped}, awaits: true},
 		{name: "the new task listens", events: []event{create, stop, stopped, listens}, awaits: true, mesh: true},
 		{name: "it listens while the old one drains", events: []event{create, stop, listens}, awaits: true, vip: true, mesh: true},
 		{name: "the new task is ready", events: []event{create, stop, stopped, ready}, awaits: true},

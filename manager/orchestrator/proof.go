@@ -6,6 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/route"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
@@ -60,7 +61,7 @@ func (p *pass) firstBatchIsFull(cfg *swarm.UpdateConfig) bool {
 		return false
 	}
 
-	size := cfg.Parallelism
+	size := p.config().Parallelism
 	if p.isUnpacedPair(cfg) {
 		size = 2
 	}
@@ -71,7 +72,7 @@ func (p *pass) firstBatchIsFull(cfg *swarm.UpdateConfig) bool {
 // anyway, so the second slot need not wait, and the deploy takes one monitor time instead of two.
 func (p *pass) isUnpacedPair(cfg *swarm.UpdateConfig) bool {
 	isUnpaced := cfg.Parallelism == 1 && updatestate.Has(p.view, Batches, p.svc.Id)
-	return isUnpaced && p.sum.made+p.sum.dirtySlots == 2 && p.keepsServing(cfg)
+	return isUnpaced && route.IsRouted(p.svc.Spec) && p.sum.made+p.sum.dirtySlots == 2 && p.keepsServing(cfg)
 }
 
 // isKeptForProof reports whether an old task stays although its successor serves.

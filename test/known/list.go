@@ -13,10 +13,6 @@ var failures = []failure{{
 		"TestRollouts/seed=98048000067",               // the only node kills the tasks of a deploy and of its rollback
 	},
 }, {
-	limit:     "a deploy that begins while an app's nodes are down ignores HTTP errors",
-	rule:      "4 success needs evidence",
-	sometimes: []string{scripts + "errors-while-nodes-are-down.script", "TestRollouts/seed=16425000104"},
-}, {
 	limit: "an update can exceed its parallelism while tasks compete for a host port",
 	rule:  "I10",
 	always: []string{

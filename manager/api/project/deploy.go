@@ -98,6 +98,8 @@ type Progress struct {
 	State         State
 	Ready, Wanted int    // tasks
 	Detail        string `json:",omitempty"` // what it waits for
+	// Pace is why its rolling update waits although nothing is wrong, such as for the first new task. It is not stored.
+	Pace string `json:",omitempty"`
 }
 
 // Event is a line of a deploy's log, such as "Creating service shop_web".

@@ -266,3 +266,8 @@ func parsePrefixes(v string, most int) (list []netip.Prefix, err error) {
 	}
 	return list, nil
 }
+
+// IsRouted reports whether a route leads to the tasks of a service.
+func IsRouted(spec *swarm.ServiceSpec) bool {
+	return slices.ContainsFunc(OfSpec(spec), func(r Route) bool { return r.Redirect == "" })
+}

@@ -2,7 +2,9 @@
 
 package setting
 
-import "time"
+import (
+	"time"
+)
 
 // MaxPriority bounds priorities, both ways.
 const MaxPriority = 1000
@@ -77,6 +79,9 @@ var (
 	DrainTimeout = add(draining, "drain.timeout", duration(0, noLimit), Setting{
 		Title: "drain timeout", Default: "15s",
 		Help: "How long a task that is to stop may keep its open connections."})
+	HoldTimeout = add(draining, "hold.timeout", duration(0, 30*time.Second), Setting{
+		Title: "connection hold", Default: "30s", On: Service, Level: 11,
+		Help: "How long new connections wait while the only replica is replaced. After that they are refused."})
 	_ = add(draining, "drain.force", boolean(), Setting{
 		Title: "forced drain", Default: "off", On: Node,
 		Help: "Lets a drain stop members of a set while others are missing. It ends with the drain."})

@@ -23,6 +23,8 @@ const (
 	// secondErrorWait is how long the update waits after the first error of a site that had none. With few clients, a bad task among
 	// five may get only one request before it would count as proven.
 	secondErrorWait = 7 * time.Second
+	// The highest accepted probabilities that equal versions would look so different: see differsBeyondChance.
+	chanceAlone, chanceWithEarlierCounts = 0.02, 1e-3
 )
 
 // rollingBackend is a service without routes whose old and new tasks serve side by side.
@@ -43,7 +45,7 @@ type backendComparison struct {
 func (r *review) rollingBackends() (backends []rollingBackend) {
 	for _, name := range r.change.backendsOf(r.tx, r.svc) {
 		svc := r.tx.ServiceByName(name)
-		if svc == nil || r.change.Services[name] != Rolling || !mayBeWithdrawn(svc) {
+		if svc == nil || r.change.Services[name] != Rolling || !mayBeWithdrawn(svc) || r.change.exempts(r.tx, name) {
 			continue
 		}
 
@@ -69,7 +71,7 @@ func mayBeWithdrawn(svc *store.Service) bool {
 func (r *review) compareBackends(out *Outcome) {
 	backends := r.rollingBackends()
 	isOver := !r.backendsDeadline.IsZero() && !r.now.Before(r.backendsDeadline)
-	if len(backends) == 0 || isOver || r.wasDown() || !canChooseVersions(r.tx) {
+	if len(backends) == 0 || r.suspicion != nil || isOver || r.wasDown() || !canChooseVersions(r.tx) {
 		r.backends = nil
 		return
 	}
@@ -82,7 +84,7 @@ func (r *review) compareBackends(out *Outcome) {
 	default:
 		r.judgeWithNewTasks(backends)
 	}
-	if r.backends == nil && r.now.Sub(r.firstBackendError) >= secondErrorWait {
+	if r.suspicion != nil || r.backends == nil && r.now.Sub(r.firstBackendError) >= secondErrorWait {
 		return
 	}
 
@@ -142,11 +144,15 @@ func (r *review) judgeWithoutNewTasks(backends []rollingBackend) {
 		r.backendsDeadline = r.now
 		return
 	}
-	if r.now.Before(lastStartOf(backends).Add(warmUp)) {
+
+	// With an old caller the tasks get their time to warm up later, so they stay out only until the counts differ.
+	withoutNew := c.withoutNew.plus(CountOf(samples.sum().New))
+	mayEndEarly := chanceOf(withoutNew, c.withNew) <= chanceAlone && r.hasOldCaller(namesOf(backends))
+	if r.now.Before(lastStartOf(backends).Add(warmUp)) && !mayEndEarly {
 		return
 	}
 
-	c.withoutNew = c.withoutNew.plus(CountOf(samples.sum().New))
+	c.withoutNew = withoutNew
 	c.withdrawn = false
 	c.switched = r.now
 }
@@ -155,24 +161,20 @@ func (r *review) judgeWithNewTasks(backends []rollingBackend) {
 	c := r.backends
 	samples := r.allClients.Samples.after(c.switched)
 	seen := CountOf(samples.sum().New)
-	lastFailure := samples.lastTime(func(c route.Counters) bool { return CountOf(c).Failed > 0 })
+	lastFailure := samples.lastTime(hasFailures)
 
-	var names []string
-	for _, b := range backends {
-		names = append(names, b.svc.Name)
-	}
-
-	settled := latestOf(lastStartOf(backends), SettledAround(r.tx, r.svc, r.now))
-	deadline := latestOf(settled.Add(patience), lastStartOf(backends).Add(r.longestMonitor(names)/2))
+	names := namesOf(backends)
 	mayBeStarting := failsLikeAStart(samples.sum().New)
-	if mayBeStarting {
-		deadline = latestOf(deadline, settled.Add(r.timeToStart(names)))
-	}
+	deadline := r.deadlineOfErrors(names, lastStartOf(backends), mayBeStarting)
 
 	withNew := c.withNew.plus(seen)
 	errorsReturned := r.errorsHaveRisen(seen)
 	isLate := lastFailure.After(deadline) && r.heard().After(c.switched)
 	switch {
+	case errorsReturned && r.differsBeyondChance(c.withoutNew, withNew) && r.hasOldCaller(names):
+		r.suspicion = &Suspicion{Backends: names, WithoutNew: c.withoutNew}
+		r.backends = nil
+		r.backendsDeadline = r.now
 	case errorsReturned && isLate && r.differsBeyondChance(c.withoutNew, withNew):
 		r.rec.Fault = r.faultOfBackends(names, c.withoutNew, withNew, mayBeStarting)
 	case r.now.Sub(c.switched) < warmUp:
@@ -186,15 +188,23 @@ func (r *review) judgeWithNewTasks(backends []rollingBackend) {
 	}
 }
 
+// deadlineOfErrors returns until when the new tasks of some services may fail requests.
+func (r *review) deadlineOfErrors(services []string, lastStart time.Time, mayBeStarting bool) time.Time {
+	settled := latestOf(lastStart, SettledAround(r.tx, r.svc, r.now))
+	deadline := latestOf(settled.Add(patience), lastStart.Add(r.longestMonitor(services)/2))
+	if mayBeStarting {
+		return latestOf(deadline, settled.Add(r.timeToStart(services)))
+	}
+	return deadline
+}
+
 // differsBeyondChance asks twice. The counts from before the change make the test sharp, but a crawler may have begun since. So those
 // of the comparison must also differ by themselves.
 func (r *review) differsBeyondChance(withoutNew, withNew Count) bool {
-	const withEarlierCounts, alone = 1e-3, 0.02
-
 	if withNew.Failed < Fewest {
 		return false
 	}
-	return chanceOf(withoutNew, withNew) <= alone && chanceOf(withoutNew.plus(r.before.Clients), withNew) <= withEarlierCounts
+	return chanceOf(withoutNew, withNew) <= chanceAlone && chanceOf(withoutNew.plus(r.before.Clients), withNew) <= chanceWithEarlierCounts
 }
 
 func lastStartOf(backends []rollingBackend) (last time.Time) {
@@ -202,4 +212,11 @@ func lastStartOf(backends []rollingBackend) (last time.Time) {
 		last = latestOf(last, b.next.LastStart)
 	}
 	return last
+}
+
+func namesOf(backends []rollingBackend) (names []string) {
+	for _, b := range backends {
+		names = append(names, b.svc.Name)
+	}
+	return names
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/rollout"
-	"skein/manager/api/route"
 	"skein/manager/store"
 	"skein/manager/store/canarystate"
 	"skein/manager/store/dependson"
@@ -17,6 +16,10 @@ import (
 type Change struct {
 	Stack    string
 	Services map[string]Phase // those that it changes, by name
+	// Exempt names the services that it gives compare-answers: "off", whether or not they are written yet.
+	Exempt []string
+	// RollsBackFor reports whether the fault of a changed service would roll it all back. If it is nil, none would.
+	RollsBackFor func(service string) bool
 }
 
 // Phase is how far a change is with the tasks of one service.
@@ -63,11 +66,6 @@ func (c Change) written() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Services)), func(name string) bool { return c.Services[name] == Planned })
 }
 
-// IsRouted reports whether a route leads to the tasks of a service.
-func IsRouted(spec *swarm.ServiceSpec) bool {
-	return slices.ContainsFunc(route.OfSpec(spec), func(r route.Route) bool { return r.Redirect == "" })
-}
-
 func hasCanary(spec *swarm.ServiceSpec) bool {
 	canary, _ := rollout.Parse(spec.Labels) // control has checked them
 	return canary != nil
@@ -76,7 +74,7 @@ func hasCanary(spec *swarm.ServiceSpec) bool {
 // Judges reports whether the verdict on the change depends on the answers of a routed service.
 func (c Change) Judges(tx store.ReadTx, svc *store.Service) bool {
 	phase := c.Services[svc.Name]
-	if phase == Left || !rollout.ComparesAnswers(svc.Spec.Labels) {
+	if phase == Left || c.exempts(tx, svc.Name) {
 		return false
 	}
 	if canary, _ := rollout.Parse(svc.Spec.Labels); canary != nil && phase != Unchanged {
@@ -89,19 +87,27 @@ func (c Change) Judges(tx store.ReadTx, svc *store.Service) bool {
 	if phase != Unchanged {
 		return true
 	}
-	meantToFail := func(name string) bool {
-		other := tx.ServiceByName(name)
-		return other != nil && !rollout.ComparesAnswers(other.Spec.Labels)
-	}
-	return len(c.written()) > 0 && !slices.ContainsFunc(c.backendsOf(tx, svc), meantToFail)
+	return len(c.written()) > 0 && !c.exempts(tx, c.backendsOf(tx, svc)...)
+}
+
+// exempts reports whether one of some services is meant to cause errors.
+func (c Change) exempts(tx store.ReadTx, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		svc := tx.ServiceByName(name)
+		return slices.Contains(c.Exempt, name) || svc != nil && !rollout.ComparesAnswers(svc.Spec.Labels)
+	})
 }
 
 // backendsOf returns the other changed or removed services that a routed one may pass requests on to. If the file does not say, that
 // is any but a job, or a worker that is changed with it to the same image.
 func (c Change) backendsOf(tx store.ReadTx, svc *store.Service) []string {
+	return c.backendsAmong(tx, svc, c.written())
+}
+
+func (c Change) backendsAmong(tx store.ReadTx, svc *store.Service, names []string) []string {
 	dependencies := dependson.Of(tx, c.Stack).All(svc.Name)
 	var declared, possible []string
-	for _, name := range c.written() {
+	for _, name := range names {
 		switch other := tx.ServiceByName(name); {
 		case name == svc.Name, other != nil && other.Job():
 		case slices.Contains(dependencies, name):

@@ -17,6 +17,8 @@ func CountOf(c route.Counters) Count {
 	return Count{Requests: max(c.Requests-left+c.GaveUp, failed), Failed: failed}
 }
 
+func hasFailures(c route.Counters) bool { return CountOf(c).Failed > 0 }
+
 func (c Count) plus(d Count) Count { return Count{c.Requests + d.Requests, c.Failed + d.Failed} }
 func (c Count) minus(part Count) Count {
 	return Count{c.Requests - part.Requests, c.Failed - part.Failed}

@@ -21,6 +21,7 @@ const (
 	ifSlowToStart = "If it needs longer to start, give it a health check that passes only once it is ready, or a longer update_config.monitor"
 
 	awaitingRecovery = "requests fail; waiting for the site to recover"
+	awaitingCallers  = "requests of old callers fail; waiting for their update"
 	comparingWithOld = "some requests fail; comparing with the old version"
 )
 

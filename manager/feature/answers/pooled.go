@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/store"
 )
 
@@ -21,7 +22,7 @@ const maxStopping = 30 * time.Second
 func (r *review) overlappingBackends() (backends []*store.Service) {
 	for _, name := range r.change.backendsOf(r.tx, r.svc) {
 		svc := r.tx.ServiceByName(name)
-		if svc == nil || IsRouted(svc.Spec) {
+		if svc == nil || route.IsRouted(svc.Spec) {
 			continue
 		}
 		if config := svc.Spec.UpdateConfig; config != nil && config.Order == swarm.UpdateOrderStartFirst {

@@ -58,6 +58,9 @@ type watch struct {
 	readySince   time.Time // since when all new tasks of the change serve
 	lastChance   time.Time // from when further errors of that spell fail the change
 
+	suspicion         *Suspicion
+	callersChanged    time.Time
+	exempt            bool
 	backends          *backendComparison
 	firstBackendError time.Time
 	backendsDeadline  time.Time // from which no backend waits any more; zero: none has waited
@@ -97,6 +100,7 @@ func (r *review) decide(out *Outcome) {
 	r.allClients.Read(r.traffic, nil, slices.Collect(maps.Keys(r.traffic.Revisions)), r.now)
 	r.trackFailingSpell()
 	r.compareBackends(out)
+	r.judgeSuspicion(out)
 	if r.rec.Fault != nil {
 		return
 	}
@@ -122,7 +126,7 @@ func (r *review) decide(out *Outcome) {
 	if r.doubt != nil {
 		r.resolveDoubt()
 	}
-	awaitsRecovery := r.doubt == nil && r.judgeLastingErrors()
+	awaitsRecovery := r.doubt == nil && r.suspicion == nil && r.judgeLastingErrors()
 
 	switch {
 	case r.doubt != nil:
@@ -134,17 +138,18 @@ func (r *review) decide(out *Outcome) {
 		r.rec.Doubted = append(r.rec.Doubted, r.svc.Name)
 		out.Waits[r.svc.Name] = awaitingRecovery
 		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0}
-	case awaitsTests || r.awaitsOldBackends() || r.awaitsCounts():
+	case awaitsTests && len(r.warnings()) == 0 || r.awaitsOldBackends() || r.awaitsCounts():
 		r.rec.Unheard = append(r.rec.Unheard, r.svc.Name)
 		out.Waits[r.svc.Name] = ""
 		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0}
 	default:
 		out.Notes = append(out.Notes, r.notes()...)
+		out.Warnings = append(out.Warnings, r.warnings()...)
 	}
 }
 
 func (r *review) looksWorse() bool {
-	return r.mayBeDown() || r.canCompare() && r.failsMoreThanUsual()
+	return r.mayBeDown() && !r.lacksOtherService() || r.canCompare() && r.failsMoreThanUsual()
 }
 
 // mayBeDown leaves out the clients of a new service, whose routes the change has not found up.
@@ -171,13 +176,13 @@ func (r *review) wasDown() bool {
 // resolveDoubt ends the doubt, finds a fault, or leaves both to a later look.
 func (r *review) resolveDoubt() {
 	d := r.doubt
-	if r.change.has(Starting) {
+	if r.change.has(Starting) || r.awaitsCallers() || r.backends != nil && r.old.Tasks > 0 {
 		d.since = latestOf(d.since, r.now.Add(-testPause))
 	}
 	lastEvent := latestOf(SettledAround(r.tx, r.svc, r.now), r.next.LastStart)
 	d.settled = latestOf(d.since, earliestOf(lastEvent, d.since.Add(maxWait)))
 	switch {
-	case r.mayBeDown():
+	case r.mayBeDown() && !r.lacksOtherService():
 		d.wasDown = true
 		r.judgeOutage()
 	case d.wasDown:
@@ -249,7 +254,7 @@ func (r *review) deadlineOfOutage(seen outage) time.Time {
 // get behind an unchanged one.
 func (r *review) deadlineOfBackends(seen outage, backends []string) time.Time {
 	settled := r.doubt.settled
-	if !r.failingSince.IsZero() && !r.change.has(Planned, Starting) {
+	if !r.failingSince.IsZero() && !r.change.has(Planned, Starting) && !r.awaitsCallers() {
 		// With depends_on, the reverse proxy is replaced some seconds after the errors have begun.
 		settled = earliestOf(settled, latestOf(r.failingSince, SettledAround(r.tx, r.svc, r.now)))
 	}
@@ -268,7 +273,7 @@ func (r *review) compareVersions() {
 	}
 	shared := r.samples().after(d.sharingSince.Add(reportLag))
 	verdict := Compare(regression, shared, d.settled.Add(warmUp), r.heard())
-	lastFailure := shared.lastTime(func(c route.Counters) bool { return CountOf(c).Failed > 0 })
+	lastFailure := shared.lastTime(hasFailures)
 	latest := shared.latest(enoughToAcquit).sum()
 	old, next := CountOf(latest.Old), CountOf(latest.New)
 	const likely = 0.2

@@ -169,9 +169,9 @@ func (r *review) askRoutes() (awaited bool) {
 }
 
 // counts reports whether an answer of the new version says something about its route. A 404 does not while its clients are served:
-// the release has only removed that page.
+// the release has only removed that page. Nor does any failure then of a page that may always have failed.
 func (r *review) counts(s streak) bool {
-	return s.answer.Status != http.StatusNotFound || !r.servesMost(1)
+	return s.answer.Status != http.StatusNotFound && !r.before.NodesDown || !r.servesMost(1)
 }
 
 // failingRoutes returns the sorted names of the routes on which the new version keeps failing test requests.

@@ -26,6 +26,8 @@ type Record struct {
 	Doubted []string `json:",omitempty"`
 	Unheard []string `json:",omitempty"`
 	Fault   *Fault   `json:",omitempty"`
+	// Suspicions has, by routed service, the comparison that waits for callers. It cannot be repeated, since the old tasks have gone.
+	Suspicions map[string]*Suspicion `json:",omitempty"`
 }
 
 // Before is how a service answered its clients before the change. It can raise a doubt, but convicts nobody.
@@ -35,6 +37,8 @@ type Before struct {
 	Clients       Count    `json:",omitzero"`
 	GoodPerSecond float64  `json:",omitempty"`
 	Down          bool     `json:",omitempty"`
+	// NodesDown says that it was Down because all its tasks were on nodes that were.
+	NodesDown bool `json:",omitempty"`
 }
 
 // Fault is why a change must not succeed.
@@ -71,7 +75,9 @@ type Outcome struct {
 	Waits map[string]string
 	// Notes tell the user of a change that succeeds what has failed meanwhile, and what could not be judged.
 	Notes []string
-	holds map[string]hold // by service id
+	// Warnings name the services that it leaves down.
+	Warnings []string
+	holds    map[string]hold // by service id
 }
 
 // Site judges one change of one stack under one leader. Its caller repeats Read, Look inside a view of the store, and Send. It is not
@@ -119,7 +125,7 @@ func (s *Site) routedServices(tx store.ReadTx, stack string) (routed []*store.Se
 		return nil
 	}
 	for _, svc := range tx.Services() {
-		if svc.Spec.Labels[api.StackLabel] == stack && IsRouted(svc.Spec) {
+		if svc.Spec.Labels[api.StackLabel] == stack && route.IsRouted(svc.Spec) {
 			routed = append(routed, svc)
 		}
 	}
@@ -140,6 +146,7 @@ func (s *Site) Open(tx store.ReadTx, stack string, now time.Time) *Record {
 	for _, svc := range s.routedServices(tx, stack) {
 		serving := VersionOf(tx, svc.Id, anyTask)
 		if serving.Tasks == 0 { // a service that sleeps is not woken
+			s.noteDownNodes(tx, rec, svc)
 			continue
 		}
 		traffic := s.traffic[svc.Id]
@@ -183,10 +190,12 @@ func (s *Site) Look(tx store.ReadTx, rec *Record, change Change, now time.Time) 
 		s.takeAnswers(w, rec, now)
 	}
 	doubted := rec.Doubted
+	suspicions := rec.Suspicions
+	rec.Suspicions = map[string]*Suspicion{}
 	rec.Doubted = nil
 	rec.Unheard = nil
 	for _, svc := range s.routedServices(tx, change.Stack) {
-		if rec.Fault != nil || !change.Judges(tx, svc) {
+		if rec.Fault != nil || !change.Judges(tx, svc) || s.watch(svc.Id).exempt {
 			continue
 		}
 		r := s.newReview(tx, rec, change, svc, now)
@@ -195,9 +204,18 @@ func (s *Site) Look(tx store.ReadTx, rec *Record, change Change, now time.Time) 
 		}
 		if !r.looked {
 			r.earlierFailures = r.traffic.Failures
+			r.suspicion = suspicions[svc.Name]
+			r.callersChanged = now
 		}
 		r.looked = true
 		r.decide(&out)
+		if r.suspicion != nil {
+			rec.Suspicions[svc.Name] = r.suspicion
+		}
+		if rec.Fault != nil && change.exempts(tx, rec.Fault.Services...) {
+			rec.Fault = nil
+			r.exempt = true
+		}
 	}
 	if rec.Fault != nil {
 		return Outcome{}

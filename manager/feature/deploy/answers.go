@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/rollout"
 	"skein/manager/feature/answers"
 	"skein/runtime/reason"
 )
@@ -64,18 +65,27 @@ func (p *pass) inheritedSite() *answers.Record {
 	if !slices.ContainsFunc(p.Steps, func(st *step) bool { return st.Inherited && site.Unproven(st.Name) }) {
 		return nil
 	}
-	return &answers.Record{Services: site.Services, Routes: site.Routes}
+	return &answers.Record{Services: site.Services, Routes: site.Routes, Suspicions: site.Suspicions}
 }
 
 // change tells how far the deploy is, going by tasks alone.
 func (p *pass) change() answers.Change {
-	change := answers.Change{Stack: p.Stack, Services: map[string]answers.Phase{}}
+	change := answers.Change{Stack: p.Stack, Services: map[string]answers.Phase{}, RollsBackFor: p.wouldRollBack}
 	for _, st := range p.Steps {
+		if want := p.target.Services[st.Name].Spec; want != nil && !rollout.ComparesAnswers(want.Labels) {
+			change.Exempt = append(change.Exempt, st.Name)
+		}
 		if st.changes() && (st.State != project.Waiting || p.isNext(st)) {
 			change.Services[st.Name] = p.phaseOf(st)
 		}
 	}
 	return change
+}
+
+// wouldRollBack reports whether the deploy would be rolled back for a fault of a service.
+func (p *pass) wouldRollBack(service string) bool {
+	fallback := fallbacks.Get(p.tx, p.Stack).Value
+	return !p.step(service).declinesRollback() && p.noRollback(fallback, &project.Cause{Service: service}) == ""
 }
 
 // isNext reports whether a waiting step will begin before the site is judged.

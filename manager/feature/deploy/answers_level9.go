@@ -1,8 +1,6 @@
 package deploy
 
 import (
-	"net/http"
-
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
 )
@@ -32,7 +30,7 @@ func (r *record) site() *answers.Record {
 		site.Unheard = append(site.Unheard, st.Name)
 		for route, tests := range c.Tests {
 			if tests.Failed < tests.Requests {
-				site.Routes[route] = http.StatusBadRequest // The status is not known, so a refusal must not count as new.
+				site.Routes[route] = answers.UnknownStatus
 			}
 		}
 		if c.Failure != nil {

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -54,7 +55,9 @@ type cluster struct {
 	mu   sync.Mutex
 	ran  []string // "SERVICE running" and "SERVICE complete"
 
-	silent map[string]bool // nodes whose reports do not arrive
+	lastHold    dispatcher.HeldConnections
+	reportDelay time.Duration   // of each step of a task; 0: random
+	silent      map[string]bool // nodes whose reports do not arrive
 }
 
 func inCluster(t *testing.T, test func(*cluster)) { inEditedCluster(t, nil, test) }
@@ -110,6 +113,12 @@ type softStates struct {
 
 func (softStates) Facts(context.Context, bool) ([]dispatcher.NodeFacts, error) { return nil, nil }
 
+func (s softStates) LastHold(string) dispatcher.HeldConnections {
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
+	return s.c.lastHold
+}
+
 func (s softStates) SoftState(id string) (r *api.TaskReport) {
 	s.c.store.View(func(tx store.ReadTx) { r = &api.TaskReport{State: uint32(tx.Task(id).State)} })
 	return r
@@ -146,7 +155,7 @@ func (c *cluster) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (changes loo
 		r.TaskId, r.NodeId = t.ID(), t.NodeID()
 		r.Ran = t.Status().GetRan()
 		if c.due[r.TaskId].IsZero() {
-			c.due[r.TaskId] = now.Add(time.Duration(1+c.rand.IntN(4)) * 50 * time.Millisecond)
+			c.due[r.TaskId] = now.Add(cmp.Or(c.reportDelay, time.Duration(1+c.rand.IntN(4))*50*time.Millisecond))
 		}
 		if due := c.due[r.TaskId]; !due.After(now) {
 			delete(c.due, r.TaskId)
@@ -176,7 +185,7 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 		return to(api.TaskShutdown, 0, "")
 	}
 	svc := tx.Service(t.ServiceID())
-	switch image := svc.Revs[t.Revision()].TaskTemplate.ContainerSpec.Image; {
+	switch image := imageOfRevision(svc, t.Revision()); {
 	case image == "missing" && tx.NetworkByName("pushed") == nil:
 		return to(api.TaskRejected, 0, "no such image")
 	case image == "sick" && t.Desired() == api.TaskRunning:
@@ -191,6 +200,11 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 		return to(api.TaskComplete, 0, "")
 	}
 	return nil
+}
+
+// imageOfRevision leaves out the tag that clients add.
+func imageOfRevision(svc *store.Service, revision uint64) string {
+	return strings.TrimSuffix(svc.Revs[revision].TaskTemplate.ContainerSpec.Image, ":latest")
 }
 
 // takeRuns returns what ran since the last call.

@@ -113,6 +113,7 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 			}
 			c.Logs, c.LogsError = logs.Logs, logs.LogsError
 		}
+		s.noteLongHolds(p)
 		p.save(p.tx)
 		var results []error
 		if _, results, err = s.Store.Batch(ctx, []*api.Txn{{Changes: p.tx.changes}}); err != nil {

@@ -139,6 +139,7 @@ func (p *pass) run(refusals []error) {
 		for _, note := range p.heard.Notes {
 			p.log("%s", note)
 		}
+		p.Warnings = append(p.Warnings, p.heard.Warnings...)
 		p.completeFinishedUpdates()
 		p.end(p.tx, project.Succeeded, nil)
 	}

@@ -89,7 +89,7 @@ func (p *planner) testedPaths(tx store.ReadTx) (paths []string) {
 	}
 	for _, name := range keys(p.before.Services, p.target.Services) {
 		svc := tx.ServiceByName(name)
-		if svc == nil || !answers.IsRouted(svc.Spec) || !change.Judges(tx, svc) {
+		if svc == nil || !route.IsRouted(svc.Spec) || !change.Judges(tx, svc) {
 			continue
 		}
 		testable, nodes := routes.TestTargets(tx, svc.Id)

@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/feature/answers"
@@ -41,6 +43,54 @@ type proxies struct {
 	// work is the time that a request occupies a task of the app; 0: its capacity has no limit.
 	work      time.Duration
 	busyUntil map[string]time.Time // by task
+
+	// backendOf names the service to which a reverse proxy passes a request; nil: always app.
+	backendOf func(visit) string
+	// pools has the kept connections of each reverse proxy; nil: each request gets a new one.
+	pools map[poolKey]*pool
+	// turns counts the choices of each kind so far; nil: they are random.
+	turns map[string]int
+}
+
+// choose returns a number below n. Taking turns keeps a verdict from depending on the order of events within one instant.
+func (p *proxies) choose(kind string, n int) int {
+	const stride = 37 // It has no factor in common with any n, and spreads percentages evenly.
+
+	if p.turns == nil {
+		return p.random.IntN(n)
+	}
+
+	p.turns[kind]++
+	return p.turns[kind] * stride % n
+}
+
+type poolKey struct{ callerTask, service string }
+
+// pool has the id of the task at the other end of each connection.
+type pool [4]string
+
+// reachable returns the tasks that may get a request which a reverse proxy passes on. A kept connection stays until its task ends.
+func (p *proxies) reachable(tx store.ReadTx, caller *store.Task, v visit) []*store.Task {
+	service := "shop_app"
+	if p.backendOf != nil {
+		service = p.backendOf(v)
+	}
+
+	tasks := inRotation(tx, service)
+	if p.pools == nil || len(tasks) == 0 {
+		return tasks
+	}
+
+	key := poolKey{caller.ID, service}
+	if p.pools[key] == nil {
+		p.pools[key] = &pool{}
+	}
+
+	connection := &p.pools[key][p.choose(fmt.Sprint(caller.ID, v.path, v.isTest), len(pool{}))]
+	if peer := tx.Task(*connection); peer == nil || peer.State != api.TaskRunning {
+		*connection = tasks[p.choose(caller.ID+service, len(tasks))].ID
+	}
+	return []*store.Task{tx.Task(*connection)}
 }
 
 // client sends so many requests a second, on average.
@@ -55,9 +105,11 @@ type client struct {
 type visit struct {
 	host, path string
 	image      string
+	caller     string        // the image of the reverse proxy that has passed it on
 	age        time.Duration // of the task
 	chance     float64       // from 0 to 1
 	alone      bool          // no task of another revision runs
+	isTest     bool
 	task       *store.Task
 	tx         store.ReadTx
 }
@@ -131,7 +183,7 @@ func (p *proxies) probe(ctx context.Context, _ *store.Node, r route.Route, revis
 		p.probes++
 		p.store.View(func(tx store.ReadTx) {
 			if tasks, _ := partition(inRotation(tx, "shop_web"), revisions); len(tasks) > 0 {
-				_, got = p.serve(tx, tasks, visit{host: r.Host, path: r.Path})
+				_, got = p.serve(tx, tasks, visit{host: r.Host, path: r.Path, isTest: true})
 			}
 		})
 	})
@@ -157,7 +209,7 @@ func (p *proxies) report() {
 		for _, c := range p.clients {
 			for range int(c.perSecond + p.random.Float64()) {
 				side := rest
-				if len(rest) == 0 || len(named) > 0 && p.random.IntN(100) < split.Percent {
+				if len(rest) == 0 || len(named) > 0 && p.choose(c.path, 100) < split.Percent {
 					side = named
 				}
 				revision, got := p.serve(tx, side, visit{host: "a.test", path: c.path})
@@ -191,10 +243,11 @@ func (p *proxies) serve(tx store.ReadTx, tasks []*store.Task, v visit) (revision
 	if len(tasks) == 0 {
 		return 0, reply{status: http.StatusBadGateway}
 	}
-	t := tasks[p.random.IntN(len(tasks))]
-	v.image = tx.Service(t.ServiceID).Revs[t.Revision].TaskTemplate.ContainerSpec.Image
+	t := tasks[p.choose(fmt.Sprint(tasks[0].ServiceID, v.caller, v.path, v.isTest), len(tasks))]
+	v.image = imageOfRevision(tx.Service(t.ServiceID), t.Revision)
 	if strings.HasPrefix(v.image, "front") {
-		_, got := p.serve(tx, inRotation(tx, "shop_app"), v)
+		v.caller = v.image
+		_, got := p.serve(tx, p.reachable(tx, t, v), v)
 		return t.Revision, got
 	}
 	lacksDatabase := tx.ServiceByName("shop_db") != nil && len(inRotation(tx, "shop_db")) == 0
@@ -248,7 +301,7 @@ func inRotation(tx store.ReadTx, service string) (tasks []*store.Task) {
 	for _, slot := range slotsOf(tx, svc.Id) {
 		slot = slices.DeleteFunc(slot, func(t *store.Task) bool {
 			ref, _ := tx.TaskRef(t.ID)
-			isWithdrawn := !answers.IsRouted(svc.Spec) && slices.Contains(split.Revisions, t.Revision)
+			isWithdrawn := !route.IsRouted(svc.Spec) && slices.Contains(split.Revisions, t.Revision)
 			return isWithdrawn || !answers.Serves(tx, ref)
 		})
 		if !isSplit && len(slot) > 0 {

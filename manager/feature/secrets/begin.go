@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/rollout"
+	"skein/manager/api/route"
 	"skein/manager/feature/answers"
 	"skein/manager/orchestrator"
 	"skein/manager/revise"
@@ -124,7 +125,7 @@ func dependsOnAnswers(tx store.ReadTx, stack string, changed []*store.Service) b
 		change.Services[svc.Name] = answers.Starting
 	}
 	return slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
-		return stackOf(svc) == stack && answers.IsRouted(svc.Spec) && change.Judges(tx, svc)
+		return stackOf(svc) == stack && route.IsRouted(svc.Spec) && change.Judges(tx, svc)
 	})
 }
 

@@ -51,15 +51,17 @@ type expectations struct {
 
 // change is a new image for one service.
 type change struct {
-	service  string
-	image    string
-	deployID string // empty for "service update"
-	began    time.Time
-	before   images
-	fromRest bool      // the images before were good, and fully rolled out
-	starved  bool      // at some time the nodes left it no way to go on
-	written  bool      // the service has had the image
-	undoneAt time.Time // when the service lost it again
+	service      string
+	image        string
+	deployID     string // empty for "service update"
+	began        time.Time
+	before       images
+	fromRest     bool            // the images before were good, and fully rolled out
+	starved      bool            // at some time the nodes left it no way to go on
+	written      bool            // the service has had the image
+	stoppedEarly map[uint64]bool // the slots whose old task was stopped before a new one was proven
+	wasDown      bool            // no task of the service ran on a node that was up
+	undoneAt     time.Time       // when the service lost it again
 }
 
 // balance is the difference between the fullest and the emptiest node or zone, when a service was last at rest.
@@ -168,6 +170,7 @@ func (r *rollouts) judgeStops(tx store.ReadTx) {
 		if fault := r.faultOfStop(tx, p); fault != "" {
 			r.violate(keepsServing, "%v is stopped, but %s", p, fault)
 		}
+		r.judgeCapacity(tx, p)
 	}
 }
 
@@ -246,6 +249,7 @@ func (r *rollouts) judge() {
 
 func (r *rollouts) followChange(tx store.ReadTx, c *change, deploy project.Deploy) {
 	svc := stackService(tx, c.service)
+	c.wasDown = c.wasDown || !c.written && isOnDownNodes(tx, c.service)
 	c.starved = c.starved || r.usableNodes() == 0 || r.mostAreImpaired() || r.lacksRoom(tx)
 	if imageOf(svc) == c.image {
 		c.written = true
@@ -316,7 +320,8 @@ func (r *rollouts) judgeFailure(tx store.ReadTx, c *change, verdict project.Verd
 		r.violate(ownFaults, "%s is %s: %s", c.image, verdict.State, encode(verdict.Cause))
 	}
 	pauses := c.deployID == "" && r.order == "default"
-	if got := imagesOf(tx); c.fromRest && !pauses && !maps.Equal(got, c.before) {
+	staysDown := c.wasDown && behaviour(c.image) == answersErrors
+	if got := imagesOf(tx); c.fromRest && !pauses && !staysDown && !maps.Equal(got, c.before) {
 		r.violate(lastGood, "%s is %s, and the stack has %v instead of %v", c.image, verdict.State, got, c.before)
 	}
 }

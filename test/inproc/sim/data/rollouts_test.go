@@ -89,7 +89,7 @@ func TestRollouts(t *testing.T) {
 	for _, name := range []string{
 		"deploy", "update", "scale", "stack-rollback", "service-rollback", "rotated", "autoscaled", "drain", "reboot", "cut", "leader",
 		"stops judged", "good succeeded", "crashes rolled back", "policies kept", "succeeded beside an unfit node",
-		"service-restart", "held", "asked while healthy",
+		"stopped before the proof", "service-restart", "held", "asked while healthy",
 	} {
 		if *seedCount >= 60 && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
@@ -147,6 +147,21 @@ func TestPlantedDefectsOfRollouts(t *testing.T) {
 				}
 			}
 			t.Errorf("%d histories show no violation of rule %s", most, rule)
+		})
+	}
+}
+
+func TestAnEarlyProofCostsCapacity(t *testing.T) {
+	for _, order := range []string{"start-first", "stop-first"} {
+		t.Run(order, func(t *testing.T) {
+			s, err := parseScript("seed 1 nodes 3 replicas 3 order " + order + " variant zones\n+40s update web good\n")
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if !s.breaks(t, vouches, keepsCapacity) || s.breaks(t, "", keepsCapacity) {
+				t.Errorf("want rule %q broken if, and only if, %s", keepsCapacity, vouches)
+			}
 		})
 	}
 }

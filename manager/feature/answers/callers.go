@@ -1,0 +1,128 @@
+package answers
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/store"
+	"skein/manager/store/dependson"
+)
+
+// This file judges backends whose errors may be those of an old caller, as when a release renames an endpoint in an API and in its front
+// end. The change goes on, and the backends are to blame only if the errors outlast the old callers.
+
+// Suspicion is the result of a comparison in which the errors went and came with the new tasks of some backends.
+type Suspicion struct {
+	Backends   []string
+	WithoutNew Count // the site's requests while those tasks were out of rotation
+}
+
+// hasOldCaller reports whether the change has yet to replace a service that may call one of some backends.
+func (r *review) hasOldCaller(backends []string) bool {
+	// To go on gives up the old tasks, so a rollback must be able to bring them back.
+	isIrreversible := func(name string) bool { return r.change.RollsBackFor == nil || !r.change.RollsBackFor(name) }
+	if r.tx.Cluster().GetFeatureLevel() < api.LevelCallers || slices.ContainsFunc(backends, isIrreversible) {
+		return false
+	}
+
+	return r.runsOldVersion(r.svc.Name) || slices.ContainsFunc(r.innerCallers(backends), r.runsOldVersion)
+}
+
+// innerCallers returns the changed services that may stand between the routed one and one of some backends.
+func (r *review) innerCallers(backends []string) (callers []string) {
+	graph := dependson.Of(r.tx, r.change.Stack)
+	changed := slices.Sorted(maps.Keys(r.change.Services))
+
+	for _, name := range r.change.backendsAmong(r.tx, r.svc, changed) {
+		// The judge may hold the update of another routed service, so the two could wait for each other.
+		if svc := r.tx.ServiceByName(name); svc == nil || route.IsRouted(svc.Spec) || slices.Contains(graph.All(name), r.svc.Name) {
+			continue
+		}
+
+		mayBeCalled := func(backend string) bool { return backend != name && !slices.Contains(graph.All(backend), name) }
+		if slices.ContainsFunc(backends, mayBeCalled) {
+			callers = append(callers, name)
+		}
+	}
+	return callers
+}
+
+// runsOldVersion also counts a task that is stopping, since a connection pool may use it to the end.
+func (r *review) runsOldVersion(name string) bool {
+	svc := r.tx.ServiceByName(name)
+	switch phase := r.change.Services[name]; {
+	case svc == nil, phase == Unchanged, phase == Left:
+		return false
+	case phase == Planned, phase == Starting:
+		return true
+	}
+
+	isNew := r.site.upToDate(r.tx, svc)
+	return slices.ContainsFunc(r.tx.TasksByService(svc.Id), func(t *store.Task) bool {
+		return t.State == api.TaskRunning && !isNew(t) && !isDown(r.tx.Node(t.NodeID))
+	})
+}
+
+// awaitsCallers reports whether errors may still come from two versions that meet. Old tasks of the routed service itself are no such
+// reason, since their responses are counted apart.
+func (r *review) awaitsCallers() bool {
+	if r.suspicion == nil {
+		return false
+	}
+
+	involved := slices.Concat(r.suspicion.Backends, r.innerCallers(r.suspicion.Backends))
+	isToCome := r.next.Tasks == 0 && r.runsOldVersion(r.svc.Name)
+	return isToCome || slices.ContainsFunc(involved, r.runsOldVersion)
+}
+
+func (r *review) judgeSuspicion(out *Outcome) {
+	if r.suspicion == nil {
+		return
+	}
+	text := awaitingRecovery
+	if r.awaitsCallers() {
+		r.callersChanged = r.now
+		text = awaitingCallers
+	} else {
+		r.judgeWithNewCallers()
+	}
+	if r.suspicion == nil {
+		return
+	}
+	for _, name := range r.suspicion.Backends {
+		out.Waits[name] = text
+		r.rec.Doubted = append(r.rec.Doubted, name)
+	}
+}
+
+func (r *review) judgeWithNewCallers() {
+	samples := r.clients.Samples.after(r.callersChanged.Add(reportLag))
+	lastFailure := samples.lastTime(hasFailures)
+	mayBeStarting := failsLikeAStart(samples.sum().New)
+	deadline := r.deadlineOfErrors(r.suspects(), r.lastStartOfSuspects(), mayBeStarting)
+
+	all := CountOf(samples.sum().New)
+	afterWarmUp := CountOf(samples.after(deadline.Add(warmUp - patience)).sum().New)
+	errorsRemain := r.errorsHaveRisen(afterWarmUp) && afterWarmUp.Failed >= Fewest
+	acquits := func(c Count) bool { return c.Requests >= enoughToAcquit && !r.errorsHaveRisen(c) }
+	isQuiet := r.now.After(latestOf(lastFailure, r.callersChanged).Add(patience))
+
+	switch {
+	case errorsRemain && lastFailure.After(deadline) && r.heard().After(r.callersChanged):
+		r.rec.Fault = r.faultOfBackends(r.suspicion.Backends, r.suspicion.WithoutNew, all, mayBeStarting)
+	case acquits(all), acquits(afterWarmUp), isQuiet:
+		r.suspicion = nil
+	}
+}
+
+func (r *review) lastStartOfSuspects() (last time.Time) {
+	for _, name := range r.suspects() {
+		if svc := r.tx.ServiceByName(name); svc != nil {
+			last = latestOf(last, VersionOf(r.tx, svc.Id, anyTask).LastStart)
+		}
+	}
+	return last
+}
