@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/orchestrator"
+	"skein/manager/api/specdefault"
 )
 
 // Defaults of a spec, as docker shows them with insertDefaults.
@@ -44,7 +44,7 @@ func insertDefaults(spec *swarm.ServiceSpec) error {
 			*u = &swarm.UpdateConfig{Parallelism: 1, FailureAction: swarm.UpdateFailureActionPause, Order: swarm.UpdateOrderStopFirst}
 		}
 		if (*u).Monitor == 0 {
-			(*u).Monitor = orchestrator.DefaultMonitor
+			(*u).Monitor = specdefault.Monitor
 		}
 	}
 	full.EndpointSpec = cmp.Or(full.EndpointSpec, &swarm.EndpointSpec{Mode: swarm.ResolutionModeVIP})

@@ -18,7 +18,7 @@ import (
 	"skein/manager/api/jsondiff"
 	"skein/manager/api/redact"
 	"skein/manager/auth/authz"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -65,7 +65,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		}
 		current = svc.Revision
 		lastGood = lastGoodNumber(tx, svc)
-		adjusts = orchestrator.SameVersion(svc.Previous, svc.Spec) && !sameSettings(svc.Previous, svc.Spec)
+		adjusts = lineage.SameVersion(svc.Previous, svc.Spec) && !sameSettings(svc.Previous, svc.Spec)
 		found = pick(tx, svc, r, limit)
 		for _, n := range r.Numbers {
 			if !slices.ContainsFunc(found, func(f *api.Revision) bool { return f.Number == n }) {
@@ -150,13 +150,13 @@ func revisionObject(rev, before *api.Revision, hidden *redact.Values) endpoint.R
 
 // lastGoodNumber is the value of endpoint.Revision.LastGood.
 func lastGoodNumber(tx store.ReadTx, svc *store.Service) *uint64 {
-	if !orchestrator.KeepsLineage(tx, svc) {
+	if !lineage.KeepsLineage(tx, svc) {
 		return nil
 	}
-	if target := orchestrator.LastGood(tx, svc); target != nil {
+	if target := lineage.LastGood(tx, svc); target != nil {
 		return &target.Revision
 	}
-	if sameSettings(svc.Previous, svc.Spec) && orchestrator.SameVersion(svc.Previous, svc.Spec) {
+	if sameSettings(svc.Previous, svc.Spec) && lineage.SameVersion(svc.Previous, svc.Spec) {
 		return nil // There is only a restart to undo. That does no harm, so clients may use Docker's rollback.
 	}
 	return new(uint64)
@@ -168,9 +168,9 @@ func sameSettings(a, b *swarm.ServiceSpec) bool {
 
 // requestedLastGood returns the last good version if that is what a rollback asks for, and nil if it asks for a revision as it was.
 // The caller's rights were checked for the named or the previous revision, so it never returns another version.
-func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest) (*orchestrator.RollbackTarget, error) {
+func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest) (*lineage.RollbackTarget, error) {
 	if r.Rollback == endpoint.RollbackLastGood {
-		target := orchestrator.LastGood(tx, svc)
+		target := lineage.LastGood(tx, svc)
 		if target == nil || target.Revision != r.RollbackTo {
 			return nil, errkind.Conflict("revision %d is not the last good one of service %s: read its history and try again", r.RollbackTo, svc.Name)
 		}
@@ -178,8 +178,8 @@ func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest
 	}
 	// Docker's rollback undoes the last write, whatever it was. It needs help only if that write fell into an unfinished update.
 	overlapped := r.RollbackTo == 0 && svc.Lineage.GetKeepsPrevious()
-	target := orchestrator.AfterFailure(tx, svc)
-	if overlapped && target != nil && orchestrator.SameVersion(target.Spec, svc.Previous) {
+	target := lineage.AfterFailure(tx, svc)
+	if overlapped && target != nil && lineage.SameVersion(target.Spec, svc.Previous) {
 		return target, nil
 	}
 	return nil, nil
@@ -243,7 +243,7 @@ func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.U
 		}
 	}
 	rec.ForceUpdate, rec.Note = spec.TaskTemplate.ForceUpdate, note
-	rollback := orchestrator.Rollback{Intent: revise.Exact, Revision: cmp.Or(to, old.ServiceRecord.Previous)}
+	rollback := lineage.Rollback{Intent: revise.Exact, Revision: cmp.Or(to, old.ServiceRecord.Previous)}
 	if request.Rollback == endpoint.RollbackLastGood {
 		rollback.Intent = revise.BackToGood
 		rollback.UndoesVariables = lastGood.UndoesVariables

@@ -2,9 +2,9 @@ package control
 
 import (
 	"skein/manager/api"
-	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/serving"
 )
 
 // delaysConvergence reports whether a task that a scale-down has removed is shown to Docker's progress display as meant to run.
@@ -30,8 +30,7 @@ func (l *lister) allReplicasRun(svc *store.Service) bool {
 	}
 	slots := map[uint64]bool{}
 	for _, t := range l.tx.TasksByService(svc.Id) {
-		runs := t.State == api.TaskRunning && t.Desired == api.TaskRunning
-		if runs && l.upToDate(svc, t.Revision) && !orchestrator.OnDownNode(l.tx, t) {
+		if serving.NodeNotDown.Task(l.tx, t) && l.upToDate(svc, t.Revision) {
 			slots[t.Slot] = true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"skein/manager/api/placeholder"
 	"skein/manager/control/check"
 	"skein/manager/images"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
@@ -183,7 +183,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 				return err
 			}
 			var notices []string
-			if notices, err = volumes.Open(tx, nil).CheckWriters(spec, func() bool { return orchestrator.ReplacesTasks(old.Spec, spec) }); err != nil {
+			if notices, err = volumes.Open(tx, nil).CheckWriters(spec, func() bool { return lineage.ReplacesTasks(old.Spec, spec) }); err != nil {
 				return err
 			}
 			warnings = append(append(warnings, idle...), notices...)
@@ -265,7 +265,7 @@ func updated(tx store.WriteTx, old *store.Service, spec *swarm.ServiceSpec, from
 	if !bytes.Equal(rec.SpecJson, old.SpecJson) {
 		rec.UpdateStatus = nil // it spoke of the spec before
 	}
-	orchestrator.NoteUpdate(tx, old, rec)
+	lineage.NoteUpdate(tx, old, rec)
 	return put, warnings, nil
 }
 

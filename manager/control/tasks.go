@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
@@ -131,7 +131,7 @@ func (l *lister) upToDate(svc *store.Service, revision uint64) bool {
 	fresh, ok := known[revision]
 	if !ok {
 		old := svc.Revs[revision]
-		fresh = old != nil && !orchestrator.ReplacesTasks(old, svc.Spec)
+		fresh = old != nil && !lineage.ReplacesTasks(old, svc.Spec)
 		known[revision] = fresh
 	}
 	return fresh

@@ -7,6 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/setting"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 // LabelDrainTimeout is a label of services and of the cluster: how long the connections of clients to a task that is to stop are waited for.
@@ -66,8 +67,7 @@ func (d *Dispatcher) served(tx store.ReadTx, service string) bool {
 	known, ok := d.inRotation.services[service]
 	if !ok {
 		tx.EachTaskOfService(service, func(t store.TaskRef) bool {
-			n := d.nodes[t.NodeID()]
-			known = t.State() == api.TaskRunning && t.Desired() < api.TaskShutdown && n != nil && n.rec.Status.GetState() != nodeDown
+			known = serving.NodeNotDown.Ref(tx, t)
 			return !known
 		})
 		d.inRotation.services[service] = known

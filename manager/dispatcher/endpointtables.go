@@ -15,8 +15,8 @@ import (
 	"skein/manager/api/site"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/runtime/errkind"
-	"skein/runtime/reason"
 )
 
 func errNodeRemoved(id string) error {
@@ -293,11 +293,6 @@ const (
 	stateLost     = "lost" // draining, on a node that is down
 )
 
-// leaving reports whether a task's node is about to end it though nobody asked for that: it gets no new clients then.
-func leaving(t *store.Task) bool {
-	return t.State == api.TaskRunning && t.Status.Why().Code == reason.Leaving
-}
-
 // endpoint is a task as a table shows it.
 func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api.TaskEndpoint {
 	n := d.nodes[t.NodeID]
@@ -305,7 +300,7 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 	switch {
 	case n.rec.Status.GetState() == nodeDown:
 		e.State = stateLost
-	case leaving(t) || t.Desired >= api.TaskShutdown || d.standsBy(tx, t) || d.isWithdrawn(t):
+	case serving.IsLeaving(t) || t.Desired >= api.TaskShutdown || d.standsBy(tx, t) || d.isWithdrawn(t):
 		e.State = stateDraining
 	case t.State == api.TaskRunning:
 		e.State = stateReady

@@ -6,6 +6,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/manager/store/updatestate"
 )
 
@@ -16,7 +17,8 @@ import (
 func (d *Dispatcher) refreshFallbacks(tx store.ReadTx, x *dirty) {
 	changedTasks := x.keys[store.KindTask]
 	for _, id := range x.keys[store.KindService] {
-		keeps := updatestate.Has(tx, updatestate.KeepsFallback, id) && !updatestate.Has(tx, updatestate.Recalled, id) && d.proxiesTakeTasksBack()
+		rules := updatestate.Read(tx, id)
+		keeps := rules.KeepsFallback && rules.Recall == nil && d.proxiesTakeTasksBack()
 		if keeps == d.spread.keepsFallback[id] {
 			continue
 		}
@@ -61,8 +63,7 @@ func (d *Dispatcher) standsBy(tx store.ReadTx, t *store.Task) bool {
 		return false
 	}
 	return slices.ContainsFunc(tx.TasksBySlot(t.ServiceID, t.Slot, t.NodeID), func(next *store.Task) bool {
-		runs := next.State == api.TaskRunning && next.Desired == api.TaskRunning && !leaving(next)
 		inReach := next.NodeID == t.NodeID || !orchestrator.NodeCutOff(tx.Node(next.NodeID))
-		return runs && inReach && next.Generation > t.Generation && tx.Node(next.NodeID).GetStatus().GetState() != nodeDown
+		return serving.Staying.Task(tx, next) && inReach && next.Generation > t.Generation
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/setting"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/serving"
 )
 
 // hold is the replacement of one task. It is kept for as long as that task lives, even if it is over, so that it does not begin again.
@@ -146,7 +147,7 @@ func (d *Dispatcher) replacementOf(tx store.ReadTx, serviceID string) (stopping,
 
 		if t.Desired < api.TaskShutdown {
 			successor = t
-		} else if _, listens := d.listeners.tasks[t.ID]; listens && !leaving(t) {
+		} else if _, listens := d.listeners.tasks[t.ID]; listens && !serving.IsLeaving(t) {
 			stopping = t
 		}
 	}

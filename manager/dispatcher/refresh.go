@@ -10,6 +10,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 	"skein/manager/store/routestate"
+	"skein/manager/store/serving"
 	"skein/manager/store/updatestate"
 )
 
@@ -37,9 +38,7 @@ func (x *dirty) add(keys []store.Key, overflow bool) {
 			x.mark(k.Kind, k.ID)
 		} else if service, ok := splits.Name(k); ok {
 			x.mark(store.KindService, service)
-		} else if service, ok := updatestate.KeepsFallback.Name(k); ok {
-			x.mark(store.KindService, service)
-		} else if service, ok := updatestate.Recalled.Name(k); ok {
+		} else if service, ok := updatestate.ServiceOf(k); ok {
 			x.mark(store.KindService, service)
 		} else if _, ok := dependson.Stacks.Name(k); ok {
 			x.graphs = true
@@ -360,7 +359,7 @@ func (d *Dispatcher) entryOf(tx store.ReadTx, t *store.Task) (e taskEntry, ok bo
 		return e, true
 	}
 	e.template = d.templateOf(tx, t)
-	e.stopping = leaving(t) || t.Desired >= api.TaskShutdown
+	e.stopping = serving.IsLeaving(t) || t.Desired >= api.TaskShutdown
 	for _, a := range t.Attachments {
 		if d.spread.tables[a.NetworkId] != nil {
 			e.nets = append(e.nets, a.NetworkId)

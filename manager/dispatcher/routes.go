@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"cmp"
 	"encoding/json"
 	"log/slog"
 	"maps"
@@ -10,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/route"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
@@ -78,11 +79,11 @@ func formerVersions(svc *store.Service) map[uint64]uint64 {
 	var firsts []uint64
 	for _, revision := range slices.Sorted(maps.Keys(svc.Revs)) {
 		spec := svc.Revs[revision]
-		if revision == svc.Revision || !orchestrator.ReplacesTasks(spec, svc.Spec) {
+		if revision == svc.Revision || !lineage.ReplacesTasks(spec, svc.Spec) {
 			continue
 		}
 
-		at := slices.IndexFunc(firsts, func(first uint64) bool { return !orchestrator.ReplacesTasks(svc.Revs[first], spec) })
+		at := slices.IndexFunc(firsts, func(first uint64) bool { return !lineage.ReplacesTasks(svc.Revs[first], spec) })
 		if at < 0 {
 			at = len(firsts)
 			firsts = append(firsts, revision)
@@ -100,17 +101,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	if len(record.Routes) == 0 {
 		return r
 	}
-	var split store.Document[route.Split]
-	from := splits
-	if !updatestate.Has(tx, splits, svc.Id) {
-		from = updatestate.Recalled
-	}
-	if err := store.Try(func() { split = from.Get(tx, svc.Id) }); err != nil {
-		slog.Error("requests go to all ready tasks of a service", "service", svc.Name, "err", err)
-	}
-	if split.Version != 0 {
-		record.Split = &split.Value
-	}
+	record.Split = splitOf(tx, svc)
 	if shared.drain == 0 && drainTimeoutOf(svc.Spec.Labels) == 0 {
 		record.StreamGrace = route.DefaultStreamGrace
 	}
@@ -124,7 +115,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	slices.Reverse(newestFirst)
 	for revision, spec := range svc.Revs {
 		// A task listens where the last spec with its template says: an update may change image and port together, or correct the port alone.
-		last := slices.IndexFunc(newestFirst, func(n uint64) bool { return orchestrator.SameTemplate(svc.Revs[n].TaskTemplate, spec.TaskTemplate) })
+		last := slices.IndexFunc(newestFirst, func(n uint64) bool { return lineage.SameTemplate(svc.Revs[n].TaskTemplate, spec.TaskTemplate) })
 		own := route.OfSpec(svc.Revs[newestFirst[last]])
 		for _, current := range record.Routes {
 			if i := slices.IndexFunc(own, current.Same); i >= 0 && own[i].Redirect == "" && current.Redirect == "" {
@@ -134,4 +125,20 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 		}
 	}
 	return r
+}
+
+// splitOf returns how a canary, or else a recall, divides the requests of a service; nil if neither does.
+func splitOf(tx store.ReadTx, svc *store.Service) *route.Split {
+	var canary store.Document[route.Split]
+	err := store.Try(func() { canary = splits.Get(tx, svc.Id) })
+	if canary.Version != 0 {
+		return &canary.Value
+	}
+
+	rules := updatestate.Read(tx, svc.Id)
+	if err := cmp.Or(err, rules.Undecodable); err != nil {
+		slog.Error("requests go to all ready tasks of a service", "service", svc.Name, "err", err)
+		return nil
+	}
+	return rules.Recall
 }

@@ -27,10 +27,10 @@ func TestRoutesCarryTheSplitOfARecall(t *testing.T) {
 		change *api.Change
 		want   *route.Split
 	}{
-		{"old tasks are recalled", updatestate.Recalled.Put(service, recall), &recall},
+		{"old tasks are recalled", updatestate.SetRecall(service, &recall), &recall},
 		{"a canary begins", splits.Put(service, canary), &canary},
 		{"the canary ends", splits.Delete(service), &recall},
-		{"the recall ends", updatestate.Recalled.Delete(service), nil},
+		{"the recall ends", updatestate.SetRecall(service, nil), nil},
 	} {
 		storetest.Commit(t, s, step.change)
 		s.View(func(tx store.ReadTx) {

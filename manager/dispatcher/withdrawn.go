@@ -34,18 +34,18 @@ func (d *Dispatcher) refreshWithdrawn(tx store.ReadTx, x *dirty) {
 
 func withdrawnRevisions(tx store.ReadTx, serviceID string) []uint64 {
 	svc := tx.Service(serviceID)
-	if svc == nil || !updatestate.Has(tx, updatestate.Recalled, serviceID) || len(route.OfSpec(svc.Spec)) > 0 {
+	rules := updatestate.Read(tx, serviceID)
+	if svc == nil || rules.Recall == nil || len(route.OfSpec(svc.Spec)) > 0 {
 		return nil
 	}
 
-	var split route.Split
-	if err := store.Try(func() { split = updatestate.Recalled.Get(tx, serviceID).Value }); err != nil {
-		slog.Error("connections go to all ready tasks of a service", "service", svc.Name, "err", err)
+	if rules.Undecodable != nil {
+		slog.Error("connections go to all ready tasks of a service", "service", svc.Name, "err", rules.Undecodable)
 	}
-	if split.Percent > 0 {
+	if rules.Recall.Percent > 0 {
 		return nil
 	}
-	return split.Revisions
+	return rules.Recall.Revisions
 }
 
 func (d *Dispatcher) isWithdrawn(t *store.Task) bool {

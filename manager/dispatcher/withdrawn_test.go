@@ -25,10 +25,10 @@ func TestRecalledVersionWithoutRoutesLeavesRotationAndReturns(t *testing.T) {
 		p.report(running(task))
 		endpointIn(p, "ready", task)
 
-		l.apply(updatestate.Recalled.Put(id("web"), route.Split{Revisions: []uint64{1}, Recall: true}))
+		l.apply(updatestate.SetRecall(id("web"), &route.Split{Revisions: []uint64{1}, Recall: true}))
 		endpointIn(p, "draining", task)
 
-		l.apply(updatestate.Recalled.Delete(id("web")))
+		l.apply(updatestate.SetRecall(id("web"), nil))
 		endpointIn(p, "ready", task)
 	})
 }

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 const (
@@ -82,7 +82,7 @@ func (m *Meter) measureServices(ctx context.Context, growth []Growth) memoryUse 
 		for _, g := range growth {
 			sampled := 0
 			tx.EachTaskOfService(g.ServiceID, func(t store.TaskRef) bool {
-				if t.State() == api.TaskRunning && t.Desired() == api.TaskRunning {
+				if serving.LastHeard.Ref(tx, t) {
 					tasksByNode[t.NodeID()] = append(tasksByNode[t.NodeID()], t.ID())
 					serviceOf[t.ID()] = g.ServiceID
 					sampled++

@@ -10,6 +10,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/rollout"
+	"skein/manager/api/specdefault"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/canarystate"
@@ -50,7 +52,7 @@ func runCanary(p *pass) bool {
 		return false
 	case s.Phase == canarystate.Rolling:
 		c.out.last = canarystate.Delete(c.svc.Id)
-	case s.Phase == canarystate.Aborted && stateOf(c.svc) == swarm.UpdateStateRollbackStarted:
+	case s.Phase == canarystate.Aborted && swarm.UpdateState(c.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted:
 		// The rollback has kept all that was new to the tasks, such as a variable. Another one would do the same, without end.
 		c.replace()
 	case s.Phase == canarystate.Aborted && !c.standsStill():
@@ -77,7 +79,7 @@ func (c *canaryPass) kept(revisions []uint64) []uint64 {
 
 // asksFor reports whether the current spec has the tasks of these revisions.
 func (c *canaryPass) asksFor(revisions []uint64) bool {
-	return slices.ContainsFunc(revisions, func(r uint64) bool { return c.classOf(r) != other })
+	return slices.ContainsFunc(revisions, func(r uint64) bool { return c.matcher().HasSameTasks(r) })
 }
 
 func (c *canaryPass) isNew(t *store.Task) bool { return slices.Contains(c.state.New, t.Revision) }
@@ -104,12 +106,12 @@ func (c *canaryPass) begin() bool {
 	if len(old) == 0 {
 		return false
 	}
-	spec := mustJSON(*c.svc.Revs[old[len(old)-1]])
+	spec := lineage.EncodeSpec(*c.svc.Revs[old[len(old)-1]])
 	if slices.Contains(c.state.Old, old[len(old)-1]) {
 		spec = c.state.OldSpec // of the canary that this one replaces: its revision may be gone
 	}
 	c.state = canarystate.State{Phase: canarystate.Running, Started: time.Unix(0, c.now).UTC(), Old: old, New: fresh, OldSpec: spec,
-		Replicas: specReplicas(c.svc.Spec), Target: c.settings.Steps[0]}
+		Replicas: specdefault.Replicas(c.svc.Spec), Target: c.settings.Steps[0]}
 	c.say(reason.Canary, c.state.Message(c.settings))
 	c.save()
 	return true
@@ -120,10 +122,10 @@ func (c *canaryPass) versions() (old, fresh []uint64) {
 	running, most, wanted := map[string]int{}, "", map[uint64]bool{c.svc.Revision: true}
 	for _, s := range c.slots {
 		for _, t := range slices.Concat(s.wanted, s.leave) {
-			if spec := c.svc.Revs[t.Revision]; c.classOf(t.Revision) != other {
+			if spec := c.svc.Revs[t.Revision]; c.matcher().HasSameTasks(t.Revision) {
 				wanted[t.Revision] = true
 			} else if t.State == api.TaskRunning && spec != nil {
-				version := c.o.facts(spec).task
+				version := c.o.facts(spec).version.Fingerprint
 				if running[version]++; running[version] > running[most] {
 					most = version
 				}
@@ -131,18 +133,11 @@ func (c *canaryPass) versions() (old, fresh []uint64) {
 		}
 	}
 	for _, r := range c.svc.Revisions {
-		if c.o.facts(c.svc.Revs[r.Number]).task == most {
+		if c.o.facts(c.svc.Revs[r.Number]).version.Fingerprint == most {
 			old = append(old, r.Number)
 		}
 	}
 	return old, slices.Sorted(maps.Keys(wanted))
-}
-
-func specReplicas(spec *swarm.ServiceSpec) uint64 {
-	if r := spec.Mode.Replicated; r != nil && r.Replicas != nil {
-		return *r.Replicas
-	}
-	return 1
 }
 
 // endVersion ends the new tasks, or else the old ones in whose slots a new one runs.
@@ -176,17 +171,17 @@ func (c *canaryPass) finish() {
 
 // abort rolls back to the spec before the canary, but not what was scaled since.
 func (c *canaryPass) abort() {
-	old := decodeSpec(c.state.OldSpec)
-	target := AfterFailure(c.view, c.svc)
-	if target == nil || !SameVersion(target.Spec, old) {
+	old := lineage.DecodeSpec(c.state.OldSpec)
+	target := lineage.AfterFailure(c.view, c.svc)
+	if target == nil || !lineage.SameVersion(target.Spec, old) {
 		// The canary began in the middle of another update. The tasks that serve beside it are the ones to keep.
-		scaled := revise.Settings{revise.ReplicasSetting: specReplicas(c.svc.Spec)}
+		scaled := revise.Settings{revise.ReplicasSetting: specdefault.Replicas(c.svc.Spec)}
 		settings := scaled.Undo(revise.SettingsOf(old), revise.Settings{revise.ReplicasSetting: c.state.Replicas})
 		// If the canary tries nothing but a rotation, it is that which has failed.
-		if taskVersionOf(old) != taskVersionOf(c.svc.Spec) {
-			old = revise.SettingsOf(old).WithRotations(c.view, withoutFailedRotations(c.view, c.svc, old)).ApplyTo(old)
+		if lineage.TaskVersionOf(old) != lineage.TaskVersionOf(c.svc.Spec) {
+			old = revise.SettingsOf(old).WithRotations(c.view, lineage.WithoutFailedRotations(c.view, c.svc, old)).ApplyTo(old)
 		}
-		target = &RollbackTarget{Spec: settings.ApplyTo(old)}
+		target = &lineage.RollbackTarget{Spec: settings.ApplyTo(old)}
 	}
 	st := &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}
 	c.rollBack(target, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)

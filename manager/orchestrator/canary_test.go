@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/api/specdefault"
 	"skein/manager/feature"
 	"skein/manager/feature/canary"
 	"skein/manager/store"
@@ -308,8 +309,8 @@ func TestCanaryComesToAnEnd(t *testing.T) {
 			s.after(45, "", "node b ready active")
 			want := "[] even"
 			s.view(func(tx store.ReadTx) {
-				if spec := tx.Service("web").Spec; specReplicas(spec) > 0 {
-					want = fmt.Sprintf("[%s:%d] even", imageOf(spec), specReplicas(spec))
+				if spec := tx.Service("web").Spec; specdefault.Replicas(spec) > 0 {
+					want = fmt.Sprintf("[%s:%d] even", imageOf(spec), specdefault.Replicas(spec))
 				}
 			})
 			s.after(0, want)

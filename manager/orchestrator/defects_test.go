@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
@@ -211,7 +212,7 @@ func TestNothingToRollBackToAfterAutomaticRollback(t *testing.T) {
 			t.Errorf("previous %v, image %s, %v", svc.Previous, svc.Spec.TaskTemplate.ContainerSpec.Image, svc.UpdateStatus)
 		}
 		tx.Revisions("web", func(r *api.Revision) bool {
-			if r.Number == 3 && (r.Author != AuthorSkein || !strings.HasPrefix(r.Note, "update rolled back due to failure")) {
+			if r.Number == 3 && (r.Author != lineage.AuthorSkein || !strings.HasPrefix(r.Note, "update rolled back due to failure")) {
 				t.Errorf("revision %v", r)
 			}
 			return true

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 	"skein/manager/store/revisionnote"
@@ -19,7 +20,7 @@ const dependencyPause = 2 * time.Second
 // ExitExcused returns a function that reports whether a task of the service has exited while a dependency was still starting. It is
 // valid as long as the view.
 func ExitExcused(view store.ReadTx, svc *store.Service) func(*store.Task) bool {
-	p := &pass{o: New(), view: view, svc: svc, classes: map[uint64]class{}}
+	p := &pass{o: New(), view: view, svc: svc}
 	return p.excused
 }
 
@@ -63,8 +64,8 @@ const unseenSetUp = 30 * time.Second
 func (p *pass) setUpTimeOf(dependency *store.Service) time.Duration {
 	container := dependency.Spec.TaskTemplate.ContainerSpec
 	hasCheck := container != nil && container.Healthcheck != nil
-	cause := revisionnote.CauseOf(revisionOf(p.view, dependency, dependency.Revision))
-	isOfSameDeploy := cause.DeployID != "" && cause == revisionnote.CauseOf(revisionOf(p.view, p.svc, p.svc.Revision))
+	cause := revisionnote.CauseOf(lineage.RevisionOf(p.view, dependency, dependency.Revision))
+	isOfSameDeploy := cause.DeployID != "" && cause == revisionnote.CauseOf(lineage.RevisionOf(p.view, p.svc, p.svc.Revision))
 	if hasCheck || dependency.Previous != nil || !isOfSameDeploy {
 		return 0
 	}
@@ -73,7 +74,7 @@ func (p *pass) setUpTimeOf(dependency *store.Service) time.Duration {
 
 // startupsOf returns when the tasks of a service were starting. A service that has failed or is in a crash loop is not starting.
 func startupsOf(view store.ReadTx, svc *store.Service, setUp time.Duration) (startups []startup) {
-	if UpdateFailed(view, svc) {
+	if lineage.UpdateFailed(view, svc) {
 		return nil
 	}
 	viable := false

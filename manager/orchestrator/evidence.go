@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/specdefault"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -112,10 +113,10 @@ func MonitorPeriods(view store.ReadTx, t *store.Task) []int64 {
 		return nil
 	}
 	spec := svc.Revs[t.Revision]
-	periods := []int64{int64(DefaultMonitor)}
+	periods := []int64{int64(specdefault.Monitor)}
 	for _, config := range []*swarm.UpdateConfig{spec.UpdateConfig, spec.RollbackConfig} {
 		// An update stretches the monitor time beyond its delay, and a deploy of a new service does not.
-		periods = append(periods, int64(updateConfig(config).Monitor))
+		periods = append(periods, int64(specdefault.UpdateConfig(config).Monitor))
 		if config != nil && config.Monitor > 0 {
 			periods = append(periods, int64(config.Monitor))
 		}

@@ -9,8 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/placement"
 	"skein/manager/store"
-	"skein/manager/store/updatestate"
-	"skein/runtime/reason"
+	"skein/manager/store/serving"
 	"skein/scheduler"
 )
 
@@ -41,7 +40,7 @@ func (p *pass) mayStop(s *slot, old, next *store.Task, order swarm.UpdateOrder) 
 
 // serves reports whether a task runs, is meant to, and can be reached.
 func (p *pass) serves(t *store.Task) bool {
-	return t.State == api.TaskRunning && t.Desired == api.TaskRunning && p.reachable(t) && t.Status.Why().Code != reason.Leaving
+	return serving.Staying.Task(p.view, t) && p.reachable(t)
 }
 
 // prepared reports whether a task has all that it needs to start.
@@ -72,28 +71,18 @@ func (p *pass) room() *placement.InPlace {
 	return p.inPlace
 }
 
-// keepsFallback reports whether the update in progress must leave an old task running until a new one has passed its monitor time.
-func (p *pass) keepsFallback() bool {
-	return p.rolling && !p.rollsBack() && p.order() == swarm.UpdateOrderStartFirst && updatestate.Has(p.view, updatestate.KeepsFallback, p.svc.Id)
+// isKeptForProof reports whether an old task stays although its successor serves.
+func (p *pass) isKeptForProof(s *slot, old *store.Task) bool {
+	if !p.decide().Keep.All || !p.servesOld(old) || Unhealthy(old.Status) {
+		return false
+	}
+	s.blocked = true
+	return true
 }
 
-// awaitsAnswers reports whether a passed monitor time does not yet prove the update in progress.
-func (p *pass) awaitsAnswers() bool {
-	return !p.rollsBack() && updatestate.Has(p.view, updatestate.AwaitsAnswers, p.svc.Id)
-}
-
-// oldTasksRecalled reports whether the old tasks serve in place of a new version that looks worse.
-func (p *pass) oldTasksRecalled() bool {
-	var doubted []uint64
-	_ = store.Try(func() { doubted = updatestate.Recalled.Get(p.view, p.svc.Id).Value.Revisions }) // The dispatcher logs the error.
-	// A later update, which replaces that version, goes on.
-	return !p.rollsBack() && len(doubted) > 0 && slices.Max(doubted) >= UpdateRevision(p.svc)
-}
-
-// isFallback reports whether old is the task that such an update keeps.
+// isFallback reports whether old is the last task of its version, and has to stay.
 func (p *pass) isFallback(s *slot, old *store.Task) bool {
-	proven := p.sum.passed > 0 && !p.awaitsAnswers()
-	if proven || !p.isLastOld(s, old) || !p.keepsFallback() {
+	if !p.decide().Keep.Last || !p.isLastOld(s, old) {
 		return false
 	}
 	s.blocked = true
@@ -120,7 +109,7 @@ func (p *pass) servesLastGood(t *store.Task) bool {
 	if spec == nil || p.svc.Previous == nil || p.rollsBack() || !p.servesOld(t) {
 		return false
 	}
-	return p.o.facts(spec).task == p.o.facts(p.svc.Previous).task
+	return p.o.facts(spec).version.Fingerprint == p.o.facts(p.svc.Previous).version.Fingerprint
 }
 
 // mayGiveWay reports whether a start-first slot whose new task finds no node may go on stop-first.
@@ -138,7 +127,7 @@ func (p *pass) mayGiveWay(s *slot, old *store.Task) bool {
 	if p.room().ByLimitOrPort(old) {
 		return true // no further room would help, so the update would wait for ever
 	}
-	if !updatestate.Has(p.view, updatestate.DefaultOrder, p.svc.Id) {
+	if !p.rules().DefaultOrder {
 		return false
 	}
 	// A slot that is in the middle of its own handover may be about to free the extra room, or may just have, before placement has seen it.
@@ -181,8 +170,7 @@ func (p *pass) survivor(s *slot) *store.Task {
 	if i := slices.IndexFunc(s.wanted, p.servesLastGood); i >= 0 {
 		bestOld = s.wanted[i]
 	}
-	unproven := p.sum.passed == 0 || p.svc.UpdateStatus.Why().Code == reason.DeployFailed
-	if p.failedUpdate && unproven && (p.servesLastGood(bestOld) || p.isLastOld(s, bestOld)) {
+	if p.decide().Keep.InPlaceOfNew && (p.servesLastGood(bestOld) || p.isLastOld(s, bestOld)) {
 		return bestOld // its version is known to work
 	}
 	if isStandIn(newest) && (p.clean(newest) || !p.clean(bestOld)) {
@@ -237,7 +225,7 @@ func (p *pass) waitsForStop(s *slot) bool {
 		return true
 	}
 	if p.opts.drainOrder == swarm.UpdateOrderStopFirst {
-		return !p.rolling
+		return !p.rolling()
 	}
 	return false
 }

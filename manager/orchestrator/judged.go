@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/specdefault"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -14,7 +15,7 @@ import (
 
 // UpdateConfigOf returns the settings of a spec's updates, with the defaults filled in.
 func UpdateConfigOf(spec *swarm.ServiceSpec) swarm.UpdateConfig {
-	return updateConfig(spec.UpdateConfig)
+	return specdefault.UpdateConfig(spec.UpdateConfig)
 }
 
 // StartsFirst reports whether the updates of a service are start-first, and its data allows that.
@@ -27,7 +28,7 @@ func StartsFirst(view store.ReadTx, svc *store.Service) bool {
 // If the store has refused the rollback, pass its error: the update then pauses.
 func FailUpdate(tx store.WriteTx, svc *store.Service, because string, refused error, now time.Time) bool {
 	cfg := UpdateConfigOf(svc.Spec)
-	if stateOf(svc) != swarm.UpdateStateUpdating || cfg.FailureAction == swarm.UpdateFailureActionContinue {
+	if swarm.UpdateState(svc.UpdateStatus.GetState()) != swarm.UpdateStateUpdating || cfg.FailureAction == swarm.UpdateFailureActionContinue {
 		return false
 	}
 	p := &pass{view: tx, svc: svc, now: now.UnixNano(), counts: true}

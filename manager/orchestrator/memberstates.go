@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/memberset"
+	"skein/manager/api/specdefault"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/memberstate"
@@ -81,7 +82,7 @@ func (r *memberReader) member(svc *store.Service, tasks []*store.Task) memberset
 		NodeID:    node.GetId(),
 		Node:      node.GetHostname(),
 		Due:       state.Serves() && (drained || newest.Desired == api.TaskReady),
-		Forced:    drained && node.Labels[memberset.LabelForceDrain] == "on" || updatestate.Has(r.view, updatestate.Forced, svc.Id),
+		Forced:    drained && node.Labels[memberset.LabelForceDrain] == "on" || updatestate.Read(r.view, svc.Id).Forced,
 	}
 }
 
@@ -128,7 +129,7 @@ func (r *memberReader) hasSettled(svc *store.Service, t *store.Task, monitor int
 		return !r.isAhead(lookAgain) && passed
 	}
 	// A member in a crash loop runs for moments, and those must not let another one go.
-	return !r.isAhead(t.Started + min(monitor, int64(DefaultMonitor)))
+	return !r.isAhead(t.Started + min(monitor, int64(specdefault.Monitor)))
 }
 
 // restarts reports whether a slot that does not serve was taken down on purpose, and is expected back.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/specdefault"
 	"skein/manager/store"
-	"skein/manager/store/updatestate"
 )
 
 // This file owns one rule: whether a task that moves may run beside its successor.
@@ -25,11 +25,11 @@ func (p *pass) moveOrder(t *store.Task) swarm.UpdateOrder {
 
 // drainOrder is the order for a task that has to go, because its node is drained or it is unhealthy.
 func (p *pass) drainOrder() swarm.UpdateOrder {
-	return p.data.order(cmp.Or(p.opts.drainOrder, updateConfig(p.svc.Spec.UpdateConfig).Order))
+	return p.data.order(cmp.Or(p.opts.drainOrder, specdefault.UpdateConfig(p.svc.Spec.UpdateConfig).Order))
 }
 
 // namesStopFirst reports whether the service is stop-first because its file says so, and not by default.
 func (p *pass) namesStopFirst() bool {
-	isStopFirst := updateConfig(p.svc.Spec.UpdateConfig).Order == swarm.UpdateOrderStopFirst
-	return isStopFirst && updatestate.Has(p.view, updatestate.NamedStopFirst, p.svc.Id)
+	isStopFirst := specdefault.UpdateConfig(p.svc.Spec.UpdateConfig).Order == swarm.UpdateOrderStopFirst
+	return isStopFirst && p.rules().NamedStopFirst
 }

@@ -46,7 +46,7 @@ func TestMoveOrder(t *testing.T) {
 				sc.specs["web"].Labels["skein.routes"] = "shop.test:80" // a second option has replaced the first
 				run("service web", "agents", "node b")
 				if row.named {
-					sc.do(updatestate.NamedStopFirst.Put("web", true))
+					sc.do(updatestate.SetNamedStopFirst("web", true))
 				}
 				begin(sc)
 				sc.settle()
@@ -66,7 +66,7 @@ func TestMoveOrder(t *testing.T) {
 
 				run("remove web")
 				sc.view(func(tx store.ReadTx) {
-					if updatestate.Has(tx, updatestate.NamedStopFirst, "web") {
+					if updatestate.Read(tx, "web").NamedStopFirst {
 						t.Error("the note has outlasted its service")
 					}
 				})

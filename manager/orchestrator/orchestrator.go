@@ -129,10 +129,8 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 		for id := range o.services {
 			g.of(id).whole = true
 		}
-		for _, notes := range orderNotes {
-			for _, id := range notes.Names(view, "") { // its service may have been removed under the last leader
-				g.of(id).whole = true
-			}
+		for _, id := range updatestate.Services(view, updatestate.Rules.HasOrder) { // it may have been removed under the last leader
+			g.of(id).whole = true
 		}
 		if first {
 			for _, n := range view.Nodes() {
@@ -156,19 +154,7 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			if id, ok := canarystate.States.Name(k); ok {
 				g.of(id).whole = true
 			}
-			if id, ok := updatestate.KeepsFallback.Name(k); ok {
-				g.of(id).whole = true
-			}
-			if id, ok := updatestate.AwaitsAnswers.Name(k); ok {
-				g.of(id).whole = true
-			}
-			if id, ok := updatestate.Recalled.Name(k); ok {
-				g.of(id).whole = true
-			}
-			if id, ok := updatestate.NamedStopFirst.Name(k); ok {
-				g.of(id).whole = true
-			}
-			if id, ok := updatestate.Forced.Name(k); ok {
+			if id, ok := updatestate.ServiceOf(k); ok {
 				g.of(id).whole = true
 			}
 			if id, ok := adjusted.Sleepers.Name(k); ok {
@@ -275,20 +261,13 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Cha
 	return p.out.finish()
 }
 
-// orderNotes say who has chosen the update order of a service. They last as long as the service.
-var orderNotes = []store.Collection[bool]{updatestate.DefaultOrder, updatestate.NamedStopFirst}
-
 // forgetOrder deletes the notes on the update order of a service that is gone.
 func forgetOrder(view store.ReadTx, service string) loop.Changes {
-	txn := &api.Txn{}
-	for _, notes := range orderNotes {
-		if updatestate.Has(view, notes, service) {
-			txn.Changes = append(txn.Changes, notes.Delete(service))
-		}
-	}
-	if len(txn.Changes) == 0 {
+	if !updatestate.Read(view, service).HasOrder() {
 		return nil
 	}
+
+	txn := &api.Txn{Changes: []*api.Change{updatestate.SetDefaultOrder(service, false), updatestate.SetNamedStopFirst(service, false)}}
 	return loop.Changes{{Txn: txn, Key: store.Key{Kind: store.KindService, ID: service}}}
 }
 

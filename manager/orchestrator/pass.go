@@ -6,9 +6,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/lineage"
+	"skein/manager/orchestrator/policy"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/memberstate"
+	"skein/manager/store/updatestate"
 	"skein/runtime/reason"
 	"skein/scheduler"
 )
@@ -24,7 +27,7 @@ type pass struct {
 	whole   bool
 	slots   []*slot // looked at, sorted up to loaded
 	loaded  int
-	classes map[uint64]class
+	match   *lineage.Matcher // nil until it is needed
 	opts    serviceOptions
 	counts  bool // the log takes what tasks inherit
 	paused  bool // a rolling update stands still
@@ -35,8 +38,9 @@ type pass struct {
 
 	marksPredecessors bool               // all managers know Restarts.Predecessor
 	isMember          bool               // the service belongs to a member set
-	rolling           bool               // an update or a rollback is in progress
-	failedUpdate      bool               // an update, not a rollback, is paused
+	phase             policy.Phase       // as rollout has found it
+	delaying          int                // see policy.Slots
+	updateRules       *updatestate.Rules // nil until they are needed
 	inPlace           *placement.InPlace // nil until it is needed
 	triaged           *Triage            // the same
 	startups          []startup          // of its dependencies; nil until they are needed
@@ -62,7 +66,7 @@ type slot struct {
 }
 
 func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summary, now int64) *pass {
-	p := &pass{o: o, view: view, svc: svc, stored: svc, sum: sum, now: now, classes: map[uint64]class{}, opts: o.facts(svc.Spec).opts}
+	p := &pass{o: o, view: view, svc: svc, stored: svc, sum: sum, now: now, opts: o.facts(svc.Spec).opts}
 	p.data = dataRules{view: view, svc: svc}
 	p.counts = view.Cluster().GetFeatureLevel() >= api.LevelHistory
 	p.marksPredecessors = view.Cluster().GetFeatureLevel() >= api.LevelRollouts
@@ -202,7 +206,7 @@ func (p *pass) fits(t *store.Task, n *knownNode) bool {
 	if slices.Contains(p.o.unfit[t.NodeID], t.ID) {
 		return false
 	}
-	return p.matches(t.Revision, &n.node) || (p.classOf(t.Revision) == otherConstraint && p.matches(p.svc.Revision, &n.node))
+	return p.matches(t.Revision, &n.node) || (p.matcher().HasSameTasks(t.Revision) && p.matches(p.svc.Revision, &n.node))
 }
 
 // matches reports whether the node satisfies constraints and platforms of a revision.

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -17,7 +18,7 @@ import (
 
 // replaced returns the task whose version and restart history the slot's next task takes over; nil if the slot has none.
 func (p *pass) replaced(s *slot) *store.Task {
-	if p.failedUpdate {
+	if p.failedUpdate() {
 		for _, t := range slices.Backward(s.tasks) {
 			if t.Desired <= api.TaskRunning && p.keepsVersion(t) {
 				return t
@@ -30,7 +31,7 @@ func (p *pass) replaced(s *slot) *store.Task {
 // nextRevision is the revision of the slot's next task.
 func (p *pass) nextRevision(s *slot) uint64 {
 	t := p.replaced(s)
-	if t == nil && p.failedUpdate && UpdateFailed(p.view, p.svc) {
+	if t == nil && p.failedUpdate() && lineage.UpdateFailed(p.view, p.svc) {
 		t = &store.Task{Slot: s.slot, NodeID: s.node, Revision: p.svc.ServiceRecord.Previous}
 	}
 	if t != nil && p.keepsVersion(t) {
@@ -44,7 +45,7 @@ func (p *pass) continues(t *store.Task) bool { return p.clean(t) || p.keepsVersi
 
 // keepsVersion reports whether a task is of an earlier version, which its successor must have too.
 func (p *pass) keepsVersion(t *store.Task) bool {
-	if !p.failedUpdate || p.clean(t) {
+	if !p.failedUpdate() || p.clean(t) {
 		return false
 	}
 	spec := p.svc.Revs[t.Revision]

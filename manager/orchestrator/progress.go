@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/lineage"
+	"skein/manager/orchestrator/policy"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -68,7 +70,7 @@ func (p *pass) stranded(s *slot) bool {
 		return next.Live() && p.clean(next) && !p.reachable(next)
 	}
 	// An update from before the upgrade has not marked its tasks, so each of them may have replaced one that served.
-	if hasLineage(p.svc) && next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
+	if lineage.HasLineage(p.svc) && next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
 		return true
 	}
 	// A task was stopped for this one. If the update went on, it could take down one slot after the other. That is only not its
@@ -80,4 +82,23 @@ func (p *pass) stranded(s *slot) bool {
 		}
 	}
 	return false
+}
+
+// noteProof fills in what the slot's new tasks contribute to the proof of their version.
+func (p *pass) noteProof(s *slot, fresh []*store.Task, sh *share) {
+	sh.needsRoom = slices.ContainsFunc(s.wanted, noRoom)
+
+	// A failure that max_failure_ratio tolerates must leave the turn to another slot, or the update would wait for ever.
+	if sh.failed != "" || sh.busy {
+		return
+	}
+
+	sh.servingNew = slices.ContainsFunc(fresh, p.serves)
+	for _, t := range fresh {
+		passed, lookAgain := PassedMonitor(p.view, t, min(p.monitor, int64(policy.MaxProofTime)), p.now)
+		if lookAgain != 0 {
+			s.wakeAt(lookAgain)
+		}
+		sh.proven = sh.proven || passed
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/specdefault"
 	"skein/manager/store"
 )
 
@@ -26,7 +27,7 @@ func (p *pass) untilPrepared(s *slot) *store.Task {
 		return nil
 	}
 	old := all[i]
-	awaitsImage := p.otherImage(old) && updateConfig(p.svc.Spec.UpdateConfig).FailureAction != swarm.UpdateFailureActionContinue
+	awaitsImage := p.otherImage(old) && specdefault.UpdateConfig(p.svc.Spec.UpdateConfig).FailureAction != swarm.UpdateFailureActionContinue
 	if !awaitsImage && p.mayStop(s, old, nil, swarm.UpdateOrderStopFirst) {
 		return nil
 	}

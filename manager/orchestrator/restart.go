@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/specdefault"
 	"skein/manager/store"
 	"skein/runtime/backoff"
 )
@@ -50,7 +51,7 @@ func (p *pass) replaceLost() {
 				if p.excused(last) && FailedWithin(last, int64(ShortLife)) {
 					pause = dependencyPause
 				}
-				startAfter = p.now + int64(max(p.policy(last).delay, pause))
+				startAfter = p.now + int64(max(p.policy(last).Delay, pause))
 			}
 			p.callOffSuccessors(s, last)
 			p.create(s, startAfter, inherited)
@@ -76,7 +77,7 @@ func (p *pass) delayedUntil(s *slot) int64 {
 	if last == nil || last.Revision != p.svc.Revision || !p.ownEnd(last) {
 		return 0
 	}
-	until := last.Updated + int64(p.policy(last).delay)
+	until := last.Updated + int64(p.policy(last).Delay)
 	if until <= p.now {
 		return 0
 	}
@@ -103,7 +104,9 @@ func crashPause(r *api.Restarts) time.Duration {
 // maxTimes bounds the restarts whose times a task carries. Of more attempts than that only every n-th is noted, and counts for n.
 const maxTimes = 256
 
-func stride(policy restartPolicy) uint64 { return (policy.maxAttempts + maxTimes - 1) / maxTimes }
+func stride(policy specdefault.RestartPolicy) uint64 {
+	return (policy.MaxAttempts + maxTimes - 1) / maxTimes
+}
 
 // inherit is what the successor of a task in its slot takes over. Restarts count as long as the spec is the same; a task that was moved, or
 // whose node died, uses up none.
@@ -143,7 +146,7 @@ func (p *pass) countRestart(r *api.Restarts, t *store.Task) {
 	policy := p.policy(t)
 	excused := p.excused(t)
 	// A deploy gives a job up after a few attempts, unless its owner has chosen their number.
-	if !excused || !p.svc.Job() || policy.maxAttempts > 0 {
+	if !excused || !p.svc.Job() || policy.MaxAttempts > 0 {
 		r.Attempts++
 	}
 	if FailedWithin(t, int64(ShortLife)) && !excused {
@@ -151,11 +154,11 @@ func (p *pass) countRestart(r *api.Restarts, t *store.Task) {
 	} else {
 		r.Crashes = 0
 	}
-	if policy.window == 0 || policy.maxAttempts == 0 {
+	if policy.Window == 0 || policy.MaxAttempts == 0 {
 		r.Times = nil
 		return
 	}
-	since := p.now - int64(policy.window)
+	since := p.now - int64(policy.Window)
 	r.Times = slices.DeleteFunc(r.Times, func(at int64) bool { return at < since })
 	if r.Attempts%stride(policy) == 0 {
 		r.Times = append(r.Times, p.now)
@@ -177,11 +180,11 @@ func (p *pass) needsReplacement(s *slot, last *store.Task) bool {
 }
 
 // policy is the restart policy that the task was made with.
-func (p *pass) policy(t *store.Task) restartPolicy {
+func (p *pass) policy(t *store.Task) specdefault.RestartPolicy {
 	if spec := p.svc.Revs[t.Revision]; spec != nil {
-		return restartPolicyOf(spec)
+		return specdefault.RestartPolicyOf(spec)
 	}
-	return restartPolicyOf(p.svc.Spec)
+	return specdefault.RestartPolicyOf(p.svc.Spec)
 }
 
 // mayReplace asks the restart policy. A task that never got to start is replaced in any case: it had no run yet.
@@ -192,14 +195,14 @@ func (p *pass) mayReplace(t *store.Task) bool {
 		return true
 	case !p.conditionAllows(policy, t):
 		return false
-	case !p.ownEnd(t) || policy.maxAttempts == 0 || !p.continues(t):
+	case !p.ownEnd(t) || policy.MaxAttempts == 0 || !p.continues(t):
 		return true
 	}
-	return p.attempts(t, policy) < policy.maxAttempts
+	return p.attempts(t, policy) < policy.MaxAttempts
 }
 
-func (p *pass) conditionAllows(policy restartPolicy, t *store.Task) bool {
-	switch policy.condition {
+func (p *pass) conditionAllows(policy specdefault.RestartPolicy, t *store.Task) bool {
+	switch policy.Condition {
 	case swarm.RestartPolicyConditionNone:
 		return false
 	case swarm.RestartPolicyConditionOnFailure:
@@ -210,16 +213,16 @@ func (p *pass) conditionAllows(policy restartPolicy, t *store.Task) bool {
 
 // attempts counts how often a task of today's spec was started again in the slot after it had ended by itself, within the policy's window
 // before t ended.
-func (p *pass) attempts(t *store.Task, policy restartPolicy) uint64 {
+func (p *pass) attempts(t *store.Task, policy specdefault.RestartPolicy) uint64 {
 	if t.Restarts == nil || !p.continues(t) {
 		return 0
 	}
-	if policy.window == 0 {
+	if policy.Window == 0 {
 		return t.Restarts.Attempts
 	}
 	n := uint64(0)
 	for _, at := range t.Restarts.Times {
-		if at >= t.Updated-int64(policy.window) {
+		if at >= t.Updated-int64(policy.Window) {
 			n += stride(policy)
 		}
 	}
@@ -234,5 +237,5 @@ func (p *pass) finished(s *slot) bool {
 		return false
 	}
 	policy := p.policy(t)
-	return !p.conditionAllows(policy, t) || (p.ownEnd(t) && policy.maxAttempts > 0)
+	return !p.conditionAllows(policy, t) || (p.ownEnd(t) && policy.MaxAttempts > 0)
 }

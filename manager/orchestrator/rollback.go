@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/decision"
@@ -34,7 +35,7 @@ func (p *pass) reactTo(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swar
 	case len(p.svc.PreviousSpecJson) == 0:
 		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to")
 	default:
-		target := cmp.Or(AfterFailure(p.view, p.svc), &RollbackTarget{Spec: p.svc.Previous})
+		target := cmp.Or(lineage.AfterFailure(p.view, p.svc), &lineage.RollbackTarget{Spec: p.svc.Previous})
 		p.rollBack(target, st, why, because)
 		return true
 	}
@@ -49,19 +50,16 @@ func failureOf(view store.ReadTx, task string) string {
 	return text
 }
 
-// AuthorSkein is the author of what managers write by themselves.
-const AuthorSkein = "skein"
-
 // rollBack makes an earlier spec the current one, as a new revision; tasks that still have it are clean again. If that is refused, the update
 // pauses.
-func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason.Reason, because string) {
+func (p *pass) rollBack(target *lineage.RollbackTarget, st *api.UpdateStatus, why reason.Reason, because string) {
 	message := revisionnote.UpdateRollbackPrefix + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
 	target.WriteTo(rec)
-	put, others, warnings := Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.WriteSpec(p.view, p.svc, rec)
+	put, others, warnings := lineage.Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.WriteSpec(p.view, p.svc, rec)
 	rec.PendingRollback = ""
 	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
-		rec.Author, rec.Note, rec.ForgetPrevious = AuthorSkein, message, true
+		rec.Author, rec.Note, rec.ForgetPrevious = lineage.AuthorSkein, message, true
 	}
 	rec.UpdateStatus = &api.UpdateStatus{
 		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),

@@ -7,7 +7,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/placement"
 	"skein/manager/store"
-	"skein/manager/store/updatestate"
 	"skein/scheduler"
 )
 
@@ -42,7 +41,7 @@ func (p *pass) scaleDown() {
 		replicas[i] = p.replicaOf(s)
 	}
 	p.valueHandovers(present, replicas, wanted)
-	if updatestate.Has(p.view, updatestate.KeepsFallback, p.svc.Id) && !p.rollsBack() {
+	if p.rules().KeepsFallback && !p.rollsBack() {
 		i := slotWith(present, p.servesLastGood)
 		if i < 0 {
 			i = slotWith(present, p.servesOld)

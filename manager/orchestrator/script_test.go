@@ -115,19 +115,19 @@ func (sc *script) command(line string) {
 	case "rollback":
 		sc.rollback(args[1])
 	case "fallback":
-		sc.do(updatestate.KeepsFallback.Put(args[1], true))
+		sc.do(updatestate.SetKeepsFallback(args[1], true))
 	case "awaits":
-		sc.do(updatestate.AwaitsAnswers.Put(args[1], true))
+		sc.do(updatestate.SetHold(args[1], updatestate.HoldCapacity))
 	case "recall":
 		split := route.Split{Recall: true}
 		sc.store.View(func(tx store.ReadTx) { split.Revisions = []uint64{tx.Service(args[1]).Revision} })
-		sc.do(updatestate.Recalled.Put(args[1], split))
+		sc.do(updatestate.SetRecall(args[1], &split))
 	case "release":
-		sc.do(updatestate.AwaitsAnswers.Delete(args[1]), updatestate.Recalled.Delete(args[1]))
+		sc.do(updatestate.SetHold(args[1], updatestate.NoHold), updatestate.SetRecall(args[1], nil))
 	case "convict":
 		sc.convict(args[1])
 	case "defaultorder":
-		sc.do(updatestate.DefaultOrder.Put(args[1], true))
+		sc.do(updatestate.SetDefaultOrder(args[1], true))
 	case "secret":
 		sc.do(&api.Change{Kind: &api.Change_PutDependency{PutDependency: &api.DependencyRecord{Id: args[1], Name: args[1], Kind: store.KindSecret}}})
 	case "rmsecret":
@@ -370,7 +370,7 @@ func (sc *script) convict(name string) {
 	paused := &api.UpdateStatus{ServiceId: name, State: string(swarm.UpdateStatePaused), Reason: reason.Reason{Code: reason.DeployFailed}.Encode()}
 	sc.view(func(tx store.ReadTx) { paused.Started = tx.Service(name).UpdateStatus.Started })
 	sc.do(&api.Change{Kind: &api.Change_UpdateStatus{UpdateStatus: paused}},
-		updatestate.KeepsFallback.Delete(name), updatestate.AwaitsAnswers.Delete(name), updatestate.Recalled.Delete(name))
+		updatestate.SetKeepsFallback(name, false), updatestate.SetHold(name, updatestate.NoHold), updatestate.SetRecall(name, nil))
 }
 
 func (sc *script) status(ref, state, text string) {

@@ -302,7 +302,7 @@ func (s *sim) checkTask(tx store.ReadTx, t *store.Task) {
 		o := s.decoder
 		facts := o.facts(svc.Revs[t.Revision])
 		if node := o.at(tx, t.NodeID); !facts.req.MatchesAll(node) || node.State != 0 {
-			s.t.Fatalf("task %s was placed on %s, which is %+v, constraints %v", s.name(t), t.NodeID, node, facts.constraints)
+			s.t.Fatalf("task %s was placed on %s, which is %+v, constraints %v", s.name(t), t.NodeID, node, facts.req.Constraints)
 		}
 	}
 }

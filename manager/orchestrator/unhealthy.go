@@ -190,6 +190,6 @@ func (p *pass) slotTakesTasks(t *store.Task) bool {
 // wouldRestart reports whether a running task would get a successor if it failed now.
 func (p *pass) wouldRestart(t *store.Task) bool {
 	policy := p.policy(t)
-	attemptsLeft := policy.maxAttempts == 0 || p.attempts(t, policy) < policy.maxAttempts
-	return policy.condition != swarm.RestartPolicyConditionNone && attemptsLeft && p.slotTakesTasks(t)
+	attemptsLeft := policy.MaxAttempts == 0 || p.attempts(t, policy) < policy.MaxAttempts
+	return policy.Condition != swarm.RestartPolicyConditionNone && attemptsLeft && p.slotTakesTasks(t)
 }

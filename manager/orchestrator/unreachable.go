@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/manager/volumes"
 )
 
@@ -30,7 +31,7 @@ func AwaitsNodeAsStandIn(t store.TaskRef) bool {
 
 // Unreachable reports whether a task is only still wanted because its node may come back. It does not count as one of its service's.
 func Unreachable(view store.ReadTx, t store.TaskRef, now time.Time) bool {
-	if t.State() != api.TaskRunning || t.Desired() != api.TaskRunning || downSince(view.Node(t.NodeID())) == 0 {
+	if !serving.LastHeard.Ref(view, t) || downSince(view.Node(t.NodeID())) == 0 {
 		return false
 	}
 	svc := view.Service(t.ServiceID())

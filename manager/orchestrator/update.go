@@ -3,10 +3,14 @@ package orchestrator
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/specdefault"
+	"skein/manager/lineage"
+	"skein/manager/orchestrator/policy"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -26,7 +30,9 @@ func (p *pass) rollout() bool {
 	p.monitor = int64(cfg.Monitor)
 	if p.standsStill() {
 		p.paused = true
-		p.failedUpdate = state == swarm.UpdateStatePaused
+		if state == swarm.UpdateStatePaused {
+			p.phase = p.phaseOfPause()
+		}
 		p.countShares()
 		return false
 	}
@@ -41,16 +47,17 @@ func (p *pass) rollout() bool {
 	}
 	p.countShares()
 	if p.tooManyFailures(&cfg) {
-		p.failedUpdate = state == swarm.UpdateStateUpdating
+		if state == swarm.UpdateStateUpdating {
+			p.phase = p.phaseOfPause()
+		}
 		return p.react(&cfg, st, state)
 	}
-	p.rolling = true
-	cfg.Parallelism = p.parallelism(&cfg, state)
+	p.phase = p.phaseOfProgress()
 	p.repairMembers()
-	if !p.oldTasksRecalled() {
-		p.startSlots(&cfg)
+	p.startSlots(&cfg)
+	if p.decide().Complete {
+		p.complete(st, state)
 	}
-	p.complete(&cfg, st, state)
 	return false
 }
 
@@ -58,9 +65,9 @@ func (p *pass) rollout() bool {
 func (p *pass) config() swarm.UpdateConfig {
 	state := swarm.UpdateState(p.svc.UpdateStatus.GetState())
 	if state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackPaused {
-		return updateConfig(rollbackConfig(p.svc))
+		return specdefault.UpdateConfig(rollbackConfig(p.svc))
 	}
-	return updateConfig(p.svc.Spec.UpdateConfig)
+	return specdefault.UpdateConfig(p.svc.Spec.UpdateConfig)
 }
 
 // order is the order in force, as far as the service's data allows it.
@@ -93,7 +100,7 @@ func (p *pass) updating() bool {
 func (p *pass) superseded(state swarm.UpdateState) bool {
 	switch state {
 	case swarm.UpdateStateUpdating, swarm.UpdateStatePaused, swarm.UpdateStateCompleted:
-		return UpdateRevision(p.svc) == p.svc.Revision && p.svc.RevisionCreated() > p.svc.UpdateStatus.Started
+		return lineage.UpdateRevision(p.svc) == p.svc.Revision && p.svc.RevisionCreated() > p.svc.UpdateStatus.Started
 	}
 	return false
 }
@@ -188,7 +195,7 @@ func (p *pass) fresh(s *slot) (tasks []*store.Task) {
 
 // ofThisUpdate reports whether a task was made for the current spec. Scaling makes a new revision, and the update goes on through it.
 func (p *pass) ofThisUpdate(t *store.Task) bool {
-	return t.Revision >= UpdateRevision(p.svc)
+	return t.Revision >= lineage.UpdateRevision(p.svc)
 }
 
 // isDirty: no task of the slot is what the spec asks for, and this update has not tried yet. What is lost is replaced anyway.
@@ -211,23 +218,23 @@ func (p *pass) isDirty(s *slot) bool {
 	return true
 }
 
-// busy counts the slots that the update has begun with and that are not yet up, or within the delay before the next may begin.
-func (p *pass) busy(cfg *swarm.UpdateConfig) (n uint64, next int64) {
-	n = uint64(p.sum.busy)
+// countDelays counts the slots that are up, and within the delay before the next may begin. It returns when the first delay ends, or 0.
+func (p *pass) countDelays(delay time.Duration) (next int64) {
 	for at, up := range p.sum.recent {
-		over := up + int64(cfg.Delay)
+		over := up + int64(delay)
 		if over <= p.now {
 			delete(p.sum.recent, at)
 			continue
 		}
+
 		if !p.sum.shares[at].busy {
-			n++
+			p.delaying++
 		}
 		if next == 0 || over < next {
 			next = over
 		}
 	}
-	return n, next
+	return next
 }
 
 func (p *pass) tooManyFailures(cfg *swarm.UpdateConfig) bool {
@@ -260,25 +267,20 @@ func (p *pass) status(old *api.UpdateStatus, state swarm.UpdateState, why reason
 	return []*api.Change{{Kind: &api.Change_UpdateStatus{UpdateStatus: st}}}
 }
 
-// startSlots begins as many dirty slots as the parallelism leaves room for.
+// startSlots begins as many dirty slots as the policy allows.
 func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
-	busy, next := p.busy(cfg)
-	for p.sum.dirtySlots > 0 {
-		if cfg.Parallelism > 0 && busy >= cfg.Parallelism {
-			if next != 0 {
-				p.wakeAt(next)
-			}
-			return
-		}
-		if p.full() || p.firstBatchIsFull(cfg) {
-			return
-		}
+	delayEnds := p.countDelays(cfg.Delay)
+
+	for p.decide().MayBegin && !p.full() {
 		at, ok := p.sum.dirty.next(func(at place) bool { return p.sum.shares[at].dirty })
 		if !ok {
 			return
 		}
 		p.beginSlot(p.at(at))
-		busy++
+	}
+
+	if p.decide().Wait == policy.ForDelay {
+		p.wakeAt(delayEnds)
 	}
 }
 
@@ -328,20 +330,8 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 	p.out.cut()
 }
 
-// complete ends the update when every slot that has a node is up and was watched for the monitor period.
-func (p *pass) complete(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState) {
-	if p.sum.dirtySlots > 0 || p.sum.coming > 0 {
-		return
-	}
-	if p.sum.watched > 0 && (cfg.FailureAction != swarm.UpdateFailureActionContinue || p.keepsFallback()) {
-		return
-	}
-	if p.sum.passed > 0 && p.awaitsAnswers() {
-		return
-	}
-	if p.sum.stranded > 0 && p.sum.serving == 0 {
-		return // nothing shows that this version runs
-	}
+// complete ends the update or rollback.
+func (p *pass) complete(st *api.UpdateStatus, state swarm.UpdateState) {
 	switch why := st.Why(); {
 	case state != swarm.UpdateStateRollbackStarted:
 		p.setStatus(st, swarm.UpdateStateCompleted, reason.Reason{Code: reason.Rolling}, "update completed")

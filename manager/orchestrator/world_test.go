@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/lineage"
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -211,7 +212,7 @@ func (w *world) putService(id string, spec *swarm.ServiceSpec, status *api.Updat
 
 	rec := &api.ServiceRecord{Id: id, Name: id, SpecJson: text, UpdateStatus: status}
 	if w.notesLineage {
-		w.store.View(func(tx store.ReadTx) { NoteUpdate(tx, tx.Service(id), rec) })
+		w.store.View(func(tx store.ReadTx) { lineage.NoteUpdate(tx, tx.Service(id), rec) })
 	}
 	return w.try(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 }

@@ -6,6 +6,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/serving"
 	"skein/manager/store/updatestate"
 	"skein/manager/volumes"
 	"skein/manager/volumes/disks"
@@ -170,12 +171,12 @@ func suggestStopFirst(view store.ReadTx, next *store.Task, why explanation) expl
 	if svc == nil || next.Desired != api.TaskRunning || next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
 		return why
 	}
-	if updatestate.Has(view, updatestate.DefaultOrder, svc.Id) && adjusted.Replicas(view, svc) > 1 {
+	if updatestate.Read(view, svc.Id).DefaultOrder && adjusted.Replicas(view, svc) > 1 {
 		return why // the orchestrator goes on stop-first by itself
 	}
 	room := NewInPlace(view, svc)
 	for _, old := range view.TasksBySlot(svc.Id, next.Slot, next.NodeID) {
-		running := old.State == api.TaskRunning && old.Desired == api.TaskRunning
+		running := serving.LastHeard.Task(view, old)
 		if !running || !room.Fits(old) || room.ByLimitOrPort(old) {
 			continue
 		}

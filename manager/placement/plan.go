@@ -8,6 +8,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/store"
 	"skein/manager/store/memberstate"
+	"skein/manager/store/serving"
 	"skein/manager/volumes"
 	"skein/scheduler"
 )
@@ -110,7 +111,7 @@ func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, 
 		if t.Desired > api.TaskRunning {
 			continue
 		}
-		if t.State != api.TaskRunning || t.Desired != api.TaskRunning || t.Slot == 0 || view.TaskExtra(t.ID).GetMoving() {
+		if !serving.LastHeard.Task(view, t) || t.Slot == 0 || view.TaskExtra(t.ID).GetMoving() {
 			return nil, endpoint.StaysChanging, true // something of it is on the way
 		}
 		if r := p.requirements(view, t); r.err != nil || req.err != nil || !r.HoldsAs(req.Requirements) {

@@ -11,7 +11,6 @@ import (
 	"skein/manager/store/previewstate"
 	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
-	"skein/manager/store/updatestate"
 )
 
 // TestGoldenDocuments checks the exported collections that lie beside the store. Each other collection is checked in its own package.
@@ -30,11 +29,5 @@ func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, routestate.Certificates)
 	storetest.CheckGolden(t, routestate.Challenges)
 	storetest.CheckGolden(t, routestate.Splits)
-	storetest.CheckGolden(t, updatestate.KeepsFallback)
-	storetest.CheckGolden(t, updatestate.DefaultOrder)
-	storetest.CheckGolden(t, updatestate.Forced)
-	storetest.CheckGolden(t, updatestate.AwaitsAnswers)
-	storetest.CheckGolden(t, updatestate.Recalled)
-	storetest.CheckGolden(t, updatestate.NamedStopFirst)
 	storetest.CheckGolden(t, dependson.Stacks)
 }

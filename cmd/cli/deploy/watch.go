@@ -208,5 +208,8 @@ func describe(p project.Progress) string {
 	if p.Wanted > 0 {
 		text = fmt.Sprintf("%d/%d %s", p.Ready, p.Wanted, text)
 	}
+	if p.Detail == "" && p.Pace != "" && p.Ready < p.Wanted {
+		return text + ", " + p.Pace
+	}
 	return strings.TrimSuffix(text+": "+p.Detail, ": ")
 }

@@ -14,7 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/dispatcher"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
@@ -120,7 +120,7 @@ func claimed(tx store.ReadTx, svc *store.Service) []*swarm.ServiceSpec {
 		return specs
 	}
 	updating := svc.UpdateStatus.GetState() == string(swarm.UpdateStateUpdating)
-	if svc.UpdateStatus.GetState() == "" && !orchestrator.SameTemplate(svc.Previous.TaskTemplate, svc.Spec.TaskTemplate) { // it may be about to begin
+	if svc.UpdateStatus.GetState() == "" && !lineage.SameTemplate(svc.Previous.TaskTemplate, svc.Spec.TaskTemplate) { // it may be about to begin
 		tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
 			updating = t.Desired() <= api.TaskRunning && t.Revision() < svc.Revision
 			return !updating

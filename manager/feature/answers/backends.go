@@ -6,8 +6,10 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/route"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/memberstate"
+	"skein/manager/store/updatestate"
 )
 
 // This file compares the two versions of a service behind a reverse proxy, such as nginx. No response says which of its tasks has served
@@ -33,6 +35,13 @@ type rollingBackend struct {
 	next Version
 }
 
+type backendCheck struct {
+	comparison *backendComparison // nil: none is under way
+	firstError time.Time
+	deadline   time.Time // from which no backend waits any more; zero: none has waited
+	clearedAt  time.Time // the end of the last comparison
+}
+
 // backendComparison lasts while the errors of a site may come from new tasks behind it.
 type backendComparison struct {
 	withdrawn bool      // the new tasks are out of rotation
@@ -49,7 +58,7 @@ func (r *review) rollingBackends() (backends []rollingBackend) {
 			continue
 		}
 
-		next := VersionOf(r.tx, svc.Id, r.site.upToDate(r.tx, svc))
+		next := VersionOf(r.tx, svc.Id, lineage.UpToDate(r.tx, svc))
 		oldTasks := VersionOf(r.tx, svc.Id, anyTask).Tasks - next.Tasks
 		if next.Tasks > 0 && oldTasks >= next.Tasks {
 			backends = append(backends, rollingBackend{svc: svc, next: next})
@@ -67,58 +76,60 @@ func mayBeWithdrawn(svc *store.Service) bool {
 	return len(route.OfSpec(svc.Spec)) == 0 && !memberstate.IsMember(svc) && !hasCanary(svc.Spec)
 }
 
-// compareBackends begins, continues or ends the comparison, and adds what it needs to the outcome.
-func (r *review) compareBackends(out *Outcome) {
+// run begins, continues or ends the comparison.
+func (check *backendCheck) run(r *review) finding {
 	backends := r.rollingBackends()
-	isOver := !r.backendsDeadline.IsZero() && !r.now.Before(r.backendsDeadline)
-	if len(backends) == 0 || r.suspicion != nil || isOver || r.wasDown() || !canChooseVersions(r.tx) {
-		r.backends = nil
-		return
+	isOver := r.callers.suspicion != nil || !check.deadline.IsZero() && !r.now.Before(check.deadline)
+	if len(backends) == 0 || isOver || r.wasDown() || !canChooseVersions(r.tx) {
+		check.comparison = nil
+		return finding{}
 	}
 
 	switch {
-	case r.backends == nil:
-		r.withdrawIfErrorsRise(backends)
-	case r.backends.withdrawn:
-		r.judgeWithoutNewTasks(backends)
+	case check.comparison == nil:
+		check.withdrawIfErrorsRise(r, backends)
+	case check.comparison.withdrawn:
+		check.judgeWithoutNewTasks(r, backends)
 	default:
-		r.judgeWithNewTasks(backends)
-	}
-	if r.suspicion != nil || r.backends == nil && r.now.Sub(r.firstBackendError) >= secondErrorWait {
-		return
+		if fault := check.judgeWithNewTasks(r, backends); fault != nil {
+			return faultFound(fault)
+		}
 	}
 
+	awaitsSecondError := r.now.Sub(check.firstError) < secondErrorWait && r.callers.suspicion == nil
+	if check.comparison == nil && !awaitsSecondError {
+		return finding{}
+	}
+
+	found := finding{kind: doubted, text: comparingWithOld, holds: map[*store.Service]hold{}}
 	for _, b := range backends {
-		held := out.holds[b.svc.Id] // Another routed service may be comparing it too.
-		held.keeps = true
-		if r.backends != nil && r.backends.withdrawn {
+		held := hold{update: updatestate.HoldCapacity}
+		if check.comparison != nil && check.comparison.withdrawn {
 			held.recall = &route.Split{Revisions: b.next.Revisions, Recall: true}
 		}
-
-		out.holds[b.svc.Id] = held
-		out.Waits[b.svc.Name] = comparingWithOld
-		r.rec.Doubted = append(r.rec.Doubted, b.svc.Name)
+		found.holds[b.svc] = held
 	}
+	return found
 }
 
-func (r *review) withdrawIfErrorsRise(backends []rollingBackend) {
+func (check *backendCheck) withdrawIfErrorsRise(r *review, backends []rollingBackend) {
 	firstStart := r.now
 	for _, b := range backends {
 		firstStart = earliestOf(firstStart, time.Unix(0, b.next.oldest.Started))
 	}
 
-	since := latestOf(firstStart.Add(route.ReportBusy), r.backendsClearedAt)
+	since := latestOf(firstStart.Add(route.ReportBusy), check.clearedAt)
 	seen := CountOf(r.allClients.Samples.after(since).latest(enoughToAcquit).sum().New)
-	if seen.Failed > 0 && r.before.Clients.Failed == 0 && r.firstBackendError.IsZero() {
-		r.firstBackendError = r.now
+	if seen.Failed > 0 && r.before.Clients.Failed == 0 && check.firstError.IsZero() {
+		check.firstError = r.now
 	}
 	if !r.errorsHaveRisen(seen) {
 		return
 	}
 
-	r.backends = &backendComparison{withdrawn: true, switched: r.now, withNew: seen}
-	if r.backendsDeadline.IsZero() {
-		r.backendsDeadline = r.now.Add(maxWait + patience)
+	check.comparison = &backendComparison{withdrawn: true, switched: r.now, withNew: seen}
+	if check.deadline.IsZero() {
+		check.deadline = r.now.Add(maxWait + patience)
 	}
 }
 
@@ -131,8 +142,8 @@ func (r *review) errorsHaveRisen(seen Count) bool {
 	return seen.Failed > 1 && seen.rate() > usual.rate()+noticeableRise && beyondChance
 }
 
-func (r *review) judgeWithoutNewTasks(backends []rollingBackend) {
-	c := r.backends
+func (check *backendCheck) judgeWithoutNewTasks(r *review, backends []rollingBackend) {
+	c := check.comparison
 	samples := r.allClients.Samples.after(c.switched.Add(reportLag))
 
 	// Requests that a new task had already taken may fail late, so only the latest ones count against the old tasks.
@@ -140,8 +151,8 @@ func (r *review) judgeWithoutNewTasks(backends []rollingBackend) {
 		return
 	}
 	if r.errorsHaveRisen(CountOf(samples.latest(Enough).sum().New)) {
-		r.backends = nil
-		r.backendsDeadline = r.now
+		check.comparison = nil
+		check.deadline = r.now
 		return
 	}
 
@@ -157,8 +168,8 @@ func (r *review) judgeWithoutNewTasks(backends []rollingBackend) {
 	c.switched = r.now
 }
 
-func (r *review) judgeWithNewTasks(backends []rollingBackend) {
-	c := r.backends
+func (check *backendCheck) judgeWithNewTasks(r *review, backends []rollingBackend) *Fault {
+	c := check.comparison
 	samples := r.allClients.Samples.after(c.switched)
 	seen := CountOf(samples.sum().New)
 	lastFailure := samples.lastTime(hasFailures)
@@ -172,20 +183,21 @@ func (r *review) judgeWithNewTasks(backends []rollingBackend) {
 	isLate := lastFailure.After(deadline) && r.heard().After(c.switched)
 	switch {
 	case errorsReturned && r.differsBeyondChance(c.withoutNew, withNew) && r.hasOldCaller(names):
-		r.suspicion = &Suspicion{Backends: names, WithoutNew: c.withoutNew}
-		r.backends = nil
-		r.backendsDeadline = r.now
+		r.callers = callerCheck{suspicion: &Suspicion{Backends: names, WithoutNew: c.withoutNew}, changed: r.now}
+		check.comparison = nil
+		check.deadline = r.now
 	case errorsReturned && isLate && r.differsBeyondChance(c.withoutNew, withNew):
-		r.rec.Fault = r.faultOfBackends(names, c.withoutNew, withNew, mayBeStarting)
+		return r.faultOfBackends(names, c.withoutNew, withNew, mayBeStarting)
 	case r.now.Sub(c.switched) < warmUp:
 	case errorsReturned:
 		c.withNew = withNew
 		c.withdrawn = true
 		c.switched = r.now
 	default:
-		r.backends = nil
-		r.backendsClearedAt = r.now
+		check.comparison = nil
+		check.clearedAt = r.now
 	}
+	return nil
 }
 
 // deadlineOfErrors returns until when the new tasks of some services may fail requests.

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 )
@@ -18,6 +19,11 @@ import (
 type Suspicion struct {
 	Backends   []string
 	WithoutNew Count // the site's requests while those tasks were out of rotation
+}
+
+type callerCheck struct {
+	suspicion *Suspicion // nil: there is nothing to check
+	changed   time.Time  // since when only new versions meet
 }
 
 // hasOldCaller reports whether the change has yet to replace a service that may call one of some backends.
@@ -60,46 +66,34 @@ func (r *review) runsOldVersion(name string) bool {
 		return true
 	}
 
-	isNew := r.site.upToDate(r.tx, svc)
+	isNew := lineage.UpToDate(r.tx, svc)
 	return slices.ContainsFunc(r.tx.TasksByService(svc.Id), func(t *store.Task) bool {
 		return t.State == api.TaskRunning && !isNew(t) && !isDown(r.tx.Node(t.NodeID))
 	})
 }
 
-// awaitsCallers reports whether errors may still come from two versions that meet. Old tasks of the routed service itself are no such
+// areToCome reports whether errors may still come from two versions that meet. Old tasks of the routed service itself are no such
 // reason, since their responses are counted apart.
-func (r *review) awaitsCallers() bool {
-	if r.suspicion == nil {
+func (c *callerCheck) areToCome(r *review) bool {
+	if c.suspicion == nil {
 		return false
 	}
 
-	involved := slices.Concat(r.suspicion.Backends, r.innerCallers(r.suspicion.Backends))
+	involved := slices.Concat(c.suspicion.Backends, r.innerCallers(c.suspicion.Backends))
 	isToCome := r.next.Tasks == 0 && r.runsOldVersion(r.svc.Name)
 	return isToCome || slices.ContainsFunc(involved, r.runsOldVersion)
 }
 
-func (r *review) judgeSuspicion(out *Outcome) {
-	if r.suspicion == nil {
-		return
+func (c *callerCheck) run(r *review) finding {
+	if c.suspicion == nil {
+		return finding{}
 	}
-	text := awaitingRecovery
-	if r.awaitsCallers() {
-		r.callersChanged = r.now
-		text = awaitingCallers
-	} else {
-		r.judgeWithNewCallers()
+	if c.areToCome(r) {
+		c.changed = r.now
+		return c.waits(r, awaitingCallers)
 	}
-	if r.suspicion == nil {
-		return
-	}
-	for _, name := range r.suspicion.Backends {
-		out.Waits[name] = text
-		r.rec.Doubted = append(r.rec.Doubted, name)
-	}
-}
 
-func (r *review) judgeWithNewCallers() {
-	samples := r.clients.Samples.after(r.callersChanged.Add(reportLag))
+	samples := r.clients.Samples.after(c.changed.Add(reportLag))
 	lastFailure := samples.lastTime(hasFailures)
 	mayBeStarting := failsLikeAStart(samples.sum().New)
 	deadline := r.deadlineOfErrors(r.suspects(), r.lastStartOfSuspects(), mayBeStarting)
@@ -107,15 +101,28 @@ func (r *review) judgeWithNewCallers() {
 	all := CountOf(samples.sum().New)
 	afterWarmUp := CountOf(samples.after(deadline.Add(warmUp - patience)).sum().New)
 	errorsRemain := r.errorsHaveRisen(afterWarmUp) && afterWarmUp.Failed >= Fewest
-	acquits := func(c Count) bool { return c.Requests >= enoughToAcquit && !r.errorsHaveRisen(c) }
-	isQuiet := r.now.After(latestOf(lastFailure, r.callersChanged).Add(patience))
+	acquits := func(seen Count) bool { return seen.Requests >= enoughToAcquit && !r.errorsHaveRisen(seen) }
+	isQuiet := r.now.After(latestOf(lastFailure, c.changed).Add(patience))
 
 	switch {
-	case errorsRemain && lastFailure.After(deadline) && r.heard().After(r.callersChanged):
-		r.rec.Fault = r.faultOfBackends(r.suspicion.Backends, r.suspicion.WithoutNew, all, mayBeStarting)
+	case errorsRemain && lastFailure.After(deadline) && r.heard().After(c.changed):
+		return faultFound(r.faultOfBackends(c.suspicion.Backends, c.suspicion.WithoutNew, all, mayBeStarting))
 	case acquits(all), acquits(afterWarmUp), isQuiet:
-		r.suspicion = nil
+		c.suspicion = nil
+		return finding{}
 	}
+	return c.waits(r, watchingCallers)
+}
+
+// waits holds the verdict, and no update.
+func (c *callerCheck) waits(r *review, text string) finding {
+	found := finding{kind: doubted, text: text, holds: map[*store.Service]hold{}}
+	for _, name := range c.suspicion.Backends {
+		if svc := r.tx.ServiceByName(name); svc != nil {
+			found.holds[svc] = hold{}
+		}
+	}
+	return found
 }
 
 func (r *review) lastStartOfSuspects() (last time.Time) {

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
+	"skein/manager/lineage"
 )
 
 // This file says who is to blame, and tells the user what has failed and which setting would change the outcome.
@@ -21,7 +22,8 @@ const (
 	ifSlowToStart = "If it needs longer to start, give it a health check that passes only once it is ready, or a longer update_config.monitor"
 
 	awaitingRecovery = "requests fail; waiting for the site to recover"
-	awaitingCallers  = "requests of old callers fail; waiting for their update"
+	awaitingCallers  = "requests fail; going on, since its callers change too"
+	watchingCallers  = "its callers are updated; checking whether the errors have ended"
 	comparingWithOld = "some requests fail; comparing with the old version"
 )
 
@@ -105,7 +107,7 @@ func (r *review) excused(what, excuse string) *Fault {
 func (r *review) cause(service, message string) project.Cause {
 	cause := project.Cause{Service: service, Message: message}
 	if svc := r.tx.ServiceByName(service); svc != nil {
-		if t := VersionOf(r.tx, svc.Id, r.site.upToDate(r.tx, svc)).oldest; t != nil {
+		if t := VersionOf(r.tx, svc.Id, lineage.UpToDate(r.tx, svc)).oldest; t != nil {
 			cause.Task = t.ID
 			cause.Node = r.tx.Node(t.NodeID).GetHostname()
 		}

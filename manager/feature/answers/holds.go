@@ -1,9 +1,10 @@
 package answers
 
 import (
+	"cmp"
+	"reflect"
 	"slices"
 
-	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
@@ -13,45 +14,27 @@ import (
 
 // hold is what the old tasks of one service are needed for.
 type hold struct {
-	keeps      bool         // the update does not advance
-	unfinished bool         // it may advance, but not complete
-	recall     *route.Split // nil: they get no requests beside their successors
+	update updatestate.Hold
+	recall *route.Split // nil: they get no requests beside their successors
+}
+
+// addHold keeps the stronger of two holds, since several routed services may be comparing one backend.
+func (o Outcome) addHold(serviceID string, added hold) {
+	held := o.holds[serviceID]
+	o.holds[serviceID] = hold{update: max(held.update, added.update), recall: cmp.Or(added.recall, held.recall)}
 }
 
 // Hold writes what the outcome asks of the old tasks of a change's services, where the store says otherwise.
 func (o Outcome) Hold(tx store.WriteTx, serviceIDs []string) {
 	for _, id := range serviceIDs {
-		want := o.holds[id]
-		tx.Add(changeWait(tx, id, want)...)
-		tx.Add(changeRecall(tx, id, want.recall)...)
+		have, want := updatestate.Read(tx, id), o.holds[id]
+		if have.Hold != want.update {
+			tx.Add(updatestate.SetHold(id, want.update))
+		}
+		if !reflect.DeepEqual(have.Recall, want.recall) {
+			tx.Add(updatestate.SetRecall(id, want.recall))
+		}
 	}
-}
-
-func changeWait(tx store.ReadTx, serviceID string, want hold) []*api.Change {
-	waits := want.keeps || want.unfinished
-	waited := updatestate.Has(tx, updatestate.AwaitsAnswers, serviceID)
-	switch {
-	case !waits && !waited:
-		return nil
-	case !waits:
-		return []*api.Change{updatestate.AwaitsAnswers.Delete(serviceID)}
-	case waited && updatestate.AwaitsAnswers.Get(tx, serviceID).Value == want.keeps:
-		return nil
-	}
-	return []*api.Change{updatestate.AwaitsAnswers.Put(serviceID, want.keeps)}
-}
-
-func changeRecall(tx store.ReadTx, serviceID string, want *route.Split) []*api.Change {
-	have := updatestate.Recalled.Get(tx, serviceID)
-	switch {
-	case want == nil && have.Version == 0:
-		return nil
-	case want == nil:
-		return []*api.Change{updatestate.Recalled.Delete(serviceID)}
-	case have.Value.Percent == want.Percent && slices.Equal(have.Value.Revisions, want.Revisions):
-		return nil
-	}
-	return []*api.Change{updatestate.Recalled.Put(serviceID, *want)}
 }
 
 // Release lets the old tasks of services go. Each end of a change must call it.
@@ -61,8 +44,8 @@ func Release(tx store.WriteTx, serviceIDs []string) { Outcome{}.Hold(tx, service
 func HoldForRollback(tx store.WriteTx, serviceIDs []string) {
 	rest := Outcome{holds: map[string]hold{}}
 	for _, id := range serviceIDs {
-		if have := updatestate.Recalled.Get(tx, id); have.Version != 0 && have.Value.Percent == 0 {
-			rest.holds[id] = hold{recall: &have.Value}
+		if recall := updatestate.Read(tx, id).Recall; recall != nil && recall.Percent == 0 {
+			rest.holds[id] = hold{recall: recall}
 		}
 	}
 	rest.Hold(tx, serviceIDs)
@@ -71,25 +54,29 @@ func HoldForRollback(tx store.WriteTx, serviceIDs []string) {
 // HandOver undoes the release of a service's old task in the transaction in which one change supersedes another. That task may be the
 // only one that works.
 func HandOver(tx store.WriteTx, serviceID string) {
-	if !updatestate.Has(tx, updatestate.AwaitsAnswers, serviceID) {
+	rules := updatestate.Read(tx, serviceID)
+	if rules.Hold == updatestate.NoHold {
 		return
 	}
-	tx.Add(updatestate.AwaitsAnswers.Put(serviceID, true))
-	if updatestate.Has(tx, updatestate.KeepsFallback, serviceID) {
-		tx.Add(updatestate.KeepsFallback.Put(serviceID, true))
+
+	tx.Add(updatestate.SetHold(serviceID, updatestate.HoldCapacity))
+	if rules.KeepsFallback {
+		tx.Add(updatestate.SetKeepsFallback(serviceID, true))
 	}
-	if recall := updatestate.Recalled.Get(tx, serviceID); recall.Version != 0 {
-		tx.Add(updatestate.Recalled.Put(serviceID, recall.Value))
+	if rules.Recall != nil {
+		tx.Add(updatestate.SetRecall(serviceID, rules.Recall))
 	}
 }
 
 // inheritedRecall returns the recall that a superseded change has left, for as long as tasks of its version serve beside old ones.
 func (r *review) inheritedRecall() *route.Split {
-	split := updatestate.Recalled.Get(r.tx, r.svc.Id).Value
-	doubted := VersionOf(r.tx, r.svc.Id, func(t *store.Task) bool { return slices.Contains(split.Revisions, t.Revision) })
+	rules := updatestate.Read(r.tx, r.svc.Id)
+	doubted := VersionOf(r.tx, r.svc.Id, func(t *store.Task) bool { return slices.Contains(rules.RecalledRevisions(), t.Revision) })
 	if doubted.Tasks == 0 || r.old.Tasks == 0 {
 		return nil
 	}
+
+	split := *rules.Recall
 	split.Revisions = doubted.Revisions
 	return &split
 }

@@ -15,44 +15,51 @@ import (
 // A spell of errors ends at a lower error rate than it begins at, so that chance does not end it.
 const spellBegins, spellEnds = 0.5, 0.25
 
-// trackFailingSpell notes since when most requests fail.
-func (r *review) trackFailingSpell() {
+type lastingCheck struct {
+	failingSince time.Time // since when most requests fail; zero: they do not
+	lastChance   time.Time // from when further errors of that spell fail the change
+}
+
+// trackSpell notes since when most requests fail.
+func (c *lastingCheck) trackSpell(r *review) {
 	recent := CountOf(r.allClients.Samples.latest(Enough).sum().New)
 	switch {
 	case recent.rate() < spellEnds:
-		r.lastChance = time.Time{}
-		r.failingSince = time.Time{}
-	case r.failingSince.IsZero() && recent.rate() > spellBegins && recent.Failed >= Fewest:
-		r.failingSince = r.now
+		c.lastChance = time.Time{}
+		c.failingSince = time.Time{}
+	case c.failingSince.IsZero() && recent.rate() > spellBegins && recent.Failed >= Fewest:
+		c.failingSince = r.now
 	}
 }
 
-// judgeLastingErrors reports whether the verdict has to wait for the site to recover. It records a fault if the site does not.
-func (r *review) judgeLastingErrors() (waits bool) {
+func (c *lastingCheck) run(r *review) finding {
 	wasServing := r.before.hasSteadyTraffic() && 2*r.before.Clients.Failed < r.before.Clients.Requests
-	if !r.allLive || !wasServing {
-		return false
-	}
-	if r.failingSince.IsZero() {
-		return r.spellMayBeBeginning()
-	}
-	if r.hasOtherCause() {
-		return false
+	hasSuspect := r.callers.suspicion != nil
+	if !r.allLive || !wasServing || hasSuspect {
+		return finding{}
 	}
 
-	began := latestOf(r.failingSince, r.next.LastStart, r.readySince)
-	if r.now.Sub(r.failingSince) < 2*reportLag {
-		return true // It is too early to tell users from a crawler.
+	recovering := r.waits(doubted, awaitingRecovery, nil)
+	if c.failingSince.IsZero() && r.spellMayBeBeginning() {
+		return recovering
+	}
+	if c.failingSince.IsZero() || c.hasOtherCause(r) {
+		return finding{}
 	}
 
-	from := latestOf(r.failingSince, r.now.Add(-patience))
+	began := latestOf(c.failingSince, r.next.LastStart, r.readySince)
+	if r.now.Sub(c.failingSince) < 2*reportLag {
+		return recovering // It is too early to tell users from a crawler.
+	}
+
+	from := latestOf(c.failingSince, r.now.Add(-patience))
 	seen := r.allClients.Samples.after(from).sum().New
 	usualGood := r.before.GoodPerSecond * r.now.Sub(from).Seconds()
 	lostGood := usualGood - float64(Good(seen))
 
 	// A crawler comes on top of the users, who are served as before.
 	if lostGood < usualGood/3 {
-		return false
+		return finding{}
 	}
 
 	settled := latestOf(began, earliestOf(SettledAround(r.tx, r.svc, r.now), began.Add(maxWait)))
@@ -63,16 +70,16 @@ func (r *review) judgeLastingErrors() (waits bool) {
 
 	// The end of the monitor time is awaited too, since that is how owners allow for a long warm-up.
 	if r.now.Before(deadline) || r.now.Before(r.readySince.Add(r.longestMonitor(r.suspects()))) {
-		return true
+		return recovering
 	}
 
 	// An outage that has ended a moment ago looks the same in the counts so far, so further ones have to confirm it.
-	if r.lastChance.IsZero() {
-		r.lastChance = r.now.Add(reportLag)
+	if c.lastChance.IsZero() {
+		c.lastChance = r.now.Add(reportLag)
 	}
-	further := CountOf(r.allClients.Samples.after(r.lastChance).sum().New)
-	if further.Requests < Enough && r.now.Sub(r.lastChance) < patience {
-		return true
+	further := CountOf(r.allClients.Samples.after(c.lastChance).sum().New)
+	if further.Requests < Enough && r.now.Sub(c.lastChance) < patience {
+		return recovering
 	}
 
 	// The number of visitors varies by about its square root.
@@ -80,9 +87,9 @@ func (r *review) judgeLastingErrors() (waits bool) {
 	count := CountOf(seen)
 	mostFail := count.rate() > spellBegins && further.rate() >= spellEnds
 	if mostFail && lostGood >= deviations*math.Sqrt(usualGood) {
-		r.rec.Fault = r.faultOfLastingErrors(count)
+		return faultFound(r.faultOfLastingErrors(count))
 	}
-	return false
+	return finding{}
 }
 
 // spellMayBeBeginning keeps a change from succeeding in the moment in which the first errors of its last task are counted.
@@ -92,7 +99,7 @@ func (r *review) spellMayBeBeginning() bool {
 }
 
 // hasOtherCause reports whether something else than the change explains the errors.
-func (r *review) hasOtherCause() bool {
+func (c *lastingCheck) hasOtherCause(r *review) bool {
 	// The old task of a reverse proxy passes its requests on to the same backends, so it cannot speak for them.
 	oldFailsToo := r.sharedErrors.Failed > 0 && len(r.change.backendsOf(r.tx, r.svc)) == 0
 
@@ -102,7 +109,7 @@ func (r *review) hasOtherCause() bool {
 			return false
 		}
 		isAbsent := VersionOf(r.tx, other.Id, anyTask).Tasks == 0
-		return isAbsent && lastMissing(r.tx, other, r.now) >= r.failingSince.UnixNano()
+		return isAbsent && lastMissing(r.tx, other, r.now) >= c.failingSince.UnixNano()
 	}
 	return oldFailsToo || slices.ContainsFunc(r.tx.Services(), hasGoneDown)
 }

@@ -22,6 +22,65 @@ type outage struct {
 	oldIsSlow bool
 }
 
+// checkOutage is the check for a service that may be down.
+func (r *review) checkOutage() finding {
+	d, seen := r.doubt, r.outage()
+	if seen.oldFails {
+		d.oldFailed = r.now
+	}
+
+	deadline := r.deadlineOfOutage(seen)
+	if r.now.Before(deadline) || !r.heard().After(d.settled) {
+		return finding{kind: doubted}
+	}
+	stillDown := seen.certain && !seen.last.Before(deadline)
+	oldIsUnclear := r.old.Tasks > 0 && !seen.oldFails && !seen.oldServes && !seen.oldOverloaded
+	if (!stillDown || oldIsUnclear) && r.now.Before(deadline.Add(patience)) {
+		return finding{kind: doubted}
+	}
+	// No more answers come, so the last ones stand, unless they were few or those of a start.
+	if stillDown || seen.certain && !seen.mayBeStarting {
+		fault := r.faultOfOutage(seen)
+		fault.Down = r.down()
+		return faultFound(fault)
+	}
+	return finding{}
+}
+
+// deadlineOfOutage returns when the service must be up again.
+func (r *review) deadlineOfOutage(seen outage) time.Time {
+	d := r.doubt
+	if backends := r.change.backendsOf(r.tx, r.svc); seen.oldFails && len(backends) > 0 {
+		return r.deadlineOfBackends(seen, backends)
+	}
+
+	// The new version may take as long to recover from a shared cause as from its start.
+	deadline := latestOf(d.settled, earliestOf(d.oldFailed, d.settled.Add(maxWait-patience))).Add(patience)
+	if seen.mayBeStarting {
+		deadline = latestOf(deadline, d.settled.Add(r.timeToStart(r.suspects())))
+	}
+	if config := r.svc.Spec.UpdateConfig; config != nil && r.change.Services[r.svc.Name] != Unchanged {
+		// A long monitor time is how owners allow for a start that fails with any status.
+		deadline = latestOf(deadline, time.Unix(0, r.next.oldest.Started).Add(config.Monitor/2))
+	}
+	return deadline
+}
+
+// deadlineOfBackends is for an outage that both versions of a reverse proxy pass on. The changed backends get the time that they would
+// get behind an unchanged one.
+func (r *review) deadlineOfBackends(seen outage, backends []string) time.Time {
+	settled := r.doubt.settled
+	if !r.lasting.failingSince.IsZero() && !r.change.has(Planned, Starting) && !r.callers.areToCome(r) {
+		// With depends_on, the reverse proxy is replaced some seconds after the errors have begun.
+		settled = earliestOf(settled, latestOf(r.lasting.failingSince, SettledAround(r.tx, r.svc, r.now)))
+	}
+
+	if seen.mayBeStarting {
+		return settled.Add(max(patience, r.timeToStart(backends)))
+	}
+	return settled.Add(patience)
+}
+
 // startingStatuses are what an app, or a server in front of it, answers until it has started.
 var startingStatuses = []int{http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 

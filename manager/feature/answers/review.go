@@ -2,15 +2,15 @@ package answers
 
 import (
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 )
 
-// This file has the rules for one routed service. docs/concepts/answers.md states them for users.
+// This file runs the checks of one routed service. docs/reference/deploy.md states their rules for users.
 
 const (
 	// patience is how long a new version may fail requests after the stack has settled.
@@ -30,16 +30,16 @@ const (
 	enoughToAcquit = 40
 )
 
-// regression applies without anybody having asked for it, so it takes only gross differences.
-var regression = Rule{Margin: 0.1, Failures: Fewest, Chance: 1e-4}
-
 // watch is what this leader has seen of the answers of one routed service. The next leader gathers its own evidence.
 type watch struct {
 	opened, looked bool
+	exempt         bool // its errors were traced to a service that has compare-answers: "off"
 
 	clients      Series
+	allClients   Series    // counts the responses of every version as new
 	liveSince    time.Time // when clients began to meet what is now judged
 	allLive      bool      // that was all new tasks of the change
+	readySince   time.Time // since when those serve
 	clearedAt    time.Time // the end of the last doubt
 	sharedErrors Count     // of the new version, when the old one did no better
 	hadErrors    bool      // clients met more than usual
@@ -51,29 +51,11 @@ type watch struct {
 	asked           time.Time
 	unansweredSince time.Time
 
-	doubt *doubt
-
-	allClients   Series    // counts the responses of every version as new
-	failingSince time.Time // since when most of those are errors; zero: they are not
-	readySince   time.Time // since when all new tasks of the change serve
-	lastChance   time.Time // from when further errors of that spell fail the change
-
-	suspicion         *Suspicion
-	callersChanged    time.Time
-	exempt            bool
-	backends          *backendComparison
-	firstBackendError time.Time
-	backendsDeadline  time.Time // from which no backend waits any more; zero: none has waited
-	backendsClearedAt time.Time // the end of the last comparison
-}
-
-// doubt lasts while a service looks worse than before.
-type doubt struct {
-	since        time.Time // not before the last changed service has started
-	settled      time.Time
-	wasDown      bool
-	oldFailed    time.Time // when the old version last failed alike
-	sharingSince time.Time // since when both versions get clients; zero: they do not
+	// The checks keep their own state.
+	doubt    *doubt // nil: neither an outage nor a regression is suspected
+	backends backendCheck
+	callers  callerCheck
+	lasting  lastingCheck
 }
 
 // review is one look at one routed service.
@@ -90,28 +72,51 @@ type review struct {
 	now       time.Time
 }
 
-func (r *review) decide(out *Outcome) {
-	phase := r.change.Services[r.svc.Name]
-	r.clients.Read(r.traffic, r.old.Revisions, r.next.Revisions, r.now)
-	if phase != Unchanged && r.site.source.Comparing != nil {
+// runChecks returns the findings about the service, and about the changed services behind it.
+func (r *review) runChecks() []finding {
+	if !r.looked {
+		r.takeOver()
+	}
+	r.readCounts()
+
+	findings := []finding{r.backends.run(r), r.callers.run(r)}
+	if firstFault(findings) != nil {
+		return findings
+	}
+	return append(findings, r.checkOwnResponses())
+}
+
+// takeOver begins with what an earlier leader, or a superseded change, has left in the record.
+func (r *review) takeOver() {
+	r.looked = true
+	r.earlierFailures = r.traffic.Failures
+
+	if slices.Contains(r.rec.Doubted, r.svc.Name) {
+		r.doubt = &doubt{since: r.now}
+	}
+
+	isUnchanged := func(name string) bool { return r.change.Services[name] == Unchanged }
+	if s := r.rec.Suspicions[r.svc.Name]; s != nil && !slices.ContainsFunc(s.Backends, isUnchanged) {
+		r.callers = callerCheck{suspicion: s, changed: r.now}
+	}
+}
+
+func (r *review) readCounts() {
+	if r.change.Services[r.svc.Name] != Unchanged && r.site.source.Comparing != nil {
 		r.site.source.Comparing(r.svc.Id, r.before.Old)
 	}
 
+	r.clients.Read(r.traffic, r.old.Revisions, r.next.Revisions, r.now)
 	r.allClients.Read(r.traffic, nil, slices.Collect(maps.Keys(r.traffic.Revisions)), r.now)
-	r.trackFailingSpell()
-	r.compareBackends(out)
-	r.judgeSuspicion(out)
-	if r.rec.Fault != nil {
-		return
+	r.lasting.trackSpell(r)
+}
+
+// checkOwnResponses returns the first objection to the routed service's own new version.
+func (r *review) checkOwnResponses() finding {
+	if r.next.Tasks == 0 {
+		return r.checkWithoutNewTask()
 	}
 
-	if r.next.Tasks == 0 { // Its tasks decide meanwhile.
-		if phase != Unchanged && phase != Done && len(r.before.Old) > 0 {
-			r.rec.Unheard = append(r.rec.Unheard, r.svc.Name)
-			out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0, recall: r.inheritedRecall()}
-		}
-		return
-	}
 	if ready := r.change.stage().ready; r.liveSince.IsZero() || ready && !r.allLive {
 		r.liveSince = r.now
 		r.allLive = ready
@@ -123,33 +128,37 @@ func (r *review) decide(out *Outcome) {
 		r.doubt = &doubt{since: r.now}
 	}
 	awaitsTests := r.askRoutes()
-	if r.doubt != nil {
-		r.resolveDoubt()
-	}
-	awaitsRecovery := r.doubt == nil && r.suspicion == nil && r.judgeLastingErrors()
 
-	switch {
-	case r.doubt != nil:
-		recall := r.recall()
-		r.rec.Doubted = append(r.rec.Doubted, r.svc.Name)
-		out.Waits[r.svc.Name] = r.describeDoubt(recall)
-		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0, recall: recall}
-	case awaitsRecovery:
-		r.rec.Doubted = append(r.rec.Doubted, r.svc.Name)
-		out.Waits[r.svc.Name] = awaitingRecovery
-		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0}
-	case awaitsTests && len(r.warnings()) == 0 || r.awaitsOldBackends() || r.awaitsCounts():
-		r.rec.Unheard = append(r.rec.Unheard, r.svc.Name)
-		out.Waits[r.svc.Name] = ""
-		out.holds[r.svc.Id] = hold{keeps: r.old.Tasks > 0}
-	default:
-		out.Notes = append(out.Notes, r.notes()...)
-		out.Warnings = append(out.Warnings, r.warnings()...)
+	if found := r.checkDoubt(); found.kind != noObjection {
+		return found
 	}
+	if found := r.lasting.run(r); found.kind != noObjection {
+		return found
+	}
+
+	// Tests that fail are repeated without end, so a failure that only warns must not be awaited.
+	warnings := r.warnings()
+	if awaitsTests && len(warnings) == 0 || r.awaitsOldBackends() || r.awaitsCounts() {
+		return r.waits(unheard, "", nil)
+	}
+	return finding{notes: r.notes(), warnings: warnings}
 }
 
-func (r *review) looksWorse() bool {
-	return r.mayBeDown() && !r.lacksOtherService() || r.canCompare() && r.failsMoreThanUsual()
+func (r *review) checkWithoutNewTask() finding {
+	phase := r.change.Services[r.svc.Name]
+	if phase == Unchanged || phase == Done || len(r.before.Old) == 0 {
+		return finding{}
+	}
+	return r.waits(noNewTask, "", r.inheritedRecall())
+}
+
+// waits returns a finding for which the routed service keeps its old tasks.
+func (r *review) waits(kind findingKind, text string, recall *route.Split) finding {
+	held := hold{recall: recall}
+	if r.old.Tasks > 0 {
+		held.update = updatestate.HoldCapacity
+	}
+	return finding{kind: kind, text: text, holds: map[*store.Service]hold{r.svc: held}}
 }
 
 // mayBeDown leaves out the clients of a new service, whose routes the change has not found up.
@@ -173,154 +182,5 @@ func (r *review) wasDown() bool {
 	return r.before.hasManyErrors() && len(testable) > 0 && len(r.routes) == 0
 }
 
-// resolveDoubt ends the doubt, finds a fault, or leaves both to a later look.
-func (r *review) resolveDoubt() {
-	d := r.doubt
-	if r.change.has(Starting) || r.awaitsCallers() || r.backends != nil && r.old.Tasks > 0 {
-		d.since = latestOf(d.since, r.now.Add(-testPause))
-	}
-	lastEvent := latestOf(SettledAround(r.tx, r.svc, r.now), r.next.LastStart)
-	d.settled = latestOf(d.since, earliestOf(lastEvent, d.since.Add(maxWait)))
-	switch {
-	case r.mayBeDown() && !r.lacksOtherService():
-		d.wasDown = true
-		r.judgeOutage()
-	case d.wasDown:
-		// It has come up. Its clients get a fresh look, while there is an old version to compare with.
-		r.endDoubt()
-		if r.old.Tasks > 0 {
-			r.liveSince = r.clearedAt
-		}
-	case r.canCompare():
-		r.compareVersions()
-	default:
-		r.endDoubt()
-	}
-}
-
-func (r *review) endDoubt() {
-	r.doubt = nil
-	r.clearedAt = r.now.Add(reportLag)
-}
-
 // heard returns when all nodes were last known to be alive.
 func (r *review) heard() time.Time { return r.now.Add(-r.traffic.Silence) }
-
-// judgeOutage is the rule for a service that may be down.
-func (r *review) judgeOutage() {
-	d, seen := r.doubt, r.outage()
-	if seen.oldFails {
-		d.oldFailed = r.now
-	}
-
-	deadline := r.deadlineOfOutage(seen)
-	if r.now.Before(deadline) || !r.heard().After(d.settled) {
-		return
-	}
-	stillDown := seen.certain && !seen.last.Before(deadline)
-	oldIsUnclear := r.old.Tasks > 0 && !seen.oldFails && !seen.oldServes && !seen.oldOverloaded
-	if (!stillDown || oldIsUnclear) && r.now.Before(deadline.Add(patience)) {
-		return
-	}
-	// No more answers come, so the last ones stand, unless they were few or those of a start.
-	if stillDown || seen.certain && !seen.mayBeStarting {
-		r.rec.Fault = r.faultOfOutage(seen)
-		r.rec.Fault.Down = r.down()
-	} else {
-		r.endDoubt()
-	}
-}
-
-// deadlineOfOutage returns when the service must be up again.
-func (r *review) deadlineOfOutage(seen outage) time.Time {
-	d := r.doubt
-	if backends := r.change.backendsOf(r.tx, r.svc); seen.oldFails && len(backends) > 0 {
-		return r.deadlineOfBackends(seen, backends)
-	}
-
-	// The new version may take as long to recover from a shared cause as from its start.
-	deadline := latestOf(d.settled, earliestOf(d.oldFailed, d.settled.Add(maxWait-patience))).Add(patience)
-	if seen.mayBeStarting {
-		deadline = latestOf(deadline, d.settled.Add(r.timeToStart(r.suspects())))
-	}
-	if config := r.svc.Spec.UpdateConfig; config != nil && r.change.Services[r.svc.Name] != Unchanged {
-		// A long monitor time is how owners allow for a start that fails with any status.
-		deadline = latestOf(deadline, time.Unix(0, r.next.oldest.Started).Add(config.Monitor/2))
-	}
-	return deadline
-}
-
-// deadlineOfBackends is for an outage that both versions of a reverse proxy pass on. The changed backends get the time that they would
-// get behind an unchanged one.
-func (r *review) deadlineOfBackends(seen outage, backends []string) time.Time {
-	settled := r.doubt.settled
-	if !r.failingSince.IsZero() && !r.change.has(Planned, Starting) && !r.awaitsCallers() {
-		// With depends_on, the reverse proxy is replaced some seconds after the errors have begun.
-		settled = earliestOf(settled, latestOf(r.failingSince, SettledAround(r.tx, r.svc, r.now)))
-	}
-
-	if seen.mayBeStarting {
-		return settled.Add(max(patience, r.timeToStart(backends)))
-	}
-	return settled.Add(patience)
-}
-
-// compareVersions is the rule for a service that fails some requests.
-func (r *review) compareVersions() {
-	d := r.doubt
-	if d.sharingSince.IsZero() {
-		return
-	}
-	shared := r.samples().after(d.sharingSince.Add(reportLag))
-	verdict := Compare(regression, shared, d.settled.Add(warmUp), r.heard())
-	lastFailure := shared.lastTime(hasFailures)
-	latest := shared.latest(enoughToAcquit).sum()
-	old, next := CountOf(latest.Old), CountOf(latest.New)
-	const likely = 0.2
-	switch {
-	case verdict.Finding == Worse && lastFailure.After(d.settled.Add(patience)):
-		r.rec.Fault = r.faultOfRegression(verdict)
-	case old.Failed >= Fewest && next.Requests >= Fewest && chanceOf(old, next) > likely,
-		r.now.After(d.settled.Add(warmUp + maxWait)):
-		r.sharedErrors = next
-		r.endDoubt()
-	case next.Requests >= enoughToAcquit && next.rate() < old.rate()+regression.Margin/2,
-		r.now.After(latestOf(lastFailure, d.sharingSince).Add(patience)):
-		r.endDoubt()
-	}
-}
-
-// recall returns how requests are divided during a doubt; nil if there is no old task that could help.
-func (r *review) recall() *route.Split {
-	d := r.doubt
-	if r.old.Tasks == 0 || r.wasDown() {
-		d.sharingSince = time.Time{}
-		return nil
-	}
-	// A deploy that this one has superseded may have left tasks of a third version.
-	notOld := VersionOf(r.tx, r.svc.Id, func(t *store.Task) bool { return !slices.Contains(r.old.Revisions, t.Revision) })
-	split := &route.Split{Revisions: notOld.Revisions, Recall: true}
-	if r.answersNoneWell() {
-		d.sharingSince = time.Time{}
-		return split
-	}
-	if d.sharingSince.IsZero() {
-		d.sharingSince = r.now
-	}
-	// Each task gets about as many requests as any other.
-	split.Percent = min(max(100*notOld.Tasks/(notOld.Tasks+r.old.Tasks), 1), 99)
-	return split
-}
-
-// answersNoneWell reports whether clients are to be kept from the new version. If test requests cannot show that it has recovered,
-// clients have to try it now and then.
-func (r *review) answersNoneWell() bool {
-	for _, name := range r.failingRoutes() {
-		if r.routes[name].next.answer.Status != http.StatusNotFound || r.mayBeDownForClients() {
-			return true
-		}
-	}
-	lastTried := r.samples().lastTime(func(c route.Counters) bool { return c.Requests > 0 })
-	lastFailed := r.samples().lastTime(servesNone)
-	return r.mayBeDownForClients() && lastFailed.Equal(lastTried) && r.now.Sub(lastTried) < retryClients
-}

@@ -31,8 +31,8 @@ func (r Rotation) ServiceIDs() []string { return slices.Sorted(maps.Keys(r.Revis
 // DropFallbacks lets the updates stop their last old task as soon as its successor serves.
 func (r Rotation) DropFallbacks(tx store.WriteTx) {
 	for _, id := range r.ServiceIDs() {
-		if updatestate.Has(tx, updatestate.KeepsFallback, id) {
-			tx.Add(updatestate.KeepsFallback.Delete(id))
+		if updatestate.Read(tx, id).KeepsFallback {
+			tx.Add(updatestate.SetKeepsFallback(id, false))
 		}
 	}
 }
@@ -52,7 +52,5 @@ func EndRotation(tx store.WriteTx, stack string) {
 
 // KeepUpdating makes Hold keep the update of a service from completing, whether or not it has routes. The outcome must have no fault.
 func (o Outcome) KeepUpdating(serviceID string) {
-	held := o.holds[serviceID]
-	held.unfinished = true
-	o.holds[serviceID] = held
+	o.addHold(serviceID, hold{update: updatestate.HoldCompletion})
 }

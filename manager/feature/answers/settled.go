@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/runtime/reason"
 )
 
@@ -18,12 +19,6 @@ const (
 	maxAbsence = time.Minute
 	maxCrashes = 3
 )
-
-// Serves reports whether a task runs, is meant to, and is on a node that is not marked down.
-func Serves(tx store.ReadTx, t store.TaskRef) bool {
-	runs := t.State() == api.TaskRunning && t.Desired() == api.TaskRunning
-	return runs && !isDown(tx.Node(t.NodeID()))
-}
 
 func isDown(n *store.Node) bool { return n.GetStatus().GetState() == string(swarm.NodeStateDown) }
 
@@ -64,7 +59,7 @@ func lastMissing(tx store.ReadTx, svc *store.Service, now time.Time) int64 {
 		}
 		switch t := ref.Task(); {
 		case t.Restarts.GetCrashes() >= maxCrashes:
-		case Serves(tx, ref):
+		case serving.NodeNotDown.Ref(tx, ref):
 			starts = append(starts, t.Started)
 		default:
 			awaySince := max(t.Created, tx.Node(t.NodeID).GetStatus().GetSince())
@@ -89,7 +84,7 @@ type Version struct {
 // VersionOf collects the serving tasks of a service that belong to a version.
 func VersionOf(tx store.ReadTx, serviceID string, belongs func(*store.Task) bool) (v Version) {
 	tx.EachTaskOfService(serviceID, func(ref store.TaskRef) bool {
-		if !Serves(tx, ref) {
+		if !serving.NodeNotDown.Ref(tx, ref) {
 			return true
 		}
 		if t := ref.Task(); belongs(t) {

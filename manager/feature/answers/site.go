@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
@@ -83,24 +84,20 @@ type Outcome struct {
 // Site judges one change of one stack under one leader. Its caller repeats Read, Look inside a view of the store, and Send. It is not
 // safe for concurrent use.
 type Site struct {
-	source   Source
-	upToDate UpToDate
-	traffic  map[string]route.Traffic // by service id
-	watches  map[string]*watch        // by service id
-	queued   []*round
-	found    map[string]int // the answers for Record.Routes
+	source  Source
+	traffic map[string]route.Traffic // by service id
+	watches map[string]*watch        // by service id
+	queued  []*round
+	found   map[string]int // the answers for Record.Routes
 
 	lifetime context.Context // of test requests, which may outlast the look that asks for them
 	cancel   func()
 	sending  sync.WaitGroup
 }
 
-// UpToDate is the orchestrator's rule for which tasks run the current spec of a service.
-type UpToDate func(store.ReadTx, *store.Service) func(*store.Task) bool
-
 // NewSite returns a site that has seen no answer yet. It must be closed.
-func NewSite(source Source, upToDate UpToDate) *Site {
-	s := &Site{source: source, upToDate: upToDate, traffic: map[string]route.Traffic{}, watches: map[string]*watch{}, found: map[string]int{}}
+func NewSite(source Source) *Site {
+	s := &Site{source: source, traffic: map[string]route.Traffic{}, watches: map[string]*watch{}, found: map[string]int{}}
 	s.lifetime, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -185,42 +182,32 @@ func (s *Site) LeaveOutFailedChange(tx store.ReadTx, rec, failed *Record, undone
 
 // Look takes in what has been answered since the last look, and brings the record up to date.
 func (s *Site) Look(tx store.ReadTx, rec *Record, change Change, now time.Time) Outcome {
-	out := Outcome{Waits: map[string]string{}, holds: map[string]hold{}}
 	for _, w := range s.watches {
 		s.takeAnswers(w, rec, now)
 	}
-	doubted := rec.Doubted
-	suspicions := rec.Suspicions
-	rec.Suspicions = map[string]*Suspicion{}
-	rec.Doubted = nil
-	rec.Unheard = nil
+
+	var findings []finding
+	suspicions := map[string]*Suspicion{}
 	for _, svc := range s.routedServices(tx, change.Stack) {
-		if rec.Fault != nil || !change.Judges(tx, svc) || s.watch(svc.Id).exempt {
+		if rec.Fault != nil || firstFault(findings) != nil || !change.Judges(tx, svc) || s.watch(svc.Id).exempt {
 			continue
 		}
+
 		r := s.newReview(tx, rec, change, svc, now)
-		if !r.looked && slices.Contains(doubted, svc.Name) { // by the leader before
-			r.doubt = &doubt{since: now}
-		}
-		if !r.looked {
-			r.earlierFailures = r.traffic.Failures
-			r.suspicion = suspicions[svc.Name]
-			r.callersChanged = now
-		}
-		r.looked = true
-		r.decide(&out)
-		if r.suspicion != nil {
-			rec.Suspicions[svc.Name] = r.suspicion
-		}
-		if rec.Fault != nil && change.exempts(tx, rec.Fault.Services...) {
-			rec.Fault = nil
+		found := r.runChecks()
+		if fault := firstFault(found); fault != nil && change.exempts(tx, fault.Services...) {
 			r.exempt = true
+			continue
+		}
+
+		findings = append(findings, found...)
+		if r.callers.suspicion != nil {
+			suspicions[svc.Name] = r.callers.suspicion
 		}
 	}
-	if rec.Fault != nil {
-		return Outcome{}
-	}
-	return out
+
+	rec.Suspicions = suspicions
+	return verdict(rec, findings)
 }
 
 // newReview reads which tasks of a routed service are of which version. All tasks of a service that stays as it is count as new.
@@ -228,7 +215,7 @@ func (s *Site) newReview(tx store.ReadTx, rec *Record, change Change, svc *store
 	r := &review{watch: s.watch(svc.Id), site: s, tx: tx, rec: rec, change: change, svc: svc, now: now}
 	r.before = rec.Services[svc.Name]
 	r.traffic = s.traffic[svc.Id]
-	isNew := s.upToDate(tx, svc)
+	isNew := lineage.UpToDate(tx, svc)
 	switch change.Services[svc.Name] {
 	case Unchanged:
 		isNew = anyTask

@@ -12,7 +12,7 @@ import (
 	"skein/manager/diagnose"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/deploy"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
@@ -93,7 +93,7 @@ func changeOfStack(tx store.ReadTx, services []*store.Service, last deploy.Endin
 	}
 	leftToOldTask := func(svc *store.Service) bool {
 		paused := svc.UpdateStatus.GetState() == string(swarm.UpdateStatePaused)
-		return paused && svc.Name == last.Down.Service && answers.VersionOf(tx, svc.Id, orchestrator.UpToDate(tx, svc)).Tasks == 0
+		return paused && svc.Name == last.Down.Service && answers.VersionOf(tx, svc.Id, lineage.UpToDate(tx, svc)).Tasks == 0
 	}
 	if last.Down != nil && !slices.ContainsFunc(services, updatedSince) && !slices.ContainsFunc(services, leftToOldTask) {
 		c.outage = &outage{Down: *last.Down, found: last.At}

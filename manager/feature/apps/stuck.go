@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/health"
 	"skein/manager/feature/metrics"
+	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
@@ -45,7 +46,7 @@ func (v *verdict) onUnfitNode(slot []store.TaskRef, unfit map[string]*store.Node
 			v.addReason(r)
 		}
 		skipped := v.svc.Spec.Mode.Global != nil && orchestrator.SuspendsGlobalTasks(node.Conditions())
-		if skipped && orchestrator.ReplacesTasks(spec, v.svc.Spec) {
+		if skipped && lineage.ReplacesTasks(spec, v.svc.Spec) {
 			r.Code = health.Outdated
 			r.Text = fmt.Sprintf("node %s still runs an old version, because it cannot start tasks: %s", node.Hostname, node.Conditions())
 			v.addReason(r)

@@ -5,12 +5,13 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 // unhealthyStatus returns the status of a slot's task that is in service although its health check has given it up, or nil.
 func unhealthyStatus(tx store.ReadTx, slot []store.TaskRef) *api.TaskReport {
 	for _, t := range slot {
-		if t.State() == api.TaskRunning && t.Desired() == api.TaskRunning && orchestrator.Unhealthy(t.Complaint()) && !lost(tx, t) {
+		if serving.LastHeard.Ref(tx, t) && orchestrator.Unhealthy(t.Complaint()) && !lost(tx, t) {
 			return t.Status()
 		}
 	}

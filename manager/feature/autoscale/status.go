@@ -9,9 +9,9 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/feature"
-	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/serving"
 	"skein/runtime/errkind"
 )
 
@@ -51,7 +51,7 @@ func (a *autoscaler) status(tx store.ReadTx, svc *store.Service) (s load.Status)
 		s.Scaling = &load.Scaling{Replicas: adjusted.Replicas(tx, svc), Reason: early}
 		s.Scaling.Min, s.Scaling.Max = load.Bounds(svc.Spec)
 		for _, t := range tx.TasksByService(svc.Id) {
-			if t.State == api.TaskRunning && t.Desired == api.TaskRunning && !orchestrator.OnDownNode(tx, t) {
+			if serving.NodeNotDown.Task(tx, t) {
 				s.Scaling.Running++
 			}
 		}

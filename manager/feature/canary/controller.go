@@ -18,6 +18,7 @@ import (
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
 	"skein/manager/store/decision"
+	"skein/manager/store/serving"
 )
 
 // Controller moves the canaries on during one leadership term. It is no loop.Controller, because traffic cannot be read within a view.
@@ -166,7 +167,7 @@ func (r review) lackingTasks() string {
 		ref, _ := r.tx.TaskRef(t.ID)
 		switch {
 		case t.Desired > api.TaskRunning || !slices.Contains(r.state.New, t.Revision):
-		case answers.Serves(r.tx, ref):
+		case serving.NodeNotDown.Ref(r.tx, ref):
 			ready[t.Slot] = true
 		case t.State == api.TaskRunning:
 			why = ": node " + r.tx.Node(t.NodeID).GetHostname() + " is down"

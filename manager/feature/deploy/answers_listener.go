@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"skein/manager/feature/answers"
-	"skein/manager/orchestrator"
 )
 
 // listener is what one leader has heard of the site of one deploy.
@@ -27,7 +26,7 @@ func (all *listeners) hold(deployID string) (_ *listener, release func()) {
 	defer all.mu.Unlock()
 	l := all.byDeploy[deployID]
 	if l == nil {
-		l = &listener{Site: answers.NewSite(all.source, orchestrator.UpToDate), turn: make(chan struct{}, 1)}
+		l = &listener{Site: answers.NewSite(all.source), turn: make(chan struct{}, 1)}
 		all.byDeploy[deployID] = l
 	}
 	l.holders++

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/servicestatus"
 	"skein/manager/store/storetest"
 )
 
@@ -155,7 +156,7 @@ func TestAnswersPauseAnUpdate(t *testing.T) {
 		p.takeRuns()
 		p.deploy(shop(routedWeb("errors", options...)), project.Failed)
 		time.Sleep(time.Minute)
-		if runs := p.takeRuns(); runs != "web running" || !paused(p.service("web")) {
+		if runs := p.takeRuns(); runs != "web running" || !servicestatus.IsPaused(p.service("web")) {
 			p.Errorf("the update went on: %s", runs)
 		}
 	})
@@ -186,7 +187,7 @@ func TestRotationLeavesAFailedDeployPaused(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.takeRuns()
 		p.play("rotate")
-		if runs := p.takeRuns(); runs != "" || !paused(p.service("web")) {
+		if runs := p.takeRuns(); runs != "" || !servicestatus.IsPaused(p.service("web")) {
 			p.Errorf("the update went on: %s", runs)
 		}
 	})

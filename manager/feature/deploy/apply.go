@@ -17,8 +17,9 @@ import (
 	"skein/manager/feature/answers"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
@@ -278,11 +279,11 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 	fallback, target := fallbacks.Get(tx, last.Stack).Value, revisions.Get(tx, last.ID).Value
 	works, hasTarget := true, last.Sending.IsZero() || last.State.Done()
 	for _, name := range differing(fallback, current) {
-		if hasTarget && !orchestrator.SameVersion(target.Services[name].Spec, current.Services[name].Spec) {
+		if hasTarget && !lineage.SameVersion(target.Services[name].Spec, current.Services[name].Spec) {
 			return current
 		}
 		if svc := realService(tx, name); svc != nil && !svc.Job() {
-			status := readStatus(tx, svc, time.Time{}, time.Now())
+			status := servicestatus.Read(tx, svc, time.Time{}, time.Now())
 			// With nothing to return to, tasks that run are good enough.
 			works = works && (status.Done || len(fallback.Services) == 0 && status.Ready == status.Wanted)
 			works = works && !last.site().Unproven(name)
@@ -303,16 +304,16 @@ func withoutUnproven(tx store.ReadTx, fallback revision) revision {
 	fallback.Services = maps.Clone(fallback.Services)
 	for name, s := range fallback.Services {
 		svc := tx.Service(s.ID)
-		if svc == nil || fields(svc.Spec, s.Spec) != nil || orchestrator.Proven(tx, svc) {
+		if svc == nil || fields(svc.Spec, s.Spec) != nil || lineage.Proven(tx, svc) {
 			continue
 		}
 		if replacedFailingVersion(tx, svc) {
 			continue
 		}
-		good := orchestrator.AfterFailure(tx, svc)
+		good := lineage.AfterFailure(tx, svc)
 		// A rotation that is still under way may yet succeed.
-		if good != nil && (paused(svc) || !orchestrator.SameVersion(good.Spec, svc.Spec)) {
-			settings := revise.SettingsOf(good.Spec).WithRotations(tx, orchestrator.WorkingSettings(tx, svc))
+		if good != nil && (servicestatus.IsPaused(svc) || !lineage.SameVersion(good.Spec, svc.Spec)) {
+			settings := revise.SettingsOf(good.Spec).WithRotations(tx, lineage.WorkingSettings(tx, svc))
 			fallback.Services[name] = service{ID: s.ID, Spec: settings.ApplyTo(good.Spec), Auth: good.RegistryAuth}
 		}
 	}

@@ -6,8 +6,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 )
 
 func TestBatchesGrow(t *testing.T) {
@@ -50,7 +50,7 @@ func TestBatchesGrow(t *testing.T) {
 				c.Errorf("%s: planned %d, and %d started at once; want %d and %d", name, planned, atOnce, want.planned, want.atOnce)
 			}
 			c.store.View(func(tx store.ReadTx) {
-				if orchestrator.Batches.Names(tx, "") != nil {
+				if updatestate.Read(tx, id).Pace.LeftToSkein {
 					c.Errorf("%s: the batches outlast the deploy", name)
 				}
 			})

@@ -13,7 +13,8 @@ import (
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/feature"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 	"skein/manager/store/storetest"
@@ -105,7 +106,7 @@ func TestCrashLoopExcusesNothing(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.send(app("web", "client"))
 		time.Sleep(time.Minute)
-		if web := c.service("web"); !paused(web) {
+		if web := c.service("web"); !servicestatus.IsPaused(web) {
 			c.Errorf("the update goes on: %v", web.UpdateStatus)
 		}
 	})
@@ -211,7 +212,7 @@ func TestWaitingServiceKeepsItsFirstAddress(t *testing.T) {
 						c.Errorf("the service was %v, and is %v", waiting, svc)
 					}
 					c.store.View(func(tx store.ReadTx) {
-						if svc.Previous != nil || orchestrator.LastGood(tx, svc) != nil || len(unstoredUpdates(tx, "shop")) > 0 {
+						if svc.Previous != nil || lineage.LastGood(tx, svc) != nil || len(unstoredUpdates(tx, "shop")) > 0 {
 							c.Error("the placeholder counts as a version")
 						}
 					})

@@ -7,7 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/stackvolume"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
@@ -41,7 +41,7 @@ func deployerLabelMayBlock(tx store.ReadTx, svc *store.Service) bool {
 		return false
 	}
 
-	upToDate := orchestrator.UpToDate(tx, svc)
+	upToDate := lineage.UpToDate(tx, svc)
 	return slices.ContainsFunc(tx.TasksByService(svc.Id), func(t *store.Task) bool {
 		neverStarted := t.State == api.TaskRejected || t.State == api.TaskFailed && t.Started == 0
 		return neverStarted && upToDate(t)

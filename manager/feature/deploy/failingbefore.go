@@ -13,15 +13,9 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
-)
-
-const (
-	// repeatedFailures in a row tell a slot that keeps failing from one that has crashed once.
-	repeatedFailures = 2
-	// failureMemory is for how long an ended task says something about the present.
-	failureMemory = 5 * time.Minute
 )
 
 // failsInFallback reports whether a service, which may be nil, keeps failing in the version that a rollback would return to.
@@ -33,45 +27,12 @@ func failsInFallback(tx store.ReadTx, svc *store.Service, fallback revision, now
 	if returnsTo == nil || !runsTasksOf(svc.Spec, returnsTo) {
 		return false
 	}
-	r := &reading{tx: tx, svc: svc, since: now.Add(-failureMemory), now: now, upToDate: orchestrator.UpToDate(tx, svc)}
-	needed := repeatedFailures
-	if paused(svc) {
-		needed = 1 // the orchestrator has judged this version already
-	}
-	failing := false
-	for _, tasks := range slotsOf(tx, svc.Id) {
-		if slices.ContainsFunc(tasks, r.staysUp) {
-			return false // A bad version could take this task away, so a rollback has something to restore.
-		}
-		failing = failing || r.failuresInARow(tasks) >= needed
+	trend := servicestatus.TrendOf(tx, svc, now)
+	if trend == servicestatus.StaysUp {
+		return false // A bad version could take that task away, so a rollback has something to restore.
 	}
 	// What has replaced a failing version may hang instead of crashing.
-	return failing || !orchestrator.Proven(tx, svc) && replacedFailingVersion(tx, svc)
-}
-
-// staysUp reports whether a task runs, and for longer than a moment between two crashes.
-func (r *reading) staysUp(t *store.Task) bool {
-	return r.runs(t) && r.now.Sub(time.Unix(0, t.Started)) >= orchestrator.DefaultMonitor
-}
-
-// failuresInARow returns how often the current spec has just failed in a slot, given its tasks with the oldest first.
-func (r *reading) failuresInARow(tasks []*store.Task) int {
-	newest := tasks[len(tasks)-1]
-	if !r.upToDate(newest) || newest.State.Terminal() && !r.failed(newest) {
-		return 0
-	}
-	failures := 0
-	for _, t := range slices.Backward(tasks) {
-		if !t.State.Terminal() {
-			continue
-		}
-		if !r.upToDate(t) || !r.failed(t) || !r.recent(t.Updated) {
-			break
-		}
-		failures++
-	}
-	// The orchestrator counts only quick crashes, but also in a cluster that keeps no ended tasks.
-	return max(failures, int(newest.Restarts.GetCrashes()))
+	return trend == servicestatus.KeepsFailing || !lineage.Proven(tx, svc) && replacedFailingVersion(tx, svc)
 }
 
 // noteFailingServices records, as a deploy begins, which of its services are failing.
@@ -114,7 +75,7 @@ func (st *step) failureAsBefore(cause *project.Cause) *failure {
 }
 
 // returnedByItself reports whether a service's own failure_action has rolled it back. The old version may have failed again since.
-func (st *step) returnedByItself(svc *store.Service, status updateStatus) bool {
+func (st *step) returnedByItself(svc *store.Service, status servicestatus.Status) bool {
 	if st.Action == "" || st.FailureAction != string(swarm.UpdateFailureActionRollback) {
 		return false
 	}

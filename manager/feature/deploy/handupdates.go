@@ -14,8 +14,9 @@ import (
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/revisionnote"
 )
@@ -154,12 +155,12 @@ func updatesSince(tx store.ReadTx, svc *store.Service, deployed entry) (updates 
 		case placeholder.Is(update.before.Spec):
 		case version == versionInStack(update.before.Spec):
 		case duringDeploy && version == versionInStack(deployed.content.Services[svc.Name].Spec):
-		case r.Author == orchestrator.AuthorSkein:
+		case r.Author == lineage.AuthorSkein:
 			rolledBackLater = true
 		case update.isRollback():
 			rolledBackLater = true
 			update.state = project.Succeeded
-			if r.Number >= orchestrator.UpdateRevision(svc) {
+			if r.Number >= lineage.UpdateRevision(svc) {
 				update.state = stateOfNewest(tx, svc)
 			}
 			updates = append(updates, update)
@@ -187,7 +188,7 @@ func serviceAt(svc *store.Service, r *api.Revision) service {
 
 // stateOfUpdate reads from a service's lineage what became of the update to a revision.
 func stateOfUpdate(tx store.ReadTx, svc *store.Service, number uint64, rolledBackLater bool) project.State {
-	changes := orchestrator.Changes(tx, svc)
+	changes := lineage.Changes(tx, svc)
 	i := slices.IndexFunc(changes, func(c *api.SpecChange) bool { return c.Revision == number })
 	if i < 0 && rolledBackLater {
 		return project.RolledBack
@@ -211,9 +212,9 @@ func stateOfUpdate(tx store.ReadTx, svc *store.Service, number uint64, rolledBac
 
 func stateOfNewest(tx store.ReadTx, svc *store.Service) project.State {
 	switch {
-	case orchestrator.UpdateFailed(tx, svc), svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackPaused):
+	case lineage.UpdateFailed(tx, svc), svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackPaused):
 		return project.Failed
-	case !orchestrator.Proven(tx, svc), svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackStarted):
+	case !lineage.Proven(tx, svc), svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackStarted):
 		return project.Running
 	}
 	return project.Succeeded
@@ -252,12 +253,12 @@ func unstoredUpdate(tx store.ReadTx, id string) entry {
 	return entry{}
 }
 
-// versionInStack is orchestrator.VersionOf without maintenance, which a rollback of the stack neither begins nor ends.
+// versionInStack is lineage.VersionOf without maintenance, which a rollback of the stack neither begins nor ends.
 func versionInStack(spec *swarm.ServiceSpec) string {
 	if spec == nil {
 		return ""
 	}
-	return orchestrator.VersionOf(specWithoutMaintenance(*spec))
+	return lineage.VersionOf(specWithoutMaintenance(*spec))
 }
 
 func specWithoutMaintenance(spec swarm.ServiceSpec) *swarm.ServiceSpec {
@@ -285,7 +286,7 @@ func (e entry) isRollbackInPlace(tx store.ReadTx, now time.Time) bool {
 		if svc == nil {
 			return false
 		}
-		if status := readStatus(tx, svc, time.Time{}, now); status.Failure != nil || status.Ready < status.Wanted {
+		if status := servicestatus.Read(tx, svc, time.Time{}, now); status.Failure != nil || status.Ready < status.Wanted {
 			return false
 		}
 	}

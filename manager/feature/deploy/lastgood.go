@@ -8,7 +8,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -38,7 +38,7 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	// people have scaled or rotated by hand stays in every point.
 	settings := capture(tx, name).settings()
 	for service := range settings.Services {
-		settings.Services[service] = orchestrator.WorkingSettings(tx, tx.ServiceByName(service))
+		settings.Services[service] = lineage.WorkingSettings(tx, tx.ServiceByName(service))
 	}
 	variablesVersion := appvars.InForce(tx, name).Version
 	scaledByHand := map[string]bool{}    // An older deploy that has written the same number does not own it.
@@ -177,7 +177,7 @@ func (a abandonedVersions) has(r revision) bool {
 	for _, versions := range a.services {
 		for name, version := range versions {
 			spec := r.Services[name].Spec
-			if spec != nil && orchestrator.MatchesStoredVersion(specWithoutMaintenance(*spec), version) {
+			if spec != nil && lineage.MatchesStoredVersion(specWithoutMaintenance(*spec), version) {
 				return true
 			}
 		}

@@ -11,7 +11,9 @@ import (
 
 	"skein/manager/api/memberset"
 	"skein/manager/feature"
+	"skein/manager/lineage"
 	"skein/manager/orchestrator"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/memberstate"
 	"skein/manager/store/updatestate"
@@ -30,7 +32,7 @@ func (p *planner) warnOfMissingMembers(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		for _, st := range p.rec.Steps {
 			have, want := tx.ServiceByName(st.Name), p.target.Services[st.Name].Spec
-			if have == nil || want == nil || want.Labels[memberset.Label] == "" || !orchestrator.ReplacesTasks(have.Spec, want) {
+			if have == nil || want == nil || want.Labels[memberset.Label] == "" || !lineage.ReplacesTasks(have.Spec, want) {
 				continue
 			}
 			set, _ := orchestrator.MemberSetOf(tx, have, time.Now())
@@ -89,7 +91,7 @@ func heldOnNode(before, after []memberset.Set, nodeID string) (held []string) {
 // force lets the members of a service go although others are missing, until endForce.
 func force(tx store.WriteTx, want service) {
 	if want.Spec != nil && (want.Spec.Labels[memberset.Label] != "" || memberstate.IsMember(tx.Service(want.ID))) {
-		tx.Add(updatestate.Forced.Put(want.ID, true))
+		tx.Add(updatestate.SetForced(want.ID, true))
 	}
 }
 
@@ -99,8 +101,8 @@ func (r *record) endForce(tx store.WriteTx) {
 		return
 	}
 	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
-		if updatestate.Has(tx, updatestate.Forced, svc.ID) {
-			tx.Add(updatestate.Forced.Delete(svc.ID))
+		if updatestate.Read(tx, svc.ID).Forced {
+			tx.Add(updatestate.SetForced(svc.ID, false))
 		}
 	}
 }
@@ -114,7 +116,7 @@ func (p *pass) memberSetOf(svc *store.Service) memberset.Set {
 }
 
 // explainHold says which member the update of a service waits for.
-func (p *pass) explainHold(svc *store.Service, status *updateStatus) {
+func (p *pass) explainHold(svc *store.Service, status *servicestatus.Status) {
 	for _, hold := range p.memberSetOf(svc).Waits() {
 		if hold.Member.ServiceID != svc.Id || status.Done {
 			continue

@@ -145,7 +145,7 @@ func TestForcedDeployGoesOnWithoutAMember(t *testing.T) {
 		c.deploy(forced(form.project("crash", memberOfDB)), project.RolledBack)
 		c.serves("n0:v2 n2:v2")
 		c.store.View(func(tx store.ReadTx) {
-			if left := updatestate.Forced.Names(tx, ""); len(left) > 0 {
+			if left := updatestate.Services(tx, func(r updatestate.Rules) bool { return r.Forced }); len(left) > 0 {
 				c.Errorf("still forced: %v", left)
 			}
 		})

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
 
@@ -29,8 +30,8 @@ type pass struct {
 	tx      *collector
 	now     time.Time
 	target  revision
-	status  map[string]updateStatus // of the services that were written before this pass
-	started map[string]bool         // tasks that run, but are not healthy yet
+	status  map[string]servicestatus.Status // of the services that were written before this pass
+	started map[string]bool                 // tasks that run, but are not healthy yet
 
 	listener *listener
 	heard    answers.Outcome
@@ -53,7 +54,7 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], heard 
 	if tx.Document(revisions.ID(id)).GetMeta().GetVersion() != target.Version {
 		*target = revisions.Get(tx, id)
 	}
-	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]updateStatus{}, started: started}
+	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]servicestatus.Status{}, started: started}
 	p.listener = heard
 	recordBefore := encode(rec)
 	hadCause := rec.Cause != nil
@@ -235,7 +236,7 @@ func (p *pass) judgeWaitingStep(st *step) *failure {
 
 // failureOf says what the status of its service means for a step that has begun. replaced says that the service no longer has the
 // task template that the deploy wrote.
-func (st *step) failureOf(status updateStatus, replaced bool) *failure {
+func (st *step) failureOf(status servicestatus.Status, replaced bool) *failure {
 	switch {
 	case status.Returned != nil && st.Action != "":
 		// The service has rolled back by itself, which also replaces its template. The rest of the stack follows it.
@@ -259,12 +260,12 @@ func (st *step) declinesRollback() bool {
 }
 
 // observe reads the status of a step's service, and copies its progress into the step. Crashes before since do not count.
-func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStatus {
-	status := readStatus(p.tx, svc, since, p.now)
+func (p *pass) observe(st *step, svc *store.Service, since time.Time) servicestatus.Status {
+	status := servicestatus.Read(p.tx, svc, since, p.now)
 	if p.excusesShortage(st, svc, status) {
 		// A new version has to run somewhere before it counts as good. The version that a rollback returns to has done so before.
 		needsProof := st.changes() && p.State != project.RollingBack && !p.givesUpOn(svc)
-		status.excuse(needsProof)
+		status.Excuse(needsProof)
 	}
 	p.explainHold(svc, &status)
 	p.warnOfClosedPorts(st, svc)
@@ -353,7 +354,7 @@ func (p *pass) mayStartAfter(st, other *step) bool {
 		return status.Completed >= status.Wanted || restIsExcused
 	}
 
-	needed := status.awaitedSlots(st)
+	needed := awaitedSlots(status, st)
 	// A service whose slots are all excused is done, but has no task that could serve.
 	done := status.Done && (status.Excused == 0 || status.Ready > 0)
 	enoughReady := status.Ready >= needed && !status.Patient
@@ -365,7 +366,7 @@ func (p *pass) mayStartAfter(st, other *step) bool {
 
 // haveStarted reports whether the needed number of tasks run, healthy or not. Only the dispatcher knows that of a task that is not yet
 // healthy, so the pass lists such tasks, and advance repeats it with the answer.
-func (p *pass) haveStarted(status updateStatus, needed int) bool {
+func (p *pass) haveStarted(status servicestatus.Status, needed int) bool {
 	if status.Ready+len(status.Assigned) < needed {
 		return false
 	}

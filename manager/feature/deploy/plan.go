@@ -217,7 +217,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 			tasks, nodes := forecast.Compare(tx, before[st.Name], after)
 			p.noteGrowth(tx, ids[st.Name], before[st.Name], after)
 			p.plan.Changes = append(p.plan.Changes, project.Change{
-				Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].shownBatch(),
+				Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].Pace.LargestBatch,
 				StopFirst:    p.cluster.StopFirst[ids[st.Name]],
 				AlreadyUnfit: forecast.AlreadyUnfit(tx, before[st.Name], after),
 			})

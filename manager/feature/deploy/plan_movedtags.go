@@ -10,7 +10,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/images"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -62,7 +62,7 @@ func restartsOnlyForMovedTag(before, after *swarm.ServiceSpec) bool {
 	if oldTag != newTag || !digestChanges || filesNameDigest {
 		return false
 	}
-	return !orchestrator.ReplacesTasks(withoutImage(before), withoutImage(after))
+	return !lineage.ReplacesTasks(withoutImage(before), withoutImage(after))
 }
 
 // withoutImage returns a copy of a spec without what is resolved from its tag.

@@ -12,11 +12,9 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/api/rollout"
-	"skein/manager/orchestrator"
 	"skein/manager/revise"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
-	"skein/manager/store/adjusted"
 	"skein/runtime/errkind"
 )
 
@@ -123,7 +121,7 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 			return
 		}
 		if want.Batches {
-			svc.Batch = largestBatch(tx, have, svc.Spec)
+			svc.Pace = paceOf(tx, have, svc.Spec)
 		}
 		p.target.add(tx, svc)
 		if st.Action = p.action(tx, have, svc); st.Action != project.Update {
@@ -132,27 +130,6 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 		}
 	})
 	return nil
-}
-
-// largestBatch is a quarter of the replicas, since most tasks reserve none of the memory that they need. 0: the update keeps its pace.
-func largestBatch(tx store.ReadTx, have *store.Service, spec *swarm.ServiceSpec) uint64 {
-	canary, _ := rollout.Parse(spec.Labels) // control has checked them
-	replicas := adjusted.ReplicasOf(tx, have.Id, spec)
-	if replicas < 2 || canary != nil || !orchestrator.MayGrow(tx, spec) || !orchestrator.ReplacesTasks(have.Spec, spec) {
-		return 0
-	}
-	if replicas == 2 {
-		return 1
-	}
-	return uint64(max(2, (replicas+3)/4))
-}
-
-// shownBatch is 0 for an update whose batches do not grow.
-func (s service) shownBatch() uint64 {
-	if s.Batch == 1 {
-		return 0
-	}
-	return s.Batch
 }
 
 // action says what is to be done with a service that exists, and notes its changed fields.
@@ -178,15 +155,10 @@ func (p *planner) action(tx store.ReadTx, have *store.Service, want service) str
 	if job && p.RunJobs && hookOf(have.Spec) == "" {
 		return project.Run
 	}
-	if (job || paused(have) && !p.single) && readStatus(tx, have, time.Time{}, time.Now()).Failure != nil {
+	if (job || servicestatus.IsPaused(have) && !p.single) && servicestatus.Read(tx, have, time.Time{}, time.Now()).Failure != nil {
 		return project.Run // its cause may be gone, as with an image that was pushed since
 	}
 	return ""
-}
-
-func paused(svc *store.Service) bool {
-	state := swarm.UpdateState(svc.UpdateStatus.GetState())
-	return state == swarm.UpdateStatePaused || state == swarm.UpdateStateRollbackPaused
 }
 
 // complete fills in what a project leaves to the managers.

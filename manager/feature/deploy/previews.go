@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/previewstate"
@@ -88,7 +89,7 @@ func Waiting(tx store.ReadTx, name string) map[string]bool {
 	for waiter, s := range revisions.Get(tx, project.ID(name, stacks.Get(tx, name).Value.latest())).Value.Services {
 		for other := range s.DependsOn {
 			if svc := tx.ServiceByName(other); svc != nil && !svc.Job() {
-				status := readStatus(tx, svc, time.Time{}, time.Now())
+				status := servicestatus.Read(tx, svc, time.Time{}, time.Now())
 				waiting[waiter] = waiting[waiter] || adjusted.Asleep(tx, svc) || status.Ready < status.Wanted && status.Failure == nil
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
@@ -70,7 +71,7 @@ func TestProtectionBelongsToTheVolume(t *testing.T) {
 				c.store.View(func(tx store.ReadTx) {
 					for _, svc := range servicesOf(tx, "shop") {
 						got = append(got, describePolicies(svc))
-						if status := readStatus(tx, svc, time.Now(), time.Now()); !status.Done {
+						if status := servicestatus.Read(tx, svc, time.Now(), time.Now()); !status.Done {
 							c.Errorf("%s has not converged: %+v", svc.Name, status)
 						}
 					}

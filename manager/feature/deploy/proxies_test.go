@@ -17,8 +17,10 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/feature/answers"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
+	"skein/manager/store/serving"
 	"skein/manager/store/updatestate"
 	"skein/runtime/backoff"
 )
@@ -286,7 +288,7 @@ func splitOf(tx store.ReadTx, serviceID string) route.Split {
 	if canary := routestate.Splits.Get(tx, serviceID); canary.Version != 0 {
 		return canary.Value
 	}
-	return updatestate.Recalled.Get(tx, serviceID).Value
+	return *cmp.Or(updatestate.Read(tx, serviceID).Recall, &route.Split{})
 }
 
 // inRotation returns the newest serving task of each slot, and the older ones too while requests are split. A service without routes
@@ -298,11 +300,11 @@ func inRotation(tx store.ReadTx, service string) (tasks []*store.Task) {
 	}
 	split := splitOf(tx, svc.Id)
 	isSplit := len(split.Revisions) > 0
-	for _, slot := range slotsOf(tx, svc.Id) {
+	for _, slot := range servicestatus.SlotsOf(tx, svc.Id) {
 		slot = slices.DeleteFunc(slot, func(t *store.Task) bool {
 			ref, _ := tx.TaskRef(t.ID)
 			isWithdrawn := !route.IsRouted(svc.Spec) && slices.Contains(split.Revisions, t.Revision)
-			return isWithdrawn || !answers.Serves(tx, ref)
+			return isWithdrawn || !serving.NodeNotDown.Ref(tx, ref)
 		})
 		if !isSplit && len(slot) > 0 {
 			slot = slot[len(slot)-1:]

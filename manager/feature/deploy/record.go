@@ -86,7 +86,7 @@ type step struct {
 
 	Written time.Time `json:",omitzero"`
 	Most    int       `json:",omitempty"` // the highest Ready so far
-	Patient bool      `json:",omitempty"` // see updateStatus.Patient
+	Patient bool      `json:",omitempty"` // see servicestatus.Status.Patient
 	// Footing is how the service stood before the deploy. It is nil if an older leader has written the service.
 	Footing *footing `json:",omitempty"`
 	// Answers was written by older managers: see record.site.

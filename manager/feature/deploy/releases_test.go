@@ -360,7 +360,7 @@ func (r release) play(p *proxies, seed uint64) {
 		}
 	})
 	p.store.View(func(tx store.ReadTx) {
-		if held := slices.Concat(updatestate.AwaitsAnswers.Names(tx, ""), updatestate.Recalled.Names(tx, "")); len(held) > 0 {
+		if held := updatestate.Services(tx, updatestate.Rules.IsHeld); len(held) > 0 {
 			p.Errorf("old tasks are still held: %v", held)
 		}
 	})

@@ -3,7 +3,7 @@ package deploy
 import (
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 )
 
 // A restart is a forced update that changes nothing else. It brings no other version, so a deploy goes on through it as through scaling.
@@ -28,10 +28,10 @@ func withRestarts(spec *swarm.ServiceSpec, count uint64) *swarm.ServiceSpec {
 
 // runsTasksOf reports whether a service asks for the same tasks as a spec that a deploy wrote, apart from restarts.
 func runsTasksOf(have, wrote *swarm.ServiceSpec) bool {
-	return !orchestrator.ReplacesTasks(withRestarts(have, restartsOf(wrote)), wrote)
+	return !lineage.ReplacesTasks(withRestarts(have, restartsOf(wrote)), wrote)
 }
 
 // hasTemplateOf reports whether a service still has the task template that a deploy wrote, apart from restarts.
 func hasTemplateOf(have, wrote *swarm.ServiceSpec) bool {
-	return orchestrator.SameTemplate(withRestarts(have, restartsOf(wrote)).TaskTemplate, wrote.TaskTemplate)
+	return lineage.SameTemplate(withRestarts(have, restartsOf(wrote)).TaskTemplate, wrote.TaskTemplate)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api/project"
+	"skein/manager/servicestatus"
 )
 
 // forceUpdate restarts a service, and changes what the options say.
@@ -59,7 +60,7 @@ func TestRestartDuringADeploy(t *testing.T) {
 				if image() != row.endsWith {
 					p.Errorf("web has the image %s, want %s", image(), row.endsWith)
 				}
-				if got, want := paused(p.service("web")), row.onFailure == "pause"; got != want {
+				if got, want := servicestatus.IsPaused(p.service("web")), row.onFailure == "pause"; got != want {
 					p.Errorf("the update is paused: %v, want %v", got, want)
 				}
 			})

@@ -10,7 +10,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/route"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 )
@@ -127,7 +127,7 @@ func (p *pass) reviseAllSent(target revision) {
 	}
 	result := revise.Revise(p.tx, change)
 	p.Warnings = append(p.Warnings, result.Texts()...)
-	p.tx.Add(orchestrator.WriteLabels(p.tx, result.Services, "deploy "+p.ID)...)
+	p.tx.Add(lineage.WriteLabels(p.tx, result.Services, "deploy "+p.ID)...)
 	for _, revised := range result.Services {
 		svc := target.Services[revised.Spec().Name]
 		sent := svc.Spec
@@ -159,7 +159,7 @@ func (p *pass) reviseUndone(returning map[string]*swarm.ServiceSpec) map[string]
 	for _, text := range result.Texts() {
 		p.log("Warning: %s", text)
 	}
-	p.tx.Add(orchestrator.WriteLabels(p.tx, result.Heirs, "the rollback of deploy "+p.ID)...)
+	p.tx.Add(lineage.WriteLabels(p.tx, result.Heirs, "the rollback of deploy "+p.ID)...)
 	byName := map[string]revise.Revised{}
 	for _, revised := range result.Services {
 		byName[revised.Spec().Name] = revised

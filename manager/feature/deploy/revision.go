@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/placeholder"
 	"skein/manager/revise"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 	"skein/manager/store/versions"
 )
 
@@ -33,7 +34,7 @@ type service struct {
 	DependsOn map[string]string `json:",omitempty"`
 	Avoid     []*api.PortConfig `json:",omitempty"`
 	Nodes     map[uint64]string `json:",omitempty"`
-	Batch     uint64            `json:",omitempty"`
+	Pace      updatestate.Pace  `json:"Batch,omitzero"`
 	Rules     updateRules       `json:",omitzero"`
 
 	NamesStopFirst *bool `json:",omitempty"` // whether its file says so; nil: the note in force stays

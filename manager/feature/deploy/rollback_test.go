@@ -16,7 +16,8 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 )
@@ -103,7 +104,7 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 					c.Errorf("got %s, want %s", got, row.want)
 				}
 				c.store.View(func(tx store.ReadTx) {
-					if status := readStatus(tx, svc, time.Now(), time.Now()); !status.Done {
+					if status := servicestatus.Read(tx, svc, time.Now(), time.Now()); !status.Done {
 						c.Errorf("the service has not converged: %+v", status)
 					}
 				})
@@ -117,7 +118,7 @@ func TestScalingLeavesAnUpdatePaused(t *testing.T) {
 		c.play("deploy a replicas=4; update sick")
 		before := c.service("web").UpdateStatus
 		c.play("scale 5")
-		if svc := c.service("web"); !paused(svc) || svc.UpdateStatus.Started != before.Started {
+		if svc := c.service("web"); !servicestatus.IsPaused(svc) || svc.UpdateStatus.Started != before.Started {
 			c.Errorf("the status was %v, and is %v", before, svc.UpdateStatus)
 		}
 		c.store.View(func(tx store.ReadTx) {
@@ -192,7 +193,7 @@ func (c *cluster) playStep(words []string) {
 			id := store.DependencyIDs(web.Spec)[0]
 			version, err := versions.Put(tx, id, []byte("rotated"), "ann", time.Now())
 			if err == nil {
-				orchestrator.Rotate(tx, id, version, "ann")
+				lineage.Rotate(tx, id, version, "ann")
 			}
 			return err
 		}))
@@ -205,8 +206,8 @@ func (c *cluster) playStep(words []string) {
 	case "docker-rollback":
 		request(&api.UpdateRequest{Rollback: "previous"})
 	case "service-rollback":
-		var target *orchestrator.RollbackTarget
-		c.store.View(func(tx store.ReadTx) { target = orchestrator.LastGood(tx, web) })
+		var target *lineage.RollbackTarget
+		c.store.View(func(tx store.ReadTx) { target = lineage.LastGood(tx, web) })
 		request(&api.UpdateRequest{Rollback: endpoint.RollbackLastGood, RollbackTo: target.Revision})
 	case "rollback":
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)

@@ -7,7 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
@@ -40,8 +40,8 @@ func TestAServiceWithOneVersionReturnsFromItsVariables(t *testing.T) {
 				}
 
 				web := c.service("web")
-				var target *orchestrator.RollbackTarget
-				c.store.View(func(tx store.ReadTx) { target = orchestrator.LastGood(tx, web) })
+				var target *lineage.RollbackTarget
+				c.store.View(func(tx store.ReadTx) { target = lineage.LastGood(tx, web) })
 				if (target == nil) != (test.want == "") {
 					c.Fatalf("the target is %+v, want %q", target, test.want)
 				}

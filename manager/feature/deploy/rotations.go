@@ -6,7 +6,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
 
@@ -24,9 +25,9 @@ func Idle(tx store.WriteTx, stack string) bool {
 }
 
 // addRotation adds the site's answers to the status of a service, if its update is a rotation that began after since.
-func (s *updateStatus) addRotation(tx store.ReadTx, svc *store.Service, since time.Time) {
+func addRotation(s *servicestatus.Status, tx store.ReadTx, svc *store.Service, since time.Time) {
 	rotation := answers.Rotations.Get(tx, svc.Spec.Labels[api.StackLabel]).Value
-	if rotation.Revisions[svc.Id] != orchestrator.UpdateRevision(svc) || !rotation.Started.After(since) {
+	if rotation.Revisions[svc.Id] != lineage.UpdateRevision(svc) || !rotation.Started.After(since) {
 		return
 	}
 	s.Done = false

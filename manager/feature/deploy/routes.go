@@ -10,12 +10,15 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
 
 const (
-	maxWait   = 20 * time.Second // of a request for news
+	maxWait = 20 * time.Second // of a request for news
+	// pacePoll replaces it for a deploy, whose record does not change with the reason for which an update waits.
+	pacePoll  = 3 * time.Second
 	maxListed = 1000
 )
 
@@ -51,7 +54,7 @@ func (s *server) get(ctx context.Context, r feature.Request) (project.Deploy, er
 	if err != nil {
 		return project.Deploy{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	ctx, cancel := context.WithTimeout(ctx, pacePoll)
 	defer cancel()
 	var rec *record
 	err = feature.Await(ctx, s.Store, func(tx store.ReadTx) bool {
@@ -67,7 +70,20 @@ func (s *server) get(ctx context.Context, r feature.Request) (project.Deploy, er
 	if rec == nil {
 		return project.Deploy{}, noDeploy(r.Ref)
 	}
-	return rec.shown(), nil
+
+	shown := rec.shown()
+	err = s.Store.View(func(tx store.ReadTx) { addPace(tx, shown.Services) })
+	return shown, err
+}
+
+// addPace says why the updates of a deploy's services wait.
+func addPace(tx store.ReadTx, services []project.Progress) {
+	for i, p := range services {
+		isUnderWay := p.State == project.Running || p.State == project.RollingBack
+		if svc := tx.ServiceByName(p.Name); svc != nil && isUnderWay {
+			services[i].Pace = orchestrator.WaitOf(tx, svc, time.Now()).String()
+		}
+	}
 }
 
 func (s *server) cancel(ctx context.Context, r feature.Request) (project.Deploy, error) {

@@ -5,11 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/moby/moby/api/types/swarm"
-
-	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/orchestrator"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
 
@@ -22,11 +19,11 @@ func TestWhichFailuresRollTheStackBack(t *testing.T) {
 		stops     = "fails without a rollback"
 	)
 	updated := project.Progress{Action: project.Update}
-	crashed := updateStatus{Failure: &project.Cause{}}
-	returned := updateStatus{Returned: &project.Cause{}}
+	crashed := servicestatus.Status{Failure: &project.Cause{}}
+	returned := servicestatus.Status{Returned: &project.Cause{}}
 	for name, c := range map[string]struct {
 		step     step
-		status   updateStatus
+		status   servicestatus.Status
 		replaced bool
 		want     string
 	}{
@@ -59,28 +56,28 @@ func TestWhenADependentServiceMayStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		condition string
 		db        step
-		status    *updateStatus // nil: this pass has not observed db
-		unchanged bool          // the deploy does not change the dependent service
+		status    *servicestatus.Status // nil: this pass has not observed db
+		unchanged bool                  // the deploy does not change the dependent service
 		want      bool
 	}{
 		"no dependency":                         {want: true},
 		"a port is not yet given up":            {condition: written},
 		"a port is given up":                    {condition: written, db: step{Written: began}, want: true},
 		"not yet observed":                      {condition: project.Healthy},
-		"some are ready":                        {condition: project.Healthy, status: &updateStatus{Wanted: 2, Ready: 1}},
-		"all are ready":                         {condition: project.Healthy, status: &updateStatus{Wanted: 2, Ready: 2}, want: true},
-		"all are ready, but it has failed":      {condition: project.Healthy, db: step{Progress: project.Progress{State: project.Failed}}, status: &updateStatus{Wanted: 1, Ready: 1}},
-		"a canary waits":                        {condition: project.Healthy, status: &updateStatus{Wanted: 1, Ready: 1, Patient: true}},
-		"the rest has no node":                  {condition: project.Healthy, status: &updateStatus{Wanted: 2, Ready: 1, Excused: 1}, want: true},
-		"none has a node":                       {condition: project.Healthy, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}},
-		"none has a node, dependent unchanged":  {condition: project.Healthy, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}, unchanged: true, want: true},
-		"a task runs, and has to be healthy":    {condition: project.Healthy, status: &updateStatus{Wanted: 1, Assigned: []string{"runs"}}},
-		"a task runs, and only has to start":    {condition: project.Started, status: &updateStatus{Wanted: 1, Assigned: []string{"runs"}}, want: true},
-		"a task still pulls its image":          {condition: project.Started, status: &updateStatus{Wanted: 1, Assigned: []string{"pulls"}}},
-		"a job is running":                      {condition: project.Completed, status: &updateStatus{Wanted: 1, Patient: true}},
-		"a job has completed":                   {condition: project.Completed, status: &updateStatus{Wanted: 1, Completed: 1}, want: true},
-		"a job has no node":                     {condition: project.Completed, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}},
-		"a job has no node, dependent the same": {condition: project.Completed, status: &updateStatus{Wanted: 1, Excused: 1, Done: true}, unchanged: true, want: true},
+		"some are ready":                        {condition: project.Healthy, status: &servicestatus.Status{Wanted: 2, Ready: 1}},
+		"all are ready":                         {condition: project.Healthy, status: &servicestatus.Status{Wanted: 2, Ready: 2}, want: true},
+		"all are ready, but it has failed":      {condition: project.Healthy, db: step{Progress: project.Progress{State: project.Failed}}, status: &servicestatus.Status{Wanted: 1, Ready: 1}},
+		"a canary waits":                        {condition: project.Healthy, status: &servicestatus.Status{Wanted: 1, Ready: 1, Patient: true}},
+		"the rest has no node":                  {condition: project.Healthy, status: &servicestatus.Status{Wanted: 2, Ready: 1, Excused: 1}, want: true},
+		"none has a node":                       {condition: project.Healthy, status: &servicestatus.Status{Wanted: 1, Excused: 1, Done: true}},
+		"none has a node, dependent unchanged":  {condition: project.Healthy, status: &servicestatus.Status{Wanted: 1, Excused: 1, Done: true}, unchanged: true, want: true},
+		"a task runs, and has to be healthy":    {condition: project.Healthy, status: &servicestatus.Status{Wanted: 1, Assigned: []string{"runs"}}},
+		"a task runs, and only has to start":    {condition: project.Started, status: &servicestatus.Status{Wanted: 1, Assigned: []string{"runs"}}, want: true},
+		"a task still pulls its image":          {condition: project.Started, status: &servicestatus.Status{Wanted: 1, Assigned: []string{"pulls"}}},
+		"a job is running":                      {condition: project.Completed, status: &servicestatus.Status{Wanted: 1, Patient: true}},
+		"a job has completed":                   {condition: project.Completed, status: &servicestatus.Status{Wanted: 1, Completed: 1}, want: true},
+		"a job has no node":                     {condition: project.Completed, status: &servicestatus.Status{Wanted: 1, Excused: 1, Done: true}},
+		"a job has no node, dependent the same": {condition: project.Completed, status: &servicestatus.Status{Wanted: 1, Excused: 1, Done: true}, unchanged: true, want: true},
 	} {
 		db := c.db
 		db.Name = "db"
@@ -139,57 +136,11 @@ func TestWhenADeployIsOverdue(t *testing.T) {
 	}
 }
 
-func TestWhenACrashingSlotIsGivenUp(t *testing.T) {
-	began := time.Now()
-	for name, c := range map[string]struct {
-		policy  *swarm.RestartPolicy
-		crashes uint32
-		created time.Time
-		want    bool
-	}{
-		"it may be waiting for its database": {crashes: maxCrashes - 1, created: began},
-		"a crash loop":                       {crashes: maxCrashes, created: began, want: true},
-		"a crash loop before the deploy":     {crashes: maxCrashes, created: began.Add(-time.Second)},
-		"its owner allows more attempts":     {policy: &swarm.RestartPolicy{MaxAttempts: new(uint64(20))}, crashes: maxCrashes, created: began},
-		"a limit of 0 is no limit":           {policy: &swarm.RestartPolicy{MaxAttempts: new(uint64(0))}, crashes: maxCrashes, created: began, want: true},
-		"a limit with a window may not end":  {policy: &swarm.RestartPolicy{MaxAttempts: new(uint64(20)), Window: new(time.Minute)}, crashes: maxCrashes, created: began, want: true},
-	} {
-		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{RestartPolicy: c.policy}}
-		r := &reading{svc: &store.Service{Spec: spec}, since: began}
-		replacement := &store.Task{Slot: 1, Desired: api.TaskRunning, Created: c.created.UnixNano(), Restarts: &api.Restarts{Crashes: c.crashes}}
-		if got := r.givenUp(replacement); got != c.want {
-			t.Errorf("%s: given up: %v, want %v", name, got, c.want)
-		}
-	}
-}
-
-func TestMonitorPeriod(t *testing.T) {
-	began := time.Now()
-	earlier := began.Add(-time.Second)
-	for name, c := range map[string]struct {
-		monitor time.Duration
-		created time.Time
-		want    time.Duration
-	}{
-		"not set":                 {0, began, orchestrator.DefaultMonitor},
-		"short":                   {time.Second, began, time.Second},
-		"long":                    {time.Hour, began, time.Hour},
-		"short, of an older task": {time.Second, earlier, time.Second},
-		"long, of an older task":  {time.Hour, earlier, orchestrator.DefaultMonitor},
-	} {
-		spec := &swarm.ServiceSpec{UpdateConfig: &swarm.UpdateConfig{Monitor: c.monitor}}
-		r := &reading{svc: &store.Service{Spec: spec}, since: began}
-		if got := r.monitorPeriod(&store.Task{Created: c.created.UnixNano()}); got != c.want {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
-		}
-	}
-}
-
 // inEmptyPass calls test with a pass over a deploy without steps, in a cluster without services.
 func inEmptyPass(t *testing.T, test func(*pass)) {
 	t.Helper()
 	err := store.New(nil).View(func(tx store.ReadTx) {
-		test(&pass{record: &record{}, tx: &collector{ReadTx: tx}, now: time.Now(), status: map[string]updateStatus{}})
+		test(&pass{record: &record{}, tx: &collector{ReadTx: tx}, now: time.Now(), status: map[string]servicestatus.Status{}})
 	})
 	if err != nil {
 		t.Fatal(err)

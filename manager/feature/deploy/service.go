@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -43,11 +44,11 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 		undecodable := s.Store.View(func(tx store.ReadTx) {
 			var svc *store.Service
 			if svc, err = tx.FindService(r.Ref); err == nil {
-				status := readStatus(tx, svc, since.Add(time.Nanosecond), time.Now())
+				status := servicestatus.Read(tx, svc, since.Add(time.Nanosecond), time.Now())
 				if !svc.Job() && (status.Returned != nil || !addsReplicas(svc)) {
-					status.excuse(status.Returned == nil)
+					status.Excuse(status.Returned == nil)
 				}
-				status.addRotation(tx, svc, since)
+				addRotation(&status, tx, svc, since)
 				v, wake = verdictOf(status), status.Wake
 				explainEnd(v.Cause, svc)
 				logs = logSourceOf(tx, v.Cause)
@@ -62,7 +63,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 	return v, ctx.Err()
 }
 
-func verdictOf(s updateStatus) project.Verdict {
+func verdictOf(s servicestatus.Status) project.Verdict {
 	switch {
 	case s.Failure != nil:
 		return project.Verdict{State: project.Failed, Cause: s.Failure}

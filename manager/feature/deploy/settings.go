@@ -5,7 +5,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 )
@@ -84,7 +84,7 @@ func (r *record) stillAsPlanned(st *step, have *swarm.ServiceSpec) bool {
 func (p *pass) undoneSpec(have *store.Service, was, wrote *swarm.ServiceSpec, data revise.Settings) *swarm.ServiceSpec {
 	settings := maps.Clone(data)
 	if have != nil {
-		own := orchestrator.WorkingSettings(p.tx, have)
+		own := lineage.WorkingSettings(p.tx, have)
 		maps.Copy(settings, own.Undo(revise.SettingsOf(was), revise.SettingsOf(wrote)))
 	}
 	return revise.Earlier(p.tx, was, settings)

@@ -4,16 +4,13 @@
 package deploy
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/orchestrator"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
 
@@ -34,18 +31,7 @@ func footingOf(tx store.ReadTx, svc *store.Service) *footing {
 	if svc == nil {
 		return f
 	}
-	r := &reading{tx: tx, svc: svc}
-	nodes := r.countWanted()
-	f.Wanted = r.Wanted
-	f.NoNode = r.NoNode
-	losesNode := func(tx store.ReadTx, t *store.Task) bool {
-		return orchestrator.OnDownNode(tx, t) || tx.Node(t.NodeID).GetAvailability() == string(swarm.NodeAvailabilityDrain)
-	}
-	for _, tasks := range slotsOf(tx, svc.Id) {
-		if (nodes == nil || nodes[tasks[0].NodeID]) && lacksNode(tx, tasks, losesNode) {
-			f.NoNode++
-		}
-	}
+	f.Wanted, f.NoNode = servicestatus.CountSlots(tx, svc)
 	return f
 }
 
@@ -57,21 +43,6 @@ func countUsableNodes(tx store.ReadTx) int {
 		}
 	}
 	return usable
-}
-
-// lacksNode reports whether a slot wants a task and has none on any node. A task for which nodeIsLost holds has no node.
-func lacksNode(tx store.ReadTx, tasks []*store.Task, nodeIsLost func(store.ReadTx, *store.Task) bool) bool {
-	waits := false
-	for _, t := range tasks {
-		if t.Live() && !nodeIsLost(tx, t) {
-			return false
-		}
-		if t.Desired <= api.TaskRunning {
-			refused := t.State < api.TaskAssigned && t.Status.GetErr() != ""
-			waits = t.Live() || refused
-		}
-	}
-	return waits
 }
 
 // neededSlots returns for how many slots a deploy has to find room: those that had a node before, and all that it adds.
@@ -93,7 +64,7 @@ func (f footing) lostNode(tx store.ReadTx, began time.Time) bool {
 func (st *step) changes() bool { return st.Action != "" || st.Inherited }
 
 // excusesShortage reports whether the deploy is not to blame for the slots of a service that have no node.
-func (p *pass) excusesShortage(st *step, svc *store.Service, status updateStatus) bool {
+func (p *pass) excusesShortage(st *step, svc *store.Service, status servicestatus.Status) bool {
 	if !st.changes() {
 		return true
 	}
@@ -126,30 +97,9 @@ func replicasOfSpec(spec *swarm.ServiceSpec) (int, bool) {
 	return int(*spec.Mode.Replicated.Replicas), true
 }
 
-// excuse takes the slots out of the verdict that have no node, or whose task was ended for good by its node or an operator. With
-// needsProof, at least one other task must have passed its monitor time.
-func (s *updateStatus) excuse(needsProof bool) {
-	s.Excused = s.NoNode + s.Abandoned
-	if s.Excused == 0 || !s.Settled || needsProof && s.Passed == 0 {
-		return
-	}
-	s.Done = true
-	s.Failure = nil
-	var lacks []string
-	if s.NoNode == 1 {
-		lacks = append(lacks, "1 task still waits for a node")
-	} else if s.NoNode > 1 {
-		lacks = append(lacks, fmt.Sprintf("%d tasks still wait for a node", s.NoNode))
-	}
-	if s.Abandoned > 0 {
-		lacks = append(lacks, fmt.Sprintf("%d stopped, and the restart policy starts no replacement", s.Abandoned))
-	}
-	s.Detail = strings.Join(lacks, "; ")
-}
-
 // awaitedSlots returns how many slots must be ready before a step starts that depends on the service. A service that the deploy changes
 // needs at least one: its new tasks would fail without their database, and the version would be blamed.
-func (s updateStatus) awaitedSlots(dependent *step) int {
+func awaitedSlots(s servicestatus.Status, dependent *step) int {
 	if s.Wanted > 0 && dependent.changes() {
 		return max(1, s.Wanted-s.Excused)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/orchestrator"
+	"skein/manager/api/specdefault"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/runtime/reason"
@@ -163,7 +163,7 @@ func TestVerdictWaitsForTheNode(t *testing.T) {
 				}
 				c.silence()
 				c.await(d, tc.want)
-				if last := c.newestTask("web"); last.Status.Ran < int64(orchestrator.DefaultMonitor) {
+				if last := c.newestTask("web"); last.Status.Ran < int64(specdefault.Monitor) {
 					c.Errorf("the deploy ended before its task had passed: %v", last.Status)
 				}
 			})

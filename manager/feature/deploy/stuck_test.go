@@ -1,13 +1,10 @@
 package deploy
 
 import (
-	"strings"
 	"testing"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/store"
 )
 
 func TestWhenADeployIsStuck(t *testing.T) {
@@ -30,22 +27,5 @@ func TestWhenADeployIsStuck(t *testing.T) {
 				t.Errorf("%s: %q", name, got)
 			}
 		})
-	}
-}
-
-func TestADeployTellsTheErrorOfItsPull(t *testing.T) {
-	failed := &api.TaskReport{Err: "registry answers 503"}
-	for name, c := range map[string]struct {
-		slot []*store.Task
-		want bool
-	}{
-		"first pull":         {[]*store.Task{{State: api.TaskAssigned}}, false},
-		"retrying":           {[]*store.Task{{State: api.TaskPreparing, Status: failed}}, true},
-		"after a rejection":  {[]*store.Task{{State: api.TaskRejected, Status: failed}, {State: api.TaskAssigned}}, true},
-		"after one that ran": {[]*store.Task{{State: api.TaskRejected, Status: failed}, {State: api.TaskShutdown}, {State: api.TaskAssigned}}, false},
-	} {
-		if got := obstacleToStart(c.slot[len(c.slot)-1], c.slot); strings.Contains(got, failed.Err) != c.want {
-			t.Errorf("%s: %q", name, got)
-		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/decision"
@@ -180,11 +180,11 @@ func (p *pass) undo(st *step, was service, revised revise.Revised) {
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
 		rec := put(p.tx, have, was, revised, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
-		rec.Author = orchestrator.AuthorSkein
+		rec.Author = lineage.AuthorSkein
 		rec.Note = revisionnote.DeployRollbackPrefix + p.ID
 		rec.ForgetPrevious = true
 		if have != nil {
-			orchestrator.NoteRollback(p.tx, have, rec, 0)
+			lineage.NoteRollback(p.tx, have, rec, 0)
 		}
 		p.logRoutine("Rolling back service %s", st.Name)
 	}

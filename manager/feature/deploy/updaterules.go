@@ -6,7 +6,10 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
+	"skein/manager/lineage"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 	"skein/manager/store/updatestate"
 )
 
@@ -41,27 +44,36 @@ func (p *planner) namesStopFirst(tx store.ReadTx, want project.Service) *bool {
 
 // noteStopFirst is also for a service that the deploy does not write, since to name the default order need not change its spec.
 func noteStopFirst(tx store.WriteTx, want service) {
-	noted := updatestate.Has(tx, updatestate.NamedStopFirst, want.ID)
-	switch {
-	case want.NamesStopFirst == nil || *want.NamesStopFirst == noted:
-	case noted:
-		tx.Add(updatestate.NamedStopFirst.Delete(want.ID))
-	default:
-		tx.Add(updatestate.NamedStopFirst.Put(want.ID, true))
+	if want.NamesStopFirst != nil && *want.NamesStopFirst != updatestate.Read(tx, want.ID).NamedStopFirst {
+		tx.Add(updatestate.SetNamedStopFirst(want.ID, *want.NamesStopFirst))
 	}
 }
 
 // writeUpdateRules stores the rules together with the service. A rollback has no file that could change them.
 func (r *record) writeUpdateRules(tx store.WriteTx, want service) {
 	if want.Rules.KeepsFallback {
-		tx.Add(updatestate.KeepsFallback.Put(want.ID, true))
+		tx.Add(updatestate.SetKeepsFallback(want.ID, true))
 	}
-	noted := updatestate.Has(tx, updatestate.DefaultOrder, want.ID)
-	switch {
-	case r.Source != project.FromProject || noted == want.Rules.DefaultOrder:
-	case noted:
-		tx.Add(updatestate.DefaultOrder.Delete(want.ID))
-	default:
-		tx.Add(updatestate.DefaultOrder.Put(want.ID, true))
+	if want.Pace.LeftToSkein {
+		tx.Add(updatestate.SetPace(want.ID, want.Pace))
 	}
+	if r.Source == project.FromProject && want.Rules.DefaultOrder != updatestate.Read(tx, want.ID).DefaultOrder {
+		tx.Add(updatestate.SetDefaultOrder(want.ID, want.Rules.DefaultOrder))
+	}
+}
+
+// paceOf is for a service whose file names none. Batches grow to a quarter of the replicas, since most tasks reserve none of the memory
+// that they need.
+func paceOf(tx store.ReadTx, have *store.Service, spec *swarm.ServiceSpec) updatestate.Pace {
+	canary, _ := rollout.Parse(spec.Labels) // control has checked them
+	replicas := adjusted.ReplicasOf(tx, have.Id, spec)
+	if replicas < 2 || canary != nil || !orchestrator.MayGrow(tx, spec) || !lineage.ReplacesTasks(have.Spec, spec) {
+		return updatestate.Pace{}
+	}
+
+	pace := updatestate.Pace{LeftToSkein: true}
+	if replicas > 2 {
+		pace.LargestBatch = uint64(max(2, (replicas+3)/4))
+	}
+	return pace
 }

@@ -74,7 +74,7 @@ func TestOnlyAFileNamesStopFirst(t *testing.T) {
 				row.then(c)
 				id := c.service("web").Id
 				c.store.View(func(tx store.ReadTx) {
-					if got := updatestate.Has(tx, updatestate.NamedStopFirst, id); got != row.want {
+					if got := updatestate.Read(tx, id).NamedStopFirst; got != row.want {
 						c.Errorf("noted: %v, want %v", got, row.want)
 					}
 				})

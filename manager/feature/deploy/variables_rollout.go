@@ -31,8 +31,8 @@ func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []v
 			continue
 		}
 		req.Services = append(req.Services, project.Service{
-			Spec: *spec, DependsOn: ofFile.DependsOn, Batches: ofFile.Batch > 0,
-			DefaultOrder: updatestate.Has(tx, updatestate.DefaultOrder, tx.ServiceByName(name).Id),
+			Spec: *spec, DependsOn: ofFile.DependsOn, Batches: ofFile.Pace.LeftToSkein,
+			DefaultOrder: updatestate.Read(tx, tx.ServiceByName(name).Id).DefaultOrder,
 		})
 		req.verified = append(req.verified, api.ImagesOf(spec)...) // when it was deployed
 	}

@@ -10,7 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature/answers"
 	"skein/manager/feature/webhook"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/placement"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -61,14 +61,11 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 	switch {
 	case have == nil:
 	case back != nil:
-		orchestrator.NoteRollback(tx, have, rec, 0)
+		lineage.NoteRollback(tx, have, rec, 0)
 	default:
-		orchestrator.NoteDeploy(tx, have, rec, st.Inherited)
+		lineage.NoteDeploy(tx, have, rec, st.Inherited)
 	}
 	r.writeUpdateRules(tx, want)
-	if want.Batch > 0 {
-		tx.Add(orchestrator.Batches.Put(want.ID, want.Batch))
-	}
 	if len(want.Nodes) > 0 {
 		tx.Add(placement.Planned.Put(want.ID, want.Nodes))
 	}
@@ -108,11 +105,11 @@ func put(tx store.WriteTx, have *store.Service, want service, revised revise.Rev
 // dropPlan lets placement choose freely again, and updates go by their specs.
 func (r *record) dropPlan(tx store.WriteTx) {
 	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
-		if svc.Rules.KeepsFallback || updatestate.Has(tx, updatestate.KeepsFallback, svc.ID) {
-			tx.Add(updatestate.KeepsFallback.Delete(svc.ID))
+		if svc.Rules.KeepsFallback || updatestate.Read(tx, svc.ID).KeepsFallback {
+			tx.Add(updatestate.SetKeepsFallback(svc.ID, false))
 		}
-		if svc.Batch > 0 {
-			tx.Add(orchestrator.Batches.Delete(svc.ID))
+		if svc.Pace.LeftToSkein {
+			tx.Add(updatestate.SetPace(svc.ID, updatestate.Pace{}))
 		}
 		if len(svc.Nodes) > 0 {
 			tx.Add(placement.Planned.Delete(svc.ID))

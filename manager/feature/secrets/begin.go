@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
+	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -40,7 +41,7 @@ func (j *judge) openSites(ctx context.Context, kind, ref string) map[string]*ope
 		for _, svc := range tx.Services() {
 			_, restarts := revise.SettingsOf(svc.Spec)[d.Id]
 			if stack := stackOf(svc); restarts && stack != "" && sites[stack] == nil {
-				sites[stack] = &openSite{Site: answers.NewSite(j.source, orchestrator.UpToDate)}
+				sites[stack] = &openSite{Site: answers.NewSite(j.source)}
 			}
 		}
 	})
@@ -80,7 +81,7 @@ func (j *judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.D
 	tx.Add(answers.Rotations.Expect(stack, earlier.Version))
 	for id, revision := range earlier.Value.Revisions {
 		svc := tx.Service(id)
-		if svc != nil && orchestrator.UpdateRevision(svc) == revision && !orchestrator.Proven(tx, svc) {
+		if svc != nil && lineage.UpdateRevision(svc) == revision && !lineage.Proven(tx, svc) {
 			next.Revisions[id] = revision
 			next.Site = answers.Record{Services: earlier.Value.Site.Services, Routes: earlier.Value.Site.Routes}
 			delete(earlier.Value.Revisions, id)
@@ -91,9 +92,9 @@ func (j *judge) begin(tx store.WriteTx, stack string, site *openSite, d *store.D
 
 	for _, svc := range services {
 		next.Revisions[svc.Id] = svc.Revision + 1
-		tx.Add(updatestate.AwaitsAnswers.Put(svc.Id, true))
+		tx.Add(updatestate.SetHold(svc.Id, updatestate.HoldCapacity))
 		if orchestrator.StartsFirst(tx, svc) {
-			tx.Add(updatestate.KeepsFallback.Put(svc.Id, true))
+			tx.Add(updatestate.SetKeepsFallback(svc.Id, true))
 		}
 	}
 	tx.Add(answers.Rotations.Put(stack, next))
@@ -106,7 +107,7 @@ func judgedServices(tx store.ReadTx, stack string, restarting []string) (service
 		if stackOf(svc) != stack {
 			continue
 		}
-		if hasNewVersion(svc) && !orchestrator.Proven(tx, svc) {
+		if hasNewVersion(svc) && !lineage.Proven(tx, svc) {
 			return nil // Its answers would be those of an update by hand.
 		}
 		canary, _ := rollout.Parse(svc.Spec.Labels) // control has checked them
@@ -155,12 +156,12 @@ func (j *judge) takeSite(stack string, started time.Time) *answers.Site {
 		delete(j.handed, stack)
 		return site.Site
 	}
-	return answers.NewSite(j.source, orchestrator.UpToDate)
+	return answers.NewSite(j.source)
 }
 
 func stackOf(svc *store.Service) string { return svc.Spec.Labels[api.StackLabel] }
 
 // hasNewVersion reports whether the last change of a service was more than a rotation, a restart or scaling.
 func hasNewVersion(svc *store.Service) bool {
-	return svc.Previous != nil && !orchestrator.SameVersion(svc.Previous, svc.Spec)
+	return svc.Previous != nil && !lineage.SameVersion(svc.Previous, svc.Spec)
 }

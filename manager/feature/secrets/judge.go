@@ -179,7 +179,7 @@ func shieldClients(tx store.WriteTx, rotation *answers.Rotation, now time.Time) 
 	for _, id := range rotation.ServiceIDs() {
 		svc := tx.Service(id)
 		stopped := svc != nil && hasFailed(svc) && svc.UpdateStatus.State != string(swarm.UpdateStateRollbackCompleted)
-		bad := updatestate.Recalled.Get(tx, id).Value.Revisions
+		bad := updatestate.Read(tx, id).RecalledRevisions()
 		isBad := func(t *store.Task) bool { return slices.Contains(bad, t.Revision) }
 		if stopped && answers.VersionOf(tx, id, isBad).Tasks > 0 {
 			done = false

@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/feature/answers"
+	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
@@ -25,7 +26,7 @@ func progressOf(tx store.ReadTx, svc *store.Service, started, now time.Time) pro
 	if hasFailed(svc) {
 		return progress{phase: answers.Left}
 	}
-	if orchestrator.Proven(tx, svc) {
+	if lineage.Proven(tx, svc) {
 		return progress{phase: answers.Done}
 	}
 	type slot struct {
@@ -33,7 +34,7 @@ func progressOf(tx store.ReadTx, svc *store.Service, started, now time.Time) pro
 		node   string // of a global service
 	}
 	config := orchestrator.UpdateConfigOf(svc.Spec)
-	isNew := orchestrator.UpToDate(tx, svc)
+	isNew := lineage.UpToDate(tx, svc)
 	slots, ready := map[slot]bool{}, map[slot]bool{}
 	lastStart := started.UnixNano()
 	moving := false
@@ -79,7 +80,7 @@ func hasFailed(svc *store.Service) bool { return svc.UpdateStatus.Why().Code.Fai
 func changedByOthers(tx store.ReadTx, stack string, rotation *answers.Rotation) bool {
 	for id, revision := range rotation.Revisions {
 		svc := tx.Service(id)
-		if svc == nil || orchestrator.UpdateRevision(svc) != revision && !hasFailed(svc) {
+		if svc == nil || lineage.UpdateRevision(svc) != revision && !hasFailed(svc) {
 			return true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"skein/manager/api/rotation"
 	"skein/manager/feature"
 	"skein/manager/feature/answers"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
@@ -92,8 +92,8 @@ func (s routes) change(ctx context.Context, r feature.Request, sites map[string]
 				return err
 			}
 			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
-			for _, name := range orchestrator.Rotate(tx, d.Id, number, r.Author.String()) {
-				if orchestrator.HoldsRotations(tx, tx.ServiceByName(name)) {
+			for _, name := range lineage.Rotate(tx, d.Id, number, r.Author.String()) {
+				if lineage.HoldsRotations(tx, tx.ServiceByName(name)) {
 					result.Paused = append(result.Paused, name)
 				} else {
 					result.Restarting = append(result.Restarting, name)

@@ -12,12 +12,11 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/health"
-	"skein/manager/feature"
 	"skein/manager/feature/data/standbys"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 // Forecaster is safe for concurrent use. Its zero value is ready.
@@ -154,7 +153,7 @@ func (s service) runningTasks(yield func(*store.Task) bool) {
 }
 
 func runs(tx store.ReadTx, t store.TaskRef) bool {
-	return t.State() == api.TaskRunning && t.Desired() == api.TaskRunning && feature.IsReady(tx.Node(t.NodeID()))
+	return serving.NodeReady.Ref(tx, t)
 }
 
 func hostname(n *store.Node) string { return cmp.Or(n.Hostname, n.Id) }

@@ -1,37 +1,66 @@
 // Package updatestate holds what a deploy tells the orchestrator, placement and the dispatcher about the rolling updates of a service.
-// None of it is part of the spec, so that an unchanged file still gives an empty plan. It is written from api.LevelRollouts on.
+// None of it is part of the spec, so that an unchanged file still gives an empty plan. Only this package knows how it is stored.
 package updatestate
 
-import (
-	"skein/manager/api/route"
-	"skein/manager/store"
+import "skein/manager/api/route"
+
+// Rules are those of one service. The zero value is an update as Docker's clients get it.
+type Rules struct {
+	// KeepsFallback lasts for a deploy. A start-first update then keeps its last old task running until a new one has passed its
+	// monitor time. That task is out of rotation while its successor serves.
+	KeepsFallback bool
+	// Pace lasts for a deploy.
+	Pace Pace
+	// Forced lasts for a deploy with --force and for its rollback. Members of a set then do not wait for missing ones.
+	Forced bool
+
+	// Hold is what the judge of HTTP responses asks of the update.
+	Hold Hold
+	// Recall is the share of requests that a new version gets while it looks worse than the old one; nil otherwise. Meanwhile the
+	// fallback is in rotation. The new tasks of a service without routes leave rotation.
+	Recall *route.Split
+
+	// DefaultOrder says that Skein has chosen start-first, and not the file. Where there is no room for an extra task, the update is
+	// stop-first. It outlasts the deploy, because rollbacks and rotations need the same room.
+	DefaultOrder bool
+	// NamedStopFirst says that the file has "order: stop-first". A stored spec cannot tell, because managers and Docker's client fill
+	// that in as the default. It counts only while the spec is stop-first.
+	NamedStopFirst bool
+
+	// Undecodable is the error of a document that does not decode. Such a document keeps no old capacity, and recalls no revision.
+	Undecodable error
+}
+
+// IsHeld reports whether the judge of HTTP responses asks anything.
+func (r Rules) IsHeld() bool { return r.Hold != NoHold || r.Recall != nil }
+
+// HasOrder reports whether it is noted who has chosen the order. Such a note lasts as long as its service.
+func (r Rules) HasOrder() bool { return r.DefaultOrder || r.NamedStopFirst }
+
+// RecalledRevisions returns those of the version that looks worse.
+func (r Rules) RecalledRevisions() []uint64 {
+	if r.Recall == nil {
+		return nil
+	}
+	return r.Recall.Revisions
+}
+
+// Hold is how far an update may go before its responses are judged.
+type Hold int
+
+// The holds, from the weakest to the strongest.
+const (
+	NoHold Hold = iota
+	// HoldCompletion lets it advance. It does not complete, and keeps its fallback beyond the monitor time.
+	HoldCompletion
+	// HoldCapacity also keeps the rest of the old tasks.
+	HoldCapacity
 )
 
-// KeepsFallback lists, by service id and for the length of a deploy, the start-first updates that keep their last old task running
-// until a new one has passed its monitor time. Such a task is out of rotation while its successor serves.
-const KeepsFallback store.Collection[bool] = "update-keeps-fallback"
-
-// AwaitsAnswers lists, by service id, the updates whose new version has yet to answer well. They do not complete, and keep their fallback
-// beyond the monitor time. If the value is true they also keep the rest of their old capacity. It is written from api.LevelData on.
-const AwaitsAnswers store.Collection[bool] = "update-awaits-answers"
-
-// Recalled has, by service id, the share of requests that a new version gets while it looks worse than the old one. Meanwhile the fallback
-// is in rotation, and the update begins no further slot. The new tasks of a service without routes leave rotation. It is written from api.LevelData on.
-const Recalled store.Collection[route.Split] = "update-recalled"
-
-// DefaultOrder lists, by service id, the services whose order is start-first because Skein chose so, not their file. Where there is no
-// room for an extra task, they are updated stop-first. It outlasts the deploy, because rollbacks and rotations need the same room.
-const DefaultOrder store.Collection[bool] = "update-default-order"
-
-// NamedStopFirst lists, by service id, the services whose file says "order: stop-first". A stored spec cannot tell, because managers and
-// Docker's client fill that in as the default. It counts only while the spec is stop-first, and is written from api.LevelData on.
-const NamedStopFirst store.Collection[bool] = "update-named-stop-first"
-
-// Forced lists, by service id and for the length of a deploy with --force and of its rollback, the services whose members do not wait for
-// missing ones.
-const Forced store.Collection[bool] = "update-forced"
-
-// Has reports whether one of these collections lists a service.
-func Has[T any](tx store.ReadTx, list store.Collection[T], serviceID string) bool {
-	return tx.Document(list.ID(serviceID)) != nil
+// Pace is how much faster than its parallelism an update may go.
+type Pace struct {
+	// LeftToSkein says that the file names neither parallelism nor delay.
+	LeftToSkein bool
+	// LargestBatch is how many slots it may come to replace at once; 0: batches do not grow.
+	LargestBatch uint64
 }

@@ -78,7 +78,7 @@ func checkKept(tx store.ReadTx, d *store.Dependency, number uint64) error {
 	return errkind.NotFound("%s %s has no version %d: `skein %[1]s history %[2]s` lists those that are kept", d.Kind, d.Name, number)
 }
 
-// Put makes data the current version, unless it is that already, and returns its number. It writes no service: see orchestrator.Rotate.
+// Put makes data the current version, unless it is that already, and returns its number. It writes no service: see lineage.Rotate.
 func Put(tx store.WriteTx, id string, data []byte, author string, now time.Time) (uint64, error) {
 	return put(tx, id, data, version{Created: now.UTC(), Author: author})
 }
@@ -110,7 +110,7 @@ func put(tx store.WriteTx, id string, data []byte, v version) (uint64, error) {
 	return number, nil
 }
 
-// Return makes a kept version the current one. It writes no service: see orchestrator.Rotate.
+// Return makes a kept version the current one. It writes no service: see lineage.Rotate.
 func Return(tx store.WriteTx, id string, number uint64) error {
 	d, err := find(tx, id)
 	if err != nil {

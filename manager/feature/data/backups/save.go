@@ -18,6 +18,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/decision"
+	"skein/manager/store/serving"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
@@ -184,7 +185,7 @@ func (s *saver) places() (byNode map[string]*place, err error) {
 			}
 		}
 		for _, t := range tx.TasksByService(s.job.service.Id) {
-			runs := t.State == api.TaskRunning && t.Desired == api.TaskRunning
+			runs := serving.LastHeard.Task(tx, t)
 			isOfJob := s.job.slot == 0 || t.Slot == s.job.slot
 			if p := byNode[t.NodeID]; p != nil && runs && isOfJob {
 				p.task = t.ID

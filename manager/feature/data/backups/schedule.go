@@ -8,7 +8,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/schedule"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/backoff"
@@ -92,7 +92,7 @@ func lastDeploy(tx store.ReadTx) time.Time {
 
 // versionCreated returns when a service got its newest revision that did more than scale, in unix nanoseconds; 0 if that is long ago.
 func versionCreated(tx store.ReadTx, svc *store.Service) (created int64) {
-	version := orchestrator.UpdateRevision(svc)
+	version := lineage.UpdateRevision(svc)
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
 		if r.Number == version {
 			created = r.Created

@@ -21,7 +21,7 @@ import (
 	"skein/manager/api/rotation"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/decision"
@@ -145,7 +145,7 @@ func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.
 	if revision, hasStarted := lastStart(found.Of(point.Names()...)); hasStarted {
 		// The service has done without its dependencies before. Unless it has changed since, a failure is the backup's.
 		passed, err := b.proveByStarting(ctx, j, found, point, r)
-		if err == nil || revision >= orchestrator.UpdateRevision(j.service) {
+		if err == nil || revision >= lineage.UpdateRevision(j.service) {
 			return passed, err
 		}
 		why = fmt.Sprintf("service %s has changed, and did not pass without %s: %v", j.service.Name, strings.Join(needed, ", "), err)

@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/manager/volumes/disks"
 	"skein/runtime/errkind"
 )
@@ -80,7 +81,7 @@ func (s *Server) planPlugins(tx store.ReadTx) (jobs []feature.Job) {
 			continue
 		}
 		for _, t := range tx.TasksByService(svc.Id) {
-			if t.State != api.TaskRunning || t.Desired != api.TaskRunning || !feature.IsReady(tx.Node(t.NodeID)) {
+			if !serving.NodeReady.Task(tx, t) {
 				continue
 			}
 			driver := volume.DriverOf(svc.Revs[t.Revision].TaskTemplate.ContainerSpec)

@@ -3,8 +3,8 @@ package standbys
 import (
 	"slices"
 
-	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/manager/volumes"
 )
 
@@ -17,7 +17,7 @@ func (s *volumeSet) mayBeHalfReplaced(source primary) bool {
 	}
 	// A task that runs on the other volumes makes new writes, which must not go without a copy.
 	return !slices.ContainsFunc(s.tx.TasksByNode(source.nodeID()), func(t *store.Task) bool {
-		runs := t.State == api.TaskRunning && t.Desired == api.TaskRunning
+		runs := serving.LastHeard.Task(s.tx, t)
 		return runs && slices.Contains(s.services, s.tx.Service(t.ServiceID))
 	})
 }

@@ -3,6 +3,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -294,7 +295,7 @@ func (r *rollouts) inRotation(tx store.ReadTx) (list []*process) {
 		if !p.machine.reaches() || p.machine.suffers(api.NodeCondition_OVERLAY_BLOCKED) || !believedRunning(tx, p) {
 			continue
 		}
-		if r.variant != "canary" && !updatestate.Has(tx, updatestate.Recalled, tx.Task(p.taskID).ServiceID) {
+		if r.variant != "canary" && updatestate.Read(tx, tx.Task(p.taskID).ServiceID).Recall == nil {
 			list = slices.DeleteFunc(list, func(older *process) bool { return older.slot == p.slot })
 		}
 		list = append(list, p)
@@ -306,7 +307,7 @@ func (r *rollouts) inRotation(tx store.ReadTx) (list []*process) {
 func forClients(tx store.ReadTx, inRotation []*process) []*process {
 	others := slices.DeleteFunc(slices.Clone(inRotation), func(p *process) bool {
 		t := tx.Task(p.taskID)
-		recall := updatestate.Recalled.Get(tx, t.ServiceID).Value
+		recall := *cmp.Or(updatestate.Read(tx, t.ServiceID).Recall, &route.Split{})
 		return recall.Percent == 0 && slices.Contains(recall.Revisions, t.Revision)
 	})
 	if len(others) == 0 {

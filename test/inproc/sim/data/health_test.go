@@ -141,7 +141,7 @@ func (r *rollouts) apiWith(status []health.App) diagnose.Source {
 }
 
 func heldServices(tx store.ReadTx) []string {
-	return slices.Concat(updatestate.AwaitsAnswers.Names(tx, ""), updatestate.Recalled.Names(tx, ""))
+	return updatestate.Services(tx, updatestate.Rules.IsHeld)
 }
 
 // judgeHolds runs after each entry of the log. A hold that stayed would keep every later update of its service from completing.

@@ -20,7 +20,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
 	"skein/manager/api/rotation"
-	"skein/manager/orchestrator"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
@@ -195,7 +195,7 @@ func (t *team) allowEarlierVariables(target uint64) {
 		})
 
 		earlier = settingsOf(specs[target].TaskTemplate.ContainerSpec.Env, "")
-		hasEarlierImage = slices.ContainsFunc(orchestrator.Changes(tx, svc), func(change *api.SpecChange) bool {
+		hasEarlierImage = slices.ContainsFunc(lineage.Changes(tx, svc), func(change *api.SpecChange) bool {
 			before := specs[change.Revision-1]
 			return before != nil && before.TaskTemplate.ContainerSpec.Image != svc.Spec.TaskTemplate.ContainerSpec.Image
 		})

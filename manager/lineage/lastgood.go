@@ -1,4 +1,4 @@
-package orchestrator
+package lineage
 
 import (
 	"maps"
@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/api/specdefault"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -74,7 +75,7 @@ func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget 
 	}
 	settings := revise.SettingsOf(svc.Spec)
 	if failed {
-		settings = withoutFailedRotations(tx, svc, nil)
+		settings = WithoutFailedRotations(tx, svc, nil)
 	}
 	leftVersion := failed
 	for _, change := range slices.Backward(Changes(tx, svc)) {
@@ -98,11 +99,11 @@ func lastGood(tx store.ReadTx, svc *store.Service, failed bool) *RollbackTarget 
 
 // targetBefore returns the revision before a change, with the given settings; nil if the history no longer has it.
 func targetBefore(tx store.ReadTx, svc *store.Service, change *api.SpecChange, settings revise.Settings) *RollbackTarget {
-	good := revisionOf(tx, svc, change.Revision-1)
+	good := RevisionOf(tx, svc, change.Revision-1)
 	if good == nil {
 		return nil
 	}
-	spec := revise.Earlier(tx, decodeSpec(good.SpecJson), settings)
+	spec := revise.Earlier(tx, DecodeSpec(good.SpecJson), settings)
 	return &RollbackTarget{Revision: good.Number, Spec: spec, RegistryAuth: good.RegistryAuth}
 }
 
@@ -111,8 +112,8 @@ func scaledSince(tx store.ReadTx, svc *store.Service, number uint64) (scaled boo
 	var next *api.Revision
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
 		if next != nil && revisionnote.CauseOf(next).Kind == revisionnote.Client {
-			before, after := decodeSpec(r.SpecJson), decodeSpec(next.SpecJson)
-			scaled = specReplicas(before) != specReplicas(after) && onlyScales(before, after)
+			before, after := DecodeSpec(r.SpecJson), DecodeSpec(next.SpecJson)
+			scaled = specdefault.Replicas(before) != specdefault.Replicas(after) && onlyScales(before, after)
 		}
 		next = r
 		return !scaled && r.Number > number
@@ -123,12 +124,12 @@ func scaledSince(tx store.ReadTx, svc *store.Service, number uint64) (scaled boo
 // setsVariables reports whether a change has only rolled out what "skein env" has set. If the stack's records do not decode, it has not.
 func setsVariables(tx store.ReadTx, svc *store.Service, change *api.SpecChange) bool {
 	return writtenByEnvCommand(tx, svc, change) ||
-		onlyVariablesDiffer(tx, svc, revisionOf(tx, svc, change.Revision-1), specAt(tx, svc, change.Revision), SameVersion)
+		onlyVariablesDiffer(tx, svc, RevisionOf(tx, svc, change.Revision-1), specAt(tx, svc, change.Revision), SameVersion)
 }
 
 func writtenByEnvCommand(tx store.ReadTx, svc *store.Service, change *api.SpecChange) (wrote bool) {
 	_ = store.Try(func() {
-		wrote = appvars.Wrote(tx, svc.Spec.Labels[api.StackLabel], revisionOf(tx, svc, change.Revision))
+		wrote = appvars.Wrote(tx, svc.Spec.Labels[api.StackLabel], RevisionOf(tx, svc, change.Revision))
 	})
 	return wrote
 }
@@ -140,7 +141,7 @@ func onlyVariablesDiffer(tx store.ReadTx, svc *store.Service, earlier *api.Revis
 		if since == nil {
 			return
 		}
-		spec := decodeSpec(earlier.SpecJson)
+		spec := DecodeSpec(earlier.SpecJson)
 		change := revise.OfService(tx, revise.BackToGood, svc, revise.Wanted{Spec: spec, StackRevision: since})
 		change.Stage = revise.Choosing
 		only = !same(spec, later) && same(revise.Revise(tx, change).Services[0].Spec(), later)
@@ -159,7 +160,7 @@ func stackRevisionOf(tx store.ReadTx, svc *store.Service, written *api.Revision)
 
 // WriteTo makes a record return to the target.
 func (t *RollbackTarget) WriteTo(rec *api.ServiceRecord) {
-	rec.SpecJson = mustJSON(*t.Spec)
+	rec.SpecJson = EncodeSpec(*t.Spec)
 	rec.ForceUpdate = t.Spec.TaskTemplate.ForceUpdate
 	// The store finds the credentials of an equal spec by itself, but not those of one with other settings.
 	rec.RegistryAuth = t.RegistryAuth
@@ -192,7 +193,7 @@ func UpdateFailed(tx store.ReadTx, svc *store.Service) bool {
 		return false
 	}
 	ended := tx.Task(svc.UpdateStatus.Why().Name)
-	mayEnd := restartPolicyOf(svc.Spec).condition != swarm.RestartPolicyConditionAny
+	mayEnd := specdefault.RestartPolicyOf(svc.Spec).Condition != swarm.RestartPolicyConditionAny
 	return !mayEnd || ended == nil || ended.State != api.TaskComplete
 }
 
@@ -201,15 +202,15 @@ func WorkingSettings(tx store.ReadTx, svc *store.Service) revise.Settings {
 	if !UpdateFailed(tx, svc) {
 		return revise.SettingsOf(svc.Spec)
 	}
-	return withoutFailedRotations(tx, svc, nil)
+	return WithoutFailedRotations(tx, svc, nil)
 }
 
-// withoutFailedRotations returns the settings of a service whose update has failed. The rotation of a secret has itself failed if
+// WithoutFailedRotations returns the settings of a service whose update has failed. The rotation of a secret has itself failed if
 // nothing else was new to the tasks. A deploy brings one only for "skein env", or to try again what the service has returned from:
 // to keep that one would replace the tasks that work by ones that cannot.
 //
 // replaced is the spec of the tasks that the update was to replace; nil stands for the last good one.
-func withoutFailedRotations(tx store.ReadTx, svc *store.Service, replaced *swarm.ServiceSpec) revise.Settings {
+func WithoutFailedRotations(tx store.ReadTx, svc *store.Service, replaced *swarm.ServiceSpec) revise.Settings {
 	settings := revise.SettingsOf(svc.Spec)
 	unproven := sinceLastGood(Changes(tx, svc))
 	if len(unproven) == 0 {
@@ -218,7 +219,7 @@ func withoutFailedRotations(tx store.ReadTx, svc *store.Service, replaced *swarm
 	if replaced == nil {
 		replaced = specAt(tx, svc, unproven[0].Revision-1)
 	}
-	sameTasks := replaced != nil && taskVersionOf(replaced) == taskVersionOf(svc.Spec)
+	sameTasks := replaced != nil && TaskVersionOf(replaced) == TaskVersionOf(svc.Spec)
 	for _, change := range slices.Backward(unproven) {
 		undone := undoChange(tx, svc, settings, change)
 		kept := undone.WithRotations(tx, settings)
@@ -259,7 +260,7 @@ func rotatesSecret(tx store.ReadTx, svc *store.Service, change *api.SpecChange) 
 func switchesMaintenance(tx store.ReadTx, svc *store.Service, change *api.SpecChange) bool {
 	before := specAt(tx, svc, change.Revision-1)
 	after := specAt(tx, svc, change.Revision)
-	byDeploy := revisionnote.CauseOf(revisionOf(tx, svc, change.Revision)).Kind == revisionnote.Deploy
+	byDeploy := revisionnote.CauseOf(RevisionOf(tx, svc, change.Revision)).Kind == revisionnote.Deploy
 	if before == nil || after == nil || byDeploy {
 		return false
 	}
@@ -293,8 +294,8 @@ func goodRevisionLike(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSp
 		if !change.FromGood {
 			continue
 		}
-		good := revisionOf(tx, svc, change.Revision-1)
-		if good != nil && (sameApartFromAccess(decodeSpec(good.SpecJson), spec) || onlyVariablesDiffer(tx, svc, good, spec, sameApartFromAccess)) {
+		good := RevisionOf(tx, svc, change.Revision-1)
+		if good != nil && (sameApartFromAccess(DecodeSpec(good.SpecJson), spec) || onlyVariablesDiffer(tx, svc, good, spec, sameApartFromAccess)) {
 			return change.Revision - 1
 		}
 	}
@@ -303,13 +304,14 @@ func goodRevisionLike(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSp
 
 // specAt returns the spec of a revision; nil if the history no longer has it.
 func specAt(tx store.ReadTx, svc *store.Service, number uint64) *swarm.ServiceSpec {
-	if r := revisionOf(tx, svc, number); r != nil {
-		return decodeSpec(r.SpecJson)
+	if r := RevisionOf(tx, svc, number); r != nil {
+		return DecodeSpec(r.SpecJson)
 	}
 	return nil
 }
 
-func revisionOf(tx store.ReadTx, svc *store.Service, number uint64) (found *api.Revision) {
+// RevisionOf returns a revision of a service; nil if it is not kept.
+func RevisionOf(tx store.ReadTx, svc *store.Service, number uint64) (found *api.Revision) {
 	for _, r := range svc.Revisions {
 		if r.Number == number {
 			return r

@@ -1,4 +1,4 @@
-package orchestrator
+package lineage
 
 import (
 	"encoding/json"
@@ -16,8 +16,8 @@ func TestDefaultsReplaceNoTask(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		before, sum := string(mustJSON(spec)), fingerprint(&spec)
-		if string(mustJSON(spec)) != before {
+		before, sum := string(EncodeSpec(spec)), fingerprint(&spec)
+		if string(EncodeSpec(spec)) != before {
 			t.Errorf("%s: the spec was written to", patch)
 		}
 		return sum

@@ -1,8 +1,10 @@
-package orchestrator
+package lineage
 
 import (
 	"cmp"
 	"encoding/json"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -11,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/rotation"
+	"skein/manager/api/specdefault"
 	"skein/manager/api/stackvolume"
 )
 
@@ -20,12 +23,12 @@ const defaultStopGrace = 10 * time.Second
 // so it fills in all of them.
 func fingerprint(spec *swarm.ServiceSpec) string {
 	var full swarm.ServiceSpec // a deep copy: stored specs are immutable
-	if err := json.Unmarshal(mustJSON(swarm.ServiceSpec{TaskTemplate: rotation.ForNodes(spec).TaskTemplate, EndpointSpec: spec.EndpointSpec}), &full); err != nil {
+	if err := json.Unmarshal(EncodeSpec(swarm.ServiceSpec{TaskTemplate: rotation.ForNodes(spec).TaskTemplate, EndpointSpec: spec.EndpointSpec}), &full); err != nil {
 		panic(err) // the store has decoded the same
 	}
-	t, r := &full.TaskTemplate, restartPolicyOf(spec)
+	t, r := &full.TaskTemplate, specdefault.RestartPolicyOf(spec)
 	t.Runtime = cmp.Or(t.Runtime, swarm.RuntimeContainer)
-	t.RestartPolicy = &swarm.RestartPolicy{Condition: r.condition, Delay: &r.delay, MaxAttempts: &r.maxAttempts, Window: &r.window}
+	t.RestartPolicy = &swarm.RestartPolicy{Condition: r.Condition, Delay: &r.Delay, MaxAttempts: &r.MaxAttempts, Window: &r.Window}
 	fill(&t.Placement).Constraints = nil
 	resources := fill(&t.Resources)
 	fill(&resources.Limits)
@@ -37,7 +40,7 @@ func fingerprint(spec *swarm.ServiceSpec) string {
 	for i, p := range e.Ports {
 		e.Ports[i].Protocol, e.Ports[i].PublishMode = cmp.Or(p.Protocol, network.TCP), cmp.Or(p.PublishMode, swarm.PortConfigPublishModeIngress)
 	}
-	return string(mustJSON(full))
+	return string(EncodeSpec(full))
 }
 
 func fillContainer(c *swarm.ContainerSpec) {
@@ -70,10 +73,25 @@ func fill[T any](p **T) *T {
 	return *p
 }
 
-func mustJSON(spec swarm.ServiceSpec) []byte {
+// EncodeSpec returns a spec as it is stored.
+func EncodeSpec(spec swarm.ServiceSpec) []byte {
 	b, err := json.Marshal(spec)
 	if err != nil {
 		panic(err) // the types of the API are JSON types
 	}
 	return b
+}
+
+// ReplacesTasks reports whether an update from one spec to another needs new tasks.
+func ReplacesTasks(from, to *swarm.ServiceSpec) bool { return fingerprint(from) != fingerprint(to) }
+
+// SameTemplate reports whether two task templates mean the same. Unlike ReplacesTasks it counts placement constraints, and knows nothing
+// of published ports and the versions of secrets, which are not in a template.
+func SameTemplate(a, b swarm.TaskSpec) bool {
+	if reflect.DeepEqual(a, b) { // The usual case needs no fingerprints.
+		return true
+	}
+
+	sameConstraints := slices.Equal(fill(&a.Placement).Constraints, fill(&b.Placement).Constraints)
+	return sameConstraints && !ReplacesTasks(&swarm.ServiceSpec{TaskTemplate: a}, &swarm.ServiceSpec{TaskTemplate: b})
 }

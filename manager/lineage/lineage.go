@@ -1,4 +1,6 @@
-package orchestrator
+// Package lineage says which specs of a service are one version, which version was the last good one, and how a rollback to it is
+// written. See DESIGN.md.
+package lineage
 
 import (
 	"bytes"
@@ -10,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 // This file keeps a service's lineage: the changes that rollbacks can undo. Whoever writes a service that exists passes the new record
@@ -23,8 +26,8 @@ func KeepsLineage(tx store.ReadTx, svc *store.Service) bool {
 	return tx.Cluster().GetFeatureLevel() >= api.LevelRollouts && !svc.Job()
 }
 
-// hasLineage reports whether the service's last change was noted. None is below api.LevelRollouts.
-func hasLineage(svc *store.Service) bool {
+// HasLineage reports whether the service's last change was noted. None is below api.LevelRollouts.
+func HasLineage(svc *store.Service) bool {
 	return svc.Lineage.GetRevision() == svc.Revision
 }
 
@@ -33,7 +36,7 @@ func NoteUpdate(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 	if !beginLineage(tx, old, rec) {
 		return
 	}
-	spec := decodeSpec(rec.SpecJson)
+	spec := DecodeSpec(rec.SpecJson)
 	onlyRotates := SameVersion(old.Spec, spec) && rec.ForceUpdate == old.ForceUpdate
 	if !onlyScales(old.Spec, spec) && !(onlyRotates && HoldsRotations(tx, old)) {
 		addChange(tx, old, rec, SameVersion(old.Spec, spec))
@@ -66,13 +69,13 @@ func HoldsRotations(tx store.ReadTx, svc *store.Service) bool {
 	if !KeepsLineage(tx, svc) || !UpdateFailed(tx, svc) {
 		return false
 	}
-	failed := taskVersionOf(svc.Spec)
+	failed := TaskVersionOf(svc.Spec)
 	differs := map[uint64]bool{} // by revision
 	for number, spec := range svc.Revs {
-		differs[number] = taskVersionOf(spec) != failed
+		differs[number] = TaskVersionOf(spec) != failed
 	}
 	return slices.ContainsFunc(tx.TasksByService(svc.Id), func(t *store.Task) bool {
-		return t.State == api.TaskRunning && t.Desired == api.TaskRunning && differs[t.Revision]
+		return serving.LastHeard.Task(tx, t) && differs[t.Revision]
 	})
 }
 
@@ -98,7 +101,7 @@ func NoteRollback(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord, t
 		return
 	}
 	if to == 0 {
-		to = goodRevisionLike(tx, old, decodeSpec(rec.SpecJson))
+		to = goodRevisionLike(tx, old, DecodeSpec(rec.SpecJson))
 	}
 	rec.Lineage.Changes = slices.DeleteFunc(rec.Lineage.Changes, func(c *api.SpecChange) bool { return c.Revision > to })
 }
@@ -133,7 +136,7 @@ func addChange(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord, same
 // Changes returns the changes of a service that rollbacks can undo, the oldest first. The caller may change the result.
 func Changes(tx store.ReadTx, svc *store.Service) []*api.SpecChange {
 	var changes []*api.SpecChange
-	if hasLineage(svc) {
+	if HasLineage(svc) {
 		changes = proto.CloneOf(svc.Lineage).Changes
 	} else {
 		changes = changesFromHistory(tx, svc)
@@ -158,7 +161,7 @@ func changesFromHistory(tx store.ReadTx, svc *store.Service) (changes []*api.Spe
 	}
 	newer := svc.Spec
 	tx.Revisions(svc.Id, func(r *api.Revision) bool {
-		spec := decodeSpec(r.SpecJson)
+		spec := DecodeSpec(r.SpecJson)
 		sameVersion := SameVersion(spec, newer)
 		if !onlyScales(spec, newer) {
 			changes = slices.Insert(changes, 0, &api.SpecChange{Revision: r.Number + 1, FromGood: true, SameVersion: sameVersion})
@@ -171,7 +174,7 @@ func changesFromHistory(tx store.ReadTx, svc *store.Service) (changes []*api.Spe
 
 // UpdateRevision is the revision with which the service's newest update began. Later ones continue it: see NoteUpdate.
 func UpdateRevision(svc *store.Service) uint64 {
-	if hasLineage(svc) {
+	if HasLineage(svc) {
 		return svc.Lineage.GetUpdateRevision()
 	}
 	return svc.Revision
@@ -181,7 +184,8 @@ func stateOf(svc *store.Service) swarm.UpdateState {
 	return swarm.UpdateState(svc.UpdateStatus.GetState())
 }
 
-func decodeSpec(specJSON []byte) *swarm.ServiceSpec {
+// DecodeSpec reads a stored spec.
+func DecodeSpec(specJSON []byte) *swarm.ServiceSpec {
 	var spec swarm.ServiceSpec
 	_ = json.Unmarshal(specJSON, &spec) // A manager has encoded it.
 	return &spec

@@ -1,4 +1,4 @@
-package orchestrator
+package lineage
 
 import (
 	"crypto/sha256"
@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/route"
+	"skein/manager/api/specdefault"
 	"skein/manager/revise"
 )
 
@@ -48,8 +49,8 @@ func versionDigest(plain *swarm.ServiceSpec) string {
 
 	rest := swarm.ServiceSpec{
 		Mode:           plain.Mode,
-		UpdateConfig:   new(updateConfig(plain.UpdateConfig)),
-		RollbackConfig: new(updateConfig(plain.RollbackConfig)),
+		UpdateConfig:   new(specdefault.UpdateConfig(plain.UpdateConfig)),
+		RollbackConfig: new(specdefault.UpdateConfig(plain.RollbackConfig)),
 	}
 	if len(plain.Labels) > 0 {
 		rest.Labels = plain.Labels
@@ -57,11 +58,11 @@ func versionDigest(plain *swarm.ServiceSpec) string {
 	if p := plain.TaskTemplate.Placement; p != nil && len(p.Constraints) > 0 {
 		rest.TaskTemplate.Placement = &swarm.Placement{Constraints: p.Constraints}
 	}
-	return fmt.Sprintf("%.16x", sha256.Sum256(append(mustJSON(rest), tasks...)))
+	return fmt.Sprintf("%.16x", sha256.Sum256(append(EncodeSpec(rest), tasks...)))
 }
 
-// taskVersionOf is VersionOf for the parts of a spec that tasks are made of.
-func taskVersionOf(spec *swarm.ServiceSpec) string { return fingerprint(withoutSettings(spec)) }
+// TaskVersionOf is VersionOf for the parts of a spec that tasks are made of.
+func TaskVersionOf(spec *swarm.ServiceSpec) string { return fingerprint(withoutSettings(spec)) }
 
 func withoutSettings(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 	neutral := revise.SettingsOf(spec)

@@ -1,6 +1,5 @@
-// This file reads from a service's tasks and update status whether a change of it has worked. It keeps nothing.
-
-package deploy
+// Package servicestatus reads from a service's tasks and update status whether a change of it has worked. It keeps nothing.
+package servicestatus
 
 import (
 	"cmp"
@@ -14,10 +13,13 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/project"
+	"skein/manager/api/specdefault"
+	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/serving"
 	"skein/runtime/reason"
 	"skein/scheduler"
 )
@@ -27,14 +29,14 @@ const (
 	maxCrashes = orchestrator.CrashLoopLength
 )
 
-// updateStatus is how far a service is with its current spec.
-type updateStatus struct {
+// Status is how far a service is with its current spec.
+type Status struct {
 	Wanted, Ready, Completed int      // slots; completed ones are ready too
 	Assigned                 []string // ids of tasks that their nodes are to start
 	// Placed slots have a task of the current spec on a node. In Passed ones it has outlived its monitor time, or completed.
 	Placed, Passed int
 	// NoNode slots have no task on any node that is up. The task of an Abandoned one was ended by its node or an operator, and the restart
-	// policy starts no other. Excused is how many of both kinds are left out of the verdict: see excuse.
+	// policy starts no other. Excused is how many of both kinds are left out of the verdict: see Excuse.
 	NoNode, Abandoned, Excused int
 	// Settled is Done, but for the slots of those two kinds.
 	Settled bool
@@ -56,7 +58,7 @@ type updateStatus struct {
 
 // reading is one look at a service.
 type reading struct {
-	updateStatus
+	Status
 	tx          store.ReadTx
 	svc         *store.Service
 	since, now  time.Time
@@ -68,15 +70,15 @@ type reading struct {
 	firstFailed *store.Task
 }
 
-// readStatus returns the status of a service. Crashes and rollbacks before since do not count.
-func readStatus(tx store.ReadTx, svc *store.Service, since, now time.Time) updateStatus {
+// Read returns the status of a service. Crashes and rollbacks before since do not count.
+func Read(tx store.ReadTx, svc *store.Service, since, now time.Time) Status {
 	if cronjob.Is(svc.Spec) {
-		return updateStatus{Done: true}
+		return Status{Done: true}
 	}
-	r := &reading{tx: tx, svc: svc, since: since, now: now, upToDate: orchestrator.UpToDate(tx, svc), rerouted: rerouted(svc)}
+	r := &reading{tx: tx, svc: svc, since: since, now: now, upToDate: lineage.UpToDate(tx, svc), rerouted: rerouted(svc)}
 	r.exitExcused = orchestrator.ExitExcused(tx, svc)
 	nodes := r.countWanted()
-	for _, tasks := range slotsOf(tx, svc.Id) {
+	for _, tasks := range SlotsOf(tx, svc.Id) {
 		if nodes == nil || nodes[tasks[0].NodeID] {
 			r.readSlot(tasks)
 		}
@@ -85,10 +87,10 @@ func readStatus(tx store.ReadTx, svc *store.Service, since, now time.Time) updat
 	if updating || r.Failure != nil {
 		// An update does not end while no slot has a node, but there is nothing left to watch.
 		r.Settled = r.Failure == nil && r.NoNode == r.Wanted
-		return r.updateStatus
+		return r.Status
 	}
 	r.judgeSlots()
-	return r.updateStatus
+	return r.Status
 }
 
 // judgeSlots draws the conclusion from the counted slots of a service that no rolling update watches.
@@ -117,8 +119,8 @@ func (r *reading) judgeSlots() {
 	}
 }
 
-// slotsOf returns the tasks that are part of a service, by slot (for a global service by node), the oldest first.
-func slotsOf(tx store.ReadTx, serviceID string) (slots [][]*store.Task) {
+// SlotsOf returns the tasks that are part of a service, by slot (for a global service by node), the oldest first.
+func SlotsOf(tx store.ReadTx, serviceID string) (slots [][]*store.Task) {
 	var last *store.Task
 	for _, t := range tx.TasksByService(serviceID) {
 		if t.Desired >= api.TaskRemove {
@@ -206,7 +208,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	case r.runs(t) && orchestrator.Unhealthy(t.Status): // kept in service, but not ready
 		r.Unhealthy++
 		r.Detail = t.Status.Err
-	case r.runs(t) && t.Status.Why().Code != reason.Leaving:
+	case serving.Staying.Task(r.tx, t):
 		r.monitor(t)
 	case r.isAbandoned(t):
 		r.Abandoned++
@@ -251,7 +253,7 @@ func (r *reading) tasksOfCurrentSpec(tasks []*store.Task) []*store.Task {
 			return true
 		}
 		// An earlier revision may have had the same spec. While the slot awaits its update, what became of the spec then says nothing.
-		return awaitsUpdate && t.Revision < orchestrator.UpdateRevision(r.svc) && t.Desired > api.TaskRunning
+		return awaitsUpdate && t.Revision < lineage.UpdateRevision(r.svc) && t.Desired > api.TaskRunning
 	})
 }
 
@@ -269,7 +271,7 @@ func (r *reading) noteFirstFailure(tasks []*store.Task) {
 
 // runs reports whether a task runs, is meant to, and is on a node that is up.
 func (r *reading) runs(t *store.Task) bool {
-	return t.State == api.TaskRunning && t.Desired == api.TaskRunning && !orchestrator.OnDownNode(r.tx, t)
+	return serving.NodeNotDown.Task(r.tx, t)
 }
 
 // isAbandoned reports whether the newest task of a slot was ended by its node or an operator, and gets no successor. A job's task is
@@ -292,11 +294,11 @@ func (r *reading) recent(unixNano int64) bool { return !time.Unix(0, unixNano).B
 func (r *reading) monitorPeriod(t *store.Task) time.Duration {
 	u := r.svc.Spec.UpdateConfig
 	if u == nil || u.Monitor <= 0 {
-		return orchestrator.DefaultMonitor
+		return specdefault.Monitor
 	}
 	// A long period is meant for the tasks of this change. One that was there before must not hold up the verdict for that long.
 	if !r.recent(t.Created) {
-		return min(u.Monitor, orchestrator.DefaultMonitor)
+		return min(u.Monitor, specdefault.Monitor)
 	}
 	return u.Monitor
 }

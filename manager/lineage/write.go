@@ -1,4 +1,4 @@
-package orchestrator
+package lineage
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ type Rollback struct {
 // WriteSpec completes a record that has the earlier spec, and returns its write. others belong into the same transaction.
 func (b Rollback) WriteSpec(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) (put *api.Change, others []*api.Change, warnings []string) {
 	earlier := rec.SpecJson
-	want := revise.Wanted{Spec: decodeSpec(earlier), UndoesVariables: b.UndoesVariables}
+	want := revise.Wanted{Spec: DecodeSpec(earlier), UndoesVariables: b.UndoesVariables}
 	// Whoever asks for exactly a spec of the same version can only mean its replicas or secrets.
 	if b.Intent == revise.Exact && !SameVersion(want.Spec, old.Spec) {
 		want.Settings = WorkingSettings(tx, old)
@@ -41,7 +41,7 @@ func (b Rollback) WriteSpec(tx store.ReadTx, old *store.Service, rec *api.Servic
 		result = revise.Revise(tx, change)
 	}
 	undecodable := store.Try(func() {
-		written := revisionOf(tx, old, b.Revision)
+		written := RevisionOf(tx, old, b.Revision)
 		want.StackRevision = stackRevisionOf(tx, old, written)
 		want.VariablesFailed = (b.Automatic || UpdateFailed(tx, old)) && onlyVariablesDiffer(tx, old, written, old.Spec, sameApartFromAccess)
 		decide()
@@ -121,3 +121,6 @@ func Rotate(tx store.WriteTx, id string, version uint64, author string) (names [
 	slices.Sort(names)
 	return names
 }
+
+// AuthorSkein is the author of what managers write by themselves.
+const AuthorSkein = "skein"

@@ -1,0 +1,100 @@
+package answers
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"skein/manager/api/route"
+	"skein/manager/store"
+)
+
+// This file has what the checks for an outage and for a regression share, since a service may go from one to the other.
+
+// doubt lasts while a service looks worse than before.
+type doubt struct {
+	since        time.Time // not before the last changed service has started
+	settled      time.Time
+	wasDown      bool
+	oldFailed    time.Time // when the old version last failed alike
+	sharingSince time.Time // since when both versions get clients; zero: they do not
+}
+
+// checkDoubt runs the check that fits a service in doubt, and ends the doubt if that has no objection.
+func (r *review) checkDoubt() finding {
+	d := r.doubt
+	if d == nil {
+		return finding{}
+	}
+
+	// While new backends are out of rotation, the new version may be failing against the old ones.
+	meetsOldBackends := r.backends.comparison != nil && r.old.Tasks > 0
+	if r.change.has(Starting) || r.callers.areToCome(r) || meetsOldBackends {
+		d.since = latestOf(d.since, r.now.Add(-testPause))
+	}
+	lastEvent := latestOf(SettledAround(r.tx, r.svc, r.now), r.next.LastStart)
+	d.settled = latestOf(d.since, earliestOf(lastEvent, d.since.Add(maxWait)))
+
+	var found finding
+	switch {
+	case r.mayBeDown() && !r.lacksOtherService():
+		d.wasDown = true
+		found = r.checkOutage()
+	case d.wasDown:
+		// It has come up. Its clients get a fresh look, while there is an old version to compare with.
+		if r.old.Tasks > 0 {
+			r.liveSince = r.now.Add(reportLag)
+		}
+	case r.canCompare():
+		found = r.checkRegression()
+	}
+
+	if found.kind == doubted {
+		recall := r.recall()
+		return r.waits(doubted, r.describeDoubt(recall), recall)
+	}
+	if found.kind == noObjection {
+		r.doubt = nil
+		r.clearedAt = r.now.Add(reportLag)
+	}
+	return found
+}
+
+func (r *review) looksWorse() bool {
+	return r.mayBeDown() && !r.lacksOtherService() || r.canCompare() && r.failsMoreThanUsual()
+}
+
+// recall returns how requests are divided during a doubt; nil if there is no old task that could help.
+func (r *review) recall() *route.Split {
+	d := r.doubt
+	if r.old.Tasks == 0 || r.wasDown() {
+		d.sharingSince = time.Time{}
+		return nil
+	}
+	// A deploy that this one has superseded may have left tasks of a third version.
+	notOld := VersionOf(r.tx, r.svc.Id, func(t *store.Task) bool { return !slices.Contains(r.old.Revisions, t.Revision) })
+	split := &route.Split{Revisions: notOld.Revisions, Recall: true}
+	if r.answersNoneWell() {
+		d.sharingSince = time.Time{}
+		return split
+	}
+	if d.sharingSince.IsZero() {
+		d.sharingSince = r.now
+	}
+	// Each task gets about as many requests as any other.
+	split.Percent = min(max(100*notOld.Tasks/(notOld.Tasks+r.old.Tasks), 1), 99)
+	return split
+}
+
+// answersNoneWell reports whether clients are to be kept from the new version. If test requests cannot show that it has recovered,
+// clients have to try it now and then.
+func (r *review) answersNoneWell() bool {
+	for _, name := range r.failingRoutes() {
+		if r.routes[name].next.answer.Status != http.StatusNotFound || r.mayBeDownForClients() {
+			return true
+		}
+	}
+	lastTried := r.samples().lastTime(func(c route.Counters) bool { return c.Requests > 0 })
+	lastFailed := r.samples().lastTime(servesNone)
+	return r.mayBeDownForClients() && lastFailed.Equal(lastTried) && r.now.Sub(lastTried) < retryClients
+}
