@@ -48,7 +48,8 @@ type Update struct {
 // MayGoFaster reports whether updatestate.Pace has an effect. It has where more tasks at once cost no capacity.
 func (u Update) MayGoFaster() bool { return u.Parallelism == 1 && u.StartsFirst && u.SharesNodes }
 
-// Slots counts the places of a service's replicas. A slot may count in several fields.
+// Slots counts the places of a service's replicas. A slot may count in several fields. A task is up, and serves, once its node reports
+// it as ready, and its running time counts from then.
 type Slots struct {
 	Outdated int // the update has yet to begin them
 	Begun    int // it has made their new task
@@ -83,7 +84,7 @@ type Decision struct {
 // Keep says which old tasks stay although their successors serve.
 type Keep struct {
 	All  bool // all that are healthy
-	Last bool // the last one, as a fallback
+	Last bool // whichever is left when the others have gone, as a fallback
 	// InPlaceOfNew is for a paused update: where both versions run in a slot, the new task ends and the good old one stays.
 	InPlaceOfNew bool
 }
@@ -124,7 +125,7 @@ type situation struct {
 func (s situation) waitForProof() Wait {
 	switch {
 	case s.update.Phase == RollingBack, s.update.IgnoresFailures, s.slots.ServingOld == 0:
-		return NoWait
+		return NoWait // The version has worked before, nothing would follow from a failure, or there is no capacity to lose.
 	case s.slots.Proven == 0:
 		return ForProof
 	case s.rules.Hold == updatestate.HoldCapacity:
@@ -167,7 +168,8 @@ func (s situation) waitToBegin() Wait {
 
 // firstBatch is how many slots may have a new task before the proof.
 func (s situation) firstBatch() uint64 {
-	// Both old tasks of a pair stay anyway, so the second slot need not wait, and the deploy takes one monitor time instead of two.
+	// Both old tasks of a pair stay anyway, so the second slot begins as soon as the first is up,
+	// and the deploy takes one monitor time instead of two.
 	// That needs a route: without one, versions can be compared only while some slot is still old.
 	isPair := s.slots.Begun+s.slots.Outdated == 2
 	if isPair && s.update.IsRouted && s.rules.Pace.LeftToSkein && s.update.MayGoFaster() {
@@ -192,7 +194,7 @@ func (s situation) waitToComplete() Wait {
 	case s.slots.Coming > 0:
 		return ForStart
 	case s.slots.Watched > 0 && (!s.update.IgnoresFailures || s.hasFallback()):
-		return ForMonitor
+		return ForMonitor // If failures are ignored, only a fallback depends on the outcome.
 	case s.slots.Passed > 0 && s.rules.Hold != updatestate.NoHold:
 		return ForResponses
 	case s.slots.Stranded > 0 && s.slots.Serving == 0:
