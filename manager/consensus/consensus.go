@@ -194,7 +194,7 @@ func (n *Node) start() error {
 		return fmt.Errorf("open raft log: %w", err)
 	}
 	n.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: advertised{n.cfg.Stream, n.cfg.Advertise}, MaxPool: 3, Timeout: n.cfg.Timing.RPC, Logger: logger, MsgpackUseNewTimeFormat: true,
+		Stream: advertised{patientStreams{n.cfg.Stream, n.cfg.Timing.RPC}, n.cfg.Advertise}, MaxPool: 3, Timeout: n.cfg.Timing.RPC, Logger: logger, MsgpackUseNewTimeFormat: true,
 	})
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(n.cfg.NodeID)
