@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
@@ -49,6 +50,18 @@ func ServerOptions() []grpc.ServerOption {
 	}
 }
 
+// reconnect has a node reached soon after its return. Calls fail at once between two attempts, and gRPC's own pauses grow to 120 s.
+var reconnect = grpc.ConnectParams{
+	Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
+	MinConnectTimeout: 20 * time.Second, // gRPC's default, for the handshake with a busy node
+}
+
+// dialTCP gives up before the kernel's pauses between SYNs get long, so that a new attempt begins.
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: 5 * time.Second, KeepAlive: -1} // gRPC has its own pings
+	return dialer.DialContext(ctx, "tcp", addr)
+}
+
 // ClientOptions are the options of a gRPC client connection to another node; conf decides whom to trust.
 func ClientOptions(conf *tls.Config) []grpc.DialOption {
 	return []grpc.DialOption{
@@ -57,6 +70,8 @@ func ClientOptions(conf *tls.Config) []grpc.DialOption {
 		grpc.WithTransportCredentials(muxCredentials{client: conf}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(api.MaxMessageBytes), grpc.MaxCallSendMsgSize(api.MaxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout}),
+		grpc.WithConnectParams(reconnect),
+		grpc.WithContextDialer(dialTCP),
 	}
 }
 

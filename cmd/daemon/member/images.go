@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"skein/agent/cluster/identity"
 	"skein/manager/api"
@@ -43,7 +44,8 @@ func (c *Cluster) Images(context.Context) (string, api.ImagesClient, error) {
 	}
 	c.images.Lock()
 	defer c.images.Unlock()
-	if c.images.node != n || c.images.addr != addr {
+	// A failed connection would refuse the call until its next attempt, and a pull takes that for "no node has the image".
+	if c.images.node != n || c.images.addr != addr || c.images.conn.GetState() == connectivity.TransientFailure {
 		conn, err := n.dialManager(addr)
 		if err != nil {
 			return "", nil, err
