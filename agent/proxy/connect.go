@@ -2,10 +2,12 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -76,4 +78,10 @@ func (b *backend) connect() (*watchedConn, error) {
 	b.failedAt.Store(nil)
 	b.conns.Store(c, nil)
 	return &watchedConn{TCPConn: c, closed: func() { b.conns.Delete(c) }}, nil
+}
+
+// isSilent reports whether a task has neither taken nor refused a connection. Its machine may have paused, so the request is held.
+func isSilent(err error) bool {
+	failure, ok := errors.AsType[*net.OpError](err)
+	return ok && errors.Is(err, errConnect) && (failure.Timeout() || errors.Is(err, syscall.EHOSTUNREACH))
 }

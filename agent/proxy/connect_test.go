@@ -37,3 +37,19 @@ func TestSlowConnectGoesElsewhere(t *testing.T) {
 		t.Error("no request has tried the dead node")
 	}
 }
+
+func TestARequestThatCouldNotBeSentIsHeld(t *testing.T) {
+	r := newRig(t)
+	r.service("web", "shop.test retries=0 hold=5m", nil)
+	r.silentTask("web", "paused")
+	r.table.Load().find("shop.test", "/").rotation.Load().rest.backends[0].reached.Store(true) // It is not starting.
+
+	answer := r.post("http://shop.test/")
+	r.await("a connection that times out", func() bool {
+		return r.table.Load().find("shop.test", "/").rotation.Load().rest.backends[0].failing()
+	})
+	r.await("the hold", func() bool { return r.traffic("web").held.Load() > 0 || len(answer) > 0 })
+
+	r.task("web", "next", 1, nil)
+	r.want(<-answer, "200 next / order")
+}

@@ -170,7 +170,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			}
 		}
 		if b == nil {
-			if len(tried) > 0 && !slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() }) {
+			if len(tried) > 0 && !isSilent(err) && !slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() }) {
 				return nil, err
 			}
 			if wait.since.IsZero() && x.serveAssetBeforeHold(out) {
@@ -195,7 +195,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			detours++
 			continue
 		}
-		if !b.starting(to.Hold) {
+		if !b.starting(to.Hold) && (to.Hold == 0 || !isSilent(err)) {
 			failures++
 		}
 		if failures > to.Retries || !x.repeatable(err) {
