@@ -2,6 +2,9 @@ package engine
 
 import (
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
@@ -40,4 +43,16 @@ func (e *Engine) markEndedWithoutDaemon(c *containers.Entry, exit runtime.Exit) 
 	if err := c.Update(func(r *record.Container) { r.State.EndedBy = reason.ByNode }); err != nil {
 		e.log.Error("record the end of a container", "container", c.Record().Name, "err", err)
 	}
+}
+
+// endedWithMachine reports whether a run began before the machine's last start, and has not ended by itself or on request.
+func endedWithMachine(state record.State, exit runtime.Exit, uptime time.Duration) bool {
+	isOfEarlierBoot := !state.StartedAt.IsZero() && time.Since(state.StartedAt) > uptime
+	return isOfEarlierBoot && !state.StoppedByUser && (exit.Code == runtime.UnknownExit || killedFromOutside(exit))
+}
+
+func uptime() time.Duration {
+	var sinceBoot unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &sinceBoot) // every kernel has it
+	return time.Duration(sinceBoot.Nano())
 }

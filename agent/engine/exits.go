@@ -103,6 +103,9 @@ func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 	if code == runtime.UnknownExit {
 		code, text = 255, "exit code unknown: nobody saw the process end"
 	}
+	if endedWithMachine(c.Record().State, exit, uptime()) {
+		text = "ended when its machine restarted"
+	}
 	if exit.Unattended {
 		text = "ended by its node, whose daemon was gone for too long"
 	}
