@@ -115,7 +115,8 @@ type Agent struct {
 	gate       consent.Gate
 	endSession context.CancelCauseFunc // of the session that stands
 
-	spread time.Duration // over which managers without a leader want all attempts to spread, as they said last; connect's alone
+	spread      time.Duration // over which managers without a leader want all attempts to spread, as they said last; connect's alone
+	lostManager string        // the address of the last session; only for the goroutine that connects
 }
 
 // Status tells how the session stands.

@@ -78,6 +78,7 @@ func (a *Agent) connect(ctx context.Context) error {
 // of them even answered.
 func (a *Agent) round(ctx context.Context, avoid map[string]time.Time) (had, silent bool) {
 	queue, all := a.candidates(avoid), len(a.candidates(nil))
+	queue = moveToEnd(queue, a.lostManager)
 	silent = true
 	for redirects := 0; len(queue) > 0 && ctx.Err() == nil; {
 		addr := queue[0]
@@ -89,6 +90,7 @@ func (a *Agent) round(ctx context.Context, avoid map[string]time.Time) (had, sil
 		a.disconnected(addr, had, err)
 		switch {
 		case had:
+			a.lostManager = addr
 			clear(avoid)
 			if errors.Is(err, errSilent) { // for a whole lease: who names it as leader after that hears it
 				avoid[addr] = time.Now().Add(welcomeBound)
@@ -108,6 +110,16 @@ func (a *Agent) round(ctx context.Context, avoid map[string]time.Time) (had, sil
 		}
 	}
 	return false, silent
+}
+
+// moveToEnd is for the manager that was just lost. If its machine is dead, a far node would spend seconds on it. If it still leads, the
+// others say so.
+func moveToEnd(queue []string, addr string) []string {
+	i := slices.Index(queue, addr)
+	if i < 0 {
+		return queue
+	}
+	return append(slices.Delete(queue, i, i+1), addr)
 }
 
 // candidates are the managers to ask: in random order, the leader as last heard first, those that did not answer just now left out.

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/manager/api/setting"
 )
 
 const pollStep = 50 * time.Millisecond // of API and service, while something is waited for
@@ -163,7 +164,7 @@ func (s *show) killNode(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s killed; %s", victim.Name, where), nil
+	return fmt.Sprintf("%s killed; %s (a real cluster waits %s longer, in case of a pause)", victim.Name, where, setting.InitialDownGrace), nil
 }
 
 func (s *show) nodeID(ctx context.Context, n *dev.Node) (string, error) {

@@ -15,10 +15,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"skein/manager/api/setting"
 	"skein/runtime/cgroup"
 )
 
@@ -200,7 +202,10 @@ func (c *Cluster) init(ctx context.Context, n *Node) error {
 	defer api.Close()
 	ctx, cancel := context.WithTimeout(ctx, joinWait)
 	defer cancel()
-	if _, err := api.SwarmInit(ctx, client.SwarmInitOptions{ListenAddr: "0.0.0.0:2377", AdvertiseAddr: n.Address}); err != nil {
+
+	// These nodes share one machine, so none pauses alone, and whoever kills one wants to see the failover.
+	spec := swarm.Spec{Annotations: swarm.Annotations{Labels: map[string]string{setting.DownGrace.Name: "0s"}}}
+	if _, err := api.SwarmInit(ctx, client.SwarmInitOptions{ListenAddr: "0.0.0.0:2377", AdvertiseAddr: n.Address, Spec: spec}); err != nil {
 		return fmt.Errorf("initialise the cluster on %s: %w", n.Name, err)
 	}
 	return nil

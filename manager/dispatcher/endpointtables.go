@@ -41,6 +41,9 @@ type spread struct {
 	unhealthy     unhealthyOrders
 	spares        map[string]orchestrator.Spares // by service
 
+	downGrace time.Duration        // of the cluster
+	lingering map[string]time.Time // until when tasks of nodes that are down stay in rotation
+
 	underWay map[string]time.Time // since when tasks start or drain
 	sent     time.Time            // of the last delta
 }
@@ -51,7 +54,7 @@ func newSpread() *spread {
 		holds:    map[string]*hold{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
 		keepsFallback: map[string]bool{}, withdrawn: map[string][]uint64{}, unhealthy: unhealthyOrders{}, underWay: map[string]time.Time{},
-		spares: map[string]orchestrator.Spares{},
+		spares: map[string]orchestrator.Spares{}, lingering: map[string]time.Time{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s
@@ -191,6 +194,7 @@ func (s *spread) removeNode(index uint32) {
 func (s *spread) setService(id string, svc *store.Service) bool {
 	records := serviceRecords(svc, s.routes[id].json)
 	s.addHold(id, records)
+	s.addLinger(svc, records)
 	return s.setRecords(id, records)
 }
 
@@ -298,7 +302,7 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 	n := d.nodes[t.NodeID]
 	e := &api.TaskEndpoint{TaskId: t.ID, ServiceId: t.ServiceID, NodeIndex: n.rec.Index, State: stateStarting, CutOff: orchestrator.NodeCutOff(n.rec)}
 	switch {
-	case n.rec.Status.GetState() == nodeDown:
+	case n.rec.Status.GetState() == nodeDown && !d.lingers(tx, t, n.rec):
 		e.State = stateLost
 	case serving.IsLeaving(t) || t.Desired >= api.TaskShutdown || d.standsBy(tx, t) || d.isWithdrawn(t):
 		e.State = stateDraining

@@ -82,6 +82,7 @@ func (d *Dispatcher) netNodes() []*api.NetStatusNode {
 		}
 		r := &api.NetStatusNode{NodeId: n.id, Hostname: n.rec.Hostname, Addr: n.rec.UnderlayAddr, Live: n.hasSay(), SilentNanos: -1,
 			Site: n.rec.Labels[site.Label], BehindNat: n.behindNAT, CannotEncrypt: encryption.Obstacle(n.rec), WaitsFor: checkup.Few(d.waitsFor(n))}
+		r.DelayMillis = n.rec.Delay.GetMillis()
 		r.PlainSite = slices.Contains(d.spread.tables[api.MeshTable].underlay.GetPlainSites(), r.Site)
 		if seen := n.seen.at(); !seen.IsZero() {
 			r.SilentNanos = max(0, now.Sub(seen).Nanoseconds())

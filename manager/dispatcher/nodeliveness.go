@@ -24,6 +24,7 @@ const (
 type node struct {
 	id        string
 	rec       *store.Node // newest seen
+	known     time.Time   // since when to this leader
 	seen      moment      // of the last message; written by the session's reader
 	session   *session    // nil: none
 	fenced    bool        // its lease ended: it has no say
@@ -68,12 +69,20 @@ func (a *allowance) take(now time.Time) bool {
 }
 
 func newNode(rec *store.Node) *node {
-	n := &node{id: rec.Id, rec: rec, fitness: recordedFitness(rec), acked: map[string]*api.TableAck{}, nets: map[string]int{}}
+	n := &node{id: rec.Id, rec: rec, known: time.Now(), fitness: recordedFitness(rec), acked: map[string]*api.TableAck{}, nets: map[string]int{}}
 	n.fenced = rec.Status.GetState() == nodeDown
 	if n.fenced {
 		n.since = time.Unix(0, rec.Meta.GetUpdated())
 	}
 	return n
+}
+
+// deadline is until when the node may be silent: counted from its last message, or else from when this leader learnt of it.
+func (n *node) deadline() time.Time {
+	if seen := n.seen.at(); !seen.IsZero() {
+		return seen.Add(n.session.pace()*lease + n.patience())
+	}
+	return n.known.Add(grace + n.patience())
 }
 
 // hasSay reports whether drains wait for this node: it has a session, or had one and its lease still runs.
@@ -186,7 +195,7 @@ func (d *Dispatcher) expire() {
 	for _, n := range d.wheel.due(now) {
 		n.leased = false
 		seen := n.seen.at()
-		end := seen.Add(n.session.pace()*lease + n.patience())
+		end := n.deadline()
 		switch {
 		case d.nodes[n.id] != n || (n.fenced && !n.held):
 		case len(d.nodes) == 1 && n.session != nil && n.session.own && !d.endsStale: // alone: the wheel stands still
@@ -194,7 +203,7 @@ func (d *Dispatcher) expire() {
 			d.lease(n, now.Add(2*heartbeat))
 		case n.held:
 			d.recheck(n, now)
-		case !seen.IsZero() && end.After(now):
+		case end.After(now):
 			d.lease(n, now.Add(min(end.Sub(now), lease))) // a longer lease ends with its session
 		case d.doubts(n, now):
 			d.lease(n, now.Add(heartbeat))

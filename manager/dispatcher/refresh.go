@@ -173,6 +173,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	if len(x.keys[store.KindCluster]) > 0 {
 		d.refreshCluster(tx)
 		d.refreshLevel(tx, x)
+		d.spread.refreshDownGrace(tx, x)
 	}
 	for _, id := range x.keys[store.KindNetwork] {
 		d.spread.setNetwork(id, tx.Network(id))
@@ -195,6 +196,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	}
 	d.refreshFallbacks(tx, x)
 	d.refreshWithdrawn(tx, x)
+	d.refreshLingering(tx, x)
 	if x.all || x.graphs {
 		d.refreshGraphs(tx, x)
 	}
@@ -228,7 +230,7 @@ func (d *Dispatcher) refreshNode(tx store.ReadTx, id string, x *dirty) (managers
 		n = newNode(rec)
 		d.nodes[id] = n
 		if !n.fenced {
-			d.lease(n, time.Now().Add(grace+n.patience()))
+			d.lease(n, n.deadline())
 		}
 		d.spread.setNode(rec)
 		d.markTasks(tx, id, x)

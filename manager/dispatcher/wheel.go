@@ -10,7 +10,7 @@ import (
 // the nodes of one slot.
 const (
 	wheelStep  = 100 * time.Millisecond
-	wheelSlots = 64 // a turn of 6.4 s: longer than a lease or a grace
+	wheelSlots = 64 // a turn of 6.4 s: a node with a later deadline is looked at earlier, and put back
 )
 
 type wheel struct {

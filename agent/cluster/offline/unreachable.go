@@ -59,19 +59,20 @@ type Guard struct {
 
 	apply sync.Mutex // held while tables are applied, so that older ones never come after newer
 
-	mu       sync.Mutex
-	tables   agent.Tables         // as recorded
-	cutOff   int                  // how many of their endpoints are behind a blocked tunnel
-	suspects map[string]time.Time // by node id: since when
-	dead     map[string]bool      // the exceptions, by node id
-	answered map[string]int       // looks in a row, of those
-	ended    map[string]bool      // tasks that the tables wrongly list as ready
+	mu          sync.Mutex
+	tables      agent.Tables         // as recorded
+	cutOff      int                  // how many of their endpoints are behind a blocked tunnel
+	suspects    map[string]time.Time // by node id: since when
+	dead        map[string]bool      // the exceptions, by node id
+	silentSince map[string]time.Time // of those on which endpoints may still linger
+	answered    map[string]int       // looks in a row, of those
+	ended       map[string]bool      // tasks that the tables wrongly list as ready
 }
 
 // New returns a Guard with the exceptions of the one before.
 func New(cfg Config) *Guard {
 	return &Guard{
-		cfg: cfg, wake: make(chan struct{}, 1), suspects: map[string]time.Time{}, answered: map[string]int{},
+		cfg: cfg, wake: make(chan struct{}, 1), suspects: map[string]time.Time{}, answered: map[string]int{}, silentSince: map[string]time.Time{},
 		dead: readSet(cfg.File, cfg.Logger), ended: readSet(cfg.EndedFile, cfg.Logger),
 	}
 }
@@ -204,10 +205,11 @@ func (g *Guard) look(ctx context.Context) error {
 	}
 	g.apply.Lock()
 	defer g.apply.Unlock()
-	if !g.note(ids, silent, led) {
+	if g.note(ids, silent, led) {
+		g.keep()
+	} else if !g.ageLingering() {
 		return nil
 	}
-	g.keep()
 	g.cfg.Network.SetTables(ctx, g.current()) // what fails is tried again with the next tables
 	return nil
 }
@@ -227,6 +229,7 @@ func (g *Guard) note(ids map[uint32]string, silent []uint32, led bool) (changed 
 		case dead && !g.dead[id]:
 			g.cfg.Logger.Warn("node is unreachable and there is no leader; sending it no new connections", "node", id)
 			g.dead[id], changed = true, true
+			g.silentSince[id] = time.Now()
 		case !dead && g.dead[id] && (led || g.answered[id] >= trustAfter):
 			g.cfg.Logger.Info("a node answers again", "node", id)
 			delete(g.dead, id)
@@ -262,10 +265,11 @@ func (g *Guard) without(t agent.Table) agent.Table {
 	if len(g.dead)+len(g.ended) == 0 {
 		return t
 	}
+	lingers := g.lingering(t)
 	for id, ep := range t.Endpoints.All() {
 		if g.ended[id] {
 			t.Endpoints = t.Endpoints.Without(id)
-		} else if g.dead[t.Nodes.Get(ep.NodeIndex).GetNodeId()] {
+		} else if g.dead[t.Nodes.Get(ep.NodeIndex).GetNodeId()] && !lingers(ep) {
 			gone := proto.CloneOf(ep)
 			gone.State = lost
 			t.Endpoints = t.Endpoints.With(id, gone)

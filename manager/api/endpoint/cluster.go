@@ -26,6 +26,7 @@ type NetStatusRow struct {
 	// The row of the mesh also has:
 	Site          string   `json:",omitempty"`
 	PlainSite     bool     `json:",omitempty"` // the site is exempted from encryption
+	DelayMillis   uint32   `json:",omitempty"` // the round trip to the leader, unless the node is near
 	BehindNAT     bool     `json:",omitempty"`
 	Encryption    string   `json:",omitempty"` // of the cluster: off, starting, on or stopping
 	CannotEncrypt string   `json:",omitempty"` // why

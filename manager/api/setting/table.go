@@ -81,7 +81,7 @@ var (
 		Help: "How long a task that is to stop may keep its open connections."})
 	HoldTimeout = add(draining, "hold.timeout", duration(0, 30*time.Second), Setting{
 		Title: "connection hold", Default: "30s", On: Service, Level: 11,
-		Help: "How long new connections wait while the only replica is replaced. After that they are refused."})
+		Help: "How long new connections wait while the only replica is replaced. After that they are refused. It also limits their wait for a node that is down."})
 	_ = add(draining, "drain.force", boolean(), Setting{
 		Title: "forced drain", Default: "off", On: Node,
 		Help: "Lets a drain stop members of a set while others are missing. It ends with the drain."})
@@ -89,6 +89,10 @@ var (
 		Title: "replacement rate",
 		Help:  "How many tasks of a service are replaced per second; 0: no limit. The default is 500, or a tenth of the replicas."})
 )
+
+// InitialDownGrace is the DownGrace that a new cluster is given: rented machines pause more often than they die. It is a label and not
+// the default, so that an upgrade changes no cluster's behaviour.
+const InitialDownGrace = "10s"
 
 var silentNodes = &Section{Title: "Nodes that do not answer", Page: "reference/labels.md#nodes-that-do-not-answer", On: Cluster}
 
@@ -102,7 +106,7 @@ var (
 		Help: "After this time, which must be above zero, silent nodes are marked down in any case."})
 	DownGrace = add(silentNodes, "node.down-grace", duration(0, noLimit), Setting{
 		Title: "wait for a node that is down", Default: "0s", On: Service | Node | Cluster,
-		Help: "How long tasks stay on a node after it was marked down."})
+		Help: "How long tasks stay on a node after it was marked down. A new cluster begins with " + InitialDownGrace + "."})
 	OrphanAfter = add(silentNodes, "node.orphan-after", duration(0, noLimit), Setting{
 		Title: "time until tasks are given up", Default: "24h", On: Node | Cluster,
 		Help: "After this time the tasks of a node that is down are given up."})

@@ -1,0 +1,40 @@
+package diagnose
+
+import (
+	"skein/manager/api/endpoint"
+	"skein/manager/api/setting"
+	"skein/manager/api/site"
+)
+
+// farMillis is a round trip that no two machines of one data centre have.
+const farMillis = 20
+
+// checkSites finds nodes that are far apart, in a cluster that knows no sites.
+func checkSites(rows []endpoint.NetStatusRow) []Finding {
+	var farthest endpoint.NetStatusRow
+	for _, row := range rows {
+		if row.Site != "" {
+			return nil
+		}
+		if row.DelayMillis > farthest.DelayMillis {
+			farthest = row
+		}
+	}
+	if farthest.DelayMillis < farMillis {
+		return nil
+	}
+
+	fix := run("skein node update --label-add "+site.Label+"={} {}", need("SITE"), farthest.Hostname).WithNote("Give each node the name of its data centre.")
+	return about("cluster", advice("sites", fix, "node %s is %d ms from the leader, and no node has a site, so requests go to distant replicas too",
+		farthest.Hostname, farthest.DelayMillis))
+}
+
+// checkDownGrace is for a cluster from before new ones got the setting. Any value, also 0, is its owner's choice.
+func (c *cluster) checkDownGrace() []Finding {
+	if len(c.nodes) < 2 || setting.DownGrace.Lookup(c.labels()) != nil {
+		return nil
+	}
+
+	fix := run("skein cluster set node.down-grace=" + setting.InitialDownGrace).WithNote("The tasks of a dead machine are then replaced that much later.")
+	return about("cluster", advice("down-grace", fix, "a machine that pauses for five seconds, as in a provider's maintenance, loses its tasks"))
+}
