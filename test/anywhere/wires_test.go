@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -102,15 +103,27 @@ func (r *rig) behindNAT(node int) (router string) {
 	return router
 }
 
+// wire is a line whose delay can change, and which holds all packets while paused is locked.
+type wire struct {
+	delay  atomic.Int64
+	paused sync.RWMutex
+}
+
 // moveAway puts nodes behind a line with a delay and a loss in each direction. The kernel here has no netem.
-func (r *rig) moveAway(delay time.Duration, loss float64, nodes ...int) {
+func (r *rig) moveAway(delay time.Duration, loss float64, nodes ...int) *wire {
+	w := &wire{}
+	w.delay.Store(int64(delay))
+
 	var line sync.WaitGroup
 	r.t.Cleanup(line.Wait)
-	near, far := r.tap("near"), r.tap("far")
-	r.sh(r.Fabric(), "ip link add br1 up type bridge; ip link set near up master br0; ip link set far up master br1")
+
+	name := r.Nodes[nodes[0]].Name
+	near, far := r.tap("near"+name), r.tap("far"+name)
+	r.sh(r.Fabric(), "ip link add br%s up type bridge; ip link set near%[1]s up master br0; ip link set far%[1]s up master br%[1]s", name)
 	for _, node := range nodes {
-		r.sh(r.Fabric(), "ip link set %s master br1", r.Nodes[node].Name)
+		r.sh(r.Fabric(), "ip link set %s master br%s", r.Nodes[node].Name, name)
 	}
+
 	type frame struct {
 		data []byte
 		due  time.Time
@@ -125,17 +138,20 @@ func (r *rig) moveAway(delay time.Duration, loss float64, nodes ...int) {
 					return
 				}
 				if rand.Float64() >= loss {
-					underWay <- frame{bytes.Clone(buf[:n]), time.Now().Add(delay)}
+					underWay <- frame{bytes.Clone(buf[:n]), time.Now().Add(time.Duration(w.delay.Load()))}
 				}
 			}
 		})
 		line.Go(func() {
 			for f := range underWay {
 				time.Sleep(time.Until(f.due))
+				w.paused.RLock()
 				_, _ = to.Write(f.data) // lost too
+				w.paused.RUnlock()
 			}
 		})
 	}
+	return w
 }
 
 func (r *rig) tap(name string) *os.File {

@@ -117,6 +117,7 @@ func steps() []step {
 		{"growth", "costs at the usual size and at ten times that", ownClusters, (*bench).growth},
 		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", ownClusters, (*bench).rollouts},
 		{"good-deploys", "when a good deploy returns, and how long two versions run side by side, beside -old", ownClusters, (*bench).goodDeploys},
+		{"deadnode", "a dead machine: until traffic has moved, and until its tasks are replaced", ownClusters, (*bench).deadNode},
 		{"zero-downtime", "what users see of good and bad releases of gunicorn, beside -old", ownClusters, (*bench).zeroDowntime},
 		{"deploy-times", "good deploys of gunicorn, routed and behind nginx, beside -old", ownClusters, (*bench).deployTimes},
 		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},

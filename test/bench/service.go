@@ -18,7 +18,7 @@ const (
 func (b *bench) create(ctx context.Context, name string, n uint64, order swarm.UpdateOrder) error {
 	zero := time.Duration(0)
 	_, err := b.apis[0].ServiceCreate(ctx, client.ServiceCreateOptions{Spec: swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: name},
+		Annotations: swarm.Annotations{Name: name, Labels: b.newClusterDefaults()},
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: &swarm.ContainerSpec{Image: b.image("v1")}, RestartPolicy: &swarm.RestartPolicy{Delay: &zero},
 			Networks: []swarm.NetworkAttachmentConfig{{Target: "bench"}},
