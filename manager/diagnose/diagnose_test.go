@@ -41,7 +41,7 @@ func set(into any, text string) {
 func newWorld() *world {
 	w, now := &world{nodes: make([]swarm.Node, 3), reports: map[string]*checkup.Report{}}, time.Now()
 	w.paths = map[string]any{
-		"/info":  `{"Name":"a","Swarm":{"NodeID":"id-a","LocalNodeState":"active","ControlAvailable":true}}`,
+		"/info":  `{"Name":"a","Swarm":{"NodeID":"id-a","LocalNodeState":"active","ControlAvailable":true,"Cluster":{"Spec":{"Labels":{"skein.node.down-grace":"10s"}}}}}`,
 		"/nodes": &w.nodes, "/services": []*swarm.Service{&w.web}, "/services/web": &w.web, "/tasks": &w.tasks, "/distribution/r.test/web/json": "{}",
 	}
 	for i, name := range []string{"a", "b", "c"} {

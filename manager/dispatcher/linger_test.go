@@ -41,7 +41,10 @@ func TestTheLastEndpointLingers(t *testing.T) {
 
 				r := &replacement{peer: l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})}
 				defer r.cancel()
-				r.changeSpec(func(s *swarm.ServiceSpec) { s.Labels = tt.labels })
+				r.changeSpec(func(s *swarm.ServiceSpec) {
+					s.Labels = tt.labels
+					s.Mode.Replicated = &swarm.ReplicatedService{}
+				})
 
 				l.apply(&api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: tasks[1], NodeId: id("w2"), State: uint32(api.TaskRunning)}}})
 				endpointIn(r.peer, "ready", tasks[1])

@@ -242,6 +242,9 @@ const aboveZero = time.Nanosecond
 
 func duration(least, most time.Duration) valueType[time.Duration] {
 	want := "a duration such as 30s or 2h"
+	if most != noLimit && most < time.Hour {
+		want = "a duration such as 5s"
+	}
 	if least == aboveZero {
 		want = "a duration above zero"
 	} else if least > 0 {

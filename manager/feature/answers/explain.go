@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/lineage"
+	"skein/manager/store"
 )
 
 // This file says who is to blame, and tells the user what has failed and which setting would change the outcome.
@@ -81,6 +82,12 @@ func (r *review) faultOfLastingErrors(seen Count) *Fault {
 	text := fmt.Sprintf(`most requests fail since the change of %s: %s. Nothing was rolled back, since %s. To go back, run "skein rollback %s". %s`,
 		strings.Join(suspects, ", "), what, excuse, r.change.Stack, seeLogs(suspects))
 	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse, Uncompared: true, Down: r.degraded(what)}
+}
+
+// exemption is the finding about a routed service whose fault does not count.
+func exemption(svc *store.Service) finding {
+	const text = `warning: requests to %s fail. That is no verdict, since a changed service behind it has compare-answers: "off"`
+	return finding{warnings: []string{fmt.Sprintf(text, svc.Name)}}
 }
 
 // seeLogs names grep, because unlike "skein logs" it also finds the tasks and services that a rollback removes.

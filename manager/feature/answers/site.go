@@ -189,7 +189,11 @@ func (s *Site) Look(tx store.ReadTx, rec *Record, change Change, now time.Time) 
 	var findings []finding
 	suspicions := map[string]*Suspicion{}
 	for _, svc := range s.routedServices(tx, change.Stack) {
-		if rec.Fault != nil || firstFault(findings) != nil || !change.Judges(tx, svc) || s.watch(svc.Id).exempt {
+		if rec.Fault != nil || firstFault(findings) != nil || !change.Judges(tx, svc) {
+			continue
+		}
+		if s.watch(svc.Id).exempt {
+			findings = append(findings, exemption(svc))
 			continue
 		}
 
@@ -197,6 +201,7 @@ func (s *Site) Look(tx store.ReadTx, rec *Record, change Change, now time.Time) 
 		found := r.runChecks()
 		if fault := firstFault(found); fault != nil && change.exempts(tx, fault.Services...) {
 			r.exempt = true
+			findings = append(findings, exemption(svc))
 			continue
 		}
 
