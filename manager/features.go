@@ -32,6 +32,7 @@ import (
 	"skein/manager/feature/previews"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
+	"skein/manager/feature/stops"
 	"skein/manager/feature/usage"
 	"skein/manager/feature/webhook"
 	"skein/manager/headroom"
@@ -91,6 +92,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		autoscaler.Feature,
 		decisions.New(env),
 		deploy.New(env, controlConfig, siteAnswers),
+		stops.New(env, saved.IsRestoring),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
 		page.New(env, outbound.ProxyClient(m.store, outbound.Options{ReadInternal: true})),

@@ -87,6 +87,8 @@ const (
 	// LevelCallers is the level of managers that heed skein.hold.timeout, and whose verdicts allow for a caller that changes with its
 	// backends and for nodes that were down.
 	LevelCallers = 11
+	// LevelStops is the level of managers that keep a stopped stack stopped.
+	LevelStops = 11
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

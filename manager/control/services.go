@@ -20,6 +20,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -41,6 +42,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	s.cfg.Headroom.Refresh(ctx)
 	var warnings, idle, ofRoutes []string
 	err = s.write(store.AddingLoad(ctx), func(tx store.WriteTx) error {
+		if err := stopstate.Refuse(tx, spec.Labels[api.StackLabel]); err != nil {
+			return err
+		}
 		if !named {
 			spec.Name = freeName(tx)
 		}
@@ -165,6 +169,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			return err
 		}
 		name = old.Name
+		if err := stopstate.Refuse(tx, old.Spec.Labels[api.StackLabel]); err != nil {
+			return err
+		}
 		if err := mayKeep(tx, auth); err != nil {
 			return err
 		}
@@ -354,7 +361,7 @@ func (s *Server) serviceStatus(tx store.ReadTx, svc *store.Service) *swarm.Servi
 		return jobStatus(tx, svc)
 	}
 	st := &swarm.ServiceStatus{}
-	if svc.Spec.Mode.Replicated != nil {
+	if svc.Spec.Mode.Replicated != nil && !stopstate.IsStopped(tx, svc) {
 		st.DesiredTasks = uint64(adjusted.Replicas(tx, svc))
 	}
 	global := svc.Spec.Mode.Global != nil

@@ -132,6 +132,10 @@ func (s *service) state() string {
 }
 
 func (s *service) check() []Finding {
+	if s.health().Stopped {
+		stack := s.Spec.Labels[api.StackLabel]
+		return about("service "+s.Spec.Name, append(s.checkData(), advice("stopped", run("skein stack start {}", stack), "stack %s is stopped", stack))...)
+	}
 	current := where(s.withoutAbandonedTasks(), s.wanted)
 	var found []Finding
 	if cronjob.Is(&s.Spec) {

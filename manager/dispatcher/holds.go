@@ -14,6 +14,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/serving"
+	"skein/manager/store/stopstate"
 )
 
 // hold is the replacement of one task. It is kept for as long as that task lives, even if it is over, so that it does not begin again.
@@ -164,11 +165,11 @@ func mayHold(svc *store.Service) bool {
 	return !dnsrr && hasOneReplica(svc)
 }
 
-// wantsTask is false for a service that sleeps or was autoscaled to zero. A record of that which does not decode must not end the round.
+// wantsTask is false for a service that is stopped, sleeps or was autoscaled to zero. A record of that which does not decode must not end the round.
 func wantsTask(tx store.ReadTx, svc *store.Service) bool {
 	replicas := 0
 	err := store.Try(func() { replicas = adjusted.Replicas(tx, svc) })
-	return err == nil && replicas > 0
+	return err == nil && replicas > 0 && !stopstate.IsStopped(tx, svc)
 }
 
 func hasOneReplica(svc *store.Service) bool {

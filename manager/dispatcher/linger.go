@@ -35,9 +35,7 @@ func (s *spread) refreshDownGrace(tx store.ReadTx, x *dirty) {
 	}
 
 	s.downGrace = grace
-	for _, svc := range tx.Services() {
-		x.mark(store.KindService, svc.Id)
-	}
+	x.markServices(tx)
 }
 
 // addLinger writes into a service's records what nodes need to keep the rule while nobody leads.

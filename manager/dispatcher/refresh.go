@@ -11,6 +11,7 @@ import (
 	"skein/manager/store/dependson"
 	"skein/manager/store/routestate"
 	"skein/manager/store/serving"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/updatestate"
 )
 
@@ -20,6 +21,7 @@ type dirty struct {
 	drains   bool
 	gathered bool                               // changes of tables are due
 	graphs   bool                               // of package dependson
+	stops    bool                               // a stack was stopped or started
 	keys     [store.KindAttachment + 1][]string // by kind; an object may be in it twice
 	count    int
 }
@@ -40,11 +42,19 @@ func (x *dirty) add(keys []store.Key, overflow bool) {
 			x.mark(store.KindService, service)
 		} else if service, ok := updatestate.ServiceOf(k); ok {
 			x.mark(store.KindService, service)
+		} else if _, ok := stopstate.Records.Name(k); ok {
+			x.stops = true
 		} else if _, ok := dependson.Stacks.Name(k); ok {
 			x.graphs = true
 		} else if _, ok := routestate.Pages.Name(k); ok {
 			x.mark(store.KindCluster, "")
 		}
+	}
+}
+
+func (x *dirty) markServices(tx store.ReadTx) {
+	for _, s := range tx.Services() {
+		x.mark(store.KindService, s.Id)
 	}
 }
 
@@ -65,9 +75,7 @@ func (x *dirty) everything(d *Dispatcher, tx store.ReadTx) {
 			x.mark(store.KindNetwork, id)
 		}
 	}
-	for _, s := range tx.Services() {
-		x.mark(store.KindService, s.Id)
-	}
+	x.markServices(tx)
 	for id := range d.spread.services {
 		x.mark(store.KindService, id)
 	}
@@ -118,7 +126,7 @@ func (d *Dispatcher) flush() {
 	d.told = 0
 	d.dirty.add(d.watcher.Take())
 	x := d.dirty
-	if x.all || x.drains || x.graphs || x.gathered || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
+	if x.all || x.drains || x.graphs || x.stops || x.gathered || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
 		d.dirty = dirty{}
 		d.cfg.Store.View(func(tx store.ReadTx) { d.round(tx, &x) })
 	}
@@ -137,6 +145,9 @@ func pauseAfter(late, took time.Duration, told int) time.Duration {
 func (d *Dispatcher) round(tx store.ReadTx, x *dirty) {
 	if x.all {
 		x.everything(d, tx)
+	}
+	if x.stops {
+		x.markServices(tx)
 	}
 	if d.refresh(tx, x) {
 		d.managers = nil

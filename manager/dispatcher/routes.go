@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/updatestate"
 )
 
@@ -102,6 +103,11 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 		return r
 	}
 	record.Split = splitOf(tx, svc)
+	if stopstate.IsStopped(tx, svc) {
+		for i := range record.Routes {
+			record.Routes[i].Maintenance = true
+		}
+	}
 	if shared.drain == 0 && drainTimeoutOf(svc.Spec.Labels) == 0 {
 		record.StreamGrace = route.DefaultStreamGrace
 	}

@@ -93,7 +93,7 @@ func (k *keeper) judge(r *api.SyncImagesRequest, now time.Time) (needed []*api.N
 		n, isNeeded := k.catalog.need(h)
 		img := own[h.Digest]
 		switch {
-		case isNeeded && (img != nil || !h.Pulled):
+		case isNeeded && (img != nil || !h.Pulled || n.stopped && !h.Leaving):
 			elsewhere := h.Leaving && slices.ContainsFunc(k.nodes, func(o *store.Node) bool { return isReady(o) && k.held(o.Id, h.Digest) != nil })
 			needed = append(needed, &api.NeededImage{Digest: h.Digest, By: n.by, Elsewhere: elsewhere, ForRollback: !n.current})
 		case !isNeeded && img != nil && k.isOld(r.NodeId, h.Digest, now):

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 )
 
 // A service's history is bounded by bytes alone, so its images cannot all stay. As many do as a stack has revisions.
@@ -33,11 +34,13 @@ type need struct {
 	imageName
 	by      string // in words
 	current bool   // tasks may be started from it at any time
+	// stopped says that no task keeps the image on its node, and that its registry may have dropped it by the start.
+	stopped bool
 }
 
 func needsOf(spec *swarm.ServiceSpec, by string, current bool) (out []need) {
 	for _, image := range api.ImagesOf(spec) {
-		out = append(out, need{parseName(image), by, current})
+		out = append(out, need{imageName: parseName(image), by: by, current: current})
 	}
 	return out
 }
@@ -90,6 +93,7 @@ func (m *memo[T]) get(id string, version uint64, decode func() T) T {
 // readNeeds lists all images that services and the kept revisions of stacks name, the current ones first.
 func readNeeds(tx store.ReadTx, m *memo[[]need]) (all []need) {
 	m.turn()
+	all = needsOfStopped(tx) // The first need of an image counts.
 	for _, svc := range tx.Services() {
 		all = append(all, m.get(svc.Id, svc.Revision, func() []need { return keptByService(tx, svc) })...)
 	}
@@ -106,6 +110,20 @@ func readNeeds(tx store.ReadTx, m *memo[[]need]) (all []need) {
 		})
 	}
 	slices.SortStableFunc(all, func(a, b need) int { return trueFirst(a.current, b.current) })
+	return all
+}
+
+func needsOfStopped(tx store.ReadTx) (all []need) {
+	for _, svc := range tx.Services() {
+		if !stopstate.IsStopped(tx, svc) {
+			continue
+		}
+
+		for _, n := range needsOf(svc.Spec, "the stopped service "+svc.Name, true) {
+			n.stopped = true
+			all = append(all, n)
+		}
+	}
 	return all
 }
 

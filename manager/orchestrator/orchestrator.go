@@ -25,6 +25,7 @@ import (
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
 	"skein/manager/store/memberstate"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/updatestate"
 	"skein/manager/volumes"
 	"skein/scheduler"
@@ -156,6 +157,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			}
 			if id, ok := updatestate.ServiceOf(k); ok {
 				g.of(id).whole = true
+			}
+			if stack, ok := stopstate.Records.Name(k); ok {
+				g.stack(view, stack)
 			}
 			if id, ok := adjusted.Sleepers.Name(k); ok {
 				g.of(id).whole = true

@@ -11,6 +11,7 @@ import (
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/memberstate"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/updatestate"
 	"skein/runtime/reason"
 	"skein/scheduler"
@@ -259,6 +260,9 @@ func (p *pass) ownEnd(t *store.Task) bool {
 // run does all that is to be done about the slots that were loaded.
 func (p *pass) run() {
 	switch mode := p.svc.Spec.Mode; {
+	case stopstate.IsHeld(p.view, p.svc):
+		p.endAll()
+		return
 	case p.svc.Job():
 		p.runJob()
 		return

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 	"skein/manager/volumes"
 )
 
@@ -20,7 +21,8 @@ import (
 func (p *pass) replaced(s *slot) *store.Task {
 	if p.failedUpdate() {
 		for _, t := range slices.Backward(s.tasks) {
-			if t.Desired <= api.TaskRunning && p.keepsVersion(t) {
+			holdsSlot := t.Desired <= api.TaskRunning || stopstate.Interrupted(p.view, p.svc, t)
+			if holdsSlot && p.keepsVersion(t) {
 				return t
 			}
 		}

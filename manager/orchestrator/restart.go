@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/specdefault"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 	"skein/runtime/backoff"
 )
 
@@ -234,6 +235,9 @@ func (p *pass) attempts(t *store.Task, policy specdefault.RestartPolicy) uint64 
 func (p *pass) finished(s *slot) bool {
 	t := s.newest()
 	if t == nil || len(s.wanted) > 0 || len(s.leave) > 0 || len(s.lost) > 0 || (!p.ownEnd(t) && t.State < api.TaskStarting) {
+		return false
+	}
+	if !p.ownEnd(t) && stopstate.Resumes(p.view, p.svc, t) {
 		return false
 	}
 	policy := p.policy(t)

@@ -20,6 +20,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/serving"
+	"skein/manager/store/stopstate"
 	"skein/runtime/reason"
 	"skein/scheduler"
 )
@@ -72,7 +73,7 @@ type reading struct {
 
 // Read returns the status of a service. Crashes and rollbacks before since do not count.
 func Read(tx store.ReadTx, svc *store.Service, since, now time.Time) Status {
-	if cronjob.Is(svc.Spec) {
+	if cronjob.Is(svc.Spec) || stopstate.IsStopped(tx, svc) {
 		return Status{Done: true}
 	}
 	r := &reading{tx: tx, svc: svc, since: since, now: now, upToDate: lineage.UpToDate(tx, svc), rerouted: rerouted(svc)}
@@ -278,6 +279,9 @@ func (r *reading) runs(t *store.Task) bool {
 // never abandoned but given up, because its work is not done.
 func (r *reading) isAbandoned(t *store.Task) bool {
 	if r.svc.Job() || t.Desired <= api.TaskRunning || orchestrator.EndCause(t) == reason.ByApp {
+		return false
+	}
+	if stopstate.Resumes(r.tx, r.svc, t) {
 		return false
 	}
 	if t.State.Terminal() && t.State != api.TaskShutdown {

@@ -38,6 +38,8 @@ type Service struct {
 	LastBackup time.Time `json:",omitzero"`
 	// UnsavedFiles are the single files of its project that it writes to. No backup has them, whatever LastBackup says.
 	UnsavedFiles []string `json:",omitempty"`
+	// Stopped says that its stack is.
+	Stopped bool `json:",omitempty"`
 	// Unsure are the codes that are no reason, and not known to be over either.
 	Unsure []Code `json:",omitempty"`
 	// Unserved says, by host and path, why a route does not lead to the service. See NoReplica and PortTaken.
@@ -57,6 +59,8 @@ type App struct {
 	Stack    string `json:",omitempty"`
 	State    State
 	Services []Service
+	// Stopped is set for a stack that is. That does not make it down.
+	Stopped *project.Stop `json:",omitempty"`
 	// Conditions are those of its services, volumes, certificates and deploys, the worst first.
 	Conditions []Condition `json:",omitempty"`
 	Deploy     Deploy      `json:",omitzero"` // the latest

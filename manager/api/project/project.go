@@ -107,9 +107,10 @@ type Rollback struct {
 
 // Stack is what managers keep of a stack beside its deploys.
 type Stack struct {
-	Stack  string
-	Latest string `json:",omitempty"` // id of the newest deploy
-	Lock   *Lock  `json:",omitempty"`
+	Stopped *Stop `json:",omitempty"`
+	Stack   string
+	Latest  string `json:",omitempty"` // id of the newest deploy
+	Lock    *Lock  `json:",omitempty"`
 	// TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.
 	TakesBinds bool `json:",omitempty"`
 	// TakesSeeds: all managers know Bind.Seeds.

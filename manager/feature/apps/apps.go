@@ -96,9 +96,10 @@ type verdict struct {
 	health.Service
 	svc        *store.Service
 	now        time.Time
-	backups    []time.Time // the last good one of each volume that should have any; zero: none
-	witnesses  []string    // ids of a few nodes that have its logs, those with a failed task first
-	closedPort string      // why a route cannot reach a task that runs
+	backups    []time.Time   // the last good one of each volume that should have any; zero: none
+	witnesses  []string      // ids of a few nodes that have its logs, those with a failed task first
+	stop       *project.Stop // of its stack
+	closedPort string        // why a route cannot reach a task that runs
 }
 
 func newVerdict(svc *store.Service, now time.Time) *verdict {
@@ -150,6 +151,9 @@ func (j *Judge) find(now time.Time) *findings {
 	j.Store.View(func(tx store.ReadTx) { changes = lastChanges(tx) })
 	for _, svc := range services {
 		v := f.services[svc.Name]
+		if v.Stopped {
+			continue
+		}
 		j.sites.judge(v, counted[svc.Id], changes[svc.Id])
 		v.explainClosedPort()
 		lastKill, measured := j.LastKill(svc.Id)
@@ -182,6 +186,9 @@ func (j *Judge) judgeTasks(f *findings) (services []*store.Service) {
 		f.services[svc.Name] = v
 		j.Store.View(func(tx store.ReadTx) { // a view each: writes wait for views
 			f.try(func() {
+				if v.judgeStopped(tx) {
+					return
+				}
 				slots := j.tallies.of(tx, svc, unfit, f.now)
 				*v = slots.verdictAt(f.now)
 				v.tasks(tx, slots)
@@ -208,6 +215,7 @@ func group(verdicts map[string]*verdict, deploys map[string]project.Deploy) []he
 		slices.SortFunc(of, func(a, b *verdict) int { return cmp.Compare(a.Name, b.Name) })
 		var backups []time.Time
 		for _, v := range of {
+			app.Stopped = cmp.Or(app.Stopped, v.stop)
 			v.LastBackup = oldest(v.backups)
 			app.Services, backups = append(app.Services, v.Service), append(backups, v.backups...)
 		}

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 )
 
 // records are named by the id of the service.
@@ -71,6 +72,8 @@ func (c *controller) concerned(tx store.ReadTx, dirty loop.Keys, now time.Time) 
 		default:
 			if id, ok := records.Name(k); ok {
 				ids[id] = true
+			} else if _, ok := stopstate.Records.Name(k); ok {
+				allJobs = true
 			}
 		}
 	}

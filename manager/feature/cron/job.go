@@ -12,6 +12,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/decision"
+	"skein/manager/store/stopstate"
 )
 
 const (
@@ -49,6 +50,9 @@ func load(tx store.ReadTx, svc *store.Service, now time.Time) *job {
 	if schedule := settings.Schedule + " " + settings.Zone; j.Schedule != schedule {
 		j.Schedule, j.Tick = schedule, time.Unix(0, svc.Meta.GetUpdated()).UTC()
 	}
+	if started := stopstate.Of(tx, svc).Started; started.After(j.Tick) { // What a stopped stack has missed is not caught up on.
+		j.Tick = started
+	}
 	return j
 }
 
@@ -72,6 +76,12 @@ func (j *job) advance() {
 	}
 	for _, r := range j.inState(cronjob.Running) {
 		j.follow(r)
+	}
+	if stopstate.IsStopped(j.tx, j.svc) || stopstate.IsHeld(j.tx, j.svc) {
+		for _, r := range j.inState(cronjob.Running, cronjob.Waiting) {
+			j.end(r, cronjob.Skipped, "its stack is stopped")
+		}
+		return
 	}
 	j.tick()
 	for _, r := range j.inState(cronjob.Waiting) {

@@ -17,6 +17,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/store/decision"
+	"skein/manager/store/stopstate"
 	"skein/runtime/errkind"
 )
 
@@ -117,6 +118,9 @@ func (s server) run(ctx context.Context, r feature.Request) (run *cronjob.Run, e
 			j, err := find(tx, r.Ref)
 			if err != nil {
 				return err
+			}
+			if err := stopstate.Refuse(tx, j.svc.Spec.Labels[api.StackLabel]); err != nil {
+				return errkind.Invalid("%v", err) // A conflict would be tried again.
 			}
 			run = j.add(j.now, r.Author.String())
 			tx.Add(j.changes()...)

@@ -22,6 +22,7 @@ import (
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/store/stopstate"
 	"skein/runtime/errkind"
 )
 
@@ -206,8 +207,11 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 	return rec, err
 }
 
-// admit refuses a deploy of a stack that is locked or busy.
+// admit refuses a deploy of a stack that is stopped, locked or busy.
 func admit(tx store.ReadTx, name string, supersede bool) error {
+	if err := stopstate.Refuse(tx, name); err != nil {
+		return err
+	}
 	if l := stacks.Get(tx, name).Value.Lock; l != nil {
 		return errLocked(name, l)
 	}
@@ -247,6 +251,7 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 		last.save(tx)
 	}
 	answers.EndRotation(tx, rec.Stack)
+	stopstate.Release(tx, rec.Stack) // A start may be waiting for what this deploy repairs.
 	tx.Add(stacks.Expect(rec.Stack, doc.Version))
 	tx.Add(stacks.Put(rec.Stack, *st))
 	tx.Add(fallbacks.Put(rec.Stack, fallback))

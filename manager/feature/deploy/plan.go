@@ -22,6 +22,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
+	"skein/manager/store/stopstate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
@@ -102,6 +103,12 @@ func (alone) Linearize(context.Context) error { return nil }
 
 // plan changes nothing. Its error is what the cluster would refuse.
 func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
+	var stopped error
+	undecodable := s.Store.View(func(tx store.ReadTx) { stopped = stopstate.Refuse(tx, req.stack) })
+	if err := cmp.Or(undecodable, stopped); err != nil {
+		return nil, err
+	}
+
 	room := s.roomFor(ctx, req)
 	select {
 	case s.planning <- struct{}{}:
@@ -119,7 +126,7 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	cfg.Headroom = nil // The plan has one warning for all services.
 	cfg.Store, cfg.Managers, cfg.Logger = p.writes, alone{cfg.Managers}, slog.New(slog.DiscardHandler)
 	p.control, p.plan = control.New(cfg), project.Plan{Stack: req.stack, Changes: []project.Change{}}
-	undecodable := store.Try(func() { err = p.run(ctx) })
+	undecodable = store.Try(func() { err = p.run(ctx) })
 	if err := cmp.Or(undecodable, err); err != nil {
 		return nil, err
 	}

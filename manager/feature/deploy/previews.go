@@ -13,6 +13,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/previewstate"
+	"skein/manager/store/stopstate"
 	"skein/runtime/errkind"
 )
 
@@ -83,14 +84,14 @@ func ExpectNone(tx store.ReadTx, name string) *api.Change {
 // Locked returns an error for a stack that is.
 func Locked(tx store.ReadTx, name string) error { return admit(tx, name, true) }
 
-// Waiting returns the services of a stack that depend on one which sleeps, or is still starting.
+// Waiting returns the services of a stack that depend on one which sleeps, is held, or is still starting.
 func Waiting(tx store.ReadTx, name string) map[string]bool {
 	waiting := map[string]bool{}
 	for waiter, s := range revisions.Get(tx, project.ID(name, stacks.Get(tx, name).Value.latest())).Value.Services {
 		for other := range s.DependsOn {
 			if svc := tx.ServiceByName(other); svc != nil && !svc.Job() {
 				status := servicestatus.Read(tx, svc, time.Time{}, time.Now())
-				waiting[waiter] = waiting[waiter] || adjusted.Asleep(tx, svc) || status.Ready < status.Wanted && status.Failure == nil
+				waiting[waiter] = waiting[waiter] || adjusted.Asleep(tx, svc) || stopstate.IsHeld(tx, svc) || status.Ready < status.Wanted && status.Failure == nil
 			}
 		}
 	}

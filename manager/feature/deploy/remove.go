@@ -15,6 +15,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -133,6 +134,9 @@ func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Servic
 	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), r.keepBackups(tx, gone), volumes.ForgetDeploy(tx, r.Stack), []*api.Change{unchanged})}}
 	if round.last && dependson.Of(tx, r.Stack) != nil {
 		steps[0].changes = append(steps[0].changes, dependson.Stacks.Delete(r.Stack))
+	}
+	if round.last && tx.Document(stopstate.Records.ID(r.Stack)) != nil {
+		steps[0].changes = append(steps[0].changes, stopstate.Records.Delete(r.Stack))
 	}
 	for _, o := range r.Objects(tx) {
 		if !round.takes(o.ID) {

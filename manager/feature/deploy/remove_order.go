@@ -33,12 +33,7 @@ func (r Removal) nextRound(tx store.ReadTx, ordered bool) removalRound {
 	if r.Stack != "" { // Otherwise everything that is in no stack would match.
 		services = servicesOf(tx, r.Stack)
 	}
-	needed := map[string]bool{}
-	for _, svc := range services {
-		for _, name := range graph.All(svc.Name) {
-			needed[name] = true
-		}
-	}
+	needed := graph.NeededBy(services)
 	round := removalRound{last: true}
 	for _, svc := range services {
 		if needed[svc.Name] {
@@ -57,13 +52,22 @@ func (r removalRound) takes(objectID string) bool {
 	return r.last || slices.ContainsFunc(r.services, func(svc *store.Service) bool { return svc.Id == objectID })
 }
 
-// awaitDependants returns when their tasks have ended, or ctx has. A node that is marked down is not waited for.
+// awaitDependants returns when their tasks have ended, or ctx has.
 func (r removalRound) awaitDependants(ctx context.Context, state *store.Store) {
 	ended := func(tx store.ReadTx) bool {
-		runs := func(t *store.Task) bool { return t.Live() && !orchestrator.OnDownNode(tx, t) }
 		return !slices.ContainsFunc(r.dependants, func(svc *store.Service) bool {
-			return slices.ContainsFunc(tx.TasksByService(svc.Id), runs)
+			return LiveTasks(tx, svc) > 0
 		})
 	}
 	_ = feature.Await(ctx, state, ended, store.KindTask, store.KindNode) // The removal goes on either way.
+}
+
+// LiveTasks counts those of a service that have yet to end. A node that is marked down is not waited for.
+func LiveTasks(tx store.ReadTx, svc *store.Service) (live int) {
+	for _, t := range tx.TasksByService(svc.Id) {
+		if t.Live() && !orchestrator.OnDownNode(tx, t) {
+			live++
+		}
+	}
+	return live
 }

@@ -12,6 +12,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 	"skein/runtime/errkind"
 )
 
@@ -115,6 +116,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		out.TakesDefaultOrder = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
 		out.TakesSource = out.TakesDefaultOrder
 		st := stacks.Get(tx, r.Ref).Value
+		out.Stopped = stopstate.OfStack(tx, r.Ref)
 		if out.Lock = st.Lock; st.latest() != 0 {
 			out.Latest = project.ID(r.Ref, st.latest())
 		}

@@ -15,6 +15,7 @@ import (
 	"skein/manager/feature/certificates"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/stopstate"
 )
 
 // Quorum counts the managers that have a vote.
@@ -104,7 +105,7 @@ func collectService(set *metric.Set, tx store.ReadTx, svc *store.Service) {
 		}
 		restarts += Restarts(tasks).GetAttempts()
 	})
-	if svc.Spec.Mode.Replicated != nil {
+	if svc.Spec.Mode.Replicated != nil && !stopstate.IsStopped(tx, svc) {
 		desired = adjusted.Replicas(tx, svc)
 	}
 	labels := []string{"service", svc.Name, "stack", svc.Spec.Labels[api.StackLabel]}

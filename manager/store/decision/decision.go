@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 )
 
 // Log has the decisions, under names that sort by time.
@@ -58,6 +59,9 @@ const Freezes store.Collection[struct{}] = "frozen"
 // record, with the service, and with a key for which FreezeOf is true.
 func Frozen(tx store.ReadTx, s *store.Service) bool {
 	if s != nil && (s.Spec.Labels[api.LabelFreeze] == "on" || tx.Document(Freezes.ID(s.Id)) != nil) {
+		return true
+	}
+	if s != nil && (stopstate.IsStopped(tx, s) || stopstate.IsHeld(tx, s)) {
 		return true
 	}
 	return store.ClusterLabels(tx)[api.LabelFreeze] == "on"

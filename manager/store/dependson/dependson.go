@@ -41,3 +41,14 @@ func (g Graph) All(service string) []string {
 	}
 	return slices.Sorted(maps.Keys(found))
 }
+
+// NeededBy returns the names of all that some services depend on. Those stop after them.
+func (g Graph) NeededBy(services []*store.Service) map[string]bool {
+	needed := map[string]bool{}
+	for _, svc := range services {
+		for _, name := range g.All(svc.Name) {
+			needed[name] = true
+		}
+	}
+	return needed
+}

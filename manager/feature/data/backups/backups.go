@@ -38,6 +38,8 @@ type Backups struct {
 	turns    map[string]chan struct{} // by target, capacity 1
 	pruned   map[string]time.Time     // by target
 	restores map[string]int           // under way, by target
+
+	restoredStacks []string // once for each plan of a restore that is under way
 }
 
 // New returns the feature of a manager.

@@ -34,6 +34,8 @@ func (b *Backups) restore(ctx context.Context, _ feature.Request, request backup
 	if err != nil {
 		return nil, err
 	}
+	defer b.noteRestoring(r)()
+
 	// Dumps come first, since only a load shows which further volumes belong to its database.
 	rest := slices.DeleteFunc(slices.Clone(r.plans), isOfDump)
 	for _, plan := range r.plans {

@@ -19,6 +19,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/store/serving"
+	"skein/manager/store/stopstate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
@@ -74,6 +75,7 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 	s := &saver{Backups: b, job: j}
 	var before state
 	var refused error
+	var isStopped bool
 	err := b.Store.View(func(tx store.ReadTx) {
 		var t *target
 		t, refused = findTarget(tx, j.To)
@@ -85,6 +87,11 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 		s.cluster = tx.Cluster().GetId()
 		before = states.Get(tx, j.keys()[0]).Value
 		s.withFacts = recordsFacts(tx)
+
+		isStopped = j.isStopped(tx)
+		if isStopped && j.Dump != nil {
+			refused = fmt.Errorf("a dump needs a running task: %w", stopstate.Refuse(tx, j.stack()))
+		}
 	})
 	if err := cmp.Or(err, refused); err != nil {
 		return backup.Run{}, err
@@ -106,6 +113,9 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 		}
 		if err := s.markFolders(ctx, since); err != nil { // The backup is good all the same, and the next run tries again.
 			run.Note = decision.OneLine("the target has no note of which stack the folder is of: "+err.Error(), maxError)
+		}
+		if isStopped { // Retention pauses.
+			return nil
 		}
 		spared, err := s.expire(ctx, since)
 		unremoved := ""

@@ -52,13 +52,13 @@ func (j *job) due(tx store.ReadTx, s state) time.Time {
 	case s.Save.Good.IsZero() && j.service == nil:
 		return s.Since
 	case s.Save.Good.IsZero():
-		return earliest(after(j.Schedule, j.Timezone, s.Since), s.Since.Add(firstAfter))
+		return j.dueAroundStop(tx, s, earliest(after(j.Schedule, j.Timezone, s.Since), s.Since.Add(firstAfter)))
 	}
 	due := after(j.Schedule, j.Timezone, s.Save.Good)
 	if j.service == nil {
 		return earliest(due, stateOutdatedAt(tx, j.To, s.Save.Good))
 	}
-	return due
+	return j.dueAroundStop(tx, s, due)
 }
 
 // stateOutdatedAt returns when the cluster's state needs a backup outside its schedule, the zero time if it does not.

@@ -52,7 +52,7 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 	due := j.due(tx, st)
 	verifyWasRemoved := !j.verifiesBySchedule() && !st.VerifyUnscheduled
 	switch {
-	case st.Save.Error != "":
+	case st.Save.Error != "" && !j.wasCutOffByStop(tx, st):
 		s.Problem = "the last backup has failed: " + st.Save.Error
 	case !due.IsZero() && now.After(due.Add(minOverdue)) && now.After(after(j.Schedule, j.Timezone, due)):
 		s.Problem = fmt.Sprintf("the backup that was due at %s is overdue: backups to %s are too slow or stuck, so check that target and its --limit", due.UTC().Format(time.RFC3339), j.To)

@@ -1,0 +1,77 @@
+package backups
+
+import (
+	"slices"
+	"time"
+
+	"skein/manager/api/backup"
+	"skein/manager/store"
+	"skein/manager/store/stopstate"
+)
+
+// This file has what backups and the stop of a stack mean for each other.
+
+func (j *job) isStopped(tx store.ReadTx) bool {
+	return j.service != nil && stopstate.IsStopped(tx, j.service)
+}
+
+// dueAroundStop corrects the time of a volume's next backup. A dump needs a task. A snapshot is made once more, and further ones would
+// only repeat it. After the start, the app gets the same time to come up as before its first backup.
+func (j *job) dueAroundStop(tx store.ReadTx, s state, due time.Time) time.Time {
+	if due.IsZero() {
+		return due
+	}
+
+	stop := stopstate.Of(tx, j.service)
+	if j.isStopped(tx) && (j.Dump != nil || s.Save.Good.After(stop.Since.Add(firstAfter))) {
+		return time.Time{}
+	}
+	if resumes := stop.Started.Add(firstAfter); due.Before(resumes) {
+		return resumes
+	}
+	return due
+}
+
+// wasCutOffByStop reports whether the last run is a dump that has lost its task to a stop.
+func (j *job) wasCutOffByStop(tx store.ReadTx, s state) bool {
+	i := slices.IndexFunc(s.Runs, func(r backup.Run) bool { return !r.Verify })
+	if j.Dump == nil || i < 0 || s.Save.Failures > 1 {
+		return false
+	}
+
+	since := stopstate.Of(tx, j.service).Since
+	return s.Runs[i].Started.Before(since) && s.Runs[i].Ended.After(since)
+}
+
+// IsRestoring reports whether this leader is restoring a volume of a stack.
+func (b *Backups) IsRestoring(stack string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Contains(b.restoredStacks, stack)
+}
+
+// noteRestoring has IsRestoring know of a restoration, until done is called.
+func (b *Backups) noteRestoring(r restoration) (done func()) {
+	var stacks []string
+	_ = b.Store.View(func(tx store.ReadTx) { // The restore itself reports what does not decode.
+		for _, plan := range r.plans {
+			if plan.Refusal == "" && plan.Skipped == "" {
+				stacks = append(stacks, r.stackOf(tx, plan.Volumes))
+			}
+		}
+	})
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.restoredStacks = append(b.restoredStacks, stacks...)
+
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+
+		for _, stack := range stacks {
+			i := slices.Index(b.restoredStacks, stack)
+			b.restoredStacks = slices.Delete(b.restoredStacks, i, i+1)
+		}
+	}
+}

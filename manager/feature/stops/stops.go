@@ -1,0 +1,150 @@
+// Package stops stops a stack and starts it again. See DESIGN.md.
+package stops
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/feature/deploy"
+	"skein/manager/store"
+	"skein/manager/store/previewstate"
+	"skein/manager/store/stopstate"
+	"skein/runtime/errkind"
+)
+
+type server struct {
+	feature.Env
+	isRestoring func(stack string) bool
+}
+
+// New returns the feature. isRestoring reports whether a backup is being restored into a stack.
+func New(env feature.Env, isRestoring func(stack string) bool) feature.Feature {
+	s := &server{Env: env, isRestoring: isRestoring}
+
+	return feature.Feature{
+		Name: "stops",
+		Lead: func(ctx context.Context) error { return feature.Each(ctx, s.Store, underWay, s.advance) },
+		Routes: feature.Routes(
+			endpoint.Bind(endpoint.StopStack, s.stop),
+			endpoint.Bind(endpoint.StartStack, s.start),
+			endpoint.Bind(endpoint.GetStopProgress, s.progress),
+		),
+	}
+}
+
+func (s *server) stop(ctx context.Context, r feature.Request) (project.StopProgress, error) {
+	if level := s.Store.Level(); level < api.LevelStops {
+		return project.StopProgress{}, api.LevelTooLow("stopping a stack needs feature level %d, the cluster has %d", api.LevelStops, level)
+	}
+
+	isRestoring := s.isRestoring(r.Ref)
+	err := s.change(ctx, r.Ref, func(tx store.WriteTx, rec *stopstate.Record) error {
+		services := servicesOf(tx, r.Ref)
+		if len(services) == 0 || stopstate.OfStack(tx, r.Ref) != nil {
+			return nil
+		}
+		if isRestoring {
+			return errkind.Conflict("a backup is being restored into stack %s: stop it when that has ended", r.Ref)
+		}
+		if err := checkAtRest(tx, r.Ref, services); err != nil {
+			return err
+		}
+
+		author := r.Author
+		author.Node = cmp.Or(tx.Node(author.Node).GetHostname(), author.Node)
+
+		// What an unfinished start still holds stays held.
+		*rec = stopstate.Record{Stop: project.Stop{By: author.String(), Since: time.Now().UTC()}, Held: rec.Held}
+		for _, svc := range services {
+			rec.Stopped = append(rec.Stopped, svc.Id)
+		}
+		return nil
+	})
+	if err != nil {
+		return project.StopProgress{}, err
+	}
+	return s.progress(ctx, r)
+}
+
+// checkAtRest refuses a stack whose version is not settled, and has the transaction refused if it changes meanwhile.
+func checkAtRest(tx store.WriteTx, stack string, services []*store.Service) error {
+	if err := deploy.Locked(tx, stack); err != nil {
+		return err
+	}
+	if deploy.Busy(tx, stack) {
+		return errkind.Conflict(`stack %s is being deployed: wait for that with "skein deploy attach %[1]s", or end it with "skein deploy cancel %[1]s"`, stack)
+	}
+	if _, isPreview := previewstate.Get(tx, stack); isPreview {
+		return errkind.Conflict(`stack %s is a preview, which sleeps and expires by itself: "skein preview rm" removes it`, stack)
+	}
+
+	for _, svc := range services {
+		state := swarm.UpdateState(svc.UpdateStatus.GetState())
+		if state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted {
+			return errkind.Conflict(`service %s is being updated: stop stack %s when that has ended; "skein why %[1]s" says what it waits for`, svc.Name, stack)
+		}
+		tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
+	}
+
+	tx.Add(deploy.ExpectNone(tx, stack))
+	return nil
+}
+
+func (s *server) start(ctx context.Context, r feature.Request) (project.StopProgress, error) {
+	err := s.change(ctx, r.Ref, func(_ store.WriteTx, rec *stopstate.Record) error {
+		if len(rec.Stopped) > 0 {
+			rec.Stopped = nil
+			rec.Started = time.Now().UTC()
+		}
+		return nil
+	})
+	if err != nil {
+		return project.StopProgress{}, err
+	}
+	return s.progress(ctx, r)
+}
+
+// change writes what edit makes of a stack's record, and tries again if another write has come first.
+func (s *server) change(ctx context.Context, stack string, edit func(store.WriteTx, *stopstate.Record) error) error {
+	const maxAttempts = 20
+
+	var err error
+	for range maxAttempts {
+		var refused error
+		_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
+			doc := stopstate.Records.Get(tx, stack)
+			refused = edit(tx, &doc.Value)
+
+			if !reflect.DeepEqual(doc, stopstate.Records.Get(tx, stack)) {
+				tx.Add(stopstate.Records.Expect(stack, doc.Version), stopstate.Records.Put(stack, doc.Value))
+			}
+			return refused
+		})
+		if refused != nil || !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) {
+			break
+		}
+	}
+	return err
+}
+
+// servicesOf returns those of a stack, sorted by name.
+func servicesOf(tx store.ReadTx, stack string) (services []*store.Service) {
+	for _, svc := range tx.Services() {
+		if stack != "" && svc.Spec.Labels[api.StackLabel] == stack {
+			services = append(services, svc)
+		}
+	}
+
+	slices.SortFunc(services, func(a, b *store.Service) int { return cmp.Compare(a.Name, b.Name) })
+	return services
+}
