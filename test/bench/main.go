@@ -36,7 +36,7 @@
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services) with swarm.go, managers.go, deploy.go, rollouts.go, gooddeploys.go, route.go with proxies.go, nodes.go with trial.go, alarms.go and
 // machine.go, onemore.go, bystander.go, site.go and visitor.go (the routed service), compare.go (two builds, targets), peer.go (Docker),
-// downtime.go, routecost.go, statuscost.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
+// downtime.go, routecost.go, statuscost.go, roundtrips.go with triprelay.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
 import (
@@ -122,6 +122,7 @@ func steps() []step {
 		{"deploy-times", "good deploys of gunicorn, routed and behind nginx, beside -old", ownClusters, (*bench).deployTimes},
 		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},
 		{"status-cost", "the CPU of status and of status APP with 50 stacks, beside -old", ownClusters, (*bench).statusCost},
+		{"round-trips", "sequential round trips of everyday commands over TCP, beside -old and docker", ownClusters, (*bench).roundTrips},
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed, beside -old", ownClusters, (*bench).builds},
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
 		{"one-more", "what one more task of a small service costs a node that does not run it", ownClusters, (*bench).oneMore},
@@ -179,7 +180,7 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", peerProgram("dockerd"), "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", peerProgram("containerd"), "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, route-cost, status-cost, nodes, one-more, bystander, managers, swarm, build and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, route-cost, status-cost, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
