@@ -23,13 +23,20 @@ import (
 // failureMemory keeps Docker's client, which pings up to four times before a request, from searching five times.
 const failureMemory = time.Second
 
+// maxIdleConns lets "logs --follow" keep the connection of each service, on which it has read the past lines.
+const maxIdleConns = 64
+
 // connector makes all connections of one command, and hands out only those whose daemon it has checked. It changes the manager between
 // connections and never within one, so it sends no request twice.
 type connector struct {
 	ctx   context.Context // the command's: a search outlives the request that began it
 	notes io.Writer
-	reads *http.Transport
+	pool  *http.Transport // for Skein's own requests that may share connections
+	load  func() error    // sets search, once
 	save  func(change func(*Context)) error
+
+	spares spares
+	ahead  earlyResponses
 
 	mu       sync.Mutex // held during a search
 	search   search
@@ -55,20 +62,32 @@ func connect(ctx context.Context, docker *command.DockerCli, scope Scope) (*conn
 	}
 	c := &connector{ctx: ctx, notes: docker.Err()}
 	c.save = func(change func(*Context)) error { return UpdateContext(docker, name, change) }
-	load := sync.OnceValue(func() (err error) {
+	c.load = sync.OnceValue(func() (err error) {
 		c.search, err = newSearch(docker, name, scope)
 		return err
 	})
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		if err := load(); err != nil {
+		if err := c.load(); err != nil {
 			return nil, c.fail(&connectError{text: err.Error()})
 		}
 		return c.dial(ctx)
 	}
 	// The transport has no TLS, because the connections have it already.
-	transport := &http.Transport{DialContext: dial, IdleConnTimeout: 30 * time.Second}
-	c.reads = transport.Clone()
-	return c, command.WithAPIClientOptions(client.WithHTTPClient(&http.Client{Transport: transport, CheckRedirect: client.CheckRedirect}))(docker)
+	transport := &http.Transport{DialContext: dial, IdleConnTimeout: 30 * time.Second, MaxIdleConnsPerHost: maxIdleConns}
+	c.pool = transport.Clone()
+	c.pool.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		limitUnacknowledged(conn, silenceLimit)
+		return conn, err
+	}
+
+	return c, command.WithAPIClientOptions(
+		client.WithHTTPClient(&http.Client{Transport: transport, CheckRedirect: client.CheckRedirect}),
+		client.WithHTTPRequestHook(func(req *http.Request) error {
+			c.ahead.dropAtWrite(req)
+			return nil
+		}),
+	)(docker)
 }
 
 func newSearch(docker command.Cli, name string, scope Scope) (search, error) {
@@ -92,7 +111,7 @@ func newSearch(docker command.Cli, name string, scope Scope) (search, error) {
 		return dialEndpoint(ctx, endpoint, host)
 	}
 	unverified := strings.HasPrefix(record.Host, "tcp://") && (endpoint.TLSData == nil || endpoint.SkipTLSVerify)
-	return search{record: record, scope: scope, token: token, dial: dial, unverified: unverified}, nil
+	return search{record: record, scope: scope, token: token, dial: dial, costsLogin: costsLogin, unverified: unverified}, nil
 }
 
 // dialEndpoint connects to a host with the certificates of a context.
@@ -111,24 +130,33 @@ func dialEndpoint(ctx context.Context, endpoint endpoints.Endpoint, host string)
 
 // dial stays with one daemon for as long as it answers, because a build or an exec spans several connections.
 func (c *connector) dial(ctx context.Context) (net.Conn, error) {
+	conn, _, err := c.dialDaemon(ctx)
+	return conn, err
+}
+
+// dialDaemon is dial, and also returns the daemon that the connection reaches.
+func (c *connector) dialDaemon(ctx context.Context) (net.Conn, *attempt, error) {
 	var lost *attempt
 	for {
 		s, current, conn, err := c.choose(lost)
 		if conn != nil || err != nil {
-			return conn, err
+			return conn, current, err
 		}
+		if conn := c.spares.take(ctx, current); conn != nil {
+			return conn, current, nil
+		}
+
 		again := s.open(ctx, current.host)
-		unchanged := again.identity.NodeID == current.identity.NodeID && again.identity.Manager == current.identity.Manager
-		if again.conn != nil && unchanged {
+		if again.reaches(current) {
 			c.failure.Store(nil)
-			return again.conn, nil
+			return again.conn, current, nil
 		}
 		again.close()
 		if ctx.Err() != nil {
-			return nil, ctx.Err()
+			return nil, nil, ctx.Err()
 		}
 		if lost != nil {
-			return nil, c.fail(s.failure([]attempt{{host: current.host, err: errNoAnswer}}))
+			return nil, nil, c.fail(s.failure([]attempt{{host: current.host, err: errNoAnswer}}))
 		}
 		lost = current
 	}
@@ -153,6 +181,7 @@ func (c *connector) choose(lost *attempt) (search, *attempt, net.Conn, error) {
 		defer cancel()
 	}
 	chosen, all := c.search.run(ctx)
+	c.spares.keepOnly(chosen)
 	if chosen == nil && c.ctx.Err() != nil {
 		return search{}, nil, nil, c.ctx.Err()
 	}
@@ -175,7 +204,8 @@ func (c *connector) searchAgain() {
 	defer c.mu.Unlock()
 	if len(c.search.hosts()) > 1 {
 		c.current = nil
-		c.reads.CloseIdleConnections()
+		c.pool.CloseIdleConnections()
+		c.ahead.replace(nil)
 	}
 }
 

@@ -38,7 +38,15 @@ type Client struct {
 	// Docker has the client for Docker's routes, the terminal and the user's configuration.
 	Docker func(cmd *cobra.Command) (command.Cli, error)
 
-	session *session
+	session    *session
+	repeatable bool
+}
+
+// Repeatable returns a client for JSON requests that are harmless to send again, and whose caller does so after a lost connection.
+// They share connections as reads do. The client itself repeats no write.
+func (c Client) Repeatable() Client {
+	c.repeatable = true
+	return c
 }
 
 // session is what the copies of a Client share.
@@ -111,7 +119,13 @@ func (c Client) Ask(cmd *cobra.Command, method, path string, body, into any) err
 	if into == nil {
 		return nil
 	}
-	return json.NewDecoder(io.LimitReader(answer, MaxAnswer)).Decode(into)
+
+	bounded := io.LimitReader(answer, MaxAnswer)
+	if err := json.NewDecoder(bounded).Decode(into); err != nil {
+		return err
+	}
+	_, _ = io.Copy(io.Discard, bounded) // A connection is reused only after the very end of a response.
+	return nil
 }
 
 // Request is Ask for streams: it returns the answer to read. A body that is a reader is sent as it is.
@@ -120,21 +134,11 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	if err != nil {
 		return nil, err
 	}
-	content, contentType, err := encode(body)
+	req, err := newRequest(cmd.Context(), docker, method, path, header, body)
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(cmd.Context(), method, "http://skein"+path, content)
-	if err != nil {
-		return nil, err
-	}
-	maps.Copy(req.Header, header)
-	req.Header.Set("Content-Type", contentType)
-	req.Header.Set(project.ClaimHeader, OwnClaim())
-	if token, ok := Token(docker); ok {
-		req.Header.Set(account.TokenHeader, token)
-	}
-	resp, err := (&http.Client{Transport: c.transport(docker, method)}).Do(req)
+	resp, err := c.send(docker, path, req)
 	var unread inputError
 	var notSent *connectError
 	switch {
@@ -160,16 +164,51 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	return nil, errkind.Reword(err, "Error response from daemon: %v", err)
 }
 
+func newRequest(ctx context.Context, docker command.Cli, method, path string, header http.Header, body any) (*http.Request, error) {
+	content, contentType, err := encode(body)
+	if err != nil {
+		return nil, err
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "http://skein"+path, content)
+	if err != nil {
+		return nil, err
+	}
+
+	maps.Copy(req.Header, header)
+	req.Header.Set("Content-Type", contentType)
+	req.Header.Set(project.ClaimHeader, OwnClaim())
+	if token, ok := Token(docker); ok {
+		req.Header.Set(account.TokenHeader, token)
+	}
+	return req, nil
+}
+
+// send returns the response that was read ahead for a request, or else asks the daemon.
+func (c Client) send(docker command.Cli, path string, req *http.Request) (*http.Response, error) {
+	if connector := c.connector(); connector != nil {
+		connector.ahead.dropAtWrite(req)
+		if early := connector.ahead.take(path); early != nil {
+			return early.Response, nil
+		}
+	}
+	return (&http.Client{Transport: c.transport(docker, req.Method)}).Do(req)
+}
+
 // transport lets reads share connections, each of which costs a check and, over SSH, a process on the machine. A write gets a new one:
 // on a connection that has died while idle, its outcome would be unknown.
 func (c Client) transport(docker command.Cli, method string) *http.Transport {
-	if connector := c.connector(); connector != nil && method == http.MethodGet {
-		return connector.reads
+	repeatable := c.repeatable || method == http.MethodGet
+	if connector := c.connector(); connector != nil && repeatable {
+		return connector.pool
 	}
 	api := docker.Client()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		if c.connector() == nil && strings.HasPrefix(api.DaemonHost(), "tcp://") {
-			return dialTCP(ctx, api.Dialer())
+			conn, err := dialTCP(ctx, api.Dialer())
+			if repeatable {
+				limitUnacknowledged(conn, silenceLimit)
+			}
+			return conn, err
 		}
 		return api.Dialer()(ctx)
 	}

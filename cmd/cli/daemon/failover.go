@@ -18,8 +18,8 @@ import (
 
 const (
 	// homeHeadStart is how long only the home node is tried, and headStart the same for each further manager. An attempt goes on after
-	// its head start, so a slow link costs a second login and nothing else.
-	homeHeadStart = 1500 * time.Millisecond
+	// its head start, so a slow link costs a second login and nothing else. A login by SSH takes over 2 s at a distance of 150 ms.
+	homeHeadStart = 5 * time.Second
 	headStart     = 750 * time.Millisecond
 	// leaderLimit is how long a manager has to show that it reaches a leader. It covers an election.
 	leaderLimit = 3 * time.Second
@@ -54,6 +54,8 @@ type search struct {
 	scope  Scope
 	token  string
 	dial   func(ctx context.Context, host string) (net.Conn, error)
+	// costsLogin reports whether a host is too expensive for spare connections. It may be nil.
+	costsLogin func(ctx context.Context, host string) bool
 	// unverified is set for TCP without a check of certificates. The token then goes to no address that the user did not name.
 	unverified bool
 }

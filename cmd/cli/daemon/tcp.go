@@ -24,6 +24,7 @@ func dialUntilDone(ctx context.Context, dial func(context.Context) (net.Conn, er
 		conn, err := dial(ctx)
 		result := attempt{err: err}
 		if err == nil {
+			keepAlive(conn)
 			result.conn = conn
 		}
 		select {

@@ -52,6 +52,12 @@ func (m Machine) Login(ctx context.Context) error {
 	return err
 }
 
+// SharesLogin logs in, and reports whether that login carries any number of connections. That of a restricted key carries one.
+func (m Machine) SharesLogin(ctx context.Context) bool {
+	l, err := m.login(ctx)
+	return err == nil && l.relay != nil
+}
+
 //go:embed dial.sh
 var dialScript string
 
