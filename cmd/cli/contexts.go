@@ -52,6 +52,21 @@ func scopeOf(cmd *cobra.Command) daemon.Scope {
 	return daemon.AnyManager
 }
 
+// furtherConnections says how many connections a verb needs beside its first: one for Docker's client, and one for the stream of an exec.
+var furtherConnections = map[string]int{"container exec": 2, "exec": 2, "logs": 1, "scale": 1}
+
+// connectAhead has verbs open their connections side by side, before they ask anything.
+func connectAhead(root *cobra.Command, d daemon.Client) {
+	for path, further := range furtherConnections {
+		c := descendant(root, path)
+		run := c.RunE
+		c.RunE = func(cmd *cobra.Command, args []string) error {
+			d.ConnectAhead(cmd, further)
+			return run(cmd, args)
+		}
+	}
+}
+
 // afterRun passes the result of a verb through a function.
 func afterRun(c *cobra.Command, then func(cmd *cobra.Command, args []string, err error) error) {
 	if run := c.RunE; run != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/streams"
+	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -23,9 +24,10 @@ func ExtendLogs(d daemon.Client, logs *cobra.Command, serviceLogs func(command.C
 		if err != nil {
 			return err
 		}
+		names := listLogNames(d, cmd, docker.Client(), t.services)
 		var readers []logReader
 		for _, s := range t.services {
-			tap := &logTap{Cli: docker}
+			tap := &logTap{Cli: docker, names: names}
 			one := serviceLogs(tap)
 			if err := copyFlags(cmd, one); err != nil {
 				return err
@@ -69,8 +71,11 @@ func (l logLine) print(to command.Streams, timestamps bool) error {
 // logTap takes the output of one "service logs", which writes each line with one call.
 type logTap struct {
 	command.Cli
-	emit func(logLine) error
+	names *logNames
+	emit  func(logLine) error
 }
+
+func (t *logTap) Client() client.APIClient { return t.names }
 
 func (t *logTap) Out() *streams.Out { return streams.NewOut(lineWriter{t.emit, false}) }
 func (t *logTap) Err() *streams.Out { return streams.NewOut(lineWriter{t.emit, true}) }

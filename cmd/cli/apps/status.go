@@ -134,6 +134,12 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "status [STACK|SERVICE]", Short: "Show the apps with their health and addresses", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete(d)}
 	o := output.ListFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		reads := daemon.Reads("/services", appsPath(cmp.Or(args...)), endpoint.ListCertificates.Path, "/info")
+		if len(args) == 0 && o.IsTable() {
+			reads = append(reads, daemon.Read{Path: endpoint.ListConditions.Path})
+		}
+		d.ReadAhead(cmd, reads...)
+
 		apps, err := read(d, cmd, cmp.Or(args...))
 		if err != nil {
 			return err
@@ -238,18 +244,20 @@ func showOne(cmd *cobra.Command, o *output.Options, apps []app, name string) (sh
 	return shown, printFitted(cmd.OutOrStdout(), o, serviceTable, shown, service.addresses)
 }
 
+func appsPath(forecastFor string) string {
+	if forecastFor == "" {
+		return endpoint.ListApps.Path
+	}
+	return endpoint.ListApps.Path + "?survival=" + url.QueryEscape(forecastFor)
+}
+
 // read returns all apps. The stack or service that forecastFor names, if any, also gets its health.Survival.
 func read(d daemon.Client, cmd *cobra.Command, forecastFor string) (apps []app, _ error) {
-	appsPath := endpoint.ListApps.Path
-	if forecastFor != "" {
-		appsPath += "?survival=" + url.QueryEscape(forecastFor)
-	}
-
 	var specs []swarm.Service
 	if err := d.Get(cmd, "/services", &specs); err != nil {
 		return nil, err
 	}
-	if err := d.Get(cmd, appsPath, &apps); errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
+	if err := d.Get(cmd, appsPath(forecastFor), &apps); errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
 		return nil, errors.New(`the managers are too old to tell the health of apps: run "skein upgrade", or use "skein service ls"`)
 	} else if err != nil {
 		return nil, err

@@ -20,6 +20,7 @@ func (r *run) connect(o *stack.Options) {
 	})
 	o.Builder = r.build
 	o.LookUpImage = r.lookUpImage
+	o.LookUpAhead = r.lookUpAhead
 	o.Record = func() (record *project.Record, _ error) {
 		if !o.Managed {
 			return nil, nil

@@ -88,6 +88,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	if err != nil {
 		return p, err
 	}
+	r.readStackAhead(f.Name)
 	if err := r.probe(f.Name); tooOld(err) {
 		return p, fmt.Errorf("%w\nthis needs a daemon and a cluster of feature level %d; \"skein stack deploy\" works without", err, api.LevelDeploys)
 	} else if err != nil {

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -21,7 +22,7 @@ const retryPause = 500 * time.Millisecond
 
 // read is Ask for a request that changes nothing.
 func (r *run) read(method, path string, body, into any) error {
-	return r.retryRead(func() error { return r.Ask(r.cmd, method, path, body, into) })
+	return r.retryRead(func() error { return r.Repeatable().Ask(r.cmd, method, path, body, into) })
 }
 
 // retryRead repeats a request for up to outageLimit while the managers cannot answer.
@@ -88,7 +89,7 @@ type patientCLI struct {
 
 func (c patientCLI) Client() client.APIClient { return patientClient{c.Cli.Client(), c.run} }
 
-// patientClient repeats the reads that prepare a deploy.
+// patientClient repeats the reads that prepare a deploy. It uses what has been read ahead, which Docker's client cannot.
 type patientClient struct {
 	client.APIClient
 	run *run
@@ -103,6 +104,11 @@ func retried[T any](r *run, request func() (T, error)) (answer T, _ error) {
 }
 
 func (c patientClient) ServiceList(ctx context.Context, o client.ServiceListOptions) (client.ServiceListResult, error) {
+	if path := servicesPath(o.Filters); !o.Status && c.run.HasReadAhead(path) {
+		var result client.ServiceListResult
+		err := c.run.read(http.MethodGet, path, nil, &result.Items)
+		return result, err
+	}
 	return retried(c.run, func() (client.ServiceListResult, error) { return c.APIClient.ServiceList(ctx, o) })
 }
 
@@ -115,9 +121,19 @@ func (c patientClient) NetworkInspect(ctx context.Context, name string, o client
 }
 
 func (c patientClient) SecretInspect(ctx context.Context, name string, o client.SecretInspectOptions) (client.SecretInspectResult, error) {
+	if path := secretPath(name); c.run.HasReadAhead(path) {
+		var result client.SecretInspectResult
+		err := c.run.read(http.MethodGet, path, nil, &result.Secret)
+		return result, err
+	}
 	return retried(c.run, func() (client.SecretInspectResult, error) { return c.APIClient.SecretInspect(ctx, name, o) })
 }
 
 func (c patientClient) ConfigInspect(ctx context.Context, name string, o client.ConfigInspectOptions) (client.ConfigInspectResult, error) {
+	if path := configPath(name); c.run.HasReadAhead(path) {
+		var result client.ConfigInspectResult
+		err := c.run.read(http.MethodGet, path, nil, &result.Config)
+		return result, err
+	}
 	return retried(c.run, func() (client.ConfigInspectResult, error) { return c.APIClient.ConfigInspect(ctx, name, o) })
 }

@@ -151,7 +151,7 @@ func tooOld(err error) bool {
 func (r *run) persist(method, path string, body, into any) error {
 	ctx := r.cmd.Context()
 	for since := (time.Time{}); ; {
-		err := r.Ask(r.cmd, method, path, body, into)
+		err := r.Repeatable().Ask(r.cmd, method, path, body, into)
 		switch {
 		case err == nil, tooOld(err), errdefs.IsConflict(err), errdefs.IsPermissionDenied(err):
 			return err

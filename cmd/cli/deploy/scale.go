@@ -30,7 +30,10 @@ func ExtendServiceScale(c daemon.Client, docker *command.DockerCli, cmd *cobra.C
 		_ = cmd.Flags().Set("detach", "true") // it has the flag
 		errs := []error{scale(cmd, args)}
 		r := newRun(c, cmd)
-		for _, name := range scaled.names {
+		for i, name := range scaled.names {
+			if !detach {
+				r.ReadAhead(cmd, daemon.Reads(survivalPath(name), "/services/"+name, tasksPath("service", scaled.ids[i]))...)
+			}
 			r.noteColocation(name)
 			if detach {
 				continue
@@ -54,13 +57,14 @@ func ExtendServiceScale(c daemon.Client, docker *command.DockerCli, cmd *cobra.C
 // updatedServices notes which services Docker's command has changed.
 type updatedServices struct {
 	client.APIClient
-	names []string
+	names, ids []string
 }
 
 func (u *updatedServices) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (client.ServiceUpdateResult, error) {
 	result, err := u.APIClient.ServiceUpdate(ctx, id, o)
 	if err == nil {
 		u.names = append(u.names, o.Spec.Name)
+		u.ids = append(u.ids, id)
 	}
 	return result, err
 }

@@ -19,7 +19,7 @@ import (
 func (r *run) noteColocation(name string) {
 	// The service is scaled, so a manager that cannot answer must not fail the command.
 	var apps []health.App
-	_ = r.Get(r.cmd, endpoint.ListApps.Path+"?survival="+url.QueryEscape(name), &apps)
+	_ = r.Get(r.cmd, survivalPath(name), &apps)
 
 	for _, app := range apps {
 		for _, s := range app.Services {
@@ -29,6 +29,10 @@ func (r *run) noteColocation(name string) {
 			}
 		}
 	}
+}
+
+func survivalPath(name string) string {
+	return endpoint.ListApps.Path + "?survival=" + url.QueryEscape(name)
 }
 
 // withoutRepeats is for Docker's progress display, which redraws its lines. Without a terminal it would print them again and again.

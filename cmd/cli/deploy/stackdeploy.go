@@ -78,6 +78,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err != nil {
 		return err
 	}
+	r.readStackAhead(o.Name)
 	switch err := r.probe(o.Name); {
 	case err == nil:
 		o.Managed, o.RunFlags = true, true

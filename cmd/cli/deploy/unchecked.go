@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 
-	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/daemon"
@@ -34,8 +32,8 @@ type deployResult struct {
 
 // lookUpImage is stack.Options.LookUpImage.
 func (r *run) lookUpImage(image, auth string) (found client.DistributionInspectResult, _ error) {
-	path := url.URL{Path: "/distribution/" + image + "/json"}
-	response, err := r.Request(r.cmd, http.MethodGet, path.EscapedPath(), http.Header{registry.AuthHeader: {auth}}, nil)
+	read := imageRead(image, auth)
+	response, err := r.Request(r.cmd, http.MethodGet, read.Path, read.Header, nil)
 	if err != nil {
 		return found, err
 	}

@@ -64,6 +64,15 @@ type ShortNames struct {
 	Flag string
 	// Also has what else the command takes there.
 	Also Kinds
+	// SharesList: the command begins by listing the services, so the list that expands its names is kept for it.
+	SharesList bool
+}
+
+func (n ShortNames) get(d daemon.Client, cmd *cobra.Command, path string, into any) error {
+	if n.SharesList {
+		return d.Peek(cmd, path, into)
+	}
+	return d.Get(cmd, path, into)
 }
 
 // AddTo has a command take the short names of the services of the folder's app.
@@ -125,10 +134,10 @@ var nameSuffix = regexp.MustCompile(`[.=][0-9]+$`)
 // expand returns a word as it is, unless it is a short name and nothing else. If the daemon fails here, the command itself says why.
 func (n ShortNames) expand(d daemon.Client, cmd *cobra.Command, word string) (string, error) {
 	// Containers come first, so that a node without a leader still reaches its own at once.
-	if word == "" || n.Also&Containers != 0 && isContainer(d, cmd, word) {
+	if word == "" || n.Also&Containers != 0 && n.isContainer(d, cmd, word) {
 		return word, nil
 	}
-	services, err := listServices(d, cmd)
+	services, err := n.listServices(d, cmd)
 	if err != nil {
 		return word, nil
 	}
@@ -161,8 +170,8 @@ func (n ShortNames) expand(d daemon.Client, cmd *cobra.Command, word string) (st
 
 // listServices returns at least the names and stacks of services. Without a leader, a manager still knows those that have containers,
 // and exec and cp still reach them.
-func listServices(d daemon.Client, cmd *cobra.Command) (services []swarm.Service, _ error) {
-	err := d.Get(cmd, "/services", &services)
+func (n ShortNames) listServices(d daemon.Client, cmd *cobra.Command) (services []swarm.Service, _ error) {
+	err := n.get(d, cmd, "/services", &services)
 	if !reason.Is(err, reason.NoLeader) {
 		return services, err
 	}
@@ -175,9 +184,9 @@ func listServices(d daemon.Client, cmd *cobra.Command) (services []swarm.Service
 	return services, err
 }
 
-func isContainer(d daemon.Client, cmd *cobra.Command, word string) bool {
+func (n ShortNames) isContainer(d daemon.Client, cmd *cobra.Command, word string) bool {
 	var found struct{ Name string }
-	err := d.Get(cmd, "/containers/"+url.PathEscape(word)+"/json", &found)
+	err := n.get(d, cmd, "/containers/"+url.PathEscape(word)+"/json", &found)
 	return err == nil && !daemon.ByPrefix(word, found.Name)
 }
 

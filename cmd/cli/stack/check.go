@@ -29,11 +29,12 @@ type cluster struct {
 	services          []swarm.Service
 	runFlags, managed bool // see Options
 	refusals          func(project.Check) (project.Refusals, error)
+	lookUpAhead       func(Lookups) // may be nil
 }
 
 func inspectCluster(ctx context.Context, c client.APIClient, o Options) (*cluster, error) {
 	list, err := c.ServiceList(ctx, client.ServiceListOptions{})
-	return &cluster{c, list.Items, o.RunFlags, o.Managed, o.Check}, err
+	return &cluster{c, list.Items, o.RunFlags, o.Managed, o.Check, o.LookUpAhead}, err
 }
 
 // deployed returns the services of a stack by name. One that only has a placeholder is not deployed yet.
@@ -75,6 +76,10 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 		if err != nil {
 			s.refuse(err.Error(), "networks", key)
 		}
+	}
+
+	if c.lookUpAhead != nil {
+		c.lookUpAhead(s.dataLookups())
 	}
 	for _, kind := range dataKinds(c, s) {
 		for key, d := range kind.wanted {

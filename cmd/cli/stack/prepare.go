@@ -53,6 +53,8 @@ type Options struct {
 	Preview *preview.Preview
 	// LookUpImage is Docker's DistributionInspect with errors that keep their reason. It may be nil.
 	LookUpImage func(image, auth string) (client.DistributionInspectResult, error)
+	// LookUpAhead may fetch together what is about to be inspected. It may be nil.
+	LookUpAhead func(Lookups)
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }
@@ -95,6 +97,10 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
 	if err := d.prepare(ctx, source); err != nil {
 		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", d.confidential(source).Error(err), o.Name)
+	}
+
+	if o.Managed && o.LookUpAhead != nil {
+		o.LookUpAhead(d.imageLookups())
 	}
 	return d, nil
 }
