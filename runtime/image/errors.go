@@ -97,6 +97,34 @@ func explain(host string, err error) error {
 	return err
 }
 
+// explainResolve is explain for the first request about an image. It marks the failures that hold for the registry's other images too.
+func explainResolve(host string, err error) error {
+	explained := explain(host, err)
+
+	network, isNetwork := errors.AsType[net.Error](err)
+	if errors.Is(err, errSilent) || isNetwork && network.Timeout() {
+		return kind(errSilent, "%w", explained)
+	}
+
+	// A token server responds with 401 to a wrong credential. For a repository that is denied, it gives a token without access, or 403.
+	var status remoteerrors.ErrUnexpectedStatus
+	if statusIs(err, &status, http.StatusUnauthorized) {
+		address, _, _ := strings.Cut(status.RequestURL, "?")
+		if !isManifestPath(address) && !isBlobPath(address) {
+			return loginError{explained}
+		}
+	}
+	return explained
+}
+
+// loginError is the refusal of a credential itself, whatever the repository.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() error { return e.error }
+
+// RefusesLogin is how agent/images/credential, which knows no store, recognises the error.
+func (loginError) RefusesLogin() {}
+
 // Explain says of an error from the network which registry it was, the cause, and what to do.
 func Explain(registry string, err error) error { return explain(registry, err) }
 

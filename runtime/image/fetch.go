@@ -67,7 +67,7 @@ func (s *store) connect(ctx context.Context, named reference.Named, a *Auth) (so
 		return false, err
 	})
 	if err != nil {
-		return src, desc, explain(src.host, err)
+		return src, desc, explainResolve(src.host, err)
 	}
 	src.fetcher, err = r.Fetcher(ctx, name)
 	return src, desc, err

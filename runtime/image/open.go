@@ -85,6 +85,8 @@ type store struct {
 	sweep   chan struct{}
 	removed chan struct{} // a snapshot
 	wg      sync.WaitGroup
+
+	silent sync.Map // registry → the error of a lookup that has just timed out
 }
 
 // Open opens the store in cfg.Root, or makes it, and removes whatever an earlier process left half done. One process at a time may have

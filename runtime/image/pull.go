@@ -245,14 +245,14 @@ func (s *store) Resolve(ctx context.Context, ref string, a *Auth) (ocispec.Descr
 }
 
 func (s *store) askRegistry(ctx context.Context, named reference.Named, a *Auth) (ocispec.Descriptor, []ocispec.Platform, error) {
-	src, d, err := s.connect(ctx, named, a)
+	src, d, err := s.connectUnlessSilent(ctx, named, a)
 	if err != nil {
 		return d, nil, err
 	}
 	if err := checkType(d); err != nil {
 		return d, nil, err
 	}
-	b, err := fetchDocument(ctx, src, d)
+	b, err := s.fetchDocument(ctx, src, d)
 	if err != nil {
 		return d, nil, err
 	}
@@ -269,7 +269,7 @@ func (s *store) askRegistry(ctx context.Context, named reference.Named, a *Auth)
 		}
 		return d, ps, nil
 	}
-	b, err = fetchDocument(ctx, src, *e.Config)
+	b, err = s.fetchDocument(ctx, src, *e.Config)
 	if err != nil {
 		return d, nil, err
 	}
@@ -283,14 +283,23 @@ func (s *store) askRegistry(ctx context.Context, named reference.Named, a *Auth)
 	return d, ps, nil
 }
 
-// fetchDocument reads a verified document into memory, past the store.
-func fetchDocument(ctx context.Context, src source, d ocispec.Descriptor) (b []byte, err error) {
+// fetchDocument reads a verified document into memory, and does not store it. Registries count GETs of manifests, so the
+// store's copy comes first: connecting to src has checked the access.
+func (s *store) fetchDocument(ctx context.Context, src source, d ocispec.Descriptor) (b []byte, err error) {
 	if d.Size > maxDocument || d.Size < 0 {
 		return nil, kind(errdefs.ErrInvalidArgument, "document %s has %d bytes, %d are allowed", d.Digest, d.Size, maxDocument)
 	}
 	if err := d.Digest.Validate(); err != nil {
 		return nil, kind(errdefs.ErrInvalidArgument, "digest %.100q: %v", d.Digest, err)
 	}
+
+	if info, err := s.content.Info(ctx, d.Digest); err == nil && info.Size == d.Size {
+		stored, err := s.document(ctx, d)
+		if err == nil && d.Digest.Algorithm().FromBytes(stored) == d.Digest {
+			return stored, nil
+		}
+	}
+
 	d.URLs, d.Data = nil, nil
 	err = retry(ctx, resolveAttempts, func() (bool, error) {
 		rc, err := src.fetcher.Fetch(ctx, d)

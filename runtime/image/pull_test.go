@@ -3,8 +3,11 @@ package image_test
 import (
 	"archive/tar"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -83,5 +86,40 @@ func TestRepositoryCalledManifests(t *testing.T) {
 	s, _ := newStore(t)
 	if _, err := s.Pull(testContext(t), host+"/team/manifests/web:v1", image.PullOptions{}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestALookupUsesStoredDocuments(t *testing.T) {
+	reg, _ := newRegistry(t)
+	want := threeLayers(t, "gzip zstd none").push(t, reg, "web:v1")
+	var gets atomic.Int32
+	var denies atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if denies.Load() {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		if r.Method == http.MethodGet {
+			gets.Add(1)
+		}
+		reg.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+
+	s, _ := newStore(t)
+	ref := server.Listener.Addr().String() + "/web:v1"
+	if _, err := s.Pull(t.Context(), ref, image.PullOptions{}); err != nil {
+		t.Fatal(err)
+	}
+
+	gets.Store(0)
+	found, platforms, err := s.Resolve(t.Context(), ref, nil)
+	if err != nil || found.Digest != want || len(platforms) != 1 || gets.Load() > 0 {
+		t.Errorf("got %s for %v after %d GETs: %v", found.Digest, platforms, gets.Load(), err)
+	}
+
+	denies.Store(true)
+	if _, _, err := s.Resolve(t.Context(), ref, nil); err == nil {
+		t.Error("the stored manifest has replaced the check of access")
 	}
 }

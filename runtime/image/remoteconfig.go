@@ -33,7 +33,7 @@ func (s *store) fetchConfig(ctx context.Context, ref string, a *Auth) ([]byte, e
 	}
 	const indexAndManifest = 2
 	for range indexAndManifest {
-		text, err := fetchDocument(ctx, src, d)
+		text, err := s.fetchDocument(ctx, src, d)
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (s *store) fetchConfig(ctx context.Context, ref string, a *Auth) ([]byte, e
 			return nil, err
 		}
 		if manifest.Config != nil {
-			return fetchDocument(ctx, src, *manifest.Config)
+			return s.fetchDocument(ctx, src, *manifest.Config)
 		}
 		i := slices.IndexFunc(manifest.Manifests, func(m ocispec.Descriptor) bool { return m.Platform != nil && m.Platform.OS == "linux" })
 		if i < 0 {
