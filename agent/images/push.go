@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 
+	"skein/agent/images/credential"
 	"skein/runtime/image"
 	"skein/runtime/image/login"
 	"skein/runtime/image/push"
@@ -79,5 +80,9 @@ func aux(emit func(jsonstream.Message), v any) {
 
 // Login implements dockerapi.Registries.
 func (b *Backend) Login(ctx context.Context, auth registry.AuthConfig) (string, error) {
-	return login.Check(ctx, b.Store, auth.ServerAddress, image.Auth{Username: auth.Username, Password: auth.Password, IdentityToken: auth.IdentityToken})
+	token, err := login.Check(ctx, b.Store, auth.ServerAddress, image.Auth{Username: auth.Username, Password: auth.Password, IdentityToken: auth.IdentityToken})
+	if err == nil {
+		credential.Forget(image.HostOf(auth.ServerAddress))
+	}
+	return token, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"skein/agent/images/credential"
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/runtime/image"
@@ -52,6 +53,7 @@ func TestPull(t *testing.T) {
 		{"for anybody, without managers", nil, nil, cerrdefs.ErrUnavailable, "", "", true, false},
 		{"for some, without managers", nil, nil, cerrdefs.ErrUnavailable, "cluster", "", false, true},
 	} {
+		credential.Forget("r.example")
 		g := &guarded{user: c.lets}
 		_, err := pull(t.Context(), g, "r.example/app", c.own, func(context.Context, string) (*image.Auth, error) { return c.cluster, c.askErr })
 		if (err == nil) != c.ok || cerrdefs.IsUnavailable(err) != c.again || strings.Join(g.came, ",") != c.came {

@@ -3,23 +3,25 @@ package credential
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/containerd/errdefs"
 )
 
 // Try calls request with the caller's own credential, else with the cluster's login, else with nil. It goes on to the next of these only
-// after a refusal: another credential does not help against an outage, and would add to a rate limit.
+// after a refusal: another credential does not help against an outage, and would add to a rate limit. A credential that was refused
+// a moment ago is left out.
 //
 // ofCluster returns nil if the cluster has no login for the image's registry. It is nil itself if the caller may not use that login.
-func Try[C any](ctx context.Context, image string, own *C, ofCluster func(context.Context, string) (*C, error), request func(*C) error) error {
+func Try[C comparable](ctx context.Context, image string, own *C, ofCluster func(context.Context, string) (*C, error), request func(*C) error) error {
 	var refusal error
 	if own != nil {
-		err := request(own)
+		err := present(ctx, image, own, request)
 		if !IsRefusal(err) {
 			return err
 		}
-		refusal = RefusedError{err}
+		refusal = err
 	}
 
 	var login *C
@@ -28,11 +30,11 @@ func Try[C any](ctx context.Context, image string, own *C, ofCluster func(contex
 		login, loginErr = ofCluster(ctx, image)
 	}
 	if login != nil && loginErr == nil {
-		err := request(login)
+		err := present(ctx, image, login, request)
 		if !IsRefusal(err) {
 			return err
 		}
-		refusal = RefusedError{fmt.Errorf(`%w (the cluster's login was refused; "skein registry login -u USER REGISTRY" renews it)`, err)}
+		refusal = fmt.Errorf(`%w (the cluster's login was refused; "skein registry login -u USER REGISTRY" renews it)`, err)
 	}
 
 	// Some registries refuse an expired token even for a public image. Others report a private image as missing.
@@ -43,8 +45,11 @@ func Try[C any](ctx context.Context, image string, own *C, ofCluster func(contex
 	case loginErr != nil:
 		// The registry's error loses its kind, because a later attempt may have the login.
 		return fmt.Errorf("%v; ask the managers for the registry's credential: %w", err, loginErr)
+	case errors.Is(refusal, errRemembered):
+		// Only the anonymous request has an error that names this image, and is of the kind that the caller knows.
+		return RefusedError{fmt.Errorf("%w; %w", err, refusal)}
 	case refusal != nil:
-		return refusal
+		return RefusedError{refusal}
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/agent/api/dockerapi"
+	"skein/agent/images/credential"
 	"skein/agent/images/share"
 	"skein/manager/api/imagecheck"
 )
@@ -65,6 +66,7 @@ func TestCredential(t *testing.T) {
 		{"only an address", &registry.AuthConfig{ServerAddress: "r.example"}, nil, nil, "anonymous", imagecheck.AccessDenied},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			credential.Forget("r.example")
 			r := &remote{responses: c.responses}
 			login := share.Login{Images: r, Credential: func(context.Context, string) (*registry.AuthConfig, error) { return c.login, nil }}
 
