@@ -48,6 +48,18 @@ func lookAt(source string, skip skipFunc) (folder bool, why string) {
 // budget is how much more may travel with a deploy.
 type budget struct{ files, bytes int }
 
+// roomAfter returns what the files of some binds leave of a stack's budget.
+func roomAfter(binds []project.Bind) budget {
+	room := budget{files: project.MaxFiles, bytes: project.MaxFilesBytes}
+	for _, b := range binds {
+		room.files -= len(b.Files)
+		for _, f := range b.Files {
+			room.bytes -= len(f.Content)
+		}
+	}
+	return room
+}
+
 // read returns a file, or the files below a folder. Links count as the files that they name, if those are in the folder.
 func (b *budget) read(source string, skip skipFunc) (files []project.File, err error) {
 	source, err = filepath.EvalSymlinks(source)

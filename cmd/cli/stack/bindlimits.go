@@ -31,6 +31,10 @@ func isPastLimits(err error) bool { return errors.As(err, new(limitError)) }
 
 // imageAdvice gives the Dockerfile lines that replace the binds of a path.
 func (s *Stack) imageAdvice(source string) string {
+	if advice := s.contextAdvice(source); advice != "" {
+		return advice
+	}
+
 	var steps []string
 	services := map[string][]string{} // by step
 	for _, use := range s.bound[source].uses {

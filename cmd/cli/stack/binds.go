@@ -148,7 +148,7 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 		// A missing file is a mistake; a missing folder that is written to is where data will be.
 		b.Why, b.Data = why, len(bound.writable) > 0 && (folder || path.Ext(strings.TrimLeft(path.Base(b.Path), ".")) == "") || writer != ""
 	case asked, overlay:
-	case !bound.relative:
+	case !b.Relative:
 		b.Why = "its path is absolute"
 	case writer != "":
 		b.Why = "a service may write to " + s.projectPath(writer)
@@ -246,6 +246,7 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 	if err := d.refuseOutgrownFolders(ctx, binds); err != nil {
 		return err
 	}
+	s.adviseOnBinds(binds)
 	if len(binds) > 0 && d.Managed && d.TakesBinds != nil {
 		takes, err := d.TakesBinds()
 		if err != nil || takes {

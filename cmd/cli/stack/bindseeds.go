@@ -35,13 +35,7 @@ func isSpare(name string) bool {
 // addSeeds looks again at the binds without files, for managers that take seeds. Seeds get the room that those with files have left, so
 // that they push out nothing that a stack has uploaded so far.
 func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
-	room := budget{files: project.MaxFiles, bytes: project.MaxFilesBytes}
-	for _, b := range binds {
-		room.files -= len(b.Files)
-		for _, f := range b.Files {
-			room.bytes -= len(f.Content)
-		}
-	}
+	room := roomAfter(binds)
 	for i := range binds {
 		b := &binds[i]
 		if len(b.Files) > 0 || b.Decided != "" || b.Data {
@@ -80,7 +74,7 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 		untracked = append(untracked[:maxUntracked], "...")
 	}
 	if !slices.ContainsFunc(tracked, func(name string) bool { return !isPlaceholder(name) }) {
-		b.Why = "it has no :ro, and git tracks no files in it"
+		b.Why = `it has no :ro, and git tracks no files in it. If it has source code, run "git add" before its first deploy`
 		// Without even a placeholder, it may be configuration that nobody has added yet.
 		b.Data = len(tracked) > 0 || len(untracked) == 0
 		b.Untracked = untracked
