@@ -64,6 +64,8 @@ type Copy struct {
 	Size  int64
 	// SingleFile marks a bind that is a file, and no folder.
 	SingleFile bool `json:",omitempty"`
+	// EmptyFolder marks a bind that was an empty folder at its node's last report, whether or not tasks have had it.
+	EmptyFolder bool `json:",omitempty"`
 	// Unwritten is what its node last reported: see IsUnwritten. Once Written is set, no report sets Unwritten again.
 	Unwritten bool `json:",omitempty"`
 	Written   bool `json:",omitempty"`

@@ -30,6 +30,19 @@ func (c *Catalog) IsFolder(name string) bool {
 	return c.tx.Document(folders.ID(prefixOf(name))) != nil
 }
 
+// IsEmptyFolder reports whether each node with a record of a path is up, and has reported an empty folder there. A write causes no report,
+// so this is no reason to delete the folder or to let a task leave it.
+func (c *Catalog) IsEmptyFolder(name string) bool {
+	all := c.Copies(name)
+	for _, cp := range all {
+		isCurrent := c.State(cp) == volume.Ready && !cp.Unchecked && !c.isBehind(cp.Node)
+		if !cp.EmptyFolder || !isCurrent {
+			return false
+		}
+	}
+	return len(all) > 0
+}
+
 // isOutsideProject reports whether a name is a path that no deploy has recorded as a project folder.
 func (c *Catalog) isOutsideProject(name string) bool {
 	return kindOf(name) == volume.Bind && !c.IsFolder(name)

@@ -166,6 +166,9 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	}
 	cp.Kind = volume.Kind(f.Kind)
 	cp.SingleFile = f.SingleFile
+	if c.tx.Cluster().GetFeatureLevel() >= api.LevelCallers {
+		cp.EmptyFolder = cp.Kind == volume.Bind && f.Empty && !f.SingleFile
+	}
 	cp.Stack = cmp.Or(f.Stack, cp.Stack)
 	cp.Empty = f.Empty && len(cp.Users) == 0
 	if volume.IsUnnamedAt(f.Name, f.Target) {

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
@@ -79,8 +80,8 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	if !isPath(b.Source) {
 		return nil // It is the volume of a preview that has had no seeds so far.
 	}
-	taken := former.Source != ""
-	p.view(func(tx store.ReadTx) { taken = taken || boundBefore(tx, b.Source) })
+	var taken bool
+	p.view(func(tx store.ReadTx) { taken = isTaken(tx, b, former) })
 	switch {
 	case len(b.Files) > 0 && !taken:
 		if b.Decided == "" && mayWrite(p.Services, b) {
@@ -112,6 +113,43 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	return p.doubt(project.Breaks, b, text)
 }
 
+// isTaken reports whether the files of a bind could hide something that the nodes have.
+func isTaken(tx store.ReadTx, b project.Bind, former mount.Mount) bool {
+	if former.Source != "" && former.Source != b.Source {
+		return true
+	}
+	if isFolderForFile(tx, b, b.Source) {
+		return false
+	}
+	return former.Source != "" || boundBefore(tx, b.Source)
+}
+
+// isFolderForFile reports whether a bind is a file in the project, and a path only the empty folder that nodes make for a missing file.
+func isFolderForFile(tx store.ReadTx, b project.Bind, hostPath string) bool {
+	catalog := volumes.Open(tx, nil)
+	isFile := len(b.Files) == 1 && b.Files[0].Name == ""
+	if !isFile || !catalog.IsEmptyFolder(hostPath) {
+		return false
+	}
+
+	// Nodes do not report a path that tasks only read, so one without a record may have the real file.
+	isUnreported := func(t *store.Task) bool {
+		return t.Desired <= api.TaskRunning && t.NodeID != "" && catalog.On(hostPath, t.NodeID) == nil
+	}
+	return !slices.ContainsFunc(tx.Services(), func(svc *store.Service) bool {
+		return slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(hostPath)) && slices.ContainsFunc(tx.TasksByService(svc.Id), isUnreported)
+	})
+}
+
+// omitFoldersForFiles keeps the plan from warning that such a folder is left unused.
+func (p *planner) omitFoldersForFiles(tx store.ReadTx) {
+	p.plan.Volumes = slices.DeleteFunc(p.plan.Volumes, func(v volume.Planned) bool {
+		return v.Effect == volume.LeftUnused && slices.ContainsFunc(p.Binds, func(b project.Bind) bool {
+			return endsAlike(b, mount.Mount{Source: v.Name}) && isFolderForFile(tx, b, v.Name)
+		})
+	})
+}
+
 // staysUploaded reports whether the stack has files in the place of a bind, and is to keep it so.
 func staysUploaded(b project.Bind, carried map[string]file) bool {
 	return b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path })
@@ -119,11 +157,21 @@ func staysUploaded(b project.Bind, carried map[string]file) bool {
 
 // howToDecide names the setting that ends a doubt. Binds with the same cause share one notice, which then cannot name a path.
 func (p *planner) howToDecide(b project.Bind) string {
-	sameCause := func(other project.Bind) bool { return other.Path != b.Path && other.Why == b.Why }
-	if len(b.Files)+len(b.Seeds) > 0 || slices.ContainsFunc(p.Binds, sameCause) {
+	if isUploadable(b) {
 		return `Decide with "x-skein: {binds: {PATH: files}}" or "node"`
 	}
-	return "Set " + bindSetting(b, project.BindNode) + ` to keep the node's path, or "files" to require a read-only upload`
+
+	sameCause := func(other project.Bind) bool { return other.Path != b.Path && other.Why == b.Why }
+	if slices.ContainsFunc(p.Binds, sameCause) {
+		b.Path = "PATH"
+	}
+	return "Set " + bindSetting(b, project.BindNode) + " to keep the node's path"
+}
+
+// isUploadable reports whether the request shows that "files" would be accepted for a bind. Of other binds, the client says that in Why.
+func isUploadable(b project.Bind) bool {
+	hasOnlySeeds := len(b.Seeds) > 0 && len(b.Untracked) == 0
+	return len(b.Files) > 0 || hasOnlySeeds && len(b.Seeds) <= project.MaxServiceFiles
 }
 
 // mayWrite reports whether a service of the project binds a path without :ro.
@@ -134,8 +182,12 @@ func mayWrite(services []project.Service, b project.Bind) bool {
 
 // warnOfChangedSource is for a bind that takes the place of one with another path of the nodes.
 func (p *planner) warnOfChangedSource(b project.Bind, former mount.Mount) error {
-	return p.doubt(project.Breaks, b, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there, or set %s to send the project's files",
-		former.Source, b.Source, bindSetting(b, project.BindFiles)))
+	text := fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there",
+		former.Source, b.Source)
+	if isUploadable(b) {
+		text += ", or set " + bindSetting(b, project.BindFiles) + " to send the project's files"
+	}
+	return p.doubt(project.Breaks, b, text)
 }
 
 // bindSetting is the key of a Compose file that decides about a bind.

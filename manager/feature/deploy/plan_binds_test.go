@@ -11,8 +11,11 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/api/volumepb"
 	"skein/manager/store"
 	"skein/manager/store/versions"
+	"skein/manager/volumes"
 )
 
 // binds gives a service binds: SOURCE:TARGET or SOURCE:TARGET:ro.
@@ -171,4 +174,62 @@ func TestBindsInDoubt(t *testing.T) {
 		ungranted.Binds[0].Files[0].Name = "../a"
 		c.refuses("plan", ungranted, "is no name of a file")
 	})
+}
+
+func TestAFileReplacesAFolderThatIsKnownToBeEmpty(t *testing.T) {
+	const source = "/p/Caddyfile"
+	for _, test := range []struct {
+		name, checkout, inFolder                     string
+		unreported, filled, singleFile, down, reader bool
+		uploaded                                     bool
+	}{
+		{name: "empty", uploaded: true},
+		{name: "from another checkout", checkout: "/laptop", uploaded: true},
+		{name: "unreported", unreported: true},
+		{name: "filled", filled: true},
+		{name: "an empty file", singleFile: true},
+		{name: "the node is down", down: true},
+		{name: "another node reads the path", reader: true},
+		{name: "the project has a folder", inFolder: "a"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				first := shop(app("web", "v1", on("n0"), binds(source+":/c")))
+				if test.reader {
+					first.Services = append(first.Services, app("reader", "v1", on("n1"), binds(source+":/c:ro")))
+				}
+				c.deploy(first, project.Succeeded)
+
+				if !test.unreported {
+					c.reportFrom("n0", &volumepb.Found{
+						Name: source, Kind: string(volume.Bind), Id: "a", Generation: 1, Empty: !test.filled, SingleFile: test.singleFile,
+						Tasks: []string{c.newestTask("web").ID},
+					})
+				}
+				if test.down {
+					c.killNode("n0")
+				}
+
+				local := test.checkout + source
+				plan := c.plan(bound(app("web", "v1", binds(local+":/c")), found(local, test.inFolder, "text")))
+				uploaded := slices.ContainsFunc(plan.Changes, func(ch project.Change) bool { return ch.Kind == project.KindFile })
+				if uploaded != test.uploaded || uploaded && len(plan.Volumes) > 0 {
+					t.Errorf("plan: %s", encode(plan))
+				}
+			})
+		})
+	}
+}
+
+func (c *cluster) reportFrom(node string, found ...*volumepb.Found) {
+	for done := false; !done; {
+		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
+			catalog := volumes.Open(tx, nil)
+			_, done = catalog.Report(&volumepb.ReportRequest{NodeId: node, Found: found})
+			for _, change := range catalog.Changes() {
+				tx.Add(change)
+			}
+			return nil
+		}))
+	}
 }

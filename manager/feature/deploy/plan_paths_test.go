@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/containerd/errdefs"
 
@@ -145,4 +146,40 @@ func boundSources(s project.Service) string {
 		sources = append(sources, m.Source)
 	}
 	return strings.Join(sources, " ")
+}
+
+func TestAReleaseFolderThatIsNotUsedIsNamed(t *testing.T) {
+	explains := func(text string) bool {
+		return strings.Contains(text, "/r/1") && strings.Contains(text, `"${PWD}:/conf"`) && strings.Contains(text, "stay behind")
+	}
+	isShown := func(n project.PlanNotice) bool { return !n.Routine && explains(n.Text) }
+
+	inCluster(t, func(c *cluster) {
+		first, second := checkout("/r/1 web .:/conf+"), checkout("/r/2 web .:/conf+")
+		c.deploy(first, project.Succeeded)
+		if plan := c.plan(first); slices.ContainsFunc(plan.Notices, isShown) {
+			t.Errorf("from the same folder: %s", encode(plan))
+		}
+		if plan := c.plan(second); !slices.ContainsFunc(plan.Notices, isShown) {
+			t.Errorf("from another folder: %s", encode(plan))
+		}
+		first.Checked = ask[project.Stored](c, project.RouteStored, "shop", nil).Digest
+		if plan := c.plan(first); !slices.ContainsFunc(plan.Notices, isShown) {
+			t.Errorf("with a deployer's settled paths: %s", encode(plan))
+		}
+
+		second.Binds[0].Seeds[0].Content = []byte("2")
+		d := c.apply(second)
+		time.Sleep(3 * time.Second) // In virtual time: the new task has its node, and is still monitored.
+		c.must(c.resolveSeeds(c.conflictOfWeb("1", true)))
+		if cause := c.await(d, project.RolledBack).Cause; !explains(cause.Message) {
+			t.Errorf("the failure: %s", cause.Message)
+		}
+
+		second.Binds[0].Relative = false
+		c.deploy(second, project.Succeeded)
+		if got := boundSources(project.Service{Spec: *c.service("web").Spec}); got != "/r/2" {
+			t.Errorf("after the advice, the service binds %s", got)
+		}
+	})
 }

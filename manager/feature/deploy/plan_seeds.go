@@ -114,15 +114,18 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 	p.warnOfUntracked(b)
 }
 
-// warnOfUntracked does not advise committing the files, since they often hold passwords.
+// warnOfUntracked advises "git add" only for source code, since other files often hold passwords.
 func (p *planner) warnOfUntracked(b project.Bind) {
 	if len(b.Untracked) == 0 {
 		return
 	}
 
 	text := "git does not track these files, so they are not uploaded"
+	if len(b.Seeds) > 0 { // Only such a folder gets files that are added later.
+		text += `. For source code that git does not ignore, run "git add"`
+	}
 	if binds := p.bindsForUntracked(b); len(binds) > 0 {
-		text += ". To send one, add its bind to each service that reads it: " + strings.Join(binds, ", ")
+		text += ". To send a configuration file without git, add its bind to each service that reads it: " + strings.Join(binds, ", ")
 	}
 	p.noticeAbout(project.Warns, b.Path+" ("+strings.Join(b.Untracked, " ")+")", text)
 }

@@ -71,6 +71,7 @@ func (p *planner) planVolumes(context.Context) error {
 			outlook.AddUnused(p.stack, former)
 		}
 		p.plan.Volumes = append(outlook.Planned(), csi.Planned(tx, services)...)
+		p.omitFoldersForFiles(tx)
 		_, isPreview := previewstate.Get(tx, p.stack) // Its data is meant to be thrown away.
 		if !p.single && !isPreview && tx.Cluster().GetFeatureLevel() >= api.LevelGates {
 			p.warn(backups.Annotate(tx, p.stack, p.plan.Volumes)...)

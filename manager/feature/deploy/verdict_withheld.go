@@ -1,9 +1,13 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -27,6 +31,7 @@ func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict)
 	revisions.Get(tx, rec.ID).Value.markData(after)
 
 	var changed, inCheckout, lost []file
+	var otherCure string
 	for _, c := range withheld {
 		isOwnEdit := c.isAmong(after) && !c.isAmong(before)
 		switch {
@@ -38,6 +43,7 @@ func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict)
 			inCheckout = append(inCheckout, c.wanted)
 			if isOwnEdit {
 				lost = append(lost, c.wanted)
+				otherCure = cmp.Or(otherCure, checkoutCure(svc.Revs[task.Revision], c))
 			}
 		}
 	}
@@ -53,13 +59,24 @@ func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict)
 	// A rollback is the way out of trouble, so it goes through with what it can bring back.
 	mayFail := rec.Source == project.FromProject && rec.State == project.Running
 	if st := rec.step(svc.Name); mayFail && len(lost) > 0 && st != nil && st.LostEdit == nil {
-		st.LostEdit = causef("service %s did not get the edit of %.500s: update the Git checkout on node %s, and deploy again", svc.Name, listPaths(lost), node)
+		st.LostEdit = causef("service %s did not get the edit of %.500s: update the Git checkout on node %s, and deploy again%s", svc.Name, listPaths(lost), node, otherCure)
 		st.LostEdit.Service = svc.Name
 		st.LostEdit.Node = node
 	}
 	if digest(rec) != unchanged {
 		rec.save(tx)
 	}
+}
+
+// checkoutCure returns further sentences about a file in a bind of the whole project, whose checkout may be that of an earlier release.
+func checkoutCure(spec *swarm.ServiceSpec, c seedConflict) string {
+	folder, _, _ := project.ParseSeedTarget(c.Target)
+	for _, m := range bindsOf(spec) {
+		if path.Clean(m.Target) == folder && isWholeProject(project.Bind{Path: c.wanted.bind}) {
+			return ". " + describeFixedCheckout(c.wanted.bind, m)
+		}
+	}
+	return ""
 }
 
 // addWithheld returns the files that are new to the record. Each task that shares a folder reports the same ones.
@@ -83,8 +100,8 @@ func describeChanged(files []file, node, service string) string {
 // describeCheckout is for files of one folder.
 func describeCheckout(files []file, node string) string {
 	return fmt.Sprintf("%s: not updated on node %s, where the file is part of a Git checkout. "+
-		"Update that checkout. Or, if no task writes to the folder, bind it with :ro and set %s",
-		listPaths(files), node, bindSetting(project.Bind{Path: files[0].bind}, project.BindFiles))
+		"Update that checkout. Or, if the folder has at most %d files and no task writes to it, bind it with :ro and set %s",
+		listPaths(files), node, project.MaxServiceFiles, bindSetting(project.Bind{Path: files[0].bind}, project.BindFiles))
 }
 
 func listPaths(files []file) string {
