@@ -114,6 +114,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 		return p, err
 	}
 	r.unchecked = d.UncheckedImages()
+	r.deployment = d
 	if err := f.preview.seed(r, f.Preview, source); err != nil {
 		return p, err
 	}

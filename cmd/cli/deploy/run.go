@@ -15,6 +15,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/stack"
 	"skein/manager/api/imagecheck"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
@@ -46,10 +47,12 @@ type run struct {
 
 	verbose       bool // always so for commands without the flag, which keep the output that they share with Docker
 	planShown     bool
-	graveWarnings int // how many warnings of the plan were about data or exposure
+	graveWarnings int    // how many warnings of the plan were about data or exposure
+	breakages     string // the lines of the plan that the verdict repeats
 
 	noticesOfFiles []project.PlanNotice   // see stack.Deployment.Notices
 	unchecked      []imagecheck.Unchecked // see stack.Deployment.UncheckedImages
+	deployment     *stack.Deployment      // remembers its lookups of images
 
 	started func() // if set, is called when the managers have accepted the deploy
 

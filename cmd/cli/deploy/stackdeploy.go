@@ -106,6 +106,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 		return err
 	}
 	r.unchecked = d.UncheckedImages()
+	r.deployment = d
 	if err := r.checkReplaces(o, d.Before(), p); err != nil {
 		return err
 	}

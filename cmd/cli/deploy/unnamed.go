@@ -19,10 +19,6 @@ import (
 // plan asks the managers for the plan of a project. They know the volumes that an image declares only once a task has run, so it adds those
 // of the services that change, and the notices that only the files show.
 func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error) {
-	docker, err := r.Docker(r.cmd)
-	if err != nil {
-		return plan, err
-	}
 	if err := r.read(http.MethodPost, r.shown(stackPath(stack, "plan")), p, &plan); err != nil {
 		return plan, err
 	}
@@ -42,7 +38,7 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 		if spec.Mode.Global != nil {
 			slot = 0
 		}
-		for _, target := range slices.Sorted(maps.Keys(declaredVolumes(r.cmd.Context(), docker.Client(), c.Image, s.RegistryAuth))) {
+		for _, target := range slices.Sorted(maps.Keys(declaredVolumes(r.cmd.Context(), r.deployment, c.Image, s.RegistryAuth))) {
 			name := volume.UnnamedName(spec.Name, slot, target)
 			mounted := slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
 			if !mounted && !volume.IsCache(c.Image, target) {

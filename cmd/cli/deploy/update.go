@@ -110,7 +110,7 @@ func (u *updater) ServiceUpdate(ctx context.Context, id string, o client.Service
 		return r, err
 	}
 	if task := &o.Spec.TaskTemplate; o.QueryRegistry {
-		if err := (stack.Images{}).Pin(ctx, u, task, task.ContainerSpec.Image, o.EncodedRegistryAuth); err != nil {
+		if _, err := stack.PinImage(ctx, u, task, task.ContainerSpec.Image, o.EncodedRegistryAuth); err != nil {
 			fmt.Fprintln(u.run.cmd.ErrOrStderr(), "warning:", printable.Line(err.Error()))
 		}
 	}

@@ -164,7 +164,7 @@ func (d *Deployment) update(ctx context.Context, id string, spec *swarm.ServiceS
 	have, task := now.Service.Spec, &spec.TaskTemplate
 	keepImage := d.ResolveImage != "always" && have.Labels[convert.LabelImage] == task.ContainerSpec.Image && d.built[tagged(task.ContainerSpec.Image)] == ""
 	key := strings.TrimPrefix(spec.Name, d.Name+"_")
-	keepImage = keepImage || d.pullPolicyKeeps(ctx, Images{}, key, have, auth)
+	keepImage = keepImage || d.pullPolicyKeeps(ctx, key, have, auth)
 	if image := task.ContainerSpec.Image; !keepImage && d.ResolveImage != "never" && runs(have, image) { // Docker's client would drop the digest
 		found, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
 		if unchecked := judgeLookup(spec.Name, image, have, found, err); unchecked != nil {

@@ -68,6 +68,7 @@ type Deployment struct {
 	built map[string]string // by image of the files: the name that it was built under
 
 	unchecked []imagecheck.Unchecked
+	lookedUp  map[string]imageLookup // by image
 }
 
 // Prepare reads and checks a stack, lists what it ignores, and builds its images.

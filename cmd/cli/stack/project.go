@@ -21,7 +21,7 @@ import (
 
 // Project returns the stack for the managers, with its images resolved.
 func (d *Deployment) Project(ctx context.Context) (p project.Project, err error) {
-	s, deployed, images, unresolved := d.stack, d.deployed(d.Name), Images{}, map[string]error{}
+	s, deployed := d.stack, d.deployed(d.Name)
 	p = project.Project{Secrets: ownData(s.Secrets), Configs: ownData(s.Configs), Notify: s.notify, Prune: d.Prune}
 	p.Binds, p.StrictBinds = s.binds, d.Strict && len(s.binds) > 0
 	for _, n := range sorted(s.Networks) {
@@ -33,6 +33,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 	if err := d.declareMaskingHooks(&p); err != nil {
 		return p, err
 	}
+	keptTags := map[string]bool{} // the services whose digest is not what the registry says now
 	var notes []stackfile.Note
 	defer func() { fmt.Fprint(d.cli.Err(), stackfile.Format(notes)) }()
 	for key, spec := range sorted(s.Services) {
@@ -63,29 +64,25 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		keep := have.Labels[convert.LabelImage] == image
 		if kept, isKept := s.keptImages[key]; isKept {
 			keep = false
+			keptTags[spec.Name] = true
 			task.ContainerSpec.Image = kept.ContainerSpec.Image
 			task.Placement.Platforms = orZero(kept.Placement).Platforms
-		} else if d.pullPolicyKeeps(ctx, images, key, have, service.RegistryAuth) {
+		} else if d.pullPolicyKeeps(ctx, key, have, service.RegistryAuth) {
 			keep = true
 		} else if built != "" || d.ResolveImage == "always" || d.ResolveImage == "changed" && !keep {
-			err, failedBefore := unresolved[tagged(image)] // a registry that is away costs its timeout once
-			if !failedBefore {
-				err = images.Pin(ctx, d, task, cmp.Or(built, tagged(image)), service.RegistryAuth)
-			}
+			found, err := PinImage(ctx, d, task, cmp.Or(built, tagged(image)), service.RegistryAuth)
 			if err != nil && (built != "" || ctx.Err() != nil) {
 				return p, fmt.Errorf("%s%w", s.place("services", key, "image"), err)
 			}
-			if err != nil {
-				unresolved[tagged(image)] = err
-			}
 
-			unchecked := judgeLookup(spec.Name, image, have, images[cmp.Or(built, tagged(image))], err)
+			unchecked := judgeLookup(spec.Name, image, have, found, err)
 			keep = false
 			if unchecked != nil && built == "" {
 				keep = unchecked.Kept
+				keptTags[spec.Name] = true
 				hasSubstitute := err == nil
 				if !keep && !hasSubstitute {
-					hasSubstitute = pinLikeSibling(task, image, deployed)
+					hasSubstitute = pinLikeDeployed(task, image, deployed)
 				}
 				if err := d.recordUnchecked(*unchecked, have, hasSubstitute); err != nil {
 					return p, err
@@ -94,11 +91,14 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			}
 		}
 		if keep {
+			keptTags[spec.Name] = true
 			task.ContainerSpec.Image, task.Placement.Platforms = have.TaskTemplate.ContainerSpec.Image, orZero(have.TaskTemplate.Placement).Platforms
 		}
-		routes.PortChooser{Daemon: d.APIClient, Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, have)
+		routes.PortChooser{Daemon: d, Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, have)
 		p.Services = append(p.Services, service)
 	}
+	d.alignHooks(p.Services, keptTags)
+
 	if d.Preview == nil {
 		p.Backup = s.backup
 	}
@@ -137,19 +137,14 @@ func tagged(image string) string {
 	return image
 }
 
-// Images remembers what names mean, so that services with one tag get one digest.
-type Images map[string]client.DistributionInspectResult
-
-// Pin gives a task the digest and the platforms of the image called name. The result is that of Docker's client, or a stack that passes from
+// PinImage gives a task the digest and the platforms of the image called name. The result is that of Docker's client, or a stack that passes from
 // one client to the other would lose its tasks.
-func (known Images) Pin(ctx context.Context, c client.APIClient, task *swarm.TaskSpec, name, auth string) (err error) {
-	found, ok := known[name]
-	if !ok {
-		if found, err = c.DistributionInspect(ctx, name, client.DistributionInspectOptions{EncodedRegistryAuth: auth}); err != nil {
-			return err
-		}
-		known[name] = found
+func PinImage(ctx context.Context, c client.APIClient, task *swarm.TaskSpec, name, auth string) (client.DistributionInspectResult, error) {
+	found, err := c.DistributionInspect(ctx, name, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
+	if err != nil {
+		return found, err
 	}
+
 	if cs := task.ContainerSpec; !strings.Contains(cs.Image, "@") {
 		cs.Image = tagged(cs.Image) + "@" + found.Descriptor.Digest.String()
 	}
@@ -167,5 +162,5 @@ func (known Images) Pin(ctx context.Context, c client.APIClient, task *swarm.Tas
 		task.Placement = cmp.Or(task.Placement, &swarm.Placement{})
 		task.Placement.Platforms = platforms
 	}
-	return nil
+	return found, nil
 }

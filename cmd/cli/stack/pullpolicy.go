@@ -24,7 +24,7 @@ func (c *converter) addPullPolicy() {
 }
 
 // pullPolicyKeeps reports whether a deployed service stays on its digest, wherever a registry has moved its tag. It says so if the tag has moved.
-func (d *Deployment) pullPolicyKeeps(ctx context.Context, known Images, key string, have swarm.ServiceSpec, auth string) bool {
+func (d *Deployment) pullPolicyKeeps(ctx context.Context, key string, have swarm.ServiceSpec, auth string) bool {
 	if d.ResolveImageGiven || !slices.Contains(d.stack.pullOnce, key) {
 		return false
 	}
@@ -33,10 +33,11 @@ func (d *Deployment) pullPolicyKeeps(ctx context.Context, known Images, key stri
 		return false
 	}
 	newest := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: image}}
-	if known.Pin(ctx, d, &newest, image, auth) != nil {
+	found, err := PinImage(ctx, d, &newest, image, auth)
+	if err != nil {
 		return true // The service does not need its registry.
 	}
-	if known[image].Descriptor.Annotations[project.AnnotationClusterImage] != "" {
+	if found.Descriptor.Annotations[project.AnnotationClusterImage] != "" {
 		return false // Somebody has built or loaded it here. That is no pull, and docker compose takes it too.
 	}
 	deployed := have.TaskTemplate.ContainerSpec.Image

@@ -4,6 +4,7 @@ package stack
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -16,12 +17,47 @@ import (
 	"skein/manager/api/printable"
 )
 
-// DistributionInspect looks an image up through Options.LookUpImage, if that is set.
-func (d *Deployment) DistributionInspect(ctx context.Context, image string, o client.DistributionInspectOptions) (client.DistributionInspectResult, error) {
-	if d.LookUpImage != nil {
-		return d.LookUpImage(image, o.EncodedRegistryAuth)
+// imageLookup is the daemon's response about an image.
+type imageLookup struct {
+	found client.DistributionInspectResult
+	err   error
+}
+
+// outage returns the registry's error if the lookup has found it unavailable.
+func (l imageLookup) outage() error {
+	if l.err != nil && imagecheck.CauseOf(l.err) == imagecheck.Unavailable {
+		return l.err
 	}
-	return d.APIClient.DistributionInspect(ctx, image, o)
+	if annotations := l.found.Descriptor.Annotations; imagecheck.Cause(annotations[imagecheck.AnnotationCause]) == imagecheck.Unavailable {
+		return errors.New(annotations[imagecheck.AnnotationError])
+	}
+	return nil
+}
+
+// DistributionInspect looks each name up once in a deploy, so services with one tag get one digest. It uses Options.LookUpImage, if that is set.
+func (d *Deployment) DistributionInspect(ctx context.Context, image string, o client.DistributionInspectOptions) (client.DistributionInspectResult, error) {
+	lookup, isKnown := d.lookedUp[image]
+	if isKnown {
+		return lookup.found, lookup.err
+	}
+
+	// Ports and volumes take a lookup by digest, which must not wait for the same outage again.
+	tag, _, _ := strings.Cut(image, "@")
+	if err := d.lookedUp[tag].outage(); err != nil {
+		return client.DistributionInspectResult{}, err
+	}
+
+	if d.LookUpImage != nil {
+		lookup.found, lookup.err = d.LookUpImage(image, o.EncodedRegistryAuth)
+	} else {
+		lookup.found, lookup.err = d.APIClient.DistributionInspect(ctx, image, o)
+	}
+
+	if d.lookedUp == nil {
+		d.lookedUp = map[string]imageLookup{}
+	}
+	d.lookedUp[image] = lookup
+	return lookup.found, lookup.err
 }
 
 // UncheckedImages lists the tags that Project could not look up.
@@ -50,20 +86,6 @@ func judgeLookup(service, image string, have swarm.ServiceSpec, found client.Dis
 	}
 }
 
-// pinLikeSibling gives a task the digest that another service of the stack has for its tag, and reports whether there is one. A hook needs
-// that after a failed release: no rollback restores its image, and nodes know the running one only by its digest.
-func pinLikeSibling(task *swarm.TaskSpec, image string, deployed map[string]swarm.Service) bool {
-	for _, sibling := range sorted(deployed) {
-		its := sibling.Spec.TaskTemplate
-		if runs(sibling.Spec, image) && strings.Contains(its.ContainerSpec.Image, "@") {
-			task.ContainerSpec.Image = its.ContainerSpec.Image
-			task.Placement.Platforms = orZero(its.Placement).Platforms
-			return true
-		}
-	}
-	return false
-}
-
 // recordUnchecked adds an image to UncheckedImages. It returns an error if --strict refuses the deploy for it.
 func (d *Deployment) recordUnchecked(u imagecheck.Unchecked, have swarm.ServiceSpec, hasSubstitute bool) error {
 	if strings.Contains(u.Image, "@") {
@@ -90,7 +112,9 @@ func (d *Deployment) recordUnchecked(u imagecheck.Unchecked, have swarm.ServiceS
 // uncheckedNote is the warning at the image's line of the files. hasSubstitute says that the service gets a digest all the same.
 func (s *Stack) uncheckedNote(key string, u imagecheck.Unchecked, hasSubstitute bool) stackfile.Note {
 	result := "each node will look for it"
-	if u.Kept {
+	if u.Kept && isHook(*s.Services[key]) {
+		result = "the hook gets the image that the stack has"
+	} else if u.Kept {
 		result = "the service keeps the image that it has"
 	} else if hasSubstitute {
 		result = "the service gets the cluster's copy"

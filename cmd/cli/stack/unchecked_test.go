@@ -70,9 +70,40 @@ func TestHookGetsTheDigestOfItsSibling(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			task := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: test.image}, Placement: &swarm.Placement{}}
-			found := pinLikeSibling(&task, test.image, deployed)
+			found := pinLikeDeployed(&task, test.image, deployed)
 			if task.ContainerSpec.Image != test.want || found != (test.want == pinned) {
 				t.Errorf("got %s, %t", task.ContainerSpec.Image, found)
+			}
+		})
+	}
+}
+
+func TestADeploySharesItsLookups(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		err         error
+		substituted imagecheck.Cause
+		want        int
+	}{
+		{name: "the tag and the digest", want: 2},
+		{name: "a deleted tag", err: errdefs.ErrNotFound, want: 2},
+		{name: "an outage", err: errdefs.ErrUnavailable, want: 1},
+		{name: "an outage with a copy", substituted: imagecheck.Unavailable, want: 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var d Deployment
+			asked := 0
+			d.LookUpImage = func(string, string) (found client.DistributionInspectResult, _ error) {
+				asked++
+				found.Descriptor.Annotations = map[string]string{imagecheck.AnnotationCause: string(c.substituted)}
+				return found, c.err
+			}
+
+			for _, image := range []string{"app:1", "app:1@sha256:a", "app:1", "app:1@sha256:a"} {
+				_, _ = d.DistributionInspect(t.Context(), image, client.DistributionInspectOptions{})
+			}
+			if asked != c.want {
+				t.Errorf("%d lookups, want %d", asked, c.want)
 			}
 		})
 	}

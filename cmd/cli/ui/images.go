@@ -30,7 +30,7 @@ func (s *server) pin(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	task, warnings := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: name}, Placement: &swarm.Placement{}}, []string{}
-	if err := (stack.Images{}).Pin(r.Context(), s.docker, &task, name, auth); err != nil {
+	if _, err := stack.PinImage(r.Context(), s.docker, &task, name, auth); err != nil {
 		warnings = append(warnings, err.Error())
 	}
 	return writeJSON(w, map[string]any{"Image": task.ContainerSpec.Image, "Platforms": task.Placement.Platforms, "Warnings": warnings})
