@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -55,7 +56,17 @@ func (r *run) attach(d project.Deploy) error {
 	if err = r.conclude(r.log(), d); err == nil {
 		r.showAddresses(d)
 	}
-	return err
+	return r.repeatBreakages(err)
+}
+
+// repeatBreakages makes them the last lines. A failure is printed when the command has returned, so they become a part of its text.
+func (r *run) repeatBreakages(verdict error) error {
+	if failed, ok := errors.AsType[dockercli.StatusError](verdict); ok {
+		failed.Status = strings.TrimSuffix(failed.Status+"\n"+r.breakages, "\n")
+		return failed
+	}
+	fmt.Fprint(r.cmd.ErrOrStderr(), r.breakages)
+	return verdict
 }
 
 // isLeftShort reports whether a deploy has accepted a service that lacks tasks, as it does if the service's node is down.
