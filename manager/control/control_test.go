@@ -19,6 +19,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
+	"skein/manager/store/removedmanagers"
 	"skein/manager/store/storetest"
 	"skein/runtime/errkind"
 )
@@ -552,6 +553,52 @@ func TestNodes(t *testing.T) {
 	o, err = f.srv.GetNode(t.Context(), &api.GetRequest{Ref: f.node[0]})
 	if n := get[swarm.Node](f, o, err); n.Spec.Availability != "drain" || n.Spec.Labels["a"] != "b" || n.Spec.Role != "manager" {
 		t.Errorf("after the update: %+v", n.Spec)
+	}
+}
+
+func TestFormerManager(t *testing.T) {
+	for _, test := range []struct {
+		name           string
+		wasManager     bool
+		level          uint32
+		wantRemembered int
+	}{
+		{name: "a plain worker", level: api.LevelCallers},
+		{name: "it has not followed", wasManager: true, level: api.LevelCallers, wantRemembered: 1},
+		{name: "beside older managers", wasManager: true, level: api.LevelCallers - 1},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			f := setup(t)
+			_, err := f.st.Update(t.Context(), func(tx store.WriteTx) error {
+				c := proto.CloneOf(tx.Cluster())
+				c.FeatureLevel = test.level
+				n := proto.CloneOf(tx.Node(f.node[1]))
+				n.WasManager = test.wasManager
+				tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}}, &api.Change{Kind: &api.Change_PutNode{PutNode: n}})
+				return nil
+			})
+			f.ok(err)
+
+			o, err := f.srv.GetNode(t.Context(), &api.GetRequest{Ref: "host-worker"})
+			version := get[swarm.Node](f, o, err).Version.Index
+			_, err = f.srv.UpdateNode(t.Context(), &api.UpdateRequest{Ref: "host-worker", Version: version, SpecJson: []byte(`{"Availability":"active","Role":"manager"}`)})
+			if !test.wasManager {
+				f.ok(err)
+			} else if err == nil || !strings.Contains(err.Error(), "regains that role by itself") {
+				t.Errorf("promote it: %v", err)
+			}
+
+			_, err = f.srv.RemoveNode(t.Context(), &api.RemoveRequest{Ref: "host-worker", Force: true})
+			f.ok(err)
+			f.st.View(func(tx store.ReadTx) {
+				if got := removedmanagers.List(tx, time.Now()); len(got) != test.wantRemembered {
+					t.Errorf("remembered: %v, want %d", got, test.wantRemembered)
+				}
+				if got := removedmanagers.List(tx, time.Now().AddDate(1, 0, 0)); got != nil {
+					t.Errorf("remembered beyond its certificate: %v", got)
+				}
+			})
+		})
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"skein/manager/auth/ca"
 	"skein/manager/store"
 	"skein/manager/store/encryption"
+	"skein/manager/store/removedmanagers"
 	"skein/manager/store/routestate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -127,15 +128,25 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 	return &api.Empty{}, nil
 }
 
-// mayPromote refuses a worker that is reached only through the tunnel.
+// mayPromote refuses a former manager that has not followed a recovery, and a worker that is reached only through the tunnel.
 func (s *Server) mayPromote(ctx context.Context, ref string, role swarm.NodeRole) error {
 	var n *store.Node
+	var isEncrypted bool
 	s.cfg.Store.View(func(tx store.ReadTx) {
-		if role == swarm.NodeRoleManager && encryption.Of(tx) != api.Encryption_OFF {
-			n, _ = tx.FindNode(ref) // the write says that there is none
-		}
+		n, _ = tx.FindNode(ref) // the write says that there is none
+		isEncrypted = encryption.Of(tx) != api.Encryption_OFF
 	})
-	if n.GetRole() != api.RoleWorker || s.cfg.Reaches == nil || s.cfg.Reaches(ctx, n) {
+	if role != swarm.NodeRoleManager || n.GetRole() != api.RoleWorker {
+		return nil
+	}
+
+	// It puts its old Raft log aside only when it starts as a worker. With that log it would reject this cluster's for ever.
+	if n.WasManager {
+		return errkind.Precondition("promote node %s: it was a manager before the cluster was recovered, and regains that role by itself "+
+			"once it follows this cluster and has the managers' version: see \"skein swarm recovery\"", n.Hostname)
+	}
+
+	if !isEncrypted || s.cfg.Reaches == nil || s.cfg.Reaches(ctx, n) {
 		return nil
 	}
 	return errkind.Precondition("promote node %s: it does not answer at %s, and every node must be able to call a manager: "+
@@ -260,6 +271,8 @@ func (s *Server) shutOut(tx store.WriteTx, nodeID string) error {
 	c.Removed = slices.DeleteFunc(c.Removed, func(r *api.RemovedNode) bool { return r.Until < now.UnixNano() })
 	life := max(spec.CAConfig.NodeCertExpiry, DefaultClusterSpec().CAConfig.NodeCertExpiry) // it may have been shortened since
 	c.Removed = append(c.Removed, &api.RemovedNode{NodeId: nodeID, Until: max(now.Add(life).UnixNano(), tx.Node(nodeID).GetTls().GetNotAfter())})
+	removedmanagers.ForgetExpired(tx, now)
+	removedmanagers.Remember(tx, tx.Node(nodeID))
 	fresh := make([]byte, len(c.GossipKey))
 	rand.Read(fresh) // never fails: crypto/rand
 	ca.RotateGossip(c, fresh, now)
