@@ -65,6 +65,14 @@ func (s RecoveryServer) GiveWay(_ context.Context, c *recoverypb.Claim) (*recove
 	return &recoverypb.Answer{State: recoverypb.Answer_WAITS}, nil
 }
 
+// givesWayTo reports whether an admin has just given this node's cluster up for the recovered manager at an address.
+func (a *Agent) givesWayTo(addr string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	own := a.known.welcome.GetGeneration()
+	return a.gate.Agreed(own, time.Now()) && a.gate.Claim(own, time.Now()).GetManager() == addr
+}
+
 // refuseClaim is called whenever this node's own leader shows that it lives.
 func (a *Agent) refuseClaim() {
 	a.mu.Lock()

@@ -96,6 +96,9 @@ func (a *Agent) round(ctx context.Context, avoid map[string]time.Time) (had, sil
 				avoid[addr] = time.Now().Add(welcomeBound)
 			}
 			return true, false
+		case status.Code(err) == codes.PermissionDenied && a.givesWayTo(addr):
+			// The recovered cluster has removed this node. A session with its own leader in between would keep it from believing that.
+			return false, false
 		case errors.Is(err, errSilent):
 			avoid[addr] = time.Now().Add(avoidFor) // it is cut off, or its machine is dead: followers may name it for a while
 		default:

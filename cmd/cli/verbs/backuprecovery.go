@@ -49,7 +49,7 @@ func showRecovery(w io.Writer, s recoverypb.Status) error {
 		fmt.Fprintf(w, "A copy of it, recovered on %s, runs at %s and asks for its nodes. They refuse.\n  To give this cluster up for the copy: skein swarm recovery accept\n",
 			r.Recovered.Format(recoveryTime), printable.Line(r.Manager))
 	}
-	showNodes(w, "Nodes whose former cluster has a leader", s.Living, "They follow only after \"skein swarm recovery accept\" there.")
+	showNodes(w, "Nodes whose former cluster has a leader", s.Living, "They follow only after \"skein swarm recovery accept\" there. On one that you have removed, run \"skein swarm leave --force\".")
 	showNodes(w, "Nodes that have had another leader since", s.Refusing, "If its managers are lost for good: skein swarm recovery take-over")
 	showNodes(w, "Nodes that wait for their former managers", s.Waiting, fmt.Sprintf("They follow after %.0f minutes without a leader at the latest. Sooner: skein swarm recovery take-over", recoverypb.FollowAfter.Minutes()))
 	if len(s.Kept) > 0 {
@@ -74,6 +74,7 @@ func showKept(w io.Writer, kept []recoverypb.Kept) {
 
 func showAccepted(w io.Writer, s recoverypb.Status) error {
 	fmt.Fprintln(w, "The nodes follow the recovered cluster in a few seconds. Each manager puts its log aside.")
+	fmt.Fprintln(w, "Nodes that it has removed stop their tasks and leave instead. Their volumes stay.")
 	if len(s.Unreached) > 0 {
 		return fmt.Errorf("these nodes did not hear it: %s: run \"skein swarm recovery take-over\" on the recovered cluster", printable.Line(strings.Join(s.Unreached, ", ")))
 	}
