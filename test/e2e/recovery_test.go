@@ -106,6 +106,49 @@ func TestQuorumLost(t *testing.T) {
 	})
 }
 
+// TestRemovedManagersReturn: the two dead managers are removed before they come back. Both clusters raise the alert, and the two leave
+// when an admin has agreed.
+func TestRemovedManagersReturn(t *testing.T) {
+	t.Parallel() // it mostly waits
+	l := lab.New(t, "ev", 3, 0)
+	const survivor = 2
+	kill := func(node int) {
+		if err := l.Kill(l.Nodes[node]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "--mount", "src=files,dst=/files", l.Image("v1"))
+	running(t, l, survivor, "web", 3, lab.Patience)
+
+	kill(0)
+	kill(1)
+	says(t, l, survivor, "Swarm initialized", "swarm", "init", "--force-new-cluster")
+	l.Must(survivor, "node", "rm", "--force", "ev-n1", "ev-n2")
+
+	// Their addresses must outlive the leader that has removed them.
+	kill(survivor)
+	returned(t, l, 0, 1, survivor)
+	says(t, l, survivor, "has had a leader since: ev-n1, ev-n2", "alert", "ls")
+	running(t, l, 0, "web", 2, lab.Patience)
+
+	giveWay(t, l, 0)
+	for _, node := range []int{0, 1} {
+		says(t, l, node, "Swarm: inactive", "info")
+		if left := l.Must(node, "ps", "-q"); left != "" {
+			t.Errorf("%s still runs %s", l.Nodes[node].Name, left)
+		}
+		l.Must(node, "volume", "inspect", "files")
+	}
+
+	l.Eventually(lab.Patience, "the conflict is over", func() (bool, string) {
+		out, err := skein(t, l, survivor, "swarm", "recovery")
+		return err == nil && !strings.Contains(out, "ev-n"), out
+	})
+	if nodes := l.Must(survivor, "node", "ls", "--format", "{{.Hostname}}"); nodes != "ev-n3" {
+		t.Errorf("the recovered cluster has the nodes %q", nodes)
+	}
+}
+
 // says waits until one of our commands prints a text.
 func says(t *testing.T, l *lab.Lab, node int, want string, args ...string) {
 	t.Helper()

@@ -42,6 +42,7 @@ var Suites = []Suite{
 	{Folder: "test/e2e", Test: "TestFirstLight", Tier: Quick},
 	{Folder: "test/manual", Test: "TestPages/tutorial", Tier: Quick, Needs: "postgresql apps python"},
 
+	{Folder: "test/e2e", Test: "TestRemovedManagersReturn", Tier: Release},
 	{Folder: "test/e2e", Tier: CI, Needs: "plugins"},
 	{Folder: "test/data", Tier: CI, Needs: "postgresql last-release plugins"},
 	{Folder: "test/browser", Tier: CI, Needs: "browser"},

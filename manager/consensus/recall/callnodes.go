@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -28,6 +29,11 @@ const (
 // called at once in a recovered cluster, or if this manager has moved to another address: before they count as down.
 func (r *Recall) Run(ctx context.Context, moved bool) error {
 	defer r.forget()
+
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	watcher.Go(func() { r.watchRemoved(ctx) })
+
 	changes := r.cfg.Store.Watch(store.KindNode)
 	defer changes.Close()
 	pauses := backoff.Doubling{First: callFirst, Max: callLast}
@@ -71,6 +77,7 @@ func (r *Recall) forget() {
 	defer r.mu.Unlock()
 	clear(r.answers)
 	clear(r.kept)
+	r.livingRemoved = nil
 	r.takeOver, r.rival = false, nil
 }
 
@@ -127,7 +134,7 @@ func (r *Recall) announce(ctx context.Context, claim *recoverypb.Claim, n *store
 	return answer.GetState()
 }
 
-// leadsFormer asks a node of an older version whether it is a manager of the former cluster, and that has a leader.
+// leadsFormer asks a node whether it is a manager of the former cluster, and that has a leader. It tells the node nothing.
 func (r *Recall) leadsFormer(ctx context.Context, n *store.Node) bool {
 	ours := r.nodes(func(o *store.Node) bool { return o.Role == api.RoleManager && o.RpcAddr == n.RpcAddr })
 	if len(ours) > 0 {

@@ -1,7 +1,7 @@
 // Package recall is the leader's part in a recovery, on both sides. A recovered cluster calls its nodes and hears what they keep. The cluster
 // that it was made of may still live: it hears of the claim from its nodes, and gives way only when an admin accepts it.
 //
-// Nothing is stored. Nodes repeat what they know to each leader, and an admin's decision is about what they have reported so far.
+// No answer is stored. Nodes repeat what they know to each leader, and an admin's decision is about what they have reported so far.
 // Who uses it: package manager.
 package recall
 
@@ -57,6 +57,8 @@ type Recall struct {
 	rival    *recoverypb.Claim
 	rivalAt  time.Time
 	kept     map[string]*keptOn // by node id
+	// livingRemoved has the host names of removed former managers that have a leader. It is only for the status.
+	livingRemoved []string
 }
 
 // keptOn is what one node keeps.
@@ -132,6 +134,7 @@ func (r *Recall) status(each func(*keptOn)) (s recoverypb.Status) {
 		if c := r.claim(); c != nil {
 			s.Rival = &recoverypb.Rival{Recovered: recoverypb.TimeOf(c.Generation), Manager: c.Manager}
 		}
+		s.Living = slices.Clone(r.livingRemoved)
 		lists := map[recoverypb.Answer_State]*[]string{recoverypb.Answer_HAS_LEADER: &s.Living, recoverypb.Answer_WAITS: &s.Waiting, recoverypb.Answer_REFUSES: &s.Refusing}
 		for id, state := range r.answers {
 			list, n := lists[state], tx.Node(id)
@@ -172,7 +175,7 @@ func (r *Recall) beginTakeOver(context.Context, feature.Request) (recoverypb.Sta
 	if s.Recovered.IsZero() {
 		return recoverypb.Status{}, errkind.Conflict("this cluster was never recovered: take over on the manager that was restored or forced")
 	}
-	if len(s.Living) > 0 {
+	if len(s.Living) > 0 && r.Contested() { // Removed managers hold up no node of this cluster.
 		return recoverypb.Status{}, errkind.Conflict("the cluster that this one was recovered from has a leader, as node %s says: run \"skein swarm recovery accept\" there, or stop its managers", s.Living[0])
 	}
 	r.mu.Lock()
@@ -199,7 +202,8 @@ func (r *Recall) accept(ctx context.Context, req feature.Request) (recoverypb.St
 		return err
 	})
 	if err != nil && !errdefs.IsPermissionDenied(err) { // it does not take this node for a manager
-		return recoverypb.Status{}, errkind.Conflict("the manager of the recovered cluster does not answer at %s: %v", c.Manager, err)
+		return recoverypb.Status{}, errkind.Conflict("the manager of the recovered cluster does not answer at %s: %v. "+
+			"Open its firewall to this cluster's machines, or run \"skein swarm leave --force\" on each one that it has removed", c.Manager, err)
 	}
 	r.cfg.Log.Warn("this cluster gives way to a recovered one", "manager", c.Manager, "by", req.Author.String())
 	ctx = context.WithoutCancel(ctx) // half of the nodes are no cluster
