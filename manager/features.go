@@ -68,7 +68,9 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, ResticDir: m.cfg.ResticDir, Adopt: volumes.Adopt, HooksRunSince: deploy.HooksRunSince})
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
+	writers.NodeID = m.cfg.NodeID
 	copies := standbys.New(env, writers, deploy.StandbysInTransit)
+	judge.Forecaster.BootWaits = copies.ForecastBootWaits
 	saved.CheckMove = copies.CheckMove
 	volumes.Seeds = deploy.SeedResolver(env)
 	volumes.BeforeRemove = copies.BeforeRemove

@@ -63,8 +63,7 @@ func TestForecast(t *testing.T) {
 
 		s.must(s.Kill(node))
 		s.until((victim+1)%len(s.Nodes), "Down", "node", "ls")
-		// In a cluster that has just started, a new leader gives a volume's node five minutes to boot.
-		s.Eventually(3*lab.Patience, fmt.Sprint("exactly these run: ", survivors), func() (bool, string) {
+		s.Eventually(lab.Patience, fmt.Sprint("exactly these run: ", survivors), func() (bool, string) {
 			running := slices.Sorted(maps.Keys(s.replicas()))
 			return slices.Equal(running, survivors), fmt.Sprint(running)
 		})

@@ -52,7 +52,7 @@ type Judge struct {
 	sites    sites
 	logLines logLines
 
-	forecaster survival.Forecaster
+	Forecaster survival.Forecaster
 }
 
 // LeaderView is what the leader knows of the other managers, of a second cluster and of second machines.

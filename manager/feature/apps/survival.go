@@ -21,7 +21,7 @@ func (j *Judge) addSurvival(ctx context.Context, apps []health.App, name string)
 		}
 	}
 
-	forecasts, err := j.forecaster.Forecast(ctx, j.Store, slices.Sorted(maps.Keys(named)), time.Now())
+	forecasts, err := j.Forecaster.Forecast(ctx, j.Store, slices.Sorted(maps.Keys(named)), time.Now())
 	if err != nil && ctx.Err() == nil {
 		slog.Warn("cannot forecast the loss of a machine", "app", name, "err", err)
 	}

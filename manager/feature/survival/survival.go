@@ -21,6 +21,7 @@ import (
 
 // Forecaster is safe for concurrent use. Its zero value is ready.
 type Forecaster struct {
+	BootWaits  BootWaits
 	rehearsals rehearsals
 }
 
@@ -53,6 +54,8 @@ func (f *Forecaster) Forecast(ctx context.Context, s *store.Store, serviceIDs []
 			forecast.Risks = append(forecast.Risks, *noOtherNode(hostname(c.node), "it would then wait with: "+refusal))
 		}
 	}
+
+	f.addBootWaits(ctx, forecasts, now)
 	return forecasts, nil
 }
 

@@ -76,6 +76,7 @@ func (c *cluster) damage(volume string) {
 type witness struct {
 	volumepb.NodeLeasesClient
 	silence time.Duration
+	running time.Duration
 	err     error
 	// onFence, if it is set, is what happens in the cluster while the leader waits for a fence.
 	onFence func()
@@ -86,7 +87,7 @@ func (w *witness) Notify(context.Context, *volumepb.Done, ...grpc.CallOption) (*
 }
 
 func (w *witness) Silence(context.Context, *volumepb.LeaseList, ...grpc.CallOption) (*volumepb.Fenced, error) {
-	return &volumepb.Fenced{Silence: int64(w.silence)}, w.err
+	return &volumepb.Fenced{Silence: int64(w.silence), Running: int64(w.running)}, w.err
 }
 
 func (w *witness) Fence(ctx context.Context, r *volumepb.LeaseList, _ ...grpc.CallOption) (*volumepb.Fenced, error) {

@@ -91,7 +91,9 @@ func DiskFailedAt(tx store.ReadTx, node, volume string) time.Time {
 type Server struct {
 	volumepb.UnimplementedLeasesServer
 	Nodes feature.Nodes[volumepb.NodeLeasesClient]
-	env   feature.Env
+	// NodeID is this manager's own node.
+	NodeID string
+	env    feature.Env
 	// started is when this manager's daemon started.
 	started time.Time
 

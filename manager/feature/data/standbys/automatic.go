@@ -75,8 +75,10 @@ func (s *Server) watchLeases(ctx context.Context, source primary) error {
 		return backoff.Sleep(ctx, min(renewedFor, time.Second))
 	}
 	var before outage
-	err = s.withVolumeSet(source[0].Name, func(set *volumeSet, _ primary) error {
+	var last snapshot
+	err = s.withVolumeSet(source[0].Name, func(set *volumeSet, current primary) error {
 		before = set.outageOf(source)
+		last, _ = set.newestSnapshot(current)
 		return nil
 	})
 	if err != nil {
@@ -86,7 +88,7 @@ func (s *Server) watchLeases(ctx context.Context, source primary) error {
 	if err != nil {
 		return s.recordError(ctx, source[0].Name, err)
 	}
-	found := before.updated(expiry, time.Now())
+	found := before.updated(expiry, last.Time, time.Now())
 	isDue := false
 	err = s.updateSource(ctx, source, func(set *volumeSet, current primary) error {
 		for _, cp := range current {

@@ -11,10 +11,6 @@ import (
 	"skein/manager/volumes"
 )
 
-// bootWait is how long after a start of the whole cluster the primary's machine may take to boot. Its disk has all writes, so it is worth
-// waiting for.
-const bootWait = 5 * time.Minute
-
 // outage is what the leader has found out about the leases of a primary's node that is marked down.
 type outage struct {
 	Node string
@@ -27,13 +23,13 @@ type outage struct {
 }
 
 // updated returns the outage with what a new look at the leases adds.
-func (o outage) updated(expiry leases.Expiry, now time.Time) outage {
+func (o outage) updated(expiry leases.Expiry, lastSnapshot, now time.Time) outage {
 	// A task that its lease has ended starts again only when its node is back, so the first known end stays true.
 	if o.WritesEnded.IsZero() && !expiry.At.After(now) {
 		o.WritesEnded = expiry.At.UTC()
 	}
-	if booted := expiry.ClusterStarted.Add(bootWait); o.WaitUntil.IsZero() && booted.After(now) {
-		o.WaitUntil = booted.UTC()
+	if o.WaitUntil.IsZero() {
+		o.WaitUntil = bootDeadline(expiry.ClusterStarted, lastSnapshot, now)
 	}
 	return o
 }

@@ -38,7 +38,7 @@ func TestLoss(t *testing.T) {
 			c.now = taken.Add(test.now)
 			c.change("data", func(set *volumeSet, source primary) {
 				if test.leaseEnded != 0 {
-					set.records["data"].Outage = set.outageOf(source).updated(leases.Expiry{At: taken.Add(test.leaseEnded)}, c.now)
+					set.records["data"].Outage = set.outageOf(source).updated(leases.Expiry{At: taken.Add(test.leaseEnded)}, time.Time{}, c.now)
 				}
 				got := set.manualFailoverReason(source, set.writesUntil(source, c.now))
 				if !strings.Contains(got, test.reason) || (got == "") != (test.reason == "") {
@@ -57,7 +57,7 @@ func TestEndOfEarlierOutageDoesNotCount(t *testing.T) {
 	c.lease("30s")
 	c.mark("a", "down")
 	c.change("data", func(set *volumeSet, source primary) {
-		set.records["data"].Outage = set.outageOf(source).updated(leases.Expiry{At: c.now}, c.now)
+		set.records["data"].Outage = set.outageOf(source).updated(leases.Expiry{At: c.now}, time.Time{}, c.now)
 	})
 	c.mark("a", "ready")
 	c.now = c.now.Add(time.Minute)
@@ -81,7 +81,7 @@ func TestOutageUpdated(t *testing.T) {
 		"the cluster just started": {outage{}, leases.Expiry{At: now, ClusterStarted: ago(time.Minute)}, outage{WritesEnded: now, WaitUntil: now.Add(4 * time.Minute)}},
 		"it started long ago":      {outage{}, leases.Expiry{At: now, ClusterStarted: ago(time.Hour)}, outage{WritesEnded: now}},
 	} {
-		if got := test.before.updated(test.expiry, now); got != test.want {
+		if got := test.before.updated(test.expiry, ago(2*time.Hour), now); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}
 	}

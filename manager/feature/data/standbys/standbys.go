@@ -26,6 +26,7 @@ import (
 type Leases interface {
 	Unrenewed(node string, volumes []string) (time.Time, error)
 	Expiry(ctx context.Context, node string, volumes []string) (leases.Expiry, error)
+	ClusterStarted(ctx context.Context, node string, volumes []string) (time.Time, error)
 	End(ctx context.Context, node string, volumes []string) ([]*api.Change, error)
 }
 
