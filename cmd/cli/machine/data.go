@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 	"skein/runtime/shellquote"
 )
@@ -63,6 +66,52 @@ func describeLoss(v volume.Volume, machine string) string {
 		return fmt.Sprintf(`the latest writes to volume %s were only on %s. To switch to its standby copy, run "skein volume failover %s"`, v.Name, machine, shellquote.Word(v.Name))
 	}
 	return fmt.Sprintf(`volume %s was only on %s. Tasks that need it wait for "skein backup restore %s"`, v.Name, machine, shellquote.Word(v.Name))
+}
+
+// historyLimit keeps a silent backup target from holding up a refusal.
+const historyLimit = 30 * time.Second
+
+// describeOtherCopies returns lines that say from where the data of a dead machine can be brought back.
+func (p *planner) describeOtherCopies(ctx context.Context, data []volume.Volume) string {
+	ctx, cancel := context.WithTimeout(ctx, historyLimit)
+	defer cancel()
+
+	var lines strings.Builder
+	for _, v := range data {
+		history, err := p.cluster().volumeHistory(ctx, v.Name)
+		if err != nil {
+			history.Gaps = []string{err.Error()}
+		}
+		for _, way := range p.waysBack(v, history) {
+			fmt.Fprintf(&lines, "  %s\n", printable.Line(v.Name+" "+way))
+		}
+	}
+	return lines.String()
+}
+
+// waysBack names the standby copy and the newest backup of a volume, each with the command that works once its node is removed.
+func (p *planner) waysBack(v volume.Volume, history volume.History) (ways []string) {
+	name := shellquote.Word(v.Name)
+	if v.Standby != nil && v.Standby.Node != "" {
+		way := fmt.Sprintf("has the standby copy of %s on node %s", v.Standby.Time.UTC().Format(time.RFC3339), v.Standby.Node)
+		if holder, _ := p.node(v.Standby.NodeID); isReady(holder) {
+			way += fmt.Sprintf(`: after the removal, run "skein volume failover --force %s"`, name)
+		} else {
+			way += ", which is down too"
+		}
+		ways = append(ways, way)
+	}
+
+	newest := slices.IndexFunc(history.Points, func(point volume.Point) bool {
+		return point.IsBackup() && point.Missing == 0 && point.Cluster == ""
+	})
+	switch {
+	case newest >= 0:
+		return append(ways, fmt.Sprintf(`has %s: to go back to that, run "skein backup restore %s"`, history.Points[newest], name))
+	case len(history.Gaps) > 0:
+		return append(ways, "may have backups that cannot be listed: "+strings.Join(history.Gaps, "; "))
+	}
+	return append(ways, "has no backup")
 }
 
 // targetsOn returns the directory backup targets that a node belongs to.

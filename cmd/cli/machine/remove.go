@@ -168,7 +168,9 @@ func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) err
 		pl.describe("WARNING: %s", r.describeTargetLoss(t, r.leaving))
 	}
 	if len(losses) > 0 && !r.force {
-		return fmt.Errorf("machine %s is down, and has data that cannot be moved: %s. Bring it back, or give the data up with --force", name, strings.Join(losses, ", "))
+		return fmt.Errorf("machine %s is down, and has data that cannot be moved: %s.\n%s"+
+			"Bring the machine back, or add --force to give up what only it has. Its volumes' backups and standby copies elsewhere stay",
+			name, strings.Join(losses, ", "), r.describeOtherCopies(ctx, data))
 	}
 	pl.mustBeOff = []string{name}
 	return nil

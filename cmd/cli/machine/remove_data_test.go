@@ -2,9 +2,12 @@ package machine
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/volume"
 )
 
 func TestFailedRemovalLeavesTheMachineAtWork(t *testing.T) {
@@ -42,4 +45,30 @@ func TestSpareOfAFolderDoesNotStopARemoval(t *testing.T) {
 			t.Errorf("b is not removed: %v", err)
 		}
 	})
+}
+
+func TestWaysBack(t *testing.T) {
+	p := &planner{}
+	p.nodes = []swarm.Node{{ID: "up", Status: swarm.NodeStatus{State: swarm.NodeStateReady}}, {ID: "down"}}
+	standbyOn := func(id string) *volume.Standby { return &volume.Standby{Node: id, NodeID: id} }
+	saved := volume.History{Points: []volume.Point{{Kind: volume.LivePoint}, {Kind: volume.BackupPoint}}}
+
+	for _, test := range []struct {
+		name    string
+		standby *volume.Standby
+		history volume.History
+		want    []string
+	}{
+		{name: "nothing", want: []string{"has no backup"}},
+		{name: "both", standby: standbyOn("up"), history: saved, want: []string{`"skein volume failover --force pg"`, `"skein backup restore pg"`}},
+		{name: "a dead standby", standby: standbyOn("down"), want: []string{"down too", "has no backup"}},
+		{name: "a silent target", history: volume.History{Gaps: []string{"timeout"}}, want: []string{"cannot be listed: timeout"}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			got := p.waysBack(volume.Volume{Name: "pg", Standby: test.standby}, test.history)
+			if !slices.EqualFunc(got, test.want, strings.HasSuffix) {
+				t.Errorf("got %q, want lines that end with %q", got, test.want)
+			}
+		})
+	}
 }

@@ -323,6 +323,10 @@ func (d simDaemon) volumes(ctx context.Context, id string) ([]volume.Volume, err
 	})
 }
 
+func (simDaemon) volumeHistory(context.Context, string) (volume.History, error) {
+	return volume.History{}, nil
+}
+
 func (simDaemon) backupTargets(context.Context) ([]backup.Target, error) { return nil, nil }
 
 func (d simDaemon) moveObstacle(ctx context.Context, name, _ string) (string, error) {

@@ -127,6 +127,8 @@ type daemonAPI interface {
 	drainObstacles(ctx context.Context, nodeID string) ([]string, error)
 	// volumes returns the volumes that have a copy on a node, or all of them if nodeID is empty.
 	volumes(ctx context.Context, nodeID string) ([]volume.Volume, error)
+	// volumeHistory returns the recovery points of a volume, the newest first.
+	volumeHistory(ctx context.Context, name string) (volume.History, error)
 	// backupTargets names the nodes of each target by host name, and removed ones by ID.
 	backupTargets(ctx context.Context) ([]backup.Target, error)
 	// moveObstacle returns why a volume cannot move off a node, "" if the managers know no reason.

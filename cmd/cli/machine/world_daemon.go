@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"time"
 
@@ -195,6 +196,11 @@ func (d httpDaemon) drainObstacles(ctx context.Context, nodeID string) ([]string
 func (d httpDaemon) volumes(ctx context.Context, nodeID string) (all []volume.Volume, _ error) {
 	err := d.get(ctx, volume.Path+"?node="+nodeID, &all)
 	return all, err
+}
+
+func (d httpDaemon) volumeHistory(ctx context.Context, name string) (history volume.History, _ error) {
+	err := d.get(ctx, endpoint.GetVolumeHistory.Path+"?name="+url.QueryEscape(name), &history)
+	return history, err
 }
 
 func (d httpDaemon) backupTargets(ctx context.Context) (targets []backup.Target, _ error) {
