@@ -113,7 +113,71 @@ func (r *rig) serveBucket() {
 	}
 }
 
-// recoveryPage follows docs/operate/recovery.md through the loss of one manager, of two more, and of the last one.
+// threeDatabases has a PostgreSQL for each machine. Labels of the nodes say where each may run.
+const threeDatabases = `
+x-skein:
+  backup: {to: offsite, schedule: "off"}
+x-postgres: &postgres {image: "pg:1", command: /serve, stop_signal: SIGINT}
+services:
+  crm: {<<: *postgres, volumes: ["crm:/data"], deploy: {placement: {constraints: [node.labels.crm == yes]}}}
+  wiki: {<<: *postgres, volumes: ["wiki:/data"], deploy: {placement: {constraints: [node.labels.wiki == yes]}}}
+  blog: {<<: *postgres, volumes: ["blog:/data"], deploy: {placement: {constraints: [node.labels.blog == yes]}}}
+volumes:
+  crm: {x-skein: {standby: {every: 5s, failover: 30s, freeze: 10s}}}
+  wiki: {x-skein: {standby: {every: 5s, failover: 30s, freeze: 10s}}}
+  blog: {}
+`
+
+func officeSQL(database, statement string) string {
+	return "skein exec office_" + database + " -- /pg/psql -U postgres -h 127.0.0.1 -Atc " + quote(statement)
+}
+
+// deployOffice puts crm on d with a standby copy on b, wiki on b with one on d, and blog on c. Each has two rows, and its backup has one.
+func (r *rig) deployOffice() {
+	r.laptop.put(r.postgres(), "/tmp/pg.tar")
+	r.ann(`skein import -c 'ENV PATH=/bin' /tmp/pg.tar pg:1
+		allow() { skein node update --label-add $1=yes $2; }
+		allow crm d; allow wiki b; allow blog c
+		mkdir office; cd office; echo `+quote(threeDatabases)+` >compose.yaml; skein deploy`, true)
+
+	for _, database := range []string{"crm", "wiki", "blog"} {
+		r.annAwaits(officeSQL(database, "create table t as select 1 n"))
+		r.ann("skein backup run office_"+database+"; "+officeSQL(database, "insert into t values (2)"), true)
+	}
+
+	// The standby copies have no place until now, so their first snapshots have both rows.
+	r.ann("skein node update --label-add crm=yes b; skein node update --label-add wiki=yes --label-add blog=yes d", true)
+	for _, database := range []string{"crm", "wiki"} {
+		r.annAwaits("skein volume inspect --cluster office_" + database + ` | grep '"Failover"'`)
+	}
+}
+
+// requireOffice checks that only the database without a standby copy has gone back to its backup.
+func (r *rig) requireOffice() {
+	for database, rows := range map[string]string{"crm": "2", "wiki": "2", "blog": "1"} {
+		r.annAwaits(officeSQL(database, "select count(*) from t") + " | grep -x " + rows)
+	}
+}
+
+// returnAsSecondCluster switches the removed managers on, and ends their cluster as the page says.
+func (p *reader) returnAsSecondCluster(b, c *machine) {
+	b.powerOn()
+	c.powerOn()
+	p.annAwaits("skein alert ls | grep 'has had a leader since: b, c'")
+	b.await("skein alert ls | grep 'a copy of this cluster'")
+
+	// The removal has closed the survivor's firewall to them.
+	p.ann("ssh root@b skein swarm recovery accept", false, "skein swarm leave --force")
+	p.onLaptop("root@b skein swarm leave", "root@c skein swarm leave")
+	b.must(`test -z "$(skein ps -q)"; skein volume inspect office_wiki`)
+	c.must(`test -z "$(skein ps -q)"; skein volume inspect office_blog`)
+	p.annAwaits("skein alert ls >alerts; ! grep -w recovery alerts")
+
+	b.powerOff()
+	c.powerOff()
+}
+
+// recoveryPage follows docs/operate/recovery.md through the loss of one manager, of two more, which return, and of the last one.
 func recoveryPage(t *testing.T) {
 	r := newRig(t)
 	r.install()
@@ -142,14 +206,26 @@ func recoveryPage(t *testing.T) {
 	page.onLaptop("machine ls", "machine replace", "restore shop_pg")
 	requireShop("wool", d, b, c)
 
+	r.deployOffice()
 	const findDatabase = "skein ps -q --filter name=shop_db | grep ."
 	database := d.must(findDatabase)
 	b.powerOff()
 	c.powerOff()
 	d.await("skein service ls 2>&1 | grep 'no leader elected'")
+	d.await(`test -z "$(skein ps -q --filter name=office_crm)"`) // Its lease has ended.
 	page.onLaptop("--force-new-cluster")
 	r.ann("skein service ls", false, "context accept")
-	page.onLaptop("context accept", "--confirm-off b", "--confirm-off c", "net check", "restore --all", "backup resume", "swarm recovery")
+	page.onLaptop("context accept")
+	r.ann("skein machine rm --yes --confirm-off b b", false, "skein volume failover --force office_wiki")
+	r.ann("skein machine rm --yes --confirm-off c c", false, "skein backup restore office_blog")
+	page.onLaptop("--confirm-off b", "--confirm-off c", "net check")
+	r.annAwaits(officeSQL("crm", "select 1"))
+	page.onLaptop("volume ls", "volume failover", "restore --all", "backup resume", "swarm recovery")
+	r.requireOffice()
+
+	page.returnAsSecondCluster(b, c)
+	r.requireOffice()
+	r.ann(atTerminal("skein stack rm --volumes office"), true)
 	requireShop("wool", d)
 	if now := d.must(findDatabase); now != database {
 		t.Errorf("the survivor had the container %s, and has %s", database, now)
@@ -163,7 +239,7 @@ func recoveryPage(t *testing.T) {
 	r.ann("scp recovery.key root@spare:; (cat credentials; echo cd) | ssh root@spare 'cat >.reader'", true)
 	page.on(spare, "swarm restore --recovery-key", "restore --all")
 	spare.await(hasOrder("needles"))
-	page.onLaptop("swarm leave")
+	page.onLaptop("root@spare skein swarm leave")
 	spare.powerOff()
 	requireShop("needles", d)
 

@@ -5,8 +5,10 @@
 @skip context accept # TestMachines
 @skip net check # TestMachines
 @skip machine restore # TestMachines
+@skip volume failover # TestMachines
 @skip backup resume # TestMachines
 @skip swarm recovery # TestMachines
+@skip root@c skein swarm leave # TestMachines
 @skip --check # TestMachines
 @skip restore --all # TestMachines
 @skip swarm leave # TestMachines
