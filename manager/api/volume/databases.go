@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
 )
 
 // Database is a database or a message broker that Skein recognizes by the name of its image.
@@ -15,12 +17,17 @@ type Database struct {
 	Variable string
 
 	repositories []string // how the name of the repository ends
+	// versioned matches the directory of newer images, which has their version in it.
+	versioned string
 }
 
 var databases = []Database{
 	{Product: "SQL Server", repositories: []string{"mssql/server"}, Directory: "/var/opt/mssql/data"},
 	{Product: "MySQL", repositories: []string{"mysql", "mariadb"}, Directory: "/var/lib/mysql"},
-	{Product: "PostgreSQL", repositories: []string{"postgres", "postgis", "pgvector", "timescaledb"}, Directory: "/var/lib/postgresql/data", Variable: "PGDATA"},
+	{
+		Product: "PostgreSQL", repositories: []string{"postgres", "postgis", "pgvector", "timescaledb"},
+		Directory: "/var/lib/postgresql/data", versioned: "/var/lib/postgresql/[1-9][0-9]/docker", Variable: "PGDATA",
+	},
 	{Product: "Redis", repositories: []string{"redis", "valkey"}, Directory: "/data"},
 	{Product: "Elasticsearch", repositories: []string{"elasticsearch"}, Directory: "/usr/share/elasticsearch/data"},
 	{Product: "MongoDB", repositories: []string{"mongo"}, Directory: "/data/db"},
@@ -44,4 +51,40 @@ func DatabaseOf(image string) (_ Database, found bool) {
 		}
 	}
 	return Database{}, false
+}
+
+// DatabaseDirectory returns the database of a container's image, whatever its tag, and where it keeps its files. Both are "" for other images.
+// The directory matters, because a database may also mount a folder of init scripts or dumps.
+func DatabaseDirectory(container *swarm.ContainerSpec) (product, directory string) {
+	known, _ := DatabaseOf(container.Image)
+	if known.Directory == "" {
+		return "", ""
+	}
+
+	directory = known.defaultDirectory(container)
+	for _, entry := range container.Env {
+		if key, value, _ := strings.Cut(entry, "="); key == known.Variable && path.IsAbs(value) {
+			directory = path.Clean(value)
+		}
+	}
+	return known.Product, directory
+}
+
+// defaultDirectory goes by the mounts, since a tag such as "latest" does not tell the version.
+func (d Database) defaultDirectory(container *swarm.ContainerSpec) string {
+	directory := d.Directory
+	for _, m := range container.Mounts {
+		target := path.Clean(m.Target)
+		if target == d.Directory {
+			return target
+		}
+
+		// The mount may be the directory or its parent.
+		for _, candidate := range []string{target, path.Join(target, path.Base(d.versioned))} {
+			if matches, _ := path.Match(d.versioned, candidate); matches {
+				directory = candidate
+			}
+		}
+	}
+	return directory
 }

@@ -92,7 +92,7 @@ func boundDatabaseOf(spec *swarm.ServiceSpec) (_ boundDatabase, found bool) {
 	if container == nil || isStopped {
 		return boundDatabase{}, false
 	}
-	product, directory := databaseDirectory(container)
+	product, directory := volume.DatabaseDirectory(container)
 	if product == "" {
 		return boundDatabase{}, false
 	}
@@ -106,21 +106,4 @@ func boundDatabaseOf(spec *swarm.ServiceSpec) (_ boundDatabase, found bool) {
 	}
 	folder := volume.DataBind(innermost)
 	return boundDatabase{product: product, folder: folder, subpath: strings.TrimPrefix(directory, innermost.Target)}, folder != ""
-}
-
-// databaseDirectory returns the database of a container's image, whatever its tag, and where it keeps its files. Both are "" for other images.
-// The directory matters, because two stacks may well share a folder of init scripts or dumps.
-func databaseDirectory(container *swarm.ContainerSpec) (product, directory string) {
-	known, _ := volume.DatabaseOf(container.Image)
-	if known.Directory == "" {
-		return "", ""
-	}
-
-	directory = known.Directory
-	for _, entry := range container.Env {
-		if key, value, _ := strings.Cut(entry, "="); key == known.Variable && path.IsAbs(value) {
-			directory = path.Clean(value)
-		}
-	}
-	return known.Product, directory
 }
