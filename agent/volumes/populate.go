@@ -23,7 +23,7 @@ const readyDir = "_ready"
 var ErrNotEmpty = errors.New("it is not empty")
 
 // Populate fills an empty volume with a copy of the directory src. Links in src are copied, never followed. A volume with options must be
-// mounted. The root gets the owner and mode of src, unless the volume is in use: the container that has it must still be able to write.
+// mounted. The root gets the owner and mode of src, though for a volume in use only if needsOwner says so.
 func (s *Store) Populate(name string, src *os.File, inUse bool) error {
 	if err := s.populate(name, src, inUse); err != nil {
 		return fmt.Errorf("fill volume %s from the image: %w", name, err)
@@ -46,7 +46,13 @@ func (s *Store) populate(name string, src *os.File, inUse bool) error {
 		return ErrNotEmpty
 	}
 	if inUse {
-		return s.addFiles(name, root, src)
+		needed, err := needsOwner(root, src)
+		if err != nil {
+			return err
+		}
+		if !needed {
+			return s.addFiles(name, root, src)
+		}
 	}
 
 	// The owner comes first, since FinishPopulate has no image to take it from. The times come last, since each new entry changes them.
@@ -57,6 +63,19 @@ func (s *Store) populate(name string, src *os.File, inUse bool) error {
 		return err
 	}
 	return copyAttributes(root, src)
+}
+
+// needsOwner reports whether a volume is still root's, while the image lets another user write to src. Any other change could only lock
+// out the container that has the volume.
+func needsOwner(root, src *os.File) (bool, error) {
+	var ofVolume, ofImage unix.Stat_t
+	if err := errors.Join(unix.Fstat(int(root.Fd()), &ofVolume), unix.Fstat(int(src.Fd()), &ofImage)); err != nil {
+		return false, err
+	}
+
+	isRoots := ofVolume.Uid == 0 && ofVolume.Mode&unix.S_IWOTH == 0
+	hasOtherWriter := ofImage.Uid != 0 || ofImage.Mode&(unix.S_IWGRP|unix.S_IWOTH) != 0
+	return isRoots && hasOtherWriter, nil
 }
 
 // addFiles puts the entries of src into the root of a volume, and waits until the disk has them.

@@ -66,6 +66,34 @@ func TestPopulateKeepsTheDirectory(t *testing.T) {
 	}
 }
 
+func TestTheOwnerOfAVolumeInUse(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can change owners")
+	}
+
+	for _, test := range []struct{ name, volume, image, want string }{
+		{"root's", "true", "chown 1000:1000 .", "1000:1000 700"},
+		{"the image's folder is empty", "true", "rm -r *; chown 1000:1000 .", "1000:1000 700"},
+		{"the image lets a group write", "true", "chown 0:1000 .; chmod 775 .", "0:1000 775"},
+		{"another user's", "chown 33:33 .", "chown 1000:1000 .", "33:33 755"},
+		{"everybody's", "chmod 777 .", "chown 1000:1000 .", "0:0 777"},
+		{"a group's, and the image's is root's", "chown 0:33 .; chmod 775 .", "true", "0:33 775"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s, image := volumeAndImage(t)
+			shell(t, s.Path("v"), test.volume)
+			shell(t, image.Name(), test.image)
+
+			if err := s.Populate("v", image, true); err != nil {
+				t.Fatal(err)
+			}
+			if got := shell(t, s.Path("v"), "stat -c '%u:%g %a' ."); got != test.want {
+				t.Errorf("got %s, want %s", got, test.want)
+			}
+		})
+	}
+}
+
 func TestWritesDuringPopulateStay(t *testing.T) {
 	for _, test := range []struct{ name, write, want string }{
 		{"a file", "echo own >a", "_data/a:own _data/css/b:image"},
