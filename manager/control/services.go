@@ -195,6 +195,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			}
 			warnings = append(append(warnings, idle...), notices...)
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
+			warnings = append(warnings, volumes.ScaleUpWarnings(tx, old, spec)...)
 			put, notices, err = updated(tx, old, spec, r.FromFile)
 			warnings = append(warnings, notices...)
 		} else {

@@ -7,6 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/scheduler"
 )
 
@@ -18,6 +19,7 @@ const (
 	worthLeaving         // its task serves, but has to leave its node
 	worthServing
 	worthFallback // it serves the version that the deploy in progress would roll back to
+	worthData     // it has the files from when it was the only replica, even if their node is down
 )
 
 // scaleDown removes the slots that are too many: first those that do not serve, then so that the others are spread best.
@@ -50,9 +52,21 @@ func (p *pass) scaleDown() {
 			replicas[i].Worth = worthFallback
 		}
 	}
+	p.valueData(replicas)
 	req := cmp.Or(p.o.facts(p.svc.Spec).req, &scheduler.Requirements{})
 	for _, i := range slices.Backward(placement.KeepOrder(req, replicas)[wanted:]) {
 		p.remove(present[i])
+	}
+}
+
+// valueData gives worthData to the slots that have it. No other slot could take over their anonymous volumes.
+func (p *pass) valueData(replicas []placement.Replica) {
+	for _, cp := range volumes.Open(p.view, nil).HoldingSinceSingle(p.svc) {
+		for i := range replicas {
+			if replicas[i].Slot == cp.SlotOf(p.svc) {
+				replicas[i].Worth = worthData
+			}
+		}
 	}
 }
 

@@ -33,12 +33,13 @@ func (c *Catalog) holdsDuringReboot(svc *store.Service, cp *Copy) bool {
 	case roams(svc), isGlobal(svc.Spec), c.IsUnwritten(cp):
 		return false
 	case cp.Kind == volume.Unnamed:
-		return WaitsForAnonymous(svc.Spec) && !isCache(svc.Spec, cp) && !c.isAbandoned(svc, cp)
+		isOfSingle := isSingle(svc.Spec) || cp.HeldSingle
+		return KeepsUnnamed(svc.Spec) && isOfSingle && !isCache(svc.Spec, cp) && !c.isAbandoned(svc, cp)
 	}
 	return true
 }
 
-// WaitsForAnonymous reports whether a service is of the kind that its anonymous volumes can hold.
+// WaitsForAnonymous reports whether a service is of the kind that its anonymous volumes begin to hold.
 func WaitsForAnonymous(spec *swarm.ServiceSpec) bool {
 	return KeepsUnnamed(spec) && isSingle(spec) && spec.Labels[store.LabelVolumeHome] != "off"
 }

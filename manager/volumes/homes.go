@@ -149,7 +149,7 @@ func addTiedVolumes(tx store.ReadTx, move *api.VolumeMove) map[string]bool {
 }
 
 // Adopter is the controller that records the volumes on nodes of older versions, forgets removed nodes, and puts restored copies in the
-// place of theirs.
+// place of theirs. It also sets Copy.HeldSingle where no report does: after an upgrade or a scale-down.
 type Adopter struct {
 	// unfinished is set if the last step has stopped at the bound of a transaction.
 	unfinished bool
@@ -180,11 +180,15 @@ func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Ch
 		default:
 			if svc := tx.Service(k.ServiceID); svc != nil && k.Slot != 0 && len(c.changed) < maxChanged {
 				c.adoptHomes(svc, k.Slot)
+				c.markVolumesOfSingle(svc)
 			}
 		}
 	}
 	if all {
 		c.adoptHomesOn("")
+		for _, svc := range tx.Services() {
+			c.markVolumesOfSingle(svc)
+		}
 		for _, id := range lastReports.Names(tx, "") {
 			gone[id] = tx.Node(id) == nil
 		}

@@ -98,7 +98,7 @@ func (c *Catalog) Waiting() (waits []Wait) {
 	return waits
 }
 
-func (c *Catalog) waitOf(svc *store.Service, t *store.Task) Wait {
+func (c *Catalog) waitOf(svc *store.Service, t *store.Task) (wait Wait) {
 	if t.Desired > api.TaskRunning || t.State.Terminal() {
 		return Wait{}
 	}
@@ -130,10 +130,12 @@ func (c *Catalog) waitOf(svc *store.Service, t *store.Task) Wait {
 		}
 		switch state := c.State(cp); {
 		case state == volume.Conflict, state == volume.Missing && t.State < api.TaskRunning, state == volume.Away && c.holds(svc, cp) && c.Stays(svc, t):
-			return Wait{svc, n.Name, c.Why(cp)}
+			if wait.Why == "" || cp.HasDatabaseOf(svc.Spec) {
+				wait = Wait{svc, n.Name, c.Why(cp)}
+			}
 		}
 	}
-	return Wait{}
+	return wait
 }
 
 // maxNamed bounds the volumes that one message names.

@@ -93,6 +93,7 @@ func (o *Outlook) willHold(svc *store.Service, name string) bool {
 	written := &Copy{Name: name, Kind: volume.Unnamed, State: volume.Ready}
 	for _, cp := range o.c.Data(name) {
 		written.Target = cp.Target
+		written.HeldSingle = written.HeldSingle || cp.HeldSingle
 	}
 	for _, m := range containerOf(svc.Spec).Mounts {
 		if volume.IsUnnamedAt(name, m.Target) {

@@ -87,7 +87,9 @@ func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
 
 // pick chooses among the nodes that have all of a task's data.
 func (c *Catalog) pick(nodes []string, svc *store.Service, t *store.Task, options []option) Place {
-	p := Place{Volume: options[0].name}
+	// Messages name one volume, which should be the database and not its folder of init scripts.
+	database := slices.IndexFunc(options, func(o option) bool { return o.copies[0].HasDatabaseOf(svc.Spec) })
+	p := Place{Volume: options[max(database, 0)].name}
 	if !slices.ContainsFunc(options, func(o option) bool { return o.own }) {
 		promised := c.slotsOf(svc).promised
 		nodes = slices.DeleteFunc(nodes, func(node string) bool { return cmp.Or(promised[node], t.Slot) != t.Slot })
