@@ -20,6 +20,7 @@ import (
 	"skein/manager/volumes"
 	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 // restoration is a request to restore, with what is to be done for it.
@@ -84,7 +85,7 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 		}
 	}
 	var anonymous []string
-	if err := b.Store.View(func(tx store.ReadTx) { anonymous = r.anonymousOfFormerCluster(tx) }); err != nil {
+	if err := b.Store.View(func(tx store.ReadTx) { anonymous = r.unwrittenAnonymous(tx) }); err != nil {
 		return r, err
 	}
 	for _, name := range slices.Concat(folders, anonymous) {
@@ -102,6 +103,7 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 		}
 		r.planNested(tx)
 		r.nameOtherPaths(tx, folders)
+		r.nameLeftOut(tx)
 	})
 	if err == nil && len(r.plans) == 0 && !r.All {
 		return r, cmp.Or(r.found.failure(), errNothingSelected)
@@ -147,25 +149,47 @@ func (r *restoration) savedOfStack(tx store.ReadTx) []string {
 	})
 }
 
-// anonymousOfFormerCluster returns the selected anonymous volumes that another cluster has backed up by themselves. In a rebuilt cluster
-// they have no job until a task writes to them.
-func (r *restoration) anonymousOfFormerCluster(tx store.ReadTx) (names []string) {
-	if r.Cluster == "" {
-		return nil
-	}
-
-	catalog := volumes.Open(tx, nil)
-	for _, cp := range catalog.Readable() {
-		isSelected := r.All || r.Stack != "" && cp.Stack == r.Stack
-		if !isSelected || len(catalog.Users(cp)) == 0 {
+// unwrittenAnonymous returns the selected anonymous volumes that were backed up by themselves. One that has started empty since has no
+// job until a task writes to it.
+func (r *restoration) unwrittenAnonymous(tx store.ReadTx) (names []string) {
+	ps := readPolicies(tx)
+	for _, cp := range ps.catalog.Readable() {
+		isSelected := r.All && r.Cluster != "" || r.Stack != "" && cp.Stack == r.Stack
+		users := ps.catalog.Users(cp)
+		if !isSelected || len(users) == 0 {
 			continue
 		}
+
+		// Who names a former cluster asks for its data, whatever the settings are here.
+		policy, _ := ps.of(mounted{name: cp.Name, kind: cp.Kind, service: users[0]})
+		isCovered := cp.Unwritten && policy.To != ""
+		if !isCovered && r.Cluster == "" {
+			continue
+		}
+
 		newest, found := r.found.Newest([]string{cp.Name}, history.Restore{Allows: func(p volume.Point) bool { return allows(r.Selection, p) }})
 		if found && len(slices.DeleteFunc(newest.Names(), volume.IsUnnamedName)) == 0 {
 			names = append(names, cp.Name)
 		}
 	}
 	return names
+}
+
+// nameLeftOut lists the volumes that the stack mounts and that have a backup, but that its restore leaves alone.
+func (r *restoration) nameLeftOut(tx store.ReadTx) {
+	if r.Stack == "" || len(r.plans) == 0 { // To restore nothing stays an error.
+		return
+	}
+
+	catalog := volumes.Open(tx, nil)
+	isOfStack := func(svc *store.Service) bool { return svc.Spec.Labels[api.StackLabel] == r.Stack }
+	for _, cp := range catalog.Readable() {
+		isLeftOut := slices.ContainsFunc(catalog.Users(cp), isOfStack) && r.planOf(cp.Name) == nil
+		if isLeftOut && r.hasBackupOf(cp.Name) {
+			why := fmt.Sprintf(`it has a backup, but is not in the present backups of stack %s; to restore it, name it: see "skein volume history %s"`, r.Stack, shellquote.Word(cp.Name))
+			r.plans = append(r.plans, volume.Plan{Action: volume.Restore, Volumes: []string{cp.Name}, Skipped: why})
+		}
+	}
 }
 
 func (r *restoration) plan(names []string) {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -140,5 +141,49 @@ func TestNoFilesAreRestoredBesideADumpThatTheyDoNotFit(t *testing.T) {
 		if (plan.Refusal != "") != test.refused || (plan.Skipped != "") != test.skipped {
 			t.Errorf("%s after %+v: %+v", test.volumes, test.load, plan)
 		}
+	}
+}
+
+func TestWhatTheRestoreOfAStackTakes(t *testing.T) {
+	uploads := volume.UnnamedName("web", 1, "/unwritten")
+	for _, test := range []struct {
+		name, steps, saved, want string
+	}{
+		{"an anonymous volume that has started empty", "default; web @/unwritten", uploads, "restored"},
+		{"no setting covers it", "cache v to=nas; web @/unwritten", uploads, "named"},
+		{"backups are off", "default; web v enabled=off", "v", "named"},
+		{"another stack's folder", "default; beta_web /beta/up; web /beta/up", "/beta/up", "named"},
+		{"another stack's anonymous volume", "default; default beta; beta_web @/unwritten", volume.UnnamedName("beta_web", 1, "/unwritten"), ""},
+		{"its service is gone", "default; web @/unwritten; rm web", uploads, ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.HooksRunSince = func(store.ReadTx, string, time.Time) (_, _ []string) { return nil, nil }
+			w.runService("pg", "shop_pg")
+			for step := range strings.SplitSeq(test.steps, "; ") {
+				w.changeShop(strings.Fields(step))
+			}
+			name := backup.Name{Kind: backup.Volume, Subject: test.saved, Host: "n", Time: time.Unix(1e9, 0), Cluster: "c"}
+			w.node.files[name.File()] = []byte("archive")
+
+			plans, err := w.answerPlan(t.Context(), feature.Request{}, backup.Restore{Selection: backup.Selection{Stack: "shop"}})
+			w.must(err)
+
+			got := ""
+			for _, plan := range plans {
+				switch {
+				case !slices.Contains(plan.Volumes, test.saved):
+				case plan.Refusal != "":
+					got = "refused"
+				case plan.Skipped != "":
+					got = "named"
+				default:
+					got = "restored"
+				}
+			}
+			if got != test.want {
+				t.Errorf("got %q, want %q: %+v", got, test.want, plans)
+			}
+		})
 	}
 }
