@@ -37,7 +37,9 @@ func (s *volumeSet) unfitReason(n *store.Node, source primary) string {
 		}
 	}
 	for _, name := range s.names {
-		if s.hasOtherData(n.Id, name) {
+		// What a replica that was scaled away has left there is not copied, so it is not in the way.
+		isLeftOver := volume.IsUnnamedName(name) && !slices.Contains(source.names(), name)
+		if !isLeftOver && s.hasOtherData(n.Id, name) {
 			return "has other data under the name " + name
 		}
 		if slices.Contains(s.records[name].ToKeep, n.Id) {

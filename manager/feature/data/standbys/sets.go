@@ -313,7 +313,7 @@ func (s *volumeSet) bindWithData() string {
 }
 
 func bindAdvice(path string) string {
-	return "its services also have data in the bind " + path + ", which is not copied: make a volume of that"
+	return "its services also have data in the bind " + path + ", which is not copied: copy its files into a named volume, and mount that instead"
 }
 
 // isHeld reports whether the records are from a restored state that no admin has confirmed yet.
