@@ -1763,6 +1763,9 @@ components:
         CannotEncrypt:
           description: why
           type: string
+        DelayMillis:
+          description: the round trip to the leader, unless the node is near
+          type: integer
         Desired:
           type: integer
         Encryption:
@@ -2180,6 +2183,9 @@ components:
         Node:
           description: the host name
           type: string
+        Slot:
+          description: Slot is set if only this replica stops. The others run on without its files.
+          type: integer
         Text:
           description: Text explains the cause, and Fix is one way out.
           type: string
@@ -2254,6 +2260,13 @@ components:
           description: Risks has one entry for each node whose loss stops the service.
           items:
             $ref: '#/components/schemas/health.Risk'
+          type:
+            - array
+            - "null"
+        StartsEmpty:
+          description: StartsEmpty lists the paths in its containers whose files a task leaves behind when it fails over.
+          items:
+            type: string
           type:
             - array
             - "null"
@@ -3150,6 +3163,9 @@ components:
           description: what it waits for
           type: string
         Name:
+          type: string
+        Pace:
+          description: Pace is why its rolling update waits although nothing is wrong, such as for the first new task. It is not stored.
           type: string
         Ready:
           description: tasks

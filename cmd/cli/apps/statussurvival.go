@@ -23,7 +23,11 @@ func printSurvival(w io.Writer, services []service) {
 			if stopped[risk] == nil {
 				risks = append(risks, risk)
 			}
-			stopped[risk] = append(stopped[risk], s.Name)
+			name := s.Name
+			if risk.Slot != 0 {
+				name = fmt.Sprintf("replica %d of %s", risk.Slot, name)
+			}
+			stopped[risk] = append(stopped[risk], name)
 		}
 	}
 
@@ -37,6 +41,9 @@ func printSurvival(w io.Writer, services []service) {
 		line := s.Name + " runs on " + listNodes(s.Survival.Nodes)
 		if s.Survival.Survives {
 			line += ", and survives the loss of any one machine"
+		}
+		if paths := s.Survival.StartsEmpty; len(paths) > 0 {
+			line += ". A task that fails over starts empty in " + strings.Join(paths, ", ")
 		}
 		printWrapped(w, line+".")
 	}

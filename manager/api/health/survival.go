@@ -8,6 +8,8 @@ type Survival struct {
 	Survives bool
 	// Risks has one entry for each node whose loss stops the service.
 	Risks []Risk `json:",omitempty"`
+	// StartsEmpty lists the paths in its containers whose files a task leaves behind when it fails over.
+	StartsEmpty []string `json:",omitempty"`
 	// Colocated says why all of its several replicas must run on one node, and how to spread them. It is empty if they need not.
 	Colocated string `json:",omitempty"`
 }
@@ -18,6 +20,8 @@ type Risk struct {
 	Cause RiskCause
 	// Text explains the cause, and Fix is one way out.
 	Text, Fix string
+	// Slot is set if only this replica stops. The others run on without its files.
+	Slot uint64 `json:",omitempty"`
 }
 
 // RiskCause is why a service does not survive the loss of a node.

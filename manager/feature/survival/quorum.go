@@ -4,6 +4,7 @@ package survival
 
 import (
 	"slices"
+	"strings"
 
 	"skein/manager/api"
 	"skein/manager/api/health"
@@ -63,11 +64,24 @@ func (s service) quorumRisk(lostID string) health.Risk {
 		effect = "nobody renews the lease of the service's volume"
 	}
 
-	fix := `keep three managers running: "skein node promote NODE" adds one`
-	if s.machines < 3 {
-		fix = `run three managers, on three machines: see "skein machine add"`
+	host := hostname(s.tx.Node(lostID))
+	return health.Risk{Node: host, Cause: health.RiskQuorum, Text: "without " + host + " the managers have no quorum, so " + effect, Fix: quorumAdvice(s.tx.Nodes())}
+}
+
+func quorumAdvice(nodes []*store.Node) string {
+	var down []string
+	for _, n := range nodes {
+		if n.Role == api.RoleManager && !feature.IsReady(n) {
+			down = append(down, hostname(n))
+		}
 	}
 
-	host := hostname(s.tx.Node(lostID))
-	return health.Risk{Node: host, Cause: health.RiskQuorum, Text: "without " + host + " the managers have no quorum, so " + effect, Fix: fix}
+	switch {
+	case len(down) > 0:
+		// A fourth manager beside one that is down would raise the majority too.
+		return "start " + strings.Join(down, " or ") + ` again. If it is lost, see "skein machine replace"`
+	case len(nodes) < 3:
+		return `run three managers, on three machines: see "skein machine add"`
+	}
+	return `keep three managers running: "skein node promote NODE" adds one`
 }

@@ -2,6 +2,7 @@ package survival
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"skein/manager/api"
@@ -32,6 +33,29 @@ func TestWhichManagersTheQuorumNeeds(t *testing.T) {
 
 			if got := quorumNodes(nodes); !slices.Equal(got, test.want) {
 				t.Errorf("got %v, want %v", got, test.want)
+			}
+		})
+	}
+}
+
+func TestAdviceForTheQuorum(t *testing.T) {
+	ready := &api.NodeStatus{State: "ready"}
+	manager := &store.Node{Role: api.RoleManager, Status: ready}
+	worker := &store.Node{Role: api.RoleWorker, Status: ready}
+	down := &store.Node{Id: "c", Role: api.RoleManager, Status: downStatus("c")}
+
+	for _, test := range []struct {
+		name  string
+		nodes []*store.Node
+		want  string
+	}{
+		{"two machines", []*store.Node{manager, worker}, "machine add"},
+		{"too few managers", []*store.Node{manager, manager, worker}, "node promote"},
+		{"a manager is down", []*store.Node{manager, manager, down, worker}, "start c again"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			if got := quorumAdvice(test.nodes); !strings.Contains(got, test.want) {
+				t.Errorf("got %q, want %q in it", got, test.want)
 			}
 		})
 	}

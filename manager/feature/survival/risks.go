@@ -19,11 +19,7 @@ func onlyMachine(host string) *health.Risk {
 	}
 }
 
-func noStandby(host, name string) *health.Risk {
-	fix := `add "x-skein: {standby: {every: 1m, failover: 30s}}" to the volume`
-	if !isNamedVolume(name) {
-		fix = "use a named volume with a standby copy"
-	}
+func noStandby(host, name, fix string) *health.Risk {
 	return &health.Risk{
 		Node: host, Cause: health.RiskNoStandby,
 		Text: fmt.Sprintf("%s is on %s, and has no standby copy", describeData(name), host),
@@ -51,7 +47,7 @@ func groupStays(host, group string) *health.Risk {
 	return &health.Risk{
 		Node: host, Cause: health.RiskVolumeGroup,
 		Text: fmt.Sprintf("volume group %s stays with its data on %s", group, host),
-		Fix:  "keep the group's data in named volumes with a standby copy",
+		Fix:  "give the group's volumes a standby copy. A folder must first be copied into a named volume: see " + folderGuide,
 	}
 }
 

@@ -134,7 +134,7 @@ func (s service) forecast() (_ *health.Survival, contested bool) {
 		isOwnNode := slices.Equal(s.nodeIDs, []string{id})
 		if isOwnNode && tie != nil {
 			if s.machines > 1 {
-				forecast.Risks[0].Fix += ". Failover also needs three managers"
+				forecast.Risks[0].Fix += ". Failover also needs three managers that are up"
 			}
 			continue
 		}
@@ -145,6 +145,8 @@ func (s service) forecast() (_ *health.Survival, contested bool) {
 		contested = contested && !isOwnNode
 	}
 
+	forecast.Risks = append(forecast.Risks, s.unsharedRisks(forecast.Risks)...)
+	forecast.StartsEmpty = s.pathsLeftBehind()
 	forecast.Survives = len(forecast.Risks) == 0
 	forecast.Colocated = s.whyColocated(tie)
 	return forecast, contested

@@ -91,7 +91,9 @@ func (s service) dataRisk(t *store.Task, host, name string) *health.Risk {
 
 	switch obstacle := s.failovers[t.NodeID].Obstacles[name]; {
 	case obstacle.Bind != "":
-		return noStandby(host, obstacle.Bind)
+		// The volumes have their standby copy.
+		folders := slices.DeleteFunc(held, func(name string) bool { return !path.IsAbs(name) })
+		return s.unprotectedRisk(catalog, t, append(folders, obstacle.Bind))
 	case obstacle.Manual:
 		return manualFailover(host, name)
 	case obstacle.NoPlace:
@@ -101,20 +103,7 @@ func (s service) dataRisk(t *store.Task, host, name string) *health.Risk {
 	case group.Exists() && !isDeclared && !slices.Contains(held, name):
 		return groupStays(host, group.Name())
 	}
-
-	// A standby copy of a volume does not help while a folder holds the task too.
-	if i := slices.IndexFunc(held, path.IsAbs); i >= 0 {
-		name = held[i]
-	}
-
-	// The label frees a service of all its data, so it is no advice for one that has more, or that shares it.
-	risk := noStandby(host, name)
-	isOnlyData := slices.Equal(held, []string{name}) && len(catalog.Users(catalog.On(name, t.NodeID))) == 1
-	_, isDatabase := volume.DatabaseOf(s.Spec.TaskTemplate.ContainerSpec.Image)
-	if isOnlyData && !isNamedVolume(name) && !isDatabase {
-		risk.Fix += ", or if the files may be lost, set " + store.LabelVolumeHome + "=off under deploy.labels"
-	}
-	return risk
+	return s.unprotectedRisk(catalog, t, append(held, name))
 }
 
 // whyDiskStays returns why no other node would get the cluster volumes of a task, "" if one would.

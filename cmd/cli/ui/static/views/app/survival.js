@@ -30,11 +30,17 @@ export function survivalCard(app) {
     table('machines of the app', services, {
       Service: s => shortName(app.Name, s.Name),
       'Runs on': s => listNodes(s.Survival.Nodes),
-      Forecast: s => s.Survival.Survives ? badge('survives', 'good') : badge('stops', 'warn'),
+      Forecast: s => forecastBadge(s.Survival),
     }),
     risks.map(({risk, names}) => h('p',
       plain(`Losing ${risk.Node} stops ${names.join(', ')}: ${risk.Text}. `),
       muted(plain(`Fix: ${risk.Fix}.`)))));
+}
+
+/** @param {health.Survival} survival */
+function forecastBadge(survival) {
+  if (!survival.Survives) return badge(survival.Risks.every(risk => risk.Slot) ? 'a replica stops' : 'stops', 'warn');
+  return survival.StartsEmpty ? badge('starts empty', 'warn') : badge('survives', 'good');
 }
 
 /**
@@ -49,7 +55,8 @@ function sharedRisks(app, services) {
     for (const risk of service.Survival.Risks ?? []) {
       const key = JSON.stringify(risk);
       if (!shared.has(key)) shared.set(key, {risk, names: []});
-      shared.get(key).names.push(shortName(app.Name, service.Name));
+      const name = shortName(app.Name, service.Name);
+      shared.get(key).names.push(risk.Slot ? `replica ${risk.Slot} of ${name}` : name);
     }
   }
   return [...shared.values()];
