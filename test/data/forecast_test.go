@@ -115,3 +115,40 @@ func (s *shop) checkNotes() {
 		}
 	}
 }
+
+const folderStack = `services:
+  db:
+    image: mariadb:local
+    command: [sleep, "86400"]
+    stop_grace_period: 1s
+    volumes: [%s]
+    deploy: {placement: {constraints: [node.role==worker]}, update_config: {monitor: 1s}}
+volumes:
+  data: {x-skein: {standby: {every: 1m, failover: 30s}}}
+`
+
+// TestFolderBecomesAVolume follows the forecast's advice for a folder, with the commands of the guide that it names.
+func TestFolderBecomesAVolume(t *testing.T) {
+	s := newSite(t, "fv", 2)
+	s.importBusybox("mariadb:local", "VOLUME /index")
+	deploy := func(mount, want string) {
+		s.writeFiles(s.dir, map[string]string{"compose.yaml": fmt.Sprintf(folderStack, mount)})
+		s.do(manager, want, "deploy", "--yes", "shop")
+	}
+	deploy("./data:/var/lib/mysql", "succeeded")
+	s.writeValue("shop_db", "/var/lib/mysql/rows", "written")
+	s.writeValue("shop_db", "/index/rows", "indexed")
+	s.until(manager, "#turn-a-folder-into-a-named-volume", "status", "shop")
+	home := slices.Index(s.Nodes, s.replicas()["db"][0].node)
+
+	s.do(manager, "", "scale", "shop_db=0")
+	s.do(manager, "", "volume", "backup", "./data", "data.tar.zst")
+	s.do(manager, "", "volume", "restore", "--node", s.hostname(home), "shop_data", "data.tar.zst")
+	deploy("data:/var/lib/mysql", "shop_data: kept")
+	s.do(manager, "", "scale", "shop_db=1")
+	s.until(manager, "survives", "status", "shop")
+
+	s.must(s.Kill(s.Nodes[home]))
+	s.until(manager, "written", "exec", "shop_db", "--", "cat", "/var/lib/mysql/rows")
+	s.do(manager, "indexed", "exec", "shop_db", "--", "cat", "/index/rows")
+}

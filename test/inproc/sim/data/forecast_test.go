@@ -36,6 +36,7 @@ type layout struct {
 type layoutService struct {
 	replicas   uint64 // 0 means one
 	global     bool
+	image      string
 	mounts     []mount.Mount
 	labels     map[string]string
 	constraint string
@@ -45,10 +46,11 @@ type layoutService struct {
 	unwritten  bool // it never writes to its mounts
 	disposable bool // it may start without what it has written
 
-	cause     health.RiskCause // of its first risk; empty if it survives
-	mentions  string           // a part of that risk's text or fix
-	colocated bool
-	staysDown bool // also after its machine is back
+	cause       health.RiskCause // of its first risk; empty if it survives
+	mentions    string           // a part of that risk's text or fix
+	colocated   bool
+	startsEmpty string // the path
+	staysDown   bool   // also after its machine is back
 }
 
 func standbyLabels(settings ...string) map[string]string {
@@ -68,6 +70,7 @@ func layouts() []layout {
 		anonymous = []mount.Mount{volumeAt("", "/data")}
 		cache     = []mount.Mount{volumeAt("", "/var/cache/app")}
 		bind      = []mount.Mount{bindAt("/mnt/media", "/media")}
+		lamp      = []mount.Mount{bindAt("/mnt/initdb", "/initdb"), bindAt("/mnt/mysql", "/var/lib/mysql")}
 		disk      = []mount.Mount{{Type: mount.TypeCluster, Source: soloVolume, Target: "/data"}}
 
 		automatic = standbyLabels("failover=30s")
@@ -99,11 +102,13 @@ func layouts() []layout {
 		{name: "named volume", services: services{{mounts: named, cause: health.RiskNoStandby}, {}}},
 		{name: "replicas share a volume", services: services{{replicas: 3, mounts: named, cause: health.RiskNoStandby, colocated: true}}},
 		{name: "a copy on each node", services: services{{replicas: 3, mounts: named, labels: map[string]string{store.LabelVolumeHome: "on"}}}},
-		{name: "volume without a home", services: services{{mounts: named, disposable: true, labels: map[string]string{store.LabelVolumeHome: "off"}}}},
+		{name: "volume without a home", services: services{{mounts: named, disposable: true, startsEmpty: "/data", labels: map[string]string{store.LabelVolumeHome: "off"}}}},
 		{name: "volume group", services: services{{mounts: named, labels: grouped, cause: health.RiskNoStandby}, {labels: grouped, cause: health.RiskVolumeGroup}}},
 		{name: "bind", services: services{{mounts: bind, cause: health.RiskNoStandby}}},
 		{name: "written anonymous volume", services: services{{mounts: anonymous, cause: health.RiskNoStandby}}},
 		{name: "unwritten anonymous volume", services: services{{mounts: anonymous, unwritten: true, disposable: true}}},
+		{name: "redis", services: services{{image: "redis", mounts: anonymous, disposable: true, startsEmpty: "/data"}}},
+		{name: "database beside its scripts", services: services{{image: "mariadb", mounts: lamp, cause: health.RiskNoStandby, mentions: "path /mnt/mysql is on"}}},
 		{name: "cache", services: services{{mounts: cache, disposable: true}}},
 
 		{name: "automatic standby", services: services{{mounts: named, labels: automatic}, {mounts: other, cause: health.RiskNoStandby}}},
@@ -187,7 +192,7 @@ func (s layoutService) spec(name string) (spec swarm.ServiceSpec) {
 	spec.Name = name
 	spec.Labels = map[string]string{api.StackLabel: "app", project.LabelReader: project.ReaderCompose}
 	maps.Copy(spec.Labels, s.labels)
-	spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: "v1", Mounts: s.mounts}
+	spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: cmp.Or(s.image, "v1"), Mounts: s.mounts}
 	spec.TaskTemplate.Resources = &swarm.ResourceRequirements{Reservations: &swarm.Resources{MemoryBytes: s.gib << 30}}
 
 	if s.global {
@@ -275,6 +280,7 @@ func (r layoutRun) deployLayout() {
 			for _, d := range data {
 				d.files.written = true
 				d.files.pristine = false
+				d.files.content = &content{}
 			}
 			m.daemon.syncer.Changed()
 		})
@@ -326,6 +332,9 @@ func (r layoutRun) checkCauses() {
 		r.t.Logf("%s: %+v", name, *got)
 		if cmp.Or(got.Risks...).Cause != want.cause || got.Survives != (want.cause == "") || (got.Colocated != "") != want.colocated {
 			r.t.Errorf("%s: want the cause %q, colocated: %v", name, want.cause, want.colocated)
+		}
+		if strings.Join(got.StartsEmpty, " ") != want.startsEmpty {
+			r.t.Errorf("%s: want it to start empty in %q", name, want.startsEmpty)
 		}
 		if risk := cmp.Or(got.Risks...); !strings.Contains(risk.Text+risk.Fix, want.mentions) {
 			r.t.Errorf("%s: the risk does not mention %q", name, want.mentions)

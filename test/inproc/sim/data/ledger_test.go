@@ -197,6 +197,9 @@ func (w *world) startsWithLedger(m *machine, id string, c *container) {
 	c.running = true
 	found := contentsOf(c)
 	w.note("%s: task %.5s of %s.%d starts on %v with %v", m.host, id, c.service, c.slot, c.names, found[:len(c.has)])
+	if !a.disposable && c.slot > 1 && volume.IsUnnamedName(c.names[0]) {
+		return // The account is that of the first replica: see scaleAnonymous.
+	}
 	if !a.disposable {
 		w.judgeStart(m, a, c, found)
 	}

@@ -63,6 +63,7 @@ func keepData(p *people, seed uint64) {
 		}
 	}
 	p.said(s.settle(), "the end")
+	s.scaleAnonymous()
 	p.locked(p.audit)
 }
 
@@ -376,7 +377,7 @@ func expectedCounts(histories uint64) (names []string) {
 			}
 		}
 	}
-	names = append(names, sharesFolder, "switches of nested folders")
+	names = append(names, sharesFolder, waitsWhenScaled, "switches of nested folders")
 	return append(names, "switches", "starts under a given name", "starts after a name was taken away", "handovers", "starts before a first write was reported")
 }
 
