@@ -28,6 +28,25 @@ func onDeploy(role string) func(*request) error {
 	}
 }
 
+// runStack allows a stop or a start to a user who could scale each service: an admin may have stopped one that reaches the host.
+func runStack(q *request) error {
+	if err := onStack(api.UserDeploy)(q); err != nil {
+		return err
+	}
+
+	stored, err := q.storedStack(q.route.Ref, "")
+	if err != nil {
+		return err
+	}
+
+	for _, spec := range stored.Specs {
+		if err := q.checkStored(&spec, q.route.Ref); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // cancelDeploy allows the rollback that a cancel starts.
 func cancelDeploy(q *request) error {
 	err := onDeploy(api.UserDeploy)(q)

@@ -106,3 +106,25 @@ func TestProjects(t *testing.T) {
 		}
 	}
 }
+
+func TestStopAndStartNeedWhatScalingNeeds(t *testing.T) {
+	for _, c := range []struct {
+		name, role, grant string
+		allowed           bool
+	}{
+		{name: "a deployer with the grants", role: "deploy:shop", grant: "path:/srv", allowed: true},
+		{name: "a deployer without them", role: "deploy:shop"},
+		{name: "a deployer of another stack", role: "deploy:bank", grant: "path:/srv"},
+		{name: "a reader", role: "read", grant: "path:/srv"},
+		{name: "a user of previews", role: "preview:shop", grant: "path:/srv"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			for _, verb := range []string{"stop", "start"} {
+				_, _, err := check(c.role, c.grant, "POST /skein/stacks/shop/"+verb, "")
+				if (err == nil) != c.allowed || errdefs.IsPermissionDenied(err) == c.allowed {
+					t.Errorf("%s: %v", verb, err)
+				}
+			}
+		})
+	}
+}

@@ -35,6 +35,7 @@ var (
 		endpoint.MayApplyProject:    deployProject,
 		endpoint.MayRollBackStack:   rollBackStack,
 		endpoint.MayChangeVariables: changeVariables,
+		endpoint.MayRunStack:        runStack,
 		endpoint.MayReadDeploy:      onDeploy(api.UserRead),
 		endpoint.MayCancelDeploy:    cancelDeploy,
 		endpoint.MayReadService:     reads("service"),

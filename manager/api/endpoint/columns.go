@@ -26,6 +26,7 @@ const (
 	MayApplyProject    Right = "deploy; the project's grants"
 	MayRollBackStack   Right = "deploy; the stack revision's grants"
 	MayChangeVariables Right = "deploy; the grants of the stack's services"
+	MayRunStack        Right = "deploy; the grants of each service"
 	MayReadDeploy      Right = "read, for the deploy's stack"
 	MayCancelDeploy    Right = "deploy; the grants of what the stack returns to"
 	MayReadService     Right = "read, for the service's stack"

@@ -51,9 +51,9 @@ var (
 		Doc: "Has deploys of the stack refused. Of the body only `Message` counts."})
 	UnlockStack = add[None, project.Stack]("POST /skein/stacks/{id}/unlock", Row{By: Leader, Right: MayDeployStack,
 		Doc: "Removes a stack's lock."})
-	StopStack = add[None, project.StopProgress]("POST /skein/stacks/{id}/stop", Row{By: Leader, Right: MayDeployStack,
+	StopStack = add[None, project.StopProgress]("POST /skein/stacks/{id}/stop", Row{By: Leader, Right: MayRunStack,
 		Doc: "Begins to end a stack's tasks, and keeps everything else. It is safe to repeat. 409 during a deploy or restore, or if the stack is locked."})
-	StartStack = add[None, project.StopProgress]("POST /skein/stacks/{id}/start", Row{By: Leader, Right: MayDeployStack,
+	StartStack = add[None, project.StopProgress]("POST /skein/stacks/{id}/start", Row{By: Leader, Right: MayRunStack,
 		Doc: "Ends the stopped state of a stack, and begins to start its services. It is safe to repeat."})
 	GetStopProgress = add[None, project.StopProgress]("GET /skein/stacks/{id}/stop", Row{By: Leader, Right: MayReadStack,
 		Doc: "Shows how far the stop or start of a stack has come."})
