@@ -59,8 +59,12 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	if err := s.warnOfDeletedBackups(ctx, p); err != nil {
 		return project.Plan{}, err
 	}
-	p.view(func(tx store.ReadTx) { hideInChanges(r, req.confidential(tx), p.plan.Changes, p.before, p.target) })
-	summarize(p.plan.Changes, p.before, p.target, p.files())
+	files := p.files()
+	p.view(func(tx store.ReadTx) {
+		hidden := req.confidential(tx)
+		hideInChanges(r, hidden, p.plan.Changes, p.before, p.target)
+		summarize(p.plan.Changes, p.before, p.target, files, valuesToHide(r, hidden))
+	})
 	return p.plan, nil
 }
 

@@ -49,6 +49,14 @@ func (c *variableChange) rememberValues(tx store.WriteTx) {
 	appvars.Remember(tx, c.stack, values)
 }
 
+// valuesToHide returns nil for a client that has asked for credentials.
+func valuesToHide(r feature.Request, values *redact.Values) *redact.Values {
+	if r.Query.Has(redact.Query) {
+		return nil
+	}
+	return values
+}
+
 // hideInChanges rewrites the changes between two revisions for a client that has not asked for credentials. The digest of a plan must
 // be taken before: it is the same for all clients.
 func hideInChanges(r feature.Request, values *redact.Values, changes []project.Change, from, to revision) {

@@ -186,7 +186,7 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	}
 	changes := compare(a, b)
 	hideInChanges(r, hidden, changes, a, b)
-	summarize(changes, a, b, files)
+	summarize(changes, a, b, files, valuesToHide(r, hidden))
 	return changes, cmp.Or(errFrom, errTo)
 }
 

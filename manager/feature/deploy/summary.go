@@ -7,21 +7,21 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/composekey"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/manager/api/setting"
 	"skein/manager/api/stackvolume"
 	"skein/manager/store"
 )
 
 // summarize fills in Summary and Internal of the changes between two revisions. files has the stack's project files by the names of
-// their secrets. It quotes the values of fields, so it must run after hideInChanges.
-func summarize(changes []project.Change, from, to revision, files map[string]file) {
+// their secrets. It quotes the values of fields, so it must run after hideInChanges, and hide the same values: nil for none.
+func summarize(changes []project.Change, from, to revision, files map[string]file, hidden *redact.Values) {
 	namedByService := map[string]bool{} // paths of files
 	for i, c := range changes {
 		before, after := from.Services[c.Name].Spec, to.Services[c.Name].Spec
@@ -34,7 +34,7 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 		stated := slices.DeleteFunc(slices.Clone(c.Fields), func(f project.Field) bool {
 			return f.Path == "Labels."+store.LabelVolumeGroup && isDerivedGroup(f.Old, from) && isDerivedGroup(f.New, to)
 		})
-		changes[i].Summary = summarizeService(stated, before, after, files)
+		changes[i].Summary = summarizeService(stated, before, after, files, hidden)
 		if len(stated) == 0 && len(c.Fields) > 0 {
 			changes[i].Summary = []string{"follows a change in how its data is shared"}
 		}
@@ -77,22 +77,22 @@ func isDerivedGroup(group string, r revision) bool {
 }
 
 // summarizeService never returns an empty list, which clients would take for the answer of an older manager.
-func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec, files map[string]file) []string {
+func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec, files map[string]file, hidden *redact.Values) []string {
 	summary := describeSecrets(before, after, files)
 	oldPorts, newPorts := strings.Join(describePorts(before), ", "), strings.Join(describePorts(after), ", ")
 	if oldPorts != newPorts {
 		summary = append(summary, fromTo("ports", oldPorts, newPorts))
 	}
 	was, is := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
+	if first := slices.IndexFunc(changed, isMountField); first >= 0 {
+		lines, ofMounts := compareMounts(was.Mounts, is.Mounts, hidden)
+		summary = append(summary, lines...)
+		changed = slices.DeleteFunc(changed, isMountField)
+		changed = slices.Insert(changed, first, ofMounts...)
+	}
 	changed = joinWords(changed, composekey.InContainer+"Command", max(len(was.Command), len(is.Command)))
 	changed = joinWords(changed, composekey.InContainer+"Args", max(len(was.Args), len(is.Args)))
 	for _, f := range changed {
-		if isFolderOfFiles(before, f.Path) {
-			f.Old = ""
-		}
-		if isFolderOfFiles(after, f.Path) {
-			f.New = ""
-		}
 		isPort := strings.HasPrefix(f.Path, "EndpointSpec.Ports") || strings.HasPrefix(f.Path, "Labels."+hostaddr.Label+".")
 		described := strings.HasPrefix(f.Path, composekey.InContainer+"Secrets") || isPort && oldPorts != newPorts
 		isDerived := isInternal(f.Path) || followsFromSource(f, changed)
@@ -140,16 +140,6 @@ func quoteIfSpaced(word string) string {
 		return "'" + word + "'"
 	}
 	return word
-}
-
-// isFolderOfFiles reports whether a field belongs to the mount that replaceBind puts below the files of a folder.
-func isFolderOfFiles(spec *swarm.ServiceSpec, field string) bool {
-	for i, m := range spec.TaskTemplate.ContainerSpec.Mounts {
-		if strings.HasPrefix(field, fmt.Sprintf("%sMounts[%d]", composekey.InContainer, i)) {
-			return m.Type == mount.TypeTmpfs && m.TmpfsOptions != nil && m.TmpfsOptions.Mode == project.FolderMode && m.TmpfsOptions.SizeBytes == 1
-		}
-	}
-	return false
 }
 
 // isInternal reports whether a field is one that Skein derives, and no Compose file has.

@@ -51,7 +51,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 	} {
 		from, to := revisionOf(row.before), revisionOf(row.after)
 		changes := compare(from, to)
-		summarize(changes, from, to, files)
+		summarize(changes, from, to, files, nil)
 		if got := strings.Join(changes[0].Summary, "; "); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.after, got, row.want)
 		}
@@ -59,7 +59,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 
 	changeOf := func(from, to revision) project.Change {
 		changes := compare(from, to)
-		summarize(changes, from, to, files)
+		summarize(changes, from, to, files, nil)
 		return changes[0]
 	}
 	if c := changeOf(revision{}, revisionOf(`"Labels":{"skein.cron.schedule":"@daily"}`)); !strings.Contains(strings.Join(c.Summary, ""), "@daily") {
@@ -80,7 +80,7 @@ func TestSummarySpeaksOfTheComposeFile(t *testing.T) {
 		{Kind: project.KindFile, Name: "./of-a-new-service", Action: project.Create},
 	} {
 		changes := append(compare(from, to), project.Change{Kind: want.Kind, Name: want.Name, Action: want.Action})
-		summarize(changes, from, to, files)
+		summarize(changes, from, to, files, nil)
 		if changes[1].Internal != want.Internal {
 			t.Errorf("%s: Internal is %v", want.Name, changes[1].Internal)
 		}
