@@ -87,6 +87,8 @@ func extendContainers(root *cobra.Command, d daemon.Client) {
 		verbs.AddServiceExec(d, child(parent, "exec"))
 		verbs.AddServiceCopy(d, child(parent, "cp"))
 		verbs.AddRunLike(d, child(parent, "run"))
+		verbs.AddComposeHabits(child(parent, "exec"))
+		verbs.AddComposeHabits(child(parent, "run"))
 	}
 	verbs.AddAllNodes(d, child(root, "ps"))
 	verbs.AddAllNodes(d, child(containers, "ls"))

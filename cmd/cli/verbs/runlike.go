@@ -57,7 +57,7 @@ func AddRunLike(d daemon.Client, c *cobra.Command) {
 }
 
 func runLike(d daemon.Client, cmd *cobra.Command, service string, command []string) (int, error) {
-	if err := onlyFlags(cmd, "like", "env", "entrypoint", "user", "workdir", "rm", "interactive", "tty"); err != nil {
+	if err := onlyFlags(cmd, "like", "env", "entrypoint", "user", "workdir", "rm", "interactive", "tty", "no-tty"); err != nil {
 		return 0, err
 	}
 	cli, err := d.Docker(cmd)
