@@ -11,3 +11,10 @@ func TestUpSuggestsDeploy(t *testing.T) {
 		t.Errorf("got %+v, want a failure that suggests skein deploy", got)
 	}
 }
+
+func TestDownSuggestsStopAndRemove(t *testing.T) {
+	got := skein(t, nil, "down", "-v")
+	if got.code != 1 || !strings.Contains(got.out, "'skein stack stop'") || !strings.Contains(got.out, "'skein stack rm'") {
+		t.Errorf("got %+v, want a failure that suggests stack stop and stack rm", got)
+	}
+}

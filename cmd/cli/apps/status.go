@@ -48,7 +48,7 @@ var serviceTable = output.Table[service]{
 		if s.job {
 			tasks = "job"
 		}
-		return []string{s.Name, string(s.State), tasks, cmp.Or(strings.Join(s.addresses(), ", "), "-"), s.Image, lastBackup(s.LastBackup, s)}
+		return []string{s.Name, healthWord(s.State, s.Stopped), tasks, cmp.Or(strings.Join(s.addresses(), ", "), "-"), s.Image, lastBackup(s.LastBackup, s)}
 	},
 }
 
@@ -67,7 +67,7 @@ var appTable = output.Table[app]{
 				version += ", " + stateOfDeploy(d)
 			}
 		}
-		return []string{a.Name, string(a.State), fmt.Sprintf("%d/%d", running, wanted), address, version, deployed, lastBackup(a.LastBackup, a.Services...)}
+		return []string{a.Name, healthWord(a.State, a.Stopped != nil), fmt.Sprintf("%d/%d", running, wanted), address, version, deployed, lastBackup(a.LastBackup, a.Services...)}
 	},
 }
 
@@ -153,6 +153,7 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 		if err != nil || !o.IsTable() {
 			return err
 		}
+		printStops(cmd.OutOrStdout(), apps, shown)
 		printUnsavedFiles(cmd.OutOrStdout(), apps, shown)
 		printStuckDeploys(cmd.OutOrStdout(), apps, shown)
 		for _, s := range shown {
@@ -225,7 +226,7 @@ func showOne(cmd *cobra.Command, o *output.Options, apps []app, name string) (sh
 	for _, a := range apps {
 		if d := a.Deploy; a.Stack == name && d.Revision != 0 && o.IsTable() {
 			printWrapped(cmd.OutOrStdout(), fmt.Sprintf("Stack %s is %s. Last deploy: revision %d, %s, %s by %s.",
-				name, a.State, d.Revision, stateOfDeploy(d), strings.ToLower(ago(d.Started)), cmp.Or(d.ClaimedBy, d.Author)))
+				name, healthWord(a.State, a.Stopped != nil), d.Revision, stateOfDeploy(d), strings.ToLower(ago(d.Started)), cmp.Or(d.ClaimedBy, d.Author)))
 			fmt.Fprintln(cmd.OutOrStdout())
 		}
 		for _, s := range a.Services {

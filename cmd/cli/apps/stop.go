@@ -47,8 +47,7 @@ func offAndOnAdvice(name string, t target) string {
 	const steps = "%s is a %s, not a container.\n  To switch it off: %s\n  To switch it on:  %s"
 	name = shellquote.Word(name)
 	if t.stack {
-		return fmt.Sprintf(steps, name, "stack", "skein stack rm "+name, "skein deploy "+name+" (in the folder of its Compose file)") +
-			"\nIts volumes and the variables of \"skein env\" stay. Its logs, secrets, configs and files outside volumes do not."
+		return fmt.Sprintf(steps, name, "stack", "skein stack stop "+name, "skein stack start "+name)
 	}
 
 	spec := t.services[0].Spec

@@ -14,7 +14,7 @@ func TestOffAndOnAdvice(t *testing.T) {
 		stack         bool
 		spec, off, on string
 	}{
-		{"stack", true, `{}`, "stack rm x", "deploy x"},
+		{"stack", true, `{}`, "stack stop x", "stack start x"},
 		{"three replicas", false, `{"Mode":{"Replicated":{"Replicas":3}}}`, "scale x=0", "scale x=3"},
 		{"already off", false, `{"Mode":{"Replicated":{"Replicas":0}}}`, "scale x=0", "scale x=1"},
 		{"global in a stack", false, `{"Mode":{"Global":{}},"Labels":{"com.docker.stack.namespace":"shop"}}`, "service rm x", "deploy shop"},

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"sync"
@@ -26,6 +27,9 @@ func (r *run) connect(o *stack.Options) {
 			return nil, nil
 		}
 		answer, err := leader()
+		if answer.Stopped != nil { // The leader would refuse too, but only after the builds.
+			return nil, errors.New(answer.Stopped.Refusal(o.Name))
+		}
 		if err != nil || !answer.TakesSource {
 			return nil, err
 		}

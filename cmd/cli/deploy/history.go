@@ -19,7 +19,7 @@ import (
 // StackCommands returns the verbs that Skein adds to stack.
 func StackCommands(c daemon.Client) []*cobra.Command {
 	all := []*cobra.Command{
-		historyCommand(c), diffCommand(c), RollbackCommand(c),
+		historyCommand(c), diffCommand(c), RollbackCommand(c), stopCommand(c), startCommand(c),
 		lockCommand(c, "lock", "Refuse deploys and the removal of a stack until it is unlocked"), lockCommand(c, "unlock", "Allow deploys of a locked stack again"),
 	}
 	for _, cmd := range all {

@@ -59,11 +59,14 @@ func (r *run) checkName(o stack.Options, source *stack.Source) error {
 
 // isVerb reports whether a word is, or is close to, something that people ask of a stack.
 func isVerb(root *cobra.Command, word string) bool {
+	// Ordinary names are close to these two, such as shop, store and stage.
+	isTelling := func(path string) bool { return !strings.HasSuffix(path, " stop") && !strings.HasSuffix(path, " start") }
+
 	for _, group := range root.Commands() {
 		if group.Name() != "deploy" && group.Name() != "stack" {
 			continue
 		}
-		if len(word) > 3 && len(verbs.Nearest(group, word)) > 0 {
+		if len(word) > 3 && slices.ContainsFunc(verbs.Nearest(group, word), isTelling) {
 			return true
 		}
 	}

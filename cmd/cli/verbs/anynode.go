@@ -18,6 +18,8 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
 )
@@ -69,7 +71,7 @@ func AddServiceExec(d daemon.Client, c *cobra.Command) {
 			return err
 		}
 		if len(tasks) == 0 {
-			return noHealthyTask(name)
+			return noHealthyTask(d, cmd, name)
 		}
 		return execEach(cmd, tasks, in)
 	}
@@ -95,12 +97,20 @@ func containerFor(d daemon.Client, cmd *cobra.Command, name string) (string, err
 	case err != nil:
 		return "", errors.Join(noContainer, err)
 	case len(tasks) == 0:
-		return "", noHealthyTask(name)
+		return "", noHealthyTask(d, cmd, name)
 	}
 	return tasks[0].Name, nil
 }
 
-func noHealthyTask(service string) error {
+func noHealthyTask(d daemon.Client, cmd *cobra.Command, service string) error {
+	var apps []health.App
+	_ = d.Get(cmd, endpoint.ListApps.Path, &apps) // Without them the advice is only less exact.
+	for _, app := range apps {
+		if app.Stopped != nil && slices.ContainsFunc(app.Services, func(s health.Service) bool { return s.Name == service }) {
+			return errors.New(app.Stopped.Refusal(app.Stack))
+		}
+	}
+
 	return fmt.Errorf(`service %s has no healthy task that you may see: look at "skein service ps %[1]s"`, service)
 }
 

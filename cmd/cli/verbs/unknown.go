@@ -52,6 +52,9 @@ func Guard(cmd *cobra.Command) {
 func unknown(cmd *cobra.Command, word string) error {
 	text := fmt.Sprintf("%s: unknown command: %s %.100s\n\n", cmd.Root().Name(), cmd.CommandPath(), word)
 	near := Nearest(cmd, word)
+	if cmd.CommandPath() == "skein" && word == "down" { // Compose's verb is about an app, and the root's stop and rm take containers.
+		near = []string{"skein stack stop", "skein stack rm"}
+	}
 	if len(near) > 0 {
 		text += "Did you mean '" + strings.Join(near, "' or '") + "'?\n"
 	}

@@ -31,6 +31,21 @@ prints 3/3 replicas shop_web
 refused 'Black Friday' skein deploy
 @run stack unlock
 
+@run stack stop
+prints '^shop +stopped +0/0' skein status
+prints '^shop was stopped .* ago by ' skein status shop
+prints '"State":"healthy"' skein status --format json
+await '^503$' curl -s -o /dev/null -w '%{http_code}' http://shop.example.com
+refused 'skein stack start shop' skein exec web true
+# A deploy that had begun to build would fail for the missing file.
+mv index.html index.away
+refused 'skein stack start shop' skein deploy
+mv index.away index.html
+@run stack start
+prints '^Hello$' curl -fsS http://shop.example.com
+prints '^piped$' sh -c 'echo piped | skein exec -iT web cat'
+prints 'add -i' sh -c 'echo piped | skein run -T --like web true 2>&1'
+
 # What follows has the commands for CI of docs/reference/deploy.md. Each deploy changes a label, which replaces no task.
 release() { sed -i "s/deploy: .*/deploy: {replicas: 3, labels: {release: $1}}/" compose.yaml; }
 released() { prints "^$1\$" skein service inspect -f '{{.Spec.Labels.release}}' shop_web; }
