@@ -2103,6 +2103,9 @@ components:
           type: string
         State:
           type: string
+        Stopped:
+          $ref: '#/components/schemas/project.Stop'
+          description: Stopped is set for a stack that is. That does not make it down.
       type: object
     health.Condition:
       description: Condition is a Reason with its object.
@@ -2213,6 +2216,9 @@ components:
           type: integer
         State:
           type: string
+        Stopped:
+          description: Stopped says that its stack is.
+          type: boolean
         Survival:
           $ref: '#/components/schemas/health.Survival'
           description: Survival is set only on request, and only for a service that has running tasks and is no job.
@@ -3495,6 +3501,8 @@ components:
           $ref: '#/components/schemas/project.Lock'
         Stack:
           type: string
+        Stopped:
+          $ref: '#/components/schemas/project.Stop'
         TakesAddresses:
           description: 'TakesAddresses: published ports may have host addresses.'
           type: boolean
@@ -3516,6 +3524,36 @@ components:
         TakesSource:
           description: 'TakesSource: all managers know Project.Source, and keep variables.'
           type: boolean
+      type: object
+    project.Stop:
+      description: Stop says that a stack is stopped.
+      properties:
+        By:
+          type: string
+        Since:
+          format: date-time
+          type: string
+      type: object
+    project.StopProgress:
+      description: StopProgress is how far the stop or the start of a stack has come.
+      properties:
+        Services:
+          description: 'Services has, sorted by name, each service with its state: Waiting for its turn, Running, Succeeded, or in a start Failed. In a stop, Ready counts the tasks that have yet to end.'
+          items:
+            $ref: '#/components/schemas/project.Progress'
+          type:
+            - array
+            - "null"
+        Stopped:
+          $ref: '#/components/schemas/project.Stop'
+          description: Stopped is nil for a stack that runs or is starting.
+        Warnings:
+          description: Warnings name the storage that a start may not bring back.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     project.TaskChange:
       description: TaskChange is what happens to Count tasks of a service.
@@ -8451,6 +8489,77 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: deploy; the stack revision's grants
+  /skein/stacks/{id}/start:
+    post:
+      description: Ends the stopped state of a stack, and begins to start its services. It is safe to repeat.
+      operationId: StartStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.StopProgress'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the grants of each service
+  /skein/stacks/{id}/stop:
+    get:
+      description: Shows how far the stop or start of a stack has come.
+      operationId: GetStopProgress
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.StopProgress'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read
+    post:
+      description: Begins to end a stack's tasks, and keeps everything else. It is safe to repeat. 409 during a deploy or restore, or if the stack is locked.
+      operationId: StopStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.StopProgress'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the grants of each service
   /skein/stacks/{id}/turn:
     get:
       description: Takes a place in line for the word `key` and the duration `waited`, or keeps it for 20 s. `wait` waits up to 5 s for the turn, `leave` gives the place up. 409 if the stack is locked.
