@@ -204,7 +204,7 @@ export function teamDay({admin, deployer, reader}) {
       })) {
         await reader.go(place);
         await reader.see(text, 'main');
-        assert.equal(await reader.page.getByRole('button', {name: /Edit|Remove|Roll back|Back up|Show|Restart|Scale|Terminal/}).count(), 0);
+        assert.equal(await reader.page.getByRole('button', {name: /Edit|Remove|Roll back|Back up|Show|Restart|Scale|Terminal|^Stop$/}).count(), 0);
       }
       reader.page.off('request', notePath);
       assert.ok(paths.size > 0);
@@ -214,7 +214,31 @@ export function teamDay({admin, deployer, reader}) {
         ['GET', '/api/skein/stacks/notes/diff?show-credentials=true'],
         ['POST', '/api/skein/stacks/notes/variables', {Unset: ['PAYMENT_KEY']}],
         ['POST', '/api/skein/backups/run', {Stack: 'notes'}],
+        ['POST', '/api/skein/stacks/notes/stop'],
+        ['POST', '/api/skein/stacks/notes/start'],
       ]) assert.equal((await reader.ask(method, path, body)).status, 403, path);
+    },
+
+    async 'a deployer stops the app, and starts it again'() {
+      await skein('service update -d --label-add skein.volume.home=off notes_db'); // for a warning
+      await deployer.go('apps/notes');
+      await deployer.press('Stop');
+      await deployer.answer('Stop');
+      await deployer.see('notes_db may start on other nodes', 'dialog');
+      await deployer.finish('Close');
+      await deployer.see('stopped', '.heading .badge');
+      await deployer.check('app-stopped');
+      await eventually(async () => assert.doesNotMatch(await skein('ps --all-nodes'), /notes_(web|db)/));
+
+      for (const place of ['apps', 'apps/notes']) {
+        await reader.go(place);
+        await reader.see(/Stopped .* ago by user /, 'main');
+      }
+      assert.equal(await reader.page.getByRole('button', {name: 'Start', exact: true}).count(), 0);
+
+      await deployer.press('Start');
+      await assertTaskHas('notes', production);
+      await deployer.see('healthy', '.heading .badge');
     },
 
     async 'a locked app is not removed'() {

@@ -38,7 +38,7 @@ var (
 		"/skein/drains/{id}/plan", "/skein/services/{id}/rollback", "/skein/stacks/{id}/rollback", "/skein/updates/{id}/plan",
 		"/skein/stacks/{id}/plan", "/skein/stacks/{id}/apply", "/skein/stacks/{id}/file", "/secrets/create",
 		"/skein/clustervolumes/place", "/skein/clustervolumes/adopt", "/skein/volumes/{id}/restore", "/skein/backups/run", "/skein/backups/restore",
-		"/skein/stacks/{id}/variables", "/skein/silences", "/skein/secrets/{id}/update",
+		"/skein/stacks/{id}/variables", "/skein/silences", "/skein/secrets/{id}/update", "/skein/stacks/{id}/stop", "/skein/stacks/{id}/start",
 	}
 	removals     = []string{"/skein/stacks/{id}", "/skein/previews/{id}", "/skein/silences/{id}", "/skein/tokens/{id}"}
 	nodeRemovals = []string{"/containers/{id}", "/images/{id...}", "/volumes/{id}"}

@@ -9,6 +9,7 @@ import {editFile} from './app/editor.js';
 import {clusterConditions, conditionsCard, firstCause} from './app/health.js';
 import {appsPath} from './app/model.js';
 import {appPage} from './app/page.js';
+import {stateBadge, stoppedBy} from './app/stop.js';
 
 /** @param {health.Service[]} services */
 const tasks = services => `${number(sum(services, s => s.Running))}/${number(sum(services, s => s.Wanted))}`;
@@ -19,11 +20,11 @@ const worstFirst = list => sortBy(list, app => `${['down', 'degraded', 'healthy'
 /** @param {health.App[]} list */
 const appTable = list => table('apps', list.map(app => ({...app, ID: app.Services[0].ID})), {
   App: app => link(app.Name, app.Stack ? 'apps' : 'services', app.Name),
-  State: app => badge(app.State),
+  State: app => stateBadge(app),
   Address: app => addresses(app.Services),
   Tasks: app => tasks(app.Services),
   Deployed: app => [time(app.Deploy?.Started), app.Deploy?.Stuck && [' ', badge('stuck', 'warn')]],
-  Cause: list.some(app => app.State !== 'healthy') && firstCause,
+  Cause: list.some(app => app.Stopped || app.State !== 'healthy') && (app => [stoppedBy(app), firstCause(app)]),
 }, {none: 'No apps yet.'});
 
 // The web UI opens here, so a lost node must show although all apps are healthy.

@@ -7,6 +7,7 @@ import {badge, button, card, code, facts, heading, json, lines, link, load, mete
 import {me, read} from '../store.js';
 import {table} from '../table.js';
 import {judgement} from './app/health.js';
+import {stateBadge} from './app/stop.js';
 import {addRoute, restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
 import {charts} from './metrics.js';
@@ -40,6 +41,9 @@ export function health(s) {
   return running ? 'degraded' : 'down';
 }
 
+/** @param {docker.Service} s */
+const healthBadge = s => stateBadge({State: health(s), Stopped: judgement(s.ID)?.Stopped});
+
 /**
  * A rollout is no state of health, so it stands beside that.
  * @param {docker.Service} [s]
@@ -55,7 +59,7 @@ export function rolloutBadge(s) {
  */
 export const serviceTable = (list, {brief} = {}) => table('services', list, {
   Service: s => link(s.Spec.Name, 'services', s.Spec.Name),
-  State: s => [badge(health(s)), rolloutBadge(s)],
+  State: s => [healthBadge(s), rolloutBadge(s)],
   Tasks: ({ServiceStatus: n}) => h('span.measure', meter('Running tasks', n.RunningTasks, n.DesiredTasks), `${number(n.RunningTasks)}/${number(n.DesiredTasks)}`),
   Image: !brief && (s => code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))),
   Ports: !brief && (s => lines(ports(s))),
@@ -84,7 +88,7 @@ function service(s, tab) {
   const path = tasksPath('service', s.ID);
   return [
     heading(s.Spec.Name, {
-      status: [badge(health(s)), rolloutBadge(s)],
+      status: [healthBadge(s), rolloutBadge(s)],
       about: [stackOf(s) && ['Service of ', link(stackOf(s), 'apps', stackOf(s)), ' · '],
         `${number(s.ServiceStatus.RunningTasks)} of ${count(s.ServiceStatus.DesiredTasks, 'task')} running · `, code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))],
       actions: [why('service', s.ID), mine && [

@@ -1,7 +1,7 @@
 // The first tab of an app: what is wrong, its services, and their charts.
 
 import {number} from '../../format.js';
-import {badge, button, card, link, muted, optional, select} from '../../parts.js';
+import {button, card, link, muted, optional, select} from '../../parts.js';
 import {state} from '../../route.js';
 import {me, redraw} from '../../store.js';
 import {table} from '../../table.js';
@@ -14,21 +14,22 @@ import {serviceByID} from '../tasks.js';
 import {alertsCard} from './alerts.js';
 import {healthCard} from './health.js';
 import {shortName} from './model.js';
+import {stateBadge} from './stop.js';
 import {survivalCard} from './survival.js';
 import {openTerminal} from './terminal.js';
 
 /** @param {health.App} app */
-export const overviewTab = app => [healthCard(app), alertsCard(app.Name), servicesCard(app), survivalCard(app), serviceCharts(app)];
+export const overviewTab = app => [healthCard(app), alertsCard(app.Name), servicesCard(app), !app.Stopped && survivalCard(app), serviceCharts(app)];
 
 /** @param {health.App} app */
 function servicesCard(app) {
   return card('Services', table('services of the app', app.Services, {
     Service: s => link(shortName(app.Name, s.Name), 'services', s.Name),
-    State: s => [badge(s.State), rolloutBadge(serviceByID(s.ID))],
+    State: s => [stateBadge(s), rolloutBadge(serviceByID(s.ID))],
     Address: s => addresses([s]),
     Tasks: taskCount,
     'Recent requests': app.Services.some(s => s.Traffic) && (({Traffic: t}) => t && `${number(t.Requests)}, ${number(t.Errors)} failed`),
-    Actions: me().mayDeploy(app.Name) && (s => serviceActions(app, s)),
+    Actions: !app.Stopped && me().mayDeploy(app.Name) && (s => serviceActions(app, s)),
   }));
 }
 

@@ -1,7 +1,8 @@
 // The page of one app: its heading, and a tab for each kind of work.
 
+import {h} from '../../dom.js';
 import {plain} from '../../format.js';
-import {badge, button, heading, link, note, optional, tabs, time} from '../../parts.js';
+import {button, heading, link, note, optional, tabs, time} from '../../parts.js';
 import {me} from '../../store.js';
 import {stuckNote} from '../deploys.js';
 import {deployedBy, withHostnames} from '../tasks.js';
@@ -15,6 +16,7 @@ import {stackPath} from './model.js';
 import {overviewTab} from './overview.js';
 import {previewsPath, previewsTab, removePreviewButton} from './previews.js';
 import {removeStack} from './removal.js';
+import {stateBadge, stopOrStartButton, stoppedBy} from './stop.js';
 import {terminalTab} from './terminal.js';
 import {variablesTab} from './variables.js';
 
@@ -28,15 +30,17 @@ export function appPage(app, tab, service) {
   const preview = optional(previewsPath).find(p => p.Stack === app.Name);
   const productionActions = mayDeploy && [
     backUpButton(app.Name),
+    stopOrStartButton(app),
     button('Remove', () => removeStack(app.Name)),
-    button('Edit file', () => editFile(app.Name), 'primary'),
+    !app.Stopped && button('Edit file', () => editFile(app.Name), 'primary'),
   ];
   return [
     heading(app.Name, {
-      status: badge(app.State),
+      status: stateBadge(app),
       about: summary(app, preview),
       actions: [why('stack', app.Name), preview ? removePreviewButton(preview) : productionActions],
     }),
+    app.Stopped && note('warn', h('span', stoppedBy(app), '.')),
     lockNote(app.Name),
     stuckNote(app.Deploy?.Stuck),
     tabs(['apps', app.Name], tab, {
