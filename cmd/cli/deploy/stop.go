@@ -156,7 +156,9 @@ func (r *run) printChangedStates(printed map[string]string, services []project.P
 		width = max(width, len(p.Name))
 	}
 
-	for _, p := range services {
+	// Those that have finished come first, since they gave the others their turn.
+	finished := slices.DeleteFunc(slices.Clone(services), isUnfinished)
+	for _, p := range slices.Concat(finished, services) {
 		// Every service begins by waiting, even one that has nothing to wait for.
 		text := textOf(p)
 		if p.State == project.Waiting || text == printed[p.Name] {
