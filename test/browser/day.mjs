@@ -220,11 +220,13 @@ export function teamDay({admin, deployer, reader}) {
     },
 
     async 'a deployer stops the app, and starts it again'() {
-      await skein('service update -d --label-add skein.volume.home=off notes_db'); // for a warning
+      // The stop warns of a volume that keeps no task on its node.
+      await skein(`service create -d --name notes_loose --label com.docker.stack.namespace=notes --label skein.volume.home=off \
+        --mount source=notes_loose,target=/loose --stop-signal SIGKILL box:1 sleep 1h`);
       await deployer.go('apps/notes');
       await deployer.press('Stop');
       await deployer.answer('Stop');
-      await deployer.see('notes_db may start on other nodes', 'dialog');
+      await deployer.see('notes_loose may start on other nodes', 'dialog');
       await deployer.finish('Close');
       await deployer.see('stopped', '.heading .badge');
       await deployer.check('app-stopped');
