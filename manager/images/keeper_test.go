@@ -17,6 +17,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/storetest"
 )
 
@@ -277,4 +278,22 @@ func (f *fleet) allow(registries string) {
 	if _, err := f.SetImagePolicy(f.t.Context(), &api.Object{Json: []byte(`{"Rules":[{"Images":"*","Registries":[` + registries + `]}]}`)}); err != nil {
 		f.t.Fatal(err)
 	}
+}
+
+func TestAStoppedStackKeepsItsPulledImages(t *testing.T) {
+	f := newFleet(t, "m1")
+	f.has["m1"] = []string{"hub"}
+	spec := specOf("postgres:17@" + f.digest("hub"))
+	spec.Labels = map[string]string{api.StackLabel: "shop"}
+	text, _ := json.Marshal(spec)
+	storetest.Commit(t, f.store, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "db", Name: "db", SpecJson: text}}})
+
+	storetest.Commit(t, f.store, stopstate.Records.Put("shop", stopstate.Record{Stopped: []string{"db"}}))
+	f.expect("stopped", "m1", "+hub")
+	if needed := f.sync("m1", "hub").Needed; len(needed) > 0 {
+		t.Errorf("a person may not remove it by name: %v", needed)
+	}
+
+	storetest.Commit(t, f.store, stopstate.Records.Put("shop", stopstate.Record{}))
+	f.expect("started", "m1", "")
 }

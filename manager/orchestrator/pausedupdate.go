@@ -21,7 +21,7 @@ import (
 func (p *pass) replaced(s *slot) *store.Task {
 	if p.failedUpdate() {
 		for _, t := range slices.Backward(s.tasks) {
-			holdsSlot := t.Desired <= api.TaskRunning || stopstate.Interrupted(p.view, p.svc, t)
+			holdsSlot := t.Desired <= api.TaskRunning || stopstate.Interrupted(p.view, p.svc, t, s.tasks[len(s.tasks)-1])
 			if holdsSlot && p.keepsVersion(t) {
 				return t
 			}

@@ -128,6 +128,9 @@ func (p *pass) inherit(t *store.Task) *api.Restarts {
 	if t.State == api.TaskRunning || t.Started != 0 {
 		r.Moved = 0
 	}
+	if r.Crashes > 0 && stopstate.Resumes(p.view, p.svc, t) {
+		r.Crashes = 0 // A start is judged by its own crashes.
+	}
 	if p.ownEnd(t) && p.continues(t) {
 		p.countRestart(r, t)
 	}

@@ -211,6 +211,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Detail = t.Status.Err
 	case serving.Staying.Task(r.tx, t):
 		r.monitor(t)
+	case r.awaitsStart(t):
 	case r.isAbandoned(t):
 		r.Abandoned++
 		r.abandoned = t
@@ -275,13 +276,15 @@ func (r *reading) runs(t *store.Task) bool {
 	return serving.NodeNotDown.Task(r.tx, t)
 }
 
+// awaitsStart reports whether the newest task of a slot has ended with a stop of its stack, and is about to get a successor.
+func (r *reading) awaitsStart(t *store.Task) bool {
+	return t.Desired > api.TaskRunning && orchestrator.EndCause(t) != reason.ByApp && stopstate.Resumes(r.tx, r.svc, t)
+}
+
 // isAbandoned reports whether the newest task of a slot was ended by its node or an operator, and gets no successor. A job's task is
 // never abandoned but given up, because its work is not done.
 func (r *reading) isAbandoned(t *store.Task) bool {
 	if r.svc.Job() || t.Desired <= api.TaskRunning || orchestrator.EndCause(t) == reason.ByApp {
-		return false
-	}
-	if stopstate.Resumes(r.tx, r.svc, t) {
 		return false
 	}
 	if t.State.Terminal() && t.State != api.TaskShutdown {

@@ -17,6 +17,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/storetest"
 )
 
@@ -38,10 +39,13 @@ func TestScripts(t *testing.T) {
 		"changed":        "1m history=5 =running1:1/1 complete schedule=@hourly 58m =succeeded1:0/1",
 		"mended":         "down 1m history=5 =running1:0/1",
 		"frozen":         "freeze 1m =skipped0:0/0 run =skipped0,running1:1/1 run =skipped0,running1,skipped0:1/1",
+		"stopped stack":  "stack-stop 90m 30s =:0/0 stack-start =:0/0 30s =running1:1/1",
+		"stopped run":    "1m stack-stop shutdown 1h =skipped1:0/1",
+		"stopped retry":  "retries=1 1m failed stop 9s stack-stop lead =skipped1:0/1",
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &world{t: t, store: storetest.NewCluster(t, nil), labels: map[string]string{cronjob.LabelSchedule: "* * * * *"}}
+				w := &world{t: t, store: storetest.NewCluster(t, nil), labels: map[string]string{cronjob.LabelSchedule: "* * * * *", api.StackLabel: "shop"}}
 				for _, word := range strings.Fields("ready zone=UTC lead " + script) {
 					w.do(word)
 					synctest.Wait()
@@ -80,6 +84,10 @@ func (w *world) do(word string) {
 		}
 	case word == "stop":
 		w.stop()
+	case word == "stack-stop":
+		storetest.Commit(w.t, w.store, stopstate.Records.Put("shop", stopstate.Record{Stopped: []string{"s"}}))
+	case word == "stack-start":
+		storetest.Commit(w.t, w.store, stopstate.Records.Put("shop", stopstate.Record{Started: time.Now()}))
 	case word == "run":
 		if _, err := (server{w.store}).run(w.t.Context(), feature.Request{Ref: "job", Author: api.Author{User: "ann"}}); err != nil {
 			w.t.Fatal(err)

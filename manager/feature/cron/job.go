@@ -74,14 +74,14 @@ func (j *job) advance() {
 			j.busy[t.Slot] = true
 		}
 	}
-	for _, r := range j.inState(cronjob.Running) {
-		j.follow(r)
-	}
 	if stopstate.IsStopped(j.tx, j.svc) || stopstate.IsHeld(j.tx, j.svc) {
 		for _, r := range j.inState(cronjob.Running, cronjob.Waiting) {
 			j.end(r, cronjob.Skipped, "its stack is stopped")
 		}
 		return
+	}
+	for _, r := range j.inState(cronjob.Running) {
+		j.follow(r)
 	}
 	j.tick()
 	for _, r := range j.inState(cronjob.Waiting) {

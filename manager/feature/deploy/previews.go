@@ -89,9 +89,13 @@ func Waiting(tx store.ReadTx, name string) map[string]bool {
 	waiting := map[string]bool{}
 	for waiter, s := range revisions.Get(tx, project.ID(name, stacks.Get(tx, name).Value.latest())).Value.Services {
 		for other := range s.DependsOn {
-			if svc := tx.ServiceByName(other); svc != nil && !svc.Job() {
+			switch svc := tx.ServiceByName(other); {
+			case svc == nil:
+			case stopstate.IsHeld(tx, svc): // Also a hook, which passes on the wait for its database.
+				waiting[waiter] = true
+			case !svc.Job():
 				status := servicestatus.Read(tx, svc, time.Time{}, time.Now())
-				waiting[waiter] = waiting[waiter] || adjusted.Asleep(tx, svc) || stopstate.IsHeld(tx, svc) || status.Ready < status.Wanted && status.Failure == nil
+				waiting[waiter] = waiting[waiter] || adjusted.Asleep(tx, svc) || status.Ready < status.Wanted && status.Failure == nil
 			}
 		}
 	}

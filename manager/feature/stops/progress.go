@@ -7,16 +7,21 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy"
+	"skein/manager/orchestrator"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/manager/store/stopstate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 func (s *server) progress(_ context.Context, r feature.Request) (out project.StopProgress, _ error) {
@@ -61,7 +66,7 @@ func progressOfStart(tx store.ReadTx, svc *store.Service) project.Progress {
 		return project.Progress{Name: svc.Name, State: project.Succeeded}
 	}
 
-	status := servicestatus.Read(tx, svc, stopstate.Of(tx, svc).Started, time.Now())
+	status := statusOfStart(tx, svc)
 	p := project.Progress{Name: svc.Name, State: project.Running, Ready: status.Ready, Wanted: status.Wanted, Detail: status.Detail}
 
 	switch {
@@ -75,6 +80,31 @@ func progressOfStart(tx store.ReadTx, svc *store.Service) project.Progress {
 		p.State = project.Succeeded
 	}
 	return p
+}
+
+// statusOfStart does not blame the start for an update that was paused before. Tasks of any version count then.
+func statusOfStart(tx store.ReadTx, svc *store.Service) servicestatus.Status {
+	started := stopstate.Of(tx, svc).Started
+	status := servicestatus.Read(tx, svc, started, time.Now())
+	if state := swarm.UpdateState(svc.UpdateStatus.GetState()); state != swarm.UpdateStatePaused && state != swarm.UpdateStateRollbackPaused {
+		return status
+	}
+
+	serves := func(t *store.Task) bool { return serving.Staying.Task(tx, t) }
+	hasCrashed := func(t *store.Task) bool {
+		return orchestrator.EndCause(t) == reason.ByApp && !time.Unix(0, t.Created).Before(started)
+	}
+
+	own := servicestatus.Status{Wanted: status.Wanted, Ready: status.Completed}
+	for _, tasks := range servicestatus.SlotsOf(tx, svc.Id) {
+		if slices.ContainsFunc(tasks, serves) {
+			own.Ready++
+		} else if slices.ContainsFunc(tasks, hasCrashed) {
+			own.Failure = status.Failure
+		}
+	}
+	own.Done = own.Ready >= own.Wanted
+	return own
 }
 
 // looseStorage names the written volumes that no task waits for.

@@ -64,7 +64,12 @@ func (s *server) stop(ctx context.Context, r feature.Request) (project.StopProgr
 		author.Node = cmp.Or(tx.Node(author.Node).GetHostname(), author.Node)
 
 		// What an unfinished start still holds stays held.
-		*rec = stopstate.Record{Stop: project.Stop{By: author.String(), Since: time.Now().UTC()}, Held: rec.Held}
+		held := slices.DeleteFunc(rec.Held, func(id string) bool { return tx.Service(id) == nil })
+		*rec = stopstate.Record{Stop: project.Stop{By: author.String(), Since: time.Now().UTC()}, Held: held, HeldSince: rec.HeldSince}
+		if len(held) == 0 {
+			rec.HeldSince = rec.Since
+		}
+
 		for _, svc := range services {
 			rec.Stopped = append(rec.Stopped, svc.Id)
 		}

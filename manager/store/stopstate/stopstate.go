@@ -22,6 +22,8 @@ type Record struct {
 	Stopped []string `json:",omitempty"`
 	// Held has those that must have no task now. It grows during a stop and shrinks during a start, in the order of depends_on.
 	Held []string `json:",omitempty"`
+	// HeldSince is Since, or that of an earlier stop whose start had not released all services.
+	HeldSince time.Time
 	// Started is zero until the start.
 	Started time.Time `json:",omitzero"`
 }
@@ -78,7 +80,7 @@ func Resumes(tx store.ReadTx, svc *store.Service, last *store.Task) bool {
 	return !svc.Job() && time.Unix(0, last.Created).Before(Of(tx, svc).Started)
 }
 
-// Interrupted reports whether it was the latest stop that has ended a task.
-func Interrupted(tx store.ReadTx, svc *store.Service, t *store.Task) bool {
-	return Resumes(tx, svc, t) && !time.Unix(0, t.Updated).Before(Of(tx, svc).Since)
+// Interrupted reports whether it was the latest stop that has ended a task, and the last one of its slot has no successor yet.
+func Interrupted(tx store.ReadTx, svc *store.Service, t, last *store.Task) bool {
+	return Resumes(tx, svc, last) && !time.Unix(0, t.Updated).Before(Of(tx, svc).HeldSince)
 }
