@@ -161,7 +161,10 @@ func (c appController) Start(ctx context.Context) error {
 	if err := c.writeRecord(ctx); err != nil {
 		return err
 	}
-	c.withProcess(func(p *process) { p.running = !p.ended })
+	c.withProcess(func(p *process) {
+		p.running = !p.ended
+		c.w.judgeStopped(p.container)
+	})
 	return nil
 }
 

@@ -47,6 +47,7 @@ type expectations struct {
 	balance   map[string]balance
 	lastFault time.Time
 	verdict   lastVerdict
+	stopping  bool // the person has asked for the stack to stop
 }
 
 // change is a new image for one service.
@@ -162,7 +163,7 @@ func (r *rollouts) judgeStops(tx store.ReadTx) {
 		p.unwanted = true
 		r.note("%v is ordered to stop", p)
 		drained := tx.Node(p.machine.id).Availability == "drain" || time.Since(r.drainSeen[p.machine]) < time.Second
-		if !served || drained || behaviour(p.image) != good {
+		if !served || drained || r.stopping || behaviour(p.image) != good {
 			continue
 		}
 		r.counts["stops judged"]++

@@ -91,6 +91,7 @@ func (w *world) holder(name string, f *files) *machine {
 // starts checks the rules for a container that starts now. The caller has the lock.
 func (w *world) starts(m *machine, id string, c *container) {
 	w.counts["starts"]++
+	w.judgeStopped(c)
 	if w.ledger != nil {
 		w.startsWithLedger(m, id, c)
 		return

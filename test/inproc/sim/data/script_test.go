@@ -81,7 +81,7 @@ func generateScript(seed uint64) script {
 			s.steps = append(s.steps, s.randomDisturbance(random))
 		}
 	}
-	return s.withPartialFaults().withPolicies().withRestarts().withPauses()
+	return s.withPartialFaults().withPolicies().withRestarts().withPauses().withStops()
 }
 
 // withRestarts has somebody run "skein restart" during each deploy, in every fifth history. The other seeds keep their scripts.

@@ -207,6 +207,8 @@ func (r *rollouts) perform(s step) error {
 		return r.rotate()
 	case "drain", "reboot", "restart", "cut", "disk-full", "disk-hung", "disk-dead", "supervisor", "tunnel", "memory":
 		return r.disturbNodes(s, time.Duration(number)*time.Second)
+	case "stop":
+		return r.stopAndStart(s.target, time.Duration(number)*time.Second)
 	case "pause":
 		return r.pauseMachine(s.target, time.Duration(number)*time.Second)
 	case "slow", "hanging", "failing":

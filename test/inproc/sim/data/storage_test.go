@@ -62,6 +62,7 @@ func keepData(p *people, seed uint64) {
 			return
 		}
 	}
+	s.stopAndStart(seed)
 	p.said(s.settle(), "the end")
 	s.scaleAnonymous()
 	p.locked(p.audit)
@@ -378,6 +379,7 @@ func expectedCounts(histories uint64) (names []string) {
 		}
 	}
 	names = append(names, sharesFolder, waitsWhenScaled, "switches of nested folders")
+	names = append(names, "stop", "backup restore while stopped", "failover while stopped")
 	return append(names, "switches", "starts under a given name", "starts after a name was taken away", "handovers", "starts before a first write was reported")
 }
 

@@ -32,6 +32,7 @@ import (
 	"skein/manager/feature/previews"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
+	"skein/manager/feature/stops"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -72,6 +73,7 @@ type world struct {
 
 	ledger     *ledger // nil unless it is a storage history
 	breakpoint *breakpoint
+	stopped    bool // the stack is, and all its processes have ended
 }
 
 // term is what a leader runs.
@@ -194,7 +196,7 @@ func (w *world) elect() {
 	if w.rollouts != nil {
 		source = answers.Source{Traffic: t.proxies.Traffic, Probe: w.rollouts.probe}
 	}
-	features := []feature.Feature{deploy.New(env, cfg, source), canary.New(env, t.proxies.Traffic)}
+	features := []feature.Feature{deploy.New(env, cfg, source), canary.New(env, t.proxies.Traffic), stops.New(env, func(string) bool { return false })}
 	if w.rollouts != nil {
 		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env, source, deploy.Idle))
 		features = append(features, newHealthJudge(t, source).Feature())
