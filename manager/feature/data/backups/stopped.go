@@ -53,10 +53,11 @@ func (b *Backups) IsRestoring(stack string) bool {
 // noteRestoring has IsRestoring know of a restoration, until done is called.
 func (b *Backups) noteRestoring(r restoration) (done func()) {
 	var stacks []string
-	_ = b.Store.View(func(tx store.ReadTx) { // The restore itself reports what does not decode.
+	b.Store.View(func(tx store.ReadTx) {
 		for _, plan := range r.plans {
 			if plan.Refusal == "" && plan.Skipped == "" {
-				stacks = append(stacks, r.stackOf(tx, plan.Volumes))
+				// The restore itself reports what does not decode.
+				_ = store.Try(func() { stacks = append(stacks, r.stackOf(tx, plan.Volumes)) })
 			}
 		}
 	})
