@@ -253,6 +253,16 @@ func clusterSteps(o options) []step {
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestVerdictsOnAnswers$' -bad 20 -good 100 -stacks 5 -error-span 5s",
 		evidence: goTests("TestVerdictsOnAnswers"),
 	}, step{
+		name:     "generated-releases",
+		about:    "every generated release has its recorded verdict; from the source",
+		command:  "test/run ./manager/feature/deploy -v -count=1 -timeout 0 -run '^TestMatrix$' -whole-matrix",
+		evidence: goTests("TestMatrix"),
+	}, step{
+		name:     "pauses",
+		about:    "each kind of node pauses for up to 10 s, near and far, and loses nothing",
+		command:  "test/run ./test/anywhere -v -count=1 -timeout 0 -run '^TestPauses$' -all-pauses",
+		evidence: goTests("TestPauses"),
+	}, step{
 		name:     "zero-downtime",
 		about:    "a busy web app with default settings: good releases lose no request, and bad ones are stopped",
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestZeroDowntime$' -all-scenarios",

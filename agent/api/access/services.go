@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/protection"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // noCredentials is a registry login without content. Unlike a missing one, it replaces the credentials that a service has.
@@ -145,7 +146,8 @@ func rollBackService(q *request) error {
 
 // outOfSequence refuses a change of another version than the one that was checked, such as the next one.
 func outOfSequence(svc swarm.Service) error {
-	return errkind.Conflict("update out of sequence: service %s has version %d: inspect it and update again", svc.Spec.Name, svc.Version.Index)
+	err := errkind.Conflict("update out of sequence: service %s has version %d: inspect it and update again", svc.Spec.Name, svc.Version.Index)
+	return reason.OutOfSequence.Mark(err)
 }
 
 func registryOf(s *swarm.ServiceSpec) string {

@@ -69,7 +69,7 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 }
 
 func newRequest(r feature.Request, p project.Project) (*request, error) {
-	req := &request{Project: p, stack: r.Ref, author: r.Author, claimedBy: claimOf(r), verified: r.Query[project.QueryVerified]}
+	req := &request{Project: p, stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r), verified: r.Query[project.QueryVerified]}
 	if err := checkOptions(r.Ref, req.Options); err != nil {
 		return nil, err
 	}

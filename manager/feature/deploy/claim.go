@@ -5,8 +5,8 @@ import (
 	"skein/manager/feature"
 )
 
-// claimOf returns the person whom a request without a user names. It checks again, because an older daemon passes any query on.
-func claimOf(r feature.Request) string {
+// ClaimOf returns the person whom a request without a user names. It checks again, because an older daemon passes any query on.
+func ClaimOf(r feature.Request) string {
 	if r.Author.User != "" {
 		return ""
 	}

@@ -200,7 +200,7 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 		return nil, err
 	}
 	req.author, req.Options = r.Author, body.Options
-	req.claimedBy = claimOf(r)
+	req.claimedBy = ClaimOf(r)
 	req.Message = cmp.Or(req.Message, fmt.Sprint("rollback to revision ", body.To))
 	if r.Query.Has("plan") {
 		return s.showPlan(ctx, r, req)

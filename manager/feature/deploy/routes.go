@@ -96,7 +96,7 @@ func (s *server) cancel(ctx context.Context, r feature.Request) (project.Deploy,
 		if rec.State.Done() {
 			return errkind.Conflict("deploy %s is over: %s", rec.ID, rec.State)
 		}
-		rec.Cancelled = cmp.Or(claimOf(r), r.Author.String(), "a client")
+		rec.Cancelled = cmp.Or(ClaimOf(r), r.Author.String(), "a client")
 		rec.save(tx)
 		return nil
 	})

@@ -42,7 +42,7 @@ type variableChange struct {
 }
 
 func (s *server) changeVariables(ctx context.Context, r feature.Request, body project.VariableChange) (out project.VariableOutcome, _ error) {
-	change := &variableChange{VariableChange: body, stack: r.Ref, author: r.Author, claimedBy: claimOf(r)}
+	change := &variableChange{VariableChange: body, stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r)}
 	if err := cmp.Or(needRecords(s.Store.Level()), checkOptions(r.Ref, body.Options), change.check()); err != nil {
 		return out, err
 	}

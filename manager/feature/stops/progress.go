@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/project"
@@ -86,7 +84,7 @@ func progressOfStart(tx store.ReadTx, svc *store.Service) project.Progress {
 func statusOfStart(tx store.ReadTx, svc *store.Service) servicestatus.Status {
 	started := stopstate.Of(tx, svc).Started
 	status := servicestatus.Read(tx, svc, started, time.Now())
-	if state := swarm.UpdateState(svc.UpdateStatus.GetState()); state != swarm.UpdateStatePaused && state != swarm.UpdateStateRollbackPaused {
+	if !servicestatus.IsPaused(svc) {
 		return status
 	}
 

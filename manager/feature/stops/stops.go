@@ -65,7 +65,7 @@ func (s *server) stop(ctx context.Context, r feature.Request) (project.StopProgr
 
 		// What an unfinished start still holds stays held.
 		held := slices.DeleteFunc(rec.Held, func(id string) bool { return tx.Service(id) == nil })
-		*rec = stopstate.Record{Stop: project.Stop{By: author.String(), Since: time.Now().UTC()}, Held: held, HeldSince: rec.HeldSince}
+		*rec = stopstate.Record{Stop: project.Stop{By: cmp.Or(deploy.ClaimOf(r), author.String()), Since: time.Now().UTC()}, Held: held, HeldSince: rec.HeldSince}
 		if len(held) == 0 {
 			rec.HeldSince = rec.Since
 		}
