@@ -30,6 +30,10 @@ await '^0$' sh -c 'skein alert ls -q | wc -l'
 await shop_web skein top --by service --since 1h
 @run skein top
 
+@run --last 50
+said QUEUE_URL
+@run result=forbidden
+
 metrics=http://$NODE_ADDRESS:9323/metrics
 prints '^401$' status "$metrics"
 prints '^skein_stack_health.*"shop".* 0.5$' curl -fsS -H "Authorization: Bearer $(</etc/skein/metrics.token)" "$metrics"

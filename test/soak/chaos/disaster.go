@@ -17,7 +17,7 @@ import (
 	"skein/test/soak/program"
 )
 
-// The ways out of a disaster, word for word as docs/reference/recovery.md has them.
+// The ways out of a disaster, word for word as docs/operate/recovery.md has them.
 const (
 	forceNewCluster = "docker swarm init --force-new-cluster"
 	makeRecoveryKey = "skein swarm recovery-key recovery.key"
@@ -128,7 +128,7 @@ func loseManagers(ctx context.Context, w *world) ([]*dev.Node, func() error, err
 // outside is where the run keeps what a path of the documentation names.
 func (w *world) outside(path string) string { return filepath.Join(w.dir, "outside", path) }
 
-// follow runs a command of docs/reference/recovery.md on a node, as its reader does: with the key and the node that are meant, and files kept outside of
+// follow runs a command of docs/operate/recovery.md on a node, as its reader does: with the key and the node that are meant, and files kept outside of
 // the cluster.
 func (w *world) follow(ctx context.Context, n *dev.Node, command string, node ...string) error {
 	args := strings.Fields(command)

@@ -47,13 +47,13 @@ func TestQuorumLost(t *testing.T) {
 
 // TestDocumented: the commands that the disasters run are those of the documentation.
 func TestDocumented(t *testing.T) {
-	b, err := os.ReadFile("../../../docs/reference/recovery.md")
+	b, err := os.ReadFile("../../../docs/operate/recovery.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []string{forceNewCluster, makeRecoveryKey, backUpCluster, restoreCluster, removeDeadNode, compareNetworks} {
 		if !strings.Contains(string(b), c) {
-			t.Errorf("docs/reference/recovery.md lacks %q", c)
+			t.Errorf("docs/operate/recovery.md lacks %q", c)
 		}
 	}
 }
