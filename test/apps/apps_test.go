@@ -1,4 +1,4 @@
-// Package apps deploys real programs behind routes on three nodes, again and again, while clients check every answer. See docs/contributing/testing.md.
+// Package apps deploys real programs behind routes on three nodes, again and again, while clients check every answer. See docs/CONTRIBUTING.md.
 package apps
 
 import (

@@ -1,4 +1,4 @@
-// Package data runs Debian's PostgreSQL on a real cluster while an operator does what has cost data elsewhere. See docs/contributing/testing.md.
+// Package data runs Debian's PostgreSQL on a real cluster while an operator does what has cost data elsewhere. See docs/CONTRIBUTING.md.
 package data
 
 import (
