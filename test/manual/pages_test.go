@@ -28,7 +28,15 @@ func pages(t *testing.T) (names []string) {
 	for _, script := range scripts {
 		names = append(names, strings.TrimSuffix(script, ".sh"))
 	}
-	return names
+	return append(names, transcriptsPage)
+}
+
+// pageFile returns the path of a page's text. The transcripts are played like a page, but are not part of the manual.
+func pageFile(name string) string {
+	if name == transcriptsPage {
+		return "testdata/deploy-output.md"
+	}
+	return "../../docs/" + name + ".md"
 }
 
 // command is a line of a page. The last one of a block can have the output that the page shows for it.
@@ -116,7 +124,7 @@ func expand(page, script string) (string, error) {
 
 // program returns what bash runs for a page; it is empty if there is nothing to run.
 func program(t *testing.T, name string) string {
-	page, err := os.ReadFile("../../docs/" + name + ".md")
+	page, err := os.ReadFile(pageFile(name))
 	check(t, err)
 	script, err := os.ReadFile(name + ".sh")
 	if !errors.Is(err, os.ErrNotExist) {
@@ -124,7 +132,7 @@ func program(t *testing.T, name string) string {
 	}
 	text, err := expand(string(page), string(script))
 	if err != nil {
-		t.Errorf("test/manual/%s.sh does not fit docs/%[1]s.md:\n%v", name, err)
+		t.Errorf("test/manual/%s.sh does not fit %s:\n%v", name, pageFile(name), err)
 		return ""
 	}
 	return text

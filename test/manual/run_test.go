@@ -134,7 +134,7 @@ func runApart(t *testing.T, name, tools string) {
 	if name == ciPage {
 		path = unpacked.Launchers(unpacked.Tree(t, unpacked.Registry)) + ":" + path
 	}
-	page, err := filepath.Abs("../../docs/" + name + ".md")
+	page, err := filepath.Abs(pageFile(name))
 	check(t, err)
 	cluster := fmt.Sprintf("m%05x", crc32.ChecksumIEEE([]byte(page))>>12) // checkouts can test at once
 	check(t, dev.Down(cluster))                                           // of a run that was killed
@@ -167,7 +167,7 @@ func runApart(t *testing.T, name, tools string) {
 	said, err := cmd.CombinedOutput()
 	t.Logf("%s", said)
 	if err != nil {
-		t.Errorf("docs/%s.md: %v", name, err)
+		t.Errorf("%s: %v", pageFile(name), err)
 	}
 	check(t, dev.Down(cluster))
 	for _, left := range dev.Leftovers(cluster) {

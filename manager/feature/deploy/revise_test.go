@@ -93,9 +93,9 @@ func TestWhatEachChangeKeeps(t *testing.T) {
 		}
 		table += "\n"
 	}
-	manual, err := os.ReadFile("../../../docs/concepts/rollbacks.md")
+	manual, err := os.ReadFile("../../../docs/reference/deploy.md")
 	if err != nil || strings.Count(string(manual), table+"\n") != 1 {
-		t.Errorf("docs/concepts/rollbacks.md (%v) does not show once what the writers do:\n%s", err, table)
+		t.Errorf("docs/reference/deploy.md (%v) does not show once what the writers do:\n%s", err, table)
 	}
 }
 

@@ -1,4 +1,4 @@
-# The page has the golden transcripts of deploys: unlike other pages, it must show every line that does not depend on timing.
+# testdata/deploy-output.md has the golden transcripts of deploys: unlike other pages, it must show every line that does not depend on timing.
 export BUILDKIT_PROGRESS=quiet
 readonly progress='^  [a-z_]+  [0-9]+/[0-9]+ |^The new version is running' log_lines='^  \| |^\.\.\.$'
 count_steady_lines() { grep -Evc "$progress|$log_lines|^$"; }
@@ -39,10 +39,10 @@ yaml 'name: hello' >compose.yaml
 prints 3/3 replicas hello_web
 skein stack rm hello >/dev/null
 
-"${PAGE%/docs/*}/test/manual/start/python-image" ~/python.tar
+"${PAGE%/testdata/*}/start/python-image" ~/python.tar
 skein import -c 'ENV PATH=/usr/bin:/bin' ~/python.tar python:3.13-slim
 
-cp -r "${PAGE%/guides/*}/example" ~/shop
+cp -r "${PAGE%/test/manual/*}/docs/example" ~/shop
 cd ~/shop
 sed -i 's|image: postgres|image: registry.example.com/postgres|' compose.yaml
 echo DB_PASSWORD=5c1d7e0b92af4863 >.env

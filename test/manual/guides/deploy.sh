@@ -46,7 +46,7 @@ prints '^Hello$' curl -fsS http://shop.example.com
 prints '^piped$' sh -c 'echo piped | skein exec -iT web cat'
 prints 'add -i' sh -c 'echo piped | skein run -T --like web true 2>&1'
 
-# What follows has the commands for CI of docs/reference/deploy.md. Each deploy changes a label, which replaces no task.
+# What follows has the commands for CI of docs/reference/deploy.md and docs/guides/ci.md. Each deploy changes a label, which replaces no task.
 release() { sed -i "s/deploy: .*/deploy: {replicas: 3, labels: {release: $1}}/" compose.yaml; }
 released() { prints "^$1\$" skein service inspect -f '{{.Spec.Labels.release}}' shop_web; }
 yaml 'hook: before' >>compose.yaml
