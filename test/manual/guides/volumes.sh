@@ -59,7 +59,7 @@ sed -i 's/stop_grace_period: .*/stop_grace_period: 10s\n    stop_signal: HUP/' c
 prints '^42$' skein exec shop_db -- sh -c 'PGPASSWORD=$POSTGRES_PASSWORD psql -h db -U postgres -Atc "table orders"'
 refused 'authentication failed' skein exec shop_db -- env PGPASSWORD=old psql -h db -U postgres
 
-# The move without --live, as docs/reference/volumes.md has it.
+# The move without --live, as docs/guides/volumes.md has it.
 skein service scale shop_db=0 >/dev/null
 while skein service ps shop_db | grep Running; do sleep 1; done
 skein volume mv shop_pg "$CLUSTER-n2"
