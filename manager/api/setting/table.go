@@ -9,7 +9,7 @@ import (
 // MaxPriority bounds priorities, both ways.
 const MaxPriority = 1000
 
-var deploys = &Section{Title: "Deploys", Page: "concepts/rollbacks.md", On: Service}
+var deploys = &Section{Title: "Deploys", Page: "reference/deploy.md", On: Service}
 
 // Deploys.
 var (
@@ -66,7 +66,7 @@ var (
 		Help: "The replicas of a stack's services with this value run on different nodes, and stop one at a time."})
 )
 
-var draining = &Section{Title: "Draining and replacing", Page: "reference/labels.md#draining-and-replacing", On: Service | Cluster}
+var draining = &Section{Title: "Draining and replacing", Page: "operate/nodes.md#draining-and-replacing", On: Service | Cluster}
 
 // Draining and replacing.
 var (
@@ -94,7 +94,7 @@ var (
 // the default, so that an upgrade changes no cluster's behaviour.
 const InitialDownGrace = "10s"
 
-var silentNodes = &Section{Title: "Nodes that do not answer", Page: "reference/labels.md#nodes-that-do-not-answer", On: Cluster}
+var silentNodes = &Section{Title: "Nodes that do not answer", Page: "operate/nodes.md#nodes-that-do-not-answer", On: Cluster}
 
 // Nodes that do not answer.
 var (

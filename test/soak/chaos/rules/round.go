@@ -1,4 +1,4 @@
-// Package rules judges a round of "chaos rollouts" by the five rules of docs/concepts/rollbacks.md, and by the rows that the database has
+// Package rules judges a round of "chaos rollouts" by the five rules of docs/reference/deploy.md, and by the rows that the database has
 // kept. It knows only what a user can see. It compares identities, counts and exit codes where it can, because times say little on a busy machine.
 package rules
 
