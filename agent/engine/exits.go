@@ -99,6 +99,11 @@ func (e *Engine) retryLater(c *containers.Entry, attempt int, do func(*container
 
 // markEnded writes the end of a run into the record and tells everybody who waits. It reports whether there was a run to end.
 func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
+	if killedFromOutside(exit) && e.Memory.HasEnded(c.Record().Task) {
+		exit.OOMKilled = true
+		exit.OOMBelowLimit = true
+	}
+
 	code, text := exit.Code, exit.Err
 	if code == runtime.UnknownExit {
 		code, text = 255, "exit code unknown: nobody saw the process end"

@@ -17,7 +17,7 @@ func (s *service) outOfMemory(check, victim string, t api.Task, belowLimit bool)
 	}
 
 	fix := Fix{}.WithNote("Run fewer replicas, or add memory or a machine. If a service leaks, give it a memory limit.")
-	found := problem(check, fix, "the kernel killed %s because node %s ran out of memory", victim, s.hostOf(t.NodeID))
+	found := problem(check, fix, "%s was killed because node %s ran out of memory", victim, s.hostOf(t.NodeID))
 
 	canAskNodes := s.reports != nil
 	if !canAskNodes {

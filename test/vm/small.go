@@ -123,8 +123,9 @@ func scaleTooFar(g *guest) error {
 	const emulation = 10
 	cluster := small.Cluster{
 		Binary: "/bin/skein", Socket: g.socket, Address: smallAddress, Dir: "/root", StateDir: "/var/lib/skein",
-		Slowdown: emulation, HasRunOut: hasRunOut,
+		Slowdown: emulation,
 	}
+	cluster.HasRunOut = func(ctx context.Context) bool { return hasRunOut(ctx, cluster) }
 	ctx := context.Background()
 	for _, archive := range []string{"postgres.tar", "python.tar"} {
 		if _, err := cluster.Skein(ctx, nil, "load", "-i", filepath.Join(smallDisk, archive)); err != nil {
@@ -136,14 +137,16 @@ func scaleTooFar(g *guest) error {
 	if err != nil {
 		return err
 	}
-	g.note("%s; %s OOM kills", result, counter("/proc/vmstat", "oom_kill"))
+	g.note("%s; %s OOM kills by the kernel", result, counter("/proc/vmstat", "oom_kill"))
 	return small.Table[0].Judge(result)
 }
 
-func hasRunOut(context.Context) bool {
-	kills := counter("/proc/vmstat", "oom_kill")
-	fmt.Printf("%s available, %s OOM kills\n", counter("/proc/meminfo", "MemAvailable:"), kills) // -v shows it
-	return kills != "0"
+// hasRunOut reports whether the kernel or the agent has killed a replica for lack of memory.
+func hasRunOut(ctx context.Context, cluster small.Cluster) bool {
+	fmt.Printf("%s available, %s\n", counter("/proc/meminfo", "MemAvailable:"), strings.Fields(read("/proc/pressure/memory"))) // -v shows it
+
+	taskErrors, err := cluster.Skein(ctx, nil, "service", "ps", "--no-trunc", "--format", "{{.Error}}", "shop_web")
+	return err == nil && strings.Contains(taskErrors, "out of memory")
 }
 
 // counter returns the value in the line of a file that begins with name.

@@ -40,6 +40,7 @@ type Service struct {
 	cfg Config
 
 	spare sync.Map // task id → bool
+	ended sync.Map // the ids of the tasks that Run has killed
 	// writing keeps an earlier decision from overwriting a later one.
 	writing sync.Mutex
 }
@@ -55,7 +56,10 @@ func (s *Service) MarkSpare(taskID string, spare bool) {
 }
 
 // Forget drops what is noted of a task that is removed.
-func (s *Service) Forget(taskID string) { s.spare.Delete(taskID) }
+func (s *Service) Forget(taskID string) {
+	s.spare.Delete(taskID)
+	s.ended.Delete(taskID)
+}
 
 func (s *Service) isSpare(taskID string) bool {
 	spare, _ := s.spare.Load(taskID)

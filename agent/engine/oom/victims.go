@@ -18,11 +18,12 @@ import (
 
 const watchEvery = time.Second
 
-// Run ends the spare tasks in which the kernel kills a process, until ctx is done.
+// Run ends spare tasks when the kernel kills a process in them or the machine thrashes, until ctx is done.
 func (s *Service) Run(ctx context.Context) {
 	// Kills from before this daemon may be months old.
 	ofMachine := machineKills()
 	tasks := s.observe(nil)
+	detector := thrashDetector{isExhausted: isMemoryExhausted, last: readPressure()}
 
 	for {
 		select {
@@ -30,18 +31,27 @@ func (s *Service) Run(ctx context.Context) {
 			return
 		case <-aligned.After(watchEvery):
 		}
+
 		now := machineKills()
-		if now == ofMachine {
+		isThrashing := detector.needsVictim(readPressure())
+		if now == ofMachine && !isThrashing {
 			continue
 		}
 
 		ofMachine = now
 		tasks = s.observe(tasks)
-		for _, id := range victims(tasks) {
-			s.cfg.Logger.Warn("the node has run out of memory: ending a spare task of which the kernel has killed a process", "task", tasks[id].slot)
-			_ = s.cfg.Supervisor.Signal(ctx, id, int(syscall.SIGKILL)) // It may have ended by itself. If not, the next kill repeats this.
+		for _, id := range victims(tasks, isThrashing) {
+			s.cfg.Logger.Warn("the node has run out of memory: ending a spare task", "task", tasks[id].slot, "thrashing", isThrashing)
+			s.ended.Store(tasks[id].taskID, true)
+			_ = s.cfg.Supervisor.Signal(ctx, id, int(syscall.SIGKILL)) // It may have ended by itself. If not, the shortage repeats this.
 		}
 	}
+}
+
+// HasEnded reports whether Run has killed a task. The kernel counts no OOM kill for that.
+func (s *Service) HasEnded(taskID string) bool {
+	_, ended := s.ended.Load(taskID)
+	return ended
 }
 
 // machineKills changes with each OOM kill on the machine. It spares an idle node a look at every task.
@@ -54,7 +64,9 @@ func machineKills() string {
 
 // observed is a running task.
 type observed struct {
+	taskID       string
 	slot         string
+	startedAt    time.Time
 	kills        int64
 	hasNewKill   bool
 	isSpare      bool
@@ -74,7 +86,7 @@ func (s *Service) observe(before map[string]observed) map[string]observed {
 			continue
 		}
 
-		task := observed{slot: r.Slot(), kills: meter.Kills(), isSpare: s.isSpare(r.Task) && !hasOwnScore(r)}
+		task := observed{taskID: r.Task, slot: r.Slot(), startedAt: r.State.StartedAt, kills: meter.Kills(), isSpare: s.isSpare(r.Task) && !hasOwnScore(r)}
 		task.hasNewKill = task.kills > before[r.ID].kills
 		task.reachedLimit = task.hasNewKill && stats.StrainOf(r.State.Pid).ReachedMemoryLimit
 		tasks[r.ID] = task
@@ -85,17 +97,29 @@ func (s *Service) observe(before map[string]observed) map[string]observed {
 func hasOwnScore(r record.Container) bool { return r.HostConfig.OomScoreAdj != 0 }
 
 // victims leaves out the two tasks of a start-first update. They may be all that their service has, and the update itself will end one.
-func victims(tasks map[string]observed) (containers []string) {
+func victims(tasks map[string]observed, isThrashing bool) (containers []string) {
 	inSlot := map[string]int{}
 	for _, task := range tasks {
 		inSlot[task.slot]++
 	}
 
+	// The newest is the least likely to have clients.
+	newest := ""
 	for id, task := range tasks {
-		nodeRanOut := task.hasNewKill && !task.reachedLimit
-		if nodeRanOut && task.isSpare && inSlot[task.slot] == 1 {
+		if !task.isSpare || inSlot[task.slot] > 1 {
+			continue
+		}
+
+		if task.hasNewKill && !task.reachedLimit {
 			containers = append(containers, id)
 		}
+		if newest == "" || task.startedAt.After(tasks[newest].startedAt) {
+			newest = id
+		}
+	}
+
+	if isThrashing && len(containers) == 0 && newest != "" {
+		return []string{newest}
 	}
 	return containers
 }

@@ -3,6 +3,7 @@ package oom
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestVictims(t *testing.T) {
@@ -20,7 +21,31 @@ func TestVictims(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if got := strings.Join(victims(test.tasks), " "); got != test.want {
+			if got := strings.Join(victims(test.tasks, false), " "); got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestVictimsOfThrashing(t *testing.T) {
+	older := observed{slot: "web.2", isSpare: true, startedAt: time.Unix(1, 0)}
+	newer := observed{slot: "web.3", isSpare: true, startedAt: time.Unix(2, 0)}
+	database := observed{slot: "db.1", startedAt: time.Unix(3, 0)}
+
+	tests := []struct {
+		name  string
+		tasks map[string]observed
+		want  string
+	}{
+		{"the newest spare", map[string]observed{"a": older, "b": newer, "c": database}, "b"},
+		{"no spare", map[string]observed{"c": database}, ""},
+		{"old and new of an update", map[string]observed{"a": newer, "b": newer}, ""},
+		{"the kernel has chosen", map[string]observed{"a": {isSpare: true, hasNewKill: true}, "b": newer}, "a"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			if got := strings.Join(victims(test.tasks, true), " "); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})

@@ -1,0 +1,81 @@
+package oom
+
+import (
+	"time"
+
+	"github.com/prometheus/procfs"
+)
+
+// This file notices a machine that thrashes. Its kernel evicts the code of running programs and reads it back, counts that as progress,
+// and so may kill nothing for minutes.
+
+const (
+	// exhaustedBelow is in bytes of memory and swap. Stalls alone prove nothing: a task at its own limit causes them too.
+	exhaustedBelow = 64 << 20
+	// stalledShare is of the time. Little memory alone does no harm.
+	stalledShare = 0.25
+	// thrashingAfter lets a peak pass, and gives the last victim time to free its memory.
+	thrashingAfter = 3 * time.Second
+)
+
+// pressure is one reading of the machine.
+type pressure struct {
+	at time.Time
+	// stalled is how long any process has waited for memory since the boot.
+	stalled time.Duration
+}
+
+// readPressure reads no stalls from a kernel that does not count them.
+func readPressure() pressure {
+	reading := pressure{at: time.Now()}
+
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return reading
+	}
+	if stalls, err := proc.PSIStatsForResource("memory"); err == nil && stalls.Some != nil {
+		reading.stalled = time.Duration(stalls.Some.Total) * time.Microsecond
+	}
+	return reading
+}
+
+// isMemoryExhausted is false in doubt.
+func isMemoryExhausted() bool {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return false
+	}
+
+	memory, err := proc.Meminfo()
+	if err != nil || memory.MemAvailableBytes == nil || memory.SwapFreeBytes == nil {
+		return false
+	}
+	return *memory.MemAvailableBytes+*memory.SwapFreeBytes < exhaustedBelow
+}
+
+// thrashDetector follows the readings of one machine.
+type thrashDetector struct {
+	isExhausted func() bool
+	last        pressure
+	thrashedFor time.Duration
+}
+
+// needsVictim takes the next reading. It returns true once for each thrashingAfter of uninterrupted thrashing.
+func (d *thrashDetector) needsVictim(now pressure) bool {
+	elapsed := now.at.Sub(d.last.at)
+	stalled := now.stalled - d.last.stalled
+	d.last = now
+
+	if stalled.Seconds() < stalledShare*elapsed.Seconds() || !d.isExhausted() {
+		d.thrashedFor = 0
+		return false
+	}
+
+	d.thrashedFor += elapsed
+	if d.thrashedFor.Round(watchEvery) < thrashingAfter {
+		return false
+	}
+
+	d.thrashedFor = 0
+	return true
+}
