@@ -13,9 +13,16 @@ import (
 const (
 	pollStep = 40 * time.Millisecond // asking costs CPU that is measured
 	waitTime = time.Minute
+
+	noMonitor      = time.Millisecond // 0 would mean the default
+	defaultMonitor = 5 * time.Second
 )
 
 func (b *bench) create(ctx context.Context, name string, n uint64, order swarm.UpdateOrder) error {
+	return b.createMonitored(ctx, name, n, order, noMonitor)
+}
+
+func (b *bench) createMonitored(ctx context.Context, name string, n uint64, order swarm.UpdateOrder, monitor time.Duration) error {
 	zero := time.Duration(0)
 	_, err := b.apis[0].ServiceCreate(ctx, client.ServiceCreateOptions{Spec: swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: name, Labels: b.newClusterDefaults()},
@@ -24,7 +31,7 @@ func (b *bench) create(ctx context.Context, name string, n uint64, order swarm.U
 			Networks: []swarm.NetworkAttachmentConfig{{Target: "bench"}},
 		},
 		Mode:         swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: &n}},
-		UpdateConfig: &swarm.UpdateConfig{Parallelism: 2, Order: order, Monitor: time.Millisecond},
+		UpdateConfig: &swarm.UpdateConfig{Parallelism: 2, Order: order, Monitor: monitor},
 	}})
 	return err
 }
@@ -186,12 +193,14 @@ func (b *bench) resize(ctx context.Context, name string, n uint64) error {
 }
 
 // update replaces ten tasks, two at a time, in either order.
-func (b *bench) update(ctx context.Context) error {
+func (b *bench) update(ctx context.Context) error { return b.updateMonitored(ctx, noMonitor) }
+
+func (b *bench) updateMonitored(ctx context.Context, monitor time.Duration) error {
 	if err := b.network(ctx); err != nil {
 		return err
 	}
 	for _, order := range []swarm.UpdateOrder{swarm.UpdateOrderStopFirst, swarm.UpdateOrderStartFirst} {
-		if err := b.create(ctx, "roll", 10, order); err != nil {
+		if err := b.createMonitored(ctx, "roll", 10, order, monitor); err != nil {
 			return err
 		}
 		if err := b.await(ctx, "roll", b.image("v1"), 10); err != nil {
@@ -210,7 +219,11 @@ func (b *bench) update(ctx context.Context) error {
 			}
 			walls = append(walls, time.Since(begun))
 		}
-		b.report("update of 10, 2 at a time, "+string(order), walls, b.cpu()-cpu)
+		if monitor == noMonitor {
+			b.report("update of 10, 2 at a time, "+string(order), walls, b.cpu()-cpu)
+		} else { // It has no target: most of it is the wait that the user has asked for.
+			row(fmt.Sprintf("update of 10, monitor %v, %s", monitor, order), walls, b.cpu()-cpu)
+		}
 		if err := b.remove(ctx, "roll"); err != nil {
 			return err
 		}

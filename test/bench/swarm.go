@@ -52,7 +52,7 @@ func (b *bench) swarmTurn(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return b.updateMonitored(ctx, defaultMonitor)
 }
 
 func (b *bench) hasSwarm() bool { return b.hasDockerd() && installed("iptables") }
