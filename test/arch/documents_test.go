@@ -135,7 +135,7 @@ func TestFaults(t *testing.T) {
 		text string
 		want int
 	}{
-		{"[Limits](../docs/guides/volumes.md#limits), [elsewhere](https://example.com/no.md), [below](#here)", 0},
+		{"[Limits](../docs/reference/limits.md#volumes), [elsewhere](https://example.com/no.md), [below](#here)", 0},
 		{"[Limits](limits.md)", 1},
 		{"`config.go`, `overlay/dns/server.go`, `dns/server.go`, `overlay/dns`, `go test ./overlay/dns/... -run TestMesh`", 0},
 		{"`gone.go`", 1},

@@ -23,6 +23,7 @@ x-app: &app
 services:
   db: {<<: *app, volumes: ["db:/data"]}
   worker: {<<: *app, depends_on: [db], profiles: [jobs]}
+  built: {<<: *app, image: built, build: built}
   migrate:
     image: plain:1
     command: [sh, -c, "echo -n x >>/data/migrations"]
@@ -79,6 +80,9 @@ func (s *site) operateStack() {
 		".env":        "COMPOSE_PROFILES=jobs\nKEY=leaked-key\n",
 		"token.txt":   "leaked-token",
 		"rotated.txt": "fresh-token",
+
+		// An update of BuildKit can reword EXPOSE in the history, which gives the same layers another image.
+		"built/Dockerfile": "FROM plain:1\nCOPY Dockerfile /\nEXPOSE 8080\n",
 	})
 	s.shell("", `hash=$(echo "$2" | "$1" route password staff); echo "STAFF='$hash'" >>.env`, s.Binary, staffPassword)
 	for _, version := range []int{1, 2} {
