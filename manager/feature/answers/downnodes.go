@@ -26,7 +26,7 @@ func (s *Site) noteDownNodes(tx store.ReadTx, rec *Record, svc *store.Service) {
 
 	testable, _ := s.source.targets(tx, svc.Id)
 	for _, r := range testable {
-		s.found[r.String()] = UnknownStatus
+		rec.Routes[r.String()] = UnknownStatus
 	}
 }
 

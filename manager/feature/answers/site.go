@@ -139,7 +139,7 @@ func (s *Site) watch(serviceID string) *watch {
 // Open returns how the site answers now, and nil if nothing of it serves. It comes before the first write, which may restart a database
 // or migrate it. Look adds the answers to the test requests that it asks for.
 func (s *Site) Open(tx store.ReadTx, stack string, now time.Time) *Record {
-	rec := &Record{Services: map[string]Before{}}
+	rec := &Record{Services: map[string]Before{}, Routes: map[string]int{}}
 	for _, svc := range s.routedServices(tx, stack) {
 		serving := VersionOf(tx, svc.Id, anyTask)
 		if serving.Tasks == 0 { // a service that sleeps is not woken
