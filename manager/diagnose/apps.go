@@ -144,6 +144,8 @@ func (c *cluster) whyStack(name string) (checkup.Answer, error) {
 func stateOfApp(app health.App, found []Finding) string {
 	state := string(app.State)
 	switch {
+	case app.Stopped != nil && app.State == health.Healthy:
+		return "stopped"
 	case app.State != health.Healthy || !checkup.HasProblem(found):
 		return state
 	case slices.ContainsFunc(app.Conditions, func(c health.Condition) bool { return c.Code == health.FailedDeploy }):

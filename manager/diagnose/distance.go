@@ -25,7 +25,7 @@ func checkSites(rows []endpoint.NetStatusRow) []Finding {
 	}
 
 	fix := run("skein node update --label-add "+site.Label+"={} {}", need("SITE"), farthest.Hostname).WithNote("Give each node the name of its data centre.")
-	return about("cluster", advice("sites", fix, "node %s is %d ms from the leader, and no node has a site, so requests go to distant replicas too",
+	return about("cluster", advice("sites", fix, "node %s and the leader are %d ms apart, and no node has a site, so requests go to distant replicas too",
 		farthest.Hostname, farthest.DelayMillis))
 }
 

@@ -321,6 +321,10 @@ func (s *service) canLimitMemory() bool {
 
 // checkSpec gives advice on a service that may well work.
 func (s *service) checkSpec() (found []Finding) {
+	if s.health().Stopped { // It refuses the updates that would be advised.
+		return nil
+	}
+
 	if limits(s.Spec.TaskTemplate).MemoryBytes == 0 && s.canLimitMemory() {
 		found = append(found, advice("no-limit", s.update("--limit-memory {}", need("SIZE")), "no memory limit: one task can take all of its node's memory"))
 	}

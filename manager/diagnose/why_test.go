@@ -124,3 +124,14 @@ func TestWhyHidesValuesInLogs(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyCallsAStoppedStackStopped(t *testing.T) {
+	w := newWorld()
+	web := health.Service{ID: "web", Name: "web", State: health.Healthy, Stopped: true}
+	w.paths[endpoint.ListApps.Path] = []health.App{{Stack: "shop", State: health.Healthy, Stopped: &project.Stop{}, Services: []health.Service{web}}}
+
+	answer, err := Why(t.Context(), w.get, nil, "shop")
+	if err != nil || answer.State != "stopped" || checkup.HasProblem(answer.Findings) {
+		t.Errorf("got %+v, %v", answer, err)
+	}
+}

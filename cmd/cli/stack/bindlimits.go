@@ -48,7 +48,7 @@ func (s *Stack) imageAdvice(source string) string {
 	for i, step := range steps {
 		steps[i] = "for " + strings.Join(services[step], " and ") + ", " + step
 	}
-	return "Put it into the image instead of binding it, with passwords left out by .dockerignore: " + strings.Join(steps, "; ")
+	return "Remove the bind. Put it into the image instead, with passwords left out by .dockerignore: " + strings.Join(steps, "; ")
 }
 
 func (s *Stack) dockerfileStep(source string, use bindUse) string {
