@@ -128,7 +128,13 @@ type Status struct {
 	Err       string    // why it is not connected
 	Applied   map[string]uint64
 	Failed    map[string]string // tables that could not be applied, with the reason
+
+	// isRenewing says that the node has ended its last session itself, only to describe itself anew.
+	isRenewing bool
 }
+
+// KnowsLeader reports whether requests may go to Leader.
+func (s Status) KnowsLeader() bool { return s.Connected || s.isRenewing }
 
 // New loads what managers said before the last end of the daemon. It starts nothing.
 func New(cfg Config) (*Agent, error) {

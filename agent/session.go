@@ -401,6 +401,7 @@ func (a *Agent) connected(addr string, w *api.Welcome, end context.CancelCauseFu
 func (a *Agent) disconnected(addr string, had bool, err error) {
 	a.mu.Lock()
 	a.status.Connected, a.status.SessionID = false, ""
+	a.status.isRenewing = had && errors.Is(err, errDescription)
 	if had {
 		a.status.Since = time.Now()
 	}

@@ -42,7 +42,7 @@ const leaderDial = 5 * time.Second
 
 func (n *clusterNode) dialLeaderAPI(ctx context.Context) (gateway.Conn, error) {
 	st := n.agent.Status()
-	if !st.Connected {
+	if !st.KnowsLeader() {
 		return nil, errors.New("this node has no session with one")
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderDial)

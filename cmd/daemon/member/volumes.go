@@ -14,7 +14,7 @@ import (
 func leaderOf[C any](n *clusterNode, client func(grpc.ClientConnInterface) C) func() (C, func(), error) {
 	return func() (none C, _ func(), _ error) {
 		session := n.agent.Status()
-		if !session.Connected {
+		if !session.KnowsLeader() {
 			return none, nil, errors.New("this node has no session")
 		}
 		conn, err := n.dialManager(session.Leader)
