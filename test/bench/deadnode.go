@@ -19,7 +19,7 @@ const deadNodePort = 8088
 
 // newClusterDefaults returns the labels that make a service of a development cluster behave as on new machines.
 func (b *bench) newClusterDefaults() map[string]string {
-	if b.Binary == b.opts.old { // It is taken for a release whose clusters began without a grace.
+	if b.opts.binary == b.opts.old { // It is taken for a release whose clusters began without a grace.
 		return nil
 	}
 	return map[string]string{setting.DownGrace.Name: setting.InitialDownGrace}
