@@ -34,7 +34,7 @@ func (p *pass) replaceLost() {
 			s.wakeAt(last.StartAfter)
 			continue
 		}
-		replace := p.needsReplacement(s, last) && p.mayReplace(last)
+		replace := p.needsReplacement(s, last) && p.mayReplace(last) && !p.continuesSpentTask(s)
 		if replace {
 			if later, ok := p.turnToReplace(last); !ok {
 				s.wakeAt(later)
@@ -203,6 +203,13 @@ func (p *pass) mayReplace(t *store.Task) bool {
 		return true
 	}
 	return p.attempts(t, policy) < policy.MaxAttempts
+}
+
+// continuesSpentTask reports whether the slot's next task would follow one that its restart policy has given up. That need not be the
+// newest: if both tasks of a paused update end together, the older one's version goes on.
+func (p *pass) continuesSpentTask(s *slot) bool {
+	t := p.replaced(s)
+	return slices.Contains(s.lost, t) && !p.mayReplace(t)
 }
 
 func (p *pass) conditionAllows(policy specdefault.RestartPolicy, t *store.Task) bool {

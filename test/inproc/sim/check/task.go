@@ -116,6 +116,11 @@ func (c *Checker) attempts(slot *slotSeen, s *seen, t *store.Task) {
 	if c.level < api.LevelHistory {
 		return // a cluster of that level does not count restarts
 	}
+
+	if slot.wasRemoved() {
+		clear(slot.replaced) // A scale-up begins anew, also while the last task of the removed slot still stops.
+	}
+
 	var last *seen
 	for _, o := range slot.tasks {
 		if o.Desired < api.TaskRemove && o.Revision == t.Revision && (last == nil || o.Generation > last.Generation) {
@@ -153,6 +158,15 @@ func (c *Checker) attempts(slot *slotSeen, s *seen, t *store.Task) {
 	if n > *p.MaxAttempts {
 		c.bad("I11", "task %s is the restart number %d of revision %d in its slot, the policy allows %d", t.ID, n, t.Revision, *p.MaxAttempts)
 	}
+}
+
+func (slot *slotSeen) wasRemoved() bool {
+	for _, t := range slot.tasks {
+		if t.Desired < api.TaskRemove {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *seen) isForced(t *store.Task) bool { return t.Revision != s.Revision }
