@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
@@ -46,11 +45,10 @@ var coverOfFile = map[string]cover{
 
 // policies is what a history knows about the protection of pg.
 type policies struct {
-	file       step // the last edit
-	deployed   step // the edit that the last deploy had
-	deployedAt time.Time
-	seen       cover
-	lastKeep   int // of the backups that were made last, which are still on their target
+	file     step // the last edit
+	deployed step // the edit of the deploy whose request is under way
+	seen     cover
+	lastKeep int // of the backups that were made last, which are still on their target
 }
 
 // withPolicies has somebody edit the policies before each deploy, in every third history.
@@ -97,12 +95,14 @@ func (r *rollouts) addPolicies(spec *swarm.ServiceSpec, service string) {
 	}
 }
 
-// beginDeployOfPolicies allows the next moments to change the protection as the file says.
+// beginDeployOfPolicies allows a request to change the protection as the file says. It may take seconds, if it tests a failing site first.
 func (r *rollouts) beginDeployOfPolicies() {
-	r.locked(func() {
-		r.policies.deployed = r.policies.file
-		r.policies.deployedAt = time.Now()
-	})
+	r.locked(func() { r.policies.deployed = r.policies.file })
+}
+
+func (r *rollouts) endDeployOfPolicies(tx store.ReadTx) {
+	r.judgeProtection(tx)
+	r.policies.deployed = step{}
 }
 
 // judgeDeployOfPolicies checks that a deploy which has written its services follows its file.
@@ -137,7 +137,7 @@ func (r *rollouts) judgeProtection(tx store.ReadTx) {
 		return
 	}
 	asked, explicit := coverOfFile[p.deployed.value]
-	followsFile := explicit && now == asked && time.Since(p.deployedAt) < time.Second
+	followsFile := explicit && now == asked
 	lowered := now.keep < before.keep || before.standby && !now.standby
 	deletesBackups := now.keep > 0 && now.keep < p.lastKeep
 	mayDropWrites := now.failover && !before.failover

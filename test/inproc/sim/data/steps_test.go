@@ -315,6 +315,7 @@ func (r *rollouts) apply(file images, supersede bool) (deployID string, _ error)
 	var started project.Deploy
 	r.beginDeployOfPolicies()
 	err := r.call("POST /skein/stacks/{id}/apply", "shop", shop, &started)
+	r.inspect(r.endDeployOfPolicies)
 	if err == nil && started.State == project.Running {
 		r.inspect(r.judgeDeployOfPolicies)
 	}
