@@ -32,6 +32,9 @@ type client struct {
 	done   chan struct{} // closed with it
 
 	backstops map[string]*time.Timer // by container
+
+	// lifecycle is held to start the supervisor again and to shut it down, so that no call takes a shutdown for a crash.
+	lifecycle sync.Mutex
 }
 
 // Dial connects to a running supervisor; an error of kind unavailable says that none answers.
@@ -81,12 +84,18 @@ func (c *client) finish() {
 
 // again starts the supervisor again after an error that says it is gone; false: this client may or can not.
 func (c *client) again(ctx context.Context, cause error) (bool, error) {
-	c.mu.Lock()
-	closed := c.closed
-	c.mu.Unlock()
-	if c.revive == nil || closed || !errdefs.IsUnavailable(cause) || ctx.Err() != nil {
+	if c.revive == nil || !errdefs.IsUnavailable(cause) || ctx.Err() != nil {
 		return false, cause
 	}
+
+	c.lifecycle.Lock()
+	defer c.lifecycle.Unlock()
+	select {
+	case <-c.done:
+		return false, cause
+	default:
+	}
+
 	if err := c.revive(ctx); err != nil {
 		return false, fmt.Errorf("%w: start it again: %w", cause, err)
 	}
@@ -342,6 +351,9 @@ func (c *client) LoadFDs(ctx context.Context, prefix string) (map[string]int, er
 }
 
 func (c *client) Shutdown(ctx context.Context, force bool) error {
+	c.lifecycle.Lock()
+	defer c.lifecycle.Unlock()
+
 	_, err := c.once(ctx, &request{Op: "shutdown", Force: force})
 	if err == nil {
 		c.mu.Lock()

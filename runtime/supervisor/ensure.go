@@ -35,7 +35,6 @@ func Ensure(ctx context.Context, exe string, cfg Config) (runtime.Supervisor, er
 			return nil, fmt.Errorf("become the parent of orphans: %w", err)
 		}
 	}
-	var once sync.Mutex
 	c, err := dial(ctx, cfg.SocketPath)
 	if errdefs.IsUnavailable(err) {
 		if err = launch(ctx, exe, cfg, nil); err == nil {
@@ -50,8 +49,6 @@ func Ensure(ctx context.Context, exe string, cfg Config) (runtime.Supervisor, er
 	}
 	revived := make(chan struct{}, 1)
 	c.revive = func(ctx context.Context) (err error) {
-		once.Lock()
-		defer once.Unlock()
 		defer func() {
 			if err == nil {
 				select {
