@@ -46,7 +46,7 @@ func TestCache(t *testing.T) {
 			t.Errorf("%s: %d steps ran, want %d", tc.name, got, tc.want)
 		}
 	}
-	const keeps = "FROM base\nARG N\nRUN --mount=type=cache,target=/c echo $N >>/c/f; echo $(cat /c/f)"
+	const keeps = "FROM base\nARG N\nRUN --mount=type=cache,target=/c,sharing=locked echo $N >>/c/f; echo $(cat /c/f)"
 	n.must(t, files{"Dockerfile": keeps}, client.Options{Args: files{"N": "1"}})
 	if said, _ := n.must(t, files{"Dockerfile": keeps}, client.Options{Args: files{"N": "2"}}); !strings.Contains(said, " 1 2\n") {
 		t.Errorf("the cache mount was not kept:\n%s", said)

@@ -6,10 +6,11 @@ import (
 )
 
 // Each RUN step leaves a random stamp, so an equal stamp proves that the step came from the cache.
+// BuildKit measures its cache a second after it opens it. Meanwhile a step waits for a locked mount, but gets an empty one for a shared mount.
 const stampedDockerfile = `FROM plain:1
-RUN --mount=type=cache,target=/cache cat /proc/sys/kernel/random/uuid | tee /cache/stamp >/first
+RUN --mount=type=cache,target=/cache,sharing=locked cat /proc/sys/kernel/random/uuid | tee /cache/stamp >/first
 COPY app /app
-RUN --mount=type=cache,target=/cache cat /cache/stamp >/mounted && cat /proc/sys/kernel/random/uuid >/second
+RUN --mount=type=cache,target=/cache,sharing=locked cat /cache/stamp >/mounted && cat /proc/sys/kernel/random/uuid >/second
 `
 
 // stamps are those of the steps before and after the COPY.
