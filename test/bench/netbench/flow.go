@@ -296,7 +296,7 @@ func connections(ns *link.NS, to netip.AddrPort, d time.Duration) (s sample, err
 		wg.Go(func() {
 			errs[i] = ns.Do(func() error {
 				b := make([]byte, 2)
-				for time.Since(begun) < d {
+				for n.Load() == 0 || time.Since(begun) < d { // On a busy machine, d can pass before a client runs.
 					if err := once(to, b); err != nil {
 						return err
 					}
@@ -346,7 +346,7 @@ func stream(ns *link.NS, to netip.AddrPort, d time.Duration) (s sample, err erro
 		b[0] = wantSink
 		var sent int64
 		cpu, begun := cpuTime(), time.Now()
-		for time.Since(begun) < d {
+		for sent == 0 || time.Since(begun) < d {
 			n, err := write(fd, b)
 			if err != nil && !again(err) {
 				return err
