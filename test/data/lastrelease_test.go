@@ -74,7 +74,8 @@ func TestFromFeatureLevel9(t *testing.T) {
 	t.Setenv("SKEIN_FORMER_RELEASE", dir)
 
 	t.Run("data", TestDataOfLastRelease)
-	t.Run("stack", TestStackOfLastRelease)
+	// With EXPOSE, a service that was built before 0.11.0 restarts once, as the changelog says.
+	t.Run("stack", func(t *testing.T) { upgradeOperatedStack(t, operatedDockerfile) })
 }
 
 const lastReleaseWorker = 1

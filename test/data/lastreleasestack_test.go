@@ -44,12 +44,20 @@ volumes:
   db: {}
 `
 
+const operatedDockerfile = "FROM plain:1\nCOPY Dockerfile /\n"
+
 const staffPassword = "open sesame"
 
 // TestStackOfLastRelease has the last release deploy a stack and change it in each way that outlasts a version. At no stage of an upgrade does
 // the unchanged file restart a task or run the hook, and a rollback to a revision of that release keeps those changes.
 func TestStackOfLastRelease(t *testing.T) {
+	// An update of BuildKit can reword EXPOSE in the history, which gives the same layers another image.
+	upgradeOperatedStack(t, operatedDockerfile+"EXPOSE 8080\n")
+}
+
+func upgradeOperatedStack(t *testing.T, dockerfile string) {
 	s, current := newSiteOfLastRelease(t, "ls")
+	s.writeFiles(s.dir, map[string]string{"built/Dockerfile": dockerfile})
 	s.operateStack()
 	containers := s.allContainers()
 
@@ -80,9 +88,6 @@ func (s *site) operateStack() {
 		".env":        "COMPOSE_PROFILES=jobs\nKEY=leaked-key\n",
 		"token.txt":   "leaked-token",
 		"rotated.txt": "fresh-token",
-
-		// An update of BuildKit can reword EXPOSE in the history, which gives the same layers another image.
-		"built/Dockerfile": "FROM plain:1\nCOPY Dockerfile /\nEXPOSE 8080\n",
 	})
 	s.shell("", `hash=$(echo "$2" | "$1" route password staff); echo "STAFF='$hash'" >>.env`, s.Binary, staffPassword)
 	for _, version := range []int{1, 2} {
