@@ -14,7 +14,8 @@ services:
 
   worker:
     <<: *django
-    command: python3 -m celery --app gallery:celery worker --concurrency 1
+    # With those three features, Celery 5.2 can stop consuming when Redis restarts (celery/celery#8030).
+    command: python3 -m celery --app gallery:celery worker --concurrency 1 --without-heartbeat --without-gossip --without-mingle
 
   redis:
     image: redis:7
