@@ -67,9 +67,26 @@ func TestPassword(t *testing.T) {
 	r.want(got, "task twin", "X-Forwarded-User: ann\r")
 	r.wantNot(got, "Authorization", "root")
 	r.want(r.get("shop.test", "/admin", as("bob:sésame")), " 401 ")
-	r.await("429 for a guesser", func() bool { return strings.Contains(r.get("shop.test", "/admin", as("ann:guess")), " 429 ") })
+
 	r.echoing("admin", "shop.test/admin password=bob:"+string(hash), "")
-	r.wantNot(r.get("shop.test", "/admin", as("ann:sésame")), "task")
+	r.want(r.get("shop.test", "/admin", as("ann:sésame")), " 401 ")
+
+	// All guesses are sent at once. One after the other, a busy machine may hash them so slowly that they stay within the rate limit.
+	const guesses = 20
+
+	responses := make(chan string, guesses)
+	for i := range guesses {
+		login := as(fmt.Sprintf("bob:guess-%d", i))
+		read := r.raw("GET /admin HTTP/1.0\r\nHost: shop.test\r\n" + login + "\r\n\r\n")
+		go func() { responses <- read() }()
+	}
+
+	var all strings.Builder
+	for range guesses {
+		all.WriteString(<-responses)
+	}
+	r.want(all.String(), " 429 ")
+	r.wantNot(all.String(), "task")
 }
 
 func TestAllow(t *testing.T) {
