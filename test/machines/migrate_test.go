@@ -129,7 +129,9 @@ func migration(t *testing.T) {
 
 	r.ann("skein migrate ssh://root@old; cat migrated/{s0,plain}/compose.yaml", true, "HostConfig.Devices is left out", "Nothing was changed")
 	r.ann("skein migrate --carry ssh://root@old </dev/null", false, "Stack s2 is STOPPED", "nothing was changed")
-	r.ann("timeout -s KILL 1m skein migrate --carry -y ssh://root@old | { grep -m 2 'Copying volume'; sleep 0.5; pkill -KILL -u ann -x skein; }", true)
+
+	// The second volume is the event to wait for. The timeout only ends a hang: a busy machine takes over a minute to get there.
+	r.ann("timeout -s KILL 10m skein migrate --carry -y ssh://root@old | { grep -m 2 'Copying volume'; sleep 0.5; pkill -KILL -u ann -x skein; }", true)
 	r.ann("skein migrate --carry -y ssh://root@old", true, "Copying the rest")
 	if now := old.must(state); now != had {
 		t.Errorf("the source had\n%s\nand has\n%s", had, now)
