@@ -164,8 +164,12 @@ func (r *rig) eventually(what string, ok func() (string, bool)) {
 }
 
 // command runs a script on the machine as root. It is not in the machine's cgroup, so it must start no container.
+//
+// A shell waits for the script, and not nsenter, which stops itself when its child is stopped. At a shutdown systemd stops
+// and continues all processes of the machine. nsenter is none of them, so it would sleep for ever, and hold up the reboot.
 func (m *machine) command(script string) *exec.Cmd {
-	const enter = `init=$(pgrep -P "$(cat "$0/pid")" -x systemd) && exec nsenter -t "$init" -m -u -i -n -p env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -ec "$@"`
+	const enter = `init=$(pgrep -P "$(cat "$0/pid")" -x systemd) &&
+		exec nsenter --no-fork -t "$init" -m -u -i -n -p sh -c '"$@"; exit' sh env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -ec "$@"`
 	cmd := exec.Command("sh", "-c", enter, m.dir, script)
 	cmd.WaitDelay = time.Second // ssh keeps a login
 	return cmd
