@@ -19,7 +19,7 @@ import (
 
 // TestInOwnNamespace runs a driver as a node's daemon does: the process itself is in the node's network and mount namespaces.
 func TestInOwnNamespace(t *testing.T) {
-	skip.WithoutRoot(t, "make namespaces")
+	skip.WithoutPrivileges(t, "make namespaces")
 
 	if os.Getenv("SKEIN_OVERLAY_OWN") == "1" {
 		ownNamespace(t)

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -128,9 +127,7 @@ func TestExitCodeIsKnownWhenAnAttachEnds(t *testing.T) {
 }
 
 func TestCopyKeepsOwnersWithoutAUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "change owners")
 	b := newBench(t)
 	file := new(bytes.Buffer)
 	if err := tar.NewWriter(file).WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: "f", Uid: 7, Gid: 8}); err != nil {

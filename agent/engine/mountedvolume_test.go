@@ -16,9 +16,7 @@ import (
 
 // TestMountedVolume: a volume with options is mounted from the first start that needs it to the last end, and over a restart of the daemon.
 func TestMountedVolume(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root to mount")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	b := newBench(t)
 	device := t.TempDir()
 	if err := os.WriteFile(filepath.Join(device, "f"), nil, 0o600); err != nil {

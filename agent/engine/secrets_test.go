@@ -18,7 +18,7 @@ import (
 
 // A task's secrets and configs are files with the wished owner and mode, bound read-only, and gone when it ends.
 func TestSecretsAndConfigs(t *testing.T) {
-	skip.WithoutRoot(t, "mount")
+	skip.WithoutPrivileges(t, "mount")
 
 	b := newBench(t)
 	cs := &swarm.ContainerSpec{Image: "busybox", Env: []string{"COLOUR=red"},

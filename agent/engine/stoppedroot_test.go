@@ -18,9 +18,7 @@ import (
 
 // Volumes and binds of a container that does not run are there for a copy, and what it writes is in them.
 func TestArchiveOnMounts(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	b := newBench(t)
 	b.images.fill(t)
 	host := t.TempDir()

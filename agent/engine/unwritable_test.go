@@ -19,9 +19,7 @@ import (
 type smallDisk struct{ *bench }
 
 func newSmallDisk(t *testing.T) smallDisk {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	d := smallDisk{&bench{t: t, dir: t.TempDir(), sup: newFakeSupervisor(), images: newFakeImages(t), net: newFakeNetwork()}}
 	d.check(unix.Mount("small", d.dir, "tmpfs", 0, "size=2m"))
 	t.Cleanup(func() { d.check(unix.Unmount(d.dir, unix.MNT_DETACH)) })

@@ -78,9 +78,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	if os.Getuid() != 0 {
-		skip.NeedsSetup(t, "the image store needs root")
-	}
+	skip.WithoutPrivileges(t, "unpack layers")
 	store, err := image.Open(image.Config{Root: filepath.Join(t.TempDir(), "images")})
 	if err != nil {
 		t.Fatal(err)

@@ -144,7 +144,5 @@ func open(t *testing.T, dir string) *Store {
 
 func needRoot(t *testing.T) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root to mount")
-	}
+	skip.WithoutPrivileges(t, "mount")
 }

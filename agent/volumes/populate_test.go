@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"skein/test/skip"
 )
 
 func shell(t *testing.T, dir, script string) string {
@@ -67,9 +69,7 @@ func TestPopulateKeepsTheDirectory(t *testing.T) {
 }
 
 func TestTheOwnerOfAVolumeInUse(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can change owners")
-	}
+	skip.WithoutPrivileges(t, "change owners")
 
 	for _, test := range []struct{ name, volume, image, want string }{
 		{"root's", "true", "chown 1000:1000 .", "1000:1000 700"},

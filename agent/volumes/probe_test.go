@@ -2,7 +2,6 @@ package volumes
 
 import (
 	"log/slog"
-	"os"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -11,9 +10,7 @@ import (
 )
 
 func TestDiskFailedJudgesTheDiskOfTheData(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -58,9 +58,7 @@ func TestCreateRemove(t *testing.T) {
 }
 
 func TestPopulate(t *testing.T) {
-	if os.Getuid() != 0 {
-		skip.NeedsSetup(t, "files of other owners need root")
-	}
+	skip.WithoutPrivileges(t, "change owners")
 	src := t.TempDir()
 	must := func(err error) {
 		t.Helper()

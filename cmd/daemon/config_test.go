@@ -41,9 +41,7 @@ func configured(t *testing.T, file string, args ...string) (Config, error) {
 }
 
 func needRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "the daemon's configuration is refused without root")
-	}
+	skip.WithoutPrivileges(t, "configure a daemon")
 }
 
 func TestPrecedence(t *testing.T) {

@@ -14,9 +14,7 @@ import (
 
 // TestLibraries: with its libraries alone a program runs.
 func TestLibraries(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root for chroot")
-	}
+	skip.WithoutPrivileges(t, "call chroot")
 	program, err := exec.LookPath("cat")
 	if err != nil {
 		skip.NeedsSetup(t, "%v", err)

@@ -32,9 +32,7 @@ type shell struct {
 }
 
 func newShell(t *testing.T) *shell {
-	if os.Getuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=755"); err != nil {
 		skip.NeedsSetup(t, "cannot mount: %v", err)

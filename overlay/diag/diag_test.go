@@ -30,9 +30,7 @@ func of(all []Socket, local netip.AddrPort) []Socket {
 }
 
 func TestTCP(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: enters a network namespace")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	n := here(t)
 	for _, at := range []string{"127.0.0.1:0", "[::1]:0"} {
 		l, err := net.Listen("tcp", at)
@@ -81,9 +79,7 @@ func TestTCP(t *testing.T) {
 }
 
 func TestUDP(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: enters a network namespace")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	n := here(t)
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -101,9 +97,7 @@ func TestUDP(t *testing.T) {
 
 // Without sock_diag the same is found in /proc.
 func TestProc(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: enters a network namespace")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package wg
 import (
 	"log/slog"
 	"net/netip"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -12,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.zx2c4.com/wireguard/conn"
 	"golang.zx2c4.com/wireguard/device"
+
+	"skein/test/skip"
 )
 
 func TestClosedDevicesLeaveNoBuffersOrGoroutines(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: creates a TUN device in a network namespace")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	runtime.LockOSThread() // The thread and its namespace end with the test.
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Fatal(err)

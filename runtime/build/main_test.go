@@ -19,10 +19,7 @@ const inNamespace = "BUILD_TEST_IN_NAMESPACE"
 // TestMain runs the tests in a mount namespace of their own, as the daemon does: BuildKit mounts, and a killed test must leave nothing.
 func TestMain(m *testing.M) {
 	logrus.SetOutput(io.Discard)
-	if os.Geteuid() != 0 {
-		fmt.Println("skipped: builds mount file systems, which needs root" + skip.SetupHint)
-		return
-	}
+	skip.AllWithoutPrivileges("run containers")
 	if os.Getenv(inNamespace) == "" {
 		os.Exit(again())
 	}

@@ -20,9 +20,7 @@ import (
 
 func host(t *testing.T) (*Host, string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "make cgroups")
 	h, err := Probe()
 	if err != nil {
 		skip.NeedsSetup(t, "%v", err)

@@ -117,7 +117,7 @@ func (w slowWriter) Write(b []byte) (int, error) {
 }
 
 func TestReopenAfterKill(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	t.Parallel()
 	reg, _ := newRegistry(t)
@@ -209,7 +209,7 @@ func noMountsBelow(t *testing.T, root string) {
 }
 
 func TestDiskFull(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	reg, host := newRegistry(t)
 	// Well compressible: the blob fits, the files do not.

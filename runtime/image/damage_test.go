@@ -14,7 +14,7 @@ import (
 
 // TestDamagedDatabase: a store whose databases are damaged or gone is not opened, and nothing in it is deleted.
 func TestDamagedDatabase(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	cut := func(path string) error {
 		st, err := os.Stat(path)

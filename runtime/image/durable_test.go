@@ -15,7 +15,7 @@ import (
 
 // TestSharedLayerIsOnDisk: an image whose layers another pull has just unpacked, and has not synced yet, gets its name only after a sync.
 func TestSharedLayerIsOnDisk(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	reg, err := registry.New(registry.Config{})
 	if err != nil {

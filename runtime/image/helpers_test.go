@@ -39,7 +39,7 @@ func newRegistry(t *testing.T) (*registry.Registry, string) {
 
 func openStore(t *testing.T, root string) image.Store {
 	t.Helper()
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	s, err := image.Open(image.Config{Root: root})
 	if err != nil {

@@ -498,7 +498,7 @@ func TestRedirectOfTokenRequest(t *testing.T) {
 }
 
 func TestMirror(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	reg, mirror := newRegistry(t)
 	build(t, "gzip", tarOf(t, f("x", "1"))).push(t, reg, "library/web:v1")

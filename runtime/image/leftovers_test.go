@@ -30,7 +30,7 @@ func upperDir(m runtime.Mount) string {
 // TestLeftoverRootFilesystem: the files of a container with --rm come through, wherever 02e4915 or this version was killed while it moved
 // them from o/short to the snapshots.
 func TestLeftoverRootFilesystem(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	exchange := func(a, b string) error {
 		return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)

@@ -395,7 +395,7 @@ func TestOpenTwice(t *testing.T) {
 
 // TestCloseEndsEverything: no goroutine and no descriptor outlives the store.
 func TestCloseEndsEverything(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	reg, host := newRegistry(t)
 	threeLayers(t, "gzip").push(t, reg, "web:v1")

@@ -190,9 +190,7 @@ func TestApply(t *testing.T) {
 
 func needRoot(t *testing.T) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: owners and whiteouts")
-	}
+	skip.WithoutPrivileges(t, "unpack layers")
 }
 
 func TestApplyOverLower(t *testing.T) {

@@ -16,9 +16,7 @@ import (
 
 // TestPack: what Apply made of an archive, Pack writes so that Apply makes the same of it again.
 func TestPack(t *testing.T) {
-	if os.Getuid() != 0 {
-		skip.NeedsSetup(t, "whiteouts and owners need root")
-	}
+	skip.WithoutPrivileges(t, "unpack layers")
 	in := tarOf(t, e(dir, "etc/", ""), e(reg, "etc/conf", "text"), e(hard, "etc/again", "etc/conf"), e(sym, "link", "/etc/conf"), e(reg, "etc/.wh.gone", ""),
 		e(dir, "new/", ""), e(reg, "new/.wh..wh..opq", ""), e(reg, "new/f", ""), e(dir, "skipped/", ""), e(reg, "skipped/f", "x"))
 	first, below := t.TempDir(), t.TempDir()

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -48,9 +47,7 @@ func TestDecoderServesOneLayerAtATime(t *testing.T) {
 
 // A file does not keep the group that it inherits when it is made.
 func TestFileInSetgidDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: sets owners")
-	}
+	skip.WithoutPrivileges(t, "unpack layers")
 	var archive bytes.Buffer
 	w, dir := tar.NewWriter(&archive), t.TempDir()
 	if err := errors.Join(w.WriteHeader(&tar.Header{Name: "d/", Mode: 0o2775, Gid: 50}), w.WriteHeader(&tar.Header{Name: "d/f", Mode: 0o4777}), w.Close()); err != nil {

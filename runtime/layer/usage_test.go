@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"bytes"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -25,9 +24,7 @@ func du(t *testing.T, unit, dir string) (n int64) {
 }
 
 func TestUsageIsThatOfDu(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: makes whiteouts")
-	}
+	skip.WithoutPrivileges(t, "unpack layers")
 	large := strings.Repeat("x", 300<<10)
 	marked := e(reg, "f", "x")
 	marked.PAXRecords = map[string]string{"SCHILY.xattr.user.note": strings.Repeat("n", 2000)} // too long for the inode

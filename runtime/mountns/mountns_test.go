@@ -34,9 +34,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestEnter(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: makes mount namespaces")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	for _, mode := range []string{"shared", "private"} {
 		t.Run(mode, func(t *testing.T) {
 			cmd := exec.Command("/proc/self/exe", "host", t.TempDir(), mode)

@@ -31,9 +31,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	if os.Getuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	dir := t.TempDir()
 	_ = os.Chmod(filepath.Dir(dir), 0o755) // a mapped root must get there
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=755"); err != nil {

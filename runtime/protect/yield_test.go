@@ -12,9 +12,7 @@ import (
 )
 
 func TestYield(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: makes cgroups")
-	}
+	skip.WithoutPrivileges(t, "make cgroups")
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -16,9 +16,7 @@ import (
 // TestMountOverlay: every way shows all layers in their order. Without lowerdir+ few layers fit into one value and many do not, which are
 // the ways of older kernels.
 func TestMountOverlay(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	for _, tc := range []struct {
 		name           string
 		layers         int
@@ -128,9 +126,7 @@ func read(t *testing.T, name string) string {
 }
 
 func TestVolatileOverlayIsMountedAgain(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	plain := []runtime.Mount{{Type: "overlay", Options: overlayDirs(t, "s", 2)}}
 	for i, m := range [][]runtime.Mount{Volatile(plain), Volatile(plain), plain} {
 		fd, err := MountOverlay(m[0], Probe())
@@ -143,9 +139,7 @@ func TestVolatileOverlayIsMountedAgain(t *testing.T) {
 }
 
 func TestVolatileOverlayIsMountedAgainByAnOlderSupervisor(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	plain := []runtime.Mount{{Type: "overlay", Options: overlayDirs(t, "s", 1)}}
 	for i := range 3 {
 		o := parseOptions(Volatile(plain)[0].Options)

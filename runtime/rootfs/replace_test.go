@@ -19,9 +19,7 @@ import (
 
 // withBoundFile starts a process that alone has a file bound at target, and returns its pid.
 func withBoundFile(t *testing.T, source, target string) int {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	cmd := exec.CommandContext(t.Context(), "sleep", "600")
 	err := onOwnThread(func() error {
 		if err := errors.Join(leaveMounts(), os.WriteFile(target, nil, 0o600)); err != nil {

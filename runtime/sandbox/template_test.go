@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"os"
 	"testing"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -12,9 +11,7 @@ import (
 )
 
 func TestWhoUsesTheTemplate(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "mount namespaces need root")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	template, err := rootfs.NewTemplate()
 	if err != nil {
 		t.Fatal(err)

@@ -43,10 +43,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	if os.Geteuid() != 0 {
-		fmt.Println("skipped: needs root" + skip.SetupHint)
-		os.Exit(0)
-	}
+	skip.AllWithoutPrivileges("run containers")
 	dir, err := os.MkdirTemp("", "skein-supervisor-test")
 	if err == nil {
 		err = buildBase(dir)

@@ -16,7 +16,7 @@ import (
 
 func newZygote(t *testing.T) (*Pool, *Zygote) {
 	t.Helper()
-	skip.WithoutRoot(t, "start a zygote")
+	skip.WithoutPrivileges(t, "start a zygote")
 
 	pool, err := NewPool(8)
 	if err != nil {

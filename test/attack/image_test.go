@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/layer"
+	"skein/test/skip"
 )
 
 // heap measures, until stop, how much more memory this process has taken than it had.
@@ -334,9 +335,7 @@ func TestHostileArchive(t *testing.T) {
 // host's as fast as he can: nothing of the host is made, removed, given away or changed in its mode. (Nobody can reach a layer while it is
 // unpacked; this is the second line.) Setting attributes or making files by path hits the host within a few rounds.
 func TestUnpackWhileSwapping(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	skip.WithoutPrivileges(t, "unpack layers")
 	dir, check := victim(t)
 	base := t.TempDir()
 	evil := []tar.Header{entry(tar.TypeDir, "d", ""), entry(tar.TypeReg, "d/secret", "evil"), {Typeflag: tar.TypeSymlink, Name: "d/link", Linkname: "x", Uid: 1000},

@@ -35,6 +35,7 @@ import (
 	"skein/runtime/cgroup"
 	"skein/runtime/image"
 	"skein/runtime/supervisor"
+	"skein/test/skip"
 )
 
 // node is an engine with its API, image store and supervisor, composed as the daemon does; the engine is this process, so that its
@@ -71,9 +72,7 @@ func (noNetwork) SCTP() bool                                                  { 
 // newNode starts one. The test fails if it leaves a mount or a group behind.
 func newNode(t testing.TB) *node {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	n := &node{t: t, dir: t.TempDir()}
 	n.group = ownGroups() + "/" + filepath.Base(filepath.Dir(n.dir))
 	n.sock = filepath.Join(n.dir, "api.sock")

@@ -24,6 +24,7 @@ import (
 	"skein/runtime/sandbox"
 	"skein/runtime/supervisor"
 	_ "skein/test/programs"
+	"skein/test/skip"
 )
 
 // insideEnv is set in hostile containers: a test binary that finds it was lured inside.
@@ -68,9 +69,7 @@ type world struct {
 // newWorld starts a supervisor. The test fails if it leaves a mount or a group behind.
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	base, err := buildHostile()
 	if err != nil {
 		t.Fatal(err)

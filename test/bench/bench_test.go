@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/test/images"
+	"skein/test/skip"
 	"skein/test/tier"
 )
 
@@ -25,9 +26,7 @@ func TestRuntimeSteps(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: real containers are left out")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes namespaces, mounts and cgroups")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	b := &bench{dir: t.TempDir(), opts: options{rounds: 1, crowd: 5, million: 20_000, binary: "/proc/self/exe"}}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()

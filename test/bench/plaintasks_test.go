@@ -9,12 +9,14 @@ import (
 
 	"skein/runtime/cgroup"
 	"skein/test/images"
+	"skein/test/skip"
 )
 
 // A floor that left out a part of a task would make Skein look worse than it is, and one that stayed would spoil the next measurement.
 func TestPlainTasksAreContainers(t *testing.T) {
-	if testing.Short() || os.Geteuid() != 0 {
-		t.Skip("needs root, and no -short: makes namespaces, mounts and cgroups")
+	skip.WithoutPrivileges(t, "run containers")
+	if testing.Short() {
+		t.Skip("-short: real containers are left out")
 	}
 	must := func(err error) {
 		t.Helper()

@@ -42,7 +42,7 @@ const Patience = 2 * time.Minute
 // NeedRoot skips tests that cannot run here.
 func NeedRoot(t testing.TB) {
 	t.Helper()
-	skip.WithoutRoot(t, "make network namespaces, mounts and cgroups")
+	skip.WithoutPrivileges(t, "run containers")
 	if testing.Short() {
 		t.Skip("-short: real clusters are left out")
 	}

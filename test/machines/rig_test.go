@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"skein/test/lab"
+	"skein/test/privileges"
 	_ "skein/test/programs"
 	"skein/test/tier"
 )
@@ -52,7 +53,7 @@ const (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	tier.SkipLater(m, "test/machines")
-	if os.Getenv(releaseEnv) != "" || os.Geteuid() != 0 || testing.Short() || os.Getenv("SKEIN_MACHINE_TREE") == "" {
+	if os.Getenv(releaseEnv) != "" || privileges.Check() != nil || testing.Short() || os.Getenv("SKEIN_MACHINE_TREE") == "" {
 		os.Exit(m.Run())
 	}
 	if err := runApart(); err != nil {

@@ -9,7 +9,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -21,6 +20,7 @@ import (
 	"syscall"
 
 	"skein/cmd/release/packaging"
+	"skein/test/privileges"
 	"skein/test/seeds"
 )
 
@@ -31,6 +31,16 @@ type options struct {
 	firstSeed               uint64
 	search                  bool
 	only                    map[string]bool
+}
+
+// runsTests reports whether a chosen step could pass by skipping its tests.
+func (o options) runsTests() bool {
+	for name := range o.only {
+		if name != buildStep && name != checkVulnerabilities().name {
+			return true
+		}
+	}
+	return len(o.only) == 0
 }
 
 var exitCodes = map[verdict]int{passed: 0, failed: 1, incomplete: 3}
@@ -62,8 +72,8 @@ func main() {
 		}
 		return
 	}
-	if os.Geteuid() != 0 && len(r.only) == 0 {
-		fail(errors.New(`most steps start clusters, which needs root: run it with sudo env "PATH=$PATH"`))
+	if err := privileges.CheckSetup(); err != nil && r.runsTests() {
+		fail(fmt.Errorf("a release may skip no test, but %w", err))
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -1,10 +1,13 @@
-// Package skip says why a test cannot run. As root, test/run takes every skip for a failure, except those of Lacking.
+// Package skip says why a test cannot run. Where it can set everything up, test/run takes every skip for a failure, except those of Lacking.
 package skip
 
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"testing"
+
+	"skein/test/privileges"
 )
 
 // Attribute is the key by which test/report knows such a skip.
@@ -17,19 +20,36 @@ func Lacking(t testing.TB, format string, args ...any) {
 	t.Skip("for lack of " + fmt.Sprintf(format, args...))
 }
 
-// SetupHint ends the message of a skip that test/run avoids.
-const SetupHint = " (test/run, as root, sets up what the tests need)"
-
-// NeedsSetup skips a test for lack of root or of a program, and says how to run it.
+// NeedsSetup skips a test for lack of something that test/run sets up, and says how to run it.
 func NeedsSetup(t testing.TB, format string, args ...any) {
 	t.Helper()
-	t.Skip(fmt.Sprintf(format, args...) + SetupHint)
+	t.Skip(fmt.Sprintf(format, args...) + " (test/run, with root privileges, sets up what the tests need)")
 }
 
-// WithoutRoot skips a test unless root runs it. The purpose completes "needs root to".
-func WithoutRoot(t testing.TB, purpose string) {
+// WithoutProgram skips a test unless the program is on the PATH.
+func WithoutProgram(t testing.TB, name string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		NeedsSetup(t, "needs root to %s", purpose)
+	if _, err := exec.LookPath(name); err != nil {
+		NeedsSetup(t, "needs the program %s", name)
+	}
+}
+
+const needsPrivileges = "needs root privileges to "
+
+// WithoutPrivileges skips a test unless it can make namespaces, mounts and cgroups. The purpose completes "needs root privileges to".
+func WithoutPrivileges(t testing.TB, purpose string) {
+	t.Helper()
+	if err := privileges.Check(); err != nil {
+		t.Log(err)
+		t.Skip(needsPrivileges + purpose)
+	}
+}
+
+// AllWithoutPrivileges is WithoutPrivileges for a TestMain. It exits, and test/report counts all tests of the package as skipped.
+func AllWithoutPrivileges(purpose string) {
+	if err := privileges.Check(); err != nil {
+		fmt.Println(needsPrivileges + purpose)
+		fmt.Println(err)
+		os.Exit(0)
 	}
 }

@@ -47,9 +47,8 @@ func runScript(t *testing.T, dir, script string) string {
 }
 
 func newFullDisk(t *testing.T) fullDisk {
-	if _, err := exec.LookPath("mkfs.ext4"); err != nil || os.Getuid() != 0 {
-		skip.NeedsSetup(t, "needs root and Debian's package e2fsprogs")
-	}
+	skip.WithoutPrivileges(t, "mount")
+	skip.WithoutProgram(t, "mkfs.ext4")
 	dir := t.TempDir()
 	runScript(t, dir, "truncate -s 8M disk; mkfs.ext4 -q -m 0 -b 4096 -O ^has_journal disk; mkdir ext4; mount -o loop disk ext4")
 	t.Cleanup(func() { succeed(t, unix.Unmount(dir+"/ext4", unix.MNT_DETACH)) })

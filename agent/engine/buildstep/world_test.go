@@ -45,10 +45,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	if os.Geteuid() != 0 {
-		fmt.Println("skipped: needs root" + skip.SetupHint)
-		os.Exit(0)
-	}
+	skip.AllWithoutPrivileges("run containers")
 	dir := os.Getenv(dirEnv)
 	if dir == "" {
 		fmt.Fprintln(os.Stderr, sharedHost())

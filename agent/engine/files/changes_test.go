@@ -60,9 +60,7 @@ func layerDir(t *testing.T, entries ...string) *os.File {
 }
 
 func TestChanges(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root for whiteouts")
-	}
+	skip.WithoutPrivileges(t, "make whiteouts")
 	below := []string{"d etc", "f etc/passwd", "d bin", "f bin/sh", "f bin/ls", "d home", "f home/a", "f home/b", "d deep", "d deep/er", "f deep/er/x", "f now-dir", "d now-file"}
 	for _, tc := range []struct {
 		name  string

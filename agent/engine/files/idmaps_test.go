@@ -16,9 +16,7 @@ import (
 )
 
 func TestCopyMapsOwners(t *testing.T) {
-	if os.Getuid() != 0 {
-		skip.NeedsSetup(t, "changing owners needs root")
-	}
+	skip.WithoutPrivileges(t, "change owners")
 	ids := IDMaps{UIDs: []specs.LinuxIDMapping{{HostID: 1000, Size: 10}, {ContainerID: 10, HostID: 5000, Size: 10}}, GIDs: []specs.LinuxIDMapping{{HostID: 2000, Size: 10}}}
 	root, err := os.Open(t.TempDir())
 	if err != nil {

@@ -13,9 +13,7 @@ import (
 )
 
 func TestMountPointsShowOnlyWhereTheImageHasNothing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	if err := errors.Join(

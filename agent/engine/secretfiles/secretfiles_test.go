@@ -24,9 +24,7 @@ func inMemory(t *testing.T, path string) bool {
 // Where the run directory is on a disk, the files get memory of their own until the last task is gone.
 func TestOnADisk(t *testing.T) {
 	run := t.TempDir()
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "mount")
 	if inMemory(t, run) {
 		skip.Lacking(t, "a TMPDIR on a disk")
 	}

@@ -50,9 +50,7 @@ func TestUnreachable(t *testing.T) {
 }
 
 func TestListenersOfTheKernel(t *testing.T) {
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root: enters a network namespace")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	for network, reached := range map[string]bool{"tcp": true, "tcp4": true, "tcp6": false} {
 		l, err := net.Listen(network, ":0")
 		if err != nil {

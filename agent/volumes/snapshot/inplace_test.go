@@ -36,9 +36,8 @@ func shell(t *testing.T, dir, script string) {
 }
 
 func newExt4(t *testing.T, size string) string {
-	if _, err := exec.LookPath("mkfs.ext4"); err != nil || os.Getuid() != 0 {
-		skip.NeedsSetup(t, "needs root and Debian's package e2fsprogs")
-	}
+	skip.WithoutPrivileges(t, "mount")
+	skip.WithoutProgram(t, "mkfs.ext4")
 	dir := t.TempDir()
 	shell(t, dir, "truncate -s "+size+" disk; mkfs.ext4 -q -m 0 -b 4096 -O ^has_journal disk; mkdir ext4; mount -o loop disk ext4")
 	t.Cleanup(func() { must(0, unix.Unmount(dir+"/ext4", unix.MNT_DETACH)) })

@@ -51,7 +51,7 @@ func TestMain(m *testing.M) {
 
 func newStore(t *testing.T) image.Store {
 	t.Helper()
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	s, err := image.Open(image.Config{Root: t.TempDir()})
 	if err != nil {

@@ -35,6 +35,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"skein/test/privileges"
 )
 
 // options of a run.
@@ -106,8 +108,8 @@ func run(ctx context.Context, o options) error {
 			return fmt.Errorf("no part is called %q", w)
 		}
 	}
-	if os.Geteuid() != 0 {
-		return errors.New("needs root: makes network namespaces")
+	if err := privileges.Check(); err != nil {
+		return err
 	}
 	runtime.GOMAXPROCS(64) // threads that wait in the kernel keep their P: the scheduler is not what is measured
 	for _, p := range parts {

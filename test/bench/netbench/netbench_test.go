@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 // TestParts does a little of each part; figures are for people.
@@ -12,9 +14,7 @@ func TestParts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: makes networks of a few nodes")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces")
-	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	o := options{rounds: 1, slice: 5 * time.Millisecond, metrics: "rr,udp,conn,stream", containers: 6, nodes: 3, endpoints: 50, changes: 4,
 		idleNodes: []int{2}, idleFor: 100 * time.Millisecond}
 	t.Setenv("TMPDIR", t.TempDir())

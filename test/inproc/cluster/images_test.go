@@ -218,9 +218,7 @@ func (m *member) pull(t *testing.T, ref string) error {
 
 func needsRoot(t *testing.T) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		skip.NeedsSetup(t, "image stores make layers of other owners: run as root")
-	}
+	skip.WithoutPrivileges(t, "unpack layers")
 }
 
 // TestImagesAreFetchedOnce: nodes that pull one image at a time take one copy from its registry; with the registry gone, a new node gets it.

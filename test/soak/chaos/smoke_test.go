@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 // TestSmoke is a short run of the program: three faults whose outcome does not depend on how busy the machine is.
@@ -25,9 +27,7 @@ func needCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: real clusters are left out")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces, mounts and cgroups")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 }
 
 // TestQuorumLost loses two of three managers and their disks.

@@ -1,12 +1,13 @@
 package endure
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/moby/moby/api/types/container"
+
+	"skein/test/skip"
 )
 
 // TestShort is every run of the program, a few seconds of each, with a fixed seed.
@@ -14,9 +15,7 @@ func TestShort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: real nodes are left out")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces, mounts and cgroups")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	short := map[string]int{"kill-daemon": 4, "kill-supervisor": 3, "kill-both": 2, "oom": 10, "many": 24, "many-bridge": 8, "many-direct": 24, "cycles": 16, "cycles-direct": 60}
 	w, err := newWorld(t.Context(), options{name: "endt", seed: 1, clients: 3})
 	if err != nil {

@@ -1,9 +1,10 @@
 package flow
 
 import (
-	"os"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 // TestSmoke is a short run of the program.
@@ -11,9 +12,7 @@ func TestSmoke(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: real clusters are left out")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces, mounts and cgroups")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	broken, err := run(t.Context(), options{name: "flo", managers: 3, workers: 1, replicas: 3, ops: 4, seed: 1, only: "start-first,stop-first,drain-worker,kill-leader",
 		stream: time.Second, drain: 2 * time.Second, pause: 50 * time.Millisecond})
 	if err != nil {

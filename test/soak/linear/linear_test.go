@@ -2,13 +2,13 @@ package linear
 
 import (
 	"math"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/test/skip"
 	"skein/test/soak/nemesis"
 )
 
@@ -17,9 +17,7 @@ func TestSmoke(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: real clusters are left out")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces, mounts and cgroups")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	plan := []nemesis.Step{
 		{At: 500 * time.Millisecond, Kind: nemesis.Kill, Leader: true},
 		{At: 3 * time.Second, Kind: nemesis.Stop, Leader: true, For: 3 * nemesis.Lease},

@@ -1,8 +1,9 @@
 package matrix
 
 import (
-	"os"
 	"testing"
+
+	"skein/test/skip"
 )
 
 // TestShort is the whole matrix with few requests.
@@ -10,9 +11,7 @@ func TestShort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: real nodes are left out")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces, mounts and cgroups")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	broken, err := run(t.Context(), options{name: "mtxt", nodes: 3, requests: 300, clients: 4}, t.Logf)
 	if err != nil {
 		t.Fatal(err)

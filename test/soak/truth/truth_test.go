@@ -1,9 +1,10 @@
 package truth
 
 import (
-	"os"
 	"testing"
 	"time"
+
+	"skein/test/skip"
 )
 
 // TestShort is two faults with all the time that a loaded machine needs.
@@ -11,9 +12,7 @@ func TestShort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: real nodes are left out")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: makes network namespaces, mounts and cgroups")
-	}
+	skip.WithoutPrivileges(t, "run containers")
 	broken, err := run(t.Context(), options{name: "trut", managers: 1, workers: 2, hold: 2 * time.Second, within: settle, rounds: 1, faults: "cut-worker,kill-leader"})
 	if err != nil {
 		t.Fatal(err)

@@ -120,7 +120,7 @@ func TestRestart(t *testing.T) {
 
 // The daemon's own pushes move no bytes, and images of the node can be pulled by a tag that was never pushed.
 func TestNodesOwnImages(t *testing.T) {
-	skip.WithoutRoot(t, "unpack layers")
+	skip.WithoutPrivileges(t, "unpack layers")
 
 	n := newNode(t)
 	art, err := image.FromBinary("/app", []byte("\x7fELF program"), ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, ocispec.ImageConfig{})
