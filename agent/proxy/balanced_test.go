@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"skein/manager/api/route"
+	"skein/test/tier"
 	"skein/test/unpacked"
 )
 
@@ -63,6 +64,8 @@ func TestClientOfALoadBalancerGetsOnlyItsShare(t *testing.T) {
 
 // TestBehindHAProxy has a listener for each port and version of the PROXY protocol, whose checks name no host.
 func TestBehindHAProxy(t *testing.T) {
+	tier.InCI(t)
+
 	program := unpacked.Program(unpacked.Tree(t, unpacked.Balancers), "haproxy")
 	r := newRig(t)
 	r.echoing("web", "shop.test https=optional allow=127.0.0.9", "127.0.0.1")

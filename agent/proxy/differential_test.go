@@ -23,6 +23,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"skein/test/tier"
 )
 
 var (
@@ -32,6 +34,7 @@ var (
 
 // TestTransparent sends random requests to a task of random behaviour, directly and through a route. Both ends must see the same.
 func TestTransparent(t *testing.T) {
+	cases := tier.Sample(t, *seeds)
 	r := newRig(t)
 	var current atomic.Pointer[run]
 	task := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { current.Load().serve(w, req) }))
@@ -44,7 +47,7 @@ func TestTransparent(t *testing.T) {
 		r.service(protocol, protocol+".test protocol="+protocol, nil)
 		r.endpoint(protocol, protocol, 1, task.Listener.Addr().(*net.TCPAddr).Port)
 	}
-	for seed := *firstSeed; seed < *firstSeed+*seeds && !t.Failed(); seed++ {
+	for seed := *firstSeed; seed < *firstSeed+cases && !t.Failed(); seed++ {
 		s := newScript(seed)
 		var saw [2]string
 		for i, addr := range []string{task.Listener.Addr().String(), r.addrs[80]} {

@@ -15,6 +15,7 @@ import (
 	"skein/manager/store"
 	"skein/scheduler"
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 var (
@@ -25,11 +26,7 @@ var (
 // TestSimulation drives the controllers through random histories on a virtual clock, with agents that are slow, fail and disappear,
 // checks after every step what must always hold, and at the end what must hold once everything is quiet.
 func TestSimulation(t *testing.T) {
-	n := *seedCount
-	if testing.Short() {
-		n = min(n, 60)
-	}
-	seeds.Orchestrator.Play(t, *firstSeed, n, simulate)
+	seeds.Orchestrator.Play(t, *firstSeed, tier.Sample(t, *seedCount), simulate)
 }
 
 type sim struct {

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/test/tier"
 )
 
 // generator makes transactions that are mostly sensible and sometimes stale, wrong or too much.
@@ -279,10 +280,7 @@ func checkTasks(t *testing.T, tx store.ReadTx, hold func(what, by string)) {
 // TestRandomTransactions: invariants hold, refused transactions leave nothing, a copy restored from a snapshot half-way goes on
 // exactly as the original, and so does a replay of the log.
 func TestRandomTransactions(t *testing.T) {
-	seeds := 30
-	if testing.Short() {
-		seeds = 8
-	}
+	seeds := tier.Sample(t, 30)
 	done, partly, refused := 0, 0, 0
 	for seed := range seeds {
 		c := newCluster(t)

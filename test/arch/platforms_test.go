@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"skein/test/tier"
 )
 
 type importer struct {
@@ -29,6 +31,8 @@ func (i importer) Import(path string) (*types.Package, error) {
 
 // TestOtherPlatforms checks the types of the whole program from source. To compile its libraries would take CI minutes for each platform.
 func TestOtherPlatforms(t *testing.T) {
+	tier.InCI(t)
+
 	for _, platform := range []struct{ system, arch, mustHave string }{
 		{"linux", "arm64", "skein/cmd/daemon"},
 		{"darwin", "arm64", "skein/cmd/cli"},

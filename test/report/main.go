@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"skein/test/privileges"
 	"skein/test/tier"
 )
 
@@ -44,9 +45,12 @@ func runRequest(args []string) error {
 	if err != nil {
 		return err
 	}
+
+	noSetup := privileges.CheckSetup()
 	r := &report{
 		out:      os.Stdout,
-		strict:   os.Geteuid() == 0 && !asked.has("short"),
+		strict:   noSetup == nil && !asked.has("short"),
+		noSetup:  noSetup,
 		verbose:  asked.has("v") || asked.has("bench") || asked.has("list"),
 		failFast: asked.has("failfast"),
 	}
@@ -59,15 +63,17 @@ func runRequest(args []string) error {
 		commands = append(commands, cmd)
 		r.progress.total += len(b.packages)
 	}
+
 	stop := r.progress.printEvery(os.Stderr, 30*time.Second)
 	err = r.run(commands...)
 	stop()
+
 	fmt.Print(laterTiers(asked.tier))
-	return err
+	return errors.Join(err, r.summarize())
 }
 
 func environment(asked request) ([]string, error) {
-	env := append(os.Environ(), tier.RunnerVariable+"=1")
+	env := append(os.Environ(), tier.RunnerVariable+"="+string(asked.tier))
 	if !asked.has("race") {
 		return env, nil
 	}
@@ -86,7 +92,7 @@ func (r *report) run(commands ...*exec.Cmd) (err error) {
 			break
 		}
 	}
-	return errors.Join(err, r.summarize())
+	return err
 }
 
 func (r *report) follow(cmd *exec.Cmd) error {

@@ -27,7 +27,8 @@ type omission struct {
 
 type report struct {
 	out      io.Writer
-	strict   bool // a skip that setup can avoid is a failure
+	strict   bool  // a skip that setup can avoid is a failure
+	noSetup  error // why test/setup cannot do its work here, if so
 	verbose  bool
 	failFast bool
 
@@ -136,6 +137,9 @@ func (r *report) summarize() error {
 		fmt.Fprintf(r.out, "\nKnown failures, described in docs/reference/limits.md:\n  %s\n", strings.Join(r.knownFailures, "\n  "))
 	}
 	r.list("Left out:", func(o omission) bool { return !r.refuses(o) })
+	if r.noSetup != nil && len(r.omitted) > 0 {
+		fmt.Fprintf(r.out, "\nThis run is incomplete, because %v\n", r.noSetup)
+	}
 	if r.recap != "" {
 		fmt.Fprintf(r.out, "\nLast messages of the failed tests:\n%s", r.recap)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -28,9 +29,35 @@ func TestReport(t *testing.T) {
 		var out strings.Builder
 		r := &report{out: &out, strict: c.strict}
 		err := r.run(exec.CommandContext(t.Context(), "go", "test", "-json", "-run", c.run, "./testdata/"+c.pkg))
+		err = errors.Join(err, r.summarize())
 		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(c.want), `\*`, ".*") + "$")
 		if (err != nil) != c.fails || !want.MatchString(out.String()) {
 			t.Errorf("%+v: got %v and\n%s", c, err, &out)
 		}
+	}
+}
+
+func TestAnIncompleteRunEndsWithItsCause(t *testing.T) {
+	tests := []struct {
+		name    string
+		omitted []omission
+		want    string
+	}{
+		{name: "nothing was left out"},
+		{
+			name:    "a test was left out",
+			omitted: []omission{{pkg: "shed", test: "TestNail", reason: "needs a hammer"}},
+			want:    "\nLeft out:\n  needs a hammer\n    shed: TestNail\n\nThis run is incomplete, because the shop is closed\n",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			var out strings.Builder
+			r := &report{out: &out, noSetup: errors.New("the shop is closed"), omitted: test.omitted}
+
+			if err := r.summarize(); err != nil || out.String() != test.want {
+				t.Errorf("got %v and %q, want %q", err, &out, test.want)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -28,34 +29,61 @@ func (b batch) arguments() []string {
 func batchesOf(wanted tier.Tier, packages []string) []batch {
 	var folders, singleTests batch
 	for _, pkg := range packages {
-		if own, _ := tier.PlaceOf(pkg); wanted == own || wanted == tier.All {
+		if wanted == tier.Of(pkg) || wanted == tier.All {
 			folders.packages = append(folders.packages, pkg)
 		}
 	}
-	slices.SortStableFunc(folders.packages, func(a, b string) int {
-		_, first := tier.PlaceOf(a)
-		_, second := tier.PlaceOf(b)
-		return first - second
-	})
+
 	for _, s := range tier.Suites {
+		pkg := "skein/" + s.Folder
+		if s.Test == "" || wanted == tier.All || !slices.Contains(packages, pkg) {
+			continue
+		}
+
 		switch {
-		case s.Test == "" || wanted == tier.All:
-		case slices.ContainsFunc(folders.packages, s.Includes):
+		case tier.Of(pkg) == wanted && !s.Sampled:
 			folders.skip = append(folders.skip, s.Pattern())
-		case s.Tier == wanted && slices.ContainsFunc(packages, s.Includes):
-			singleTests.packages = append(singleTests.packages, "skein/"+s.Folder)
+		case s.Tier == wanted && wanted == tier.Quick:
+			// tier.SkipLater selects this test, so it needs no call of its own, and can wait while the others compute.
+			folders.packages = append(folders.packages, pkg)
+		case s.Tier == wanted:
+			singleTests.packages = append(singleTests.packages, pkg)
 			singleTests.run = append(singleTests.run, s.Pattern())
 		}
 	}
-	return slices.DeleteFunc([]batch{folders, singleTests}, func(b batch) bool { return len(b.packages) == 0 })
+
+	var batches []batch
+	for _, b := range []batch{folders, singleTests} {
+		if len(b.packages) > 0 {
+			b.packages = inStartingOrder(wanted, b.packages)
+			batches = append(batches, b)
+		}
+	}
+	return batches
+}
+
+// inStartingOrder sorts packages by their first row of that tier, and names each once.
+func inStartingOrder(wanted tier.Tier, packages []string) []string {
+	position := func(pkg string) int {
+		for row, s := range tier.Suites {
+			if s.IsIn(wanted) && s.Includes(pkg) {
+				return row
+			}
+		}
+		return len(tier.Suites)
+	}
+
+	slices.SortFunc(packages, func(a, b string) int {
+		return cmp.Or(position(a)-position(b), strings.Compare(a, b))
+	})
+	return slices.Compact(packages)
 }
 
 // needsOf returns the arguments of test/setup for one tier of some packages.
 func needsOf(wanted tier.Tier, packages []string, isLong bool) []string {
 	var needs []string
 	for _, s := range tier.Suites {
-		isInTier := wanted == s.Tier || wanted == tier.All
-		if !isInTier || !slices.ContainsFunc(packages, s.Includes) {
+		if !s.IsIn(wanted) || !slices.ContainsFunc(packages, s.Includes) {
 			continue
 		}
 		needs = append(needs, strings.Fields(s.Needs)...)
@@ -80,7 +108,7 @@ func laterTiers(ran tier.Tier) string {
 				names = append(names, s.String())
 			}
 		}
-		text += "\nLeft to test/run -tier=" + string(later) + ":\n  " + strings.Join(names, ", ") + "\n"
+		text += "\nLeft to test/run -tier=" + string(later) + ":\n  " + strings.Join(names, "\n  ") + "\n"
 	}
 	return text
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -34,69 +36,149 @@ func TestParseRequest(t *testing.T) {
 }
 
 func TestBatchesAndNeeds(t *testing.T) {
-	packages := []string{"skein/agent", "skein/overlay/dns", "skein/test/anywhere", "skein/test/manual"}
-	for _, c := range []struct {
+	packages := []string{"skein/agent", "skein/agent/proxy", "skein/overlay/dns", "skein/test/anywhere", "skein/test/e2e"}
+	tests := []struct {
 		tier         tier.Tier
 		calls, needs string
-	}{
-		{tier.Quick, "[skein/overlay/dns skein/agent][skein/test/manual -run=^TestPages$/^tutorial$]", "base apps postgresql python"},
-		{tier.CI, "[skein/test/manual skein/test/anywhere -skip=^TestPages$/^tutorial$|^TestSwitch$]", "base apps plugins postgresql python registry"},
-		{tier.Release, "[skein/test/anywhere -run=^TestSwitch$]", "base 02e4915f"},
-		{tier.All, "[skein/overlay/dns skein/test/manual skein/test/anywhere skein/agent]", "base 02e4915f apps plugins postgresql python registry"},
-	} {
-		calls := ""
-		for _, b := range batchesOf(c.tier, packages) {
-			calls += fmt.Sprint(b.arguments())
-		}
-		needs := strings.Join(needsOf(c.tier, packages, false), " ")
-		if calls != c.calls || needs != c.needs {
-			t.Errorf("%s: got %s with %q, want %s with %q", c.tier, calls, needs, c.calls, c.needs)
+	}{{
+		tier:  tier.Quick,
+		calls: "[skein/overlay/dns skein/test/e2e skein/agent skein/agent/proxy -skip=^TestBehindHAProxy$]",
+		needs: "base",
+	}, {
+		tier: tier.CI,
+		calls: "[skein/test/e2e skein/test/anywhere -skip=^TestFirstLight$|^TestRemovedManagersReturn$|^TestSwitch$]" +
+			"[skein/agent/proxy -run=^TestBehindHAProxy$|^TestTransparent$]",
+		needs: "base balancers plugins",
+	}, {
+		tier:  tier.Release,
+		calls: "[skein/test/e2e skein/test/anywhere -run=^TestRemovedManagersReturn$|^TestSwitch$]",
+		needs: "base 02e4915f",
+	}, {
+		tier:  tier.All,
+		calls: "[skein/overlay/dns skein/test/e2e skein/test/anywhere skein/agent/proxy skein/agent]",
+		needs: "base 02e4915f balancers plugins",
+	}}
+	for _, test := range tests {
+		t.Run(string(test.tier), func(t *testing.T) {
+			calls := ""
+			for _, b := range batchesOf(test.tier, packages) {
+				calls += fmt.Sprint(b.arguments())
+			}
+
+			needs := strings.Join(needsOf(test.tier, packages, false), " ")
+			if calls != test.calls || needs != test.needs {
+				t.Errorf("got %s with %q, want %s with %q", calls, needs, test.calls, test.needs)
+			}
+		})
+	}
+}
+
+func TestTheQuickTierNeedsNoPackageOfOneDebian(t *testing.T) {
+	for _, s := range tier.Suites {
+		if (s.Tier == tier.Quick || s.Sampled) && s.Needs != "" {
+			t.Errorf("%v runs in the quick tier, but needs %s: move it to the ci tier", s, s.Needs)
 		}
 	}
 }
 
-// One -skip serves all packages of a tier, so a second test of the same name would run in none.
-func TestNoTestIsDropped(t *testing.T) {
-	declaredIn := map[string][]string{}
-	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+// declaredTests returns the names of the tests of each package.
+func declaredTests(t *testing.T) map[string][]string {
+	t.Helper()
 	packages, err := request{patterns: []string{"skein/..."}}.packages()
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	tests := map[string][]string{}
+	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(\w* ?\*testing\.T\)`)
 	for _, pkg := range packages {
-		files, _ := filepath.Glob("../../" + strings.TrimPrefix(pkg, "skein/") + "/*_test.go") // The pattern is well formed.
-		for _, file := range files {
-			for _, found := range declaration.FindAllStringSubmatch(read(t, file), -1) {
-				declaredIn[found[1]] = append(declaredIn[found[1]], pkg)
+		for _, found := range declaration.FindAllStringSubmatch(testSource(t, pkg), -1) {
+			tests[pkg] = append(tests[pkg], found[1])
+		}
+	}
+	return tests
+}
+
+// testSource returns the text of all test files of a package.
+func testSource(t *testing.T, pkg string) string {
+	t.Helper()
+	files, _ := filepath.Glob("../../" + strings.TrimPrefix(pkg, "skein/") + "/*_test.go") // The pattern is well formed.
+
+	var source strings.Builder
+	for _, file := range files {
+		source.WriteString(read(t, file))
+	}
+	return source.String()
+}
+
+// One -skip serves all packages of a tier, so a test of a like name in another package could run in none.
+func TestNoTestIsDropped(t *testing.T) {
+	notRun := declaredTests(t)
+	packages := slices.Collect(maps.Keys(notRun))
+
+	for _, each := range tier.InOrder {
+		for _, b := range batchesOf(each, packages) {
+			run := regexp.MustCompile(strings.Join(b.run, "|"))
+			skip := regexp.MustCompile(cmp.Or(strings.Join(b.skip, "|"), "^$"))
+
+			for _, pkg := range b.packages {
+				isLimited := each == tier.Quick && tier.Of(pkg) != tier.Quick
+				notRun[pkg] = slices.DeleteFunc(notRun[pkg], func(test string) bool {
+					if isLimited && !hasQuickRow(pkg, test) {
+						return false
+					}
+					return run.MatchString(test) && !skip.MatchString(test)
+				})
 			}
 		}
 	}
+
+	for pkg, tests := range notRun {
+		if len(tests) > 0 {
+			t.Errorf("no tier runs %v of %s: rename them, or give them a row", tests, pkg)
+		}
+	}
+}
+
+func hasQuickRow(pkg, test string) bool {
+	return slices.ContainsFunc(tier.Suites, func(s tier.Suite) bool { return s.Tier == tier.Quick && s.Includes(pkg) && s.Names(test) })
+}
+
+func TestEachRowNamesTests(t *testing.T) {
+	tests := declaredTests(t)
+	packages := slices.Collect(maps.Keys(tests))
+
 	for _, s := range tier.Suites {
-		if !slices.ContainsFunc(packages, s.Includes) {
+		pkg := "skein/" + s.Folder
+		switch {
+		case !slices.ContainsFunc(packages, s.Includes):
 			t.Errorf("%s does not exist", s.Folder)
-		}
-		if s.Test == "" {
-			continue
-		}
-		folderTier, _ := tier.PlaceOf("skein/" + s.Folder)
-		function, _, _ := strings.Cut(s.Test, "/")
-		skippedIn := slices.DeleteFunc(slices.Clone(declaredIn[function]), func(pkg string) bool {
-			own, _ := tier.PlaceOf(pkg)
-			return own != folderTier
-		})
-		if folderTier == s.Tier || !slices.Equal(skippedIn, []string{"skein/" + s.Folder}) {
-			t.Errorf("%v must have another tier than its folder, and be the only test of that name there; found in %v", s, skippedIn)
+		case s.Test == "":
+		case !slices.ContainsFunc(tests[pkg], s.Names):
+			t.Errorf("%v matches no test", s)
+		case tier.Of(pkg) == s.Tier:
+			t.Errorf("%v must have another tier than its folder", s)
 		}
 	}
 }
 
 func TestTheMapGivesEachFoldersTier(t *testing.T) {
-	rows := regexp.MustCompile("(?m)^\\| \\[?`(test/\\w+)`[^|]*\\| ([^|]*) \\|").FindAllStringSubmatch(read(t, "../README.md"), -1)
+	page := read(t, "../README.md")
+	folders, _, _ := strings.Cut(page, "\n## ")
+	rows := regexp.MustCompile("(?m)^\\| \\[?`(test/\\w+)`[^|]*\\| ([^|]*) \\|").FindAllStringSubmatch(folders, -1)
 	documented := map[string]string{}
 	for _, row := range rows {
 		documented[row[1]] = row[2]
 	}
 	for _, s := range tier.Suites {
+		if s.Test != "" && tier.Of("skein/"+s.Folder) == tier.Quick {
+			row := regexp.MustCompile("(?m)^\\| `" + s.Folder + "` .*`" + regexp.QuoteMeta(s.Test) + "`")
+			if !row.MatchString(page) {
+				t.Errorf("test/README.md does not say that the quick tier leaves out %v", s)
+			}
+			continue
+		}
+
 		want := string(s.Tier)
 		if s.Test != "" {
 			want = "`" + s.Test + "`: " + want

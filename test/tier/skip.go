@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -9,7 +10,7 @@ import (
 	"testing"
 )
 
-// RunnerVariable is set by test/run, which has chosen the tests itself. With it, SkipLater skips nothing.
+// RunnerVariable has the tier that test/run runs. A plain "go test" lacks it, and runs the quick tier.
 const RunnerVariable = "SKEIN_TEST_RUNNER"
 
 // Notice begins the line that SkipLater prints. test/report counts that line as a skip, so CI cannot lose a suite unnoticed.
@@ -18,23 +19,41 @@ const Notice = "skipped, not in the quick tier: "
 // limited is set before any test starts.
 var limited bool
 
-// Limited reports whether this is a plain "go test", which SkipLater has limited to the package's quick tests.
+// Limited reports whether SkipLater has limited this run to the package's quick tests.
 func Limited() bool { return limited }
 
-// SkipLater limits a plain "go test" to the quick tier. The TestMain of each package in a later tier calls it with the package's folder.
+// runsQuick reports whether this program is to run only the quick tier.
+func runsQuick() bool {
+	running := cmp.Or(Tier(os.Getenv(RunnerVariable)), Quick)
+	return running == Quick && !asksForTests(flag.CommandLine)
+}
+
+// InCI makes a plain "go test" skip a test of a quick package that Suites gives to the ci tier. test/run does not start it at all.
+func InCI(t testing.TB) {
+	t.Helper()
+	if runsQuick() {
+		t.Skip(Notice + "name it with -run, or name its package to test/run")
+	}
+}
+
+// SkipLater limits a run of the quick tier to the package's quick tests. The TestMain of each package in a later tier calls it with the package's folder.
 // It parses the flags, and exits if the package has no quick test.
 func SkipLater(m *testing.M, folder string) {
 	flag.Parse()
 	pkg := "skein/" + folder
-	if own, _ := PlaceOf(pkg); own == Quick {
+	if Of(pkg) == Quick {
 		return
 	}
-	if os.Getenv(RunnerVariable) != "" || asksForTests(flag.CommandLine) {
+	if !runsQuick() {
 		return
 	}
-	fmt.Printf("%suse \"test/run ./%s\" for all tests of this package, or name some with -run\n", Notice, folder)
 
-	// Go's test cache does not see the variables that TestMain reads, and could give this result to test/run.
+	// test/run names the later tiers itself.
+	if os.Getenv(RunnerVariable) == "" {
+		fmt.Printf("%suse \"test/run ./%s\" for all tests of this package, or name some with -run\n", Notice, folder)
+	}
+
+	// Go's test cache does not see the variables that TestMain reads, and could give this result to a run of another tier.
 	// It keeps no result of a run without this log.
 	setFlag("test.testlogfile", "")
 

@@ -2,11 +2,12 @@
 package tier
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// A Tier says which command runs a test. Each test is in exactly one.
+// A Tier says which command runs a test. Each test runs whole in exactly one.
 type Tier string
 
 // The tiers.
@@ -21,26 +22,28 @@ const (
 // InOrder lists the tiers, the quickest first.
 var InOrder = []Tier{Quick, CI, Release}
 
-// A Suite is a folder with all packages below it, or one test of a package.
+// A Suite is a folder with all packages below it, or some tests of a package.
 type Suite struct {
 	Folder string
-	Test   string
-	Tier   Tier
+	// Test is a regular expression for the whole name of a top-level test.
+	Test string
+	Tier Tier
+	// Sampled tests also play a part of their cases in the quick tier. They call Sample.
+	Sampled bool
 	// Needs and LongNeeds are arguments of test/setup. The latter apply with -long.
 	Needs, LongNeeds string
 }
 
 // Suites has what is not quick, or needs more than the basic programs. A row with a test takes that test out of its folder's tier.
-// Packages start in this order, so the slow ones come first: at the end of a run they would leave the processors idle.
+// Packages start in this order, so those that mostly wait come first: at the end of a run they would leave the processors idle.
+// The quick tier has no Needs, because those name packages of Debian 12.
 var Suites = []Suite{
 	{Folder: "overlay", Tier: Quick},
-	{Folder: "test/inproc", Tier: Quick},
-	{Folder: "test/arch", Tier: Quick},
-	{Folder: "agent/proxy", Tier: Quick, Needs: "balancers"},
-	{Folder: "cmd/cli/remote", Tier: Quick, Needs: "machines"},
-	{Folder: "manager/feature/webhook", Tier: Quick, Needs: "postfix"},
 	{Folder: "test/e2e", Test: "TestFirstLight", Tier: Quick},
-	{Folder: "test/manual", Test: "TestPages/tutorial", Tier: Quick, Needs: "postgresql apps python"},
+	{Folder: "runtime/supervisor", Tier: Quick},
+	{Folder: "test/inproc", Tier: Quick},
+	{Folder: "runtime", Tier: Quick},
+	{Folder: "test/arch", Tier: Quick},
 
 	{Folder: "test/e2e", Test: "TestRemovedManagersReturn", Tier: Release},
 	{Folder: "test/e2e", Tier: CI, Needs: "plugins"},
@@ -54,6 +57,34 @@ var Suites = []Suite{
 	{Folder: "test/registries", Tier: CI, Needs: "plugins"},
 	{Folder: "test/walkthrough", Tier: CI, Needs: "python plugins"},
 	{Folder: "test/machines", Tier: CI},
+
+	// Real servers.
+	{Folder: "cmd/cli/remote", Test: "TestSSHD.*", Tier: CI, Needs: "sshd"},
+	{Folder: "manager/feature/webhook", Test: "TestPostfix.*", Tier: CI, Needs: "postfix"},
+	{Folder: "agent/proxy", Test: "TestBehindHAProxy", Tier: CI, Needs: "balancers"},
+
+	// The simulators' tests of their own checkers.
+	{Folder: "test/inproc/sim/data", Test: "TestPlantedDefects.*", Tier: CI},
+	{Folder: "test/inproc/sim/world", Test: "TestCheckerFindsPlantedDefects", Tier: CI},
+	{Folder: "cmd/cli/machine", Test: "TestHistoriesFindPlantedDefects", Tier: CI},
+	{Folder: "manager/volumes/history", Test: "TestPlantedDefectsAreFound", Tier: CI},
+
+	// Large matrices.
+	{Folder: "manager/feature/deploy", Test: "TestMatrix", Tier: CI},
+	{Folder: "test/arch", Test: "TestOtherPlatforms", Tier: CI},
+	{Folder: "test/inproc/session", Test: "TestHerd", Tier: CI},
+
+	// Seeds and large tables.
+	{Folder: "test/inproc/sim/data", Test: "Test.*Histories", Tier: CI, Sampled: true},
+	{Folder: "test/inproc/sim/data", Test: "TestRollout.*", Tier: CI, Sampled: true},
+	{Folder: "test/inproc/sim/world", Test: "TestSeeds", Tier: CI, Sampled: true},
+	{Folder: "manager/orchestrator", Test: "TestSimulation", Tier: CI, Sampled: true},
+	{Folder: "manager/store", Test: "TestRandomTransactions", Tier: CI, Sampled: true},
+	{Folder: "manager/feature/deploy", Test: "TestMembersUnderRandomHistories", Tier: CI, Sampled: true},
+	{Folder: "manager/feature/deploy", Test: "TestPlanIsWhatHappens", Tier: CI, Sampled: true},
+	{Folder: "manager/feature/deploy", Test: "TestReleases", Tier: CI, Sampled: true},
+	{Folder: "agent/proxy", Test: "TestTransparent", Tier: CI, Sampled: true},
+	{Folder: "agent/volumes/snapshot", Test: "Test.*CopyIsOfOneMoment", Tier: CI, Sampled: true},
 
 	{Folder: "test/soak", Tier: Release},
 	{Folder: "test/bench", Tier: Release},
@@ -76,20 +107,30 @@ func (s Suite) Includes(pkg string) bool {
 }
 
 // Pattern matches the suite's test, in the syntax of -run and -skip.
-func (s Suite) Pattern() string { return "^" + strings.ReplaceAll(s.Test, "/", "$/^") + "$" }
+func (s Suite) Pattern() string { return "^" + s.Test + "$" }
+
+// Names reports whether the suite's pattern matches a test's name.
+func (s Suite) Names(test string) bool { return regexp.MustCompile(s.Pattern()).MatchString(test) }
+
+// IsIn reports whether a value of the flag -tier selects the suite.
+func (s Suite) IsIn(wanted Tier) bool { return wanted == s.Tier || wanted == All }
 
 func (s Suite) String() string {
-	if s.Test == "" {
+	switch {
+	case s.Test == "":
 		return s.Folder
+	case s.Sampled:
+		return s.Folder + ": most cases of " + s.Test
+	default:
+		return s.Folder + ": " + s.Test
 	}
-	return s.Test + " of " + s.Folder
 }
 
-// PlaceOf returns the tier of a package, and its position in the order of starting.
-func PlaceOf(pkg string) (Tier, int) {
+// Of returns the tier of a package.
+func Of(pkg string) Tier {
 	row := slices.IndexFunc(Suites, func(s Suite) bool { return s.Test == "" && s.Includes(pkg) })
 	if row < 0 {
-		return Quick, len(Suites)
+		return Quick
 	}
-	return Suites[row].Tier, row
+	return Suites[row].Tier
 }

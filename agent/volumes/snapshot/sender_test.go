@@ -16,6 +16,7 @@ import (
 
 	"skein/manager/api/volumepb"
 	"skein/runtime/errkind"
+	"skein/test/tier"
 )
 
 // remote is the copy of an app's source, with its sender.
@@ -100,7 +101,7 @@ func nothing() error { return nil }
 // Each round is applied in part, as by a daemon that is killed, and then again from its beginning.
 func TestRemoteCopyIsOfOneMoment(t *testing.T) {
 	onFileSystems(t, func(t *testing.T, dir string) {
-		for seed := range seeds(30) {
+		for seed := range tier.Sample(t, uint64(30)) {
 			r, luck := newRemote(t, dir), rand.New(rand.NewPCG(seed, 0))
 			changeSome := func() {
 				for range 12 {

@@ -23,6 +23,7 @@ import (
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 	"skein/test/skip"
+	"skein/test/tier"
 )
 
 func must[T any](v T, err error) T {
@@ -40,9 +41,8 @@ func onFileSystems(t *testing.T, test func(t *testing.T, dir string)) {
 	})
 	t.Run("xfs", func(t *testing.T) {
 		t.Parallel()
-		if _, err := exec.LookPath("mkfs.xfs"); err != nil || os.Getuid() != 0 {
-			skip.NeedsSetup(t, "needs root and Debian's package xfsprogs")
-		}
+		skip.WithoutPrivileges(t, "mount")
+		skip.WithoutProgram(t, "mkfs.xfs")
 		dir := t.TempDir()
 		const script = `truncate -s 2G "$1/disk" && mkfs.xfs -q "$1/disk" && mkdir "$1/xfs" && mount -o loop "$1/disk" "$1/xfs"`
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir).CombinedOutput(); err != nil {
@@ -159,7 +159,7 @@ func (a *app) change(r *rand.Rand) {
 
 func TestCopyIsOfOneMoment(t *testing.T) {
 	onFileSystems(t, func(t *testing.T, dir string) {
-		for seed := range seeds(40) {
+		for seed := range tier.Sample(t, uint64(40)) {
 			a, r := newApp(dir), rand.New(rand.NewPCG(seed, 0))
 			for range 30 {
 				a.change(r)
@@ -258,12 +258,4 @@ func TestGivesUp(t *testing.T) {
 	if err := CheckRoom(a.dir, 1, 1<<60); !reason.Is(err, reason.DiskFull) {
 		t.Errorf("without room: %v", err)
 	}
-}
-
-// seeds are fewer with -short, which the race detector runs with.
-func seeds(n uint64) uint64 {
-	if testing.Short() {
-		return n / 5
-	}
-	return n
 }

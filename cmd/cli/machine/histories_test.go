@@ -16,6 +16,7 @@ import (
 	"skein/cmd/cli/remote"
 	"skein/cmd/cli/upgrade"
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 var (
@@ -60,6 +61,8 @@ const (
 )
 
 func TestHistoriesFindPlantedDefects(t *testing.T) {
+	tier.InCI(t)
+
 	release := emptyRelease(t)
 	for planted, want := range map[defect]rule{
 		forgetsTheCluster:    oneCluster,

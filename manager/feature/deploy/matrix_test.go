@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/store"
+	"skein/test/tier"
 )
 
 var (
@@ -34,6 +35,8 @@ type matrixResult struct {
 
 // TestMatrix plays generated releases through the real reader of Compose files, deploy, judge and orchestrator.
 func TestMatrix(t *testing.T) {
+	tier.InCI(t)
+
 	if *recordMatrix {
 		writeMatrix(t)
 		return

@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/test/tier"
 )
 
 func mutate(r *rand.Rand, p *project.Project, n int) {
@@ -132,10 +133,7 @@ func happened(a, b observation) map[string]int {
 
 func TestPlanIsWhatHappens(t *testing.T) {
 	seen := map[string]int{}
-	seeds := uint64(8)
-	if testing.Short() {
-		seeds = 1
-	}
+	seeds := tier.Sample(t, uint64(8))
 	for seed := range seeds {
 		inCluster(t, func(c *cluster) {
 			r, p := rand.New(rand.NewPCG(seed, 0)), shop()

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
+	"skein/test/tier"
 )
 
 var releaseSeeds = flag.Uint64("release-seeds", 1, "how often TestReleases plays each release, with other random requests")
@@ -279,8 +280,10 @@ func wanting(state project.State, releases []release) []release {
 }
 
 func TestReleases(t *testing.T) {
+	releases := slices.Concat(goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases())
+
 	for seed := range *releaseSeeds {
-		for _, r := range slices.Concat(goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases()) {
+		for _, r := range tier.SampleRows(t, releases) {
 			t.Run(fmt.Sprint(r.name, "/", seed), func(t *testing.T) {
 				withProxies(t, 0, func(p *proxies) { r.play(p, seed) })
 			})

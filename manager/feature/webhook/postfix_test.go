@@ -19,6 +19,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store/storetest"
 	"skein/test/skip"
+	"skein/test/tier"
 	"skein/test/unpacked"
 )
 
@@ -59,9 +60,7 @@ func (p postfix) shell(script string, args ...string) *exec.Cmd {
 func startPostfix(t *testing.T, settings ...string) postfix {
 	const shared = "/usr/share/postfix/"
 	tree := unpacked.Tree(t, unpacked.Postfix)
-	if os.Geteuid() != 0 {
-		skip.NeedsSetup(t, "needs root")
-	}
+	skip.WithoutPrivileges(t, "run Postfix")
 	dir, err := os.MkdirTemp("", "postfix") // unlike t.TempDir, open to Postfix's user, and short enough for its sockets
 	if err != nil {
 		t.Fatal(err)
@@ -121,6 +120,8 @@ func (p postfix) mailbox(t *testing.T, user, text string) (all string) {
 }
 
 func TestPostfixAsInstalled(t *testing.T) {
+	tier.InCI(t)
+
 	p := startPostfix(t)
 	s := storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: "127.0.0.0/8"})
 	m := Message{URL: "smtp://" + p.addr, Time: time.Now(),
@@ -142,6 +143,8 @@ func TestPostfixAsInstalled(t *testing.T) {
 }
 
 func TestPostfixThatWantsFullNamesAndTLS(t *testing.T) {
+	tier.InCI(t)
+
 	p := startPostfix(t, "smtpd_helo_restrictions=reject_non_fqdn_helo_hostname,reject_invalid_helo_hostname", "smtpd_tls_security_level=encrypt")
 	snakeoil, err := os.ReadFile(filepath.Join(p.dir, snakeoilFile))
 	if err != nil {

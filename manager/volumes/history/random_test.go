@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 var (
@@ -33,6 +34,8 @@ func TestRandomHistories(t *testing.T) {
 }
 
 func TestPlantedDefectsAreFound(t *testing.T) {
+	tier.InCI(t)
+
 	for name, planted := range map[string]defect{
 		"identities are ignored":    func(p *volume.Point) { p.Members[0].Identity, p.Members[len(p.Members)-1].Identity = "same", "same" },
 		"proofs are forgotten":      func(p *volume.Point) { p.Verified = "" },

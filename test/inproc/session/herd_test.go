@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/test/tier"
 )
 
 // agentCount is for long runs: go test ./test/inproc/session -run Herd -agents 1000 -v
@@ -14,6 +15,8 @@ var agentCount = flag.Int("agents", 300, "agents of TestHerd")
 
 // TestHerd: a leader change with many agents moves nothing, and all are back soon.
 func TestHerd(t *testing.T) {
+	tier.InCI(t)
+
 	agents := *agentCount
 	if testing.Short() {
 		agents = 100

@@ -20,6 +20,7 @@ import (
 	"skein/manager/store"
 	"skein/test/known"
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 var (
@@ -135,11 +136,12 @@ func judgeStories(story func(*people, uint64), counts map[string]int) func(*test
 }
 
 func TestHistories(t *testing.T) {
+	histories := tier.Sample(t, *seedCount)
 	counts := map[string]int{}
-	seeds.Volumes.Play(t, *from, *seedCount, judgeStories(operate, counts))
+	seeds.Volumes.Play(t, *from, histories, judgeStories(operate, counts))
 	t.Log(counts)
 	for _, name := range []string{"deploy", "rename", "stack rm", "service rollback", "canary verdict", "cron run", "drain", "brief partition", "rejoin", "node rm", "restore", "move", "way out"} {
-		if *seedCount >= 60 && counts[name] == 0 {
+		if histories >= 60 && counts[name] == 0 {
 			t.Errorf("no history has a %s", name)
 		}
 	}
@@ -157,6 +159,8 @@ const (
 )
 
 func TestPlantedDefects(t *testing.T) {
+	tier.InCI(t)
+
 	for planted, rule := range map[defect]string{forgets: neverEmpty, hasty: oneWriter, spreads: shared, careless: onlyPerson, forgetsAll: onlyPerson} {
 		t.Run(string(planted), func(t *testing.T) {
 			const most = 1000

@@ -15,6 +15,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 var (
@@ -78,9 +79,10 @@ func judgeScripts(generate func(seed uint64) script, counts map[string]int) func
 }
 
 func TestRollouts(t *testing.T) {
+	histories := tier.Sample(t, *seedCount)
 	counts := map[string]int{}
 	history := judgeScripts(generateScript, counts)
-	for _, seed := range seeds.Rollouts.Seeds(*from, *seedCount) {
+	for _, seed := range seeds.Rollouts.Seeds(*from, histories) {
 		if !*partial || generateScript(seed).hasPartialFaults() {
 			seeds.Rollouts.PlayOne(t, seed, history)
 		}
@@ -91,7 +93,7 @@ func TestRollouts(t *testing.T) {
 		"stops judged", "good succeeded", "crashes rolled back", "policies kept", "succeeded beside an unfit node",
 		"stopped before the proof", "pause", "paused at rest", "service-restart", "held", "asked while healthy", "stop", "stopped at rest",
 	} {
-		if *seedCount >= 60 && counts[name] == 0 {
+		if histories >= 60 && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
 		}
 	}
@@ -112,7 +114,7 @@ func TestRolloutScripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for range replays {
+			for range tier.Sample(t, replays) {
 				broken, trace := s.play(t, "", map[string]int{})
 				if violation := firstUnexpected(t, broken); violation != "" {
 					t.Fatalf("%s\n%s", trace, violation)
@@ -131,6 +133,8 @@ const (
 )
 
 func TestPlantedDefectsOfRollouts(t *testing.T) {
+	tier.InCI(t)
+
 	for planted, rule := range map[defect]string{
 		givesUp: keepsServing, skips: lastGood, blamesApp: ownFaults, vouches: hasEvidence, crowds: keepsSpread,
 		restoresLabels: staysProtected, endsUnasked: staysProtected,

@@ -16,6 +16,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 // storageActs is the length of a storage history.
@@ -384,15 +385,16 @@ func expectedCounts(histories uint64) (names []string) {
 }
 
 func TestStorageHistories(t *testing.T) {
+	histories := tier.Sample(t, *seedCount)
 	counts := map[string]int{}
 	unseen := func() []string {
-		return slices.DeleteFunc(expectedCounts(*seedCount), func(name string) bool { return counts[name] > 0 })
+		return slices.DeleteFunc(expectedCounts(histories), func(name string) bool { return counts[name] > 0 })
 	}
 	history := judgeStories(keepData, counts)
-	seeds.Storage.Play(t, *from, *seedCount, history)
+	seeds.Storage.Play(t, *from, histories, history)
 	// The order of goroutines has a say in a history, so it may take more seeds to have seen everything.
 	const most = 600
-	for played := *seedCount; played < most && len(unseen()) > 0 && !t.Failed(); played++ {
+	for played := histories; played < most && len(unseen()) > 0 && !t.Failed(); played++ {
 		seeds.Storage.PlayOne(t, *from+played, history)
 	}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
@@ -415,6 +417,8 @@ const (
 )
 
 func TestPlantedDefectsOfStorage(t *testing.T) {
+	tier.InCI(t)
+
 	for planted, rule := range map[defect]string{
 		eager:        staysMounted,
 		piecemeal:    switchesPair,

@@ -16,6 +16,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 // In these histories one database is to outlive its machine: by a standby copy, by a disk that is attached, or by storage that any node can mount.
@@ -255,15 +256,16 @@ func (w *world) checkSurvivor(m *machine, c *container) {
 }
 
 func TestSurvivalHistories(t *testing.T) {
+	histories := tier.Sample(t, *seedCount)
 	counts := map[string]int{}
 	unseen := func() []string {
 		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume", "spares", "losses judged",
 			"volume rm --force", "restore of older data", "reset", "failover --force", "setting removed", "shutdown", "power cut", "pauses time out", "dead disk", "full disk"}, func(name string) bool {
-			return *seedCount < 60 || counts[name] > 0
+			return histories < 60 || counts[name] > 0
 		})
 	}
 	history := judgeStories(survive, counts)
-	share := *seedCount / 4 // These histories are the longest.
+	share := histories / 4 // These histories are the longest.
 	seeds.Survival.Play(t, *from, share, history)
 	// The order of goroutines has a say in a history, so it may take more seeds to have seen everything.
 	for played := share; played < 16*share && len(unseen()) > 0; played++ {
@@ -291,6 +293,8 @@ const (
 )
 
 func TestPlantedDefectsOfSurvival(t *testing.T) {
+	tier.InCI(t)
+
 	const standby, shared = 0, 2
 	for _, c := range []struct {
 		planted defect

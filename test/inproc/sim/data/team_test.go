@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/test/seeds"
+	"skein/test/tier"
 )
 
 const defaultTeams = 20
@@ -84,14 +85,15 @@ func (s script) randomTeamStep(random *rand.Rand) step {
 }
 
 func TestTeamHistories(t *testing.T) {
+	histories := tier.Sample(t, *teams)
 	counts := map[string]int{}
-	seeds.Teams.Play(t, *from, *teams, judgeScripts(generateTeamScript, counts))
+	seeds.Teams.Play(t, *from, histories, judgeScripts(generateTeamScript, counts))
 	t.Logf("took place: %v", counts)
 	for _, name := range []string{
 		"deploy", "docker-deploy", "env-set", "env-unset", "update", "scale", "rotate", "bad-rotation", "password", "maintenance",
 		"stack-rollback", "last-good", "service-rollback", "abort", "preview", "stack-rm", "variable taken back",
 	} {
-		if *teams >= defaultTeams && counts[name] == 0 {
+		if histories >= defaultTeams && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
 		}
 	}
@@ -110,6 +112,8 @@ const (
 )
 
 func TestPlantedDefectsOfTeams(t *testing.T) {
+	tier.InCI(t)
+
 	for _, planted := range []defect{
 		blanksVariables, folderWins, restoresSecret, dropsPassword, masksProduction, sharesVariables, returnsExactly, endsMaintenance, resetsReplicas,
 	} {

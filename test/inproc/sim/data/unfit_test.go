@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/test/tier"
 )
 
 const (
@@ -116,6 +117,8 @@ func (r *rollouts) mostAreImpaired() bool {
 }
 
 func TestPlantedDefectsOfUnfitNodes(t *testing.T) {
+	tier.InCI(t)
+
 	for _, c := range []struct {
 		planted defect
 		rule    string

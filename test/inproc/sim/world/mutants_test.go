@@ -16,6 +16,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/test/tier"
 )
 
 // mutant is a controller with a planted defect: it sees another view, or wants other changes.
@@ -172,6 +173,8 @@ func withoutQuarantine(snapshot []byte) []byte {
 
 // TestCheckerFindsPlantedDefects: each of these defects is found within a few histories, by the rule that speaks of it.
 func TestCheckerFindsPlantedDefects(t *testing.T) {
+	tier.InCI(t)
+
 	for name, c := range map[string]struct {
 		hooks Hooks
 		want  string // one of these, separated by |
