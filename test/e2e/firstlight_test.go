@@ -16,7 +16,7 @@ import (
 	"skein/test/lab"
 )
 
-// TestFirstLight walks the path that everything hangs on, with three managers: publish, resolve, scale, lose the leader, lose a node.
+// TestFirstLight walks the path that everything hangs on, with three managers: publish, resolve, scale, update, lose the leader, lose a node.
 func TestFirstLight(t *testing.T) {
 	l := lab.New(t, "e1", 3, 0)
 	t.Run("service with six replicas answers on every node", func(t *testing.T) {
@@ -35,6 +35,13 @@ func TestFirstLight(t *testing.T) {
 		running(t, l, 0, "web", 1, lab.Patience)
 		answers(t, l, l.Nodes[1].Address, 1, lab.Patience)
 		l.Must(2, "service", "scale", "web=6")
+	})
+	t.Run("update and roll back", func(t *testing.T) {
+		l.Must(0, "service", "update", "--update-parallelism", "3", "--image", l.Image("v2"), "web")
+		servesOnly(l, "v2", 6)
+
+		l.Must(1, "service", "rollback", "web")
+		servesOnly(l, "v1", 6)
 	})
 	t.Run("kill -9 of the leader's daemon", func(t *testing.T) { killLeader(t, l) })
 	t.Run("kill -9 of everything of a node", func(t *testing.T) { killNode(t, l) })
@@ -56,6 +63,26 @@ func answers(t *testing.T, l *lab.Lab, addr string, n int, limit time.Duration) 
 	if len(seen) != n {
 		t.Errorf("%s: %d hosts answered, want %d", addr, len(seen), n)
 	}
+}
+
+// servesOnly waits until so many replicas have responded with that version, and none with another in between.
+func servesOnly(l *lab.Lab, version string, replicas int) {
+	hosts := map[string]bool{}
+	l.Eventually(lab.Patience, "all replicas serve "+version, func() (bool, string) {
+		body, err := lab.Get("http://"+l.Nodes[0].Address+":8080/", 5*time.Second)
+		if err != nil {
+			return false, err.Error()
+		}
+
+		words := strings.Fields(body)
+		if !slices.Contains(words, version) {
+			clear(hosts)
+			return false, body
+		}
+
+		hosts[words[0]] = true
+		return len(hosts) == replicas, fmt.Sprintf("%d do", len(hosts))
+	})
 }
 
 type task struct {
