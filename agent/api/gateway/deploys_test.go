@@ -34,7 +34,7 @@ func TestRecognizesStackDeploy(t *testing.T) {
 			method, path, _ := strings.Cut(line, " ")
 			r := httptest.NewRequest(method, path, nil)
 			r.Header.Set("User-Agent", "Docker-Client/29.0.0 (linux)")
-			if d, got := g.stackDeploys.see(&call{r: r, route: access.RouteOf(r)}); got != want || got && d.stack != "shop" {
+			if d, got := g.stackDeploys.observe(&call{r: r, route: access.RouteOf(r)}); got != want || got && d.stack != "shop" {
 				t.Errorf("%s: %s: %v for stack %q", command, line, got, d.stack)
 			}
 		}
