@@ -56,5 +56,5 @@ func olderNodes(tx store.ReadTx) string {
 		}
 	}
 	slices.Sort(names)
-	return strings.Join(few(names), ", ")
+	return strings.Join(abbreviate(names), ", ")
 }

@@ -3,8 +3,6 @@ package routes
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -16,107 +14,109 @@ import (
 	"skein/runtime/reason"
 )
 
-const maxNamed = 3 // nodes of a problem, and problems of nodes: each route repeats them
-
-// list shows all routes; with ?name= those of a route, host or service, with their traffic and maintenance page.
+// list returns the status of all routes. With ?name= it returns only those of one route, host or service, and includes their traffic
+// and maintenance page.
 func (p *Proxies) list(_ context.Context, r feature.Request) ([]route.Status, error) {
-	t := cmp.Or(p.term.Load(), &term{}) // there is none below the feature level
-	list := []route.Status{}
-	err := p.view(t, func(tx store.ReadTx) {
-		nodes, ofNodes := servedOn(tx)
-		ofNodes, first := append(ofNodes, t.nodeProblems(tx)...), map[string]string{}
-		ejected := t.ejected()
-		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), routestate.OlderFirst) {
-			for _, s := range statuses(tx, svc) {
-				if first[s.Name] = cmp.Or(first[s.Name], svc.Name); first[s.Name] != svc.Name {
-					s.AddProblem(reason.RouteTaken, "the older service "+first[s.Name]+" gets the requests")
-				}
-				if s.Host == route.AnyHost && slices.ContainsFunc(tx.Nodes(), routestate.BeforeGates) {
-					s.Problems = append(s.Problems, "nodes of an older version do not answer it")
-				}
-				s.ServedOn, s.Problems = nodes, append(s.Problems, ofNodes...)
-				s.Ejected = ejected[svc.Id]
-				list = append(list, s)
-			}
-		}
-		showGates(tx, list)
-	})
+	t := cmp.Or(p.term.Load(), &term{}) // There is no term below the feature level of routes.
+	var list []route.Status
+	err := p.view(t, func(tx store.ReadTx) { list = t.allStatuses(tx) })
 	if err != nil {
 		return nil, err
 	}
+
 	name := strings.TrimSuffix(r.Query.Get("name"), "/")
-	list = slices.DeleteFunc(list, func(s route.Status) bool {
-		return !slices.Contains([]string{"", s.Name, s.Host, s.Service, s.ServiceID}, name)
-	})
-	for i := range list {
-		if name == "" {
+	if name == "" {
+		for i := range list {
 			list[i].MaintenancePage = ""
-		} else {
+		}
+	} else {
+		list = slices.DeleteFunc(list, func(s route.Status) bool { return !matchesName(s, name) })
+		for i := range list {
 			list[i].Traffic = new(p.Traffic(list[i].ServiceID))
 		}
 	}
+
+	// The sort is stable so that, of two services with the same route, the one that gets the requests stays first.
 	slices.SortStableFunc(list, func(a, b route.Status) int { return cmp.Compare(a.Name, b.Name) })
 	return list, nil
 }
 
-func statuses(tx store.ReadTx, svc *store.Service) (list []route.Status) {
+// matchesName reports whether name is that of the route, its host or its service.
+func matchesName(s route.Status, name string) bool {
+	return slices.Contains([]string{s.Name, s.Host, s.Service, s.ServiceID}, name)
+}
+
+// allStatuses returns the status of every route, those of older services first.
+func (t *term) allStatuses(tx store.ReadTx) []route.Status {
+	servingNodes, nodeProblems := servedOn(tx)
+	nodeProblems = append(nodeProblems, t.nodeProblems(tx)...)
+	ejectedByService := t.ejected()
+
+	list := []route.Status{} // Clients get an empty JSON array, and never null.
+	ownerByRoute := map[string]string{}
+	for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), routestate.OlderFirst) {
+		for _, status := range statusesOfService(tx, svc) {
+			owner := cmp.Or(ownerByRoute[status.Name], svc.Name)
+			ownerByRoute[status.Name] = owner
+			if owner != svc.Name {
+				status.AddProblem(reason.RouteTaken, "the older service "+owner+" gets the requests")
+			}
+			if status.Host == route.AnyHost && slices.ContainsFunc(tx.Nodes(), routestate.BeforeGates) {
+				status.Problems = append(status.Problems, "nodes of an older version do not answer it")
+			}
+
+			status.Problems = append(status.Problems, nodeProblems...)
+			status.ServedOn = servingNodes
+			status.Ejected = ejectedByService[svc.Id]
+			list = append(list, status)
+		}
+	}
+
+	showGates(tx, list)
+	return list
+}
+
+// statusesOfService returns a status for each route of a service. They differ only in the route.
+func statusesOfService(tx store.ReadTx, svc *store.Service) (list []route.Status) {
 	routes := route.OfSpec(svc.Spec)
 	if len(routes) == 0 {
 		return nil
 	}
-	s := route.Status{Service: svc.Name, ServiceID: svc.Id, Stack: svc.Spec.Labels[api.StackLabel]}
+
+	status := route.Status{Service: svc.Name, ServiceID: svc.Id, Stack: svc.Spec.Labels[api.StackLabel]}
 	if split := routestate.Splits.Get(tx, svc.Id); split.Version != 0 {
-		s.Split = &split.Value
+		status.Split = &split.Value
 	}
-	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-		switch n := tx.Node(t.NodeID()); {
-		case t.State() != api.TaskRunning || t.Desired() > api.TaskRunning:
-		case n.GetFeatureLevel() < api.LevelDeploys:
-			s.Problems = []string{"tasks on nodes of an older version get no requests: move them with service update --force"}
-		case n.Status.GetState() != "down":
-			s.Tasks++
-			if t.Status().Why().Code == reason.RouteUnreachable {
-				s.Problems = nil
-				s.AddProblem(reason.RouteUnreachable, "a task does not listen where a route of the service leads: see skein why")
-			}
-		}
+	tx.EachTaskOfService(svc.Id, func(task store.TaskRef) bool {
+		countTask(&status, task, tx.Node(task.NodeID()))
 		return true
 	})
+
 	for _, r := range routes {
-		s.Name, s.Route = r.String(), r
-		list = append(list, s)
+		status.Name = r.String()
+		status.Route = r
+		list = append(list, status)
 	}
 	return list
 }
 
-// nodeProblems says where routes are not served.
-func (t *term) nodeProblems(tx store.ReadTx) (list []string) {
-	nodes, cluster := map[string][]string{}, store.ClusterLabels(tx)
-	for _, n := range tx.Nodes() {
-		var problems []string
-		if route.Excluded(n.Labels, cluster) {
-			if routestate.BeforeGates(n) {
-				problems = []string{"an older version answers HTTP in spite of " + route.LabelNodes + "=off"}
-			}
-		} else if r := t.reports[n.Id]; r.fresh() {
-			problems = r.Problems
-		} else if n.Status.GetState() == "ready" && !hasProxy(n) {
-			problems = []string{"an older version answers no routes"}
-		}
-		for _, problem := range problems {
-			nodes[problem] = append(nodes[problem], n.Hostname)
-		}
+// countTask adds a task to status if the proxies can send it requests. Its problem replaces that of an earlier task, so that many
+// replicas give one line.
+func countTask(status *route.Status, task store.TaskRef, node *store.Node) {
+	if task.State() != api.TaskRunning || task.Desired() > api.TaskRunning {
+		return
 	}
-	for _, problem := range slices.Sorted(maps.Keys(nodes)) {
-		slices.Sort(nodes[problem])
-		list = append(list, fmt.Sprintf("%s: %.200s", strings.Join(few(nodes[problem]), ", "), problem))
+	if node.GetFeatureLevel() < api.LevelDeploys {
+		status.Problems = []string{"tasks on nodes of an older version get no requests: move them with service update --force"}
+		return
 	}
-	return few(list)
-}
+	if node.Status.GetState() == "down" {
+		return
+	}
 
-func few(list []string) []string {
-	if len(list) <= maxNamed+1 {
-		return list
+	status.Tasks++
+	if task.Status().Why().Code == reason.RouteUnreachable {
+		status.Problems = nil
+		status.AddProblem(reason.RouteUnreachable, "a task does not listen where a route of the service leads: see skein why")
 	}
-	return append(list[:maxNamed], fmt.Sprintf("%d more", len(list)-maxNamed))
 }

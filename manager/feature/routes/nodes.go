@@ -1,12 +1,18 @@
 package routes
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 )
+
+// maxNamed bounds lists of nodes and of their problems, because the status of every route repeats them.
+const maxNamed = 3
 
 // serving returns the nodes that answer for routes, and whether a label keeps any other from it.
 func serving(tx store.ReadTx) (nodes []*store.Node, limited bool) {
@@ -35,5 +41,49 @@ func servedOn(tx store.ReadTx) (names string, problems []string) {
 		list = append(list, n.Hostname)
 	}
 	slices.Sort(list)
-	return strings.Join(few(list), ", "), nil
+	return strings.Join(abbreviate(list), ", "), nil
+}
+
+// nodeProblems returns a line for each problem of the proxies, with the nodes that have it.
+func (t *term) nodeProblems(tx store.ReadTx) (lines []string) {
+	clusterLabels := store.ClusterLabels(tx)
+	hostnamesByProblem := map[string][]string{}
+	for _, n := range tx.Nodes() {
+		for _, problem := range t.problemsOfNode(n, clusterLabels) {
+			hostnamesByProblem[problem] = append(hostnamesByProblem[problem], n.Hostname)
+		}
+	}
+
+	for _, problem := range slices.Sorted(maps.Keys(hostnamesByProblem)) {
+		hostnames := hostnamesByProblem[problem]
+		slices.Sort(hostnames)
+		lines = append(lines, fmt.Sprintf("%s: %.200s", strings.Join(abbreviate(hostnames), ", "), problem))
+	}
+	return abbreviate(lines)
+}
+
+// problemsOfNode returns what a node's proxy has reported, or what its version is too old to do.
+func (t *term) problemsOfNode(n *store.Node, clusterLabels map[string]string) []string {
+	if route.Excluded(n.Labels, clusterLabels) {
+		if routestate.BeforeGates(n) {
+			return []string{"an older version answers HTTP in spite of " + route.LabelNodes + "=off"}
+		}
+		return nil
+	}
+
+	if latest := t.reports[n.Id]; latest.fresh() {
+		return latest.Problems
+	}
+	if n.Status.GetState() == "ready" && !hasProxy(n) {
+		return []string{"an older version answers no routes"}
+	}
+	return nil
+}
+
+// abbreviate replaces the end of a long list by "N more", in place. A single further item stays, since "1 more" would save nothing.
+func abbreviate(list []string) []string {
+	if len(list) <= maxNamed+1 {
+		return list
+	}
+	return append(list[:maxNamed], fmt.Sprintf("%d more", len(list)-maxNamed))
 }
