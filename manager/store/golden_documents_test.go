@@ -10,6 +10,7 @@ import (
 	"skein/manager/store/dependson"
 	"skein/manager/store/previewstate"
 	"skein/manager/store/routestate"
+	"skein/manager/store/stopstate"
 	"skein/manager/store/storetest"
 )
 
@@ -30,4 +31,5 @@ func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, routestate.Challenges)
 	storetest.CheckGolden(t, routestate.Splits)
 	storetest.CheckGolden(t, dependson.Stacks)
+	storetest.CheckGolden(t, stopstate.Records)
 }
