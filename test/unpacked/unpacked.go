@@ -13,6 +13,7 @@ const (
 	Postfix    = "SKEIN_POSTFIX"
 	Registry   = "SKEIN_DOCKER_REGISTRY"
 	Balancers  = "SKEIN_BALANCERS" // HAProxy and keepalived
+	SSHD       = "SKEIN_SSHD"      // OpenSSH's server and sudo
 )
 
 // Tree returns the directory that a variable names, and skips the test if the variable is unset.

@@ -28,7 +28,7 @@ func (s site) wantEcho(c *conn, text string) {
 	}
 }
 
-func TestOneLoginCarriesEverything(t *testing.T) {
+func TestSSHDOneLoginCarriesEverything(t *testing.T) {
 	for name, prepare := range map[string]string{
 		"dash":                 "true",
 		"bash":                 "ln -s /bin/bash bin/sh",
@@ -59,7 +59,7 @@ func TestOneLoginCarriesEverything(t *testing.T) {
 	}
 }
 
-func TestMachinesWithOneAddressStayApart(t *testing.T) {
+func TestSSHDMachinesWithOneAddressStayApart(t *testing.T) {
 	s := newSite(t)
 	for _, m := range []Machine{prod, staging, prod, staging} {
 		if _, line := s.dial(m); !strings.HasPrefix(line, m.Host+" ") {
@@ -69,7 +69,7 @@ func TestMachinesWithOneAddressStayApart(t *testing.T) {
 	s.wantConnections(2)
 }
 
-func TestTheUsersSharedLoginPersists(t *testing.T) {
+func TestSSHDTheUsersSharedLoginPersists(t *testing.T) {
 	s := newSite(t)
 	t.Chdir(s.dir) // The whole path can be too long for a socket.
 	s.shell(`printf 'ControlMaster auto\nControlPath shared\nControlPersist 300\n' >>config`)
@@ -81,7 +81,7 @@ func TestTheUsersSharedLoginPersists(t *testing.T) {
 	s.wantConnections(1)
 }
 
-func TestRun(t *testing.T) {
+func TestSSHDRun(t *testing.T) {
 	s := newSite(t)
 	ann := Machine{User: "ann", Host: "prod"}
 	word := " it's \"$HOME\" `id` \\n \\c %s\n\tü \\"
@@ -106,7 +106,7 @@ func TestRun(t *testing.T) {
 	s.wantConnections(3)
 }
 
-func TestDialChoosesProgramAndAccount(t *testing.T) {
+func TestSSHDDialChoosesProgramAndAccount(t *testing.T) {
 	s := newSite(t)
 	t.Chdir(s.dir) // The whole path can be too long for a socket.
 	socket, err := net.Listen("unix", "socket")
@@ -131,7 +131,7 @@ func TestDialChoosesProgramAndAccount(t *testing.T) {
 	s.wantConnections(1)
 }
 
-func TestCloseEndsAnIdleConnection(t *testing.T) {
+func TestSSHDCloseEndsAnIdleConnection(t *testing.T) {
 	s := newSite(t)
 	s.write("bin/skein", "#!/bin/sh\necho $$; exec sleep 1000")
 	c, pid := s.dial(prod)
@@ -146,7 +146,7 @@ func TestCloseEndsAnIdleConnection(t *testing.T) {
 	})
 }
 
-func TestRestrictedKey(t *testing.T) {
+func TestSSHDRestrictedKey(t *testing.T) {
 	s := newSite(t)
 	s.write("bin/skein", "#!/bin/sh\nread a; read a; read a; printf 'HTTP/1.1 200 OK\\r\\nApi-Version: 1.52\\r\\n\\r\\nhello\\n'; exec cat")
 	s.shell(`sed -i 's/^/restrict,command="skein system dial-stdio" /' authorized_keys`)
@@ -159,7 +159,7 @@ func TestRestrictedKey(t *testing.T) {
 	}
 }
 
-func TestLoginErrors(t *testing.T) {
+func TestSSHDLoginErrors(t *testing.T) {
 	for _, c := range []struct {
 		name, prepare string
 		kind          error
@@ -181,7 +181,7 @@ func TestLoginErrors(t *testing.T) {
 	}
 }
 
-func TestLoginAfterReboot(t *testing.T) {
+func TestSSHDLoginAfterReboot(t *testing.T) {
 	s := newSite(t)
 	c, _ := s.dial(prod)
 	s.shell("touch off; kill $(cat connections)")
@@ -201,7 +201,7 @@ func TestLoginAfterReboot(t *testing.T) {
 	s.wantConnections(3)
 }
 
-func TestSilentMachine(t *testing.T) {
+func TestSSHDSilentMachine(t *testing.T) {
 	s := newSite(t)
 	s.shell("touch silent")
 	for range 5 {
@@ -215,7 +215,7 @@ func TestSilentMachine(t *testing.T) {
 	s.wantConnections(1)
 }
 
-func TestIdleRelaySendsHeartbeats(t *testing.T) {
+func TestSSHDIdleRelaySendsHeartbeats(t *testing.T) {
 	s := newSite(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -11,6 +11,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skein/test/skip"
+	"skein/test/tier"
+	"skein/test/unpacked"
 )
 
 // Both machines have the same address, each behind a proxy of its own.
@@ -31,10 +35,12 @@ const echoDaemon = `#!/bin/sh
 echo "$(uname -n) $(id -un) ${0##*/} $*"
 exec cat`
 
+// newSite is for tests whose names begin with TestSSHD, since the ci tier selects them by that.
 func newSite(t testing.TB) site {
-	if os.Geteuid() != 0 || os.Getenv("SKEIN_MACHINE_TREE") == "" {
-		t.Skip("needs root and SKEIN_MACHINE_TREE, which test/run makes")
-	}
+	tier.InCI(t)
+	skip.WithoutPrivileges(t, "run sshd in mount and UTS namespaces of its own")
+	packages := unpacked.Tree(t, unpacked.SSHD)
+
 	s := site{t, t.TempDir()}
 	ssh, err := exec.LookPath("ssh")
 	s.check(err)
@@ -44,14 +50,14 @@ func newSite(t testing.TB) site {
 		ssh-keygen -qt ed25519 -N '' -f host; ssh-keygen -qt ed25519 -N '' -f key
 		cp key.pub authorized_keys; echo "192.0.2.1 $(cat host.pub)" >known_hosts`)
 	s.write("config", fmt.Sprintf(`HostName 192.0.2.1
-		ProxyCommand setsid unshare -mu %s %s %%n
+		ProxyCommand setsid unshare -mu %s %s %%n %s
 		IdentityFile %[2]s/key
 		IdentityAgent none
 		UserKnownHostsFile %[2]s/known_hosts
 		KexAlgorithms curve25519-sha256
 		ConnectTimeout 120
 		RemoteCommand tmux attach
-		RequestTTY force`, sshd, s.dir))
+		RequestTTY force`, sshd, s.dir, packages))
 	s.write("client/ssh", fmt.Sprintf("#!/bin/sh\nexec %s -F %s/config \"$@\"", ssh, s.dir))
 	s.write("bin/skein", echoDaemon)
 	t.Setenv("PATH", s.dir+"/client:"+os.Getenv("PATH"))

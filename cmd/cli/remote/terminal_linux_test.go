@@ -100,7 +100,7 @@ const (
 	setPassphrase = "ssh-keygen -qp -a 1 -N sesame -f key"
 )
 
-func TestPromptsTakeTurnsAndLoginsSurviveCtrlC(t *testing.T) {
+func TestSSHDPromptsTakeTurnsAndLoginsSurviveCtrlC(t *testing.T) {
 	s := newSite(t)
 	s.shell(setPassphrase)
 	term := s.onTerminal("prod staging")
@@ -119,7 +119,7 @@ func TestPromptsTakeTurnsAndLoginsSurviveCtrlC(t *testing.T) {
 	s.wantConnections(2)
 }
 
-func TestCtrlCAtAPrompt(t *testing.T) {
+func TestSSHDCtrlCAtAPrompt(t *testing.T) {
 	s := newSite(t)
 	s.shell("rm known_hosts; " + setPassphrase)
 	term := s.onTerminal("prod")
@@ -134,7 +134,7 @@ func TestCtrlCAtAPrompt(t *testing.T) {
 	}
 }
 
-func TestKilledCommandLeavesNothing(t *testing.T) {
+func TestSSHDKilledCommandLeavesNothing(t *testing.T) {
 	s := newSite(t)
 	term := s.onTerminal("prod")
 	term.awaitText("connected", 1)
@@ -143,7 +143,7 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 	s.awaitNothingLeft()
 }
 
-func TestLoginThatWaitsForApproval(t *testing.T) {
+func TestSSHDLoginThatWaitsForApproval(t *testing.T) {
 	s := newSite(t)
 	s.write("gate", `echo visit https://login.example/a >&2; read -r _ <"${0%/*}/approval"; exec "$@"`)
 	s.shell(`mkfifo approval; sed -i "s|ProxyCommand|& sh $PWD/gate|" config`)
