@@ -33,6 +33,7 @@ type Lab struct {
 	t        testing.TB
 	Registry string // host:port as nodes reach it
 	Binary   string
+	env      []string // nil until Setenv or Unsetenv is called
 }
 
 // Patience bounds the wait for what must happen. Other tests take most of the machine at times, so tests here say nothing on speed: those in
@@ -111,15 +112,25 @@ func New(t testing.TB, name string, managers, workers int, flags ...string) *Lab
 // NewOnDisks is New for nodes whose state is on a disk of their own, which a test may fill or break. With 0 it is on the machine's.
 func NewOnDisks(t testing.TB, name string, managers, workers, diskMiB int, flags ...string) *Lab {
 	t.Helper()
+	return start(t, dev.Options{Name: name, Managers: managers, Workers: workers, DiskMiB: diskMiB, Binary: Binary(t), Flags: flags})
+}
+
+// NewOfRelease is New with another skein binary, such as that of a former release.
+func NewOfRelease(t testing.TB, binary, name string, managers, workers int) *Lab {
+	t.Helper()
 	NeedRoot(t)
-	dir, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
+	return start(t, dev.Options{Name: name, Managers: managers, Workers: workers, Binary: binary})
+}
+
+// start replaces any cluster of the same name, so tests that can run at the same time need different names.
+func start(t testing.TB, options dev.Options) *Lab {
+	t.Helper()
+	name := options.Name
 	if err := dev.Down(name); err != nil { // of a run that was killed
 		t.Fatal(err)
 	}
-	l := &Lab{t: t, Binary: filepath.Join(dir, "skein")}
+
+	l := &Lab{t: t, Binary: options.Binary}
 	t.Cleanup(func() {
 		if t.Failed() {
 			l.dumpLogs()
@@ -134,13 +145,15 @@ func NewOnDisks(t testing.TB, name string, managers, workers, diskMiB int, flags
 			t.Error(err)
 		}
 	})
+
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	if l.Cluster, err = dev.Up(ctx, dev.Options{Name: name, Managers: managers, Workers: workers, DiskMiB: diskMiB, Binary: l.Binary, Flags: flags}); err != nil {
+	var err error
+	if l.Cluster, err = dev.Up(ctx, options); err != nil {
 		t.Fatal(err)
 	}
-	l.serve(dir)
-	l.awaitReady(managers)
+	l.serve()
+	l.awaitReady(options.Managers)
 	return l
 }
 
@@ -174,25 +187,44 @@ func (l *Lab) awaitReady(managers int) {
 	})
 }
 
-func (l *Lab) serve(dir string) {
+// webImages packs the web app once per test binary. The keys are the images' names in the registry.
+var webImages = sync.OnceValues(func() (map[string]image.Artifact, error) {
+	dir, err := build()
+	if err != nil {
+		return nil, err
+	}
+
+	images := map[string]image.Artifact{}
+	for _, version := range []string{"v1", "v2"} {
+		program, err := os.ReadFile(filepath.Join(dir, "webapp-"+version))
+		if err != nil {
+			return nil, err
+		}
+		images["web:"+version], err = image.FromBinary("/webapp", program, ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, ocispec.ImageConfig{})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return images, nil
+})
+
+func (l *Lab) serve() {
 	l.t.Helper()
+	images, err := webImages()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+
 	reg, err := registry.New(registry.Config{})
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	for _, v := range []string{"v1", "v2"} {
-		bin, err := os.ReadFile(filepath.Join(dir, "webapp-"+v))
-		if err != nil {
-			l.t.Fatal(err)
-		}
-		art, err := image.FromBinary("/webapp", bin, ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, ocispec.ImageConfig{})
-		if err == nil {
-			_, err = reg.Put("web:"+v, art.MediaType, art.Manifest, art.Blobs()...)
-		}
-		if err != nil {
+	for name, art := range images {
+		if _, err := reg.Put(name, art.MediaType, art.Manifest, art.Blobs()...); err != nil {
 			l.t.Fatal(err)
 		}
 	}
+
 	ln, err := net.Listen("tcp", net.JoinHostPort(l.HostAddr().String(), "0"))
 	if err != nil {
 		l.t.Fatal(err)
@@ -240,7 +272,7 @@ func (l *Lab) run(name string, args ...string) (stdout, stderr string, code int)
 	var o, e strings.Builder
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Stdout, cmd.Stderr = &o, &e
-	cmd.Env = append(os.Environ(), "DOCKER_CLI_HINTS=false")
+	cmd.Env = append(l.Environ(), "DOCKER_CLI_HINTS=false")
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		l.t.Fatalf("%s %v did not end within %v\n%s%s", name, args, cliWait, o.String(), e.String())
