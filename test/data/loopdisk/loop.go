@@ -42,7 +42,19 @@ func with(path string, err error, f func(fd int) error) error {
 	return f(int(file.Fd()))
 }
 
-func attach(image string) (number int, _ error) {
+// attach binds a loop device to an image. Loop devices belong to the whole machine, so another test may take the free one first.
+func attach(image string) (number int, err error) {
+	const attempts = 10
+	for range attempts {
+		number, err = attachToFreeDevice(image)
+		if !errors.Is(err, unix.EBUSY) {
+			break
+		}
+	}
+	return number, err
+}
+
+func attachToFreeDevice(image string) (number int, _ error) {
 	control, err := device("/dev/loop-control", unix.S_IFCHR, 10, 237)
 	err = with(control, err, func(fd int) (err error) {
 		number, err = unix.IoctlRetInt(fd, unix.LOOP_CTL_GET_FREE)
