@@ -17,7 +17,7 @@ var adoptedStacks = [][]string{{"shop"}, {"--preview", "pr-1", "--env-file", "pr
 
 // adoptStacks has a release from before apps had a record deploy a stack and a preview. After the upgrade their unchanged files must give
 // empty plans, and no container may be replaced until somebody changes a variable.
-func (s *shop) adoptStacks(current string) {
+func (s *shop) adoptStacks(former, current string) {
 	t := s.t
 	s.writeAdoptedProject()
 	s.do(manager, "", "cluster", "set", "node.down-grace=1h", "preview.domain=previews.test")
@@ -44,7 +44,7 @@ func (s *shop) adoptStacks(current string) {
 	wantNoChange("with new daemons", adoptedStacks...)
 	s.until(manager, "", "swarm", "upgrade", "--finish")
 	wantNoChange("at the new feature level", adoptedStacks...)
-	s.Binary = *former
+	s.Binary = former
 	wantNoChange("with a colleague's old command line", adoptedStacks...)
 	s.Binary = current
 

@@ -47,6 +47,7 @@ volumes:
 // TestBackups follows docs/guides/backups.md with each kind of target, and then loses all machines.
 func TestBackups(t *testing.T) {
 	lab.NeedRoot(t)
+	t.Parallel()
 	for _, program := range []string{"age", "restic"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip("needs Debian's package " + program)
@@ -55,9 +56,9 @@ func TestBackups(t *testing.T) {
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
 	s.Lab = lab.New(t, "bk", 1, 1)
 	s.serveS3()
-	t.Setenv("RESTIC_PASSWORD", "open sesame")
+	s.Setenv("RESTIC_PASSWORD", "open sesame")
 	s.must(os.WriteFile(filepath.Join(s.dir, "word"), []byte("swordfish"), 0o600))
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.do(manager, "age1", "swarm", "recovery-key", "recovery.key")
 	s.saveTo(`there is no target nas`, "to: nas", "{}")
 	s.do(manager, "shop_notes", "exec", "shop_db", "--", "sh", "-c", "echo shop_notes | tee /notes/name")
@@ -98,8 +99,7 @@ func (s *shop) fails(want string, args ...string) {
 // shell runs programs that are not ours.
 func (s *shop) shell(want, script string, args ...string) {
 	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), "bash", append([]string{"-eo", "pipefail", "-c", script, "bash"}, args...)...)
-	cmd.Dir = s.dir
+	cmd := s.command("bash", append([]string{"-eo", "pipefail", "-c", script, "bash"}, args...)...)
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 		s.t.Fatalf("%s: %v, want %q in:\n%s", script, err, want, out)
 	}
@@ -221,13 +221,13 @@ func loseAll(s *shop) {
 	s.do(s.entry, `to "offsite"`, "backup", "run", volume)
 }
 
-// serveS3 offers a bucket where the nodes reach it, and names it in the environment.
+// serveS3 offers a bucket where the nodes reach it, and names it in the shop's environment.
 func (s *shop) serveS3() {
 	fake := s3test.Start(s.t)
 	address := net.JoinHostPort(s.HostAddr().String(), "9000") // of this cluster alone
 	for _, v := range append(fake.Env(), "AWS_ENDPOINT_URL=http://"+address) {
 		name, value, _ := strings.Cut(v, "=")
-		s.t.Setenv(name, value)
+		s.Setenv(name, value)
 	}
 	if *minio == "" {
 		ln, err := net.Listen("tcp", address)

@@ -3,6 +3,8 @@ package data
 import (
 	"strings"
 	"testing"
+
+	"skein/test/lab"
 )
 
 // Each RUN step leaves a random stamp, so an equal stamp proves that the step came from the cache.
@@ -18,7 +20,9 @@ type stamps struct{ first, second string }
 
 // TestBuildCacheOfLastRelease passes one build cache from the last release to this version, back, and forth again.
 func TestBuildCacheOfLastRelease(t *testing.T) {
-	s, current := newSiteOfLastRelease(t, "bc")
+	t.Parallel()
+	s := newSiteBeforeUpgrade(t, lastRelease, "bc")
+	current := lab.Binary(t)
 	released := s.Binary
 	s.importBusybox("plain:1")
 	app := "the first build"

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"skein/test/images"
 	"skein/test/lab"
 )
 
@@ -48,9 +49,8 @@ volumes:
       capacity_range: {required_bytes: 4G}
 `
 
-// assembleDriver makes a root file system in $1 of the driver and the programs that it calls.
+// assembleDriver makes a root file system of $1, which has the driver, by adding the programs that it calls.
 const assembleDriver = `set -e
-go build -o "$1/loopdisk" ./loopdisk
 cd "$1"
 files="$(command -v mkfs.ext4) $(command -v mkfs.xfs) $(command -v xfs_growfs)"
 cp -L --parents $files /etc/mke2fs.conf $(ldd $files | grep -o '/[^ :]* (' | tr -d '(' | sort -u) .
@@ -64,18 +64,19 @@ func TestClusterVolumes(t *testing.T) {
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
 	root, pool := filepath.Join(s.dir, "root"), t.TempDir()
 	s.must(os.Mkdir(root, 0o755))
+	s.must(images.Build(t.Context(), filepath.Join(root, "loopdisk"), "skein/test/data/loopdisk"))
 	if out, err := exec.CommandContext(t.Context(), "sh", "-c", assembleDriver, "sh", root).CombinedOutput(); err != nil {
 		t.Fatalf("assemble the driver, which needs Debian's packages e2fsprogs and xfsprogs: %v\n%s", err, out)
-	}
-	if *sanity != "" {
-		s.shell("0 Failed", `mkdir sanity; export CSI_ENDPOINT=unix://$PWD/socket; root/loopdisk -pool sanity -node n 2>sanity.log & trap "kill $!" EXIT
-			"$1" -csi.endpoint "$CSI_ENDPOINT" -csi.mountdir "$PWD/target" -csi.stagingdir "$PWD/staging" -ginkgo.no-color`, *sanity)
 	}
 	t.Cleanup(func() { // after the cluster: a failure leaves disks attached
 		_ = exec.Command("sh", "-c", `for disk in "$1"/*.disk; do losetup -nO NAME -j "$disk" | xargs -r losetup -d; done`, "sh", pool).Run()
 	})
 	s.Lab = lab.New(t, "csi", 1, 2)
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "postgres:local")
+	if *sanity != "" {
+		s.shell("0 Failed", `mkdir sanity; export CSI_ENDPOINT=unix://$PWD/socket; root/loopdisk -pool sanity -node n 2>sanity.log & trap "kill $!" EXIT
+			"$1" -csi.endpoint "$CSI_ENDPOINT" -csi.mountdir "$PWD/target" -csi.stagingdir "$PWD/staging" -ginkgo.no-color`, *sanity)
+	}
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/usr/sbin:/sbin", "driver.tar", "loopdisk:local")
 	s.must(os.WriteFile(filepath.Join(s.dir, "driver.yaml"), fmt.Appendf(nil, driverStack, pool), 0o600))
 	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), []byte(diskStack), 0o600))
@@ -127,7 +128,7 @@ func TestClusterVolumes(t *testing.T) {
 
 func (s *shop) awaitNoDriver(node int) {
 	s.t.Helper()
-	s.Eventually(lab.Patience, "the drained node has stopped its driver", func() (bool, string) {
+	s.poll("the drained node has stopped its driver", func() (bool, string) {
 		out, err := s.try(node, "ps", "-q")
 		return err == nil && out == "", out
 	})

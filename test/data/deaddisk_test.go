@@ -68,7 +68,7 @@ func forceFromDeadDisk(t *testing.T) {
 func newShopOnDisks(t *testing.T, stack string) (_ *shop, stop func()) {
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir(), times: map[int]time.Time{}}
 	s.Lab = lab.NewOnDisks(t, "dd", 1, 2, 2048)
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), []byte(stack), 0o600))
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	s.sql("create table orders (id int primary key)")

@@ -57,12 +57,13 @@ volumes:
 // TestDumps restores a dump with the commands of the guide, in place and into another stack, on one machine.
 func TestDumps(t *testing.T) {
 	lab.NeedRoot(t)
+	t.Parallel()
 	if _, err := exec.LookPath("restic"); err != nil {
 		t.Skip("needs Debian's package restic")
 	}
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
 	s.Lab = lab.New(t, "dp", 1, 0)
-	t.Setenv("RESTIC_PASSWORD", "open sesame")
+	s.Setenv("RESTIC_PASSWORD", "open sesame")
 	guide, err := os.ReadFile("../../docs/guides/backups.md")
 	s.must(err)
 	commands := regexp.MustCompile("(?m)^ +dump: [^`]+").Find(guide)
@@ -84,7 +85,7 @@ func TestDumps(t *testing.T) {
 	}
 	const totals = "select ((select count(*) from orders), (select sum(amount) from ledger))"
 
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin:/pg", "-c", "EXPOSE 5432", image(t, s.programs), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin:/pg", "-c", "EXPOSE 5432", image(t), "postgres:local")
 	s.do(manager, "age1", "swarm", "recovery-key", "recovery.key")
 	s.setTarget("--state-schedule", "off", "kept", "restic:"+filepath.Join(t.TempDir(), "repository"))
 	s.setTarget("--state-schedule", "off", "--node", s.hostname(manager), "nas", t.TempDir())

@@ -21,11 +21,11 @@ func (s *shop) savedImage() string {
 }
 
 // upgradeFirstRelease takes a stack of the first release to this version, back, and forward again to the highest feature level.
-func (s *shop) upgradeFirstRelease(current, archive string) {
+func (s *shop) upgradeFirstRelease(former, current, archive string) {
 	for node := range s.Nodes {
 		s.do(node, "app:built", "load", "-i", archive)
 	}
-	s.t.Setenv("BOUND", "0") // That release moves a task away from its bind.
+	s.Setenv("BOUND", "0") // That release moves a task away from its bind.
 	s.stackDeploy("1")
 	data := s.firsts("/data/first")
 	const replicas = 6
@@ -33,7 +33,7 @@ func (s *shop) upgradeFirstRelease(current, archive string) {
 		s.t.Fatalf("the first release runs %v, want %d replicas", data, replicas)
 	}
 
-	for i, binary := range []string{current, *former, current} {
+	for i, binary := range []string{current, former, current} {
 		s.switchTo(binary)
 		s.stackDeploy(fmt.Sprint("1.", i+1))
 		if got := s.firsts("/data/first"); !slices.Equal(got, data) {
@@ -49,7 +49,7 @@ func (s *shop) upgradeFirstRelease(current, archive string) {
 // stackDeploy deploys as every release can, and waits until all containers are of that version.
 func (s *shop) stackDeploy(version string) {
 	s.t.Helper()
-	s.t.Setenv("VERSION", version)
+	s.Setenv("VERSION", version)
 	_, before := s.servers()
 	s.do(manager, "", "stack", "deploy", "--detach=false", "--resolve-image", "never", "-c", "compose.yaml", "shop")
 	_, after := s.servers()

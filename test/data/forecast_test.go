@@ -129,6 +129,7 @@ volumes:
 
 // TestFolderBecomesAVolume follows the forecast's advice for a folder, with the commands of the guide that it names.
 func TestFolderBecomesAVolume(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, "fv", 2)
 	s.importBusybox("mariadb:local", "VOLUME /index")
 	deploy := func(mount, want string) {

@@ -1,7 +1,9 @@
 package data
 
 import (
+	"os"
 	"os/exec"
+	"sync"
 	"testing"
 
 	"skein/test/images"
@@ -17,12 +19,25 @@ func programs(t *testing.T) string {
 	return unpacked.Tree(t, unpacked.PostgreSQL)
 }
 
-// image returns a tar archive for "docker import".
-func image(t *testing.T, programs string) string {
+// sharedImage is assembled by the first test that needs it. TestMain removes its directory.
+var sharedImage struct {
+	once         sync.Once
+	dir, archive string
+	err          error
+}
+
+// image returns a tar archive of PostgreSQL for "docker import". All tests get the same file.
+func image(t *testing.T) string {
 	t.Helper()
-	archive, err := images.PostgreSQL(t.Context(), t.TempDir(), programs)
-	if err != nil {
-		t.Fatal(err)
+	tree := programs(t)
+	sharedImage.once.Do(func() {
+		sharedImage.dir, sharedImage.err = os.MkdirTemp("", "skein-data-")
+		if sharedImage.err == nil {
+			sharedImage.archive, sharedImage.err = images.PostgreSQL(t.Context(), sharedImage.dir, tree)
+		}
+	})
+	if sharedImage.err != nil {
+		t.Fatal(sharedImage.err)
 	}
-	return archive
+	return sharedImage.archive
 }

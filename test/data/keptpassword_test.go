@@ -2,11 +2,9 @@ package data
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 
-	"skein/cmd/dev"
+	"skein/test/lab"
 )
 
 // keptPasswordStack has a hook that notes the version and password of each run.
@@ -27,23 +25,14 @@ volumes:
 // TestHookKeepsItsPasswordThroughAnUpgrade has 0.9.0 deploy a hook's password from .env. That release did not record where a value came
 // from. After the upgrade, a pipeline without .env still deploys with --strict, with either command line.
 func TestHookKeepsItsPasswordThroughAnUpgrade(t *testing.T) {
-	dir := os.Getenv("SKEIN_RELEASE_cf4e8699")
-	if dir == "" {
-		t.Skip("needs SKEIN_RELEASE_cf4e8699, which test/run sets")
-	}
-	s := newSite(t, "kp", 0)
-	current := s.Binary
-	former := filepath.Join(dir, "skein")
-
-	s.must(dev.Down(s.Name)) // The lab has made it with this version.
-	var err error
-	s.Cluster, err = dev.Up(t.Context(), dev.Options{Name: s.Name, Managers: 1, Binary: former})
-	s.must(err)
-	s.Binary = former
+	t.Parallel()
+	former := releaseOfLevel9.binary(t)
+	current := lab.Binary(t)
+	s := newSiteOfBinary(t, former, "kp", 0)
 
 	deploy := func(version int, wantOutput string) {
 		t.Helper()
-		t.Setenv("VERSION", fmt.Sprint(version))
+		s.Setenv("VERSION", fmt.Sprint(version))
 		s.do(manager, wantOutput, "deploy", "--strict")
 		s.do(manager, fmt.Sprint(version, " from-the-env-file"), "exec", "shop_db", "--", "cat", "/data/migrations")
 	}

@@ -52,6 +52,7 @@ var kindRules = []struct {
 
 // TestEveryKindOfData holds named volumes, anonymous volumes and project folders to the same rules, on nodes that share no disk.
 func TestEveryKindOfData(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, "ek", 1)
 	s.separateDisks()
 	s.deployKindsOnWorker()
@@ -197,7 +198,7 @@ func (s *site) deployFromOtherCheckout() {
 	}
 	s.do(manager, "", create...)
 	token := regexp.MustCompile(`skein_\w+`).FindString(s.do(manager, "skein_", "token", "create", "ci"))
-	s.t.Setenv("SKEIN_TOKEN", token)
+	s.Setenv("SKEIN_TOKEN", token)
 	before := s.replicas()
 
 	s.dir = filepath.Join(s.srv, "ci")

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"skein/cmd/dev"
+	"skein/test/lab"
 )
 
 const lastReleaseStack = `x-app: &app
@@ -34,10 +34,15 @@ var lastReleaseServices = []string{"db", "declared", "anonymous", "folder", "tra
 // TestDataOfLastRelease has the last release store each kind of data and make a backup. At each stage of an upgrade the data is there, the
 // unchanged file restarts nothing, and that backup can be restored.
 func TestDataOfLastRelease(t *testing.T) {
-	s, current := newSiteOfLastRelease(t, "lr")
+	t.Parallel()
+	upgradeEachKind(newSiteBeforeUpgrade(t, lastRelease, "lr"))
+}
+
+func upgradeEachKind(s *site) {
+	t := s.t
 	s.storeEachKind()
 
-	s.Binary = current
+	s.Binary = lab.Binary(t)
 	for _, stage := range s.upgradeStages() {
 		t.Logf("=== %s", stage.name)
 		containers := s.allContainers()
@@ -54,7 +59,7 @@ func TestDataOfLastRelease(t *testing.T) {
 	}
 
 	// New tasks find the data too, and a folder that the last release has made can be protected where it is.
-	t.Setenv("VERSION", "2")
+	s.Setenv("VERSION", "2")
 	s.shell("", `echo 'x-skein: {backup: {to: nas, schedule: "off", freeze: 1m}}' >>compose.yaml`)
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	s.wantOwnNames()
@@ -67,34 +72,44 @@ func TestDataOfLastRelease(t *testing.T) {
 // TestFromFeatureLevel9 repeats the tests of the last release with 0.9.0 in its place. That release recorded less about volumes, project
 // folders and profiles, and an upgrade from it always crosses a feature level.
 func TestFromFeatureLevel9(t *testing.T) {
-	dir := os.Getenv("SKEIN_RELEASE_cf4e8699")
-	if dir == "" {
-		t.Skip("needs SKEIN_RELEASE_cf4e8699, which test/run sets")
-	}
-	t.Setenv("SKEIN_FORMER_RELEASE", dir)
+	t.Parallel()
+	t.Run("data", func(t *testing.T) {
+		t.Parallel()
+		upgradeEachKind(newSiteBeforeUpgrade(t, releaseOfLevel9, "lr9"))
+	})
+	t.Run("stack", func(t *testing.T) {
+		t.Parallel()
+		// With EXPOSE, a service that was built before 0.11.0 restarts once, as the changelog says.
+		upgradeOperatedStack(newSiteBeforeUpgrade(t, releaseOfLevel9, "ls9"), operatedDockerfile)
+	})
+}
 
-	t.Run("data", TestDataOfLastRelease)
-	// With EXPOSE, a service that was built before 0.11.0 restarts once, as the changelog says.
-	t.Run("stack", func(t *testing.T) { upgradeOperatedStack(t, operatedDockerfile) })
+// A release is the environment variable that names the directory in which test/setup has built it.
+type release string
+
+const (
+	lastRelease     release = "SKEIN_FORMER_RELEASE"
+	releaseOfLevel9 release = "SKEIN_RELEASE_cf4e8699" // 0.9.0
+)
+
+// binary skips the test if the release has not been built.
+func (r release) binary(t *testing.T) string {
+	t.Helper()
+	dir := os.Getenv(string(r))
+	if dir == "" {
+		t.Skipf("needs %s, which test/run sets", r)
+	}
+	return filepath.Join(dir, "skein")
 }
 
 const lastReleaseWorker = 1
 
-// newSiteOfLastRelease starts a manager and a worker of the last release, with its command line. It also returns the binary of this version.
-func newSiteOfLastRelease(t *testing.T, cluster string) (s *site, current string) {
-	dir := os.Getenv("SKEIN_FORMER_RELEASE")
-	if dir == "" {
-		t.Skip("needs SKEIN_FORMER_RELEASE, which test/run sets")
-	}
-	s = newSite(t, cluster, 0)
-	current = s.Binary
-	s.Binary = filepath.Join(dir, "skein")
-	s.must(dev.Down(s.Name)) // The lab has made it with this version.
-	var err error
-	s.Cluster, err = dev.Up(t.Context(), dev.Options{Name: s.Name, Managers: 1, Workers: 1, Binary: s.Binary})
-	s.must(err)
+// newSiteBeforeUpgrade starts a manager and a worker of a release, on separate disks.
+func newSiteBeforeUpgrade(t *testing.T, from release, cluster string) *site {
+	t.Helper()
+	s := newSiteOfBinary(t, from.binary(t), cluster, 1)
 	s.separateDisks()
-	return s, current
+	return s
 }
 
 type upgradeStage struct {
@@ -113,7 +128,7 @@ func (s *site) upgradeStages() []upgradeStage {
 
 // storeEachKind deploys lastReleaseStack, has each service write its name, and backs the named volume up.
 func (s *site) storeEachKind() {
-	s.t.Setenv("VERSION", "1")
+	s.Setenv("VERSION", "1")
 	s.do(manager, "", "cluster", "set", "node.down-grace=1h")
 	s.importBusybox("plain:1")
 	s.importBusybox("declares:1", "VOLUME /data")

@@ -51,17 +51,18 @@ const staffPassword = "open sesame"
 // TestStackOfLastRelease has the last release deploy a stack and change it in each way that outlasts a version. At no stage of an upgrade does
 // the unchanged file restart a task or run the hook, and a rollback to a revision of that release keeps those changes.
 func TestStackOfLastRelease(t *testing.T) {
+	t.Parallel()
 	// An update of BuildKit can reword EXPOSE in the history, which gives the same layers another image.
-	upgradeOperatedStack(t, operatedDockerfile+"EXPOSE 8080\n")
+	upgradeOperatedStack(newSiteBeforeUpgrade(t, lastRelease, "ls"), operatedDockerfile+"EXPOSE 8080\n")
 }
 
-func upgradeOperatedStack(t *testing.T, dockerfile string) {
-	s, current := newSiteOfLastRelease(t, "ls")
+func upgradeOperatedStack(s *site, dockerfile string) {
+	t := s.t
 	s.writeFiles(s.dir, map[string]string{"built/Dockerfile": dockerfile})
 	s.operateStack()
 	containers := s.allContainers()
 
-	s.Binary = current
+	s.Binary = lab.Binary(t)
 	// By then a deploy that changed nothing has told the cluster that the worker's profile comes from .env.
 	colleague := upgradeStage{"a folder without .env", func() { s.shell("", "rm .env") }}
 	for _, stage := range append(s.upgradeStages(), colleague) {
@@ -81,7 +82,7 @@ func upgradeOperatedStack(t *testing.T, dockerfile string) {
 
 // operateStack deploys two versions, and then scales web, rotates its secret and sets its variable. The folder keeps the leaked values.
 func (s *site) operateStack() {
-	s.t.Setenv("MIGRATION_TOKEN", "from-the-shell-of-ci")
+	s.Setenv("MIGRATION_TOKEN", "from-the-shell-of-ci")
 	s.do(manager, "", "cluster", "set", "node.down-grace=1h")
 	s.importBusybox("plain:1")
 	s.writeFiles(s.dir, map[string]string{

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/moby/moby/client"
@@ -26,12 +27,17 @@ type site struct {
 
 func newSite(t *testing.T, name string, workers int) *site {
 	t.Helper()
-	lab.NeedRoot(t)
+	return newSiteOfBinary(t, lab.Binary(t), name, workers)
+}
+
+// newSiteOfBinary uses a binary for the daemons and as the command line.
+func newSiteOfBinary(t *testing.T, binary, name string, workers int) *site {
+	t.Helper()
 	// The directories are made first, so that they are removed after the cluster.
 	s := &site{srv: t.TempDir(), disks: t.TempDir()}
 	s.shop = &shop{t: t, dir: filepath.Join(s.srv, "shop")}
 	s.must(os.Mkdir(s.dir, 0o755))
-	s.Lab = lab.New(t, name, 1, workers)
+	s.Lab = lab.NewOfRelease(t, binary, name, 1, workers)
 	return s
 }
 
@@ -56,12 +62,20 @@ func (s *site) separateDisks() {
 func (s *site) install(binary string, nodes ...*dev.Node) {
 	s.t.Helper()
 	s.Cluster.Binary = filepath.Join(s.disks, "launcher")
-	s.must(os.WriteFile(s.Cluster.Binary, fmt.Appendf(nil, launcher, s.srv, s.disks, binary), 0o755))
+	s.must(writeExecutable(s.Cluster.Binary, fmt.Appendf(nil, launcher, s.srv, s.disks, binary)))
 	for _, n := range nodes {
 		s.stop(n)
 		s.must(s.Start(s.t.Context(), n))
 	}
 	s.awaitNodes()
+}
+
+// writeExecutable keeps other tests from forking meanwhile. Their child would inherit the open file, and running that would fail with
+// "text file busy".
+func writeExecutable(path string, content []byte) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, content, 0o755)
 }
 
 func (s *site) awaitNodes() {

@@ -85,6 +85,7 @@ type observation struct {
 // TestComposeIsTheOracle plays the first month of two projects twice: with docker compose on one machine, and with skein deploy on several.
 // TestRealApps of test/machines does so with real programs.
 func TestComposeIsTheOracle(t *testing.T) {
+	t.Parallel()
 	t.Run("storage", compareStorage)
 	t.Run("deploys", compareDeploys)
 }

@@ -166,13 +166,12 @@ func (s *site) prepareFor(event deployEvent) {
 		s.writeFiles(s.dir, map[string]string{".env": deploysDotEnv})
 	}
 	for _, name := range []string{"COMPOSE_PROFILES", "REGION", "PASSWORD", "LEVEL", "RESEED", "STEPS"} {
-		s.t.Setenv(name, "") // This brings the former value back after the test.
-		s.must(os.Unsetenv(name))
+		s.Unsetenv(name)
 	}
 	for name, value := range event.shell {
-		s.t.Setenv(name, value)
+		s.Setenv(name, value)
 	}
-	s.t.Setenv("EVENT", event.name) // Skein runs a hook only in a deploy that changes something.
+	s.Setenv("EVENT", event.name) // Skein runs a hook only in a deploy that changes something.
 }
 
 // awaitEndOfRemovedServices keeps a container in its grace period from passing for a running service.

@@ -97,7 +97,7 @@ func (p *skeinPlatform) down() { p.do(manager, "", "stack", "rm", "shop") }
 func (p *skeinPlatform) reboot() {
 	for _, node := range monthWorkers {
 		p.Must(manager, "node", "update", "--availability", "drain", "--label-add", route.LabelRebooting+"=active", p.hostname(node))
-		p.Eventually(lab.Patience, "the node is empty", func() (bool, string) {
+		p.poll("the node is empty", func() (bool, string) {
 			left := p.Must(node, "ps", "-q")
 			return left == "", left
 		})

@@ -15,6 +15,7 @@ volumes: {pages: {}}
 
 // TestBackupsFollowAName restores the backup of an anonymous volume after it has got a name, and the reverse after a rollback.
 func TestBackupsFollowAName(t *testing.T) {
+	t.Parallel()
 	anonymous := volumeapi.UnnamedName("shop_wiki", 1, "/pages")
 	s := newSite(t, "nm", 0)
 	s.importBusybox("wiki:1", "VOLUME /pages")

@@ -56,16 +56,17 @@ const pointsBucket = "s3://" + s3test.Name + "/points/"
 // TestRecoveryPoints makes the mistakes that an operator can make with backups, and then loses all machines.
 func TestRecoveryPoints(t *testing.T) {
 	lab.NeedRoot(t)
+	t.Parallel()
 	if _, err := exec.LookPath("restic"); err != nil {
 		t.Skip("needs Debian's package restic")
 	}
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
 	s.Lab = lab.New(t, "rp", 1, 0)
 	s.serveS3()
-	t.Setenv("RESTIC_PASSWORD", "open sesame")
+	s.Setenv("RESTIC_PASSWORD", "open sesame")
 	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), []byte(protectedStack), 0o600))
 	s.must(os.WriteFile(filepath.Join(s.dir, "Dockerfile"), []byte("FROM postgres:local\nVOLUME /data/own\n"), 0o600))
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.do(manager, "", "build", "-q", "-t", "declares:volume", ".")
 	s.do(manager, "age1", "swarm", "recovery-key", "recovery.key")
 	s.setTarget("--state-schedule", "off", "offsite", pointsBucket)

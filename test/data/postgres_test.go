@@ -16,9 +16,10 @@ var allCuts = flag.Bool("all-cuts", false, "cut the database's node off for 5, 1
 // TestPostgreSQL plays its steps on one cluster. After each, all rows are there, the indexes are sound, and there have never been two servers.
 func TestPostgreSQL(t *testing.T) {
 	lab.NeedRoot(t)
+	t.Parallel()
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir(), service: "db"}
 	s.Lab = lab.New(t, "pg", 1, 2)
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.deploy("created empty")
 	s.sql("create table if not exists orders (id int primary key)")
 	key := s.do(manager, "age1", "swarm", "recovery-key", "recovery.key")
@@ -129,7 +130,7 @@ func replace(s *shop, node int) {
 	s.do(manager, "", "volume", "rm", "--node", s.hostname(manager), volume)
 	s.do(manager, "kept as volume "+volume+".before-", "volume", "restore", "--replace", volume, "pg.tar.zst")
 	s.do(manager, "", "service", "scale", "shop_"+s.service+"=0")
-	s.Eventually(lab.Patience, "no container is left", func() (bool, string) {
+	s.poll("no container is left", func() (bool, string) {
 		s.do(node, "", "container", "prune", "--force")
 		left := s.do(node, "", "ps", "--all", "-q", "--filter", "name=shop_")
 		return left == "", left

@@ -7,6 +7,7 @@ import (
 
 // TestProjectFilesOnAnotherDisk follows the files of .:/app to a node that has no checkout, and through a restore on another one.
 func TestProjectFilesOnAnotherDisk(t *testing.T) {
+	t.Parallel()
 	const file = `x-skein: {backup: {to: nas}}
 services:
   web:

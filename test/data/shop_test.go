@@ -52,11 +52,22 @@ type shop struct {
 	times   map[int]time.Time // when each was acknowledged; nil: not noted
 }
 
+// command prepares a program to run as the shop's user would: in the project's folder, with the variables of Setenv.
+func (s *shop) command(program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(s.t.Context(), program, args...)
+	cmd.Dir = s.dir
+	cmd.Env = append(s.Environ(), "PWD="+s.dir)
+	return cmd
+}
+
+// skein prepares one of our commands against a node.
+func (s *shop) skein(node int, args ...string) *exec.Cmd {
+	return s.command(s.Binary, append([]string{"-H", "unix://" + s.Nodes[node].Socket}, args...)...)
+}
+
 // try runs one of our commands against a node.
 func (s *shop) try(node int, args ...string) (string, error) {
-	cmd := exec.CommandContext(s.t.Context(), s.Binary, append([]string{"-H", "unix://" + s.Nodes[node].Socket}, args...)...)
-	cmd.Dir = s.dir
-	out, err := cmd.CombinedOutput()
+	out, err := s.skein(node, args...).CombinedOutput()
 	return string(out), err
 }
 
@@ -71,13 +82,24 @@ func (s *shop) do(node int, want string, args ...string) string {
 	return out
 }
 
+// poll is Eventually for a condition that starts processes. It tries less often, to leave the processors to the clusters.
+func (s *shop) poll(what string, condition func() (bool, string)) {
+	s.t.Helper()
+	s.Eventually(lab.Patience, what, func() (bool, string) {
+		holds, why := condition()
+		if !holds {
+			time.Sleep(200 * time.Millisecond)
+		}
+		return holds, why
+	})
+}
+
 // until repeats a command until it succeeds and prints a text.
 func (s *shop) until(node int, want string, args ...string) {
 	s.t.Helper()
-	s.Eventually(lab.Patience, fmt.Sprintf("skein %s says %q", strings.Join(args, " "), want), func() (bool, string) {
+	s.poll(fmt.Sprintf("skein %s says %q", strings.Join(args, " "), want), func() (bool, string) {
 		out, err := s.try(node, args...)
 		if err != nil || !strings.Contains(out, want) {
-			time.Sleep(200 * time.Millisecond) // each try is a process
 			return false, out
 		}
 		s.t.Logf("skein %s\n%s", strings.Join(args, " "), out)
@@ -96,8 +118,14 @@ func (s *shop) deploy(want string) string {
 
 // client runs a program of PostgreSQL against the published port.
 func (s *shop) client(ctx context.Context, program string, args ...string) (string, error) {
+	// The callers of psql try again, also while the database is away. The other programs get one try, which a busy machine can delay.
+	connectTimeout := lab.Patience
+	if program == "psql" {
+		connectTimeout = 3 * time.Second
+	}
+
 	cmd := exec.CommandContext(ctx, unpacked.Program(s.programs, program), args...)
-	cmd.Env = []string{"PGHOST=" + s.Nodes[s.entry].Address, "PGUSER=postgres", "PGCONNECT_TIMEOUT=3"}
+	cmd.Env = []string{"PGHOST=" + s.Nodes[s.entry].Address, "PGUSER=postgres", fmt.Sprint("PGCONNECT_TIMEOUT=", connectTimeout.Seconds())}
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -105,11 +133,9 @@ func (s *shop) client(ctx context.Context, program string, args ...string) (stri
 func (s *shop) sql(text string) string {
 	s.t.Helper()
 	var out string
-	s.Eventually(lab.Patience, text, func() (bool, string) {
+	s.poll(text, func() (bool, string) {
 		var err error
-		if out, err = s.client(s.t.Context(), "psql", "-XAtc", text); err != nil {
-			time.Sleep(200 * time.Millisecond) // each try is a process
-		}
+		out, err = s.client(s.t.Context(), "psql", "-XAtc", text)
 		return err == nil, out
 	})
 	return out

@@ -14,7 +14,6 @@ import (
 // newSmallNode starts one manager with the image plain:1.
 func newSmallNode(t *testing.T, name string, diskMiB int, flags ...string) *shop {
 	lab.NeedRoot(t)
-	t.Parallel()
 	s := &shop{t: t, dir: t.TempDir()}
 	s.Lab = lab.NewOnDisks(t, name, 1, 0, diskMiB, flags...)
 	s.importBusybox("plain:1")
@@ -32,7 +31,7 @@ func (s *shop) createService(name, script string, flags ...string) {
 // awaitScores waits until the containers of a service have these OOM scores, in the order of their slots.
 func (s *shop) awaitScores(service string, want ...string) {
 	s.t.Helper()
-	s.Eventually(lab.Patience, fmt.Sprint(service, " has the OOM scores ", want), func() (bool, string) {
+	s.poll(fmt.Sprint(service, " has the OOM scores ", want), func() (bool, string) {
 		names := strings.Fields(s.do(manager, "", "ps", "--filter", "name="+service, "--format", "{{.Names}}"))
 		slices.Sort(names)
 
@@ -46,6 +45,7 @@ func (s *shop) awaitScores(service string, want ...string) {
 }
 
 func TestSpareReplicasDieFirst(t *testing.T) {
+	t.Parallel()
 	s := newSmallNode(t, "sr", 0)
 	s.CapMemory(1000)
 
@@ -65,7 +65,7 @@ func TestSpareReplicasDieFirst(t *testing.T) {
 	s.do(manager, "is available", "scale", "--detach", "web=2")
 
 	s.until(manager, "ran out; the largest users besides this task: db 45", "service", "ps", "--no-trunc", "web")
-	s.Eventually(lab.Patience, "why blames the node", func() (bool, string) {
+	s.poll("why blames the node", func() (bool, string) {
 		out, _ := s.try(manager, "why", "web")
 		return strings.Contains(out, "its largest users now: ") && !strings.Contains(out, "--limit-memory"), out
 	})
@@ -93,12 +93,13 @@ func (s *shop) replaceTask(service string) (ended string) {
 }
 
 func TestFilesOfEndedTasks(t *testing.T) {
+	t.Parallel()
 	s := newSmallNode(t, "se", 1000)
 	s.createService("web", "echo logged; echo row >>/data/rows; busybox fallocate -l 60M /cache", "--mount", "src=web,dst=/data")
 	ended := []string{s.replaceTask("web"), s.replaceTask("web"), s.replaceTask("web")}
 	awaitCaches := func(want ...bool) {
 		t.Helper()
-		s.Eventually(lab.Patience, fmt.Sprint("the ended tasks have their files: ", want), func() (bool, string) {
+		s.poll(fmt.Sprint("the ended tasks have their files: ", want), func() (bool, string) {
 			var have []bool
 			for _, id := range ended {
 				have = append(have, strings.Contains(s.do(manager, "", "diff", id), "/cache"))
@@ -121,6 +122,7 @@ func TestFilesOfEndedTasks(t *testing.T) {
 }
 
 func TestPruneOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	s := newSmallNode(t, "sp", 400, "--image-cleanup=0")
 	s.createService("web", "busybox fallocate -l 60M /cache")
 	s.replaceTask("web")
@@ -131,6 +133,7 @@ func TestPruneOnAFullDisk(t *testing.T) {
 }
 
 func TestOnlyManagerOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	s := newSmallNode(t, "sd", 400)
 	s.createService("web", "true")
 	s.writeFiles(s.dir, map[string]string{"compose.yaml": `services: {export: {image: "plain:1", init: true, command: [sleep, "99999"]}}`})
@@ -152,13 +155,14 @@ func TestOnlyManagerOnAFullDisk(t *testing.T) {
 	s.do(manager, "", "swarm", "update", "--task-history-limit", "1")
 	s.do(manager, "", "scale", "--detach", "web=0")
 	s.do(manager, "", "stack", "rm", "shop")
-	s.Eventually(lab.Patience, "all containers have ended", func() (bool, string) {
+	s.poll("all containers have ended", func() (bool, string) {
 		running := strings.TrimSpace(s.do(manager, "", "ps", "-q"))
 		return running == "", running
 	})
 }
 
 func TestCopiedStateDirectory(t *testing.T) {
+	t.Parallel()
 	s := newSmallNode(t, "sc", 0)
 	s.createService("db", "true", "--mount", "src=db,dst=/data")
 	s.createService("web", "true")

@@ -50,7 +50,7 @@ func TestStandby(t *testing.T) {
 	t.Parallel()
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir(), times: map[int]time.Time{}}
 	s.Lab = lab.New(t, "sb", 1, 2)
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), []byte(standbyStack), 0o600))
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	s.do(manager, "", "exec", "shop_db", "--", "sh", "-c", "echo noted >/notes/note")
@@ -135,7 +135,7 @@ func (s *shop) withoutManagers(container string) {
 		s.t.Error("the database was restarted while the managers were away")
 	}
 	s.must(s.Start(s.t.Context(), s.Nodes[manager]))
-	s.Eventually(lab.Patience, "all nodes are back", func() (bool, string) {
+	s.poll("all nodes are back", func() (bool, string) {
 		out, _ := s.try(manager, "node", "ls", "--format", "{{.Status}}")
 		return strings.Count(out, "Ready") == len(s.Nodes), out
 	})
@@ -149,13 +149,11 @@ func alive(pid int) bool {
 // started returns when the database's container on a node was started.
 func (s *shop) started(node int) (at time.Time) {
 	s.t.Helper()
-	s.Eventually(lab.Patience, "the database starts on "+s.hostname(node), func() (bool, string) {
+	s.poll("the database starts on "+s.hostname(node), func() (bool, string) {
 		id, _ := s.try(node, "ps", "-q", "--filter", "name=shop_db")
 		out, _ := s.try(node, "inspect", "--format", "{{.State.StartedAt}}", strings.TrimSpace(id))
 		var err error
-		if at, err = time.Parse(time.RFC3339Nano, strings.TrimSpace(out)); err != nil {
-			time.Sleep(200 * time.Millisecond) // each try is a process
-		}
+		at, err = time.Parse(time.RFC3339Nano, strings.TrimSpace(out))
 		return err == nil, out
 	})
 	return at
@@ -193,7 +191,7 @@ func (s *shop) failOver(f fault, node int, container string) {
 func (s *shop) awaitOneServer(node int) {
 	s.t.Helper()
 	s.until(manager, "ready", "node", "inspect", "--format", "{{.Status.State}}", s.hostname(node))
-	s.Eventually(lab.Patience, "the old node has ended its task", func() (bool, string) {
+	s.poll("the old node has ended its task", func() (bool, string) {
 		nodes, _ := s.servers()
 		return len(nodes) == 1, fmt.Sprint(nodes)
 	})

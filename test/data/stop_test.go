@@ -61,6 +61,7 @@ volumes:
 
 // TestStopAndStart stops an app twice: through a reboot and prunes, and through restores and a drain.
 func TestStopAndStart(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, "st", 2)
 	s.deployParkedStack()
 	s.do(manager, "", psql("create table orders as select generate_series(1, 100)")...)
@@ -116,7 +117,7 @@ func TestStopAndStart(t *testing.T) {
 }
 
 func (s *site) deployParkedStack() {
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin:/pg", "-c", "EXPOSE 5432", image(s.t, programs(s.t)), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin:/pg", "-c", "EXPOSE 5432", image(s.t), "postgres:local")
 	s.importBusybox("plain:1")
 	s.backUpToDirectory()
 

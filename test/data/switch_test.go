@@ -43,6 +43,7 @@ type switching struct {
 
 // TestSwitchOnOneMachine interrupts and undoes the commands that put other data in the place of a volume.
 func TestSwitchOnOneMachine(t *testing.T) {
+	t.Parallel()
 	control := t.TempDir()
 	s := &switching{site: newSite(t, "sw", 0), hold: filepath.Join(control, "hold")}
 	s.importBusybox("plain:1")
@@ -115,10 +116,6 @@ func (s *switching) wantSpares(count int, value string) []string {
 	return spares
 }
 
-func (s *switching) command(args ...string) *exec.Cmd {
-	return exec.CommandContext(s.t.Context(), s.Binary, append([]string{"-H", "unix://" + s.Nodes[manager].Socket}, args...)...)
-}
-
 func (s *switching) wantFailure(cmd *exec.Cmd) {
 	s.t.Helper()
 	if cmd.Wait() == nil {
@@ -136,7 +133,7 @@ func (s *switching) awaitTransfers(count int) {
 
 func (s *switching) cancelTransfer() {
 	containers := s.allContainers()
-	restore := s.command("volume", "restore", "--replace", volume, "-")
+	restore := s.skein(manager, "volume", "restore", "--replace", volume, "-")
 	input, err := restore.StdinPipe()
 	s.must(err)
 	s.must(restore.Start())
@@ -162,7 +159,7 @@ func (s *switching) cancelTransfer() {
 // restoreUntilStopping starts a restore, and returns when the old task has been told to stop.
 func (s *switching) restoreUntilStopping() *exec.Cmd {
 	s.must(os.WriteFile(s.hold, nil, 0o644))
-	restore := s.command("backup", "restore", "--together", volume)
+	restore := s.skein(manager, "backup", "restore", "--together", volume)
 	s.must(restore.Start())
 	s.awaitFile(volume, "state", "stopping")
 	return restore

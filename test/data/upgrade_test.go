@@ -15,7 +15,7 @@ import (
 	"skein/test/lab"
 )
 
-var former = flag.String("former", "", "binary of a former release, for TestUpgrade")
+var formerFlag = flag.String("former", "", "binary of a former release, for TestUpgrade")
 
 // The stack has a single writer, a volume group, replicas with a copy on each node, a bind, and an image with a VOLUME. Each task leaves its
 // host name in a volume that it finds empty.
@@ -38,31 +38,29 @@ volumes: {db: {}, uploads: {}, split: {}}
 
 // TestUpgrade has a former release make a cluster, upgrades it node by node, and goes back.
 func TestUpgrade(t *testing.T) {
-	if dir := os.Getenv("SKEIN_FORMER_RELEASE"); *former == "" && dir != "" {
-		*former = filepath.Join(dir, "skein")
+	lab.NeedRoot(t)
+	t.Parallel()
+	former := *formerFlag
+	if former == "" {
+		former = lastRelease.binary(t)
 	}
-	if lab.NeedRoot(t); *former == "" {
-		t.Skip("needs the binary of a release: name it with -former, or use test/run, which builds it")
-	}
+	current := lab.Binary(t)
+
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
-	s.Lab = lab.New(t, "pu", 1, 2)
-	current := s.Binary
 	var archive string
 	if *isFirstRelease {
+		s.Lab = lab.New(t, "pu", 1, 0) // The former release's cluster replaces this one.
 		archive = s.savedImage()
 	}
-	s.must(dev.Down(s.Name)) // the lab has made it with this version
-	var err error
-	s.Cluster, err = dev.Up(t.Context(), dev.Options{Name: s.Name, Managers: 1, Workers: 2, Binary: *former})
-	s.must(err)
-	s.Binary = *former
+
+	s.Lab = lab.NewOfRelease(t, former, "pu", 1, 2)
 	if *isFirstRelease {
-		s.upgradeFirstRelease(current, archive)
+		s.upgradeFirstRelease(former, current, archive)
 		return
 	}
 	s.importBase()
 	if *adopt {
-		s.adoptStacks(current)
+		s.adoptStacks(former, current)
 		return
 	}
 	s.buildApp()
@@ -75,7 +73,7 @@ func TestUpgrade(t *testing.T) {
 
 	s.switchTo(current)
 	if splitCopies > 1 {
-		s.Eventually(lab.Patience, "doctor finds the split volume", func() (bool, string) {
+		s.poll("doctor finds the split volume", func() (bool, string) {
 			out, err := s.try(manager, "doctor", "--offline")
 			return err != nil && strings.Contains(out, "each of 3 nodes has a copy"), out
 		})
@@ -88,8 +86,8 @@ func TestUpgrade(t *testing.T) {
 	s.redeploy("2", data, "/data/first", "/own/first")
 
 	data = slices.DeleteFunc(s.firsts("/data/first"), func(line string) bool { return strings.HasPrefix(line, "shop_bound") })
-	s.switchTo(*former)
-	s.t.Setenv("BOUND", "0") // the former release would move it
+	s.switchTo(former)
+	s.Setenv("BOUND", "0") // the former release would move it
 	s.redeploy("3", data, "/data/first")
 	s.switchTo(current)
 	s.redeploy("4", data, "/data/first")
@@ -97,7 +95,7 @@ func TestUpgrade(t *testing.T) {
 
 func (s *shop) importBase() {
 	s.t.Helper()
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(s.t, s.programs), "base:1")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(s.t), "base:1")
 }
 
 // buildApp writes the files of formerStack, and builds its image.
@@ -125,7 +123,7 @@ func (s *shop) switchTo(binary string) {
 
 func (s *shop) redeploy(version string, want []string, files ...string) {
 	s.t.Helper()
-	s.t.Setenv("VERSION", version)
+	s.Setenv("VERSION", version)
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	if got := s.firsts(files...); !slices.Equal(got, want) {
 		s.t.Errorf("after deploy %s the replicas have\n%s\nwant\n%s", version, strings.Join(got, "\n"), strings.Join(want, "\n"))

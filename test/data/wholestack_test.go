@@ -31,11 +31,12 @@ const backupLine = `x-skein: {backup: {to: offsite, schedule: "off", freeze: 1m}
 
 // TestOneLineProtectsAllData adds the backup line to a running stack, and then loses every machine.
 func TestOneLineProtectsAllData(t *testing.T) {
+	t.Parallel()
 	const bucket = "s3://" + s3test.Name + "/whole/"
 	s := newSite(t, "ws", 1)
 	s.separateDisks()
 	s.serveS3()
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, programs(t)), "postgres:local")
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.importBusybox("plain:1")
 	s.importBusybox("blog:1", "VOLUME /var/www/html")
 	s.do(manager, "age1", "swarm", "recovery-key", "recovery.key")
