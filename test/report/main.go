@@ -56,6 +56,11 @@ func runRequest(args []string) error {
 	}
 	// Many tests mostly wait, so one more package than processors keeps those busy.
 	goTest := []string{"test", "-json", "-timeout=30m", fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}
+	if noSetup != nil {
+		// Go's test cache sees neither privileges nor installed programs, and would repeat these skips once their cause is gone.
+		goTest = append(goTest, "-count=1")
+	}
+
 	var commands []*exec.Cmd
 	for _, b := range batches {
 		cmd := exec.Command("go", slices.Concat(goTest, b.arguments(), asked.flags)...)
