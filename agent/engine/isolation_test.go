@@ -15,6 +15,7 @@ import (
 
 	"skein/agent/engine/spec"
 	"skein/manager/api"
+	"skein/test/skip"
 )
 
 // TestRefusedHostConfigs: what cannot be done is refused before anything is made, by name.
@@ -394,6 +395,8 @@ func TestUpdateRules(t *testing.T) {
 
 // TestTaskConfinement: what a service's specification says of confinement reaches the container.
 func TestTaskConfinement(t *testing.T) {
+	skip.WithoutPrivileges(t, "grant CAP_NET_ADMIN")
+
 	b := newBench(t)
 	spec := `{"ContainerSpec":{"Image":"busybox","CapabilityAdd":["CAP_NET_ADMIN"],"CapabilityDrop":["CAP_CHOWN"],"Ulimits":[{"Name":"nofile","Soft":5,"Hard":6}],
 		"Sysctls":{"net.core.somaxconn":"99"},"Init":true,"ReadOnly":true,"OomScoreAdj":100,"Groups":["7"],"Hosts":["1.2.3.4 a b"],

@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skein/runtime/sandbox"
+	"skein/test/skip"
 )
 
 // FuzzSeccompProfile: a profile of a client's is refused or compiled.
@@ -23,6 +24,8 @@ func FuzzSeccompProfile(f *testing.F) {
 }
 
 func TestCapabilities(t *testing.T) {
+	skip.WithoutPrivileges(t, "grant CAP_NET_ADMIN")
+
 	held := sandbox.AllCaps()
 	def := slices.DeleteFunc(sandbox.DefaultCaps(), func(c string) bool { return !slices.Contains(held, c) })
 	without := func(list []string, c string) []string {
