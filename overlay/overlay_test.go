@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/ident"
+	"skein/test/skip"
 )
 
 func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
@@ -179,6 +180,7 @@ func TestSameTupleThroughSeveralNodes(t *testing.T) {
 }
 
 func TestRefusedConfigs(t *testing.T) {
+	skip.WithoutProgram(t, "ip")
 	l := newLab(t, 1)
 	h := l.hosts[0]
 	good := func() Config { return l.baseConfig(h) }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/fstest"
+
+	"skein/test/skip"
 )
 
 func TestIsInSkeinService(t *testing.T) {
@@ -29,6 +31,8 @@ func TestIsInSkeinService(t *testing.T) {
 }
 
 func TestNeedrestartOverrideInPerl(t *testing.T) {
+	skip.WithoutProgram(t, "perl")
+
 	file := filepath.Join(t.TempDir(), needrestartFile)
 	if err := writeNeedrestartOverride(file); err != nil {
 		t.Fatal(err)
