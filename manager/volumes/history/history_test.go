@@ -164,6 +164,8 @@ func TestNobodyIsAskedWhatOnlyForceDecides(t *testing.T) {
 }
 
 func TestPlanRetention(t *testing.T) {
+	onOtherNode := with(saved(2, "pg"), func(p *volume.Point) { p.Node = "n2" })
+
 	for name, c := range map[string]struct {
 		keep    string
 		history History
@@ -181,6 +183,9 @@ func TestPlanRetention(t *testing.T) {
 		"an incomplete one pushes out none": {"2", History{saved(1, "pg", "wal"), incomplete(saved(2, "pg")), saved(9, "pg", "wal")}, "/"},
 		"an incomplete one goes in time":    {"1", History{incomplete(saved(2, "pg")), saved(9, "pg", "wal")}, "2/"},
 		"unless it is all that is left":     {"1", History{incomplete(saved(2, "pg")), saved(9, "pg:b", "wal:b")}, "/2"},
+		"or all that is left of its node":   {"1", History{incomplete(onOtherNode), saved(9, "pg", "wal")}, "/2"},
+		"or all that is left of its volume": {"1", History{incomplete(saved(2, "pg")), saved(9, "wal")}, "/2"},
+		"the newest is incomplete too":      {"1", History{incomplete(saved(2, "pg")), saved(3, "pg", "wal"), incomplete(saved(9, "pg"))}, "2/"},
 		"other volumes":                     {"1", History{saved(1, "logs"), saved(2, "logs"), saved(9, "pg")}, "/"},
 	} {
 		keep, err := backup.ParseKeep(c.keep)
