@@ -69,6 +69,15 @@ func TestDuplicateOutlivesTheNextRound(t *testing.T) {
 	p.promote("newer")
 }
 
+// Otherwise a volume that joins a set would turn the good copies of the others into spares.
+func TestAMissingCopyIsNoReplacedData(t *testing.T) {
+	round := &volumepb.Round{Volumes: []*volumepb.Stamp{{Name: "added", Id: "x", Generation: 1}}, ContinuesFrom: []uint64{1}}
+
+	if overwritesReplacedData(round, []state{{}}) {
+		t.Error("a volume that has no copy yet counts as replaced")
+	}
+}
+
 func TestRoundKeepsCopyOfReplacedData(t *testing.T) {
 	for name, c := range map[string]struct {
 		id            string // empty: the same
