@@ -1,6 +1,7 @@
 package oom
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,7 +46,7 @@ func TestVictimsOfThrashing(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if got := strings.Join(victims(test.tasks, true), " "); got != test.want {
+			if got := victims(test.tasks, true); !slices.Equal(got, strings.Fields(test.want)) {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})
