@@ -129,6 +129,16 @@ func TestDeadline(t *testing.T) {
 			n.renew()
 			n.supervisorErr = nil
 		}, 0, true},
+		{"also while the node has another lease", func(n *node) {
+			n.given = []*volumepb.Lease{{Id: "two", Volume: "log", Duration: int64(100 * second)}}
+			n.supervisorErr = errBroken
+			n.renew()
+			n.supervisorErr = nil
+		}, 0, true},
+		{"it is revoked after a restart", func(n *node) {
+			n.restart()
+			n.given[0].Revoked = true
+		}, 80 * second, false},
 		{"a restart frees no node that is cut off", func(n *node) {
 			n.restart()
 			n.leaderErr = errBroken
