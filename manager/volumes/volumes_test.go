@@ -312,6 +312,8 @@ func TestStackOfAnAdoptedVolume(t *testing.T) {
 
 func TestSoleWriter(t *testing.T) {
 	named, bind := mount.Mount{Type: mount.TypeVolume, Source: "data"}, mount.Mount{Type: mount.TypeBind, Source: "/srv/data"}
+	global := spec("s", 1, named)
+	global.Mode = swarm.ServiceMode{Global: &swarm.GlobalService{}}
 	many := spec("s", 1, named)
 	many.Labels = map[string]string{volume.LabelWriters: volume.WritersMany}
 	nfs := &mount.VolumeOptions{DriverConfig: &mount.Driver{Options: map[string]string{"type": "nfs", "device": ":/x"}}}
@@ -320,6 +322,7 @@ func TestSoleWriter(t *testing.T) {
 		want string
 	}{
 		"one replica":       {spec("s", 1, named), "data"},
+		"a global service":  {global, "data"},
 		"a bind":            {spec("s", 1, bind), "/srv/data"},
 		"a volume per slot": {spec("s", 3, mount.Mount{Type: mount.TypeVolume, Source: "d{{.Task.Slot}}"}), "d{{.Task.Slot}}"},
 		"several replicas":  {spec("s", 2, named), ""},
