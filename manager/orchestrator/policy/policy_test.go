@@ -24,6 +24,8 @@ func TestDecide(t *testing.T) {
 	proven := Slots{Outdated: 2, Begun: 1, Proven: 1, Watched: 1, ServingOld: 3, ServingNew: 1}
 	passed := Slots{Outdated: 9, Begun: 1, Proven: 1, Passed: 1, ServingOld: 9, ServingNew: 1}
 	secondStarts := Slots{Outdated: 8, Begun: 2, Starting: 1, Coming: 1, Proven: 1, Passed: 1, ServingOld: 9, ServingNew: 1}
+	afterFailure := secondStarts
+	afterFailure.Failed = 1
 
 	begins := Decision{MayBegin: true}
 	for _, tt := range []struct {
@@ -47,6 +49,7 @@ func TestDecide(t *testing.T) {
 		{"a delay", stopFirst, rules{}, Slots{Outdated: 1, Begun: 1, Delaying: 1}, Decision{Wait: ForDelay}},
 		{"batches grow", startFirst, rules{Pace: unpaced}, secondStarts, begins},
 		{"stop-first ones do not", stopFirst, rules{Pace: unpaced}, secondStarts, Decision{Wait: ForStart}},
+		{"nor those after a failure", startFirst, rules{Pace: unpaced}, afterFailure, Decision{Wait: ForStart}},
 		{"nor those in doubt", startFirst, rules{Pace: unpaced, Hold: updatestate.HoldCapacity}, passed, Decision{Keep: Keep{All: true}, Wait: ForResponses}},
 		{"recalled", stopFirst, recallOf(2), passed, Decision{Wait: ForResponses}},
 		{"an earlier version is recalled", stopFirst, recallOf(1), passed, begins},
