@@ -40,6 +40,7 @@ func TestScripts(t *testing.T) {
 		"mended":         "down 1m history=5 =running1:0/1",
 		"frozen":         "freeze 1m =skipped0:0/0 run =skipped0,running1:1/1 run =skipped0,running1,skipped0:1/1",
 		"stopped stack":  "stack-stop 90m 30s =:0/0 stack-start =:0/0 30s =running1:1/1",
+		"starting stack": "stack-stop 1m stack-starting 90s =:0/0",
 		"stopped run":    "1m stack-stop shutdown 1h =skipped1:0/1",
 		"stopped retry":  "retries=1 1m failed stop 9s stack-stop lead =skipped1:0/1",
 	} {
@@ -86,6 +87,8 @@ func (w *world) do(word string) {
 		w.stop()
 	case word == "stack-stop":
 		storetest.Commit(w.t, w.store, stopstate.Records.Put("shop", stopstate.Record{Stopped: []string{"s"}}))
+	case word == "stack-starting": // The job still waits for the services that it depends on.
+		storetest.Commit(w.t, w.store, stopstate.Records.Put("shop", stopstate.Record{Started: time.Now(), Held: []string{"s"}}))
 	case word == "stack-start":
 		storetest.Commit(w.t, w.store, stopstate.Records.Put("shop", stopstate.Record{Started: time.Now()}))
 	case word == "run":
