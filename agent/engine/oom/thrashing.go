@@ -39,9 +39,11 @@ func readPressure() pressure {
 	return reading
 }
 
-// isMemoryExhausted is false in doubt.
-func isMemoryExhausted() bool {
-	proc, err := procfs.NewDefaultFS()
+func isMemoryExhausted() bool { return showsExhaustedMemory(procfs.DefaultMountPoint) }
+
+// showsExhaustedMemory reads the file meminfo in procDir. It is false in doubt.
+func showsExhaustedMemory(procDir string) bool {
+	proc, err := procfs.NewFS(procDir)
 	if err != nil {
 		return false
 	}
