@@ -50,7 +50,7 @@ func TestStockCLI(t *testing.T) {
 		{args: "start web", want: []string{"web"}},
 		{args: "exec -i web cat", stdin: "sent\n", want: []string{"cat\nsent\n"}},
 		{args: "exec web missing", want: []string{"executable file not found"}, fails: true},
-		{args: "inspect missing", want: []string{"No such object: missing"}, fails: true},
+		{args: "inspect missing", want: []string{" such object: missing"}, fails: true}, // The client's own words: "No" before version 29, then "no".
 		{args: "start web", want: []string{"web"}},
 		{args: "stop web", want: []string{"web"}},
 		{args: "run -d --name r --restart always -p 80 -e A=b busybox sleep 1", want: []string{"0000000000000002"}},
