@@ -61,6 +61,9 @@ func restored(t *testing.T, archive []byte) (string, error) {
 const wholeData = "drwx--x--- .wh.x= BZh=1 sub/.wh..wh..opq= sub/link=1"
 
 func TestExtractWhatPeopleMake(t *testing.T) {
+	skip.WithoutProgram(t, "busybox")
+	skip.WithoutProgram(t, "zstd")
+
 	for command, want := range map[string]string{
 		"tar c -C data .":                           wholeData,
 		"tar cz -C data .":                          wholeData,
@@ -114,6 +117,8 @@ func TestExtractOfATool(t *testing.T) {
 }
 
 func TestExtractRefuses(t *testing.T) {
+	skip.WithoutProgram(t, "zstd")
+
 	inputs := map[string][]byte{}
 	for _, command := range []string{":", "echo text", "seq 1000", ": | gzip", ": | zstd", "seq 1000 | gzip", "head -c 10240 /dev/zero", "tar c data; tar c one", `printf '\3757zXZ'`} {
 		inputs[command] = archive(t, command)
