@@ -54,8 +54,8 @@ func runRequest(args []string) error {
 		verbose:  asked.has("v") || asked.has("bench") || asked.has("list"),
 		failFast: asked.has("failfast"),
 	}
-	// Many tests mostly wait, so one more package than processors keeps those busy.
-	goTest := []string{"test", "-json", "-timeout=30m", fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}
+
+	goTest := []string{"test", "-json", "-timeout=30m", fmt.Sprint("-p=", packagesAtOnce(asked.tier))}
 	if noSetup != nil {
 		// Go's test cache sees neither privileges nor installed programs, and would repeat these skips once their cause is gone.
 		goTest = append(goTest, "-count=1")
@@ -75,6 +75,16 @@ func runRequest(args []string) error {
 
 	fmt.Print(laterTiers(asked.tier))
 	return errors.Join(err, r.summarize())
+}
+
+// packagesAtOnce is more than the processors, because many tests mostly wait.
+func packagesAtOnce(running tier.Tier) int {
+	processors := runtime.GOMAXPROCS(0)
+	if running == tier.Quick {
+		// Its first three packages wait for a minute or more, and have only one cluster between them.
+		return processors + 2
+	}
+	return processors + 1
 }
 
 func environment(asked request) ([]string, error) {

@@ -43,6 +43,7 @@ var Suites = []Suite{
 	{Folder: "runtime/supervisor", Tier: Quick},
 	{Folder: "test/inproc", Tier: Quick},
 	{Folder: "runtime", Tier: Quick},
+	{Folder: "manager/feature/deploy", Tier: Quick},
 	{Folder: "test/arch", Tier: Quick},
 
 	{Folder: "test/e2e", Test: "TestRemovedManagersReturn", Tier: Release},
