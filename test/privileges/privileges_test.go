@@ -12,7 +12,7 @@ import (
 )
 
 func TestProbeNamesWhatIsMissing(t *testing.T) {
-	skip.WithoutPrivileges(t, "give some up")
+	skip.WithoutPrivileges(t, "test the probe for them")
 	skip.WithoutProgram(t, "setpriv")
 
 	script, err := os.ReadFile("probe")
@@ -44,7 +44,7 @@ func TestProbeNamesWhatIsMissing(t *testing.T) {
 }
 
 func TestSetupNeedsAptGet(t *testing.T) {
-	skip.WithoutPrivileges(t, "pass the probe")
+	skip.WithoutPrivileges(t, "test the probe for them")
 	t.Setenv("PATH", t.TempDir())
 
 	if err := privileges.CheckSetup(); err == nil || !strings.Contains(err.Error(), "apt-get") {

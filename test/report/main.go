@@ -57,6 +57,8 @@ func runRequest(args []string) error {
 
 	goTest := []string{"test", "-json", "-timeout=30m", fmt.Sprint("-p=", packagesAtOnce(asked.tier))}
 	if noSetup != nil {
+		fmt.Println("Some tests may be left out, because", noSetup)
+
 		// Go's test cache sees neither privileges nor installed programs, and would repeat these skips once their cause is gone.
 		goTest = append(goTest, "-count=1")
 	}
@@ -72,6 +74,10 @@ func runRequest(args []string) error {
 	stop := r.progress.printEvery(os.Stderr, 30*time.Second)
 	err = r.run(commands...)
 	stop()
+
+	if failed := r.progress.failed; err != nil && len(failed) > 0 {
+		err = fmt.Errorf("tests have failed in %s, as shown above (%w)", strings.Join(failed, ", "), err)
+	}
 
 	fmt.Print(laterTiers(asked.tier))
 	return errors.Join(err, r.summarize())

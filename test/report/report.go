@@ -134,11 +134,11 @@ func (r *report) refuses(o omission) bool { return r.strict && !o.lacking }
 // summarize lists what was left out, and fails if any of it should have run.
 func (r *report) summarize() error {
 	if len(r.knownFailures) > 0 {
-		fmt.Fprintf(r.out, "\nKnown failures, described in docs/reference/limits.md:\n  %s\n", strings.Join(r.knownFailures, "\n  "))
+		fmt.Fprintf(r.out, "\nKnown failures, which do not fail the run (see docs/reference/limits.md):\n  %s\n", strings.Join(r.knownFailures, "\n  "))
 	}
 	r.list("Left out:", func(o omission) bool { return !r.refuses(o) })
 	if r.noSetup != nil && len(r.omitted) > 0 {
-		fmt.Fprintf(r.out, "\nThis run is incomplete, because %v\n", r.noSetup)
+		fmt.Fprintf(r.out, "\nThose tests are left out because %v\n", r.noSetup)
 	}
 	if r.recap != "" {
 		fmt.Fprintf(r.out, "\nLast messages of the failed tests:\n%s", r.recap)

@@ -47,7 +47,7 @@ func TestAnIncompleteRunEndsWithItsCause(t *testing.T) {
 		{
 			name:    "a test was left out",
 			omitted: []omission{{pkg: "shed", test: "TestNail", reason: "needs a hammer"}},
-			want:    "\nLeft out:\n  needs a hammer\n    shed: TestNail\n\nThis run is incomplete, because the shop is closed\n",
+			want:    "\nLeft out:\n  needs a hammer\n    shed: TestNail\n\nThose tests are left out because the shop is closed\n",
 		},
 	}
 	for _, test := range tests {
