@@ -119,7 +119,12 @@ func TestRollbacksAfterFixesBesideAFailingService(t *testing.T) {
 		c.wantWebImage("v3")
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Failed)
 		c.wantWebImage("v2")
-		// The revision before that has the database, which cures the worker.
+
+		// The revision before that has the database, which cures the worker. No depends_on orders the two, so with random
+		// delays a new worker could crash before the database runs, and rightly fail the rollback.
+		c.mu.Lock()
+		c.reportDelay = 100 * time.Millisecond
+		c.mu.Unlock()
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)
 		c.wantWebImage("v1")
 	})
