@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"skein/overlay/crypt"
 	"skein/overlay/ident"
 	"skein/overlay/link"
@@ -127,10 +125,8 @@ func (l *lab) must(err error) {
 func (l *lab) namespace(name string) *link.NS {
 	l.t.Helper()
 	path := filepath.Join(l.dir, name)
+	skip.WithoutPrivileges(l.t, "make namespaces")
 	ns, err := link.CreateNS(path)
-	if errors.Is(err, unix.EPERM) {
-		skip.NeedsSetup(l.t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
-	}
 	l.must(err)
 	l.t.Cleanup(func() {
 		ns.Close()

@@ -126,10 +126,8 @@ func mustJSON(t *testing.T, v any) []byte {
 // options are those of a tunnel in a namespace of its own.
 func options(t *testing.T, store FDStore) Options {
 	t.Helper()
+	skip.WithoutPrivileges(t, "make namespaces")
 	ns, err := link.NewNS()
-	if errors.Is(err, unix.EPERM) {
-		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
-	}
 	conn, e := link.Dial(ns)
 	if err = errors.Join(err, e, conn.SetUp(ident.Loopback, true)); err != nil {
 		t.Fatal(err)

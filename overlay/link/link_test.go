@@ -15,10 +15,8 @@ import (
 func testNS(t *testing.T) (*NS, *Conn) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "ns")
+	skip.WithoutPrivileges(t, "make namespaces")
 	ns, err := CreateNS(path)
-	if errors.Is(err, unix.EPERM) {
-		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,10 +42,8 @@ func TestNSFiles(t *testing.T) {
 	if _, err := OpenNS(path); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("OpenNS of a plain file: %v, want os.ErrNotExist", err)
 	}
+	skip.WithoutPrivileges(t, "make namespaces")
 	a, err := CreateNS(path)
-	if errors.Is(err, unix.EPERM) {
-		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN")
-	}
 	if err != nil {
 		t.Fatal(err)
 	}

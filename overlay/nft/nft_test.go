@@ -1,7 +1,6 @@
 package nft
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -17,10 +16,8 @@ import (
 func testSyncer(t *testing.T) (*link.NS, *Syncer) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "ns")
+	skip.WithoutPrivileges(t, "make namespaces")
 	ns, err := link.CreateNS(path)
-	if errors.Is(err, unix.EPERM) {
-		skip.NeedsSetup(t, "needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
-	}
 	if err != nil {
 		t.Fatal(err)
 	}

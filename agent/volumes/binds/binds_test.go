@@ -47,12 +47,13 @@ func TestIdentityOutlivesTheDaemon(t *testing.T) {
 }
 
 func TestMountPointIsNotTheData(t *testing.T) {
+	skip.WithoutPrivileges(t, "mount")
 	data := t.TempDir()
 	if seen, err := inspect(data); err != nil || seen.medium != rootDisk {
 		skip.Lacking(t, "a TMPDIR on the root file system")
 	}
 	if err := unix.Mount("disk", data, "tmpfs", 0, ""); err != nil {
-		skip.NeedsSetup(t, "needs to mount: %v", err)
+		t.Fatal(err)
 	}
 	table := Open(filepath.Join(t.TempDir(), "binds.json"), slog.New(slog.DiscardHandler))
 	mounted, err := table.Look(data)

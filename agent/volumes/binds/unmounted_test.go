@@ -101,6 +101,7 @@ func TestHungShare(t *testing.T) {
 }
 
 func TestMountIsNotedUnasked(t *testing.T) {
+	skip.WithoutPrivileges(t, "mount")
 	data := t.TempDir()
 	table := Open(filepath.Join(t.TempDir(), "binds.json"), slog.New(slog.DiscardHandler))
 	if b, err := table.Look(data); err != nil || b.OwnDisk {
@@ -120,7 +121,7 @@ func TestMountIsNotedUnasked(t *testing.T) {
 	}()
 	<-noted
 	if err := unix.Mount("disk", data, "tmpfs", 0, ""); err != nil {
-		skip.Lacking(t, "the right to mount")
+		t.Fatal(err)
 	}
 	for last := range noted {
 		if last == ownDisk {
