@@ -15,7 +15,6 @@ import (
 	"skein/manager/store"
 	"skein/scheduler"
 	"skein/test/seeds"
-	"skein/test/tier"
 )
 
 var (
@@ -26,7 +25,7 @@ var (
 // TestSimulation drives the controllers through random histories on a virtual clock, with agents that are slow, fail and disappear,
 // checks after every step what must always hold, and at the end what must hold once everything is quiet.
 func TestSimulation(t *testing.T) {
-	seeds.Orchestrator.Play(t, *firstSeed, tier.Sample(t, *seedCount), simulate)
+	seeds.Orchestrator.PlaySample(t, *firstSeed, *seedCount, simulate)
 }
 
 type sim struct {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -69,10 +70,14 @@ var rules = []rule{
 	{pkg: "...", deny: []string{"github.com/docker/docker/...", "github.com/moby/moby/v2/...", "github.com/moby/swarmkit/..."}, why: "their engines are not our foundation"},
 }
 
+// listPackages takes seconds, and most tests here need it.
+var listPackages = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "list", "-e", "-json=ImportPath,Dir,Imports,TestImports,Standard", "skein/...").Output()
+})
+
 func load(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Dir,Imports,TestImports,Standard", "skein/...")
-	out, err := cmd.Output()
+	out, err := listPackages()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}

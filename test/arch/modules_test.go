@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"skein/test/tier"
 )
 
 const modulesFile = "modules.txt"
@@ -15,6 +17,8 @@ var update = flag.Bool("update", false, "rewrite "+modulesFile)
 
 // TestLinkedModules makes a new dependency of the product show in a diff. go.mod does not, since it also lists what only tests need.
 func TestLinkedModules(t *testing.T) {
+	tier.InCI(t)
+
 	var linked []string
 	for _, arch := range []string{"amd64", "arm64"} {
 		linked = append(linked, linkedModules(t, "linux", arch, "skein/cmd/skein", "skein/cmd/skein-oci")...)

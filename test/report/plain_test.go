@@ -80,7 +80,7 @@ func TestLaterPackagesCallSkipLater(t *testing.T) {
 
 		call := "tier.InCI"
 		if suite.Sampled {
-			call = "tier.Sample"
+			call = "Sample" // of package tier, or PlaySample
 		}
 		if !strings.Contains(testSource(t, pkg), call) {
 			t.Errorf("a plain go test would run %v: call %s", suite, call)

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"skein/test/tier"
@@ -81,10 +82,12 @@ func TestTheQuickTierNeedsNoPackageOfOneDebian(t *testing.T) {
 	}
 }
 
+var allPackages = sync.OnceValues(request{patterns: []string{"skein/..."}}.packages)
+
 // declaredTests returns the names of the tests of each package.
 func declaredTests(t *testing.T) map[string][]string {
 	t.Helper()
-	packages, err := request{patterns: []string{"skein/..."}}.packages()
+	packages, err := allPackages()
 	if err != nil {
 		t.Fatal(err)
 	}

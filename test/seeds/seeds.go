@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"skein/test/tier"
 )
 
 // A Simulator makes a history from a seed. test/README.md says where each one lives.
@@ -80,6 +82,14 @@ func (s Simulator) Seeds(first, count uint64) []uint64 {
 func (s Simulator) Play(t *testing.T, first, count uint64, history func(t *testing.T, seed uint64)) {
 	t.Helper()
 	for _, seed := range s.Seeds(first, count) {
+		s.PlayOne(t, seed, history)
+	}
+}
+
+// PlaySample is Play for a slow simulator. The quick tier plays only a part of its seeds.
+func (s Simulator) PlaySample(t *testing.T, first, count uint64, history func(t *testing.T, seed uint64)) {
+	t.Helper()
+	for _, seed := range tier.SampleRows(t, s.Seeds(first, count)) {
 		s.PlayOne(t, seed, history)
 	}
 }

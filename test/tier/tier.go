@@ -41,10 +41,11 @@ var Suites = []Suite{
 	{Folder: "overlay", Tier: Quick},
 	{Folder: "test/e2e", Test: "TestFirstLight", Tier: Quick},
 	{Folder: "runtime/supervisor", Tier: Quick},
+	{Folder: "manager/feature/deploy", Tier: Quick}, // It computes while those three wait.
 	{Folder: "test/inproc", Tier: Quick},
 	{Folder: "runtime", Tier: Quick},
-	{Folder: "manager/feature/deploy", Tier: Quick},
 	{Folder: "test/arch", Tier: Quick},
+	{Folder: "test/report", Tier: Quick},
 
 	{Folder: "test/e2e", Test: "TestRemovedManagersReturn", Tier: Release},
 	{Folder: "test/e2e", Tier: CI, Needs: "plugins"},
@@ -70,9 +71,13 @@ var Suites = []Suite{
 	{Folder: "cmd/cli/machine", Test: "TestHistoriesFindPlantedDefects", Tier: CI},
 	{Folder: "manager/volumes/history", Test: "TestPlantedDefectsAreFound", Tier: CI},
 
-	// Large matrices.
+	// Large matrices, and long stretches of virtual time.
 	{Folder: "manager/feature/deploy", Test: "TestMatrix", Tier: CI},
 	{Folder: "test/arch", Test: "TestOtherPlatforms", Tier: CI},
+	{Folder: "test/arch", Test: "TestLinkedModules", Tier: CI},
+	{Folder: "manager/feature/answers", Test: "TestErrorRatesOfTheJudge", Tier: CI},
+	{Folder: "test/inproc/certs", Test: "TestYear", Tier: CI},
+	{Folder: "test/inproc/certs", Test: "TestShortLives", Tier: CI},
 	{Folder: "test/inproc/session", Test: "TestHerd", Tier: CI},
 
 	// Seeds and large tables.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/manager/api/route"
+	"skein/test/tier"
 )
 
 func second(n int) time.Time { return time.Unix(1_000_000+int64(n), 0) }
@@ -103,6 +104,8 @@ func isBlamed(r *rand.Rand, seconds int, oldRate, newRate float64) bool {
 }
 
 func TestErrorRatesOfTheJudge(t *testing.T) {
+	tier.InCI(t)
+
 	const rollouts = 2000
 	for _, tc := range []struct {
 		oldRate, newRate     float64

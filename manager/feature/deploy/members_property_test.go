@@ -14,7 +14,6 @@ import (
 	"skein/manager/store"
 	"skein/runtime/reason"
 	"skein/test/seeds"
-	"skein/test/tier"
 )
 
 var (
@@ -49,8 +48,7 @@ func (w *stopWatcher) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (loop.Ch
 
 // Whatever happens, no serving member is stopped unless both others serve. Once the faults are over, a deploy gets all three to run apart.
 func TestMembersUnderRandomHistories(t *testing.T) {
-	count := tier.Sample(t, *memberSeeds)
-	seeds.Members.Play(t, *firstMemberSeed, count, func(t *testing.T, seed uint64) {
+	seeds.Members.PlaySample(t, *firstMemberSeed, *memberSeeds, func(t *testing.T, seed uint64) {
 		inCluster(t, func(c *cluster) { runMemberHistory(c, rand.New(rand.NewPCG(seed, 0))) })
 	})
 }

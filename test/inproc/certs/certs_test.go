@@ -16,6 +16,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/auth/ca"
 	"skein/manager/store"
+	"skein/test/tier"
 )
 
 const day = 24 * time.Hour
@@ -24,6 +25,8 @@ const day = 24 * time.Hour
 // month. Whoever meets whom, once a day, is accepted; every certificate is renewed before a fifth of its life is left, but for the time
 // without a leader.
 func TestYear(t *testing.T) {
+	tier.InCI(t)
+
 	bubble(t, swarm.CAConfig{}, func(w *world, first *node) {
 		nodes := []*node{first, w.join("m2", api.RoleManager), w.join("m3", api.RoleManager), w.join("w1", api.RoleWorker), w.join("w2", api.RoleWorker)}
 		least := ca.NodeCertLife
@@ -64,6 +67,8 @@ func TestYear(t *testing.T) {
 
 // TestShortLives: --cert-expiry of an hour works, too.
 func TestShortLives(t *testing.T) {
+	tier.InCI(t)
+
 	bubble(t, swarm.CAConfig{NodeCertExpiry: time.Hour}, func(w *world, first *node) {
 		nodes := []*node{first, w.join("m2", api.RoleManager), w.join("w1", api.RoleWorker)}
 		for i := range 4 * 24 {

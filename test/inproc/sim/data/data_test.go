@@ -138,7 +138,7 @@ func judgeStories(story func(*people, uint64), counts map[string]int) func(*test
 func TestHistories(t *testing.T) {
 	histories := tier.Sample(t, *seedCount)
 	counts := map[string]int{}
-	seeds.Volumes.Play(t, *from, histories, judgeStories(operate, counts))
+	seeds.Volumes.PlaySample(t, *from, *seedCount, judgeStories(operate, counts))
 	t.Log(counts)
 	for _, name := range []string{"deploy", "rename", "stack rm", "service rollback", "canary verdict", "cron run", "drain", "brief partition", "rejoin", "node rm", "restore", "move", "way out"} {
 		if histories >= 60 && counts[name] == 0 {

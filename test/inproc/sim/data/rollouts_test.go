@@ -82,7 +82,7 @@ func TestRollouts(t *testing.T) {
 	histories := tier.Sample(t, *seedCount)
 	counts := map[string]int{}
 	history := judgeScripts(generateScript, counts)
-	for _, seed := range seeds.Rollouts.Seeds(*from, histories) {
+	for _, seed := range tier.SampleRows(t, seeds.Rollouts.Seeds(*from, *seedCount)) {
 		if !*partial || generateScript(seed).hasPartialFaults() {
 			seeds.Rollouts.PlayOne(t, seed, history)
 		}
@@ -104,7 +104,7 @@ func TestRolloutScripts(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatalf("no file matches %s (error: %v)", *scripts, err)
 	}
-	for _, file := range files {
+	for _, file := range tier.SampleRows(t, files) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			text, err := os.ReadFile(file)
 			if err != nil {
@@ -114,7 +114,7 @@ func TestRolloutScripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for range tier.Sample(t, replays) {
+			for range replays {
 				broken, trace := s.play(t, "", map[string]int{})
 				if violation := firstUnexpected(t, broken); violation != "" {
 					t.Fatalf("%s\n%s", trace, violation)

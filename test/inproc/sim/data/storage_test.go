@@ -391,7 +391,7 @@ func TestStorageHistories(t *testing.T) {
 		return slices.DeleteFunc(expectedCounts(histories), func(name string) bool { return counts[name] > 0 })
 	}
 	history := judgeStories(keepData, counts)
-	seeds.Storage.Play(t, *from, histories, history)
+	seeds.Storage.PlaySample(t, *from, *seedCount, history)
 	// The order of goroutines has a say in a history, so it may take more seeds to have seen everything.
 	const most = 600
 	for played := histories; played < most && len(unseen()) > 0 && !t.Failed(); played++ {

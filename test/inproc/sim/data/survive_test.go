@@ -265,8 +265,8 @@ func TestSurvivalHistories(t *testing.T) {
 		})
 	}
 	history := judgeStories(survive, counts)
-	share := histories / 4 // These histories are the longest.
-	seeds.Survival.Play(t, *from, share, history)
+	share := *seedCount / 4 // These histories are the longest.
+	seeds.Survival.PlaySample(t, *from, share, history)
 	// The order of goroutines has a say in a history, so it may take more seeds to have seen everything.
 	for played := share; played < 16*share && len(unseen()) > 0; played++ {
 		seeds.Survival.PlayOne(t, *from+played, history)

@@ -87,7 +87,7 @@ func (s script) randomTeamStep(random *rand.Rand) step {
 func TestTeamHistories(t *testing.T) {
 	histories := tier.Sample(t, *teams)
 	counts := map[string]int{}
-	seeds.Teams.Play(t, *from, histories, judgeScripts(generateTeamScript, counts))
+	seeds.Teams.PlaySample(t, *from, *teams, judgeScripts(generateTeamScript, counts))
 	t.Logf("took place: %v", counts)
 	for _, name := range []string{
 		"deploy", "docker-deploy", "env-set", "env-unset", "update", "scale", "rotate", "bad-rotation", "password", "maintenance",

@@ -8,7 +8,6 @@ import (
 
 	"skein/test/known"
 	"skein/test/seeds"
-	"skein/test/tier"
 )
 
 var (
@@ -38,7 +37,7 @@ func play(t *testing.T, cfg Config) Result {
 }
 
 func TestSeeds(t *testing.T) {
-	seeds.Control.Play(t, *from, tier.Sample(t, *count), func(t *testing.T, seed uint64) { play(t, Config{Seed: seed}) })
+	seeds.Control.PlaySample(t, *from, *count, func(t *testing.T, seed uint64) { play(t, Config{Seed: seed}) })
 }
 
 // TestSameSeedSameHistory: what fails can be played again.
