@@ -24,7 +24,8 @@ func (r *report) more() {
 	r.Errno["boottime"] = fmt.Sprint(ts.Sec)
 	io, _, _ := unix.Syscall(unix.SYS_IOPRIO_GET, 1, 0, 0)
 	r.Errno["ioprio"] = fmt.Sprintf("%d.%d", io>>13, io&0x1fff)
-	if a, err := unix.SchedGetAttr(0, 0); err == nil {
+	// Only the first thread keeps the flag reset-on-fork, and this goroutine may run on another.
+	if a, err := unix.SchedGetAttr(unix.Getpid(), 0); err == nil {
 		r.Errno["scheduler"] = fmt.Sprintf("%d nice %d flags %d", a.Policy, a.Nice, a.Flags)
 	}
 	var mode int32
