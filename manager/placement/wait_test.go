@@ -13,11 +13,12 @@ import (
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/test/tier"
 )
 
 // TestWhoWaitsFitsNowhere: after whatever happened, a controller that has just been made finds no node for a task that waits.
 func TestWhoWaitsFitsNowhere(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range tier.Sample(t, uint64(12)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w, rnd := newWorld(t), rand.New(rand.NewPCG(seed, 1))
 			waited := 0

@@ -16,6 +16,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/test/tier"
 )
 
 // modelRounds is how many seeds TestModel tries; some hundred make a long run.
@@ -329,7 +330,7 @@ func (g modelGen) report(t *store.Task) *api.TaskReport {
 // TestModel: random changes do to the store what they do to a plain list of tasks, at the level before packed changes and from it on;
 // refused transactions do nothing; and a copy restored from a snapshot half-way goes on as the original.
 func TestModel(t *testing.T) {
-	for seed := range *modelRounds {
+	for seed := range tier.Sample(t, *modelRounds) {
 		c := newCluster(t)
 		g := modelGen{rand.New(rand.NewPCG(uint64(seed), 3))}
 		m := &model{services: map[string]bool{}, nodes: map[string]bool{}}

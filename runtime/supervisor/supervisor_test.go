@@ -44,6 +44,7 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	skip.AllWithoutPrivileges("run containers")
+	_ = os.Unsetenv("GOGC") // The bounds on a supervisor's memory are for the default.
 	dir, err := os.MkdirTemp("", "skein-supervisor-test")
 	if err == nil {
 		err = buildBase(dir)

@@ -73,6 +73,8 @@ var build = sync.OnceValues(func() (dir string, err error) {
 
 // Main runs the tests and removes what build made. Under the race detector it fails on a race in any process of skein.
 func Main(m *testing.M) int {
+	_ = os.Unsetenv("GOGC") // Daemons collect garbage as on a user's machine.
+
 	if racing() {
 		if err := collectRaces(); err != nil {
 			fmt.Println(err)

@@ -95,6 +95,11 @@ func packagesAtOnce(running tier.Tier) int {
 
 func environment(asked request) ([]string, error) {
 	env := append(os.Environ(), tier.RunnerVariable+"="+string(asked.tier))
+	if asked.tier == tier.Quick && os.Getenv("GOGC") == "" {
+		// Most tests make much garbage and keep little. Those that start a daemon or a supervisor take this back for it.
+		env = append(env, "GOGC=400")
+	}
+
 	if !asked.has("race") {
 		return env, nil
 	}

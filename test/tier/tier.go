@@ -44,6 +44,7 @@ var Suites = []Suite{
 	{Folder: "manager/feature/deploy", Tier: Quick}, // It computes while those three wait.
 	{Folder: "test/inproc", Tier: Quick},
 	{Folder: "runtime", Tier: Quick},
+	{Folder: "manager/store", Tier: Quick},
 	{Folder: "test/arch", Tier: Quick},
 	{Folder: "test/report", Tier: Quick},
 
@@ -89,6 +90,10 @@ var Suites = []Suite{
 	{Folder: "manager/feature/deploy", Test: "TestMembersUnderRandomHistories", Tier: CI, Sampled: true},
 	{Folder: "manager/feature/deploy", Test: "TestPlanIsWhatHappens", Tier: CI, Sampled: true},
 	{Folder: "manager/feature/deploy", Test: "TestReleases", Tier: CI, Sampled: true},
+	{Folder: "manager/placement", Test: "TestWhoWaitsFitsNowhere", Tier: CI, Sampled: true},
+	{Folder: "manager/store/tasktable", Test: "TestTableMatchesModel", Tier: CI, Sampled: true},
+	{Folder: "cmd/cli/daemon", Test: "TestFailoverRulesInRandomHistories", Tier: CI, Sampled: true},
+	{Folder: "manager/store", Test: "TestModel", Tier: CI, Sampled: true},
 	{Folder: "agent/proxy", Test: "TestTransparent", Tier: CI, Sampled: true},
 	{Folder: "agent/volumes/snapshot", Test: "Test.*CopyIsOfOneMoment", Tier: CI, Sampled: true},
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/test/tier"
 )
 
 func namesOf(nodes []fakeNode) (names string) {
@@ -108,7 +110,7 @@ func TestAWorkersContextHasNoStandIn(t *testing.T) {
 
 func TestFailoverRulesInRandomHistories(t *testing.T) {
 	faults := []func(*fakeNode){switchOff, stopDaemon, demote, cutOff, reinstall, rejoin, recoverCopy, rebuild, loseAnswers}
-	for seed := range uint64(150) {
+	for seed := range tier.Sample(t, uint64(150)) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			w := newWorld("abcde")

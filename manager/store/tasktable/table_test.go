@@ -16,6 +16,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store/allocator"
 	"skein/manager/store/tasktable"
+	"skein/test/tier"
 )
 
 var (
@@ -208,7 +209,7 @@ func (w *world) checkSnapshot(s tasktable.Snapshot, model []tasktable.Task) {
 
 // TestTableMatchesModel commits and rolls back random transactions, and reads each snapshot ten transactions after it was taken.
 func TestTableMatchesModel(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range tier.Sample(t, uint64(3)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			w := &world{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), table: tasktable.New()}
 			snapshot, then := w.table.Snapshot(), w.model
