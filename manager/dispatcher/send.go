@@ -470,7 +470,8 @@ func (d *Dispatcher) assignment(tx store.ReadTx, t *store.Task, e *taskEntry) *a
 	a.IfUnhealthy = e.ifUnhealthy
 	a.Spare = e.spare
 	a.DependsOn = d.dependsOn(tx, t)
-	if e.stopping {
+	// The view can be one commit ahead of e, whose keys were taken before it.
+	if e.stopping || t.Desired >= api.TaskShutdown {
 		a.DrainTimeout = d.drainTimeoutFor(tx, t, e)
 	}
 	if svc := tx.Service(t.ServiceID); svc != nil && t.State < api.TaskRunning { // not in the template: they may be replaced within a revision
