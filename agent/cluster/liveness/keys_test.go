@@ -21,6 +21,8 @@ func TestKeysChangeUnderGarbage(t *testing.T) {
 		stop := make(chan struct{})
 		go garbage(w, stop)
 		time.Sleep(20 * time.Second)
+		awaitMembership(t, ports)
+
 		old, fresh := make([]byte, 32), bytes.Repeat([]byte{7}, 32)
 		for _, keys := range [][][]byte{{old, fresh}, {fresh, old}, {fresh}} {
 			for _, p := range ports[:4] {
@@ -43,6 +45,8 @@ func TestKeysChangeUnderGarbage(t *testing.T) {
 				t.Errorf("n%d still listens to n5, which does not know the key", i+1)
 			}
 		}
+
+		awaitMembership(t, ports[:4])
 		cut := time.Now()
 		w.mu.Lock()
 		ports[3].cut = true
@@ -67,8 +71,25 @@ func TestKeysChangeUnderGarbage(t *testing.T) {
 	})
 }
 
+// awaitMembership waits until each node knows all the others. Gossip goes to random peers, so about one run in 500 has a node that
+// misses a join, or the denial of a death. memberlist repairs that by comparing whole lists with a random peer every 30 seconds.
+func awaitMembership(t *testing.T, ports []*port) {
+	t.Helper()
+
+	deadline := time.Now().Add(5 * time.Minute)
+	for i, p := range ports {
+		for len(p.l.Ping(t.Context())) != len(ports)-1 {
+			if time.Now().After(deadline) {
+				t.Fatalf("n%d has the peers %v, want %d", i+1, p.l.Ping(t.Context()), len(ports)-1)
+			}
+			time.Sleep(time.Second)
+		}
+	}
+}
+
 // garbage sends packets that no member sends, to all, as fast as memberlist gossips.
 func garbage(w *wire, stop chan struct{}) {
+	noise := rand.NewChaCha8([32]byte{})
 	for {
 		select {
 		case <-stop:
@@ -76,9 +97,7 @@ func garbage(w *wire, stop chan struct{}) {
 		case <-time.After(20 * time.Millisecond):
 		}
 		b := make([]byte, []int{0, 1, 16, 200, 1400, 65_000}[rand.IntN(6)])
-		for i := range b {
-			b[i] = byte(rand.IntN(256))
-		}
+		_, _ = noise.Read(b) // It never fails.
 		if len(b) > 0 {
 			b[0] = byte(rand.IntN(14)) // memberlist's kinds of messages, in clear
 		}
