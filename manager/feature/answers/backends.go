@@ -176,14 +176,14 @@ func (check *backendCheck) judgeWithNewTasks(r *review, backends []rollingBacken
 
 	names := namesOf(backends)
 	mayBeStarting := failsLikeAStart(samples.sum().New)
-	deadline := r.deadlineOfErrors(names, lastStartOf(backends), mayBeStarting)
+	deadline := r.deadlineOfErrors(names, names, lastStartOf(backends), mayBeStarting)
 
 	withNew := c.withNew.plus(seen)
 	errorsReturned := r.errorsHaveRisen(seen)
 	isLate := lastFailure.After(deadline) && r.heard().After(c.switched)
 	switch {
 	case errorsReturned && r.differsBeyondChance(c.withoutNew, withNew) && r.hasOldCaller(names):
-		r.callers = callerCheck{suspicion: &Suspicion{Backends: names, WithoutNew: c.withoutNew}, changed: r.now}
+		r.callers = callerCheck{suspicion: &Suspicion{Backends: names, WithoutNew: c.withoutNew}, changed: r.now, beganLikeAStart: mayBeStarting}
 		check.comparison = nil
 		check.deadline = r.now
 	case errorsReturned && isLate && r.differsBeyondChance(c.withoutNew, withNew):
@@ -200,12 +200,13 @@ func (check *backendCheck) judgeWithNewTasks(r *review, backends []rollingBacken
 	return nil
 }
 
-// deadlineOfErrors returns until when the new tasks of some services may fail requests.
-func (r *review) deadlineOfErrors(services []string, lastStart time.Time, mayBeStarting bool) time.Time {
+// deadlineOfErrors returns until when the new tasks of some services may fail requests. The monitor times of all count, and the health
+// checks only of those that may be slow to start.
+func (r *review) deadlineOfErrors(services, slowStarters []string, lastStart time.Time, mayBeStarting bool) time.Time {
 	settled := latestOf(lastStart, SettledAround(r.tx, r.svc, r.now))
 	deadline := latestOf(settled.Add(patience), lastStart.Add(r.longestMonitor(services)/2))
 	if mayBeStarting {
-		return latestOf(deadline, settled.Add(r.timeToStart(services)))
+		return latestOf(deadline, settled.Add(r.longestMonitor(services)), settled.Add(r.timeToStart(slowStarters)))
 	}
 	return deadline
 }

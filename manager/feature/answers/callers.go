@@ -24,6 +24,12 @@ type Suspicion struct {
 type callerCheck struct {
 	suspicion *Suspicion // nil: there is nothing to check
 	changed   time.Time  // since when only new versions meet
+	// letThrough names the suspected backends for the verdict. An outage can outlast the suspicion, since it keeps clients from the new caller.
+	letThrough []string
+
+	// These two say whether errors may come from the start of the routed service. A new leader knows neither, and assumes that they may.
+	beganLikeAStart bool // the comparison has traced timeouts, 502, 503 or 504 to the backends
+	callerWasDown   bool // the new version of the routed service has failed everything at some time since
 }
 
 // hasOldCaller reports whether the change has yet to replace a service that may call one of some backends.
@@ -34,7 +40,15 @@ func (r *review) hasOldCaller(backends []string) bool {
 		return false
 	}
 
-	return r.runsOldVersion(r.svc.Name) || slices.ContainsFunc(r.innerCallers(backends), r.runsOldVersion)
+	return r.mayCallDifferently(r.svc.Name) || slices.ContainsFunc(r.innerCallers(backends), r.mayCallDifferently)
+}
+
+// mayCallDifferently reports whether the rest of a service's update could end the errors of its backends.
+func (r *review) mayCallDifferently(name string) bool {
+	if !r.runsOldVersion(name) {
+		return false
+	}
+	return r.change.OnlyRetags == nil || !r.change.OnlyRetags(name)
 }
 
 // innerCallers returns the changed services that may stand between the routed one and one of some backends.
@@ -88,6 +102,12 @@ func (c *callerCheck) run(r *review) finding {
 	if c.suspicion == nil {
 		return finding{}
 	}
+
+	c.letThrough = c.suspicion.Backends
+	if r.next.Tasks > 0 && r.mayBeDown() {
+		c.callerWasDown = true
+	}
+
 	if c.areToCome(r) {
 		c.changed = r.now
 		return c.waits(r, awaitingCallers)
@@ -96,7 +116,7 @@ func (c *callerCheck) run(r *review) finding {
 	samples := r.clients.Samples.after(c.changed.Add(reportLag))
 	lastFailure := samples.lastTime(hasFailures)
 	mayBeStarting := failsLikeAStart(samples.sum().New)
-	deadline := r.deadlineOfErrors(r.suspects(), r.lastStartOfSuspects(), mayBeStarting)
+	deadline := r.deadlineOfErrors(r.suspects(), c.slowStarters(r), r.lastStartOfSuspects(), mayBeStarting)
 
 	all := CountOf(samples.sum().New)
 	afterWarmUp := CountOf(samples.after(deadline.Add(warmUp - patience)).sum().New)
@@ -112,6 +132,15 @@ func (c *callerCheck) run(r *review) finding {
 		return finding{}
 	}
 	return c.waits(r, watchingCallers)
+}
+
+// slowStarters returns the changed services whose start may explain the errors. The routed one is not among them if it has served from
+// its start, and the errors were of this kind before it. Nothing shows whether a service behind it has started.
+func (c *callerCheck) slowStarters(r *review) []string {
+	if c.beganLikeAStart && !c.callerWasDown {
+		return r.change.backendsOf(r.tx, r.svc)
+	}
+	return r.suspects()
 }
 
 // waits holds the verdict, and no update.

@@ -20,6 +20,8 @@ type Change struct {
 	Exempt []string
 	// RollsBackFor reports whether the fault of a changed service would roll it all back. If it is nil, none would.
 	RollsBackFor func(service string) bool
+	// OnlyRetags reports whether a changed service keeps its image's content and its settings. If it is nil, none is known to.
+	OnlyRetags func(service string) bool
 }
 
 // Phase is how far a change is with the tasks of one service.

@@ -51,6 +51,9 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 		}
 		advice += ". " + ifIntended
 	}
+	if !seen.oldServes {
+		advice += r.adviseDirectRoute()
+	}
 	return r.blame(suspects, what, advice)
 }
 
@@ -69,9 +72,21 @@ func (r *review) faultOfBackends(backends []string, withoutNew, withNew Count, m
 	if mayBeStarting {
 		advice = ifSlowToStart + ". " + ifIntended
 	}
+	advice += r.adviseDirectRoute()
 
 	text := fmt.Sprintf("the site returns errors since the change of %s: %s. %s. %s", strings.Join(backends, ", "), what, seeLogs(backends), advice)
 	return &Fault{Cause: r.cause(backends[0], text), Services: backends, Down: r.degraded(what)}
+}
+
+// adviseDirectRoute returns further sentences for a verdict that had to wait for a caller, and else nothing.
+func (r *review) adviseDirectRoute() string {
+	if len(r.callers.letThrough) == 0 {
+		return ""
+	}
+
+	const text = ". The update went on despite the errors, because a caller changed too. " +
+		"To stop a bad version at its first task, route its path, such as /api, straight to %s"
+	return fmt.Sprintf(text, strings.Join(r.callers.letThrough, ", "))
 }
 
 func (r *review) faultOfLastingErrors(seen Count) *Fault {

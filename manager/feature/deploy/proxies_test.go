@@ -46,6 +46,8 @@ type proxies struct {
 	work      time.Duration
 	busyUntil map[string]time.Time // by task
 
+	// respondAsCaller lets a reverse proxy fail a request by itself; nil: it passes all on.
+	respondAsCaller behaviour
 	// backendOf names the service to which a reverse proxy passes a request; nil: always app.
 	backendOf func(visit) string
 	// pools has the kept connections of each reverse proxy; nil: each request gets a new one.
@@ -247,7 +249,14 @@ func (p *proxies) serve(tx store.ReadTx, tasks []*store.Task, v visit) (revision
 	}
 	t := tasks[p.choose(fmt.Sprint(tasks[0].ServiceID, v.caller, v.path, v.isTest), len(tasks))]
 	v.image = imageOfRevision(tx.Service(t.ServiceID), t.Revision)
+	v.age = time.Since(time.Unix(0, t.Started))
 	if strings.HasPrefix(v.image, "front") {
+		if p.respondAsCaller != nil {
+			if got := p.respondAsCaller(v); got != okay {
+				return t.Revision, got
+			}
+		}
+
 		v.caller = v.image
 		_, got := p.serve(tx, p.reachable(tx, t, v), v)
 		return t.Revision, got
@@ -256,7 +265,6 @@ func (p *proxies) serve(tx store.ReadTx, tasks []*store.Task, v visit) (revision
 	if lacksDatabase || !p.deadSince.IsZero() {
 		return t.Revision, serverError
 	}
-	v.age = time.Since(time.Unix(0, t.Started))
 	v.chance = p.random.Float64()
 	v.task = t
 	v.tx = tx

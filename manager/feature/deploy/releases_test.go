@@ -24,6 +24,8 @@ type release struct {
 	// old and next say how the versions answer; nil: well. both comes first, if it gives an error.
 	old, next behaviour
 	both      func(sinceDeploy time.Duration, v visit) reply
+	// nextCaller says which requests the image front-v2 fails without passing them on; nil: none.
+	nextCaller behaviour
 	// joins begins to send requests as the new version starts.
 	joins  []client
 	during func(*proxies)
@@ -280,7 +282,7 @@ func wanting(state project.State, releases []release) []release {
 }
 
 func TestReleases(t *testing.T) {
-	releases := slices.Concat(goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases())
+	releases := slices.Concat(goodReleases(), badReleases(), innocentReleases(), ambiguousReleases(), busyReleases(), callerReleases())
 
 	for seed := range *releaseSeeds {
 		for _, r := range tier.SampleRows(t, releases) {
@@ -331,6 +333,9 @@ func (r release) play(p *proxies, seed uint64) {
 		p.work = r.workOfRequest()
 		p.busyUntil = map[string]time.Time{}
 		p.respond = func(v visit) reply { return r.answer(time.Since(begins), v) }
+		if r.nextCaller != nil {
+			p.respondAsCaller = r.nextCaller.when(func(v visit) bool { return v.image == "front-v2" })
+		}
 	})
 	time.Sleep(time.Until(begins))
 

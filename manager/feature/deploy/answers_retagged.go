@@ -1,0 +1,74 @@
+// This file recognizes services that a deploy restarts with the same program, as when CI tags every image with its commit.
+
+package deploy
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/lineage"
+	"skein/manager/store"
+)
+
+// onlyRetags reports whether a service's running tasks already do what its new ones will. It asks the tasks and not the previous spec,
+// because a paused update may have left tasks of an older version.
+func (p *pass) onlyRetags(name string) bool {
+	svc := p.service(name)
+	want := p.target.Services[name].Spec
+	if svc == nil || want == nil {
+		return false
+	}
+
+	running := map[uint64]bool{} // by revision
+	p.tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
+		if t.State() == api.TaskRunning {
+			running[t.Task().Revision] = true
+		}
+		return true
+	})
+
+	for revision := range running {
+		if have := svc.Revs[revision]; have == nil || !sameApartFromTagAndLabels(have, want) {
+			return false
+		}
+	}
+	return len(running) > 0
+}
+
+// sameApartFromTagAndLabels reports whether two specs are known to run the same content with the same settings. Managers know an image
+// only by its digest, so a label inside the image is a difference.
+func sameApartFromTagAndLabels(before, after *swarm.ServiceSpec) bool {
+	was, now := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
+	if was == nil || now == nil {
+		return false
+	}
+
+	_, oldDigest, _ := strings.Cut(was.Image, "@")
+	_, newDigest, _ := strings.Cut(now.Image, "@")
+	if oldDigest == "" || oldDigest != newDigest {
+		return false
+	}
+
+	// People change a label to make a service read its mounted code or configuration again.
+	mayHaveNewFiles := func(m mount.Mount) bool { return m.Type != mount.TypeTmpfs }
+	if slices.ContainsFunc(now.Mounts, mayHaveNewFiles) {
+		return false
+	}
+
+	sameRoutes := reflect.DeepEqual(route.OfSpec(before), route.OfSpec(after))
+	return sameRoutes && !lineage.ReplacesTasks(withoutImageAndLabels(before), withoutImageAndLabels(after))
+}
+
+// withoutImageAndLabels returns a copy of a spec. It keeps Skein's own container labels, which are settings.
+func withoutImageAndLabels(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
+	spec = withoutImage(spec)
+	maps.DeleteFunc(spec.TaskTemplate.ContainerSpec.Labels, func(key, _ string) bool { return !strings.HasPrefix(key, "skein.") })
+	return spec
+}
