@@ -130,7 +130,7 @@ func (c *container) spawnExec(p *runtime.Process, init *process) (pid int, err e
 	}
 	np := &process{id: p.ID, pid: pid, ours: true, stdin: io.stdin, done: make(chan struct{})}
 	io.closeChild()
-	if err = c.beginExec(np, p, start, out, io, deadline); err != nil {
+	if err = c.beginExec(np, init, p, start, out, io, deadline); err != nil {
 		_ = unix.Kill(pid, unix.SIGKILL)
 		_ = start.child.Executed(time.Now().Add(drainLimit))
 		c.srv.bury(np)
@@ -210,7 +210,7 @@ func (p *process) closeAll() {
 }
 
 // beginExec takes over a process on its way to its gate and lets it execute. The gate may be open before the process comes there.
-func (c *container) beginExec(np *process, p *runtime.Process, start *pendingStart, out sandbox.ExecOutput, io *stdio, deadline time.Time) error {
+func (c *container) beginExec(np, init *process, p *runtime.Process, start *pendingStart, out sandbox.ExecOutput, io *stdio, deadline time.Time) error {
 	var err error
 	if np.fd, err = openPID(np.pid); err != nil {
 		return err
@@ -227,7 +227,7 @@ func (c *container) beginExec(np *process, p *runtime.Process, start *pendingSta
 			return err
 		}
 	}
-	if err := setOOMScore(np.pid, c.cfg.Spec.Process.OOMScoreAdj); err != nil {
+	if err := setOOMScore(np.pid, execOOMScore(init.pid, c.cfg.Spec.Process.OOMScoreAdj)); err != nil {
 		return err
 	}
 	ticks, err := startTicks(np.pid)
