@@ -18,10 +18,12 @@ const (
 	leastAvailableMemory = 100 << 20
 	// memoryLowAfter lets a peak pass that only one round of checks sees.
 	memoryLowAfter = checkEvery - time.Second
+	// harmlessStalls is the percentage of the time for which processes may wait for swap.
+	harmlessStalls = 10
 )
 
 // Memory checks that the machine has memory left, and so has each cgroup with a limit from cgroupParent upwards. Page cache counts as
-// available. It does not read the kernel's pressure figures, which also rise when a single container is at its own limit.
+// available. The kernel's pressure figures can only clear a machine, since they also rise when a single container is at its own limit.
 func Memory(cgroupParent string) Check {
 	check := &memoryCheck{root: os.DirFS("/"), cgroupParent: cgroupParent}
 	return check.run
@@ -38,6 +40,7 @@ type memoryPool struct {
 	owner     string
 	total     int64
 	available int64
+	freeSwap  int64 // only of the machine
 }
 
 func (p memoryPool) low() bool { return p.available < min(leastAvailableMemory, p.total/10) }
@@ -60,11 +63,24 @@ func (m *memoryCheck) run(context.Context) *api.NodeCondition {
 
 func (m *memoryCheck) findLowPool() (memoryPool, bool) {
 	for _, pool := range m.pools() {
-		if pool.low() {
+		if pool.low() && !m.swapsCalmly(pool) {
 			return pool, true
 		}
 	}
 	return memoryPool{}, false
+}
+
+// swapsCalmly reports whether swap makes up for low memory. The kernel moves idle pages there only on demand, so such a machine never
+// shows much as available. It is false if the kernel counts no stalls.
+func (m *memoryCheck) swapsCalmly(pool memoryPool) bool {
+	if pool.freeSwap < leastAvailableMemory {
+		return false
+	}
+
+	text, _ := fs.ReadFile(m.root, "proc/pressure/memory")
+	var ofTenSeconds, ofMinute float64
+	_, err := fmt.Sscanf(string(text), "some avg10=%f avg60=%f", &ofTenSeconds, &ofMinute)
+	return err == nil && max(ofTenSeconds, ofMinute) < harmlessStalls
 }
 
 // AvailableMemory returns the bytes that containers below cgroupParent can still get, and of how many. Both are 0 if that is unknown.
@@ -92,7 +108,12 @@ func (m *memoryCheck) pools() []memoryPool {
 
 func (m *memoryCheck) machinePool() memoryPool {
 	kibibytes := m.readTable("proc/meminfo")
-	return memoryPool{owner: "the machine", total: kibibytes["MemTotal:"] << 10, available: kibibytes["MemAvailable:"] << 10}
+	return memoryPool{
+		owner:     "the machine",
+		total:     kibibytes["MemTotal:"] << 10,
+		available: kibibytes["MemAvailable:"] << 10,
+		freeSwap:  kibibytes["SwapFree:"] << 10,
+	}
 }
 
 func (m *memoryCheck) cgroupPool(group string) memoryPool {

@@ -19,6 +19,13 @@ func TestMemoryLow(t *testing.T) {
 	machine := func(total, available int) fstest.MapFS {
 		return fstest.MapFS{"proc/meminfo": file("MemTotal: %d kB\nMemFree: 1 kB\nMemAvailable: %d kB", total<<10, available<<10)}
 	}
+	swapping := func(freeSwap int, stalls string) fstest.MapFS {
+		return fstest.MapFS{
+			"proc/meminfo":         file("MemTotal: 1000000 kB\nMemAvailable: 50000 kB\nSwapFree: %d kB", freeSwap<<10),
+			"proc/pressure/memory": file("%s", stalls),
+		}
+	}
+	const calm = "some avg10=0.80 avg60=0.31 avg300=22.00 total=81234"
 	v2 := func(group string, cache int) fstest.MapFS {
 		root := machine(8000, 4000)
 		root["sys/fs/cgroup/nodes/n1/memory.max"] = file("max")
@@ -46,6 +53,11 @@ func TestMemoryLow(t *testing.T) {
 		{"a well used machine", machine(8000, 200), false},
 		{"an exhausted machine", machine(8000, 90), true},
 		{"a small machine", machine(512, 90), false},
+		{"idle tasks in swap", swapping(1500, calm), false},
+		{"the swap is full", swapping(20, calm), true},
+		{"busy tasks in swap", swapping(1500, "some avg10=60.00 avg60=9.00 avg300=2.00 total=81234"), true},
+		{"a pause in the swapping", swapping(1500, "some avg10=2.00 avg60=40.00 avg300=9.00 total=81234"), true},
+		{"swap on a kernel that counts no stalls", swapping(1500, ""), true},
 		{"v2: the node at its limit", v2("/nodes/n1", 10), true},
 		{"v2: a group above the node", v2("/nodes", 10), true},
 		{"v2: the node's container", v2("", 10), true},
