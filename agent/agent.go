@@ -167,7 +167,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	reports := maps.Clone(a.known.reports)
 	a.mu.Unlock()
 	if len(assignments) > 0 {
-		a.markSpares(assignments)
+		a.rankForOOM(assignments)
 		a.tasks.Set(task.Set{Assignments: assignments, Networks: networks, Known: reports})
 	}
 	a.tables.poke() // the data plane first: it must work without managers
@@ -328,7 +328,7 @@ func (a *Agent) assign(u *api.AssignmentUpdate) {
 	_, networks := a.known.assigned()
 	a.mu.Unlock()
 
-	a.markSpares(set)
+	a.rankForOOM(set)
 	if u.Full {
 		a.tasks.Set(task.Set{Assignments: set, Networks: networks, Confirmed: true, Abandon: a.kept.decide(set)})
 		wake(a.news)
@@ -337,15 +337,15 @@ func (a *Agent) assign(u *api.AssignmentUpdate) {
 	a.tasks.Update(set, u.Removed, networks)
 }
 
-// markSpares must come before new tasks start, so that their first process has its OOM score.
-func (a *Agent) markSpares(assignments []*api.Assignment) {
-	marker, ok := a.cfg.Executor.(task.SpareMarker)
+// rankForOOM must come before new tasks start, so that their first process has its OOM score.
+func (a *Agent) rankForOOM(assignments []*api.Assignment) {
+	ranker, ok := a.cfg.Executor.(task.OOMRanker)
 	if !ok {
 		return
 	}
 	for _, assignment := range assignments {
 		if api.TaskState(assignment.Desired) < api.TaskRemove {
-			marker.MarkSpare(assignment.TaskId, assignment.Spare)
+			ranker.RankForOOM(assignment)
 		}
 	}
 }

@@ -54,7 +54,7 @@ type Network interface {
 	Sandboxes() ([]string, error)
 }
 
-// Config of an engine. All members are required but Labels, Generic, CDIDirs, PluginDirs and MountPoints.
+// Config of an engine. All members are required but Labels, Generic, CDIDirs, PluginDirs, MountPoints and TotalMemory.
 type Config struct {
 	StateDir   string             // containers, networks; 0700
 	Secrets    *secretfiles.Store // of tasks
@@ -76,6 +76,8 @@ type Config struct {
 	MountPoints string
 	// Reserve is the free space in bytes that restoring or receiving a volume leaves alone.
 	Reserve int64
+	// TotalMemory is that of oom.Config.
+	TotalMemory func() int64
 }
 
 // Engine is a node's engine. Methods are safe for concurrent use.

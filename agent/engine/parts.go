@@ -24,7 +24,6 @@ func (e *Engine) wire() {
 	e.Volumes = volumeservice.New(volumeservice.Config{Containers: e.containers, Events: e.Bus, Lifecycle: e, Node: e.node, Logger: e.log, Store: e.volumes,
 		Binds: binds.Open(filepath.Join(e.cfg.StateDir, "binds.json"), e.log), Leases: e.Leases, Reserve: e.cfg.Reserve, Hostname: e.cfg.Hostname,
 		BaselineDir: filepath.Join(e.cfg.StateDir, "unwritten")})
-	e.Memory = oom.New(oom.Config{Containers: e.containers, Supervisor: e.cfg.Supervisor, Logger: e.log})
 	e.Attachments = clusternet.New(clusternet.Config{Containers: e.containers, Local: e.nets, Logger: e.log})
 	e.Networks = networking.New(networking.Config{Attachments: e.Attachments, Containers: e.containers, Driver: e.cfg.Network, Events: e.Bus, Logger: e.log, Local: e.nets, Clean: e.clean})
 	e.streams = streams.New(streams.Config{Containers: e.containers, Events: e.Bus, Supervisor: e.cfg.Supervisor, Watcher: e.logWatcher})
@@ -33,6 +32,9 @@ func (e *Engine) wire() {
 	})
 	e.execs = execs.New(execs.Config{Containers: e.containers, Events: e.Bus, Images: e.cfg.Images, Streams: e.streams, Supervisor: e.cfg.Supervisor})
 	e.inspector = inspect.New(inspect.Config{Containers: e.containers, Execs: e.execs, Images: e.cfg.Images, Networks: e.Networks, VolumeStore: e.volumes, Logger: e.log})
+	e.Memory = oom.New(oom.Config{
+		Containers: e.containers, Supervisor: e.cfg.Supervisor, MountPoints: e.inspector.MountPoints, TotalMemory: e.cfg.TotalMemory, Logger: e.log,
+	})
 	e.Archives = archives.New(archives.Config{
 		Containers: e.containers, Images: e.cfg.Images, Inspector: e.inspector, Supervisor: e.cfg.Supervisor, VolumeStore: e.volumes,
 		Volumes: e.Volumes, Node: e.node, Clean: e.clean,

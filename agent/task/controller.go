@@ -28,10 +28,10 @@ type Rotator interface {
 	SecretsChanged()
 }
 
-// SpareMarker is an Executor that has the kernel kill spare tasks first.
-type SpareMarker interface {
-	// MarkSpare applies Assignment.Spare to a task, whether it runs already or starts later. It does not block.
-	MarkSpare(taskID string, spare bool)
+// OOMRanker is an Executor that has the kernel kill extra replicas before databases.
+type OOMRanker interface {
+	// RankForOOM applies ExtraReplica and Statefulness to a task, whether it runs already or starts later. It does not block.
+	RankForOOM(*api.Assignment)
 }
 
 // Notice is an error of Controller.Wait that says what is wrong with a task that goes on running; empty: nothing any more.

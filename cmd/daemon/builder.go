@@ -33,7 +33,7 @@ func (d *daemon) newBuilder() (builder, error) {
 	}
 	log := d.log.With("component", "builder")
 	b, err := build.New(build.Config{
-		Root: buildDir(d.cfg.StateDir), Images: parts, Runner: buildstep.New(d.engine.Transients, d.supervisor, log),
+		Root: buildDir(d.cfg.StateDir), Images: parts, Runner: buildstep.New(d.engine.Transients, d.engine.Memory, d.supervisor, log),
 		MaxCacheBytes: d.cfg.buildCache, Built: d.engine.Bus.EmitBuilt, Logger: log,
 		Named: func(ctx context.Context, name string, target ocispec.Descriptor) {
 			if err := d.share.MoveName(ctx, name, target, "build"); err != nil {

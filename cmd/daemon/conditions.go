@@ -9,3 +9,9 @@ func (d *daemon) newConditions() *conditions.Monitor {
 		d.supervisorCheck(),
 	)
 }
+
+// totalMemory is the machine's, or the limit of the node's cgroup.
+func (d *daemon) totalMemory() int64 {
+	_, total := conditions.AvailableMemory(d.cfg.CgroupParent)
+	return total
+}

@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Statefulness says whether a task counts as a database, which has to outlive the extra replicas on its node.
+type Statefulness int32
+
+const (
+	Statefulness_STATEFUL_IF_MOUNTED Statefulness = 0 // if it has a writable volume or bind mount. Only its node knows the volumes that an image declares
+	Statefulness_STATEFUL_NEVER      Statefulness = 1 // a job, or one of several replicas that stand in for each other
+	Statefulness_STATEFUL_ALWAYS     Statefulness = 2 // a member
+)
+
+// Enum value maps for Statefulness.
+var (
+	Statefulness_name = map[int32]string{
+		0: "STATEFUL_IF_MOUNTED",
+		1: "STATEFUL_NEVER",
+		2: "STATEFUL_ALWAYS",
+	}
+	Statefulness_value = map[string]int32{
+		"STATEFUL_IF_MOUNTED": 0,
+		"STATEFUL_NEVER":      1,
+		"STATEFUL_ALWAYS":     2,
+	}
+)
+
+func (x Statefulness) Enum() *Statefulness {
+	p := new(Statefulness)
+	*p = x
+	return p
+}
+
+func (x Statefulness) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Statefulness) Descriptor() protoreflect.EnumDescriptor {
+	return file_dispatcher_proto_enumTypes[0].Descriptor()
+}
+
+func (Statefulness) Type() protoreflect.EnumType {
+	return &file_dispatcher_proto_enumTypes[0]
+}
+
+func (x Statefulness) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Statefulness.Descriptor instead.
+func (Statefulness) EnumDescriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{0}
+}
+
 // UnhealthyOrder says what a node does with a running task that its health check has given up. The leader may change it at any time.
 type UnhealthyOrder int32
 
@@ -60,11 +110,11 @@ func (x UnhealthyOrder) String() string {
 }
 
 func (UnhealthyOrder) Descriptor() protoreflect.EnumDescriptor {
-	return file_dispatcher_proto_enumTypes[0].Descriptor()
+	return file_dispatcher_proto_enumTypes[1].Descriptor()
 }
 
 func (UnhealthyOrder) Type() protoreflect.EnumType {
-	return &file_dispatcher_proto_enumTypes[0]
+	return &file_dispatcher_proto_enumTypes[1]
 }
 
 func (x UnhealthyOrder) Number() protoreflect.EnumNumber {
@@ -73,7 +123,7 @@ func (x UnhealthyOrder) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UnhealthyOrder.Descriptor instead.
 func (UnhealthyOrder) EnumDescriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{0}
+	return file_dispatcher_proto_rawDescGZIP(), []int{1}
 }
 
 // Encryption of all traffic between nodes. While it starts or stops, nodes take packets both ways.
@@ -113,11 +163,11 @@ func (x Encryption) String() string {
 }
 
 func (Encryption) Descriptor() protoreflect.EnumDescriptor {
-	return file_dispatcher_proto_enumTypes[1].Descriptor()
+	return file_dispatcher_proto_enumTypes[2].Descriptor()
 }
 
 func (Encryption) Type() protoreflect.EnumType {
-	return &file_dispatcher_proto_enumTypes[1]
+	return &file_dispatcher_proto_enumTypes[2]
 }
 
 func (x Encryption) Number() protoreflect.EnumNumber {
@@ -126,7 +176,7 @@ func (x Encryption) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Encryption.Descriptor instead.
 func (Encryption) EnumDescriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{1}
+	return file_dispatcher_proto_rawDescGZIP(), []int{2}
 }
 
 type AgentMessage struct {
@@ -2045,7 +2095,8 @@ type Assignment struct {
 	DependsOn         []string               `protobuf:"bytes,36,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`                        // names of the services that its own depends on, also through others: at a shutdown their tasks stop after it
 	ServiceListens    []uint32               `protobuf:"varint,37,rep,packed,name=service_listens,json=serviceListens,proto3" json:"service_listens,omitempty"` // until it runs: the TCP ports on which the other tasks of its service listen, or its predecessor did
 	Updating          bool                   `protobuf:"varint,38,opt,name=updating,proto3" json:"updating,omitempty"`                                          // with service_listens: it is a task of the new version in an update, which is no rollback
-	Spare             bool                   `protobuf:"varint,39,opt,name=spare,proto3" json:"spare,omitempty"`                                                // its service can do without it, so the kernel kills it first when the node runs out of memory
+	ExtraReplica      bool                   `protobuf:"varint,39,opt,name=extra_replica,json=extraReplica,proto3" json:"extra_replica,omitempty"`              // its service can do without it, so the kernel kills it early when the node runs out of memory
+	Statefulness      Statefulness           `protobuf:"varint,40,opt,name=statefulness,proto3,enum=skein.api.v1.Statefulness" json:"statefulness,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2276,11 +2327,18 @@ func (x *Assignment) GetUpdating() bool {
 	return false
 }
 
-func (x *Assignment) GetSpare() bool {
+func (x *Assignment) GetExtraReplica() bool {
 	if x != nil {
-		return x.Spare
+		return x.ExtraReplica
 	}
 	return false
+}
+
+func (x *Assignment) GetStatefulness() Statefulness {
+	if x != nil {
+		return x.Statefulness
+	}
+	return Statefulness_STATEFUL_IF_MOUNTED
 }
 
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
@@ -3159,7 +3217,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xdd\a\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xac\b\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -3193,8 +3251,9 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"depends_on\x18$ \x03(\tR\tdependsOn\x12'\n" +
 	"\x0fservice_listens\x18% \x03(\rR\x0eserviceListens\x12\x1a\n" +
-	"\bupdating\x18& \x01(\bR\bupdating\x12\x14\n" +
-	"\x05spare\x18' \x01(\bR\x05spare\"\xc8\x04\n" +
+	"\bupdating\x18& \x01(\bR\bupdating\x12#\n" +
+	"\rextra_replica\x18' \x01(\bR\fextraReplica\x12>\n" +
+	"\fstatefulness\x18( \x01(\x0e2\x1a.skein.api.v1.StatefulnessR\fstatefulness\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -3274,7 +3333,11 @@ const file_dispatcher_proto_rawDesc = "" +
 	" \x01(\x04R\brevision\x12A\n" +
 	"\x10bound_host_ports\x18\v \x03(\v2\x17.skein.api.v1.BoundPortR\x0eboundHostPorts\x12$\n" +
 	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts\x12\x17\n" +
-	"\acut_off\x18\x14 \x01(\bR\x06cutOff*X\n" +
+	"\acut_off\x18\x14 \x01(\bR\x06cutOff*P\n" +
+	"\fStatefulness\x12\x17\n" +
+	"\x13STATEFUL_IF_MOUNTED\x10\x00\x12\x12\n" +
+	"\x0eSTATEFUL_NEVER\x10\x01\x12\x13\n" +
+	"\x0fSTATEFUL_ALWAYS\x10\x02*X\n" +
 	"\x0eUnhealthyOrder\x12\x0f\n" +
 	"\vEND_AT_ONCE\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -3303,124 +3366,126 @@ func file_dispatcher_proto_rawDescGZIP() []byte {
 	return file_dispatcher_proto_rawDescData
 }
 
-var file_dispatcher_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_dispatcher_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_dispatcher_proto_goTypes = []any{
-	(UnhealthyOrder)(0),      // 0: skein.api.v1.UnhealthyOrder
-	(Encryption)(0),          // 1: skein.api.v1.Encryption
-	(*AgentMessage)(nil),     // 2: skein.api.v1.AgentMessage
-	(*NodeConditions)(nil),   // 3: skein.api.v1.NodeConditions
-	(*ListenerBatch)(nil),    // 4: skein.api.v1.ListenerBatch
-	(*TaskListeners)(nil),    // 5: skein.api.v1.TaskListeners
-	(*NodeFacts)(nil),        // 6: skein.api.v1.NodeFacts
-	(*FactRoute)(nil),        // 7: skein.api.v1.FactRoute
-	(*FactPort)(nil),         // 8: skein.api.v1.FactPort
-	(*FactsRequest)(nil),     // 9: skein.api.v1.FactsRequest
-	(*Goodbye)(nil),          // 10: skein.api.v1.Goodbye
-	(*Hello)(nil),            // 11: skein.api.v1.Hello
-	(*TableDigest)(nil),      // 12: skein.api.v1.TableDigest
-	(*NodeAddrs)(nil),        // 13: skein.api.v1.NodeAddrs
-	(*Heartbeat)(nil),        // 14: skein.api.v1.Heartbeat
-	(*StatusBatch)(nil),      // 15: skein.api.v1.StatusBatch
-	(*TableAck)(nil),         // 16: skein.api.v1.TableAck
-	(*ManagerMessage)(nil),   // 17: skein.api.v1.ManagerMessage
-	(*Credentials)(nil),      // 18: skein.api.v1.Credentials
-	(*DependencyUpdate)(nil), // 19: skein.api.v1.DependencyUpdate
-	(*Welcome)(nil),          // 20: skein.api.v1.Welcome
-	(*HeartbeatReply)(nil),   // 21: skein.api.v1.HeartbeatReply
-	(*ManagerList)(nil),      // 22: skein.api.v1.ManagerList
-	(*ManagerPeer)(nil),      // 23: skein.api.v1.ManagerPeer
-	(*AssignmentUpdate)(nil), // 24: skein.api.v1.AssignmentUpdate
-	(*Template)(nil),         // 25: skein.api.v1.Template
-	(*Assignment)(nil),       // 26: skein.api.v1.Assignment
-	(*TableUpdate)(nil),      // 27: skein.api.v1.TableUpdate
-	(*Underlay)(nil),         // 28: skein.api.v1.Underlay
-	(*NodeEndpoint)(nil),     // 29: skein.api.v1.NodeEndpoint
-	(*ServiceEndpoint)(nil),  // 30: skein.api.v1.ServiceEndpoint
-	(*PortHold)(nil),         // 31: skein.api.v1.PortHold
-	(*BoundPort)(nil),        // 32: skein.api.v1.BoundPort
-	(*TaskEndpoint)(nil),     // 33: skein.api.v1.TaskEndpoint
-	(*NodeTLS)(nil),          // 34: skein.api.v1.NodeTLS
-	(*NodeCrypt)(nil),        // 35: skein.api.v1.NodeCrypt
-	(*NodeCondition)(nil),    // 36: skein.api.v1.NodeCondition
-	(*TaskReport)(nil),       // 37: skein.api.v1.TaskReport
-	(*NodeDelay)(nil),        // 38: skein.api.v1.NodeDelay
-	(*RegistryToken)(nil),    // 39: skein.api.v1.RegistryToken
-	(*DependencyRecord)(nil), // 40: skein.api.v1.DependencyRecord
-	(*NodeRecord)(nil),       // 41: skein.api.v1.NodeRecord
-	(*NetworkRecord)(nil),    // 42: skein.api.v1.NetworkRecord
-	(*PortConfig)(nil),       // 43: skein.api.v1.PortConfig
-	(*Attachment)(nil),       // 44: skein.api.v1.Attachment
-	(*GenericResource)(nil),  // 45: skein.api.v1.GenericResource
-	(*CryptKey)(nil),         // 46: skein.api.v1.CryptKey
+	(Statefulness)(0),        // 0: skein.api.v1.Statefulness
+	(UnhealthyOrder)(0),      // 1: skein.api.v1.UnhealthyOrder
+	(Encryption)(0),          // 2: skein.api.v1.Encryption
+	(*AgentMessage)(nil),     // 3: skein.api.v1.AgentMessage
+	(*NodeConditions)(nil),   // 4: skein.api.v1.NodeConditions
+	(*ListenerBatch)(nil),    // 5: skein.api.v1.ListenerBatch
+	(*TaskListeners)(nil),    // 6: skein.api.v1.TaskListeners
+	(*NodeFacts)(nil),        // 7: skein.api.v1.NodeFacts
+	(*FactRoute)(nil),        // 8: skein.api.v1.FactRoute
+	(*FactPort)(nil),         // 9: skein.api.v1.FactPort
+	(*FactsRequest)(nil),     // 10: skein.api.v1.FactsRequest
+	(*Goodbye)(nil),          // 11: skein.api.v1.Goodbye
+	(*Hello)(nil),            // 12: skein.api.v1.Hello
+	(*TableDigest)(nil),      // 13: skein.api.v1.TableDigest
+	(*NodeAddrs)(nil),        // 14: skein.api.v1.NodeAddrs
+	(*Heartbeat)(nil),        // 15: skein.api.v1.Heartbeat
+	(*StatusBatch)(nil),      // 16: skein.api.v1.StatusBatch
+	(*TableAck)(nil),         // 17: skein.api.v1.TableAck
+	(*ManagerMessage)(nil),   // 18: skein.api.v1.ManagerMessage
+	(*Credentials)(nil),      // 19: skein.api.v1.Credentials
+	(*DependencyUpdate)(nil), // 20: skein.api.v1.DependencyUpdate
+	(*Welcome)(nil),          // 21: skein.api.v1.Welcome
+	(*HeartbeatReply)(nil),   // 22: skein.api.v1.HeartbeatReply
+	(*ManagerList)(nil),      // 23: skein.api.v1.ManagerList
+	(*ManagerPeer)(nil),      // 24: skein.api.v1.ManagerPeer
+	(*AssignmentUpdate)(nil), // 25: skein.api.v1.AssignmentUpdate
+	(*Template)(nil),         // 26: skein.api.v1.Template
+	(*Assignment)(nil),       // 27: skein.api.v1.Assignment
+	(*TableUpdate)(nil),      // 28: skein.api.v1.TableUpdate
+	(*Underlay)(nil),         // 29: skein.api.v1.Underlay
+	(*NodeEndpoint)(nil),     // 30: skein.api.v1.NodeEndpoint
+	(*ServiceEndpoint)(nil),  // 31: skein.api.v1.ServiceEndpoint
+	(*PortHold)(nil),         // 32: skein.api.v1.PortHold
+	(*BoundPort)(nil),        // 33: skein.api.v1.BoundPort
+	(*TaskEndpoint)(nil),     // 34: skein.api.v1.TaskEndpoint
+	(*NodeTLS)(nil),          // 35: skein.api.v1.NodeTLS
+	(*NodeCrypt)(nil),        // 36: skein.api.v1.NodeCrypt
+	(*NodeCondition)(nil),    // 37: skein.api.v1.NodeCondition
+	(*TaskReport)(nil),       // 38: skein.api.v1.TaskReport
+	(*NodeDelay)(nil),        // 39: skein.api.v1.NodeDelay
+	(*RegistryToken)(nil),    // 40: skein.api.v1.RegistryToken
+	(*DependencyRecord)(nil), // 41: skein.api.v1.DependencyRecord
+	(*NodeRecord)(nil),       // 42: skein.api.v1.NodeRecord
+	(*NetworkRecord)(nil),    // 43: skein.api.v1.NetworkRecord
+	(*PortConfig)(nil),       // 44: skein.api.v1.PortConfig
+	(*Attachment)(nil),       // 45: skein.api.v1.Attachment
+	(*GenericResource)(nil),  // 46: skein.api.v1.GenericResource
+	(*CryptKey)(nil),         // 47: skein.api.v1.CryptKey
 }
 var file_dispatcher_proto_depIdxs = []int32{
-	11, // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
-	14, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
-	15, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
-	16, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
-	34, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
-	10, // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
-	6,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
-	35, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
-	13, // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
-	3,  // 9: skein.api.v1.AgentMessage.conditions:type_name -> skein.api.v1.NodeConditions
-	4,  // 10: skein.api.v1.AgentMessage.listeners:type_name -> skein.api.v1.ListenerBatch
-	36, // 11: skein.api.v1.NodeConditions.list:type_name -> skein.api.v1.NodeCondition
-	5,  // 12: skein.api.v1.ListenerBatch.tasks:type_name -> skein.api.v1.TaskListeners
-	7,  // 13: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
-	8,  // 14: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
-	1,  // 15: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
-	37, // 16: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
-	16, // 17: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
-	34, // 18: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
-	12, // 19: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
-	35, // 20: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
-	13, // 21: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
-	38, // 22: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
-	36, // 23: skein.api.v1.Hello.conditions:type_name -> skein.api.v1.NodeCondition
-	38, // 24: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
-	37, // 25: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
-	20, // 26: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
-	24, // 27: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
-	27, // 28: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
-	22, // 29: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
-	21, // 30: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
-	19, // 31: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
-	18, // 32: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
-	9,  // 33: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
-	39, // 34: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	40, // 35: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
-	41, // 36: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
-	23, // 37: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
-	26, // 38: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
-	42, // 39: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
-	25, // 40: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
-	43, // 41: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
-	44, // 42: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
-	43, // 43: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
-	45, // 44: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
-	0,  // 45: skein.api.v1.Assignment.if_unhealthy:type_name -> skein.api.v1.UnhealthyOrder
-	42, // 46: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
-	29, // 47: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
-	30, // 48: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
-	33, // 49: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
-	28, // 50: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
-	1,  // 51: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
-	46, // 52: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
-	43, // 53: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
-	32, // 54: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
-	31, // 55: skein.api.v1.ServiceEndpoint.hold:type_name -> skein.api.v1.PortHold
-	43, // 56: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
-	43, // 57: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
-	32, // 58: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
-	2,  // 59: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
-	17, // 60: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
-	60, // [60:61] is the sub-list for method output_type
-	59, // [59:60] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	12, // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
+	15, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
+	16, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
+	17, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
+	35, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
+	11, // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
+	7,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
+	36, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
+	14, // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
+	4,  // 9: skein.api.v1.AgentMessage.conditions:type_name -> skein.api.v1.NodeConditions
+	5,  // 10: skein.api.v1.AgentMessage.listeners:type_name -> skein.api.v1.ListenerBatch
+	37, // 11: skein.api.v1.NodeConditions.list:type_name -> skein.api.v1.NodeCondition
+	6,  // 12: skein.api.v1.ListenerBatch.tasks:type_name -> skein.api.v1.TaskListeners
+	8,  // 13: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
+	9,  // 14: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
+	2,  // 15: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
+	38, // 16: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
+	17, // 17: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
+	35, // 18: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
+	13, // 19: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
+	36, // 20: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
+	14, // 21: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
+	39, // 22: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
+	37, // 23: skein.api.v1.Hello.conditions:type_name -> skein.api.v1.NodeCondition
+	39, // 24: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
+	38, // 25: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
+	21, // 26: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
+	25, // 27: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
+	28, // 28: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
+	23, // 29: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
+	22, // 30: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
+	20, // 31: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
+	19, // 32: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
+	10, // 33: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
+	40, // 34: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	41, // 35: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
+	42, // 36: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
+	24, // 37: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
+	27, // 38: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
+	43, // 39: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
+	26, // 40: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
+	44, // 41: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
+	45, // 42: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
+	44, // 43: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
+	46, // 44: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
+	1,  // 45: skein.api.v1.Assignment.if_unhealthy:type_name -> skein.api.v1.UnhealthyOrder
+	0,  // 46: skein.api.v1.Assignment.statefulness:type_name -> skein.api.v1.Statefulness
+	43, // 47: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
+	30, // 48: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
+	31, // 49: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
+	34, // 50: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
+	29, // 51: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
+	2,  // 52: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
+	47, // 53: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
+	44, // 54: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
+	33, // 55: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
+	32, // 56: skein.api.v1.ServiceEndpoint.hold:type_name -> skein.api.v1.PortHold
+	44, // 57: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
+	44, // 58: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
+	33, // 59: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
+	3,  // 60: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
+	18, // 61: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
+	61, // [61:62] is the sub-list for method output_type
+	60, // [60:61] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_dispatcher_proto_init() }
@@ -3457,7 +3522,7 @@ func file_dispatcher_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dispatcher_proto_rawDesc), len(file_dispatcher_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -364,7 +364,7 @@ func TestUpdatesCarryOnlyWhatChanged(t *testing.T) {
 		l.node("w1", "w2")
 		nodes := slices.Repeat([]string{"w1", "w2"}, 50)
 		tasks := l.tasks("web", nodes...)
-		// With a replica that runs on w2, no report of w1 changes which tasks are spare.
+		// With a replica that runs on w2, no report of w1 changes which tasks are extra replicas.
 		l.apply(&api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: tasks[1], NodeId: id("w2"), State: uint32(api.TaskRunning)}}})
 		p := l.dial("w1").hello(&api.Hello{})
 		defer p.cancel()

@@ -39,7 +39,7 @@ type spread struct {
 	keepsFallback map[string]bool     // services whose old tasks stand by, out of rotation
 	withdrawn     map[string][]uint64 // by service, the revisions that a deploy has taken out of rotation
 	unhealthy     unhealthyOrders
-	spares        map[string]orchestrator.Spares // by service
+	oomRanks      map[string]orchestrator.OOMRanks // by service
 
 	downGrace time.Duration        // of the cluster
 	lingering map[string]time.Time // until when tasks of nodes that are down stay in rotation
@@ -54,7 +54,7 @@ func newSpread() *spread {
 		holds:    map[string]*hold{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
 		keepsFallback: map[string]bool{}, withdrawn: map[string][]uint64{}, unhealthy: unhealthyOrders{}, underWay: map[string]time.Time{},
-		spares: map[string]orchestrator.Spares{}, lingering: map[string]time.Time{},
+		oomRanks: map[string]orchestrator.OOMRanks{}, lingering: map[string]time.Time{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s

@@ -107,7 +107,7 @@ type taskEntry struct {
 	endAfter    uint32 // seconds
 	templated   bool   // its template counts there
 	saidDrain   bool
-	spare       bool
+	oomRank     oomRank
 	monitors    bool // its node could be asked to confirm monitor times
 	ifUnhealthy api.UnhealthyOrder
 
@@ -215,7 +215,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 		d.refreshTask(tx, id)
 	}
 	d.refreshListeners(tx, x)
-	d.refreshSpares(tx, x)
+	d.refreshOOMRanks(tx, x)
 	if x.count > 0 {
 		d.refreshUnhealthy(tx)
 	}

@@ -335,7 +335,7 @@ func (o *outgoing) add(tx store.ReadTx, t *store.Task, e *taskEntry) {
 	e.desired, e.startAfter, e.saidDrain, e.endAfter = t.Desired, t.StartAfter, e.drained, o.d.endAfter(tx, t, e)
 	e.monitors = orchestrator.ConfirmsMonitors(tx, t.NodeID)
 	e.ifUnhealthy = o.d.spread.unhealthy.of(tx, t)
-	e.spare = o.d.isSpare(t, e)
+	e.oomRank = o.d.oomRankOf(t, e)
 	e.graphChanged = false
 	a := o.d.assignment(tx, t, e)
 	if a.Templated && !e.templated {
@@ -368,7 +368,7 @@ func (d *Dispatcher) sendChanged(tx store.ReadTx, n *node) {
 			continue
 		}
 		sameOrders := e.desired == t.Desired && e.startAfter == t.StartAfter && e.saidDrain == e.drained && e.ifUnhealthy == d.spread.unhealthy.of(tx, t)
-		sameOrders = sameOrders && e.spare == d.isSpare(t, e)
+		sameOrders = sameOrders && e.oomRank == d.oomRankOf(t, e)
 		if e.sent == n.session && sameOrders && !e.graphChanged && e.monitors == monitors && e.endAfter == d.endAfter(tx, t, e) {
 			continue
 		}
@@ -468,7 +468,8 @@ func (d *Dispatcher) assignment(tx store.ReadTx, t *store.Task, e *taskEntry) *a
 	a.Templated, a.Routed = true, e.routed
 	a.Monitors = orchestrator.MonitorPeriods(tx, t)
 	a.IfUnhealthy = e.ifUnhealthy
-	a.Spare = e.spare
+	a.ExtraReplica = e.oomRank.isExtra
+	a.Statefulness = api.Statefulness(e.oomRank.statefulness)
 	a.DependsOn = d.dependsOn(tx, t)
 	// The view can be one commit ahead of e, whose keys were taken before it.
 	if e.stopping || t.Desired >= api.TaskShutdown {

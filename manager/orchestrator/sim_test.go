@@ -79,7 +79,7 @@ func (s *sim) step() {
 	}
 	s.loseQuorum(false)
 	s.check()
-	s.checkSpares()
+	s.checkExtraReplicas()
 }
 
 // work is what agents do: each task moves by one state at most, now and then.

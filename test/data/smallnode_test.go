@@ -28,7 +28,7 @@ func (s *shop) createService(name, script string, flags ...string) {
 	s.until(manager, "/ready", "exec", name, "--", "ls", "/ready")
 }
 
-// awaitScores waits until the containers of a service have these OOM scores, in the order of their slots.
+// awaitScores waits until the containers of a service have these OOM scores, in the order of their slots. An exec has the same.
 func (s *shop) awaitScores(service string, want ...string) {
 	s.t.Helper()
 	s.poll(fmt.Sprint(service, " has the OOM scores ", want), func() (bool, string) {
@@ -37,14 +37,14 @@ func (s *shop) awaitScores(service string, want ...string) {
 
 		var scores []string
 		for _, name := range names {
-			out, _ := s.try(manager, "exec", name, "sh", "-c", "cat /proc/$(busybox pidof sleep)/oom_score_adj")
+			out, _ := s.try(manager, "exec", name, "sh", "-c", "busybox sort -u /proc/$(busybox pidof sleep)/oom_score_adj /proc/self/oom_score_adj")
 			scores = append(scores, strings.TrimSpace(out))
 		}
 		return slices.Equal(scores, want), fmt.Sprint(scores)
 	})
 }
 
-func TestSpareReplicasDieFirst(t *testing.T) {
+func TestExtraReplicasDieFirst(t *testing.T) {
 	t.Parallel()
 	s := newSmallNode(t, "sr", 0)
 	s.CapMemory(1000)
@@ -52,15 +52,19 @@ func TestSpareReplicasDieFirst(t *testing.T) {
 	s.createService("own", "true", "--replicas", "2", "--oom-score-adj", "7")
 	s.awaitScores("own", "7", "7")
 
-	// The last replica stops being spare, without a restart.
+	// The last replica stops being an extra one, without a restart.
 	s.createService("pair", "true", "--replicas", "2", "--restart-condition", "none")
-	s.awaitScores("pair", "0", "800")
+	s.awaitScores("pair", "0", "300")
 	s.do(manager, "", "kill", strings.TrimSpace(s.do(manager, "", "ps", "-q", "--filter", "name=pair.1")))
 	s.awaitScores("pair", "0")
 
 	// dd has filled its buffer once it writes, and keeps it while nobody reads on. The shell replaces it, as a server does with its workers.
 	const holds = "busybox mkfifo /pipe; (busybox head -c 1 /pipe && : >/ready) & while :; do busybox dd if=/dev/zero bs=%dM count=1 1<>/pipe; done"
 	s.createService("db", fmt.Sprintf(holds, 450), "--mount", "src=db,dst=/data")
+
+	// The score follows the database.
+	s.createService("queue", "true", "--replicas", "2")
+	s.awaitScores("queue", "0", "550")
 	s.createService("web", fmt.Sprintf(holds, 300), "--limit-memory", "400M")
 	s.do(manager, "is available", "scale", "--detach", "web=2")
 
@@ -71,7 +75,7 @@ func TestSpareReplicasDieFirst(t *testing.T) {
 	})
 	failed := s.do(manager, "", "ps", "--all", "--filter", "status=exited", "--format", "{{.Names}}")
 	if strings.Contains(failed, "db.") || strings.Contains(failed, "web.1.") {
-		t.Errorf("the kernel has killed more than the spare replica:\n%s", failed)
+		t.Errorf("the kernel has killed more than the extra replica:\n%s", failed)
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/localnet"
+	"skein/agent/engine/oom"
 	"skein/agent/engine/transient"
 	"skein/runtime"
 	"skein/runtime/build"
@@ -33,13 +34,14 @@ const defaultHostname = "buildkitsandbox"
 // Runner is a build.Runner.
 type Runner struct {
 	containers *transient.Preparer
+	memory     *oom.Service
 	supervisor runtime.Supervisor
 	log        *slog.Logger
 }
 
 // New returns a Runner for an engine that is Ready by the time of the first step.
-func New(containers *transient.Preparer, s runtime.Supervisor, log *slog.Logger) *Runner {
-	return &Runner{containers: containers, supervisor: s, log: log}
+func New(containers *transient.Preparer, memory *oom.Service, s runtime.Supervisor, log *slog.Logger) *Runner {
+	return &Runner{containers: containers, memory: memory, supervisor: s, log: log}
 }
 
 // Start makes the step's container and executes its first process.

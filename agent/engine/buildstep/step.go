@@ -158,11 +158,15 @@ const killWait = 10 * time.Second
 
 // await returns how the first process ended when nothing of the container is left. It kills the container when ctx is done before.
 func (c *step) await(ctx context.Context, exit <-chan runtime.Exit, output <-chan error) (int, error) {
+	withdraw := c.runner.memory.OfferBuildStep(c.spec.ID)
+
 	var x runtime.Exit
 	var told bool
 	select {
 	case x, told = <-exit:
+		x.OOMKilled = withdraw() || x.OOMKilled
 	case <-ctx.Done():
+		withdraw()
 		err := errors.Join(context.Cause(ctx), c.remove(context.WithoutCancel(ctx), exit))
 		<-output // nothing is written any more when Wait returns
 		return 0, err

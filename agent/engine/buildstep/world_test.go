@@ -172,7 +172,7 @@ func (w *world) up() {
 		}
 		images.Close()
 	}
-	w.runner = New(eng.Transients, w.sup, log)
+	w.runner = New(eng.Transients, eng.Memory, w.sup, log)
 }
 
 // end checks that nothing is left of any step.

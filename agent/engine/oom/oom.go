@@ -1,128 +1,148 @@
-// Package oom steers the kernel's OOM killer towards spare tasks, and says what uses the node's memory.
+// Package oom steers the kernel's OOM killer towards extra replicas, ends them or a build step when the machine thrashes, and says what
+// uses the node's memory.
 package oom
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
-	"os"
-	"strconv"
-	"strings"
 	"sync"
-	"syscall"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/engine/containers"
-	"skein/agent/engine/kernel"
 	"skein/agent/engine/record"
+	"skein/manager/api"
 	"skein/runtime"
+	"skein/runtime/aligned"
 )
 
-const (
-	ordinaryScore = "0"
-	// spareScore makes a process count as larger by four fifths of the node's memory, which outweighs a large database.
-	// Builds and previews have 1000, and so still go first.
-	spareScore = "800"
+const watchEvery = time.Second
 
-	// maxPasses bounds the pursuit of a task that forks all the time.
-	maxPasses = 5
-)
-
-// Config of a Service. All members are required.
+// Config of a Service. All members are required but TotalMemory.
 type Config struct {
-	Containers *containers.Table
-	Supervisor runtime.Supervisor
-	Logger     *slog.Logger
+	Containers  *containers.Table
+	Supervisor  runtime.Supervisor
+	MountPoints func(record.Container) []container.MountPoint
+	// TotalMemory returns the bytes that the node's containers share, or 0 if that is unknown.
+	TotalMemory func() int64
+	Logger      *slog.Logger
 }
 
-// Service keeps the OOM scores of tasks. They are in no record: the agent names the spare tasks again after a restart.
+// Service keeps the OOM scores of tasks. They are in no record: the agent names the extra replicas again after a restart.
 type Service struct {
-	cfg Config
+	cfg  Config
+	wake chan struct{}
 
-	spare sync.Map // task id → bool
-	ended sync.Map // the ids of the tasks that Run has killed
-	// writing keeps an earlier decision from overwriting a later one.
-	writing sync.Mutex
+	mu sync.Mutex
+	// These four are by task id.
+	statefulness map[string]api.Statefulness
+	extra        map[string]bool // has only the extra replicas
+	unscored     map[string]bool // Run has yet to write their scores
+	ended        map[string]bool // Run has killed them
+	extraScore   int
+	buildSteps   []*buildStep // the oldest first
 }
 
 // New returns a Service that knows no task.
-func New(cfg Config) *Service { return &Service{cfg: cfg} }
-
-// MarkSpare notes whether a task is spare. If it runs, its processes get their score in the background.
-func (s *Service) MarkSpare(taskID string, spare bool) {
-	if before, known := s.spare.Swap(taskID, spare); !known || before != spare {
-		go s.apply(taskID)
+func New(cfg Config) *Service {
+	if cfg.TotalMemory == nil {
+		cfg.TotalMemory = func() int64 { return 0 }
 	}
+
+	return &Service{
+		cfg:          cfg,
+		wake:         make(chan struct{}, 1),
+		statefulness: map[string]api.Statefulness{},
+		extra:        map[string]bool{},
+		unscored:     map[string]bool{},
+		ended:        map[string]bool{},
+		extraScore:   maxExtraScore,
+	}
+}
+
+// Rank notes what the leader says of a task. If it runs, its processes get their score in the background.
+func (s *Service) Rank(a *api.Assignment) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	_, isKnown := s.statefulness[a.TaskId]
+	s.statefulness[a.TaskId] = a.Statefulness
+	if isKnown && s.extra[a.TaskId] == a.ExtraReplica {
+		return
+	}
+
+	if a.ExtraReplica {
+		s.extra[a.TaskId] = true
+	} else {
+		delete(s.extra, a.TaskId)
+	}
+	s.unscored[a.TaskId] = true
+	s.wakeRun()
 }
 
 // Forget drops what is noted of a task that is removed.
 func (s *Service) Forget(taskID string) {
-	s.spare.Delete(taskID)
-	s.ended.Delete(taskID)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	delete(s.statefulness, taskID)
+	delete(s.extra, taskID)
+	delete(s.ended, taskID)
 }
 
-func (s *Service) isSpare(taskID string) bool {
-	spare, _ := s.spare.Load(taskID)
-	return spare == true
+func (s *Service) wakeRun() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
 }
 
-// BeforeStart scores the first process of a container that is created, before it can fork or allocate. The caller calls started
-// once the container's record says that it runs.
-func (s *Service) BeforeStart(ctx context.Context, r record.Container) (started func()) {
-	spare := s.isSpare(r.Task)
-	if spare && !hasOwnScore(r) {
-		// A supervisor that does not answer fails the start too.
-		if state, err := s.cfg.Supervisor.State(ctx, r.ID); err == nil {
-			s.rescore(state.Pid, ordinaryScore, spareScore)
+// Run keeps the scores current and ends victims, until ctx is done. A node without a possible victim is not watched.
+func (s *Service) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
 		}
-	}
 
-	return func() {
-		if s.isSpare(r.Task) != spare {
-			s.apply(r.Task)
+		if s.hasPossibleVictim() {
+			s.watch(ctx)
 		}
+		s.writeScores()
 	}
 }
 
-func (s *Service) apply(taskID string) {
-	c := s.cfg.Containers.ByTask(taskID)
-	if c == nil {
-		return
-	}
-	r := c.Record()
-	if !r.State.Active() || hasOwnScore(r) {
-		return
-	}
-
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	from, to := spareScore, ordinaryScore
-	if s.isSpare(taskID) {
-		from, to = to, from
-	}
-
-	// A child that is forked during a pass may inherit the old score.
-	changed := true
-	for pass := 0; changed && pass < maxPasses; pass++ {
-		changed = false
-		for _, pid := range kernel.ContainerProcesses(r.ID, r.State.Pid) {
-			changed = s.rescore(pid, from, to) || changed
-		}
-	}
+func (s *Service) hasPossibleVictim() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.extra)+len(s.buildSteps) > 0
 }
 
-// rescore leaves a process alone that has chosen a score of its own.
-func (s *Service) rescore(pid int, from, to string) (changed bool) {
-	file := "/proc/" + strconv.Itoa(pid) + "/oom_score_adj"
-	current, err := os.ReadFile(file)
-	if err != nil || strings.TrimSpace(string(current)) != from {
-		return false
-	}
+// watch is Run while there is a possible victim.
+func (s *Service) watch(ctx context.Context) {
+	killer := s.newKiller()
+	detector := thrashDetector{isExhausted: isMemoryExhausted, last: readPressure()}
+	measured := s.adjustExtraScore()
+	tick := aligned.After(watchEvery)
 
-	err = os.WriteFile(file, []byte(to), 0)
-	hasEnded := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH)
-	if err != nil && !hasEnded {
-		s.cfg.Logger.Warn("a process of a task keeps its OOM score", "pid", pid, "score", from, "wanted", to, "err", err)
+	for s.hasPossibleVictim() {
+		s.writeScores()
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+			continue
+		case <-tick:
+		}
+
+		now := readPressure()
+		if measured.isStale(now.at, now.stalled > detector.last.stalled) {
+			measured = s.adjustExtraScore()
+		}
+		killer.endVictims(ctx, detector.needsVictim(now))
+		tick = aligned.After(watchEvery)
 	}
-	return err == nil
 }

@@ -14,8 +14,12 @@ const (
 	exhaustedBelow = 64 << 20
 	// stalledShare is of the time. Little memory alone does no harm.
 	stalledShare = 0.25
-	// thrashingAfter lets a peak pass, and gives the last victim time to free its memory.
-	thrashingAfter = 3 * time.Second
+	// firstVictimAfter lets a file copy or a short build step finish.
+	firstVictimAfter = 15 * time.Second
+	// nextVictimAfter gives the last victim time to free its memory.
+	nextVictimAfter = 3 * time.Second
+	// shortageLasts is counted from the last victim, which soon restarts and fills the memory again.
+	shortageLasts = time.Minute
 )
 
 // pressure is one reading of the machine.
@@ -60,24 +64,32 @@ type thrashDetector struct {
 	isExhausted func() bool
 	last        pressure
 	thrashedFor time.Duration
+	lastVictim  time.Time
 }
 
-// needsVictim takes the next reading. It returns true once for each thrashingAfter of uninterrupted thrashing.
+// needsVictim takes the next reading. It returns true once for each victim that is due.
 func (d *thrashDetector) needsVictim(now pressure) bool {
 	elapsed := now.at.Sub(d.last.at)
 	stalled := now.stalled - d.last.stalled
 	d.last = now
 
 	if stalled.Seconds() < stalledShare*elapsed.Seconds() || !d.isExhausted() {
-		d.thrashedFor = 0
+		// A machine that thrashes has a calm second now and then, which must not start the count anew.
+		d.thrashedFor = max(d.thrashedFor-elapsed, 0)
 		return false
 	}
 
+	patience := firstVictimAfter
+	if now.at.Sub(d.lastVictim) < shortageLasts {
+		patience = nextVictimAfter
+	}
+
 	d.thrashedFor += elapsed
-	if d.thrashedFor.Round(watchEvery) < thrashingAfter {
+	if d.thrashedFor.Round(watchEvery) < patience {
 		return false
 	}
 
 	d.thrashedFor = 0
+	d.lastVictim = now.at
 	return true
 }

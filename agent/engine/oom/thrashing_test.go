@@ -7,17 +7,24 @@ import (
 )
 
 func TestThrashDetector(t *testing.T) {
+	stalls := func(seconds int, millis time.Duration) []time.Duration {
+		return slices.Repeat([]time.Duration{millis}, seconds)
+	}
+
 	tests := []struct {
 		name          string
 		isExhausted   bool
 		stalledMillis []time.Duration // in each second
 		wantAt        []int           // seconds
 	}{
-		{"a machine that thrashes", true, []time.Duration{900, 900, 900, 900, 900, 900, 900}, []int{3, 6}},
-		{"a task at its own limit, or free swap", false, []time.Duration{900, 900, 900, 900}, nil},
-		{"a full machine that works", true, []time.Duration{200, 200, 200, 200}, nil},
-		{"two peaks", true, []time.Duration{900, 900, 0, 900, 900}, nil},
-		{"a kernel that counts no stalls", true, []time.Duration{0, 0, 0, 0}, nil},
+		{"a machine that thrashes", true, stalls(22, 900), []int{15, 18, 21}},
+		{"a task at its own limit, or free swap", false, stalls(30, 900), nil},
+		{"a full machine that works", true, stalls(30, 200), nil},
+		{"two peaks", true, slices.Concat(stalls(14, 900), stalls(14, 0), stalls(14, 900)), nil},
+		{"one calm second", true, slices.Concat(stalls(10, 900), stalls(1, 0), stalls(6, 900)), []int{17}},
+		{"the victim comes back", true, slices.Concat(stalls(15, 900), stalls(20, 0), stalls(3, 900)), []int{15, 38}},
+		{"a later shortage", true, slices.Concat(stalls(15, 900), stalls(60, 0), stalls(15, 900)), []int{15, 90}},
+		{"a kernel that counts no stalls", true, stalls(30, 0), nil},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

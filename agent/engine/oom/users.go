@@ -12,7 +12,10 @@ import (
 	"skein/manager/api/checkup"
 )
 
-const listedUsers = 3
+const (
+	listedUsers  = 3
+	serviceLabel = "com.docker.swarm.service.name"
+)
 
 // Users measures the running containers. Given a stack, it names only that stack's services, and adds up the rest.
 func (s *Service) Users(stack string) checkup.MemoryUsers {
@@ -34,7 +37,7 @@ func userName(r record.Container, stack string) string {
 	if stack != "" && r.Config.Labels[api.StackLabel] != stack {
 		return "other apps"
 	}
-	return cmp.Or(r.Config.Labels["com.docker.swarm.service.name"], r.Name)
+	return cmp.Or(r.Config.Labels[serviceLabel], r.Name)
 }
 
 // largest adds up the users that have the same name.

@@ -7,51 +7,84 @@ import (
 	"syscall"
 	"time"
 
-	"skein/agent/engine/record"
 	"skein/agent/engine/stats"
-	"skein/runtime/aligned"
 )
 
-// This file makes a spare task die as a whole. The kernel kills one process, and a server such as gunicorn replaces that at once. The node
-// would stay out of memory, and the task would go on getting requests that it has no worker for.
+// This file makes an extra replica die as a whole. The kernel kills one process, and a server such as gunicorn replaces that at once. The
+// node would stay out of memory, and the task would go on getting requests that it has no worker for.
 // memory.oom.group of cgroup v2 will not do: it also ends a task at its own limit.
 
-const watchEvery = time.Second
+// largeServiceShare is the part of the node's memory that a service must hold to lose a replica for thrashing. Ending a small queue worker
+// would lose its job, and free nothing.
+const largeServiceShare = 0.1
 
-// Run ends spare tasks when the kernel kills a process in them or the machine thrashes, until ctx is done.
-func (s *Service) Run(ctx context.Context) {
-	// Kills from before this daemon may be months old.
-	ofMachine := machineKills()
-	tasks := s.observe(nil)
-	detector := thrashDetector{isExhausted: isMemoryExhausted, last: readPressure()}
+// killer remembers the kernel's counts of OOM kills, to tell the new ones.
+type killer struct {
+	*Service
+	machineKills string
+	tasks        map[string]observed
+}
 
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-aligned.After(watchEvery):
-		}
+// newKiller ignores the kills so far, which may be months old.
+func (s *Service) newKiller() *killer {
+	return &killer{Service: s, machineKills: machineKills(), tasks: s.observe(nil)}
+}
 
-		now := machineKills()
-		isThrashing := detector.needsVictim(readPressure())
-		if now == ofMachine && !isThrashing {
-			continue
-		}
-
-		ofMachine = now
-		tasks = s.observe(tasks)
-		for _, id := range victims(tasks, isThrashing) {
-			s.cfg.Logger.Warn("the node has run out of memory: ending a spare task", "task", tasks[id].slot, "thrashing", isThrashing)
-			s.ended.Store(tasks[id].taskID, true)
-			_ = s.cfg.Supervisor.Signal(ctx, id, int(syscall.SIGKILL)) // It may have ended by itself. If not, the shortage repeats this.
-		}
+// endVictims looks at the tasks only if there is a reason to.
+func (k *killer) endVictims(ctx context.Context, isThrashing bool) {
+	kills := machineKills()
+	if kills == k.machineKills && !isThrashing {
+		return
 	}
+
+	k.machineKills = kills
+	k.tasks = k.observe(k.tasks)
+	k.chooseAndEnd(ctx, isThrashing)
+}
+
+// chooseAndEnd follows the kernel's choice, and makes one of its own only if the kernel has made none.
+func (k *killer) chooseAndEnd(ctx context.Context, isThrashing bool) {
+	hit := hitByKernel(k.tasks)
+	for _, id := range hit {
+		k.endTask(ctx, id, "the node has run out of memory")
+	}
+	if isThrashing && len(hit) == 0 {
+		k.relieveThrashing(ctx)
+	}
+}
+
+func (k *killer) relieveThrashing(ctx context.Context) {
+	if id, found := k.takeBuildStep(); found {
+		k.cfg.Logger.Warn("the node thrashes: ending a build step", "step", id)
+		k.kill(ctx, id)
+		return
+	}
+
+	if id := victimOfThrashing(k.tasks, k.cfg.TotalMemory()); id != "" {
+		k.endTask(ctx, id, "the node thrashes")
+	}
+}
+
+func (k *killer) endTask(ctx context.Context, containerID, cause string) {
+	task := k.tasks[containerID]
+	k.cfg.Logger.Warn(cause+": ending an extra replica", "task", task.slot)
+
+	k.mu.Lock()
+	k.ended[task.taskID] = true
+	k.mu.Unlock()
+
+	k.kill(ctx, containerID)
+}
+
+func (k *killer) kill(ctx context.Context, containerID string) {
+	_ = k.cfg.Supervisor.Signal(ctx, containerID, int(syscall.SIGKILL)) // It may have ended by itself. If not, the shortage finds a victim again.
 }
 
 // HasEnded reports whether Run has killed a task. The kernel counts no OOM kill for that.
 func (s *Service) HasEnded(taskID string) bool {
-	_, ended := s.ended.Load(taskID)
-	return ended
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ended[taskID]
 }
 
 // machineKills changes with each OOM kill on the machine. It spares an idle node a look at every task.
@@ -65,11 +98,13 @@ func machineKills() string {
 // observed is a running task.
 type observed struct {
 	taskID       string
+	service      string
 	slot         string
 	startedAt    time.Time
+	memory       int64
 	kills        int64
 	hasNewKill   bool
-	isSpare      bool
+	isExtra      bool
 	reachedLimit bool // its own
 }
 
@@ -86,7 +121,9 @@ func (s *Service) observe(before map[string]observed) map[string]observed {
 			continue
 		}
 
-		task := observed{taskID: r.Task, slot: r.Slot(), startedAt: r.State.StartedAt, kills: meter.Kills(), isSpare: s.isSpare(r.Task) && !hasOwnScore(r)}
+		task := observed{taskID: r.Task, service: r.Config.Labels[serviceLabel], slot: r.Slot(), startedAt: r.State.StartedAt, kills: meter.Kills()}
+		_, task.memory = meter.Usage()
+		task.isExtra = s.scoreOf(r.Task) != ordinaryScore && !hasOwnScore(r)
 		task.hasNewKill = task.kills > before[r.ID].kills
 		task.reachedLimit = task.hasNewKill && stats.StrainOf(r.State.Pid).ReachedMemoryLimit
 		tasks[r.ID] = task
@@ -94,32 +131,42 @@ func (s *Service) observe(before map[string]observed) map[string]observed {
 	return tasks
 }
 
-func hasOwnScore(r record.Container) bool { return r.HostConfig.OomScoreAdj != 0 }
-
-// victims leaves out the two tasks of a start-first update. They may be all that their service has, and the update itself will end one.
-func victims(tasks map[string]observed, isThrashing bool) (containers []string) {
+// expendable leaves out the two tasks of a start-first update. They may be all that their service has, and the update itself will end one.
+func expendable(tasks map[string]observed) (containers []string) {
 	inSlot := map[string]int{}
 	for _, task := range tasks {
 		inSlot[task.slot]++
 	}
 
-	// The newest is the least likely to have clients.
-	newest := ""
 	for id, task := range tasks {
-		if !task.isSpare || inSlot[task.slot] > 1 {
-			continue
-		}
-
-		if task.hasNewKill && !task.reachedLimit {
+		if task.isExtra && inSlot[task.slot] == 1 {
 			containers = append(containers, id)
 		}
-		if newest == "" || task.startedAt.After(tasks[newest].startedAt) {
-			newest = id
-		}
-	}
-
-	if isThrashing && len(containers) == 0 && newest != "" {
-		return []string{newest}
 	}
 	return containers
+}
+
+func hitByKernel(tasks map[string]observed) (containers []string) {
+	for _, id := range expendable(tasks) {
+		if tasks[id].hasNewKill && !tasks[id].reachedLimit {
+			containers = append(containers, id)
+		}
+	}
+	return containers
+}
+
+// victimOfThrashing returns the newest extra replica of a large service, which is the least likely to have clients, or "".
+func victimOfThrashing(tasks map[string]observed, totalMemory int64) (container string) {
+	ofService := map[string]int64{}
+	for _, task := range tasks {
+		ofService[task.service] += task.memory
+	}
+
+	for _, id := range expendable(tasks) {
+		isLarge := float64(ofService[tasks[id].service]) >= largeServiceShare*float64(totalMemory)
+		if isLarge && (container == "" || tasks[id].startedAt.After(tasks[container].startedAt)) {
+			container = id
+		}
+	}
+	return container
 }

@@ -11,15 +11,15 @@ import (
 
 // Memory is the part of the engine that deals with a node that runs out of memory.
 type Memory interface {
-	MarkSpare(taskID string, spare bool)
+	Rank(*api.Assignment)
 	Forget(taskID string)
 	Users(stack string) checkup.MemoryUsers
 }
 
-// MarkSpare implements task.SpareMarker.
-func (x *Executor) MarkSpare(taskID string, spare bool) {
+// RankForOOM implements task.OOMRanker.
+func (x *Executor) RankForOOM(a *api.Assignment) {
 	if x.cfg.Memory != nil {
-		x.cfg.Memory.MarkSpare(taskID, spare)
+		x.cfg.Memory.Rank(a)
 	}
 }
 

@@ -1,0 +1,120 @@
+package oom
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/agent/engine/stats"
+	"skein/manager/api"
+)
+
+// This file chooses the score of extra replicas. The kernel kills the process with the highest sum of its score and its memory, in
+// thousandths of the node's. So the score must outweigh the largest database. Each point beyond that lets a leak elsewhere take the extra
+// replicas with it.
+
+const (
+	ordinaryScore = 0
+	minExtraScore = 300
+	// maxExtraScore stays below the 1000 of builds and previews, which go first.
+	maxExtraScore = 800
+	// scoreMargin lets a database grow between two measurements.
+	scoreMargin = 100
+	// scoreStep keeps changes rare, since each is written to every process of every extra replica.
+	scoreStep = 50
+
+	// measureEvery is for a node on which nothing waits for memory.
+	measureEvery = 10 * time.Second
+	// databasesPerPause bounds the cost: a node with more of them pauses that much longer.
+	databasesPerPause = 20
+)
+
+// nextExtraScore returns the score that follows the current one. The sizes are in bytes.
+func nextExtraScore(current int, largestDatabase, total int64) int {
+	if total <= 0 {
+		return maxExtraScore
+	}
+
+	needed := int(largestDatabase*1000/total) + scoreMargin
+	needed = min(max(needed, minExtraScore), maxExtraScore)
+	if needed > current-scoreStep && needed < current+scoreStep {
+		return current
+	}
+	return (needed + scoreStep/2) / scoreStep * scoreStep
+}
+
+// measurement is one look at the node's databases.
+type measurement struct {
+	at        time.Time
+	databases int
+}
+
+func (m measurement) isStale(now time.Time, hasStalled bool) bool {
+	pause := measureEvery
+	if hasStalled {
+		pause = watchEvery
+	}
+
+	pause *= time.Duration(1 + m.databases/databasesPerPause)
+	return now.Sub(m.at).Round(watchEvery) >= pause
+}
+
+// adjustExtraScore measures the databases, and leaves a new score to writeScores.
+func (s *Service) adjustExtraScore() measurement {
+	largest, count := s.measureDatabases()
+	total := s.cfg.TotalMemory()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if next := nextExtraScore(s.extraScore, largest, total); next != s.extraScore {
+		s.extraScore = next
+		maps.Copy(s.unscored, s.extra)
+	}
+	return measurement{at: time.Now(), databases: count}
+}
+
+func (s *Service) measureDatabases() (largest int64, count int) {
+	for _, c := range s.cfg.Containers.All() {
+		r := c.Record()
+
+		// A preview's database is meant to go first.
+		yields := r.HostConfig.OomScoreAdj >= minExtraScore || s.scoreOf(r.Task) != ordinaryScore
+		if !r.State.Active() || yields || !isDatabase(s.statefulnessOf(r.Task), s.cfg.MountPoints(r)) {
+			continue
+		}
+
+		if meter, runs := stats.NewMeter(r.State.Pid); runs {
+			_, bytes := meter.Usage()
+			largest = max(largest, bytes)
+			count++
+		}
+	}
+	return largest, count
+}
+
+// isDatabase goes by the mounts of a standalone container, and of each task of an older leader.
+func isDatabase(statefulness api.Statefulness, mounts []container.MountPoint) bool {
+	if statefulness != api.Statefulness_STATEFUL_IF_MOUNTED {
+		return statefulness == api.Statefulness_STATEFUL_ALWAYS
+	}
+	return slices.ContainsFunc(mounts, func(m container.MountPoint) bool { return m.RW && m.Type != mount.TypeTmpfs })
+}
+
+func (s *Service) statefulnessOf(taskID string) api.Statefulness {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.statefulness[taskID]
+}
+
+func (s *Service) scoreOf(taskID string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.extra[taskID] {
+		return s.extraScore
+	}
+	return ordinaryScore
+}
