@@ -36,16 +36,26 @@ func Groups(pid int) map[string]string {
 	if err != nil {
 		return nil
 	}
+	return parseGroups(string(b), CgroupVersion())
+}
+
+// parseGroups reads /proc/PID/cgroup of a machine with a CgroupVersion.
+func parseGroups(list, version string) map[string]string {
 	g := map[string]string{}
-	for line := range strings.Lines(string(b)) {
+	for line := range strings.Lines(list) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(f) != 3 {
 			continue
 		}
+		// A machine that is itself a container also lists its host's hierarchies of version 1, which it has not mounted.
+		if version == "2" && f[1] != "" {
+			continue
+		}
+
 		for _, ctl := range strings.Split(f[1], ",") {
 			dir := path.Join(CgroupRoot, f[1], f[2])
 			if ctl == "" {
-				if dir = path.Join(CgroupRoot, f[2]); CgroupVersion() == "1" {
+				if dir = path.Join(CgroupRoot, f[2]); version == "1" {
 					dir = path.Join(CgroupRoot, "unified", f[2])
 				}
 			} else if ctl != f[1] && unix.Access(dir, unix.F_OK) != nil { // controllers that share a hierarchy may be mounted under each name

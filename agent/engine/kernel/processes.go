@@ -1,7 +1,6 @@
 package kernel
 
 import (
-	"cmp"
 	"path"
 	"strconv"
 	"strings"
@@ -11,12 +10,17 @@ import (
 
 // ContainerGroup returns the directory of a container's cgroup, given its first process. It returns "" if that pid is no longer the container's.
 func ContainerGroup(containerID string, pid int) string {
-	groups := Groups(pid)
-	dir := cmp.Or(groups["memory"], groups[""])
-	if path.Base(dir) != containerID {
-		return ""
+	return groupNamed(containerID, Groups(pid))
+}
+
+// groupNamed passes over a hierarchy in which the container has no group of its own.
+func groupNamed(containerID string, groups map[string]string) string {
+	for _, controller := range []string{"memory", ""} {
+		if dir := groups[controller]; path.Base(dir) == containerID {
+			return dir
+		}
 	}
-	return dir
+	return ""
 }
 
 // ContainerProcesses lists the processes in ContainerGroup.
