@@ -18,14 +18,15 @@ import (
 )
 
 const (
-	refusalLifetime = 5 * time.Minute
-	maxRefusals     = 1024
+	maxRefusals = 1024
 	// headStart is how long requests wait for one that is already presenting their credential. That one may be a long pull.
 	headStart = 2 * time.Second
 )
 
-var errRemembered = errkind.Unauthenticated("the registry has refused the credential, so it is not tried for up to %.0f minutes, or until a new login",
-	refusalLifetime.Minutes())
+// pauses follow the refusals in a row, and the last one repeats. The first is short, because its cause is often mended at once.
+var pauses = []time.Duration{15 * time.Second, time.Minute, 5 * time.Minute}
+
+var errRemembered = errkind.Unauthenticated("the registry has refused the credential")
 
 // recent is one for the process, because a registry counts its lookups, pulls and builds together.
 var recent = memory{trials: map[account]context.Context{}}
@@ -38,8 +39,13 @@ type account struct {
 
 type refusal struct {
 	account
-	repository string // empty: all of them
-	at         time.Time
+	repository string    // empty: all of them
+	repeats    int       // how many came before it in a row
+	until      time.Time // the end of its pause
+}
+
+func (r refusal) covers(who account, repository string) bool {
+	return r.account == who && (r.repository == "" || r.repository == repository)
 }
 
 // loginRefusal is the image store's error for a credential that is wrong for every repository.
@@ -74,15 +80,20 @@ func present[C comparable](ctx context.Context, image string, credential *C, req
 
 	done := recent.awaitTrial(ctx, who)
 	defer done()
-	if recent.isRefused(who, repository) {
-		return errRemembered
+
+	began := time.Now()
+	if until := recent.pausedUntil(who, repository); began.Before(until) {
+		roundedUp := (until.Sub(began) + time.Second - 1).Truncate(time.Second)
+		return fmt.Errorf("%w, so it is not tried for another %s, or until a new login", errRemembered, roundedUp)
 	}
 
 	err = request(credential)
 	if _, everywhere := errors.AsType[loginRefusal](err); everywhere {
-		recent.add(who, "")
+		recent.add(who, "", began)
 	} else if IsRefusal(err) {
-		recent.add(who, repository)
+		recent.add(who, repository, began)
+	} else if err == nil {
+		recent.noteSuccess(who, repository, began)
 	}
 	return err
 }
@@ -108,20 +119,43 @@ func (m *memory) awaitTrial(ctx context.Context, who account) (done func()) {
 	}
 }
 
-func (m *memory) isRefused(who account, repository string) bool {
+func (m *memory) pausedUntil(who account, repository string) (until time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.refusals, func(r refusal) bool {
-		coversRepository := r.repository == "" || r.repository == repository
-		return r.account == who && coversRepository && time.Since(r.at) < refusalLifetime
-	})
+
+	for _, r := range m.refusals {
+		if r.covers(who, repository) && r.until.After(until) {
+			until = r.until
+		}
+	}
+	return until
 }
 
-func (m *memory) add(who account, repository string) {
+// add notes the refusal of a request that began at a time.
+func (m *memory) add(who account, repository string, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
+	next := refusal{account: who, repository: repository}
+	if i := slices.IndexFunc(m.refusals, func(r refusal) bool { return r.account == who && r.repository == repository }); i >= 0 {
+		last := m.refusals[i]
+		if began.Before(last.until) {
+			return // No request begins during a pause, so this one ran beside the one that caused it.
+		}
+		next.repeats = last.repeats + 1
+		m.refusals = slices.Delete(m.refusals, i, i+1)
+	}
+	next.until = time.Now().Add(pauses[min(next.repeats, len(pauses)-1)])
+
 	if len(m.refusals) == maxRefusals {
 		m.refusals = m.refusals[1:]
 	}
-	m.refusals = append(m.refusals, refusal{account: who, repository: repository, at: time.Now()})
+	m.refusals = append(m.refusals, next)
+}
+
+// noteSuccess forgets the refusals from before a request. A long pull says nothing about those that came while it ran.
+func (m *memory) noteSuccess(who account, repository string, began time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.refusals = slices.DeleteFunc(m.refusals, func(r refusal) bool { return r.covers(who, repository) && !began.Before(r.until) })
 }

@@ -3,6 +3,7 @@ package credential
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -46,12 +47,12 @@ func TestWhenACredentialIsTriedAgain(t *testing.T) {
 		after           time.Duration
 		logsIn, tried   bool
 	}{
-		{name: "wrong", response: wrong, image: "web", password: "a", after: 4 * time.Minute},
+		{name: "wrong", response: wrong, image: "web", password: "a", after: 14 * time.Second},
 		{name: "wrong, another repository", response: wrong, image: "db", password: "a"},
 		{name: "wrong, another registry", response: wrong, image: "r.example/web", password: "a", tried: true},
 		{name: "changed", response: wrong, image: "web", password: "b", tried: true},
 		{name: "a new login", response: wrong, image: "web", password: "a", logsIn: true, tried: true},
-		{name: "later", response: wrong, image: "web", password: "a", after: 5 * time.Minute, tried: true},
+		{name: "later", response: wrong, image: "web", password: "a", after: 15 * time.Second, tried: true},
 		{name: "denied, another tag", response: denied, image: "web:2", password: "a"},
 		{name: "denied, another repository", response: denied, image: "db", password: "a", tried: true},
 		{name: "a rate limit", response: errdefs.ErrUnavailable, image: "web", password: "a", tried: true},
@@ -116,5 +117,59 @@ func TestWhatIsNotRemembered(t *testing.T) {
 	}
 	if len(recent.refusals) != maxRefusals {
 		t.Errorf("%d refusals are kept", len(recent.refusals))
+	}
+}
+
+func TestPausesGrow(t *testing.T) {
+	for _, c := range []struct{ name, script, wait string }{
+		{"the first", "refused", "15s"},
+		{"a part has passed", "refused 4500ms", "11s"},
+		{"the second", "refused 15s refused", "1m0s"},
+		{"the third", "refused 15s refused 1m refused", "5m0s"},
+		{"the fourth", "refused 15s refused 1m refused 5m refused 4m", "1m0s"},
+		{"a request during the pause", "refused 5s refused", "10s"},
+		{"after a success", "refused 15s accepted refused", "15s"},
+		{"after an outage", "refused 15s unavailable refused", "1m0s"},
+		{"after a new login", "refused 15s refused login refused", "15s"},
+		{"simultaneous refusals count once", "together 15s refused", "1m0s"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				for word := range strings.FieldsSeq(c.script) {
+					play(t, word)
+				}
+
+				err := new(registry).ask(t, "web", "a")
+				if !strings.Contains(fmt.Sprint(err), "for another "+c.wait) {
+					t.Errorf("got %v, want a wait of %s", err, c.wait)
+				}
+			})
+		})
+	}
+}
+
+// play runs one word of a script of TestPausesGrow.
+func play(t *testing.T, word string) {
+	responses := map[string]error{"refused": wrongPassword{}, "accepted": nil, "unavailable": errdefs.ErrUnavailable}
+
+	switch response, isRequest := responses[word]; {
+	case isRequest:
+		r := &registry{response: response}
+		_ = r.ask(t, "web", "a")
+	case word == "login":
+		Forget("docker.io")
+	case word == "together":
+		slow := &registry{response: wrongPassword{}, delay: 2 * headStart}
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() { _ = slow.ask(t, "web", "a") })
+		}
+		all.Wait()
+	default:
+		pause, err := time.ParseDuration(word)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(pause)
 	}
 }
