@@ -119,6 +119,10 @@ func (r *run) requestSwitch(stack, verb string) (progress project.StopProgress, 
 	if stack == "" {
 		return progress, errors.New(`the name of the stack is empty: "skein status" lists the apps`)
 	}
+	// A path would lead to no route, which looks like older managers.
+	if strings.Contains(stack, "/") || stack == "." || stack == ".." {
+		return progress, fmt.Errorf(`%q is a path, not the name of a stack: "skein status" lists the apps`, stack)
+	}
 
 	err := r.retryRead(func() error { return r.Ask(r.cmd, http.MethodPost, stackPath(stack, verb), nil, &progress) })
 	if r.lacksStops(stack, err) {

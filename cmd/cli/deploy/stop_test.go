@@ -121,3 +121,18 @@ func TestNamesCloseToStopAndStartAreNoVerbs(t *testing.T) {
 		})
 	}
 }
+
+func TestStopAndStartRefuseAPath(t *testing.T) {
+	for _, name := range []string{"shop/", "./shop", ".", ".."} {
+		t.Run(name, func(t *testing.T) {
+			client := daemontest.Client(t, func(*http.Request) (any, error) { return nil, errdefs.ErrNotFound.WithMessage("page not found") })
+
+			for _, cmd := range []*cobra.Command{stopCommand(client), startCommand(client)} {
+				cmd.SetContext(t.Context())
+				if err := cmd.RunE(cmd, []string{name}); !strings.Contains(fmt.Sprint(err), "not the name of a stack") {
+					t.Errorf("%s: got %v", cmd.Name(), err)
+				}
+			}
+		})
+	}
+}
