@@ -1,10 +1,12 @@
 package backups
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/printable"
 	"skein/manager/store"
 	"skein/manager/store/stopstate"
 )
@@ -30,6 +32,21 @@ func (j *job) dueAroundStop(tx store.ReadTx, s state, due time.Time) time.Time {
 		return resumes
 	}
 	return due
+}
+
+// reasonToSkip says why a run of all jobs leaves one out, or returns "". A stopped app must not fail a nightly script, unless its data
+// has no backup at all.
+func (b *Backups) reasonToSkip(j *job) (note string) {
+	// The run itself reports what does not decode.
+	_ = b.Store.View(func(tx store.ReadTx) {
+		if j.Dump == nil || !j.isStopped(tx) {
+			return
+		}
+		if last := states.Get(tx, j.keys()[0]).Value.Save.Good; !last.IsZero() {
+			note = fmt.Sprintf("skipped, because stack %s is stopped; last backed up to %q %s", j.stack(), j.To, printable.Time(last))
+		}
+	})
+	return note
 }
 
 // wasCutOffByStop reports whether the last run is a dump that has lost its task to a stop.

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/project"
+	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/stopstate"
 )
@@ -57,4 +59,36 @@ func TestARestoreIsKnownByItsStack(t *testing.T) {
 			t.Error("the restore does not end")
 		}
 	})
+}
+
+func TestRunningTheBackupsOfAStoppedStack(t *testing.T) {
+	all := backup.Selection{All: true}
+	const refused = "a dump needs a running task"
+
+	for _, tt := range []struct {
+		name, before string
+		selection    backup.Selection
+		want         string
+	}{
+		{"a dump with a backup", "10m dump=true", all, "skipped, because stack shop is stopped"},
+		{"a dump that has always failed", "dump=true 10m", all, refused},
+		{"a dump by its name", "10m dump=true", backup.Selection{Volumes: []string{"data"}}, refused},
+		{"a dump by its stack", "10m dump=true", backup.Selection{Stack: "shop"}, refused},
+		{"a snapshot", "10m", all, "backed up"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.labels[api.StackLabel] = "shop"
+				w.play("to=nas lead " + tt.before + " stop")
+				w.commit(stopstate.Records.Put("shop", stopstate.Record{Stop: project.Stop{Since: time.Now()}, Stopped: []string{"db"}}))
+
+				outcomes, err := w.runNow(t.Context(), feature.Request{}, tt.selection)
+				w.must(err)
+				if got := outcomes[0]; !strings.HasPrefix(got.Message, tt.want) || got.Failed != (tt.want == refused) {
+					t.Errorf("got %+v, want %q", got, tt.want)
+				}
+			})
+		})
+	}
 }

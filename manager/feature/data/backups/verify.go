@@ -36,6 +36,13 @@ import (
 func (b *Backups) runNow(ctx context.Context, _ feature.Request, sel backup.Selection) (outcomes []backup.Outcome, _ error) {
 	list, err := b.selectedJobs(sel)
 	for _, j := range list {
+		if sel.All {
+			if note := b.reasonToSkip(j); note != "" {
+				outcomes = append(outcomes, outcome(j.volumes(), note, nil))
+				continue
+			}
+		}
+
 		run, err := b.runInTurn(ctx, j)
 		done := fmt.Sprintf("backed up %s to %q", units.HumanSizeWithPrecision(float64(run.Size), 3), j.To)
 		if run.Paused > 0 {
