@@ -253,11 +253,17 @@ func (j *Judge) Collect(set *metric.Set) {
 	if f.err != nil { // no sample is better than a wrong one; package alerts logs the error
 		return
 	}
+	addStates(set, f.report().Apps)
+}
+
+func addStates(set *metric.Set, apps []health.App) {
 	value := map[health.State]float64{health.Healthy: 1, health.Degraded: 0.5}
 	const help = "1 if healthy, 0.5 if degraded, 0 if down."
-	for _, app := range f.report().Apps {
+
+	for _, app := range apps {
 		if app.Stack != "" {
 			set.Add("skein_stack_health", help, value[app.State], "stack", app.Stack)
+			set.Add("skein_stack_stopped", "1 if the stack is stopped, else 0.", metric.Bool(app.Stopped != nil), "stack", app.Stack)
 		}
 		for _, s := range app.Services {
 			set.Add("skein_service_health", help, value[s.State], "service", s.Name, "stack", app.Stack)

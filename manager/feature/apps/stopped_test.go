@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/metric"
 	"skein/manager/store/stopstate"
 	"skein/manager/store/storetest"
 )
@@ -34,6 +35,17 @@ func TestAStoppedStackIsNotDown(t *testing.T) {
 			app := group(f.services, nil)[0]
 			if got := f.services["web"].summary(); got != tt.want || (app.Stopped != nil) != tt.stopped {
 				t.Errorf("got %q in %+v, want %q", got, app, tt.want)
+			}
+
+			set := metric.NewSet()
+			addStates(set, group(f.services, nil))
+			families, err := set.Gather()
+			gauges := map[string]float64{}
+			for _, family := range families {
+				gauges[family.GetName()] = family.Metric[0].GetGauge().GetValue()
+			}
+			if got, exists := gauges["skein_stack_stopped"]; !exists || got != metric.Bool(tt.stopped) {
+				t.Errorf("the metrics are %v, %v", gauges, err)
 			}
 		})
 	}
