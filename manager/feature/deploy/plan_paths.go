@@ -117,8 +117,8 @@ func describeFixedCheckout(inProject string, m mount.Mount) string {
 	if m.ReadOnly {
 		bind += ":ro"
 	}
-	return fmt.Sprintf("%q stands for the folder %s of the nodes. If you deploy from another folder on the server, write %q to use that one, without --strict. "+
-		"Files that tasks have written would stay behind", inProject, m.Source, bind)
+	return fmt.Sprintf("%q stands for the folder %s of the nodes. If you deploy from another folder on the server, write %q to use that one, "+
+		"and deploy with --yes and without --strict. Files that tasks have written would stay behind", inProject, m.Source, bind)
 }
 
 // settleAll also adds the writable binds to s.record.

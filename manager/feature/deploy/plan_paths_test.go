@@ -150,7 +150,7 @@ func boundSources(s project.Service) string {
 
 func TestAReleaseFolderThatIsNotUsedIsNamed(t *testing.T) {
 	explains := func(text string) bool {
-		return strings.Contains(text, "/r/1") && strings.Contains(text, `"${PWD}:/conf"`) && strings.Contains(text, "stay behind")
+		return strings.Contains(text, "/r/1") && strings.Contains(text, `"${PWD}:/conf"`) && strings.Contains(text, "stay behind") && strings.Contains(text, "--yes")
 	}
 	isShown := func(n project.PlanNotice) bool { return !n.Routine && explains(n.Text) }
 
