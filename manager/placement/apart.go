@@ -22,10 +22,16 @@ type separation struct {
 	decided map[slotID]string           // the nodes of this pass, which the view does not show
 	data    dataByNode                  // nil until it is needed
 	room    Room                        // nil if every node has room
+
+	arrivals arrivals // of this pass, or of the whole forecast
 }
 
 func (p *Placement) newSeparation(view store.ReadTx, groups []*group) *separation {
-	s := &separation{p: p, view: view, decided: map[slotID]string{}, room: p.scarceRoom()}
+	s := &separation{p: p, view: view, decided: map[slotID]string{}, room: p.scarceRoom(), arrivals: p.arrivals}
+	if s.arrivals == nil {
+		s.arrivals = arrivals{}
+	}
+
 	p.forPeers = p.forPeers && !p.changed
 	for _, g := range groups {
 		// A task that can only go to its data has its node before any other chooses.

@@ -64,6 +64,7 @@ type Placement struct {
 
 	expected map[string]*swarm.ServiceSpec // only in a forecast: see Expect
 	room     func() Room                   // nil without measurements
+	arrivals arrivals                      // only with fixed measurements: see Assume
 
 	changed  bool // all pending tasks must be looked at
 	forData  bool // one of them has data, so it matters to them what becomes of volumes and of other services
@@ -164,7 +165,7 @@ func (p *Placement) reset(view store.ReadTx) {
 	*p = Placement{
 		sched: scheduler.New(), held: map[string]holding{}, pending: map[string]map[string]struct{}{},
 		reqs: map[revision]*requirements{}, failures: map[string]map[string][]failure{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
-		endless: endlessLogs(view), successors: map[string]slotID{}, expected: p.expected, room: p.room,
+		endless: endlessLogs(view), successors: map[string]slotID{}, expected: p.expected, room: p.room, arrivals: p.arrivals,
 	}
 	for _, n := range view.Nodes() {
 		p.sched.SetNode(NodeOf(n))
@@ -398,6 +399,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 			}
 		}
 		apart.note(g, nodes)
+		apart.countArrivals(g, nodes)
 		why := g.why(view, refused)
 		if len(nodes) < g.Count && g.err == nil {
 			why = suggestStopFirst(view, g.tasks[len(nodes)], why)

@@ -32,8 +32,32 @@ func isClearlyMore(available, ofShort int64) bool { return available > ofShort+o
 // NewWithRoom returns a controller that prefers nodes by the latest measurements. room may be nil.
 func NewWithRoom(room func() Room) *Placement { return &Placement{room: room} }
 
-// Assume has the controller go by fixed measurements.
-func (p *Placement) Assume(room Room) { p.room = func() Room { return room } }
+// Assume has the controller go by fixed measurements. They never show the tasks that it places, so it counts those over all its passes.
+func (p *Placement) Assume(room Room) {
+	p.room = func() Room { return room }
+	p.arrivals = arrivals{}
+}
+
+// arrivals counts by node the tasks that were given to it, and that its measurement does not show yet.
+type arrivals map[string]int64
+
+// countArrivals takes the nodes of a group's first tasks. A job gives its memory back, and a task that stays on its node takes over that
+// of its predecessor, so neither counts.
+func (s *separation) countArrivals(g *group, nodes []string) {
+	if s.room == nil {
+		return
+	}
+	if svc := s.view.Service(g.Service); svc == nil || svc.Job() {
+		return
+	}
+
+	for i, node := range nodes {
+		t := g.tasks[i]
+		if memberstate.NodeOf(s.view.TasksBySlot(t.ServiceID, t.Slot, t.NodeID)) != node {
+			s.arrivals[node]++
+		}
+	}
+}
 
 // scarceRoom returns the measurements, or nil if every node has room.
 func (p *Placement) scarceRoom() Room {
@@ -59,7 +83,7 @@ type roomWish struct {
 }
 
 // avoided returns the nodes to keep off, in the form that group.avoid takes.
-func (r Room) avoided(wish roomWish) map[string]int {
+func (r Room) avoided(wish roomWish, arrived arrivals) map[string]int {
 	avoided := map[string]int{}
 	remaining := wish.suitable
 	avoid := func(isWorse func(node string) bool) {
@@ -79,12 +103,15 @@ func (r Room) avoided(wish roomWish) map[string]int {
 		avoid(func(node string) bool { return r[node].DiskNearlyFull })
 	}
 
+	// The size of a new task is unknown, so it gets an equal share with those that came before it.
+	share := func(node string) int64 { return r[node].AvailableMemory / (1 + arrived[node]) }
+
 	var most int64
 	for _, node := range remaining {
-		most = max(most, r[node].AvailableMemory)
+		most = max(most, share(node))
 	}
 	avoid(func(node string) bool {
-		return r[node].ShortOfMemory && !wish.ties[node] && isClearlyMore(most, r[node].AvailableMemory)
+		return r[node].ShortOfMemory && !wish.ties[node] && isClearlyMore(most, share(node))
 	})
 	return avoided
 }
@@ -126,7 +153,7 @@ func (s *separation) preferRoom(g *group, svc *store.Service) {
 	}
 
 	wish.suitable = s.nodesWithRoom(g, together)
-	if avoided := s.room.avoided(wish); len(avoided) > 0 {
+	if avoided := s.room.avoided(wish, s.arrivals); len(avoided) > 0 {
 		g.avoid(avoided, 0)
 	}
 }
