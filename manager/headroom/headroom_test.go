@@ -48,7 +48,7 @@ func TestShortage(t *testing.T) {
 	adds := func(service, node string, count int) Growth {
 		return Growth{ServiceID: service, Added: map[string]int{node: count}}
 	}
-	overlaps := func(service string) Growth { return Growth{ServiceID: service, Overlaps: map[string]bool{"a": true}} }
+	overlaps := func(service string) Growth { return Growth{ServiceID: service, Overlaps: map[string]int{"a": 1}} }
 
 	const fits = "[] need 0, have 0"
 	tests := []struct {
@@ -61,6 +61,7 @@ func TestShortage(t *testing.T) {
 		{"services add up", []Growth{adds("web", "a", 1), adds("api", "a", 1)}, "[a] need 300, have 250"},
 		{"removed tasks make room", []Growth{adds("web", "a", 3), adds("api", "a", -1)}, fits},
 		{"no room for two", []Growth{overlaps("search")}, "[a] need 300, have 250"},
+		{"two at once", []Growth{{ServiceID: "api", Overlaps: map[string]int{"a": 2}}}, "[a] need 400, have 250"},
 		{"updates may take turns", []Growth{overlaps("web"), overlaps("api")}, fits},
 		{"a service without measurements", []Growth{adds("new", "a", 99)}, fits},
 		{"nodes without measurements", []Growth{adds("web", "older", 99), adds("web", "silent", 99)}, fits},

@@ -27,8 +27,8 @@ type Growth struct {
 	ServiceID string
 	// Added is negative where tasks go.
 	Added map[string]int
-	// Overlaps has the nodes on which a new task starts before the one that it replaces stops.
-	Overlaps map[string]bool
+	// Overlaps is how many new tasks are certain to run at once beside those that they replace. It has no zeros.
+	Overlaps map[string]int
 }
 
 func (g Growth) needsMemory() bool {
@@ -122,11 +122,9 @@ func (use memoryUse) shortage(growth []Growth) (short shortage) {
 		for _, g := range growth {
 			perTask := use.perTask[g.ServiceID]
 			added += int64(g.Added[node]) * perTask
-			if g.Overlaps[node] {
-				// Updates may take turns, so only one extra task is certain.
-				overlap = max(overlap, perTask)
-			}
-			if perTask > 0 && (g.Added[node] > 0 || g.Overlaps[node]) {
+			// Updates may take turns, so only the extra tasks of one service are certain.
+			overlap = max(overlap, int64(g.Overlaps[node])*perTask)
+			if perTask > 0 && (g.Added[node] > 0 || g.Overlaps[node] > 0) {
 				services = append(services, g.ServiceID)
 			}
 		}

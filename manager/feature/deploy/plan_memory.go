@@ -5,10 +5,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/headroom"
+	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
 )
@@ -61,17 +60,15 @@ func (p *planner) noteGrowth(tx store.ReadTx, serviceID string, before, after fo
 	if len(before) == 0 {
 		return
 	}
-	startsFirst := false
-	if svc := tx.Service(serviceID); svc != nil && svc.Spec.UpdateConfig != nil {
-		startsFirst = svc.Spec.UpdateConfig.Order == swarm.UpdateOrderStartFirst && !p.cluster.StopFirst[serviceID]
-	}
 
-	growth := headroom.Growth{ServiceID: serviceID, Added: map[string]int{}, Overlaps: map[string]bool{}}
+	growth := headroom.Growth{ServiceID: serviceID, Added: map[string]int{}}
 	for _, t := range before {
 		if t.Live() {
 			growth.Added[t.NodeID]--
 		}
 	}
+
+	replaced := map[string]int{}
 	for slot, t := range after {
 		if !t.Live() {
 			continue
@@ -80,11 +77,31 @@ func (p *planner) noteGrowth(tx store.ReadTx, serviceID string, before, after fo
 
 		old := before[slot]
 		isReplaced := old != nil && old.Live() && old.ID != t.ID
-		if startsFirst && isReplaced && old.NodeID == t.NodeID {
-			growth.Overlaps[t.NodeID] = true
+		if isReplaced && old.NodeID == t.NodeID {
+			replaced[t.NodeID]++
 		}
 	}
+
+	if svc := tx.Service(serviceID); svc != nil && len(replaced) > 0 && !p.cluster.StopFirst[serviceID] {
+		growth.Overlaps = p.overlaps(tx, svc, replaced, len(after))
+	}
 	p.growth = append(p.growth, growth)
+}
+
+// overlaps returns headroom.Growth.Overlaps, given how many of a service's replicas are replaced on each node.
+func (p *planner) overlaps(tx store.ReadTx, svc *store.Service, replaced map[string]int, replicas int) map[string]int {
+	atOnce := orchestrator.CertainOverlap(tx, svc, p.target.Services[svc.Name].Pace, replicas)
+	if atOnce == 0 {
+		return nil
+	}
+
+	overlaps := map[string]int{}
+	for node, here := range replaced {
+		// A batch may take all other replicas first, but each node has its turn.
+		others := replicas - here
+		overlaps[node] = max(1, atOnce-others)
+	}
+	return overlaps
 }
 
 // warnOfMemory is only for plans that are shown. It is an estimate, so it asks for no consent and is not part of the digest.

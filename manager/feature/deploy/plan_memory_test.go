@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -79,4 +80,84 @@ func TestPlanWarnsOfMemory(t *testing.T) {
 		}
 		c.deploy(tooMany, project.Succeeded)
 	})
+}
+
+func TestPlanCountsTheTasksThatOverlap(t *testing.T) {
+	unpaced := func(s *project.Service) { s.Batches = true }
+	oneNode := with(`"TaskTemplate":{"Placement":{"Constraints":["node.id==n0"]}}`)
+	inTwos := with(`"UpdateConfig":{"Parallelism":2}`)
+
+	for _, test := range []struct {
+		name    string
+		options []option
+		warns   bool
+	}{
+		{name: "a routed pair", options: []option{oneNode, unpaced}, warns: true},
+		{name: "on two nodes", options: []option{unpaced}},
+		{name: "without a route", options: []option{oneNode, unpaced, func(s *project.Service) { s.Spec.Annotations = named("web") }}},
+		{name: "three replicas", options: []option{oneNode, unpaced, replicas(3)}},
+		{name: "no proof is awaited", options: []option{oneNode, unpaced, onFailure("continue")}},
+		{name: "reservations", options: []option{oneNode, unpaced, memory(100)}},
+		{name: "parallelism 1", options: []option{oneNode}},
+		{name: "parallelism 2", options: []option{oneNode, inTwos}, warns: true},
+		{name: "parallelism 2 over many nodes", options: []option{inTwos, replicas(8)}},
+		{name: "all at once", options: []option{with(`"UpdateConfig":{"Parallelism":0}`), replicas(8)}, warns: true},
+		{name: "stop-first", options: []option{oneNode, inTwos, with(`"UpdateConfig":{"Order":"stop-first"}`)}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.measure(new("none"))
+				options := append([]option{replicas(2)}, test.options...)
+				c.deploy(shop(routedWeb("v1", options...)), project.Succeeded)
+
+				notices := c.plan(shop(routedWeb("v2", options...))).Notices
+				warns := slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return strings.Contains(n.Text, "of memory on") })
+				if warns != test.warns {
+					c.Errorf("warns: %t, in %v", warns, notices)
+				}
+			})
+		})
+	}
+}
+
+func TestNewServicesShareTheRoom(t *testing.T) {
+	twoNodes := with(`"TaskTemplate":{"Placement":{"Constraints":["node.id!=n2","node.id!=n3"]}}`)
+	one := func(name string, options ...option) project.Service {
+		return app(name, "v1", append(options, twoNodes)...)
+	}
+	behind := func(name, first string) project.Service { return one(name, after(first, "service_started")) }
+	readings := map[string]headroom.Reading{
+		"n0": {AvailableMemory: 850 << 20, TotalMemory: 2 << 30},
+		"n1": {AvailableMemory: 1500 << 20, TotalMemory: 2 << 30},
+	}
+
+	for _, test := range []struct {
+		name             string
+		before, services []project.Service
+		onShortNode      int
+	}{
+		{name: "one", services: []project.Service{one("a")}},
+		{name: "five", services: []project.Service{one("a"), one("b"), one("c"), one("d"), one("e")}, onShortNode: 2},
+		{name: "five in turn", services: []project.Service{one("a"), behind("b", "a"), behind("c", "b"), behind("d", "c"), behind("e", "d")}, onShortNode: 2},
+		{name: "one after an update", before: []project.Service{app("a", "v0", twoNodes)}, services: []project.Service{one("a"), behind("b", "a")}},
+		{name: "one after a job", services: []project.Service{one("a", with(`"Mode":{"ReplicatedJob":{}}`)), behind("b", "a")}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.resign()
+				c.meter = headroom.New(c.store, func(context.Context, map[string][]string) map[string]headroom.Reading { return readings })
+				c.elect()
+				if test.before != nil {
+					c.deploy(shop(test.before...), project.Succeeded)
+				}
+
+				c.deploy(shop(test.services...), project.Succeeded)
+				c.store.View(func(tx store.ReadTx) {
+					if got := len(tx.TasksByNode("n0")); got != test.onShortNode {
+						c.Errorf("the short node has %d tasks, want %d", got, test.onShortNode)
+					}
+				})
+			})
+		})
+	}
 }
