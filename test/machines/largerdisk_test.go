@@ -17,6 +17,11 @@ func largerDisk(t *testing.T) {
 	a.must(`mkdir /mnt/large; skein service create -q --name db --stop-signal TERM --mount src=db,dst=/data postgres:17 ` +
 		`sh -c 'trap "echo last >>/data/rows; exit" TERM; echo started >>/data/rows; while :; do sleep 0.1; done'`)
 
+	// A copy that is made while the service runs is refused.
+	a.must("systemctl stop skein && cd /var/lib && mv skein original && cp -ax original skein && systemctl start --no-block skein")
+	a.await("journalctl -u skein | grep 'is a copy'")
+	a.must("systemctl stop skein && cd /var/lib && mv skein refused && mv original skein && systemctl start skein")
+
 	steps := r.stepsOf("operate/nodes.md")
 	first := slices.IndexFunc(steps, func(s step) bool { return strings.HasPrefix(s.command, "systemctl disable skein") })
 	last := slices.IndexFunc(steps, func(s step) bool { return strings.HasPrefix(s.command, "systemctl enable --now skein") })
