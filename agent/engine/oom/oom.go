@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -16,8 +15,6 @@ import (
 	"skein/runtime"
 	"skein/runtime/aligned"
 )
-
-const watchEvery = time.Second
 
 // Config of a Service. All members are required but TotalMemory.
 type Config struct {
@@ -143,6 +140,6 @@ func (s *Service) watch(ctx context.Context) {
 			measured = s.adjustExtraScore()
 		}
 		killer.endVictims(ctx, detector.needsVictim(now))
-		tick = aligned.After(watchEvery)
+		tick = aligned.After(detector.pause())
 	}
 }

@@ -28,8 +28,8 @@ const (
 
 	// measureEvery is for a node on which nothing waits for memory.
 	measureEvery = 10 * time.Second
-	// databasesPerPause bounds the cost: a node with more of them pauses that much longer.
-	databasesPerPause = 20
+	// containersPerPause bounds the cost: a node that runs more pauses that much longer. On so large a node, shares change slowly.
+	containersPerPause = 50
 )
 
 // nextExtraScore returns the score that follows the current one. The sizes are in bytes.
@@ -48,8 +48,8 @@ func nextExtraScore(current int, largestDatabase, total int64) int {
 
 // measurement is one look at the node's databases.
 type measurement struct {
-	at        time.Time
-	databases int
+	at         time.Time
+	containers int // that ran
 }
 
 func (m measurement) isStale(now time.Time, hasStalled bool) bool {
@@ -58,13 +58,13 @@ func (m measurement) isStale(now time.Time, hasStalled bool) bool {
 		pause = watchEvery
 	}
 
-	pause *= time.Duration(1 + m.databases/databasesPerPause)
+	pause *= time.Duration(1 + m.containers/containersPerPause)
 	return now.Sub(m.at).Round(watchEvery) >= pause
 }
 
 // adjustExtraScore measures the databases, and leaves a new score to writeScores.
 func (s *Service) adjustExtraScore() measurement {
-	largest, count := s.measureDatabases()
+	largest, running := s.measureDatabases()
 	total := s.cfg.TotalMemory()
 
 	s.mu.Lock()
@@ -73,26 +73,29 @@ func (s *Service) adjustExtraScore() measurement {
 		s.extraScore = next
 		maps.Copy(s.unscored, s.extra)
 	}
-	return measurement{at: time.Now(), databases: count}
+	return measurement{at: time.Now(), containers: running}
 }
 
-func (s *Service) measureDatabases() (largest int64, count int) {
+func (s *Service) measureDatabases() (largest int64, running int) {
 	for _, c := range s.cfg.Containers.All() {
 		r := c.Record()
+		if !r.State.Active() {
+			continue
+		}
+		running++
 
 		// A preview's database is meant to go first.
 		yields := r.HostConfig.OomScoreAdj >= minExtraScore || s.scoreOf(r.Task) != ordinaryScore
-		if !r.State.Active() || yields || !isDatabase(s.statefulnessOf(r.Task), s.cfg.MountPoints(r)) {
+		if yields || !isDatabase(s.statefulnessOf(r.Task), s.cfg.MountPoints(r)) {
 			continue
 		}
 
 		if meter, runs := stats.NewMeter(r.State.Pid); runs {
 			_, bytes := meter.Usage()
 			largest = max(largest, bytes)
-			count++
 		}
 	}
-	return largest, count
+	return largest, running
 }
 
 // isDatabase goes by the mounts of a standalone container, and of each task of an older leader.

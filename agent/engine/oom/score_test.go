@@ -79,17 +79,17 @@ func TestWhatCountsAsDatabase(t *testing.T) {
 func TestPauseBetweenMeasurements(t *testing.T) {
 	tests := []struct {
 		name       string
-		databases  int
+		containers int
 		hasStalled bool
 		want       time.Duration
 	}{
 		{"a calm node", 1, false, 10 * time.Second},
 		{"memory gets scarce", 1, true, time.Second},
-		{"many databases", 100, false, time.Minute},
+		{"many containers", 250, false, time.Minute},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			m := measurement{at: time.Now(), databases: test.databases}
+			m := measurement{at: time.Now(), containers: test.containers}
 			due := m.at.Add(test.want)
 			if m.isStale(due.Add(-time.Second), test.hasStalled) || !m.isStale(due, test.hasStalled) {
 				t.Errorf("the pause is not %v", test.want)

@@ -20,6 +20,11 @@ const (
 	nextVictimAfter = 3 * time.Second
 	// shortageLasts is counted from the last victim, which soon restarts and fills the memory again.
 	shortageLasts = time.Minute
+
+	watchEvery = time.Second
+	// A reading each second would add a third to the processor time of an idle node. It is calm when nothing has stalled for calmAfter.
+	watchCalmEvery = 5 * time.Second
+	calmAfter      = time.Minute
 )
 
 // pressure is one reading of the machine.
@@ -27,9 +32,10 @@ type pressure struct {
 	at time.Time
 	// stalled is how long any process has waited for memory since the boot.
 	stalled time.Duration
+	// isCounted is false on a kernel that does not count stalls.
+	isCounted bool
 }
 
-// readPressure reads no stalls from a kernel that does not count them.
 func readPressure() pressure {
 	reading := pressure{at: time.Now()}
 
@@ -39,6 +45,7 @@ func readPressure() pressure {
 	}
 	if stalls, err := proc.PSIStatsForResource("memory"); err == nil && stalls.Some != nil {
 		reading.stalled = time.Duration(stalls.Some.Total) * time.Microsecond
+		reading.isCounted = true
 	}
 	return reading
 }
@@ -65,6 +72,15 @@ type thrashDetector struct {
 	last        pressure
 	thrashedFor time.Duration
 	lastVictim  time.Time
+	lastStall   time.Time
+}
+
+// pause is the time until the next reading. The kernel tries to reclaim memory before it kills, and counts that as a stall.
+func (d *thrashDetector) pause() time.Duration {
+	if d.last.isCounted && d.last.at.Sub(d.lastStall) >= calmAfter {
+		return watchCalmEvery
+	}
+	return watchEvery
 }
 
 // needsVictim takes the next reading. It returns true once for each victim that is due.
@@ -72,6 +88,9 @@ func (d *thrashDetector) needsVictim(now pressure) bool {
 	elapsed := now.at.Sub(d.last.at)
 	stalled := now.stalled - d.last.stalled
 	d.last = now
+	if stalled > 0 {
+		d.lastStall = now.at
+	}
 
 	if stalled.Seconds() < stalledShare*elapsed.Seconds() || !d.isExhausted() {
 		// A machine that thrashes has a calm second now and then, which must not start the count anew.

@@ -46,3 +46,30 @@ func TestThrashDetector(t *testing.T) {
 		})
 	}
 }
+
+func TestPauseBetweenReadings(t *testing.T) {
+	tests := []struct {
+		name       string
+		isCounted  bool
+		sinceStall time.Duration
+		want       time.Duration
+	}{
+		{"a calm machine", true, time.Minute, 5 * time.Second},
+		{"a recent stall", true, 59 * time.Second, time.Second},
+		{"a kernel that counts no stalls", false, time.Hour, time.Second},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			detector := thrashDetector{isExhausted: func() bool { return false }}
+			now := pressure{at: time.Now(), stalled: time.Millisecond, isCounted: test.isCounted}
+			detector.needsVictim(now)
+
+			now.at = now.at.Add(test.sinceStall)
+			detector.needsVictim(now)
+
+			if got := detector.pause(); got != test.want {
+				t.Errorf("got %v, want %v", got, test.want)
+			}
+		})
+	}
+}
