@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -38,6 +39,7 @@ type Service struct {
 	unscored     map[string]bool // Run has yet to write their scores
 	ended        map[string]bool // Run has killed them
 	extraScore   int
+	arrivals     arrivals
 	buildSteps   []*buildStep // the oldest first
 }
 
@@ -55,6 +57,7 @@ func New(cfg Config) *Service {
 		unscored:     map[string]bool{},
 		ended:        map[string]bool{},
 		extraScore:   maxExtraScore,
+		arrivals:     newArrivals(),
 	}
 }
 
@@ -64,6 +67,10 @@ func (s *Service) Rank(a *api.Assignment) {
 	defer s.mu.Unlock()
 
 	_, isKnown := s.statefulness[a.TaskId]
+	if !isKnown {
+		s.arrivals.add(a, time.Now())
+	}
+
 	s.statefulness[a.TaskId] = a.Statefulness
 	if isKnown && s.extra[a.TaskId] == a.ExtraReplica {
 		return
@@ -86,6 +93,7 @@ func (s *Service) Forget(taskID string) {
 	delete(s.statefulness, taskID)
 	delete(s.extra, taskID)
 	delete(s.ended, taskID)
+	s.arrivals.forget(taskID)
 }
 
 func (s *Service) wakeRun() {
@@ -122,24 +130,32 @@ func (s *Service) watch(ctx context.Context) {
 	killer := s.newKiller()
 	detector := thrashDetector{isExhausted: isMemoryExhausted, last: readPressure()}
 	measured := s.adjustExtraScore()
-	tick := aligned.After(watchEvery)
+	pause := watchEvery
 
 	for s.hasPossibleVictim() {
 		s.writeScores()
 
+		hasStalled := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-			continue
-		case <-tick:
+			pause = watchEvery
+		case <-aligned.After(pause):
+			now := readPressure()
+			hasStalled = now.stalled > detector.last.stalled
+			killer.endVictims(ctx, detector.needsVictim(now))
+			pause = detector.pause()
 		}
 
-		now := readPressure()
-		if measured.isStale(now.at, now.stalled > detector.last.stalled) {
+		if measured.isStale(time.Now(), hasStalled || s.hasUnmeasuredArrival()) {
 			measured = s.adjustExtraScore()
 		}
-		killer.endVictims(ctx, detector.needsVictim(now))
-		tick = aligned.After(detector.pause())
 	}
+}
+
+func (s *Service) hasUnmeasuredArrival() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.arrivals.unmeasured
 }

@@ -26,19 +26,19 @@ const (
 	// scoreStep keeps changes rare, since each is written to every process of every extra replica.
 	scoreStep = 50
 
-	// measureEvery is for a node on which nothing waits for memory.
+	// measureEvery is for a node on which nothing waits for memory, and no replica arrives.
 	measureEvery = 10 * time.Second
 	// containersPerPause bounds the cost: a node that runs more pauses that much longer. On so large a node, shares change slowly.
 	containersPerPause = 50
 )
 
 // nextExtraScore returns the score that follows the current one. The sizes are in bytes.
-func nextExtraScore(current int, largestDatabase, total int64) int {
+func nextExtraScore(current int, protected, total int64) int {
 	if total <= 0 {
 		return maxExtraScore
 	}
 
-	needed := int(largestDatabase*1000/total) + scoreMargin
+	needed := int(protected*1000/total) + scoreMargin
 	needed = min(max(needed, minExtraScore), maxExtraScore)
 	if needed > current-scoreStep && needed < current+scoreStep {
 		return current
@@ -46,15 +46,18 @@ func nextExtraScore(current int, largestDatabase, total int64) int {
 	return (needed + scoreStep/2) / scoreStep * scoreStep
 }
 
-// measurement is one look at the node's databases.
+// measurement is one look at the node's containers.
 type measurement struct {
 	at         time.Time
 	containers int // that ran
+
+	// In bytes. Global services and standalone containers count as only replicas.
+	largestDatabase, largestOnlyReplica int64
 }
 
-func (m measurement) isStale(now time.Time, hasStalled bool) bool {
+func (m measurement) isStale(now time.Time, isUrgent bool) bool {
 	pause := measureEvery
-	if hasStalled {
+	if isUrgent {
 		pause = watchEvery
 	}
 
@@ -62,40 +65,57 @@ func (m measurement) isStale(now time.Time, hasStalled bool) bool {
 	return now.Sub(m.at).Round(watchEvery) >= pause
 }
 
-// adjustExtraScore measures the databases, and leaves a new score to writeScores.
+// adjustExtraScore measures the node, and leaves a new score to writeScores.
 func (s *Service) adjustExtraScore() measurement {
-	largest, running := s.measureDatabases()
+	s.mu.Lock()
+	withOnlyReplicas := s.arrivals.unmeasured || s.arrivals.areRecent(time.Now())
+	s.mu.Unlock()
+
+	m := s.measure(withOnlyReplicas)
 	total := s.cfg.TotalMemory()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if next := nextExtraScore(s.extraScore, largest, total); next != s.extraScore {
+	protected := m.largestDatabase
+	if withOnlyReplicas {
+		protected = max(protected, s.arrivals.protect(m.largestOnlyReplica, m.at))
+	}
+
+	if next := nextExtraScore(s.extraScore, protected, total); next != s.extraScore {
 		s.extraScore = next
 		maps.Copy(s.unscored, s.extra)
 	}
-	return measurement{at: time.Now(), containers: running}
+	return m
 }
 
-func (s *Service) measureDatabases() (largest int64, running int) {
+func (s *Service) measure(withOnlyReplicas bool) measurement {
+	m := measurement{at: time.Now()}
 	for _, c := range s.cfg.Containers.All() {
 		r := c.Record()
 		if !r.State.Active() {
 			continue
 		}
-		running++
+		m.containers++
 
 		// A preview's database is meant to go first.
 		yields := r.HostConfig.OomScoreAdj >= minExtraScore || s.scoreOf(r.Task) != ordinaryScore
-		if yields || !isDatabase(s.statefulnessOf(r.Task), s.cfg.MountPoints(r)) {
-			continue
-		}
-
-		if meter, runs := stats.NewMeter(r.State.Pid); runs {
-			_, bytes := meter.Usage()
-			largest = max(largest, bytes)
+		statefulness := s.statefulnessOf(r.Task)
+		switch {
+		case yields:
+		case isDatabase(statefulness, s.cfg.MountPoints(r)):
+			m.largestDatabase = max(m.largestDatabase, memoryOf(r.State.Pid))
+		case withOnlyReplicas && statefulness != api.Statefulness_STATEFUL_NEVER:
+			m.largestOnlyReplica = max(m.largestOnlyReplica, memoryOf(r.State.Pid))
 		}
 	}
-	return largest, running
+	return m
+}
+
+// memoryOf is 0 for a container that has ended.
+func memoryOf(firstPid int) int64 {
+	meter, _ := stats.NewMeter(firstPid)
+	_, bytes := meter.Usage()
+	return bytes
 }
 
 // isDatabase goes by the mounts of a standalone container, and of each task of an older leader.
