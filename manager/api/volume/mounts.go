@@ -5,39 +5,19 @@ import (
 	"fmt"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/mount"
-
-	"skein/manager/api/stackvolume"
 )
 
-// systemPaths are parts of a machine that services bind to look at it or to talk to it. Every node has its own, and none holds an app's data.
-var systemPaths = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr/bin", "/usr/lib", "/usr/sbin", "/usr/share",
-	"/var/lib/docker", "/var/lib/skein/engine", "/var/lock", "/var/log", "/var/run"}
+// DataBind returns the path of a bind mount that may have data in it, "" for any other mount.
+func DataBind(m mount.Mount) string { return StorageOf(m).dataPathIf(StorageHostPath) }
 
-// DataBind returns the path of a mount that may be a bind with data in it, "" for any other. Its node knows more: a socket or a network file system is none.
-func DataBind(m mount.Mount) string {
-	source := path.Clean(m.Source)
-	below := func(dir string) bool { return source == dir || strings.HasPrefix(source, dir+"/") }
-	switch {
-	case m.Type != mount.TypeBind, m.ReadOnly, !path.IsAbs(source):
-	case source == "/", source == "/tmp", strings.HasSuffix(source, ".sock"):
-	case below("/run/media"), !slices.ContainsFunc(systemPaths, below):
-		return source
-	}
-	return ""
-}
+// BoundFolder returns the folder that a volume binds if that may have data in it, "" for any other mount.
+func BoundFolder(m mount.Mount) string { return StorageOf(m).dataPathIf(StorageBoundFolder) }
 
 // IsLocal reports whether a mount asks for a volume whose data is in its node's state directory.
-func IsLocal(m mount.Mount) bool {
-	var driver mount.Driver
-	if m.VolumeOptions != nil && m.VolumeOptions.DriverConfig != nil {
-		driver = *m.VolumeOptions.DriverConfig
-	}
-	return m.Type == mount.TypeVolume && (driver.Name == "" || driver.Name == "local") && !stackvolume.ReachesHost(driver.Options)
-}
+func IsLocal(m mount.Mount) bool { return StorageOf(m).IsLocalVolume() }
 
 // LabelUnnamed marks a volume that is Unnamed. Its value is the path in the container, or UnknownPath.
 const LabelUnnamed = "skein.volume.unnamed"
