@@ -51,6 +51,8 @@ type Volume struct {
 	Generation uint64 `json:",omitempty"`
 	// Restored says that a person has made it of an archive, and that the cluster has not stamped it since.
 	Restored bool `json:",omitempty"`
+	// WasAhead marks a former standby copy that was kept because its volume had gone back in time.
+	WasAhead bool `json:",omitempty"`
 }
 
 // Local is the name of the driver that is built in.

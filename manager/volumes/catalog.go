@@ -71,6 +71,8 @@ type Copy struct {
 	Written   bool `json:",omitempty"`
 	// WrittenLate marks a spare that a task left as unwritten, and whose node then reported a write.
 	WrittenLate bool `json:",omitempty"`
+	// WasAhead marks a former standby copy that its node has kept because the volume had gone back in time.
+	WasAhead bool `json:",omitempty"`
 	// HeldSingle marks an anonymous volume that has held the only replica of its service. It holds that slot after a scale-up too.
 	HeldSingle bool `json:",omitempty"`
 	// Target and LastUse are those of an anonymous volume, if they are known: where tasks mount it, and which did last.

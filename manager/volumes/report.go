@@ -167,6 +167,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	}
 	cp.Kind = volume.Kind(f.Kind)
 	cp.SingleFile = f.SingleFile
+	cp.WasAhead = f.WasAhead
 	if c.tx.Cluster().GetFeatureLevel() >= api.LevelCallers {
 		cp.EmptyFolder = cp.Kind == volume.Bind && f.Empty && !f.SingleFile
 	}

@@ -141,6 +141,7 @@ func (d *disk) lookAtVolume(name string) (*volumepb.Found, error) {
 	}
 	f.Id, f.Generation, f.Stack = v.ID, v.Generation, v.Labels[api.StackLabel]
 	f.Restored = v.Restored
+	f.WasAhead = v.WasAhead
 	return f, err
 }
 

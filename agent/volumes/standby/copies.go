@@ -36,6 +36,8 @@ type state struct {
 	Round string `json:",omitempty"`
 	// Time is that of the snapshot in unix nanoseconds; 0: the files are none.
 	Time int64 `json:",omitempty"`
+	// Count is the sender's count of that round. It is zero if either node was of an older version.
+	Count roundCount `json:",omitzero"`
 }
 
 type commit struct {
@@ -140,16 +142,16 @@ func (c copies) applyLeftJournals(names []string) error {
 	})
 }
 
-// receive applies a round, after which the copies have the states of list. taken returns the time of the snapshot, and may be called only
-// once all changes are read.
-func (c copies) receive(had, list []state, rough bool, changes io.Reader, taken func() int64) error {
+// receive applies a round, after which the copies have the states of list. noteSnapshot adds what the sender says at the end, and may be
+// called only once all changes are read.
+func (c copies) receive(had, list []state, rough bool, changes io.Reader, noteSnapshot func(*state)) error {
 	changes = io.TeeReader(changes, snapshot.RoomGuard(c.store.Standbys(), c.reserve))
-	setTimes := func() {
+	noteSnapshots := func() {
 		if rough {
 			return // The app was not paused for this round, so its result is no snapshot.
 		}
 		for i := range list {
-			list[i].Time = taken()
+			noteSnapshot(&list[i])
 		}
 	}
 	hadSnapshot := slices.ContainsFunc(had, func(s state) bool { return s.Time != 0 })
@@ -162,7 +164,7 @@ func (c copies) receive(had, list []state, rough bool, changes io.Reader, taken 
 		if err := snapshot.Apply(c.trees(list), changes, snapshot.Applying{}); err != nil {
 			return err
 		}
-		setTimes()
+		noteSnapshots()
 		return c.finish(list)
 	}
 
@@ -174,7 +176,7 @@ func (c copies) receive(had, list []state, rough bool, changes io.Reader, taken 
 	if err := c.writeJournal(dir, changes); err != nil {
 		return errors.Join(err, removeJournal(dir))
 	}
-	setTimes()
+	noteSnapshots()
 	if err := write(filepath.Join(dir, commitFile), commit{format, list}); err != nil {
 		return errors.Join(err, removeJournal(dir))
 	}

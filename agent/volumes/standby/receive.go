@@ -36,6 +36,10 @@ func (s *Server) Receive(from grpc.BidiStreamingServer[volumepb.Part, volumepb.P
 }
 
 func (s *Server) receive(ctx context.Context, from stream, round *volumepb.Round, hello *volumepb.Part) error {
+	if err := s.keepIfAhead(namesOf(round), hello.Counts); err != nil {
+		return err
+	}
+
 	had, err := s.copies.readStates(namesOf(round))
 	if err != nil {
 		return err
@@ -65,7 +69,13 @@ func (s *Server) receive(ctx context.Context, from stream, round *volumepb.Round
 		}
 	}
 	changes := &partReader{ctx: ctx, stream: from}
-	if err := s.copies.receive(had, list, round.Rough, changes, func() int64 { return changes.last.GetTime() }); err != nil {
+	noteSnapshot := func(c *state) {
+		c.Time = changes.last.GetTime()
+		if counts := c.findCounts(changes.last.GetCounts()); counts != nil {
+			c.Count = roundCount{Node: round.ToNode, Rounds: counts.ByNode[round.ToNode]}
+		}
+	}
+	if err := s.copies.receive(had, list, round.Rough, changes, noteSnapshot); err != nil {
 		return err
 	}
 	return from.Send(&volumepb.Part{End: true})

@@ -142,7 +142,12 @@ func (t *transfer) run(ctx context.Context) error {
 
 // agree leaves a sender that knows what the other node has.
 func (t *transfer) agree(ctx context.Context, to stream, settings []*volumepb.Settings) error {
-	hello := &volumepb.Part{Round: t.round.Id, Volumes: settings}
+	counts, err := t.counter.read(t.round.Volumes)
+	if err != nil {
+		return err
+	}
+
+	hello := &volumepb.Part{Round: t.round.Id, Volumes: settings, Counts: counts}
 	if t.sender != nil {
 		hello.Known = t.sender.round.Id
 	}
@@ -197,7 +202,14 @@ func (t *transfer) send(ctx context.Context, to stream) error {
 		return err
 	}
 	t.sent.Bytes = out.bytes
-	return to.Send(&volumepb.Part{End: true, Time: t.sent.Time})
+
+	// The round counts only now that the other node has compared the counts, so failed tries cannot catch up with a copy that is ahead.
+	// And that node applies no round before its end, so a crash cannot leave this one behind.
+	counts, err := t.counter.add(t.round)
+	if err != nil {
+		return err
+	}
+	return to.Send(&volumepb.Part{End: true, Time: t.sent.Time, Counts: counts})
 }
 
 // Release implements volumepb.NodeStandbysServer.

@@ -80,7 +80,7 @@ func (s *Server) spareFor(c state) volumes.Volume {
 	for number := 1; ; number++ {
 		name := volume.SpareName(c.Name, time.Unix(0, c.Time), number)
 		if _, err := s.Store.Get(name); err != nil {
-			return volumes.Volume{Name: name, Options: c.Options}
+			return volumes.Volume{Name: name, Options: c.Options, WasAhead: c.WasAhead}
 		}
 	}
 }

@@ -50,7 +50,8 @@ type Dial func(id, addr string) (_ volumepb.NodeStandbysClient, done func(), _ e
 type Server struct {
 	volumepb.UnimplementedNodeStandbysServer
 	Config
-	copies copies
+	copies  copies
+	counter *counter
 
 	mu       sync.Mutex
 	dial     Dial
@@ -68,6 +69,8 @@ type work struct {
 // New returns the server of a node.
 func New(cfg Config) *Server {
 	s := &Server{Config: cfg, copies: copies{cfg.Store, cfg.Reserve}, busy: map[string]*work{}}
+	s.counter = &counter{store: cfg.Store, log: cfg.Logger, write: write}
+
 	err := s.copies.journals(func(dir string, list []state) error {
 		if list != nil {
 			return nil
@@ -212,6 +215,11 @@ func (s *Server) Promote(ctx context.Context, r *volumepb.Round) (*volumepb.Done
 }
 
 // Drop implements volumepb.NodeStandbysServer.
-func (s *Server) Drop(ctx context.Context, r *volumepb.Names) (*volumepb.Done, error) {
-	return &volumepb.Done{}, api.ToGRPC(s.with(ctx, r.Names, func(context.Context) error { return s.copies.drop(r.Names) }))
+func (s *Server) Drop(ctx context.Context, r *volumepb.DropRequest) (*volumepb.Done, error) {
+	return &volumepb.Done{}, api.ToGRPC(s.with(ctx, r.Names, func(context.Context) error {
+		if err := s.keepIfAhead(r.Names, r.Counts); err != nil {
+			return err
+		}
+		return s.copies.drop(r.Names)
+	}))
 }

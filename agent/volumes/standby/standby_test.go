@@ -180,7 +180,7 @@ func TestOnlyAnnouncedRounds(t *testing.T) {
 	if _, err := p.from.Send(t.Context(), r); !errdefs.IsPermissionDenied(api.FromGRPC(err)) {
 		t.Errorf("a round was taken twice: %v", err)
 	}
-	must(p.to.Drop(t.Context(), &volumepb.Names{Names: names}))
+	must(p.to.Drop(t.Context(), &volumepb.DropRequest{Names: names}))
 	if left := must(os.ReadDir(p.to.Store.Standbys())); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}

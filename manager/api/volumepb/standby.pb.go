@@ -84,7 +84,7 @@ func (x Change_Op) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Op.Descriptor instead.
 func (Change_Op) EnumDescriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{7, 0}
+	return file_standby_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type FlushRequest struct {
@@ -131,6 +131,199 @@ func (x *FlushRequest) GetNodeId() string {
 	return ""
 }
 
+// RoundCounts says how many rounds a volume has sent under its present stamp, by its own disk.
+type RoundCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        *Stamp                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	ByNode        map[string]uint64      `protobuf:"bytes,2,rep,name=by_node,json=byNode,proto3" json:"by_node,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by the id of the receiving node
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoundCounts) Reset() {
+	*x = RoundCounts{}
+	mi := &file_standby_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoundCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoundCounts) ProtoMessage() {}
+
+func (x *RoundCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoundCounts.ProtoReflect.Descriptor instead.
+func (*RoundCounts) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RoundCounts) GetVolume() *Stamp {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *RoundCounts) GetByNode() map[string]uint64 {
+	if x != nil {
+		return x.ByNode
+	}
+	return nil
+}
+
+type CountRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volumes       []*Stamp               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountRequest) Reset() {
+	*x = CountRequest{}
+	mi := &file_standby_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountRequest) ProtoMessage() {}
+
+func (x *CountRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
+func (*CountRequest) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CountRequest) GetVolumes() []*Stamp {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+type Counted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Counts        []*RoundCounts         `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Counted) Reset() {
+	*x = Counted{}
+	mi := &file_standby_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Counted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Counted) ProtoMessage() {}
+
+func (x *Counted) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Counted.ProtoReflect.Descriptor instead.
+func (*Counted) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Counted) GetCounts() []*RoundCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+type DropRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	Counts        []*RoundCounts         `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty"` // none for a volume that is gone, or on a node of an older version
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DropRequest) Reset() {
+	*x = DropRequest{}
+	mi := &file_standby_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DropRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DropRequest) ProtoMessage() {}
+
+func (x *DropRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DropRequest.ProtoReflect.Descriptor instead.
+func (*DropRequest) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *DropRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *DropRequest) GetCounts() []*RoundCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
 type KeepRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Names []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
@@ -142,7 +335,7 @@ type KeepRequest struct {
 
 func (x *KeepRequest) Reset() {
 	*x = KeepRequest{}
-	mi := &file_standby_proto_msgTypes[1]
+	mi := &file_standby_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -154,7 +347,7 @@ func (x *KeepRequest) String() string {
 func (*KeepRequest) ProtoMessage() {}
 
 func (x *KeepRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[1]
+	mi := &file_standby_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -167,7 +360,7 @@ func (x *KeepRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepRequest.ProtoReflect.Descriptor instead.
 func (*KeepRequest) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{1}
+	return file_standby_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeepRequest) GetNames() []string {
@@ -203,7 +396,7 @@ type Round struct {
 
 func (x *Round) Reset() {
 	*x = Round{}
-	mi := &file_standby_proto_msgTypes[2]
+	mi := &file_standby_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -215,7 +408,7 @@ func (x *Round) String() string {
 func (*Round) ProtoMessage() {}
 
 func (x *Round) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[2]
+	mi := &file_standby_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -228,7 +421,7 @@ func (x *Round) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Round.ProtoReflect.Descriptor instead.
 func (*Round) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{2}
+	return file_standby_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Round) GetId() string {
@@ -306,7 +499,7 @@ type Sent struct {
 
 func (x *Sent) Reset() {
 	*x = Sent{}
-	mi := &file_standby_proto_msgTypes[3]
+	mi := &file_standby_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -318,7 +511,7 @@ func (x *Sent) String() string {
 func (*Sent) ProtoMessage() {}
 
 func (x *Sent) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[3]
+	mi := &file_standby_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -331,7 +524,7 @@ func (x *Sent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sent.ProtoReflect.Descriptor instead.
 func (*Sent) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{3}
+	return file_standby_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Sent) GetTime() int64 {
@@ -371,7 +564,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_standby_proto_msgTypes[4]
+	mi := &file_standby_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -383,7 +576,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[4]
+	mi := &file_standby_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -396,7 +589,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{4}
+	return file_standby_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Names) GetNames() []string {
@@ -408,20 +601,22 @@ func (x *Names) GetNames() []string {
 
 // Part is a piece of a stream of changes. The stream is whole when a part has its end.
 type Part struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	End           bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
-	Round         string                 `protobuf:"bytes,3,opt,name=round,proto3" json:"round,omitempty"`
-	Known         string                 `protobuf:"bytes,4,opt,name=known,proto3" json:"known,omitempty"`
-	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`      // of the snapshot, with the last end
-	Volumes       []*Settings            `protobuf:"bytes,6,rep,name=volumes,proto3" json:"volumes,omitempty"` // first from the sender, in the order of the round
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Data    []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	End     bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	Round   string                 `protobuf:"bytes,3,opt,name=round,proto3" json:"round,omitempty"`
+	Known   string                 `protobuf:"bytes,4,opt,name=known,proto3" json:"known,omitempty"`
+	Time    int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`      // of the snapshot, with the last end
+	Volumes []*Settings            `protobuf:"bytes,6,rep,name=volumes,proto3" json:"volumes,omitempty"` // first from the sender, in the order of the round
+	// From the sender: first without this round, and at the last end with it. An older version sends none.
+	Counts        []*RoundCounts `protobuf:"bytes,7,rep,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_standby_proto_msgTypes[5]
+	mi := &file_standby_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -433,7 +628,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[5]
+	mi := &file_standby_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -446,7 +641,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{5}
+	return file_standby_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Part) GetData() []byte {
@@ -491,6 +686,13 @@ func (x *Part) GetVolumes() []*Settings {
 	return nil
 }
 
+func (x *Part) GetCounts() []*RoundCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
 type Settings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Labels        map[string]string      `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -501,7 +703,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_standby_proto_msgTypes[6]
+	mi := &file_standby_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +715,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[6]
+	mi := &file_standby_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +728,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{6}
+	return file_standby_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Settings) GetLabels() map[string]string {
@@ -563,7 +765,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_standby_proto_msgTypes[7]
+	mi := &file_standby_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +777,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[7]
+	mi := &file_standby_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +790,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{7}
+	return file_standby_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Change) GetOp() Change_Op {
@@ -678,7 +880,7 @@ type Xattr struct {
 
 func (x *Xattr) Reset() {
 	*x = Xattr{}
-	mi := &file_standby_proto_msgTypes[8]
+	mi := &file_standby_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +892,7 @@ func (x *Xattr) String() string {
 func (*Xattr) ProtoMessage() {}
 
 func (x *Xattr) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[8]
+	mi := &file_standby_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +905,7 @@ func (x *Xattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Xattr.ProtoReflect.Descriptor instead.
 func (*Xattr) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{8}
+	return file_standby_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Xattr) GetName() []byte {
@@ -735,7 +937,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_standby_proto_msgTypes[9]
+	mi := &file_standby_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +949,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[9]
+	mi := &file_standby_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +962,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{9}
+	return file_standby_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Lease) GetId() string {
@@ -817,7 +1019,7 @@ type LeaseList struct {
 
 func (x *LeaseList) Reset() {
 	*x = LeaseList{}
-	mi := &file_standby_proto_msgTypes[10]
+	mi := &file_standby_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -829,7 +1031,7 @@ func (x *LeaseList) String() string {
 func (*LeaseList) ProtoMessage() {}
 
 func (x *LeaseList) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[10]
+	mi := &file_standby_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -842,7 +1044,7 @@ func (x *LeaseList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseList.ProtoReflect.Descriptor instead.
 func (*LeaseList) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{10}
+	return file_standby_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LeaseList) GetNodeId() string {
@@ -876,7 +1078,7 @@ type Fenced struct {
 
 func (x *Fenced) Reset() {
 	*x = Fenced{}
-	mi := &file_standby_proto_msgTypes[11]
+	mi := &file_standby_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +1090,7 @@ func (x *Fenced) String() string {
 func (*Fenced) ProtoMessage() {}
 
 func (x *Fenced) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[11]
+	mi := &file_standby_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +1103,7 @@ func (x *Fenced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fenced.ProtoReflect.Descriptor instead.
 func (*Fenced) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{11}
+	return file_standby_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Fenced) GetSilence() int64 {
@@ -924,7 +1126,20 @@ const file_standby_proto_rawDesc = "" +
 	"\n" +
 	"\rstandby.proto\x12\x10skein.volumes.v1\x1a\rvolumes.proto\"'\n" +
 	"\fFlushRequest\x12\x17\n" +
-	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"A\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\xbd\x01\n" +
+	"\vRoundCounts\x12/\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.skein.volumes.v1.StampR\x06volume\x12B\n" +
+	"\aby_node\x18\x02 \x03(\v2).skein.volumes.v1.RoundCounts.ByNodeEntryR\x06byNode\x1a9\n" +
+	"\vByNodeEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"A\n" +
+	"\fCountRequest\x121\n" +
+	"\avolumes\x18\x01 \x03(\v2\x17.skein.volumes.v1.StampR\avolumes\"@\n" +
+	"\aCounted\x125\n" +
+	"\x06counts\x18\x01 \x03(\v2\x1d.skein.volumes.v1.RoundCountsR\x06counts\"Z\n" +
+	"\vDropRequest\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x125\n" +
+	"\x06counts\x18\x02 \x03(\v2\x1d.skein.volumes.v1.RoundCountsR\x06counts\"A\n" +
 	"\vKeepRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\"\xff\x01\n" +
@@ -945,14 +1160,15 @@ const file_standby_proto_rawDesc = "" +
 	"\vleft_behind\x18\x04 \x03(\tR\n" +
 	"leftBehind\"\x1d\n" +
 	"\x05Names\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\xa2\x01\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xd9\x01\n" +
 	"\x04Part\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x14\n" +
 	"\x05round\x18\x03 \x01(\tR\x05round\x12\x14\n" +
 	"\x05known\x18\x04 \x01(\tR\x05known\x12\x12\n" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x124\n" +
-	"\avolumes\x18\x06 \x03(\v2\x1a.skein.volumes.v1.SettingsR\avolumes\"\x84\x02\n" +
+	"\avolumes\x18\x06 \x03(\v2\x1a.skein.volumes.v1.SettingsR\avolumes\x125\n" +
+	"\x06counts\x18\a \x03(\v2\x1d.skein.volumes.v1.RoundCountsR\x06counts\"\x84\x02\n" +
 	"\bSettings\x12>\n" +
 	"\x06labels\x18\x01 \x03(\v2&.skein.volumes.v1.Settings.LabelsEntryR\x06labels\x12A\n" +
 	"\aoptions\x18\x02 \x03(\v2'.skein.volumes.v1.Settings.OptionsEntryR\aoptions\x1a9\n" +
@@ -1003,14 +1219,15 @@ const file_standby_proto_rawDesc = "" +
 	"\x0eon_failed_disk\x18\x03 \x03(\tR\fonFailedDisk\"<\n" +
 	"\x06Fenced\x12\x18\n" +
 	"\asilence\x18\x01 \x01(\x03R\asilence\x12\x18\n" +
-	"\arunning\x18\x02 \x01(\x03R\arunning2\xec\x03\n" +
+	"\arunning\x18\x02 \x01(\x03R\arunning2\xb6\x04\n" +
 	"\fNodeStandbys\x129\n" +
 	"\x06Expect\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Done\x127\n" +
 	"\x04Send\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Sent\x12=\n" +
 	"\aReceive\x12\x16.skein.volumes.v1.Part\x1a\x16.skein.volumes.v1.Part(\x010\x01\x128\n" +
 	"\x04Seal\x12\x17.skein.volumes.v1.Names\x1a\x17.skein.volumes.v1.Round\x12:\n" +
-	"\aPromote\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Done\x127\n" +
-	"\x04Drop\x12\x17.skein.volumes.v1.Names\x1a\x16.skein.volumes.v1.Done\x12>\n" +
+	"\aPromote\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Done\x12B\n" +
+	"\x05Count\x12\x1e.skein.volumes.v1.CountRequest\x1a\x19.skein.volumes.v1.Counted\x12=\n" +
+	"\x04Drop\x12\x1d.skein.volumes.v1.DropRequest\x1a\x16.skein.volumes.v1.Done\x12>\n" +
 	"\x04Keep\x12\x1d.skein.volumes.v1.KeepRequest\x1a\x17.skein.volumes.v1.Names\x12:\n" +
 	"\aRelease\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Done2K\n" +
 	"\bStandbys\x12?\n" +
@@ -1037,67 +1254,80 @@ func file_standby_proto_rawDescGZIP() []byte {
 }
 
 var file_standby_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_standby_proto_goTypes = []any{
 	(Change_Op)(0),       // 0: skein.volumes.v1.Change.Op
 	(*FlushRequest)(nil), // 1: skein.volumes.v1.FlushRequest
-	(*KeepRequest)(nil),  // 2: skein.volumes.v1.KeepRequest
-	(*Round)(nil),        // 3: skein.volumes.v1.Round
-	(*Sent)(nil),         // 4: skein.volumes.v1.Sent
-	(*Names)(nil),        // 5: skein.volumes.v1.Names
-	(*Part)(nil),         // 6: skein.volumes.v1.Part
-	(*Settings)(nil),     // 7: skein.volumes.v1.Settings
-	(*Change)(nil),       // 8: skein.volumes.v1.Change
-	(*Xattr)(nil),        // 9: skein.volumes.v1.Xattr
-	(*Lease)(nil),        // 10: skein.volumes.v1.Lease
-	(*LeaseList)(nil),    // 11: skein.volumes.v1.LeaseList
-	(*Fenced)(nil),       // 12: skein.volumes.v1.Fenced
-	nil,                  // 13: skein.volumes.v1.Settings.LabelsEntry
-	nil,                  // 14: skein.volumes.v1.Settings.OptionsEntry
-	(*Stamp)(nil),        // 15: skein.volumes.v1.Stamp
-	(*Done)(nil),         // 16: skein.volumes.v1.Done
+	(*RoundCounts)(nil),  // 2: skein.volumes.v1.RoundCounts
+	(*CountRequest)(nil), // 3: skein.volumes.v1.CountRequest
+	(*Counted)(nil),      // 4: skein.volumes.v1.Counted
+	(*DropRequest)(nil),  // 5: skein.volumes.v1.DropRequest
+	(*KeepRequest)(nil),  // 6: skein.volumes.v1.KeepRequest
+	(*Round)(nil),        // 7: skein.volumes.v1.Round
+	(*Sent)(nil),         // 8: skein.volumes.v1.Sent
+	(*Names)(nil),        // 9: skein.volumes.v1.Names
+	(*Part)(nil),         // 10: skein.volumes.v1.Part
+	(*Settings)(nil),     // 11: skein.volumes.v1.Settings
+	(*Change)(nil),       // 12: skein.volumes.v1.Change
+	(*Xattr)(nil),        // 13: skein.volumes.v1.Xattr
+	(*Lease)(nil),        // 14: skein.volumes.v1.Lease
+	(*LeaseList)(nil),    // 15: skein.volumes.v1.LeaseList
+	(*Fenced)(nil),       // 16: skein.volumes.v1.Fenced
+	nil,                  // 17: skein.volumes.v1.RoundCounts.ByNodeEntry
+	nil,                  // 18: skein.volumes.v1.Settings.LabelsEntry
+	nil,                  // 19: skein.volumes.v1.Settings.OptionsEntry
+	(*Stamp)(nil),        // 20: skein.volumes.v1.Stamp
+	(*Done)(nil),         // 21: skein.volumes.v1.Done
 }
 var file_standby_proto_depIdxs = []int32{
-	15, // 0: skein.volumes.v1.Round.volumes:type_name -> skein.volumes.v1.Stamp
-	7,  // 1: skein.volumes.v1.Part.volumes:type_name -> skein.volumes.v1.Settings
-	13, // 2: skein.volumes.v1.Settings.labels:type_name -> skein.volumes.v1.Settings.LabelsEntry
-	14, // 3: skein.volumes.v1.Settings.options:type_name -> skein.volumes.v1.Settings.OptionsEntry
-	0,  // 4: skein.volumes.v1.Change.op:type_name -> skein.volumes.v1.Change.Op
-	9,  // 5: skein.volumes.v1.Change.xattrs:type_name -> skein.volumes.v1.Xattr
-	10, // 6: skein.volumes.v1.LeaseList.leases:type_name -> skein.volumes.v1.Lease
-	3,  // 7: skein.volumes.v1.NodeStandbys.Expect:input_type -> skein.volumes.v1.Round
-	3,  // 8: skein.volumes.v1.NodeStandbys.Send:input_type -> skein.volumes.v1.Round
-	6,  // 9: skein.volumes.v1.NodeStandbys.Receive:input_type -> skein.volumes.v1.Part
-	5,  // 10: skein.volumes.v1.NodeStandbys.Seal:input_type -> skein.volumes.v1.Names
-	3,  // 11: skein.volumes.v1.NodeStandbys.Promote:input_type -> skein.volumes.v1.Round
-	5,  // 12: skein.volumes.v1.NodeStandbys.Drop:input_type -> skein.volumes.v1.Names
-	2,  // 13: skein.volumes.v1.NodeStandbys.Keep:input_type -> skein.volumes.v1.KeepRequest
-	3,  // 14: skein.volumes.v1.NodeStandbys.Release:input_type -> skein.volumes.v1.Round
-	1,  // 15: skein.volumes.v1.Standbys.Flush:input_type -> skein.volumes.v1.FlushRequest
-	11, // 16: skein.volumes.v1.Leases.Renew:input_type -> skein.volumes.v1.LeaseList
-	16, // 17: skein.volumes.v1.NodeLeases.Notify:input_type -> skein.volumes.v1.Done
-	11, // 18: skein.volumes.v1.NodeLeases.Witness:input_type -> skein.volumes.v1.LeaseList
-	11, // 19: skein.volumes.v1.NodeLeases.Fence:input_type -> skein.volumes.v1.LeaseList
-	11, // 20: skein.volumes.v1.NodeLeases.Silence:input_type -> skein.volumes.v1.LeaseList
-	16, // 21: skein.volumes.v1.NodeStandbys.Expect:output_type -> skein.volumes.v1.Done
-	4,  // 22: skein.volumes.v1.NodeStandbys.Send:output_type -> skein.volumes.v1.Sent
-	6,  // 23: skein.volumes.v1.NodeStandbys.Receive:output_type -> skein.volumes.v1.Part
-	3,  // 24: skein.volumes.v1.NodeStandbys.Seal:output_type -> skein.volumes.v1.Round
-	16, // 25: skein.volumes.v1.NodeStandbys.Promote:output_type -> skein.volumes.v1.Done
-	16, // 26: skein.volumes.v1.NodeStandbys.Drop:output_type -> skein.volumes.v1.Done
-	5,  // 27: skein.volumes.v1.NodeStandbys.Keep:output_type -> skein.volumes.v1.Names
-	16, // 28: skein.volumes.v1.NodeStandbys.Release:output_type -> skein.volumes.v1.Done
-	16, // 29: skein.volumes.v1.Standbys.Flush:output_type -> skein.volumes.v1.Done
-	11, // 30: skein.volumes.v1.Leases.Renew:output_type -> skein.volumes.v1.LeaseList
-	16, // 31: skein.volumes.v1.NodeLeases.Notify:output_type -> skein.volumes.v1.Done
-	11, // 32: skein.volumes.v1.NodeLeases.Witness:output_type -> skein.volumes.v1.LeaseList
-	12, // 33: skein.volumes.v1.NodeLeases.Fence:output_type -> skein.volumes.v1.Fenced
-	12, // 34: skein.volumes.v1.NodeLeases.Silence:output_type -> skein.volumes.v1.Fenced
-	21, // [21:35] is the sub-list for method output_type
-	7,  // [7:21] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	20, // 0: skein.volumes.v1.RoundCounts.volume:type_name -> skein.volumes.v1.Stamp
+	17, // 1: skein.volumes.v1.RoundCounts.by_node:type_name -> skein.volumes.v1.RoundCounts.ByNodeEntry
+	20, // 2: skein.volumes.v1.CountRequest.volumes:type_name -> skein.volumes.v1.Stamp
+	2,  // 3: skein.volumes.v1.Counted.counts:type_name -> skein.volumes.v1.RoundCounts
+	2,  // 4: skein.volumes.v1.DropRequest.counts:type_name -> skein.volumes.v1.RoundCounts
+	20, // 5: skein.volumes.v1.Round.volumes:type_name -> skein.volumes.v1.Stamp
+	11, // 6: skein.volumes.v1.Part.volumes:type_name -> skein.volumes.v1.Settings
+	2,  // 7: skein.volumes.v1.Part.counts:type_name -> skein.volumes.v1.RoundCounts
+	18, // 8: skein.volumes.v1.Settings.labels:type_name -> skein.volumes.v1.Settings.LabelsEntry
+	19, // 9: skein.volumes.v1.Settings.options:type_name -> skein.volumes.v1.Settings.OptionsEntry
+	0,  // 10: skein.volumes.v1.Change.op:type_name -> skein.volumes.v1.Change.Op
+	13, // 11: skein.volumes.v1.Change.xattrs:type_name -> skein.volumes.v1.Xattr
+	14, // 12: skein.volumes.v1.LeaseList.leases:type_name -> skein.volumes.v1.Lease
+	7,  // 13: skein.volumes.v1.NodeStandbys.Expect:input_type -> skein.volumes.v1.Round
+	7,  // 14: skein.volumes.v1.NodeStandbys.Send:input_type -> skein.volumes.v1.Round
+	10, // 15: skein.volumes.v1.NodeStandbys.Receive:input_type -> skein.volumes.v1.Part
+	9,  // 16: skein.volumes.v1.NodeStandbys.Seal:input_type -> skein.volumes.v1.Names
+	7,  // 17: skein.volumes.v1.NodeStandbys.Promote:input_type -> skein.volumes.v1.Round
+	3,  // 18: skein.volumes.v1.NodeStandbys.Count:input_type -> skein.volumes.v1.CountRequest
+	5,  // 19: skein.volumes.v1.NodeStandbys.Drop:input_type -> skein.volumes.v1.DropRequest
+	6,  // 20: skein.volumes.v1.NodeStandbys.Keep:input_type -> skein.volumes.v1.KeepRequest
+	7,  // 21: skein.volumes.v1.NodeStandbys.Release:input_type -> skein.volumes.v1.Round
+	1,  // 22: skein.volumes.v1.Standbys.Flush:input_type -> skein.volumes.v1.FlushRequest
+	15, // 23: skein.volumes.v1.Leases.Renew:input_type -> skein.volumes.v1.LeaseList
+	21, // 24: skein.volumes.v1.NodeLeases.Notify:input_type -> skein.volumes.v1.Done
+	15, // 25: skein.volumes.v1.NodeLeases.Witness:input_type -> skein.volumes.v1.LeaseList
+	15, // 26: skein.volumes.v1.NodeLeases.Fence:input_type -> skein.volumes.v1.LeaseList
+	15, // 27: skein.volumes.v1.NodeLeases.Silence:input_type -> skein.volumes.v1.LeaseList
+	21, // 28: skein.volumes.v1.NodeStandbys.Expect:output_type -> skein.volumes.v1.Done
+	8,  // 29: skein.volumes.v1.NodeStandbys.Send:output_type -> skein.volumes.v1.Sent
+	10, // 30: skein.volumes.v1.NodeStandbys.Receive:output_type -> skein.volumes.v1.Part
+	7,  // 31: skein.volumes.v1.NodeStandbys.Seal:output_type -> skein.volumes.v1.Round
+	21, // 32: skein.volumes.v1.NodeStandbys.Promote:output_type -> skein.volumes.v1.Done
+	4,  // 33: skein.volumes.v1.NodeStandbys.Count:output_type -> skein.volumes.v1.Counted
+	21, // 34: skein.volumes.v1.NodeStandbys.Drop:output_type -> skein.volumes.v1.Done
+	9,  // 35: skein.volumes.v1.NodeStandbys.Keep:output_type -> skein.volumes.v1.Names
+	21, // 36: skein.volumes.v1.NodeStandbys.Release:output_type -> skein.volumes.v1.Done
+	21, // 37: skein.volumes.v1.Standbys.Flush:output_type -> skein.volumes.v1.Done
+	15, // 38: skein.volumes.v1.Leases.Renew:output_type -> skein.volumes.v1.LeaseList
+	21, // 39: skein.volumes.v1.NodeLeases.Notify:output_type -> skein.volumes.v1.Done
+	15, // 40: skein.volumes.v1.NodeLeases.Witness:output_type -> skein.volumes.v1.LeaseList
+	16, // 41: skein.volumes.v1.NodeLeases.Fence:output_type -> skein.volumes.v1.Fenced
+	16, // 42: skein.volumes.v1.NodeLeases.Silence:output_type -> skein.volumes.v1.Fenced
+	28, // [28:43] is the sub-list for method output_type
+	13, // [13:28] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_standby_proto_init() }
@@ -1112,7 +1342,7 @@ func file_standby_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_standby_proto_rawDesc), len(file_standby_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

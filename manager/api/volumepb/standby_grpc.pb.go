@@ -26,6 +26,7 @@ const (
 	NodeStandbys_Receive_FullMethodName = "/skein.volumes.v1.NodeStandbys/Receive"
 	NodeStandbys_Seal_FullMethodName    = "/skein.volumes.v1.NodeStandbys/Seal"
 	NodeStandbys_Promote_FullMethodName = "/skein.volumes.v1.NodeStandbys/Promote"
+	NodeStandbys_Count_FullMethodName   = "/skein.volumes.v1.NodeStandbys/Count"
 	NodeStandbys_Drop_FullMethodName    = "/skein.volumes.v1.NodeStandbys/Drop"
 	NodeStandbys_Keep_FullMethodName    = "/skein.volumes.v1.NodeStandbys/Keep"
 	NodeStandbys_Release_FullMethodName = "/skein.volumes.v1.NodeStandbys/Release"
@@ -48,8 +49,10 @@ type NodeStandbysClient interface {
 	Seal(ctx context.Context, in *Names, opts ...grpc.CallOption) (*Round, error)
 	// Promote makes copies volumes of the node, with the identities of the request. What is in the way gets another name.
 	Promote(ctx context.Context, in *Round, opts ...grpc.CallOption) (*Done, error)
-	// Drop deletes copies.
-	Drop(ctx context.Context, in *Names, opts ...grpc.CallOption) (*Done, error)
+	// Count returns the round counts of the node's own volumes. It fails unless they have these stamps. From feature level 12.
+	Count(ctx context.Context, in *CountRequest, opts ...grpc.CallOption) (*Counted, error)
+	// Drop deletes copies. If one is ahead of its volume, they become spare volumes instead.
+	Drop(ctx context.Context, in *DropRequest, opts ...grpc.CallOption) (*Done, error)
 	// Keep makes spare volumes of the copies that are whole, and returns their names. From feature level 9.
 	Keep(ctx context.Context, in *KeepRequest, opts ...grpc.CallOption) (*Names, error)
 	// Release deletes the volumes that have moved, unless they have changed since the round.
@@ -117,7 +120,17 @@ func (c *nodeStandbysClient) Promote(ctx context.Context, in *Round, opts ...grp
 	return out, nil
 }
 
-func (c *nodeStandbysClient) Drop(ctx context.Context, in *Names, opts ...grpc.CallOption) (*Done, error) {
+func (c *nodeStandbysClient) Count(ctx context.Context, in *CountRequest, opts ...grpc.CallOption) (*Counted, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Counted)
+	err := c.cc.Invoke(ctx, NodeStandbys_Count_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *nodeStandbysClient) Drop(ctx context.Context, in *DropRequest, opts ...grpc.CallOption) (*Done, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Done)
 	err := c.cc.Invoke(ctx, NodeStandbys_Drop_FullMethodName, in, out, cOpts...)
@@ -164,8 +177,10 @@ type NodeStandbysServer interface {
 	Seal(context.Context, *Names) (*Round, error)
 	// Promote makes copies volumes of the node, with the identities of the request. What is in the way gets another name.
 	Promote(context.Context, *Round) (*Done, error)
-	// Drop deletes copies.
-	Drop(context.Context, *Names) (*Done, error)
+	// Count returns the round counts of the node's own volumes. It fails unless they have these stamps. From feature level 12.
+	Count(context.Context, *CountRequest) (*Counted, error)
+	// Drop deletes copies. If one is ahead of its volume, they become spare volumes instead.
+	Drop(context.Context, *DropRequest) (*Done, error)
 	// Keep makes spare volumes of the copies that are whole, and returns their names. From feature level 9.
 	Keep(context.Context, *KeepRequest) (*Names, error)
 	// Release deletes the volumes that have moved, unless they have changed since the round.
@@ -195,7 +210,10 @@ func (UnimplementedNodeStandbysServer) Seal(context.Context, *Names) (*Round, er
 func (UnimplementedNodeStandbysServer) Promote(context.Context, *Round) (*Done, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Promote not implemented")
 }
-func (UnimplementedNodeStandbysServer) Drop(context.Context, *Names) (*Done, error) {
+func (UnimplementedNodeStandbysServer) Count(context.Context, *CountRequest) (*Counted, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Count not implemented")
+}
+func (UnimplementedNodeStandbysServer) Drop(context.Context, *DropRequest) (*Done, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Drop not implemented")
 }
 func (UnimplementedNodeStandbysServer) Keep(context.Context, *KeepRequest) (*Names, error) {
@@ -304,8 +322,26 @@ func _NodeStandbys_Promote_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeStandbys_Count_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CountRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeStandbysServer).Count(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeStandbys_Count_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeStandbysServer).Count(ctx, req.(*CountRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _NodeStandbys_Drop_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(Names)
+	in := new(DropRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
@@ -317,7 +353,7 @@ func _NodeStandbys_Drop_Handler(srv interface{}, ctx context.Context, dec func(i
 		FullMethod: NodeStandbys_Drop_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(NodeStandbysServer).Drop(ctx, req.(*Names))
+		return srv.(NodeStandbysServer).Drop(ctx, req.(*DropRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -380,6 +416,10 @@ var NodeStandbys_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Promote",
 			Handler:    _NodeStandbys_Promote_Handler,
+		},
+		{
+			MethodName: "Count",
+			Handler:    _NodeStandbys_Count_Handler,
 		},
 		{
 			MethodName: "Drop",

@@ -39,6 +39,7 @@ type Found struct {
 	Unwritten     bool                   `protobuf:"varint,11,opt,name=unwritten,proto3" json:"unwritten,omitempty"`                     // it has only what the node copied there from an image or a project; false also if that is not known
 	Target        string                 `protobuf:"bytes,12,opt,name=target,proto3" json:"target,omitempty"`                            // where tasks mount an anonymous volume, if that is known
 	SingleFile    bool                   `protobuf:"varint,13,opt,name=single_file,json=singleFile,proto3" json:"single_file,omitempty"` // a bind of a file
+	WasAhead      bool                   `protobuf:"varint,14,opt,name=was_ahead,json=wasAhead,proto3" json:"was_ahead,omitempty"`       // a former standby copy that was kept because its volume had gone back in time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +161,13 @@ func (x *Found) GetTarget() string {
 func (x *Found) GetSingleFile() bool {
 	if x != nil {
 		return x.SingleFile
+	}
+	return false
+}
+
+func (x *Found) GetWasAhead() bool {
+	if x != nil {
+		return x.WasAhead
 	}
 	return false
 }
@@ -1007,7 +1015,7 @@ var File_volumes_proto protoreflect.FileDescriptor
 
 const file_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\rvolumes.proto\x12\x10skein.volumes.v1\"\xc0\x02\n" +
+	"\rvolumes.proto\x12\x10skein.volumes.v1\"\xdd\x02\n" +
 	"\x05Found\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -1025,7 +1033,8 @@ const file_volumes_proto_rawDesc = "" +
 	"\tunwritten\x18\v \x01(\bR\tunwritten\x12\x16\n" +
 	"\x06target\x18\f \x01(\tR\x06target\x12\x1f\n" +
 	"\vsingle_file\x18\r \x01(\bR\n" +
-	"singleFile\"K\n" +
+	"singleFile\x12\x1b\n" +
+	"\twas_ahead\x18\x0e \x01(\bR\bwasAhead\"K\n" +
 	"\x05Stamp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +

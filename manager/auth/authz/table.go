@@ -86,6 +86,7 @@ func rules() map[string]rule {
 		volumepb.NodeStandbys_Send_FullMethodName:    {who: managers},
 		volumepb.NodeStandbys_Seal_FullMethodName:    {who: managers},
 		volumepb.NodeStandbys_Promote_FullMethodName: {who: managers},
+		volumepb.NodeStandbys_Count_FullMethodName:   {who: managers},
 		volumepb.NodeStandbys_Drop_FullMethodName:    {who: managers},
 		volumepb.NodeStandbys_Release_FullMethodName: {who: managers},
 		volumepb.NodeStandbys_Keep_FullMethodName:    {who: managers},

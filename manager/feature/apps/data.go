@@ -21,6 +21,7 @@ func (f *findings) data(tx store.ReadTx) {
 	f.try(func() { f.waitingVolumes(tx) }, health.Volume)
 	f.try(func() { users = f.copies(tx) }, health.VolumeSplit)
 	f.try(func() { f.standbys(standbys.Statuses(tx, f.now), users) }, health.Standby, health.Failover)
+	f.try(func() { f.newerSpares(standbys.NewerSpares(tx)) }, health.Standby)
 	f.try(func() { f.backups(backups.Statuses(tx, f.now)) }, health.Backup)
 	f.try(func() { f.unsavedFiles(tx) }, health.Backup)
 }
@@ -72,6 +73,14 @@ func (f *findings) standbys(list []standbys.Status, users map[string][]string) {
 			c.State = health.Healthy // The app works again.
 			f.raise(c, "volume %s: %s", s.Volume, text)
 		}
+	}
+}
+
+// newerSpares finds the volumes that have gone back in time. Each spare is an alert of its own.
+func (f *findings) newerSpares(list []standbys.NewerSpare) {
+	for _, spare := range list {
+		id := api.TaskID(spare.Name, 0, spare.NodeID, 0)
+		f.raise(condition(health.Standby, "volume", id, spare.Volume, spare.Stack), "%s", spare)
 	}
 }
 

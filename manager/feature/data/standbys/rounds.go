@@ -256,8 +256,14 @@ func (s *Server) drop(ctx context.Context, nodeID string, names []string) error 
 	if err := s.env.Linearize(ctx); err != nil {
 		return err
 	}
+
+	counts, err := s.countsBeforeDrop(ctx, nodeID, names)
+	if err != nil {
+		return err
+	}
+
 	// The snapshot is forgotten first, so that no failover counts on it.
-	err := s.updateSet(ctx, names[0], func(set *volumeSet, _ store.WriteTx) error {
+	err = s.updateSet(ctx, names[0], func(set *volumeSet, _ store.WriteTx) error {
 		if len(set.replacedVolumes()) > 0 {
 			return errkind.Precondition("volume %s was removed or replaced meanwhile", names[0])
 		}
@@ -272,7 +278,7 @@ func (s *Server) drop(ctx context.Context, nodeID string, names []string) error 
 		return err
 	}
 	err = s.Nodes.Call(ctx, nodeID, func(ctx context.Context, c volumepb.NodeStandbysClient) error {
-		_, err := c.Drop(ctx, &volumepb.Names{Names: names})
+		_, err := c.Drop(ctx, &volumepb.DropRequest{Names: names, Counts: counts})
 		return err
 	})
 	if err != nil {

@@ -150,7 +150,13 @@ func (n toNode) Promote(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOp
 	})
 }
 
-func (n toNode) Drop(ctx context.Context, _ *volumepb.Names, _ ...grpc.CallOption) (*volumepb.Done, error) {
+// Count has nothing to say, because no simulated disk goes back in time. Package agent/volumes/standby has the histories in which one does.
+func (n toNode) Count(ctx context.Context, _ *volumepb.CountRequest, _ ...grpc.CallOption) (*volumepb.Counted, error) {
+	_, err := n.locked(ctx, func(*machine) error { return nil })
+	return &volumepb.Counted{}, err
+}
+
+func (n toNode) Drop(ctx context.Context, _ *volumepb.DropRequest, _ ...grpc.CallOption) (*volumepb.Done, error) {
 	return n.locked(ctx, func(m *machine) error {
 		n.w.acts("deletes a standby copy")
 		n.w.counts["standby copies deleted"]++
