@@ -43,7 +43,7 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 11
+	FeatureLevel = 12
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2
@@ -89,6 +89,9 @@ const (
 	LevelCallers = 11
 	// LevelStops is the level of managers that keep a stopped stack stopped.
 	LevelStops = 11
+	// LevelLocalData is the level of managers and nodes that keep a task with the folder that its volume binds, and a standby copy that is
+	// ahead of its volume.
+	LevelLocalData = 12
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.
