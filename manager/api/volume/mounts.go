@@ -51,6 +51,10 @@ func IsUnnamedName(name string) bool {
 
 // IsUnnamedAt reports whether a name is that of some slot's unnamed volume at a path in its containers.
 func IsUnnamedAt(name, target string) bool {
+	if path.Clean(target) == CacheDirectory && IsUndeclaredCache(name) {
+		return true
+	}
+
 	m := unnamedNames.FindStringSubmatch(name)
 	return m != nil && UnnamedPrefix("", 0)+m[1] == UnnamedName("", 0, target)
 }
