@@ -48,6 +48,7 @@ func playWorld(t *testing.T, seed uint64, planted defect, counts map[string]int,
 		ctx, cancel := context.WithCancel(t.Context())
 		w := &world{ctx: ctx, defect: planted, began: time.Now(), users: rand.New(rand.NewPCG(seed, 1)), luck: rand.New(rand.NewPCG(seed, 2)), counts: map[string]int{},
 			hidden: map[string]bool{}, truth: truth{real: map[string]*files{}, own: map[uint64]*files{}, startedOn: map[string]*files{}, given: map[string]bool{}}}
+		w.slowestCommit = slowestCommitOf(seed)
 		w.state = w.newStore()
 		if err := commit(ctx, w.state, &api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
 			Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.FeatureLevel,

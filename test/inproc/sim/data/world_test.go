@@ -36,6 +36,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/test/seeds"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -48,6 +49,8 @@ type world struct {
 	users  *rand.Rand // of the one goroutine that plays people and faults
 
 	rollouts *rollouts // nil in a history of volumes
+
+	slowestCommit time.Duration
 
 	log   sync.Mutex
 	index uint64 // grows across restores, as that of Raft does
@@ -119,6 +122,13 @@ func (w *world) takes(ctx context.Context, most time.Duration) error {
 	}
 }
 
+func slowestCommitOf(seed uint64) time.Duration {
+	if seeds.HasSlowCommits(seed) {
+		return 200 * time.Millisecond
+	}
+	return 10 * time.Millisecond
+}
+
 // proposer is the log of one state.
 type proposer struct {
 	w     *world
@@ -126,7 +136,7 @@ type proposer struct {
 }
 
 func (p *proposer) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, error) {
-	if err := p.w.takes(ctx, 10*time.Millisecond); err != nil { // others decide on the state before it meanwhile
+	if err := p.w.takes(ctx, p.w.slowestCommit); err != nil { // others decide on the state before it meanwhile
 		return 0, nil, err
 	}
 	p.w.log.Lock()
