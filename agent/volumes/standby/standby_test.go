@@ -60,10 +60,12 @@ type pair struct {
 	t        *testing.T
 	from, to *node
 	stamps   []*volumepb.Stamp
+	toID     string
+	edit     func(*volumepb.Part) error // see editedStream
 }
 
 func newPair(t *testing.T) *pair {
-	p := &pair{t: t, from: &node{dir: t.TempDir(), paused: func() error { return nil }}, to: &node{dir: t.TempDir()}}
+	p := &pair{t: t, toID: "standby", from: &node{dir: t.TempDir(), paused: func() error { return nil }}, to: &node{dir: t.TempDir()}}
 	p.from.restart(0)
 	p.to.restart(0)
 	for _, name := range names {
@@ -77,7 +79,12 @@ func (p *pair) dial(string, string) (volumepb.NodeStandbysClient, func(), error)
 	l, server := bufconn.Listen(1<<20), grpc.NewServer(grpc.WaitForHandlers(true))
 	volumepb.RegisterNodeStandbysServer(server, p.to.Server)
 	go func() { _ = server.Serve(l) }()
+	intercept := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+		opened, err := open(ctx, desc, conn, method, options...)
+		return editedStream{opened, p.edit}, err
+	}
 	conn, err := grpc.NewClient("passthrough:///node", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStreamInterceptor(intercept),
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return l.Dial() }))
 	return volumepb.NewNodeStandbysClient(conn), func() { conn.Close(); server.Stop() }, err
 }
@@ -90,7 +97,7 @@ func (p *pair) write(word string) {
 }
 
 func (p *pair) round() (*volumepb.Round, error) {
-	r := &volumepb.Round{Id: rand.Text(), Volumes: p.stamps, Time: time.Now().UnixNano()}
+	r := &volumepb.Round{Id: rand.Text(), Volumes: p.stamps, ToNode: p.toID, Time: time.Now().UnixNano()}
 	p.from.Join(p.dial)
 	_, err := p.to.Expect(p.t.Context(), r)
 	if err == nil {
