@@ -80,14 +80,24 @@ func (d *Dispatcher) recordConditions() {
 	d.mostAreUnfit = Widespread(unfit, ready)
 
 	for _, n := range d.nodes {
-		if n.session == nil || n.rec.Status.GetState() != nodeReady {
-			continue
-		}
-		conditions := d.conditionsOf(n)
-		if !conditions.Equal(n.rec.Conditions()) || n.fitness.pathMessage != n.rec.Status.GetMessage() {
-			d.writer.status(&api.NodeStatus{NodeId: n.id, State: nodeReady, Message: n.fitness.pathMessage, Conditions: conditions})
+		if d.statusIsOutdated(n) {
+			d.writer.status(&api.NodeStatus{NodeId: n.id, State: nodeReady, Message: n.fitness.pathMessage, Conditions: d.conditionsOf(n)})
 		}
 	}
+}
+
+// statusIsOutdated reports whether the record of a connected, ready node differs from what is known, or will after a pending write.
+// n.rec may lack a write that has just ended, but the round that brings it asks again.
+func (d *Dispatcher) statusIsOutdated(n *node) bool {
+	if n.session == nil || n.rec.Status.GetState() != nodeReady {
+		return false
+	}
+
+	conditions := d.conditionsOf(n)
+	differs := func(s *api.NodeStatus) bool {
+		return s != nil && (s.Message != n.fitness.pathMessage || !conditions.Equal(s.Conditions))
+	}
+	return differs(n.rec.Status) || differs(d.writer.pendingStatus(n.id))
 }
 
 // conditionsOf returns a node's conditions as its record has them, or is about to.

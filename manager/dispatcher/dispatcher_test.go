@@ -33,6 +33,7 @@ type lab struct {
 	t     *testing.T
 	ctx   context.Context
 	store *store.Store
+	log   *storetest.Loopback
 	front *dispatcher.Front
 	conn  *grpc.ClientConn
 	deps  []string // secrets of the services to come
@@ -45,8 +46,8 @@ func id(s string) string { return strings.Repeat("0", 25-len(s)) + s }
 
 func bubble(t *testing.T, f func(l *lab)) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := storetest.New()
-		l := &lab{t: t, ctx: t.Context(), store: s, leader: "elsewhere"}
+		s, log := storetest.New()
+		l := &lab{t: t, ctx: t.Context(), store: s, log: log, leader: "elsewhere"}
 		l.front = dispatcher.NewFront(func() string { return l.leader }, func() int { return l.nodes })
 		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
 			Id: id("c"), SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789, FeatureLevel: api.LevelHistory,

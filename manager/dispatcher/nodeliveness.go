@@ -132,7 +132,7 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 	}
 	d.writer.node(n.id, h)
 	n.fitness.reported = ownConditions(h.Conditions)
-	if !d.conditionsOf(n).Equal(n.rec.Conditions()) {
+	if d.statusIsOutdated(n) {
 		d.recordConditions()
 	}
 	d.intake(n, h.Statuses)

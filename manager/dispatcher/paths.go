@@ -94,7 +94,7 @@ func (d *Dispatcher) blocked(n *node, port uint32) string {
 			}
 			other := d.nodes[rec.NodeId]
 			if other != nil && other.session != nil && other.facts == nil {
-				return n.rec.Status.GetMessage() // it is about to say them
+				return n.fitness.pathMessage // it is about to say them
 			}
 			if other == nil || other.session == nil || !broken(n.tunnelEnd(), other.tunnelEnd()) {
 				continue

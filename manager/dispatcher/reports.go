@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -67,9 +68,15 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 				state < api.TaskAccepted || state > api.TaskRejected || state.String() == "unknown" || len(r.Ports) > maxReportPorts {
 				continue
 			}
+
+			pending := d.writer.pendingReport(r.TaskId)
+			if r.State < pending.GetState() {
+				continue
+			}
+
 			r.NodeId, r.Message = n.id, clip(printable.Line(r.Message))
 			r.Reason = cleanReason(r.Reason)
-			r.Ran = max(r.Ran, t.Status.GetRan()) // a node that lost power may have forgotten what it has confirmed
+			r.Ran = max(r.Ran, t.Status.GetRan(), pending.GetRan()) // a node that lost power may have forgotten what it has confirmed
 			if tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
 				r.Ran = 0 // older managers would apply the report differently
 			}
@@ -82,7 +89,7 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 			switch {
 			case soft(r):
 				d.soft.set(r)
-			case !told(t, r):
+			case pending != nil || !told(t, r): // A pending report is about to replace the stored one.
 				orchestrator.ExcuseByNode(tx, t, r, d.conditionsOf(n))
 				d.writer.report(r)
 			}
@@ -90,13 +97,21 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 	})
 }
 
-// told reports whether the store knows all that a report says.
+// told reports whether the store would ignore a report as a repetition. Like the store, it compares neither the time nor the reason, which
+// only encodes the message and the error.
 func told(t *store.Task, r *api.TaskReport) bool {
 	s := t.Status
-	if r.Ran > s.GetRan() {
+	if s == nil || s.State != r.State || r.Ran > s.Ran {
 		return false
 	}
-	return s != nil && s.State == r.State && s.Message == r.Message && s.Err == r.Err && s.ContainerId == r.ContainerId && s.Pid == r.Pid
+
+	sameText := s.Message == r.Message && s.Err == r.Err
+	sameProcess := s.ContainerId == r.ContainerId && s.Pid == r.Pid && s.ExitCode == r.ExitCode
+	return sameText && sameProcess && slices.EqualFunc(s.Ports, r.Ports, sameBinding)
+}
+
+func sameBinding(a, b *api.PortConfig) bool {
+	return a.Published == b.Published && a.Target == b.Target && a.Protocol == b.Protocol && a.Mode == b.Mode
 }
 
 // cleanReason bounds what a node has sent, and keeps it text.

@@ -31,17 +31,37 @@ type writer struct {
 	wake  chan struct{}
 
 	mu       sync.Mutex
-	order    []string // task ids
-	reports  map[string]*api.TaskReport
-	hellos   map[string]*api.Hello
-	statuses map[string]*api.NodeStatus
+	order    []string // task ids of queued
+	queued   observations
+	inFlight observations // from take until the store has answered
+}
+
+// observations has the newest one of each object, by its id.
+type observations struct {
+	reports map[string]*api.TaskReport
+	nodes   map[string]nodeObservation
 }
 
 func newWriter(s *store.Store, log *slog.Logger) *writer {
 	return &writer{
 		store: s, log: log, wake: make(chan struct{}, 1),
-		reports: map[string]*api.TaskReport{}, hellos: map[string]*api.Hello{}, statuses: map[string]*api.NodeStatus{},
+		queued: observations{reports: map[string]*api.TaskReport{}, nodes: map[string]nodeObservation{}},
 	}
+}
+
+// pendingReport returns a task's newest report that is queued or in flight, or nil. Call it inside the view that a report is compared
+// with: no entry is applied during a view, so nil then means that the view has all earlier reports.
+func (w *writer) pendingReport(id string) *api.TaskReport {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return cmp.Or(w.queued.reports[id], w.inFlight.reports[id])
+}
+
+// pendingStatus returns a node's newest status that is queued or in flight, or nil.
+func (w *writer) pendingStatus(id string) *api.NodeStatus {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.inFlight.nodes[id].statusAfter(w.queued.nodes[id])
 }
 
 func (w *writer) poke() {
@@ -51,7 +71,7 @@ func (w *writer) poke() {
 	}
 }
 
-// report has a task's report written, unless a greater one comes before it is.
+// report has a task's report written, unless a newer one comes before it is.
 func (w *writer) report(r *api.TaskReport) {
 	w.mu.Lock()
 	w.reportLocked(r)
@@ -60,48 +80,30 @@ func (w *writer) report(r *api.TaskReport) {
 }
 
 func (w *writer) reportLocked(r *api.TaskReport) {
-	old := w.reports[r.TaskId]
-	if old == nil {
+	if w.queued.reports[r.TaskId] == nil {
 		w.order = append(w.order, r.TaskId)
-	} else if old.State > r.State || (old.State == r.State && old.Ran > r.Ran) {
-		return
 	}
-	w.reports[r.TaskId] = r
+	w.queued.reports[r.TaskId] = r
 }
 
 // node has a node recorded as its agent describes it, and as ready.
 func (w *writer) node(id string, h *api.Hello) {
-	w.mu.Lock()
-	w.hellos[id] = h
-	delete(w.statuses, id)
-	w.mu.Unlock()
-	w.poke()
+	w.observe(id, nodeObservation{hello: h, beginsSession: true})
 }
 
 // said has recorded what a node says of one thing alone, its certificate or its addresses: a hello that says nothing else.
 func (w *writer) said(id string, part *api.Hello) {
-	w.mu.Lock()
-	if h := w.hellos[id]; h != nil {
-		add(h, part) // it is written as soon as the rest
-	} else {
-		w.hellos[id] = part
-	}
-	w.mu.Unlock()
-	w.poke()
-}
-
-// add puts into h what a newer part says.
-func add(h, part *api.Hello) {
-	h.Tls = cmp.Or(part.Tls, h.Tls)
-	h.Crypt = cmp.Or(part.Crypt, h.Crypt)
-	h.Delay = cmp.Or(part.Delay, h.Delay)
-	h.Addrs = cmp.Or(part.Addrs, h.Addrs)
+	w.observe(id, nodeObservation{hello: part})
 }
 
 // status has a node's status recorded.
 func (w *writer) status(s *api.NodeStatus) {
+	w.observe(s.NodeId, nodeObservation{status: s})
+}
+
+func (w *writer) observe(id string, o nodeObservation) {
 	w.mu.Lock()
-	w.statuses[s.NodeId] = s
+	w.queued.nodes[id] = w.queued.nodes[id].followedBy(o)
 	w.mu.Unlock()
 	w.poke()
 }
@@ -113,71 +115,82 @@ func (w *writer) run(ctx context.Context) {
 			return
 		case <-w.wake:
 		}
-		for ctx.Err() == nil {
-			b := w.take()
-			if len(b.txns) == 0 {
-				break
-			}
-			_, results, err := w.store.Batch(ctx, b.txns)
-			if err != nil {
-				if ctx.Err() != nil {
-					return
-				}
-				w.log.Warn("write observations", "transactions", len(b.txns), "err", err)
-				w.putBack(b)
-				_ = backoff.Sleep(ctx, writeRetry) // the loop looks at ctx
-				continue
-			}
-			w.settle(b, results)
+
+		b := w.take()
+		_, results, err := w.store.Batch(ctx, b.txns)
+		if ctx.Err() != nil {
+			return
 		}
+		if err == nil {
+			w.finish(w.conflicts(b, results))
+			continue
+		}
+
+		// The outcome is unknown, but writing an observation twice changes nothing.
+		w.log.Warn("write observations", "transactions", len(b.txns), "err", err)
+		w.finish(b.subjects)
+		_ = backoff.Sleep(ctx, writeRetry) // the loop looks at ctx
 	}
 }
 
-// batch is what is on its way; the slices are parallel to txns, with one of the three set.
+// batch is what is on its way. The slices are parallel.
 type batch struct {
 	txns     []*api.Txn
-	reports  []*api.TaskReport
-	hellos   []*api.Hello
-	nodes    []string
-	statuses []*api.NodeStatus
+	subjects []subject
 }
 
-func (b *batch) add(r *api.TaskReport, node string, h *api.Hello, s *api.NodeStatus, changes ...*api.Change) {
+// subject has the id of either a task or a node.
+type subject struct{ task, node string }
+
+func (b *batch) add(about subject, changes ...*api.Change) {
 	b.txns = append(b.txns, &api.Txn{Changes: changes})
-	b.reports, b.nodes, b.hellos, b.statuses = append(b.reports, r), append(b.nodes, node), append(b.hellos, h), append(b.statuses, s)
+	b.subjects = append(b.subjects, about)
 }
 
 // take moves what waits into a batch: nodes first, a node's description before its status.
 func (w *writer) take() *batch {
-	w.mu.Lock()
-	hellos := w.hellos
-	w.hellos = map[string]*api.Hello{}
-	w.mu.Unlock()
+	taken, tasks := w.dequeue()
 	b := &batch{}
+
 	w.store.View(func(tx store.ReadTx) { // not under the lock: others take it inside a view
-		for id, h := range hellos {
-			if changes := describe(tx.Node(id), h, tx.Cluster().GetFeatureLevel()); changes != nil {
-				b.add(nil, id, h, nil, changes...)
+		for id, o := range taken.nodes {
+			var changes []*api.Change
+			if o.hello != nil {
+				changes = describe(tx.Node(id), o.hello, tx.Cluster().GetFeatureLevel())
+			}
+			if changes != nil {
+				b.add(subject{node: id}, changes...)
+			}
+			if o.status != nil {
+				b.add(subject{node: id}, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: o.status}})
 			}
 		}
 	})
+
+	for _, id := range tasks {
+		b.add(subject{task: id}, &api.Change{Kind: &api.Change_ReportTask{ReportTask: taken.reports[id]}})
+	}
+	return b
+}
+
+// dequeue puts all nodes and the oldest reports in flight. It returns them, and the order of the tasks.
+func (w *writer) dequeue() (taken observations, tasks []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for id, s := range w.statuses {
-		b.add(nil, id, nil, s, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: s}})
-	}
-	clear(w.statuses)
-	n := min(len(w.order), batchBound)
-	for _, id := range w.order[:n] {
-		r := w.reports[id]
-		b.add(r, "", nil, nil, &api.Change{Kind: &api.Change_ReportTask{ReportTask: r}})
-		delete(w.reports, id)
-	}
-	w.order = w.order[n:]
+
+	tasks = w.order[:min(len(w.order), batchBound)]
+	w.order = w.order[len(tasks):]
 	if len(w.order) == 0 {
 		w.order = nil // This frees the memory of a burst.
 	}
-	return b
+
+	w.inFlight = observations{nodes: w.queued.nodes, reports: make(map[string]*api.TaskReport, len(tasks))}
+	w.queued.nodes = map[string]nodeObservation{}
+	for _, id := range tasks {
+		w.inFlight.reports[id] = w.queued.reports[id]
+		delete(w.queued.reports, id)
+	}
+	return w.inFlight, tasks
 }
 
 // describe returns the changes that make a node's record agree with what its agent says; nil when the node is gone.
@@ -226,49 +239,39 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 	}
 }
 
-// putBack returns a batch of unknown outcome to the queue; writing an observation twice changes nothing.
-func (w *writer) putBack(b *batch) {
-	for i := range b.txns {
-		w.again(b, i)
-	}
-	w.poke()
-}
-
-func (w *writer) again(b *batch, i int) {
+// finish ends the flight of a batch, and queues some of its observations again. Whatever was queued meanwhile is newer, and wins.
+func (w *writer) finish(again []subject) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
-	case b.reports[i] != nil:
-		w.reportLocked(b.reports[i])
-	case b.hellos[i] != nil:
-		waiting := w.hellos[b.nodes[i]]
-		switch {
-		case waiting == nil && w.statuses[b.nodes[i]] == nil:
-			w.hellos[b.nodes[i]] = b.hellos[i]
-		case waiting != nil && waiting.RpcAddr == "": // it says nothing but what is newer
-			said := proto.Clone(b.hellos[i]).(*api.Hello)
-			add(said, waiting)
-			w.hellos[b.nodes[i]] = said
+
+	for _, s := range again {
+		if s.node != "" {
+			w.queued.nodes[s.node] = w.inFlight.nodes[s.node].followedBy(w.queued.nodes[s.node])
+		} else if w.queued.reports[s.task] == nil {
+			w.reportLocked(w.inFlight.reports[s.task])
 		}
-	case w.hellos[b.nodes[i]] == nil && w.statuses[b.nodes[i]] == nil:
-		w.statuses[b.nodes[i]] = b.statuses[i]
+	}
+	w.inFlight = observations{}
+
+	if len(w.order)+len(w.queued.nodes) > 0 {
+		w.poke()
 	}
 }
 
-// settle looks at what the store refused: a node's record that changed meanwhile is described once more, the rest has become void.
-func (w *writer) settle(b *batch, results []error) {
+// conflicts returns the nodes whose records changed while a batch was on its way. Whatever else the store refused has become void.
+func (w *writer) conflicts(b *batch, results []error) (nodes []subject) {
 	for i, err := range results {
-		switch {
+		switch s := b.subjects[i]; {
 		case err == nil:
-		case b.hellos[i] != nil && (errdefs.IsConflict(err) || errdefs.IsAborted(err)):
-			w.again(b, i)
-			w.poke()
-		case b.reports[i] != nil:
-			w.log.Debug("report refused", "task", b.reports[i].TaskId, "err", err)
+		case s.task != "":
+			w.log.Debug("report refused", "task", s.task, "err", err)
+		case errdefs.IsConflict(err) || errdefs.IsAborted(err):
+			nodes = append(nodes, s)
 		default:
-			w.log.Warn("node's record refused", "node", b.nodes[i], "err", err)
+			w.log.Warn("node's record refused", "node", s.node, "err", err)
 		}
 	}
+	return nodes
 }
 
 // validAddrs tells that all are addresses that a client can have, and not too many: they are kept in the log and sent to all nodes.
