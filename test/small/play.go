@@ -1,6 +1,7 @@
 package small
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -28,8 +29,10 @@ type Cluster struct {
 	Socket  string // of the manager
 	Address string // of the manager
 	Dir     string // an empty directory, which the caller removes
-	// StateDir is that of the worker, or of the manager if there is none. The database runs there.
+	// StateDir is that of the case's DatabaseNode.
 	StateDir string
+	// Cgroups cap the memory of the manager and the worker. Only cases that fill a node to a level need them.
+	Cgroups []string
 	// Slowdown stretches the timeouts and the pause between requests, for a machine that is emulated. It is 1 for any other.
 	Slowdown time.Duration
 	// HasRunOut, if set, is awaited after the user's command: on such a machine new tasks take minutes to fill the memory.
@@ -39,9 +42,11 @@ type Cluster struct {
 const (
 	requestEvery   = 200 * time.Millisecond
 	requestTimeout = 10 * time.Second
-	// aftermath is how long visitors go on after the user's command.
-	aftermath = 30 * time.Second
-	patience  = 2 * time.Minute
+	// longAftermath is how long visitors go on after a command whose effects have no end.
+	longAftermath = 30 * time.Second
+	// shortAftermath follows an outcome. It covers the agent's reaction, and the restart of what was killed.
+	shortAftermath = 7 * time.Second
+	patience       = 2 * time.Minute
 )
 
 var warning = regexp.MustCompile(`need about \S+iB of memory .* only \S+B is available`)
@@ -51,27 +56,52 @@ type shop struct {
 	Cluster
 	variables []string
 	output    strings.Builder
+	tasks     *taskLog
+	// commandKilled says that the user's command was the culprit, and was killed.
+	commandKilled bool
 }
 
 // Play deploys the shop, and does what the case says while visitors come. Its error means that there is no result.
 func (c Cluster) Play(ctx context.Context, played Case) (Result, error) {
-	s := &shop{Cluster: c, variables: append(slices.Clone(played.variables), fmt.Sprint("DB_MB=", played.databaseMB))}
+	s := &shop{Cluster: c}
+	s.variables = append(slices.Clone(played.variables),
+		fmt.Sprint("DB_MB=", played.databaseMB), "DB_ROLE="+node(played.DatabaseNode).role(), "HOG="+hogProgram)
 	if err := s.open(ctx, played); err != nil {
+		return Result{}, err
+	}
+	for _, step := range played.prepare {
+		if err := step(ctx, s); err != nil {
+			return Result{}, err
+		}
+	}
+
+	var err error
+	s.tasks, err = followTasks(ctx, c)
+	if err != nil {
 		return Result{}, err
 	}
 
 	var result Result
-	stop := s.sendVisitors(ctx)
+	stop := s.sendVisitors(ctx, cmp.Or(played.requestEvery, requestEvery))
 	result.Err = played.act(ctx, s)
 	if result.Err == nil && c.HasRunOut != nil {
 		result.Err = s.await(ctx, "an OOM kill", c.HasRunOut)
 	}
-	_ = backoff.Sleep(ctx, aftermath) // The end of ctx is reported below.
+	_ = backoff.Sleep(ctx, cmp.Or(played.aftermath, longAftermath)) // The end of ctx is reported below.
 	result.Requests, result.Failed = stop()
 	result.Output = s.output.String()
 	result.Warned = warning.MatchString(result.Output)
 
-	var err error
+	result.Err = errors.Join(result.Err, s.tasks.finish(ctx))
+	result.CulpritKilled = s.commandKilled
+	for _, t := range s.tasks.matching(func(t task) bool { return t.wasKilled }) {
+		if played.isCulprit != nil && played.isCulprit(t) {
+			result.CulpritKilled = true
+		} else {
+			result.Innocent = append(result.Innocent, t.name())
+		}
+	}
+
 	result.DatabaseRestarts, err = c.databaseRestarts()
 	return result, errors.Join(err, ctx.Err())
 }
@@ -96,9 +126,9 @@ func (s *shop) open(ctx context.Context, played Case) error {
 		return err
 	}
 
-	// With this fill factor, each row takes a page.
+	// With this fill factor, each row takes a page. Unlogged, it fills the cache and writes little.
 	const pagesPerMB = 128
-	fill := fmt.Sprintf("create table orders (note char(500)) with (fillfactor=10); insert into orders select '' from generate_series(1, %d)", played.databaseMB*pagesPerMB)
+	fill := fmt.Sprintf("create unlogged table orders (note char(500)) with (fillfactor=10); insert into orders select '' from generate_series(1, %d)", played.databaseMB*pagesPerMB)
 	for _, args := range [][]string{
 		deployArgs("shop"),
 		{"scale", fmt.Sprint("shop_web=", played.replicas)},
@@ -151,13 +181,13 @@ func (s *shop) await(ctx context.Context, what string, holds func(context.Contex
 }
 
 // sendVisitors sends requests at a fixed rate, however slow the responses are.
-func (s *shop) sendVisitors(ctx context.Context) (stop func() (requests, failed int)) {
+func (s *shop) sendVisitors(ctx context.Context, every time.Duration) (stop func() (requests, failed int)) {
 	var visitors sync.WaitGroup
 	var sent, lost atomic.Int64
 	sending, cancel := context.WithCancel(ctx)
 
 	visitors.Go(func() {
-		for backoff.Sleep(sending, requestEvery*s.Slowdown) == nil {
+		for backoff.Sleep(sending, every*s.Slowdown) == nil {
 			sent.Add(1)
 			visitors.Go(func() {
 				if !s.visit(ctx) {

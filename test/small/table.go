@@ -3,10 +3,10 @@
 package small
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"os/exec"
+	"time"
 )
 
 // The size of each node.
@@ -22,82 +22,130 @@ type Case struct {
 	Workers int
 	// Fits says that Skein must not warn of memory. Otherwise it must.
 	Fits bool
+	// MayWarn overrides Fits where the warning depends on the moment of the measurement.
+	MayWarn bool
 	// LosesNoRequest is set where nothing has to run out.
 	LosesNoRequest bool
+	// MaxInnocent bounds the tasks that are killed for a shortage that they have not caused.
+	MaxInnocent int
+	// CulpritDies is set where nothing else ends the shortage.
+	CulpritDies bool
+	// MayThrash says that the case is about the agent's rule for thrashing, so the node's /proc must show the node's own memory.
+	MayThrash bool
+	// KillsAtOnce says that the case is about whom the kernel chooses, and not about the stall before. See CacheOutsideNode.
+	KillsAtOnce bool
+	// DatabaseNode is the index of the node that runs the database. The manager has 0.
+	DatabaseNode int
 
-	databaseMB int
-	replicas   int      // of the shop, before the act
-	variables  []string // of the Compose file
-	act        func(context.Context, *shop) error
+	databaseMB   int
+	replicas     int      // of the shop, before the act
+	variables    []string // of the Compose file
+	prepare      []act    // before the visitors come
+	act          act
+	isCulprit    func(task) bool // nil: no task is
+	aftermath    time.Duration   // 0: longAftermath
+	requestEvery time.Duration   // 0: the constant
 }
 
 // Table has all cases.
 var Table = []Case{
-	{Name: "scale", databaseMB: 250, replicas: 1, act: scaleTooFar},
-	{Name: "autoscale", databaseMB: 250, replicas: 1, act: autoscaleTooFar},
-	{Name: "start-first", databaseMB: 250, replicas: 1, variables: []string{"WORKER_MB=180"}, act: deployWithoutRoom},
-	{Name: "second-app", Workers: 1, Fits: true, LosesNoRequest: true, databaseMB: 550, replicas: 2, variables: []string{"DB_ROLE=worker"}, act: addApp("blog", "WORKER_MB=220")},
-	{Name: "leak", Fits: true, databaseMB: 250, replicas: 2, act: addApp("leak")},
+	{Name: "scale", databaseMB: 250, replicas: 1, act: scaleTooFar, isCulprit: isAddedReplica},
+	{Name: "autoscale", databaseMB: 250, replicas: 1, act: autoscaleTooFar, isCulprit: isAddedReplica},
+	{Name: "start-first", databaseMB: 250, replicas: 1, variables: []string{"WORKER_MB=180"}, act: deployWithoutRoom, isCulprit: ofService("shop_web")},
+	{Name: "second-app", Workers: 1, DatabaseNode: 1, Fits: true, LosesNoRequest: true, databaseMB: 550, replicas: 2, act: addApp("blog", "WORKER_MB=220")},
+	{Name: "leak", Fits: true, databaseMB: 250, replicas: 2, act: addApp("leak"), isCulprit: ofService("leak_leak")},
 	{Name: "twenty-deploys", Fits: true, LosesNoRequest: true, databaseMB: 250, replicas: 1, variables: []string{"CACHE_MB=210"}, act: deploys(20)},
+
+	hog(Case{Name: "fast-hog-first-replica", act: hogInFirstReplica(fast), isCulprit: isFirstReplica}),
+	hog(Case{Name: "slow-hog-first-replica", act: hogInFirstReplica(slow), isCulprit: isFirstReplica}),
+	hog(Case{Name: "fast-hog-only-replica", act: hogInApp("hog", fast), isCulprit: ofService("hog_hog")}),
+	hog(Case{Name: "slow-hog-only-replica", act: hogInApp("hog", slow), isCulprit: ofService("hog_hog")}),
+	hog(Case{Name: "fast-hog-one-off", act: hogInOneOff(fast), isCulprit: isOneOff}),
+	hog(Case{Name: "slow-hog-one-off", act: hogInOneOff(slow), isCulprit: isOneOff}),
+	hog(Case{Name: "fast-hog-volume", MaxInnocent: killsForData, act: hogInApp("store", fast), isCulprit: ofService("store_store")}),
+	hog(Case{Name: "slow-hog-volume", MaxInnocent: killsForData, act: hogInApp("store", slow), isCulprit: ofService("store_store")}),
+	hog(Case{Name: "fast-hog-container", act: hogInContainer(fast)}),
+	hog(Case{Name: "slow-hog-container", act: hogInContainer(slow)}),
+
+	badRelease("stop-first"),
+	badRelease("start-first"),
+	leakFix("stop-first"),
+	leakFix("start-first"),
+
+	scaleBeside(Case{Name: "scale-large-database", databaseMB: 640}),
+	scaleBeside(Case{Name: "scale-large-only-replica", prepare: []act{addOnlyReplica(manager, 400)}}),
+
+	typicalShop(Case{Name: "build", Fits: true, MayThrash: true, replicas: 3, prepare: []act{leaveAvailable(manager, nearlyFullMB)}, act: build}),
+	typicalShop(Case{Name: "file-copy", Fits: true, MayThrash: true, replicas: 3, prepare: []act{writeFile, leaveAvailable(manager, nearlyFullMB)}, act: copyFile}),
+	// The manager has room for two of the five, and the worker for four.
+	typicalShop(Case{
+		Name: "five-services", Workers: 1, Fits: true, LosesNoRequest: true, replicas: 3, variables: []string{"QUEUE_ROLE=worker"},
+		prepare: []act{leaveAvailable(manager, 425), leaveAvailable(worker, 750)}, act: addFiveServices,
+	}),
 }
 
-func scaleTooFar(ctx context.Context, s *shop) error {
-	return s.user(ctx, nil, "scale", "--detach", "shop_web=8")
+const (
+	// killsForData is the price of a hog with a volume, which counts as a database. The four extra replicas go first, and again when they
+	// have restarted.
+	killsForData = 3 * 4
+
+	queueWorkers = "QUEUE_WORKERS=3"
+	// updateDelay keeps both versions running for a while.
+	updateDelay = "DELAY=15s"
+)
+
+// typicalShop gives a case a database of 150 MB, web replicas of about 50 MB and three queue workers. Its act must await the outcome.
+func typicalShop(c Case) Case {
+	c.databaseMB = cmp.Or(c.databaseMB, 150)
+	c.variables = append([]string{queueWorkers, "WORKER_MB=10", fmt.Sprint("REPLICAS=", c.replicas)}, c.variables...)
+	c.KillsAtOnce = !c.MayThrash
+	c.requestEvery = time.Second // Each request starts a process of PostgreSQL.
+	c.aftermath = shortAftermath
+	return c
 }
 
-// autoscaleTooFar sets a target that no number of replicas meets.
-func autoscaleTooFar(ctx context.Context, s *shop) error {
-	err := s.user(ctx, nil, "service", "update", "--detach", "shop_web",
-		"--label-add", "skein.autoscale.min=1", "--label-add", "skein.autoscale.max=8", "--label-add", "skein.autoscale.memory=10M")
-	if err != nil {
-		return err
-	}
+// hog completes a case in which one process grows until it is killed. Skein cannot foresee that.
+func hog(c Case) Case {
+	c.Fits = true
+	c.CulpritDies = true
+	c.replicas = 3
+	return typicalShop(c)
+}
 
-	err = s.await(ctx, "8 replicas", func(ctx context.Context) bool {
-		replicas, _ := s.Skein(ctx, nil, "service", "inspect", "--format", "{{.Spec.Mode.Replicated.Replicas}}", "shop_web")
-		return replicas == "8\n"
+// scaleBeside completes a case in which the web service is scaled too far beside something large.
+func scaleBeside(c Case) Case {
+	c.CulpritDies = true
+	c.replicas = 1
+	c.variables = []string{"WORKER_MB=45"}
+	c.act = scaleUntilKill
+	c.isCulprit = isAddedReplica
+	return typicalShop(c)
+}
+
+// badRelease updates three replicas of about 150 MB to a release that takes all memory.
+func badRelease(order string) Case {
+	return typicalShop(Case{
+		Name: "bad-release-" + order, MayWarn: true, CulpritDies: true, replicas: 3,
+		variables: []string{"ORDER=" + order, updateDelay, "WORKER_MB=60"}, act: deployBadRelease, isCulprit: ofRelease(2),
 	})
-	if err != nil {
-		return err
-	}
-	return s.user(ctx, nil, "decision", "ls")
 }
 
-// deployWithoutRoom accepts a rollback: the verdict depends on whether the kernel kills workers of the old task or of the new one.
-func deployWithoutRoom(ctx context.Context, s *shop) error {
-	const rolledBack = 2
-	err := deploys(1)(ctx, s)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == rolledBack {
-		return nil
-	}
-	return err
-}
-
-func deploys(count int) func(context.Context, *shop) error {
-	return func(ctx context.Context, s *shop) error {
-		for i := range count {
-			if err := s.user(ctx, []string{fmt.Sprint("RELEASE=", i+2)}, deployArgs("shop")...); err != nil {
-				return fmt.Errorf("deploy %d of %d: %w", i+1, count, err)
-			}
-		}
-		return nil
-	}
-}
-
-func addApp(name string, variables ...string) func(context.Context, *shop) error {
-	return func(ctx context.Context, s *shop) error {
-		return s.user(ctx, variables, append(deployArgs(name), "--detach")...)
-	}
-}
-
-func deployArgs(app string) []string {
-	return []string{"deploy", "--yes", "--resolve-image", "never", "--timeout", "10m", "--profile", app, app}
+// leakFix updates two replicas whose leak has nearly filled the node, and goes on.
+func leakFix(order string) Case {
+	return typicalShop(Case{
+		Name: "leak-fix-" + order, MayWarn: true, replicas: 2,
+		variables: append([]string{"ORDER=" + order, updateDelay}, leakingRelease...), act: deployFix, isCulprit: ofRelease(1),
+	})
 }
 
 // Result is what the shop's visitors and its database have seen.
 type Result struct {
 	Requests, Failed int
 	DatabaseRestarts int
+	// Innocent names the tasks, other than the culprit's, that were killed or lost a process to the kernel. A slot is there once for each task.
+	Innocent []string
+	// CulpritKilled says that a process of what caused the shortage was killed.
+	CulpritKilled bool
 	// Warned says that Skein has named the memory that is needed, and what is available.
 	Warned bool
 	// Err says that the user's command has failed, or had no effect.
@@ -107,7 +155,8 @@ type Result struct {
 }
 
 func (r Result) String() string {
-	return fmt.Sprintf("%d of %d requests failed, %d restarts of the database, warned: %v", r.Failed, r.Requests, r.DatabaseRestarts, r.Warned)
+	return fmt.Sprintf("%d of %d requests failed, %d restarts of the database, warned: %v, culprit killed: %v, %d innocent tasks killed %v",
+		r.Failed, r.Requests, r.DatabaseRestarts, r.Warned, r.CulpritKilled, len(r.Innocent), r.Innocent)
 }
 
 // Judge returns what is wrong with the result of a case.
@@ -116,7 +165,13 @@ func (c Case) Judge(r Result) error {
 	if r.DatabaseRestarts > 0 {
 		faults = append(faults, errors.New("the database was killed"))
 	}
-	if r.Warned == c.Fits {
+	if len(r.Innocent) > c.MaxInnocent {
+		faults = append(faults, fmt.Errorf("more than %d innocent tasks were killed: %v", c.MaxInnocent, r.Innocent))
+	}
+	if c.CulpritDies && !r.CulpritKilled {
+		faults = append(faults, errors.New("the culprit was not killed"))
+	}
+	if !c.MayWarn && r.Warned == c.Fits {
 		faults = append(faults, fmt.Errorf("warned: %v, although it fits: %v", r.Warned, c.Fits))
 	}
 	if r.Failed == r.Requests || c.LosesNoRequest && r.Failed > 0 {

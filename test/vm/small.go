@@ -28,21 +28,6 @@ const (
 	conntrackMax     = "/proc/sys/net/netfilter/nf_conntrack_max"
 )
 
-// diskScript does on the host what takes minutes under emulation: it compiles Python's modules, and makes archives that "load" need not compress.
-const diskScript = `packages=$1 disk=$2
-mkdir "$disk.work"; cd "$disk.work"; mkdir python content
-tar -xf "$packages/python.tar" -C python
-chroot python /usr/bin/python3 -c 'import psycopg2, gunicorn.app.wsgiapp, gunicorn.glogging, gunicorn.workers.sync, encodings.idna'
-tar -cf python.tar -C python .
-cp "$packages/postgres.tar" .
-
-for name in python postgres; do
-	printf '{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:%.64s"]}}' "$(sha256sum <$name.tar)" >config.json
-	printf '[{"Config":"config.json","RepoTags":["debian-%s:latest"],"Layers":["%s.tar"]}]' $name $name >manifest.json
-	tar -cf content/$name.tar manifest.json config.json $name.tar
-done
-mkfs.ext4 -q -d content "$disk" 4G`
-
 // makeDisk writes a file system with the archives of the shop's images.
 func makeDisk(ctx context.Context, file string) error {
 	packages := os.Getenv("SKEIN_APPS_PACKAGES")
@@ -50,7 +35,11 @@ func makeDisk(ctx context.Context, file string) error {
 		return errors.New(`-small needs SKEIN_APPS_PACKAGES: run ". test/setup apps"`)
 	}
 
-	if out, err := exec.CommandContext(ctx, "sh", "-ec", diskScript, "sh", packages, file).CombinedOutput(); err != nil {
+	content := file + ".content"
+	if err := small.PackImages(ctx, packages, content); err != nil {
+		return err
+	}
+	if out, err := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-d", content, file, "4G").CombinedOutput(); err != nil {
 		return fmt.Errorf("make the guest's disk: %w: %s", err, out)
 	}
 	return nil
@@ -127,7 +116,7 @@ func scaleTooFar(g *guest) error {
 	}
 	cluster.HasRunOut = func(ctx context.Context) bool { return hasRunOut(ctx, cluster) }
 	ctx := context.Background()
-	for _, archive := range []string{"postgres.tar", "python.tar"} {
+	for _, archive := range small.Archives {
 		if _, err := cluster.Skein(ctx, nil, "load", "-i", filepath.Join(smallDisk, archive)); err != nil {
 			return err
 		}

@@ -7,12 +7,33 @@ x-gunicorn: &gunicorn
     - |
       echo "$$APP" >/tmp/app.py
       [ "$$CACHE_MB" = 0 ] || fallocate -l "$${CACHE_MB}M" /tmp/cache
-      exec gunicorn --chdir /tmp --bind :8000 --workers 2 --timeout 300 app:serve
+      serve='gunicorn --chdir /tmp --bind :8000 --workers 2 --timeout 300 app:serve'
+      [ -n "$$HOG_AFTER" ] || exec $$serve
+      $$serve &
+      eval "$$HOG_AFTER"
+      exec python3 -c "$$HOG" "$$HOG_RATE"
+# dd fills its buffer, and then waits for a reader that never comes.
+x-holds-memory: &holds-memory
+  image: debian-python
+  init: true
+  command: [/bin/sh, -c, "mkfifo /tmp/f; exec dd if=/dev/zero bs=$${MB}M count=1 1<>/tmp/f"]
+x-one-of-five: &one-of-five
+  <<: *holds-memory
+  profiles: [five]
+  environment: {MB: 165}
+x-hog: &hog
+  image: debian-python
+  command: [/usr/bin/python3, -c, "${HOG}", "${HOG_RATE:-}"]
+  deploy:
+    restart_policy: {condition: none}
 x-environment: &environment
   PATH: /bin:/usr/bin
   RELEASE: ${RELEASE:-1}
   WORKER_MB: ${WORKER_MB:-45}
   CACHE_MB: ${CACHE_MB:-0}
+  HOG: ${HOG}
+  HOG_AFTER: ${HOG_AFTER:-}
+  HOG_RATE: ${HOG_RATE:-}
   APP: |
     import contextlib, os, psycopg2
 
@@ -40,7 +61,7 @@ services:
     volumes: ["pg:/data"]
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, app, -d, postgres], start_period: 10m, start_interval: 2s}
     deploy:
-      placement: {constraints: ["node.role==${DB_ROLE:-manager}"]}
+      placement: {constraints: ["node.role==${DB_ROLE}"]}
   web:
     <<: *gunicorn
     profiles: [shop]
@@ -49,7 +70,33 @@ services:
     depends_on: {db: {condition: service_healthy}}
     deploy:
       placement: {constraints: [node.role==manager]}
-      update_config: {order: start-first}
+      replicas: ${REPLICAS:-1}
+      update_config: {order: "${ORDER:-start-first}", delay: "${DELAY:-0s}"}
+  queue:
+    <<: *holds-memory
+    profiles: [shop]
+    environment: {MB: 15}
+    deploy:
+      replicas: ${QUEUE_WORKERS:-0}
+      placement: {constraints: ["node.role==${QUEUE_ROLE:-manager}"]}
+  large:
+    <<: *holds-memory
+    profiles: [large]
+    environment: {MB: "${LARGE_MB:-}"}
+    deploy:
+      placement: {constraints: ["node.role==${LARGE_ROLE:-manager}"]}
+  a: *one-of-five
+  b: *one-of-five
+  c: *one-of-five
+  d: *one-of-five
+  e: *one-of-five
+  hog:
+    <<: *hog
+    profiles: [hog]
+  store:
+    <<: *hog
+    profiles: [store]
+    volumes: ["files:/data"]
   blog:
     <<: *gunicorn
     profiles: [blog]
@@ -68,3 +115,4 @@ services:
             time.sleep(0.1)
 volumes:
   pg: {}
+  files: {}
