@@ -84,7 +84,8 @@ func (c *cluster) withRestores(fix Fix, nodeID string) Fix {
 	return fix
 }
 
-// checkData finds the volumes that a service waits for and that only a person can replace. A node that is down or drained is another cause.
+// checkData finds the volumes that a service waits for and that only a person can replace. A node that is down or drained is another cause,
+// which the tasks show. A stopped service has none, so it gets that finding here.
 func (s *service) checkData() (found []Finding) {
 	for _, v := range s.volumes() {
 		there := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool {
@@ -93,8 +94,13 @@ func (s *service) checkData() (found []Finding) {
 		broken := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool {
 			return !cp.State.Usable() && cp.State != volume.Spare && cp.State != volume.Away
 		})
-		if slices.Contains(v.Waiters, s.Spec.Name) && (broken || !there) {
+
+		switch {
+		case !slices.Contains(v.Waiters, s.Spec.Name):
+		case broken || !there:
 			found = append(found, problem("volume", s.replaceVolume(v), "%s", v.Waiting))
+		case s.health().Stopped:
+			found = append(found, problem("volume", Fix{}, "%s", v.Waiting)) // The text names the ways out.
 		}
 	}
 	return found

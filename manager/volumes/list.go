@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/manager/store/stopstate"
 )
 
 // List returns all volumes by name, also one that has no copy and that a task waits for.
@@ -78,9 +79,15 @@ type Wait struct {
 	Service *store.Service
 	Volume  string
 	Why     string
+	Stopped bool // Its stack is, so it will wait from its start on.
 }
 
-func (w Wait) String() string { return "service " + w.Service.Name + " waits: " + w.Why }
+func (w Wait) String() string {
+	if w.Stopped {
+		return "service " + w.Service.Name + " cannot be started: " + w.Why
+	}
+	return "service " + w.Service.Name + " waits: " + w.Why
+}
 
 // Waiting returns one Wait for each service and volume.
 func (c *Catalog) Waiting() (waits []Wait) {
@@ -88,6 +95,12 @@ func (c *Catalog) Waiting() (waits []Wait) {
 		if len(c.needsOf(svc, svc.Spec, 1))+len(c.Unnamed(svc.Spec)) == 0 {
 			continue
 		}
+
+		if stopstate.IsStopped(c.tx, svc) {
+			waits = append(waits, c.waitsOfStopped(svc)...)
+			continue
+		}
+
 		for _, t := range c.tx.TasksByService(svc.Id) {
 			w := c.waitOf(svc, t)
 			if w.Why != "" && !slices.ContainsFunc(waits, func(o Wait) bool { return o.Volume == w.Volume && o.Service == svc }) {
@@ -112,17 +125,17 @@ func (c *Catalog) waitOf(svc *store.Service, t *store.Task) (wait Wait) {
 			}
 		}
 		if p.Wait != "" && !p.Later {
-			return Wait{svc, p.Volume, p.Wait}
+			return Wait{Service: svc, Volume: p.Volume, Why: p.Wait}
 		}
 	}
 	for _, n := range c.needsOf(svc, svc.Revs[t.Revision], t.Slot) {
 		if r := c.renamingTo(svc, svc.Revs[t.Revision], n.Name); r != nil && r.Service != svc.Name {
-			return Wait{svc, n.Name, r.whyOthersWait()}
+			return Wait{Service: svc, Volume: n.Name, Why: r.whyOthersWait()}
 		}
 		cp := c.On(n.Name, t.NodeID)
 		if cp != nil && cp.State == volume.Spare && t.State < api.TaskRunning {
 			if why := c.whyNotOnSpare(svc, t.Slot, cp); why != "" {
-				return Wait{svc, n.Name, why}
+				return Wait{Service: svc, Volume: n.Name, Why: why}
 			}
 		}
 		if cp == nil || !cp.counts() {
@@ -131,7 +144,7 @@ func (c *Catalog) waitOf(svc *store.Service, t *store.Task) (wait Wait) {
 		switch state := c.State(cp); {
 		case state == volume.Conflict, state == volume.Missing && t.State < api.TaskRunning, state == volume.Away && c.holds(svc, cp) && c.Stays(svc, t):
 			if wait.Why == "" || cp.HasDatabaseOf(svc.Spec) {
-				wait = Wait{svc, n.Name, c.Why(cp)}
+				wait = Wait{Service: svc, Volume: n.Name, Why: c.Why(cp)}
 			}
 		}
 	}

@@ -26,12 +26,15 @@ func (f *findings) data(tx store.ReadTx) {
 	f.try(func() { f.unsavedFiles(tx) }, health.Backup)
 }
 
-// waitingVolumes finds those that keep a task from running. The service's own condition is that it lacks the task.
+// waitingVolumes finds those that keep a task from running. The service's own condition is that it lacks the task, unless it is stopped.
 func (f *findings) waitingVolumes(tx store.ReadTx) {
 	for _, w := range volumes.Open(tx, placement.Fits).Waiting() {
 		c := condition(health.Volume, "volume", api.TaskID(w.Volume, 0, "", 0), w.Volume, w.Service.Spec.Labels[api.StackLabel])
 		c.Cause = ofService("", w.Service).Subject()
-		f.raise(c, "%s", w)
+		c = f.raise(c, "%s", w)
+		if w.Stopped {
+			f.affect([]string{w.Service.Name}, health.Volume, c)
+		}
 	}
 	for _, v := range csi.Volumes(tx) {
 		c := condition(health.Volume, "volume", api.TaskID(v.Name, 1, "", 0), v.Name, v.Stack)
