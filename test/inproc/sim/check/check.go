@@ -16,7 +16,7 @@ import (
 
 // Violation is one invariant that does not hold.
 type Violation struct {
-	Rule string // "I1" to "I15"
+	Rule string // "I1" to "I16"
 	Text string
 }
 

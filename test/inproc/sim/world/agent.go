@@ -315,7 +315,7 @@ func (n *node) report(r *api.TaskReport) {
 	s.toManager(hear)
 	if n.w.chance(0.05) {
 		n.w.after(n.w.between(0, 2*time.Second), func() {
-			if n.session == s {
+			if n.session == s && !n.isOutdated(r) {
 				s.toManager(hear)
 			}
 		})

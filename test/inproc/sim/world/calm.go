@@ -79,6 +79,7 @@ func (w *World) look(what string, strict bool) {
 	w.note("look: %s", what)
 	w.compare()
 	w.state(func(tx store.ReadTx) { w.failed(w.check.Calm(tx, w.machines(), defaultHistory, strict)) })
+	w.state(func(tx store.ReadTx) { w.failed(w.checkReports(tx)) })
 	if now := w.log.observer.Version(); now > version+8 {
 		w.fail("%s: %d entries were written although nothing happens", what, now-version)
 	}

@@ -67,6 +67,7 @@ type dispatcher struct {
 	reports  map[string]*api.TaskReport
 	statuses map[string]*api.NodeStatus
 	hellos   map[string]bool
+	inFlight map[string]*api.TaskReport
 	writing  bool
 	poked    bool
 }
@@ -389,15 +390,32 @@ func (d *dispatcher) intake(node string, reports []*api.TaskReport) {
 			if t == nil || t.NodeID != node || t.State < api.TaskAssigned || state < t.State || state < api.TaskAccepted || state > api.TaskRejected {
 				continue
 			}
-			switch state {
-			case api.TaskAccepted, api.TaskPreparing, api.TaskStarting:
-				continue // soft
+
+			isPending := d.reports[r.TaskId] != nil || d.inFlight[r.TaskId] != nil
+			if d.w.cfg.Hooks.IgnorePending {
+				isPending = false
 			}
-			if s := t.Status; s == nil || s.State != r.State || s.Message != r.Message || s.Err != r.Err {
+			if !isSoft(r) && (isPending || !isStored(t, r)) {
 				d.report(r)
 			}
 		}
 	})
+}
+
+func isSoft(r *api.TaskReport) bool {
+	return slices.Contains([]api.TaskState{api.TaskAccepted, api.TaskPreparing, api.TaskStarting}, api.TaskState(r.State))
+}
+
+func isStored(t *store.Task, r *api.TaskReport) bool {
+	s := t.Status
+	return s != nil && s.State == r.State && s.Message == r.Message && s.Err == r.Err
+}
+
+// reportAgain queues a report of a failed batch, unless a newer one of the same state has come.
+func (d *dispatcher) reportAgain(r *api.TaskReport) {
+	if d.reports[r.TaskId].GetState() != r.State {
+		d.report(r)
+	}
 }
 
 func (d *dispatcher) report(r *api.TaskReport) {
@@ -454,18 +472,35 @@ func (d *dispatcher) write() {
 	}
 	for _, id := range d.order {
 		r := d.reports[id]
-		add(func() { d.report(r) }, &api.Change{Kind: &api.Change_ReportTask{ReportTask: r}})
+		add(func() { d.reportAgain(r) }, &api.Change{Kind: &api.Change_ReportTask{ReportTask: r}})
 	}
 	if len(txns) == 0 {
 		return
 	}
 	clear(d.hellos)
 	clear(d.statuses)
-	clear(d.reports)
+	d.inFlight = d.reports
+	d.reports = map[string]*api.TaskReport{}
 	d.order = nil
 	d.writing = true
+
+	if !d.w.hasSlowCommits() {
+		d.commit(txns, back)
+		return
+	}
+	d.w.after(d.w.between(0, slowestCommit), func() {
+		if d.alive() {
+			d.commit(txns, back)
+			d.poke()
+		}
+	})
+}
+
+// commit ends the flight of a batch. For each transaction, back has the function that queues it again.
+func (d *dispatcher) commit(txns []*api.Txn, back []func()) {
 	_, results, err := d.t.m.store.Batch(context.Background(), txns)
 	d.writing = false
+	d.inFlight = nil
 	if err != nil {
 		for _, again := range back {
 			again()

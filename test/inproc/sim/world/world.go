@@ -19,6 +19,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/test/inproc/sim/check"
+	"skein/test/seeds"
 )
 
 // Config of one history.
@@ -51,6 +52,8 @@ type Hooks struct {
 	SecretsEverywhere bool
 	// NoStop has agents report an end without ending the container.
 	NoStop bool
+	// IgnorePending has the dispatcher drop a report that equals the store, although another one is on its way there.
+	IgnorePending bool
 }
 
 // Result says how a history went.
@@ -241,7 +244,12 @@ func (w *World) begin() {
 	w.users = newUsers(w)
 	w.users.begin()
 	w.faults()
+	if w.hasSlowCommits() {
+		w.pauseTasks()
+	}
 }
+
+func (w *World) hasSlowCommits() bool { return seeds.HasSlowCommits(w.cfg.Seed) }
 
 // state is what the whole log says.
 func (w *World) state(f func(store.ReadTx)) { w.log.observer.View(f) }

@@ -3,6 +3,7 @@ package world
 import (
 	"errors"
 	"flag"
+	"slices"
 	"testing"
 	"time"
 
@@ -38,6 +39,25 @@ func play(t *testing.T, cfg Config) Result {
 
 func TestSeeds(t *testing.T) {
 	seeds.Control.PlaySample(t, *from, *count, func(t *testing.T, seed uint64) { play(t, Config{Seed: seed}) })
+}
+
+func TestSlowCommits(t *testing.T) {
+	for i := range *count / 10 {
+		seeds.Control.PlayOne(t, seeds.FirstSlow+*from+i, func(t *testing.T, seed uint64) { play(t, Config{Seed: seed}) })
+	}
+}
+
+func TestSlowCommitsFindADroppedReport(t *testing.T) {
+	const histories = 25
+
+	for i := range uint64(histories) {
+		r := Run(Config{Seed: seeds.FirstSlow + i, Hooks: Hooks{IgnorePending: true}})
+		if slices.Contains(brokenRules(r.Err), "I16") {
+			t.Logf("found with seed %d: %.400v", r.Seed, r.Err)
+			return
+		}
+	}
+	t.Errorf("not found in %d histories", histories)
 }
 
 // TestSameSeedSameHistory: what fails can be played again.
