@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/printable"
+	"skein/manager/api/volume"
 	"skein/runtime/reason"
 )
 
@@ -51,6 +52,10 @@ func (s *service) startFailure(t api.Task) Finding {
 	why, spec, host := t.Why(), orZero(t.Spec.ContainerSpec), s.hostOf(t.NodeID)
 	switch why.Code {
 	case reason.BindSource:
+		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return why.Node != "" && volume.BoundFolder(m) == why.Name }) {
+			fix := run("mkdir -p -- {}", why.Name).On(why.Node).WithNote("Create it on that node only. If it is on a disk that is not mounted, mount that instead.")
+			return problem("bind-source", fix, "the folder %s, which a volume binds, does not exist on node %s", why.Name, why.Node)
+		}
 		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return m.Source == why.Name }) {
 			fix := run("mkdir -p -- {}", why.Name).On(host).WithNote("If it is to hold data, or is a file, copy that there. Every node that may run the task needs it.")
 			return problem("bind-source", fix, "%s does not exist on node %s", why.Name, host)

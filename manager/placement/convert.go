@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -129,8 +129,8 @@ func driversOf(t *swarm.TaskSpec) []scheduler.Plugin {
 		return out
 	}
 	for _, m := range t.ContainerSpec.Mounts {
-		if o := m.VolumeOptions; m.Type == mount.TypeVolume && o != nil && o.DriverConfig != nil && o.DriverConfig.Name != "" && o.DriverConfig.Name != "local" {
-			add("Volume", o.DriverConfig.Name)
+		if storage := volume.StorageOf(m); storage.Kind == volume.StoragePlugin {
+			add("Volume", storage.Plugin)
 		}
 	}
 	return out

@@ -66,7 +66,7 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 		stack := h.stacks[g.stack]
 		members := slices.DeleteFunc(slices.Clone(stack), func(s *store.Service) bool { return !g.Has(s) })
 		if home = h.byVolumes(members, stack, store.LocalVolumes); home == (groupHome{}) {
-			home = h.byVolumes(members, nil, dataBinds)
+			home = h.byVolumes(members, nil, h.dataBinds)
 		}
 		if home == (groupHome{}) {
 			home = h.byVolumes(members, nil, h.holdingAnonymous)
@@ -136,8 +136,8 @@ func isVacated(n *store.Node) bool {
 }
 
 // dataBinds are the paths of the node that a service writes data to.
-func dataBinds(spec *swarm.ServiceSpec) (paths []string) {
-	for _, n := range volumes.Needs(spec, "", 1) {
+func (h *groupHomes) dataBinds(spec *swarm.ServiceSpec) (paths []string) {
+	for _, n := range volumes.NeedsIn(h.view, h.view.ServiceByName(spec.Name), spec, 1) {
 		if n.Kind == volume.Bind {
 			paths = append(paths, n.Name)
 		}

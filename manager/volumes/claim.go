@@ -34,7 +34,7 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 		return &volumepb.Answer{Wait: "its node has not reported its volumes since the cluster was recovered"}
 	}
 	svc := c.tx.Service(t.ServiceID)
-	answer := &volumepb.Answer{}
+	answer := &volumepb.Answer{BoundFolders: c.boundFoldersToRecord(svc, t)}
 	if KeepsUnnamed(svc.Spec) {
 		answer.KeepUnnamed = []string{t.ID}
 	}
@@ -44,6 +44,10 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 		answer.Again = len(c.Switches()) > 0 // A node learns of a switch from the answer to a report.
 	}
 	if answer.Wait != "" || !r.Start {
+		return answer
+	}
+	answer.MissingFolder = c.missingFolder(t, answer.BoundFolders, r.Found)
+	if answer.MissingFolder != nil {
 		return answer
 	}
 	answer.Wait = c.awaitOtherWriter(svc, t)

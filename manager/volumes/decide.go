@@ -114,7 +114,7 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 func (c *Catalog) servicesOf(name string, used []*Copy) []*store.Service {
 	return slices.DeleteFunc(slices.Clone(c.tx.Services()), func(svc *store.Service) bool {
 		hasStarted := slices.ContainsFunc(used, func(cp *Copy) bool { return len(cp.Users[svc.Name]) > 0 && c.mounts(svc, cp) })
-		return !hasStarted && !slices.ContainsFunc(Needs(svc.Spec, svc.Id, 1), func(n Need) bool { return n.Name == name })
+		return !hasStarted && !slices.ContainsFunc(NeedsIn(c.tx, svc, svc.Spec, 1), func(n Need) bool { return n.Name == name })
 	})
 }
 

@@ -56,7 +56,7 @@ func (c *Catalog) replicasShareFolder(svc *store.Service) bool {
 	}
 
 	sharesFolder := false
-	for _, need := range Needs(svc.Spec, svc.Id, 1) {
+	for _, need := range NeedsIn(c.tx, svc, svc.Spec, 1) {
 		shared := c.Shared(need.Name)
 		if len(shared) > 1 {
 			return false // The data is split already, and only a person may choose a copy.

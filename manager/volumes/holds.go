@@ -183,8 +183,11 @@ func (c *Catalog) GroupMayLeave(svc *store.Service) bool {
 		if len(c.HoldingAnonymous(member)) > 0 {
 			return false
 		}
-		for _, n := range Needs(member.Spec, member.Id, 1) {
+		for _, n := range NeedsIn(c.tx, member, member.Spec, 1) {
 			shared := c.Shared(n.Name)
+			if n.BoundFolder && len(shared) == 0 {
+				continue // It is on a network file system.
+			}
 			mayBeUnrecorded := len(shared) == 0 && hasGroupLabel(svc) // Only a label brings jobs into a group.
 			if mayBeUnrecorded || len(c.holding(member, shared)) > 0 {
 				return false

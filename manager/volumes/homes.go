@@ -186,6 +186,7 @@ func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Ch
 	}
 	if all {
 		c.adoptHomesOn("")
+		c.forgetFreeServices()
 		for _, svc := range tx.Services() {
 			c.markVolumesOfSingle(svc)
 		}

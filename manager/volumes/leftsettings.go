@@ -73,7 +73,7 @@ func (c *Catalog) settingsOf(svc *store.Service) (list []LeftSettings) {
 
 // NeedOf returns how a service mounts the volume of a copy. It is zero if the spec does not name the volume.
 func (c *Copy) NeedOf(svc *store.Service) Need {
-	for _, n := range Needs(svc.Spec, svc.Id, c.SlotOf(svc)) {
+	for _, n := range allNeeds(svc.Spec, svc.Id, c.SlotOf(svc)) {
 		if n.Name == c.Name {
 			return n
 		}

@@ -64,7 +64,7 @@ func (c *Catalog) Split(name string) (nodes []string) {
 		}
 		nodes = append(nodes, cp.Hostname)
 		for _, svc := range users {
-			written = written || slices.ContainsFunc(Needs(svc.Spec, svc.Id, 1), func(n Need) bool { return n.Name == name && n.Writes })
+			written = written || slices.ContainsFunc(NeedsIn(c.tx, svc, svc.Spec, 1), func(n Need) bool { return n.Name == name && n.Writes })
 		}
 	}
 	if len(nodes) < 2 || !written {

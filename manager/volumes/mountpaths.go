@@ -13,7 +13,7 @@ import (
 // PathIn returns where the tasks of a spec mount a copy, or the copy's name if that is not known.
 func (c *Copy) PathIn(spec *swarm.ServiceSpec) string {
 	for _, m := range containerOf(spec).Mounts {
-		if path.Clean(m.Source) == c.Name {
+		if path.Clean(m.Source) == c.Name || volume.BoundFolder(m) == c.Name {
 			return path.Clean(m.Target)
 		}
 	}

@@ -18,13 +18,24 @@ type Need struct {
 	Name   string
 	Kind   volume.Kind
 	Writes bool
-	source string // as the spec has it, perhaps a template
-	stack  string // that creates it; "" for an external one
+	// BoundFolder marks a bind that the spec mounts only through a volume with o=bind.
+	BoundFolder bool
+	source      string // as the spec has it, perhaps a template
+	stack       string // that creates it; "" for an external one
 }
 
 // Needs returns the named local volumes and the binds with data that a slot of a service mounts. A name that depends on the node or on the
-// task is not found in any record: such data is never another task's.
-func Needs(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []Need) {
+// task is not found in any record: such data is never another task's. Bound folders are left out: see NeedsIn.
+func Needs(spec *swarm.ServiceSpec, serviceID string, slot uint64) []Need {
+	return slices.DeleteFunc(allNeeds(spec, serviceID, slot), func(n Need) bool { return n.BoundFolder })
+}
+
+// NeedsIn is Needs with the bound folders that count as binds in a cluster. spec is that of one of the service's revisions.
+func NeedsIn(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec, slot uint64) []Need {
+	return slices.DeleteFunc(allNeeds(spec, svc.Id, slot), func(n Need) bool { return n.BoundFolder && !countsAsBind(tx, svc, n.Name) })
+}
+
+func allNeeds(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []Need) {
 	if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
 		return nil
 	}
@@ -37,13 +48,21 @@ func Needs(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []Need
 			task := api.TemplateTask{Slot: slot, ServiceID: serviceID, ServiceName: spec.Name, ServiceLabels: spec.Labels}
 			m.Source, _ = api.ExpandTemplate(m.Source, task.Values(), nil) // the node reports a bad template
 		}
-		if volume.IsLocal(m) {
-			n.Name = m.Source
-		} else {
-			n.Name, n.Kind = volume.DataBind(m), volume.Bind
+
+		storage := volume.StorageOf(m)
+		n.Name = storage.CopyName()
+		if !storage.IsLocalVolume() {
+			n.Kind = volume.Bind
 		}
+		if storage.Kind == volume.StorageBoundFolder {
+			n.BoundFolder = true
+			n.source = storage.Path
+			n.stack = ""
+		}
+
 		if i := slices.IndexFunc(needs, func(o Need) bool { return o.Name == n.Name }); i >= 0 {
 			needs[i].Writes = needs[i].Writes || n.Writes
+			needs[i].BoundFolder = needs[i].BoundFolder && n.BoundFolder
 		} else if n.Name != "" {
 			needs = append(needs, n)
 		}
@@ -53,7 +72,7 @@ func Needs(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []Need
 
 // needsOf adds the anonymous volumes that the slot has had, or that were restored for it.
 func (c *Catalog) needsOf(svc *store.Service, spec *swarm.ServiceSpec, slot uint64) []Need {
-	needs := Needs(spec, svc.Id, slot)
+	needs := NeedsIn(c.tx, svc, spec, slot)
 	if !KeepsUnnamed(spec) {
 		return needs
 	}
@@ -105,7 +124,7 @@ func (c *Catalog) mounts(svc *store.Service, cp *Copy) bool {
 		return KeepsUnnamed(svc.Spec) && !isCovered(svc.Spec, cp.Name)
 	}
 	return slices.ContainsFunc(cp.Users[svc.Name], func(slot uint64) bool {
-		return slices.ContainsFunc(Needs(svc.Spec, svc.Id, slot), func(n Need) bool { return n.Name == cp.Name || isPerNode(n.source) })
+		return slices.ContainsFunc(NeedsIn(c.tx, svc, svc.Spec, slot), func(n Need) bool { return n.Name == cp.Name || isPerNode(n.source) })
 	})
 }
 

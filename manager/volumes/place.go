@@ -287,7 +287,7 @@ func (c *Catalog) Stays(svc *store.Service, t *store.Task) bool {
 
 // HasData reports whether a service has had data on a node, which a move of its tasks would leave behind.
 func (c *Catalog) HasData(svc *store.Service) bool {
-	return !roams(svc) && (len(c.Unnamed(svc.Spec)) > 0 || slices.ContainsFunc(Needs(svc.Spec, svc.Id, 1), func(n Need) bool { return len(c.Data(n.Name)) > 0 }))
+	return !roams(svc) && (len(c.Unnamed(svc.Spec)) > 0 || slices.ContainsFunc(NeedsIn(c.tx, svc, svc.Spec, 1), func(n Need) bool { return len(c.Data(n.Name)) > 0 }))
 }
 
 // Why says why no task starts on a copy, and what a person can do.

@@ -44,7 +44,7 @@ func (c *Catalog) writesOnlyScratch(svc *store.Service) bool {
 		case c.isScratchFolder(m):
 			hasScratch = true
 		case isAnonymous(m) && volume.IsCachePath(m.Target):
-		case volume.IsLocal(m), volume.DataBind(m) != "":
+		case volume.IsLocal(m), volume.StorageOf(m).DataPath() != "":
 			return false
 		}
 	}

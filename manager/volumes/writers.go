@@ -8,7 +8,6 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/api/rollout"
 	"skein/manager/api/volume"
@@ -70,10 +69,8 @@ func soleWriter(spec *swarm.ServiceSpec, writtenAnonymous string) string {
 
 // writesToDirectory reports whether a mount is a volume that stands for a directory of the node.
 func writesToDirectory(m mount.Mount) bool {
-	if m.ReadOnly || m.VolumeOptions == nil || m.VolumeOptions.DriverConfig == nil {
-		return false
-	}
-	return slices.Contains(strings.Split(m.VolumeOptions.DriverConfig.Options[api.VolumeFlags], ","), "bind")
+	storage := volume.StorageOf(m)
+	return storage.Kind == volume.StorageBoundFolder && !storage.ReadOnly
 }
 
 func hasCanary(spec *swarm.ServiceSpec) bool {

@@ -53,6 +53,8 @@ type Disk interface {
 	Remove(ctx context.Context, name string) error
 	// Holders returns the tasks whose containers have it and have not ended, and whether each runs.
 	Holders(name string) map[string]bool
+	// BoundFolders returns the folders that the container of a task may write to through volumes with o=bind.
+	BoundFolders(task string) []string
 	// Anonymous returns the tasks that run with unnamed volumes which would be deleted with them, and KeepUnnamed gives those to the slot.
 	Anonymous() []string
 	KeepUnnamed(task string) error
@@ -306,6 +308,12 @@ func (s *Syncer) Prepare(ctx context.Context, id string, names []string) (*volum
 // Start returns nil when a task may start: the cluster has a record of its data, and no task that was told to stop has any of it, unless
 // their services go on sharing that.
 func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
+	folders, err := s.foldersToClaim(ctx, id, names)
+	if err != nil {
+		return err
+	}
+	names = slices.Concat(names, folders)
+
 	if err := s.checkVacated(id, names); err != nil {
 		return err
 	}
@@ -396,6 +404,8 @@ func (s *Syncer) claim(ctx context.Context, id string, names []string, start boo
 		}
 		s.Changed()
 		return nil, task.Waiting(answer.Wait)
+	case answer.MissingFolder != nil:
+		return nil, missingFolderError(answer.MissingFolder)
 	}
 	if i := slices.IndexFunc(found, (*volumepb.Found).GetAbsent); start && i >= 0 {
 		return nil, fmt.Errorf("volume %s has vanished since the container was made", found[i].Name)

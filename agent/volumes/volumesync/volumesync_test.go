@@ -103,6 +103,8 @@ func (w *world) Cleared() []*volumepb.Stamp           { return nil }
 func (w *world) Anonymous() []string                  { return nil }
 func (w *world) Check([]string) error                 { return w.leaseErr }
 
+func (*world) BoundFolders(string) []string { return nil }
+
 func (w *world) Holders(string) map[string]bool {
 	defer w.lock()()
 	return w.holders

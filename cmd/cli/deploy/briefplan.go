@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -55,18 +56,21 @@ func countGrave(notices []project.PlanNotice, planned []volume.Planned) (count i
 	return count
 }
 
-func backupWarning(planned []volume.Planned) []project.PlanNotice {
-	var names []string
+// backupWarning returns one notice for each advice.
+func backupWarning(planned []volume.Planned) (notices []project.PlanNotice) {
+	namesByAdvice := map[string][]string{}
 	for _, v := range planned {
-		if v.NoBackup && !slices.Contains(names, v.Name) {
-			names = append(names, v.Name)
+		if v.NoBackup && !slices.Contains(namesByAdvice[v.BackupAdvice], v.Name) {
+			namesByAdvice[v.BackupAdvice] = append(namesByAdvice[v.BackupAdvice], v.Name)
 		}
 	}
-	if len(names) == 0 {
-		return nil
+
+	for _, advice := range slices.Sorted(maps.Keys(namesByAdvice)) {
+		names := strings.Join(namesByAdvice[advice], ", ")
+		text := "no backup of " + names + ": " + cmp.Or(advice, `add "x-skein: {backup: {to: TARGET}}" to the file`)
+		notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, AboutData: true})
 	}
-	text := "no backup of " + strings.Join(names, ", ") + `: add "x-skein: {backup: {to: TARGET}}" to the file`
-	return []project.PlanNotice{{Severity: project.Warns, Text: text, AboutData: true}}
+	return notices
 }
 
 // notableVolumes leaves out the volumes that stay with their services on their one node.

@@ -9,12 +9,13 @@ const (
 	OutsideStack   Gap = "outside-stack"   // a volume that the setting of no stack would cover
 	OutsideProject Gap = "outside-project" // a path of a node
 	SingleFile     Gap = "single-file"     // a file of a project that is bound by itself
+	OtherStorage   Gap = "other-storage"   // a volume with a driver or a device, or a path on a network file system
 	TurnedOff      Gap = "off"
 	OfPreview      Gap = "preview" // data that is meant to be thrown away
 )
 
 // Gaps lists those that a person should know of, the easiest to close first.
-var Gaps = []Gap{NoSetting, OutsideStack, SingleFile, OutsideProject, TurnedOff}
+var Gaps = []Gap{NoSetting, OutsideStack, SingleFile, OutsideProject, OtherStorage, TurnedOff}
 
 // Noun names the data that has the gap.
 func (g Gap) Noun() string {
@@ -25,6 +26,8 @@ func (g Gap) Noun() string {
 		return "paths outside a project"
 	case SingleFile:
 		return "single files that services write to"
+	case OtherStorage:
+		return "volumes with a driver or a device, and network file systems,"
 	case TurnedOff:
 		return `volumes with "backup: off"`
 	}
@@ -41,6 +44,9 @@ func (g Gap) Advice() string {
 			"A folder of a project that was last deployed with an older version needs one more deploy."
 	case SingleFile:
 		return "Only folders are backed up: put the file into a folder, and mount that."
+	case OtherStorage:
+		return "Skein does not back up volumes with a driver or a device (such as o=bind), or network file systems: " +
+			"use another tool, or move the data into a plain named volume."
 	case TurnedOff:
 		return `The volume has "backup: off". If it needs backups, change that and deploy.`
 	}

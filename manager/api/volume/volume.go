@@ -133,6 +133,8 @@ type Planned struct {
 	Note   string   `json:",omitempty"`
 	// NoBackup: nothing backs it up. Note says so too, where it has nothing else to say.
 	NoBackup bool `json:",omitempty"`
+	// BackupAdvice is set with NoBackup if a setting at the top of the Compose file would not cover it.
+	BackupAdvice string `json:",omitempty"`
 }
 
 // NoteNoBackup is that Note.

@@ -402,6 +402,8 @@ type Answer struct {
 	KeepUnnamed    []string               `protobuf:"bytes,5,rep,name=keep_unnamed,json=keepUnnamed,proto3" json:"keep_unnamed,omitempty"`          // the tasks asked about whose slots keep their unnamed volumes
 	Switches       []*Switch              `protobuf:"bytes,6,rep,name=switches,proto3" json:"switches,omitempty"`                                   // of a report: those that are decided for this node and not done
 	ProjectFolders []string               `protobuf:"bytes,7,rep,name=project_folders,json=projectFolders,proto3" json:"project_folders,omitempty"` // of a claim: the binds that are folders of a project
+	BoundFolders   []string               `protobuf:"bytes,8,rep,name=bound_folders,json=boundFolders,proto3" json:"bound_folders,omitempty"`       // of a claim: the folders of the task's o=bind volumes that it has to claim as binds
+	MissingFolder  *MissingFolder         `protobuf:"bytes,9,opt,name=missing_folder,json=missingFolder,proto3" json:"missing_folder,omitempty"`    // of a claim: the task fails, because one of those does not exist
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -485,6 +487,72 @@ func (x *Answer) GetProjectFolders() []string {
 	return nil
 }
 
+func (x *Answer) GetBoundFolders() []string {
+	if x != nil {
+		return x.BoundFolders
+	}
+	return nil
+}
+
+func (x *Answer) GetMissingFolder() *MissingFolder {
+	if x != nil {
+		return x.MissingFolder
+	}
+	return nil
+}
+
+type MissingFolder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	CreateOn      string                 `protobuf:"bytes,2,opt,name=create_on,json=createOn,proto3" json:"create_on,omitempty"` // a host name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MissingFolder) Reset() {
+	*x = MissingFolder{}
+	mi := &file_volumes_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MissingFolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MissingFolder) ProtoMessage() {}
+
+func (x *MissingFolder) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MissingFolder.ProtoReflect.Descriptor instead.
+func (*MissingFolder) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *MissingFolder) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *MissingFolder) GetCreateOn() string {
+	if x != nil {
+		return x.CreateOn
+	}
+	return ""
+}
+
 // Switch puts a spare in the place of a volume. It is done when the volume has the stamp.
 type Switch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -501,7 +569,7 @@ type Switch struct {
 
 func (x *Switch) Reset() {
 	*x = Switch{}
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +581,7 @@ func (x *Switch) String() string {
 func (*Switch) ProtoMessage() {}
 
 func (x *Switch) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +594,7 @@ func (x *Switch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Switch.ProtoReflect.Descriptor instead.
 func (*Switch) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{5}
+	return file_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Switch) GetStamp() *Stamp {
@@ -589,7 +657,7 @@ type ReplaceRequest struct {
 
 func (x *ReplaceRequest) Reset() {
 	*x = ReplaceRequest{}
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +669,7 @@ func (x *ReplaceRequest) String() string {
 func (*ReplaceRequest) ProtoMessage() {}
 
 func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +682,7 @@ func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{6}
+	return file_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReplaceRequest) GetNodeId() string {
@@ -648,7 +716,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +728,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +741,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{7}
+	return file_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Replaced) GetAside() string {
@@ -701,7 +769,7 @@ type SeedConflicts struct {
 
 func (x *SeedConflicts) Reset() {
 	*x = SeedConflicts{}
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +781,7 @@ func (x *SeedConflicts) String() string {
 func (*SeedConflicts) ProtoMessage() {}
 
 func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +794,7 @@ func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflicts.ProtoReflect.Descriptor instead.
 func (*SeedConflicts) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{8}
+	return file_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SeedConflicts) GetNodeId() string {
@@ -762,7 +830,7 @@ type SeedConflict struct {
 
 func (x *SeedConflict) Reset() {
 	*x = SeedConflict{}
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +842,7 @@ func (x *SeedConflict) String() string {
 func (*SeedConflict) ProtoMessage() {}
 
 func (x *SeedConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +855,7 @@ func (x *SeedConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflict.ProtoReflect.Descriptor instead.
 func (*SeedConflict) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{9}
+	return file_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SeedConflict) GetTarget() string {
@@ -820,7 +888,7 @@ type SeedResolution struct {
 
 func (x *SeedResolution) Reset() {
 	*x = SeedResolution{}
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +900,7 @@ func (x *SeedResolution) String() string {
 func (*SeedResolution) ProtoMessage() {}
 
 func (x *SeedResolution) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +913,7 @@ func (x *SeedResolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedResolution.ProtoReflect.Descriptor instead.
 func (*SeedResolution) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{10}
+	return file_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SeedResolution) GetReplace() []string {
@@ -867,7 +935,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +947,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +960,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{11}
+	return file_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RefreshRequest) GetMeasure() bool {
@@ -932,7 +1000,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1012,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1025,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{12}
+	return file_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemoveRequest) GetName() string {
@@ -976,7 +1044,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1056,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1069,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{13}
+	return file_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Done) GetKnowsInner() bool {
@@ -1056,7 +1124,7 @@ const file_volumes_proto_rawDesc = "" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12-\n" +
 	"\x05found\x18\x03 \x03(\v2\x17.skein.volumes.v1.FoundR\x05found\x121\n" +
 	"\aremoved\x18\x04 \x03(\v2\x17.skein.volumes.v1.StampR\aremoved\x12\x14\n" +
-	"\x05start\x18\x05 \x01(\bR\x05start\"\xfc\x01\n" +
+	"\x05start\x18\x05 \x01(\bR\x05start\"\xe9\x02\n" +
 	"\x06Answer\x12/\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x17.skein.volumes.v1.StampR\x06stamps\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\tR\x04wait\x12\x15\n" +
@@ -1064,7 +1132,12 @@ const file_volumes_proto_rawDesc = "" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12!\n" +
 	"\fkeep_unnamed\x18\x05 \x03(\tR\vkeepUnnamed\x124\n" +
 	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\x12'\n" +
-	"\x0fproject_folders\x18\a \x03(\tR\x0eprojectFolders\"\xbe\x02\n" +
+	"\x0fproject_folders\x18\a \x03(\tR\x0eprojectFolders\x12#\n" +
+	"\rbound_folders\x18\b \x03(\tR\fboundFolders\x12F\n" +
+	"\x0emissing_folder\x18\t \x01(\v2\x1f.skein.volumes.v1.MissingFolderR\rmissingFolder\"@\n" +
+	"\rMissingFolder\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1b\n" +
+	"\tcreate_on\x18\x02 \x01(\tR\bcreateOn\"\xbe\x02\n" +
 	"\x06Switch\x12-\n" +
 	"\x05stamp\x18\x01 \x01(\v2\x17.skein.volumes.v1.StampR\x05stamp\x12\x14\n" +
 	"\x05spare\x18\x02 \x01(\tR\x05spare\x12\x14\n" +
@@ -1125,56 +1198,58 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_volumes_proto_goTypes = []any{
 	(*Found)(nil),          // 0: skein.volumes.v1.Found
 	(*Stamp)(nil),          // 1: skein.volumes.v1.Stamp
 	(*ReportRequest)(nil),  // 2: skein.volumes.v1.ReportRequest
 	(*ClaimRequest)(nil),   // 3: skein.volumes.v1.ClaimRequest
 	(*Answer)(nil),         // 4: skein.volumes.v1.Answer
-	(*Switch)(nil),         // 5: skein.volumes.v1.Switch
-	(*ReplaceRequest)(nil), // 6: skein.volumes.v1.ReplaceRequest
-	(*Replaced)(nil),       // 7: skein.volumes.v1.Replaced
-	(*SeedConflicts)(nil),  // 8: skein.volumes.v1.SeedConflicts
-	(*SeedConflict)(nil),   // 9: skein.volumes.v1.SeedConflict
-	(*SeedResolution)(nil), // 10: skein.volumes.v1.SeedResolution
-	(*RefreshRequest)(nil), // 11: skein.volumes.v1.RefreshRequest
-	(*RemoveRequest)(nil),  // 12: skein.volumes.v1.RemoveRequest
-	(*Done)(nil),           // 13: skein.volumes.v1.Done
-	nil,                    // 14: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	nil,                    // 15: skein.volumes.v1.Switch.LabelsEntry
+	(*MissingFolder)(nil),  // 5: skein.volumes.v1.MissingFolder
+	(*Switch)(nil),         // 6: skein.volumes.v1.Switch
+	(*ReplaceRequest)(nil), // 7: skein.volumes.v1.ReplaceRequest
+	(*Replaced)(nil),       // 8: skein.volumes.v1.Replaced
+	(*SeedConflicts)(nil),  // 9: skein.volumes.v1.SeedConflicts
+	(*SeedConflict)(nil),   // 10: skein.volumes.v1.SeedConflict
+	(*SeedResolution)(nil), // 11: skein.volumes.v1.SeedResolution
+	(*RefreshRequest)(nil), // 12: skein.volumes.v1.RefreshRequest
+	(*RemoveRequest)(nil),  // 13: skein.volumes.v1.RemoveRequest
+	(*Done)(nil),           // 14: skein.volumes.v1.Done
+	nil,                    // 15: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	nil,                    // 16: skein.volumes.v1.Switch.LabelsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
 	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
-	14, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	15, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
 	1,  // 3: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
 	0,  // 4: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 5: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
 	1,  // 6: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
-	5,  // 7: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
-	1,  // 8: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	15, // 9: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	1,  // 10: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
-	9,  // 11: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
-	5,  // 12: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 13: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	3,  // 14: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	6,  // 15: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	8,  // 16: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
-	11, // 17: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	12, // 18: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	4,  // 19: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	4,  // 20: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	7,  // 21: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	10, // 22: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
-	13, // 23: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	13, // 24: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	19, // [19:25] is the sub-list for method output_type
-	13, // [13:19] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	6,  // 7: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
+	5,  // 8: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
+	1,  // 9: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
+	16, // 10: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	1,  // 11: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
+	10, // 12: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
+	6,  // 13: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 14: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	3,  // 15: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	7,  // 16: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	9,  // 17: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
+	12, // 18: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	13, // 19: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	4,  // 20: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	4,  // 21: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	8,  // 22: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	11, // 23: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
+	14, // 24: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	14, // 25: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	20, // [20:26] is the sub-list for method output_type
+	14, // [14:20] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
@@ -1188,7 +1263,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

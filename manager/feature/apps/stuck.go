@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/health"
+	"skein/manager/api/volume"
 	"skein/manager/feature/metrics"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
@@ -57,14 +58,7 @@ func (v *verdict) onUnfitNode(slot []store.TaskRef, unfit map[string]*store.Node
 // writesToLocalVolume reports whether a task keeps data on the disk of its node's state directory.
 func writesToLocalVolume(spec *swarm.ServiceSpec) bool {
 	return slices.ContainsFunc(containerOf(spec).Mounts, func(m mount.Mount) bool {
-		if m.Type != mount.TypeVolume || m.ReadOnly {
-			return false
-		}
-		if m.VolumeOptions == nil || m.VolumeOptions.DriverConfig == nil {
-			return true
-		}
-		driver := m.VolumeOptions.DriverConfig
-		return (driver.Name == "" || driver.Name == "local") && driver.Options["device"] == ""
+		return volume.IsLocal(m) && !m.ReadOnly
 	})
 }
 

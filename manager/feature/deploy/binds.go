@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // sharedBinds returns the users of each path that a service writes data to, and that another service or replica binds, or a path in or above it.
@@ -29,6 +30,35 @@ func sharedBinds(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 		}
 	}
 	maps.DeleteFunc(users, func(_ string, by []*swarm.ServiceSpec) bool { return len(by) == 1 && !several(by[0]) })
+	return users
+}
+
+// sharedBoundFolders is sharedBinds for the folders of volumes with o=bind. They make no group, even inside the project: its label would
+// make an unchanged file a change.
+func sharedBoundFolders(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
+	if !volumes.KeepsBoundFolders(tx) {
+		return nil
+	}
+
+	users := map[string][]*swarm.ServiceSpec{}
+	isWritten := map[string]bool{}
+	for _, s := range specs {
+		if !mayJoin(s) {
+			continue
+		}
+		for _, m := range s.TaskTemplate.ContainerSpec.Mounts {
+			if folder := volume.BoundFolder(m); folder != "" {
+				isWritten[folder] = true
+			}
+			if path := volume.StorageOf(m).Path; !slices.Contains(users[path], s) {
+				users[path] = append(users[path], s)
+			}
+		}
+	}
+
+	maps.DeleteFunc(users, func(path string, by []*swarm.ServiceSpec) bool {
+		return !isWritten[path] || len(by) == 1 && !several(by[0])
+	})
 	return users
 }
 

@@ -59,7 +59,7 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 			warnings = append(warnings, fmt.Sprintf("services that name volume %s may not see the same files: %s", strings.Join(g.volumes, ", "), why))
 		}
 	}
-	return append(warnings, bindWarnings(binds)...)
+	return slices.Concat(warnings, bindWarnings(binds), bindWarnings(sharedBoundFolders(tx, specs)))
 }
 
 func (g group) label() {

@@ -119,7 +119,7 @@ func (s service) unsharedRisks(known []health.Risk) (risks []health.Risk) {
 func (s service) pathsLeftBehind() (paths []string) {
 	catalog := volumes.Open(s.tx, placement.Fits)
 	data := catalog.Unnamed(s.Spec)
-	for _, need := range volumes.Needs(s.Spec, s.Id, 1) {
+	for _, need := range volumes.NeedsIn(s.tx, s.Service, s.Spec, 1) {
 		data = append(data, catalog.Data(need.Name)...)
 	}
 

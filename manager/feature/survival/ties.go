@@ -86,7 +86,7 @@ func (c *cluster) prospectOf(t *store.Task) placement.Prospect {
 func (s service) dataRisk(t *store.Task, host, name string) *health.Risk {
 	catalog := volumes.Open(s.tx, placement.Fits)
 	held := catalog.HeldBy(s.Service, t)
-	isDeclared := slices.ContainsFunc(volumes.Needs(s.Spec, s.Id, t.Slot), func(n volumes.Need) bool { return n.Name == name })
+	isDeclared := slices.ContainsFunc(volumes.NeedsIn(s.tx, s.Service, s.Spec, t.Slot), func(n volumes.Need) bool { return n.Name == name })
 	group := catalog.GroupOf(s.Service)
 
 	switch obstacle := s.failovers[t.NodeID].Obstacles[name]; {
@@ -159,7 +159,7 @@ func (s service) whyColocated(tie *health.Risk) string {
 
 // sharedData names what the replicas in a volume group share, preferably something that they write to.
 func (s service) sharedData(group volumes.Group) string {
-	needs := volumes.Needs(s.Spec, s.Id, 1)
+	needs := volumes.NeedsIn(s.tx, s.Service, s.Spec, 1)
 	if len(needs) == 0 {
 		return "volume group " + group.Name()
 	}

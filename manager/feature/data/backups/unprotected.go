@@ -25,6 +25,13 @@ func unprotected(tx store.ReadTx) (list []backup.Status) {
 		listed[m.name] = true
 		list = append(list, backup.Status{Kind: backup.Volume, Name: m.name, Service: m.service.Name, Stack: m.stack(), Unprotected: ps.gapOf(m)})
 	}
+	for _, m := range ps.otherStorage() {
+		if listed[m.name] || all.saves(m) {
+			continue
+		}
+		listed[m.name] = true
+		list = append(list, backup.Status{Kind: backup.Volume, Name: m.name, Service: m.service.Name, Stack: m.stack(), Unprotected: backup.OtherStorage})
+	}
 	return list
 }
 
@@ -59,6 +66,10 @@ func (b *Backups) explainNoJob(name string) error {
 
 // adviceFor is for a volume that no job has. It returns "" unless a setting at the top of the Compose file is known not to help.
 func (ps *policies) adviceFor(name string) string {
+	if ps.isOtherStorage(name) {
+		return backup.OtherStorage.Advice()
+	}
+
 	for _, cp := range ps.catalog.Data(name) {
 		for _, svc := range ps.usersByClaim(cp) {
 			m := mounted{name: name, kind: cp.Kind, service: svc, singleFile: cp.SingleFile}
@@ -87,6 +98,15 @@ func (ps *policies) gapOf(m mounted) backup.Gap {
 		return backup.OfPreview
 	case from != fromNowhere:
 		return backup.TurnedOff
+	}
+	return ps.uncoveredGap(m)
+}
+
+// uncoveredGap says why a setting at the top of the Compose file would not cover a volume. It is NoSetting if it would.
+func (ps *policies) uncoveredGap(m mounted) backup.Gap {
+	switch {
+	case ps.isOutsideProject(m) && ps.isBoundFolder(m.name):
+		return backup.OtherStorage
 	case ps.isOutsideProject(m):
 		return backup.OutsideProject
 	case m.singleFile:
@@ -131,6 +151,9 @@ func Annotate(tx store.ReadTx, stack string, planned []volume.Planned) (warnings
 		}
 		policy, _ := ps.of(m)
 		planned[i].NoBackup = policy.To == "" && !all.saves(m)
+		if gap := ps.uncoveredGap(m); planned[i].NoBackup && gap != backup.NoSetting {
+			planned[i].BackupAdvice = gap.Advice()
+		}
 		if planned[i].NoBackup && v.Kind == volume.Named && v.Note == "" {
 			planned[i].Note = volume.NoteNoBackup
 		}

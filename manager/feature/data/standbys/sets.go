@@ -87,7 +87,7 @@ func slotsOf(tx store.ReadTx, catalog *volumes.Catalog, svc *store.Service) (slo
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(numbers)) {
-		s := &slot{service: svc, number: number, ties: declaredTies(svc, number)}
+		s := &slot{service: svc, number: number, ties: declaredTies(tx, svc, number)}
 		if volumes.KeepsUnnamed(svc.Spec) {
 			// An anonymous volume that was removed stays in its set for as long as it has a standby copy.
 			prefix := volume.UnnamedPrefix(svc.Name, number)
@@ -111,8 +111,11 @@ func mountsTemplate(svc *store.Service) bool {
 }
 
 // declaredTies returns the ties that the spec of a service gives one of its slots.
-func declaredTies(svc *store.Service, number uint64) (ties []tie) {
-	for _, need := range volumes.Needs(svc.Spec, svc.Id, number) {
+func declaredTies(tx store.ReadTx, svc *store.Service, number uint64) (ties []tie) {
+	for _, need := range volumes.NeedsIn(tx, svc, svc.Spec, number) {
+		if need.BoundFolder && len(volumes.Open(tx, nil).Data(need.Name)) == 0 {
+			continue // It is on a network file system, so its services need not fail over together.
+		}
 		if need.Kind == volume.Bind {
 			ties = append(ties, tie{bindTie, need.Name})
 		} else {

@@ -5,6 +5,7 @@ package volumeserver
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"google.golang.org/grpc"
 
@@ -33,6 +34,8 @@ type Server struct {
 	// turn has one decision follow the other: two nodes must not both be the first to create a volume, and a record that is not there has no
 	// version to expect.
 	turn chan struct{}
+	// advisedNodes has, by the path of a missing bound folder, the id of the node on which people were told to create it.
+	advisedNodes sync.Map
 }
 
 // New returns the server of a manager.
@@ -50,6 +53,7 @@ func New(env feature.Env) *Server {
 func (s *Server) Feature() feature.Feature {
 	return feature.Feature{
 		Name:     "volumes",
+		Lead:     s.recordBoundFolders,
 		Services: map[*grpc.ServiceDesc]any{&volumepb.Volumes_ServiceDesc: s},
 		Routes: feature.Routes(
 			endpoint.Bind(endpoint.ListVolumes, s.list),
@@ -120,6 +124,9 @@ func (s *Server) Claim(ctx context.Context, r *volumepb.ClaimRequest) (answer *v
 		}
 		return nil
 	})
+	if err == nil && answer.MissingFolder != nil {
+		err = s.adviseOneNode(ctx, r, answer)
+	}
 	return answer, err
 }
 

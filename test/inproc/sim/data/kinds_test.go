@@ -61,6 +61,9 @@ var (
 
 // nameOf returns the name under which a slot has a mount.
 func nameOf(m mount.Mount, service string, slot uint64) string {
+	if folder := volume.BoundFolder(m); folder != "" {
+		return folder
+	}
 	if m.Source == "" {
 		return volume.UnnamedName(service, slot, m.Target)
 	}

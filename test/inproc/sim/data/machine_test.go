@@ -368,7 +368,7 @@ func (d disk) List(_, _ bool) (list []*volumepb.Found) {
 		for _, name := range slices.Sorted(maps.Keys(d.disk)) {
 			f := d.found(name)
 			for _, id := range slices.Sorted(maps.Keys(d.containers)) {
-				if c := d.containers[id]; c.running && slices.Contains(c.names, name) {
+				if c := d.containers[id]; c.running && slices.Contains(c.names, name) && name != boundFolder {
 					f.Tasks = append(f.Tasks, id)
 				}
 			}
@@ -538,7 +538,7 @@ func (c *controller) Prepare(ctx context.Context) error {
 			return err
 		}
 		c.names = []string{name}
-	} else if _, err := c.syncer.Prepare(ctx, c.a.TaskId, c.names); err != nil {
+	} else if _, err := c.syncer.Prepare(ctx, c.a.TaskId, c.claimedNames()); err != nil {
 		return err
 	}
 	c.w.locked(func() {
@@ -558,7 +558,7 @@ func (c *controller) Start(ctx context.Context) (err error) {
 			c.names = own.names
 		}
 	})
-	if err = c.syncer.Start(ctx, c.a.TaskId, c.names); err == nil && c.onDisk {
+	if err = c.syncer.Start(ctx, c.a.TaskId, c.claimedNames()); err == nil && c.onDisk {
 		_, err = c.use(ctx, true)
 	}
 	if err == nil {

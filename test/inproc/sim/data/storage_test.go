@@ -53,7 +53,11 @@ func keepData(p *people, seed uint64) {
 		database = nestedKind
 	}
 	others := p.users.Perm(len(otherKinds))
-	s := newSite(p, database, otherKinds[others[0]], otherKinds[others[1]])
+	second := otherKinds[others[0]]
+	if seed%7 == 6 { // As one of otherKinds, it would change what the recorded seeds draw.
+		second = boundKind
+	}
+	s := newSite(p, database, second, otherKinds[others[1]])
 	s.recovers = seed%4 == 1
 	for range storageActs {
 		time.Sleep(pick(p, p.upTo(time.Second), p.upTo(8*time.Second)))
@@ -379,7 +383,7 @@ func expectedCounts(histories uint64) (names []string) {
 			}
 		}
 	}
-	names = append(names, sharesFolder, waitsWhenScaled, "switches of nested folders")
+	names = append(names, sharesFolder, waitsWhenScaled, boundKind.service+" waits", "switches of nested folders")
 	names = append(names, "stop", "backup restore while stopped", "failover while stopped")
 	return append(names, "switches", "starts under a given name", "starts after a name was taken away", "handovers", "starts before a first write was reported")
 }
