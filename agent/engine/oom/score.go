@@ -40,10 +40,12 @@ func nextExtraScore(current int, protected, total int64) int {
 
 	needed := int(protected*1000/total) + scoreMargin
 	needed = min(max(needed, minExtraScore), maxExtraScore)
-	if needed > current-scoreStep && needed < current+scoreStep {
+	if needed > current-scoreStep/2 && needed < current+scoreStep {
 		return current
 	}
-	return (needed + scoreStep/2) / scoreStep * scoreStep
+
+	// Rounding down leaves half the margin, and the replica's own memory adds to that.
+	return needed / scoreStep * scoreStep
 }
 
 // measurement is one look at the node's containers.

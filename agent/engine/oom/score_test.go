@@ -25,7 +25,8 @@ func TestNextExtraScore(t *testing.T) {
 		{"nearly the whole node", 300, 900, 1000, 800},
 		{"a large node", 300, 512 << 30, 1 << 40, 600},
 		{"it grows a little", 400, 349, 1000, 400},
-		{"it shrinks a little", 400, 251, 1000, 400},
+		{"it shrinks a little", 400, 276, 1000, 400},
+		{"it is rounded down", 300, 299, 1000, 350},
 		{"it grows by a step", 400, 350, 1000, 450},
 		{"the node's size is unknown", 300, 250, 0, 800},
 	}
