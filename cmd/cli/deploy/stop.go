@@ -84,6 +84,7 @@ func (r *run) startStack(stack string, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
+	r.warn(progress.Warnings)
 
 	printed := map[string]string{}
 	for {

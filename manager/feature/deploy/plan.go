@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/control"
+	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/headroom"
 	"skein/manager/placement"
@@ -64,6 +65,7 @@ type planner struct {
 	placeholderIDs map[string]string  // by name
 	beginsHolding  bool               // see volumes.Outlook
 	couldFailOver  []string           // the ids of the services that could before this deploy
+	serversBefore  []dbservers.Server // of the whole cluster
 
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
@@ -154,11 +156,12 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
-		p.warnOfFailingServices, p.noteFailover, p.setPlaceholdersAside,
+		p.warnOfFailingServices, p.noteFailover, p.noteDatabaseServers, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
-		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
+		p.warnOfMissingMembers, p.planTasks, p.aboutData(p.checkDatabaseServers),
+		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
 		p.warnOfEndedFailover, p.describeRollout,
 	}

@@ -1,16 +1,14 @@
 package deploy
 
 import (
-	"path"
+	"context"
 	"slices"
-	"strings"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -92,18 +90,30 @@ func boundDatabaseOf(spec *swarm.ServiceSpec) (_ boundDatabase, found bool) {
 	if container == nil || isStopped {
 		return boundDatabase{}, false
 	}
-	product, directory := volume.DatabaseDirectory(container)
-	if product == "" {
-		return boundDatabase{}, false
-	}
 
-	var innermost mount.Mount
-	for _, m := range container.Mounts {
-		m.Target = path.Clean(m.Target)
-		if project.Within(directory, m.Target) && len(m.Target) > len(innermost.Target) {
-			innermost = m
+	files, found := dbservers.FilesOf(container)
+	folder := volume.DataBind(files.Mount)
+	return boundDatabase{product: files.Product, folder: folder, subpath: files.Subpath}, found && folder != ""
+}
+
+// noteDatabaseServers must run before planServices, while the view has the services as they are deployed.
+func (p *planner) noteDatabaseServers(context.Context) error {
+	p.view(func(tx store.ReadTx) { p.serversBefore = dbservers.Running(tx) })
+	return nil
+}
+
+// checkDatabaseServers judges the servers where planTasks has placed them. Those that the deploy removes are gone by then.
+func (p *planner) checkDatabaseServers(context.Context) error {
+	var after []dbservers.Server
+	p.view(func(tx store.ReadTx) { after = dbservers.Running(tx) })
+
+	for _, pair := range dbservers.Pairs(p.stack, p.serversBefore, after) {
+		// Bind mounts have passed refuseSecondDatabase, whose exemptions hold.
+		isExempt := p.single || p.earlier != nil || pair.BothBind()
+		if pair.Refused && !isExempt {
+			return pair.Refusal()
 		}
+		p.warn(pair.Warning())
 	}
-	folder := volume.DataBind(innermost)
-	return boundDatabase{product: product, folder: folder, subpath: strings.TrimPrefix(directory, innermost.Target)}, folder != ""
+	return nil
 }

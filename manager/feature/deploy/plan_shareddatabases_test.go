@@ -2,6 +2,8 @@ package deploy
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/containerd/errdefs"
@@ -76,4 +78,96 @@ func TestStacksThatShareADatabaseStillDeploy(t *testing.T) {
 
 		c.refuses("apply", production("postgres:17", postgresFolder), "staging_db")
 	})
+}
+
+// databaseVolume mounts the volume "pgdata" at PostgreSQL's directory. fields is JSON that is merged into the mount.
+func databaseVolume(fields string) option {
+	return with(`"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"pgdata","Target":"/var/lib/postgresql/data"%s}]}}`, fields)
+}
+
+// verdictOnDatabases returns "refused", "warned" or "".
+func (c *cluster) verdictOnDatabases(stack string, file project.Project) string {
+	if _, err := c.call(post+"plan", stack, file); errdefs.IsFailedPrecondition(err) {
+		return "refused"
+	}
+
+	isWarning := func(n project.PlanNotice) bool {
+		return strings.Contains(n.Text, "share the files of PostgreSQL") && !n.NeedsConsent
+	}
+	if slices.ContainsFunc(ask[project.Plan](c, post+"plan", stack, file).Notices, isWarning) {
+		return "warned"
+	}
+	return ""
+}
+
+func TestASecondDatabaseInAVolume(t *testing.T) {
+	type options = []option
+	runs := func(program string) option { return with(`"TaskTemplate":{"ContainerSpec":{"Args":[%q]}}`, program) }
+	boundAs := func(name string) option {
+		return databaseVolume(`,"Source":"` + name + `","VolumeOptions":{"DriverConfig":{"Options":{"type":"none","o":"bind","device":"/srv/pg"}}}`)
+	}
+	template := databaseVolume(`,"Source":"{{.Service.Name}}"`)
+
+	for _, test := range []struct {
+		name          string
+		first, second options
+		want          string
+	}{
+		{name: "a fixed name", want: "refused"},
+		{name: "two volumes that bind one folder", first: options{boundAs("a")}, second: options{boundAs("b")}, want: "refused"},
+		{name: "the same start script", first: options{runs("/start")}, second: options{runs("/start")}, want: "refused"},
+		{name: "the second is unclear", second: options{runs("/backup")}, want: "warned"},
+		{name: "the first is unclear", first: options{runs("/backup")}, want: "warned"},
+		{name: "the second is a client", second: options{runs("pg_dump")}},
+		{name: "the first is a client", first: options{runs("psql")}},
+		{name: "a job", second: options{with(`"Mode":{"ReplicatedJob":{}}`)}},
+		{name: "a hook", second: options{hook("before")}},
+		{name: "read-only", second: options{databaseVolume(`,"ReadOnly":true`)}},
+		{name: "another subpath", second: options{databaseVolume(`,"VolumeOptions":{"Subpath":"staging"}`)}},
+		{name: "a template", first: options{template}, second: options{template}},
+		{name: "the copy of another node", second: options{on("n2")}},
+		{name: "the first has no replica", first: options{replicas(0)}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				common := options{databaseVolume(""), on("n1")}
+				c.deploy(shop(app("db", "postgres:17", slices.Concat(common, test.first)...)), project.Succeeded)
+
+				db := app("db", "postgres:17", slices.Concat(common, test.second)...)
+				db.Spec.Name = "staging_db"
+				db.Spec.Labels[api.StackLabel] = "staging"
+				if got := c.verdictOnDatabases("staging", shop(db)); got != test.want {
+					t.Errorf("got %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
+}
+
+func TestASecondDatabaseInOneStack(t *testing.T) {
+	file := func(image, names string) project.Project {
+		p := shop()
+		p.Prune = true
+		for name := range strings.FieldsSeq(names) {
+			p.Services = append(p.Services, app(name, image, databaseVolume(""), on("n1")))
+		}
+		return p
+	}
+
+	for _, test := range []struct{ name, before, after, want string }{
+		{name: "an update", before: "db", after: "db"},
+		{name: "a rename", before: "db", after: "pg"},
+		{name: "a new service", before: "db", after: "db pg", want: "refused"},
+		{name: "a pair that runs already", before: "db pg", after: "db pg", want: "warned"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(file("postgres:17", test.before), project.Succeeded)
+
+				if got := c.verdictOnDatabases("shop", file("postgres:17.1", test.after)); got != test.want {
+					t.Errorf("got %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/manager/store/stopstate"
@@ -106,17 +107,32 @@ func checkAtRest(tx store.WriteTx, stack string, services []*store.Service) erro
 }
 
 func (s *server) start(ctx context.Context, r feature.Request) (project.StopProgress, error) {
-	err := s.change(ctx, r.Ref, func(_ store.WriteTx, rec *stopstate.Record) error {
-		if len(rec.Stopped) > 0 {
-			rec.Stopped = nil
-			rec.Started = time.Now().UTC()
+	var pairs []dbservers.Pair
+	err := s.change(ctx, r.Ref, func(tx store.WriteTx, rec *stopstate.Record) error {
+		if len(rec.Stopped) == 0 {
+			return nil
 		}
+
+		pairs = dbservers.Pairs(r.Ref, dbservers.Running(tx), dbservers.AfterStart(tx, r.Ref))
+		for _, pair := range pairs {
+			if pair.Refused {
+				return pair.Refusal()
+			}
+		}
+
+		rec.Stopped = nil
+		rec.Started = time.Now().UTC()
 		return nil
 	})
 	if err != nil {
 		return project.StopProgress{}, err
 	}
-	return s.progress(ctx, r)
+
+	progress, err := s.progress(ctx, r)
+	for _, pair := range pairs {
+		progress.Warnings = append(progress.Warnings, "warning: "+pair.Warning())
+	}
+	return progress, err
 }
 
 // change writes what edit makes of a stack's record, and tries again if another write has come first.

@@ -1,0 +1,54 @@
+package stops
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+)
+
+func TestStartBesideAnotherDatabase(t *testing.T) {
+	database := func(node, program string) project.Service {
+		return app("postgres", fmt.Sprintf(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==%s"]},
+			"ContainerSpec":{"Args":[%q],"Mounts":[{"Type":"volume","Source":"pgdata","Target":"/var/lib/postgresql/data"}]}}`, node, program))
+	}
+
+	for _, tt := range []struct {
+		name               string
+		other              project.Service
+		isStopped, refused bool
+	}{
+		{name: "a server", other: database("n1", "postgres"), refused: true},
+		{name: "a stopped server", other: database("n1", "postgres"), isStopped: true},
+		{name: "on another node", other: database("n2", "postgres")},
+		{name: "a client", other: database("n1", "pg_dump")},
+		{name: "an unclear command", other: database("n1", "/backup")},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inCluster(t, file{database("n1", "postgres")}, func(c *cluster) {
+				postToOther := func(verb string, body any) {
+					_, err := c.call("POST /skein/stacks/{id}/"+verb, "other", body)
+					c.must(err)
+					c.play("1m")
+				}
+
+				c.play("stop 1m")
+				tt.other.Spec.Name = "other_postgres"
+				tt.other.Spec.Labels[api.StackLabel] = "other"
+				postToOther("apply", project.Project{Services: file{tt.other}})
+				if tt.isStopped {
+					postToOther("stop", struct{}{})
+				}
+
+				err := c.post("start", struct{}{})
+				staysStopped := c.progress().Stopped != nil
+				if errdefs.IsFailedPrecondition(err) != tt.refused || staysStopped != tt.refused {
+					c.Errorf("got %v, and stopped: %v; want a refusal: %v", err, staysStopped, tt.refused)
+				}
+			})
+		})
+	}
+}
