@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/volume"
 	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/stopstate"
@@ -67,7 +68,9 @@ func (p *pass) newVersionHadData(old *store.Task, spec *swarm.ServiceSpec) bool 
 		tried, started := p.newTasksAmong(p.view.TasksByService(p.svc.Id))
 		return started || !tried
 	}
-	if ofSlot || len(volumes.Open(p.view, nil).Unnamed(spec)) > 0 {
+
+	passesBetweenImages := func(cp *volumes.Copy) bool { return !volume.IsUndeclaredCache(cp.Name) }
+	if ofSlot || slices.ContainsFunc(volumes.Open(p.view, nil).Unnamed(spec), passesBetweenImages) {
 		_, started := p.newTasksAmong(p.view.TasksBySlot(p.svc.Id, old.Slot, old.NodeID))
 		return started
 	}

@@ -16,6 +16,7 @@ import (
 	"skein/agent/engine/snapshots"
 	"skein/agent/engine/spec"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/rootfs"
@@ -118,6 +119,11 @@ func (ar *Service) openWithMounts(ctx context.Context, c *containers.Entry, name
 		}
 	}
 	for _, v := range r.Volumes {
+		if volume.IsUndeclaredCache(v.Name) && v.Subpath != "" {
+			if _, err := os.Lstat(path.Join(ar.cfg.VolumeStore.Path(v.Name), v.Subpath)); err != nil {
+				continue // Another task of the slot has the folder.
+			}
+		}
 		inner = append(inner, rootfs.Inner{Source: ar.cfg.VolumeStore.Path(v.Name), Subpath: v.Subpath, Target: path.Clean(v.Target), ReadOnly: v.ReadOnly})
 	}
 	trees, err := snapshots.Open(ctx, ar.cfg.Images, r)

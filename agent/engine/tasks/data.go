@@ -96,7 +96,26 @@ func (t *controller) withSlotVolumes(hc *container.HostConfig, img image.Image) 
 		o.Labels = own
 		mounts[i].Source, mounts[i].VolumeOptions = volume.UnnamedName(t.a.ServiceName, t.a.Slot, m.Target), &o
 	}
+
+	// Compose keeps these files by keeping the container. A read-only container has none.
+	if volume.IsCacheImage(t.spec.ContainerSpec.Image) && !taken[volume.CacheDirectory] && !hc.ReadonlyRootfs {
+		mounts = append(mounts, t.undeclaredCache(img, labels[api.StackLabel]))
+	}
 	return mounts
+}
+
+// undeclaredCache returns the mount of this task's folder in its slot's cache. The folder is made when the container starts.
+func (t *controller) undeclaredCache(img image.Image, stack string) mount.Mount {
+	return mount.Mount{
+		Type:   mount.TypeVolume,
+		Source: volume.UndeclaredCacheName(t.a.ServiceName, t.a.Slot),
+		Target: volume.CacheDirectory,
+		VolumeOptions: &mount.VolumeOptions{
+			Labels:  map[string]string{volume.LabelUnnamed: volume.CacheDirectory, api.StackLabel: stack},
+			Subpath: volumes.TaskFolder(img.ID.Encoded(), t.a.TaskId),
+			NoCopy:  true, // A new folder has the image's files already.
+		},
+	}
 }
 
 // awaitData returns nil when the container may start.

@@ -163,6 +163,9 @@ func (d *disk) Stamp(s *volumepb.Stamp) error {
 	if path.IsAbs(s.Name) {
 		return d.vs.cfg.Binds.Stamp(s.Name, s.Id, s.Generation)
 	}
+	if err := d.vs.dropOutdatedCache(s); err != nil {
+		return err
+	}
 	return d.vs.cfg.Store.Stamp(s.Name, s.Id, s.Generation)
 }
 

@@ -89,6 +89,7 @@ func (vs *Service) populate(v record.Volume, root *os.File, inUse bool) error {
 func (vs *Service) Release(c *containers.Entry) {
 	c.SetMounting(false)
 	vs.recheckAfterEnd(c.Record())
+	vs.dropOutlivedCache(c)
 	if slices.ContainsFunc(c.Record().Volumes, func(v record.Volume) bool { return !v.Anonymous }) {
 		vs.Sync.Changed() // one may be new, or have its first files
 	}

@@ -120,13 +120,16 @@ func looseStorage(tx store.ReadTx, svc *store.Service) (warnings []string) {
 			loose = append(loose, cp.Name)
 		}
 	}
+
+	condition := " if theirs is unavailable"
 	if svc.Spec.Labels[store.LabelVolumeHome] == "off" {
+		condition = ""
 		loose = append(loose, store.LocalVolumes(svc.Spec)...)
 	}
 	if len(loose) == 0 {
 		return nil
 	}
 
-	const text = "warning: tasks of %s may start on other nodes, without the files in %s. Only a named volume keeps a replica on its node"
-	return []string{fmt.Sprintf(text, svc.Name, strings.Join(checkup.Few(loose), ", "))}
+	const text = "warning: tasks of %s may start on other nodes%s, without the files in %s. Only a named volume keeps a replica on its node"
+	return []string{fmt.Sprintf(text, svc.Name, condition, strings.Join(checkup.Few(loose), ", "))}
 }
