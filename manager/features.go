@@ -30,6 +30,7 @@ import (
 	"skein/manager/feature/metrics"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/previews"
+	"skein/manager/feature/removals"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
 	"skein/manager/feature/stops"
@@ -95,6 +96,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		decisions.New(env),
 		deploy.New(env, controlConfig, siteAnswers),
 		stops.New(env, saved.IsRestoring),
+		removals.New(env, m.srv.images.OnlyOn),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
 		page.New(env, outbound.ProxyClient(m.store, outbound.Options{ReadInternal: true})),

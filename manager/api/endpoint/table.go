@@ -321,6 +321,8 @@ var (
 var (
 	PlanDrain = add[None, project.Plan]("POST /skein/drains/{id}/plan", Row{By: Leader, Audit: Never,
 		Doc: "Tells what draining a node would change."})
+	PlanRemoval = add[None, Removal]("GET /skein/removals/{id}/plan", Row{By: Leader,
+		Doc: "Tells which services, standby copies and images depend on a node, or on the roles of the other nodes."})
 	PlanRebalance = add[None, []TaskMove]("GET /skein/rebalance", Row{By: Manager,
 		Query: "service", Doc: "Lists the moves of tasks that would level the nodes."})
 	Rebalance = add[None, []TaskMove]("POST /skein/rebalance", Row{By: Manager,

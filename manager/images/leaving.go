@@ -1,0 +1,40 @@
+package images
+
+import (
+	"slices"
+
+	"github.com/opencontainers/go-digest"
+
+	"skein/manager/store"
+)
+
+// OnlyOn lists the needed images of the cluster that would leave with a node, as REPOSITORY@DIGEST. The keeper orders their copies anyway.
+func (s *Server) OnlyOn(nodeID string) (names []string, _ error) {
+	s.mu.Lock()
+	k := s.keeper
+	s.mu.Unlock()
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := s.cfg.Now()
+	if err := s.cfg.Store.View(func(tx store.ReadTx) { k.read(tx, now) }); err != nil {
+		return nil, err
+	}
+
+	// A new leader must not take silence for a node without images.
+	awaitsReport := k.reports[nodeID] == nil && now.Sub(k.began) < firstReports
+
+	for _, n := range k.catalog.toCopy {
+		own := k.held(nodeID, n.digest)
+		mayHaveIt := own != nil || awaitsReport || slices.Contains(s.holders(digest.Digest(n.digest)), nodeID)
+		isElsewhere := slices.ContainsFunc(k.nodes, func(other *store.Node) bool {
+			copied := k.held(other.Id, n.digest)
+			isWhole := copied != nil && len(copied.Platforms) >= len(own.GetPlatforms())
+			return other.Id != nodeID && isReady(other) && isWhole
+		})
+		if mayHaveIt && !isElsewhere {
+			names = append(names, n.repository+"@"+n.digest)
+		}
+	}
+	return names, nil
+}
