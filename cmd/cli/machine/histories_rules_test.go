@@ -20,6 +20,8 @@ const (
 	unreachableIsNotDead rule = "no running machine is taken for dead"
 	lostDataIsNamed      rule = "data is moved, or named as lost"
 	dataStaysUsable      rule = "no volume moves to a drained node"
+	servicesKeepANode    rule = "a removal demotes no manager that a service needs"
+	imagesStay           rule = "no node leaves with the only copy of an image"
 	oneAtATime           rule = "the changes of two commands do not interleave"
 	keepsItsTurn         rule = "a running command does not lose its lock"
 	worksWhenPossible    rule = "a command succeeds if nothing is in its way"

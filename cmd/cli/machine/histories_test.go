@@ -53,6 +53,8 @@ const (
 	triesNoTunnel        defect = "tunnels are not tried"
 	takesYesForOff       defect = "--yes confirms that machines are off"
 	overlooksVolumes     defect = "volumes are overlooked"
+	overlooksServices    defect = "services are overlooked"
+	overlooksImages      defect = "images are overlooked"
 	uninstallsNothing    defect = "the package stays"
 	sharesNoLock         defect = "each command sees only its own lock"
 	renewsNoLock         defect = "the lock is not renewed"
@@ -73,6 +75,8 @@ func TestHistoriesFindPlantedDefects(t *testing.T) {
 		triesNoTunnel:        pathsBeforeTasks,
 		takesYesForOff:       unreachableIsNotDead,
 		overlooksVolumes:     lostDataIsNamed,
+		overlooksServices:    servicesKeepANode,
+		overlooksImages:      imagesStay,
 		uninstallsNothing:    doesItsJob,
 		sharesNoLock:         oneAtATime,
 		renewsNoLock:         keepsItsTurn,
@@ -206,6 +210,7 @@ func (h *history) attempt(ctx context.Context, c *simCommand, repeated bool) err
 	h.targets = c.targets
 	h.connections = map[string]*server{}
 	h.advance()
+	h.deployBefore(c)
 	before := h.observe()
 	agreed := consent{yes: true, off: h.knownOff(c)}
 	h.note("%s\n$ %s %s --confirm-off %v", h.describeNodes(), c.name, c.arguments, agreed.off)
@@ -216,6 +221,7 @@ func (h *history) attempt(ctx context.Context, c *simCommand, repeated bool) err
 	err := newPlanner(h.simWorld, out, agreed).run(ctx, c.verb())
 	output := printed.String()
 	h.noteChoices(c, err)
+	h.checkServices(output)
 	if c.name != "restore" {
 		h.checkData(before, output)
 	}

@@ -33,6 +33,8 @@ type roleChanges struct {
 	living, dead int
 	promote      []*host
 	demote       []swarm.Node
+	// demotable are the managers among which demote was chosen, those with the highest demotionCost first.
+	demotable []swarm.Node
 	// unreached names the workers that could manage if SSH led to them. With them, living would be wanted.
 	unreached []string
 	wanted    int
@@ -120,6 +122,7 @@ func (p *planner) planRoles(staying []swarm.Node, named []*host, requested int) 
 		changes.living = len(managers)
 	default:
 		slices.SortStableFunc(managers, func(a, b swarm.Node) int { return p.demotionCost(b) - p.demotionCost(a) })
+		changes.demotable = managers
 		changes.demote = managers[changes.living:]
 	}
 	return changes

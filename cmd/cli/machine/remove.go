@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/remote"
+	"skein/manager/api/endpoint"
 )
 
 // removeVerb is "machine rm".
@@ -26,6 +27,8 @@ type removal struct {
 	// host is nil if the machine is dead.
 	host  *host
 	roles roleChanges
+	// dependents is what needed the node, or the roles of the others, when the plan was made.
+	dependents endpoint.Removal
 	// settled names the data that may still be listed on the node when it leaves.
 	settled []string
 	// announced names the volumes whose move was printed, so that a retry does not print it again.
@@ -68,6 +71,9 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 			return nil, err
 		}
 	}
+	if err := r.planServices(ctx, pl); err != nil {
+		return nil, err
+	}
 	for _, heir := range r.roles.promote {
 		pl.describe("Machine %s becomes a manager.", heir)
 	}
@@ -76,7 +82,7 @@ func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	pl.then(r.promoteHeirs)
 	if r.host != nil {
 		if r.host.nodeID != "" {
-			pl.then(r.handOver, r.leave)
+			pl.then(r.handOver, r.awaitImages, r.leave)
 		}
 		pl.then(r.uninstall)
 	}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +119,7 @@ func (r *removal) moveBeforeDrain(ctx context.Context) error {
 	}
 
 	// An election may interrupt it. Moving takes as long as it takes, so the attempts have no deadline.
-	err = await(ctx, electionLimit, func(context.Context) error { return r.cluster().evacuate(ctx, r.leaving.ID, r.force) })
+	err = await(ctx, electionLimit, func(context.Context) error { return r.cluster().evacuate(ctx, r.leaving.ID, r.force, r.destinationOf) })
 	if err != nil {
 		return err
 	}
@@ -187,7 +188,7 @@ func (r *removal) moveToHeir(ctx context.Context, v volume.Volume) error {
 		r.announced = append(r.announced, v.Name)
 		r.say(nameOf(r.leaving), "moving volume %s", v.Name)
 	}
-	return r.cluster().moveVolume(ctx, v.Name, r.leaving.ID, heir.ID)
+	return r.cluster().moveVolume(ctx, v.Name, r.leaving.ID, cmp.Or(r.destinationOf(v), heir.ID))
 }
 
 // volumeHeir returns the node for the volumes that no service has taken along: the command's manager, or else any that is not drained.

@@ -41,6 +41,9 @@ type simNode struct {
 	revision uint64
 	version  string
 	volumes  []string
+	// imageCopiedAt is when another node has the image that was built on this one.
+	imageCopiedAt time.Time
+	mayLoseImage  bool
 
 	ready, reported, votes, pathsPassed bool
 	heardAt, roleSetAt                  time.Time

@@ -124,6 +124,9 @@ func (d simDaemon) leave(ctx context.Context) error {
 		if !s.serves() || s.cluster == nil || s.manages() {
 			return errors.New("only a running worker can leave")
 		}
+		if n := s.cluster.node(s.nodeID); n != nil && n.hasOnlyImage() && !n.mayLoseImage {
+			d.violate(imagesStay, "node %s leaves", n.id)
+		}
 		s.cluster, s.nodeID = nil, ""
 		return nil
 	})
@@ -339,7 +342,9 @@ func (d simDaemon) moveObstacle(ctx context.Context, name, _ string) (string, er
 }
 
 // evacuate moves no volume, because no task uses one.
-func (simDaemon) evacuate(context.Context, string, bool) error { return nil }
+func (simDaemon) evacuate(context.Context, string, bool, func(volume.Volume) string) error {
+	return nil
+}
 
 func (d simDaemon) drain(ctx context.Context, id string) error {
 	return d.writeNode(ctx, id, func(_ *simCluster, n *simNode) error {

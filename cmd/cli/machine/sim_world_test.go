@@ -14,6 +14,7 @@ import (
 
 	"skein/cmd/cli/remote"
 	"skein/cmd/cli/upgrade"
+	"skein/manager/api/endpoint"
 )
 
 // simWorld is the planner's world in virtual time. It protects the planner from nothing:
@@ -43,6 +44,8 @@ type simWorld struct {
 	turns []string
 	// refusesLabels makes the cluster refuse each change of its own labels.
 	refusesLabels bool
+	// atRisk has the services and standby copies that the managers name before a removal.
+	atRisk endpoint.Removal
 
 	defect defect
 	broken rule

@@ -125,6 +125,8 @@ type daemonAPI interface {
 	runningTasks(ctx context.Context, nodeID string) (int, error)
 	// drainObstacles says which missing members of sets a drain would wait for.
 	drainObstacles(ctx context.Context, nodeID string) ([]string, error)
+	// dependents returns what needs a node, or the roles of the others. Managers up to 0.12.0 name nothing.
+	dependents(ctx context.Context, nodeID string) (endpoint.Removal, error)
 	// volumes returns the volumes that have a copy on a node, or all of them if nodeID is empty.
 	volumes(ctx context.Context, nodeID string) ([]volume.Volume, error)
 	// volumeHistory returns the recovery points of a volume, the newest first.
@@ -134,7 +136,7 @@ type daemonAPI interface {
 	// moveObstacle returns why a volume cannot move off a node, "" if the managers know no reason.
 	moveObstacle(ctx context.Context, name, nodeID string) (string, error)
 	// evacuate moves the data that holds tasks off a node, and the tasks with it. See volumes.Evacuation.
-	evacuate(ctx context.Context, nodeID string, force bool) error
+	evacuate(ctx context.Context, nodeID string, force bool, destination func(volume.Volume) string) error
 	drain(ctx context.Context, nodeID string) error
 	moveVolume(ctx context.Context, name, fromNodeID, toNodeID string) error
 }

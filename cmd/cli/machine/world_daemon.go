@@ -193,6 +193,14 @@ func (d httpDaemon) drainObstacles(ctx context.Context, nodeID string) ([]string
 	return drain.Held, err
 }
 
+func (d httpDaemon) dependents(ctx context.Context, nodeID string) (dependents endpoint.Removal, _ error) {
+	err := d.get(ctx, (*endpoint.Row)(endpoint.PlanRemoval).PathOf(nodeID), &dependents)
+	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
+		return endpoint.Removal{}, nil // the managers are too old to tell
+	}
+	return dependents, err
+}
+
 func (d httpDaemon) volumes(ctx context.Context, nodeID string) (all []volume.Volume, _ error) {
 	err := d.get(ctx, volume.Path+"?node="+nodeID, &all)
 	return all, err
@@ -216,8 +224,8 @@ func (d httpDaemon) moveObstacle(ctx context.Context, name, nodeID string) (stri
 	return plan.Refusal, err
 }
 
-func (d httpDaemon) evacuate(ctx context.Context, nodeID string, force bool) error {
-	return volumes.Evacuation{Ask: d.ask, Node: nodeID, Force: force, Out: io.Discard, Err: io.Discard}.Run(ctx)
+func (d httpDaemon) evacuate(ctx context.Context, nodeID string, force bool, destination func(volume.Volume) string) error {
+	return volumes.Evacuation{Ask: d.ask, Node: nodeID, Force: force, Destination: destination, Out: io.Discard, Err: io.Discard}.Run(ctx)
 }
 
 func (d httpDaemon) drain(ctx context.Context, nodeID string) error {

@@ -27,7 +27,9 @@ type Evacuation struct {
 	Force bool
 	// IgnoreMembers goes on although a member set is incomplete.
 	IgnoreMembers bool
-	Out, Err      io.Writer
+	// Destination, if set, returns the node that a volume must move to, or "" for any that fits.
+	Destination func(volume.Volume) string
+	Out, Err    io.Writer
 }
 
 // HoldsTask reports whether a task would wait for a volume from the list of one node.
@@ -68,8 +70,13 @@ func (e Evacuation) Run(ctx context.Context) error {
 		}
 		printPlan(e.Err, plans[v.Name])
 
+		request := volume.Request{Name: v.Name}
+		if e.Destination != nil {
+			request.Node = e.Destination(v)
+		}
+
 		var handover volume.Handover
-		err := e.Ask(ctx, http.MethodPost, endpoint.MoveRunningVolume.Path, volume.Request{Name: v.Name}, &handover)
+		err := e.Ask(ctx, http.MethodPost, endpoint.MoveRunningVolume.Path, request, &handover)
 		switch {
 		case err == nil:
 			moved = append(moved, handover.Volumes...)
