@@ -103,6 +103,7 @@ var Suites = []Suite{
 	{Folder: "test/apps", Test: "TestSmallMachines", Tier: Release, Needs: "apps"},
 	{Folder: "test/data", Test: "TestForecast", Tier: Release},
 	{Folder: "test/data", Test: "TestFolderBecomesAVolume", Tier: Release},
+	{Folder: "test/data", Test: "TestSnapshotOfManager", Tier: Release},
 	{Folder: "test/data", Test: "TestStopAndStart", Tier: Release},
 	{Folder: "test/data", Test: "TestOnlyManagerOnAFullDisk", Tier: Release},
 	{Folder: "test/data", Test: "TestFromFeatureLevel9", Tier: Release, Needs: "postgresql cf4e8699 plugins"},

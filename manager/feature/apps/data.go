@@ -21,7 +21,7 @@ func (f *findings) data(tx store.ReadTx) {
 	f.try(func() { f.waitingVolumes(tx) }, health.Volume)
 	f.try(func() { users = f.copies(tx) }, health.VolumeSplit)
 	f.try(func() { f.standbys(standbys.Statuses(tx, f.now), users) }, health.Standby, health.Failover)
-	f.try(func() { f.newerSpares(standbys.NewerSpares(tx)) }, health.Standby)
+	f.try(func() { f.newerSpares(standbys.NewerSpares(tx), users) }, health.Standby)
 	f.try(func() { f.backups(backups.Statuses(tx, f.now)) }, health.Backup)
 	f.try(func() { f.unsavedFiles(tx) }, health.Backup)
 }
@@ -80,10 +80,11 @@ func (f *findings) standbys(list []standbys.Status, users map[string][]string) {
 }
 
 // newerSpares finds the volumes that have gone back in time. Each spare is an alert of its own.
-func (f *findings) newerSpares(list []standbys.NewerSpare) {
+func (f *findings) newerSpares(list []standbys.NewerSpare, users map[string][]string) {
 	for _, spare := range list {
 		id := api.TaskID(spare.Name, 0, spare.NodeID, 0)
-		f.raise(condition(health.Standby, "volume", id, spare.Volume, spare.Stack), "%s", spare)
+		c := f.raise(condition(health.Standby, "volume", id, spare.Volume, spare.Stack), "%s", spare)
+		f.affect(users[spare.Volume], health.Volume, c)
 	}
 }
 
