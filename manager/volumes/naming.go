@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Data follows its mount point. An anonymous volume that gets a name is switched in for the named one, and a rollback switches it back.
@@ -138,6 +139,20 @@ func (c *Catalog) PresentNames() map[string]string {
 		}
 	}
 	return present
+}
+
+// checkNotRenamed refuses to switch a restored copy in under a name that its volume has lost since the restore began. The service would go
+// on with the earlier data.
+func (c *Catalog) checkNotRenamed(name string, s Switch) error {
+	if of, _, _ := volume.ParseKeptName(s.Spare); of != name {
+		return nil // A renaming may give the name back.
+	}
+
+	present := c.PresentNames()[name]
+	if present == "" {
+		return nil
+	}
+	return errkind.Conflict("volume %s was not restored, because a deploy has renamed it to %s: wait for the deploy to end, and restore %[2]s", name, present)
 }
 
 // awaitsRenaming reports whether the next task of a service gets a copy under another name. Until then no spec names the copy, and it

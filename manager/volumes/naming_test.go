@@ -4,6 +4,8 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/containerd/errdefs"
+
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
@@ -104,6 +106,36 @@ func TestARollbackAfterARecoveryWithinANaming(t *testing.T) {
 			b.play("recover; " + test.reports)
 			b.put(blogService("db"))
 			b.wantNext("db", test.goesTo)
+		})
+	}
+}
+
+func TestARestoreThatRacesANaming(t *testing.T) {
+	anonymous := anonymousAt("/data").Name
+
+	for _, test := range []struct {
+		name, volume string
+		refused      bool
+	}{
+		{name: "under the former name", volume: anonymous, refused: true},
+		{name: "under the present name", volume: "data"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			b := newBlog(t)
+			b.put(blogService("db"))
+			task := b.run("db", "a", anonymousAt("/data"))
+			b.put(blogService("db", namedData))
+			_, named, _ := b.rename(task, anonymousAt("/data"), "data", volume.Named)
+
+			spare := volume.RestoredName(test.volume, b.now, 1)
+			b.lists("a", named, &volumepb.Found{Name: spare, Kind: string(volume.Named), Id: spare, Generation: 1})
+
+			b.read(func(_ store.ReadTx, k *volumes.Catalog) {
+				_, err := k.Adopt(volume.Request{Name: test.volume, Spare: spare, Node: "a", Force: true}, b.now)
+				if test.refused && !errdefs.IsConflict(err) || !test.refused && err != nil {
+					t.Errorf("got %v, want a refusal: %v", err, test.refused)
+				}
+			})
 		})
 	}
 }

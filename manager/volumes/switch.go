@@ -108,7 +108,7 @@ func (c *Catalog) switchIn(name string, old []*Copy, to *store.Node, s Switch, n
 // recordSwitch is switchIn for a volume on which no task of that node can have started.
 func (c *Catalog) recordSwitch(name string, old []*Copy, to *store.Node, s Switch, now time.Time) (volume.Outcome, error) {
 	here := c.On(name, to.Id)
-	if err := c.checkReplaceable(name, old, to); err != nil {
+	if err := c.checkReplaceable(name, old, to, s); err != nil {
 		return volume.Outcome{}, err
 	}
 	if outer := c.switchAround(name, to.Id); outer != nil {
@@ -144,7 +144,11 @@ func (c *Catalog) awaitStamp(name string, old []*Copy, to *store.Node) volume.Ou
 }
 
 // checkReplaceable refuses a switch that the node cannot do, or that would put aside other data than that of the copies which it replaces.
-func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node) error {
+func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node, s Switch) error {
+	if err := c.checkNotRenamed(name, s); err != nil {
+		return err
+	}
+
 	here := c.On(name, to.Id)
 	switch {
 	case to.FeatureLevel < api.LevelData:

@@ -29,8 +29,4 @@ var failures = []failure{{
 	rule:      "the copy of an unfinished move holds no task",
 	always:    []string{"TestStorageStories/outage-after-unfinished-move"},
 	sometimes: []string{"TestStorageHistories"},
-}, {
-	limit:     "a restore can miss a volume that a deploy is naming",
-	rule:      "naming a volume keeps its content",
-	sometimes: []string{"TestStorageHistories/seed=82866001759"},
 }}
