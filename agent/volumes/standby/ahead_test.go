@@ -134,6 +134,7 @@ func (p *pair) markedSpares() (count int) {
 }
 
 func TestCopyThatIsAheadIsKeptOnce(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name             string
 		beforeFirstRound bool
@@ -153,6 +154,7 @@ func TestCopyThatIsAheadIsKeptOnce(t *testing.T) {
 		{name: "an older sender", then: (*pair).roundFromOlderNode},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			p := newPair(t)
 			p.write("old")
 			if !c.beforeFirstRound {
@@ -177,6 +179,7 @@ func TestCopyThatIsAheadIsKeptOnce(t *testing.T) {
 }
 
 func TestOnlyGoingBackMakesASpareInRandomHistories(t *testing.T) {
+	t.Parallel()
 	acts := []struct {
 		name string
 		do   func(*pair)
@@ -195,6 +198,7 @@ func TestOnlyGoingBackMakesASpareInRandomHistories(t *testing.T) {
 	}
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 0))
 			p := newPair(t)
 			p.write("old")
