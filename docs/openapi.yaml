@@ -1893,6 +1893,31 @@ components:
           format: nanoseconds
           type: integer
       type: object
+    endpoint.Removal:
+      description: Removal is what depends on a node that is to leave the cluster, or on the roles of the nodes that stay.
+      properties:
+        Images:
+          description: Images are the cluster's own that a service or a rollback needs, and that no other node has yet, as REPOSITORY@DIGEST.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Services:
+          description: Services have a suitable node now, but none that stays and suits them in either role.
+          items:
+            $ref: '#/components/schemas/endpoint.ServiceAtRisk'
+          type:
+            - array
+            - "null"
+        Standbys:
+          description: Standbys has each volume with a standby copy.
+          items:
+            $ref: '#/components/schemas/endpoint.StandbyAtRisk'
+          type:
+            - array
+            - "null"
+      type: object
     endpoint.Revision:
       description: Revision is what a service's spec was from a time on.
       properties:
@@ -1947,6 +1972,26 @@ components:
           description: 'of the service it is based on; 0: whatever it is now'
           type: integer
       type: object
+    endpoint.ServiceAtRisk:
+      description: ServiceAtRisk says where a service can run after a removal.
+      properties:
+        Constraints:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Name:
+          type: string
+        Nodes:
+          $ref: '#/components/schemas/endpoint.SuitableNodes'
+        OnLeavingNode:
+          description: OnLeavingNode is set if it has tasks or data on the node that leaves, and on no other.
+          type: boolean
+        Volume:
+          description: Volume ties it to a node that stays.
+          type: string
+      type: object
     endpoint.StackObject:
       description: StackObject is a service, secret, config or network of a stack.
       properties:
@@ -1978,6 +2023,17 @@ components:
             - array
             - "null"
       type: object
+    endpoint.StandbyAtRisk:
+      description: StandbyAtRisk says where a volume and its standby copy can be after a removal. They need two nodes.
+      properties:
+        Nodes:
+          $ref: '#/components/schemas/endpoint.SuitableNodes'
+        OnLeavingNode:
+          description: OnLeavingNode is set if the standby copy is on the node that leaves.
+          type: boolean
+        Volume:
+          type: string
+      type: object
     endpoint.StateVersion:
       description: StateVersion grows with each change of the cluster's state.
       properties:
@@ -1995,6 +2051,22 @@ components:
           type: string
         Slot:
           type: integer
+      type: object
+    endpoint.SuitableNodes:
+      description: SuitableNodes has the IDs of the nodes that stay and are suitable, by the role that they would need.
+      properties:
+        AsManager:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        AsWorker:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     endpoint.TaskMove:
       description: TaskMove is a task that should be replaced elsewhere to level the nodes.
@@ -5026,6 +5098,9 @@ components:
     volume.Planned:
       description: Planned is what a deploy or a drain means for one volume.
       properties:
+        BackupAdvice:
+          description: BackupAdvice is set with NoBackup if a setting at the top of the Compose file would not cover it.
+          type: string
         Effect:
           type: string
         Kind:
@@ -7764,6 +7839,30 @@ paths:
         - Images and registries
       x-answered-by: the node
       x-audited: true
+      x-right: admin
+  /skein/removals/{id}/plan:
+    get:
+      description: Tells which services, standby copies and images depend on a node, or on the roles of the other nodes.
+      operationId: PlanRemoval
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.Removal'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
+      x-audited: false
       x-right: admin
   /skein/restore:
     post:
