@@ -108,6 +108,7 @@ func TestMachines(t *testing.T) {
 		t.Run("recovery-page", recoveryPage)
 		t.Run("private", privateNetwork)
 		t.Run("removal", removalWithData)
+		t.Run("shrinking", shrinking)
 		t.Run("limit", limitedLogins)
 		t.Run("twins", sameAddressInTwoClusters)
 		t.Run("histories", histories)
