@@ -128,7 +128,6 @@ func (s *Service) hasPossibleVictim() bool {
 // watch is Run while there is a possible victim.
 func (s *Service) watch(ctx context.Context) {
 	killer := s.newKiller()
-	detector := thrashDetector{isExhausted: isMemoryExhausted, last: readPressure()}
 	measured := s.adjustExtraScore()
 	pause := watchEvery
 
@@ -143,9 +142,9 @@ func (s *Service) watch(ctx context.Context) {
 			pause = watchEvery
 		case <-aligned.After(pause):
 			now := readPressure()
-			hasStalled = now.stalled > detector.last.stalled
-			killer.endVictims(ctx, detector.needsVictim(now))
-			pause = detector.pause()
+			hasStalled = now.stalled > killer.detector.last.stalled
+			killer.endVictims(ctx, killer.detector.needsVictim(now))
+			pause = killer.detector.pause()
 		}
 
 		if measured.isStale(time.Now(), hasStalled || s.hasUnmeasuredArrival()) {

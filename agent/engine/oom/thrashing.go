@@ -112,3 +112,6 @@ func (d *thrashDetector) needsVictim(now pressure) bool {
 	d.lastVictim = now.at
 	return true
 }
+
+// endShortage makes the next victim wait as long as a first one.
+func (d *thrashDetector) endShortage() { d.lastVictim = time.Time{} }

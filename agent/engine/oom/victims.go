@@ -21,13 +21,15 @@ const largeServiceShare = 0.1
 // killer remembers the kernel's counts of OOM kills, to tell the new ones.
 type killer struct {
 	*Service
+	detector     thrashDetector
 	machineKills string
 	tasks        map[string]observed
 }
 
 // newKiller ignores the kills so far, which may be months old.
 func (s *Service) newKiller() *killer {
-	return &killer{Service: s, machineKills: machineKills(), tasks: s.observe(nil)}
+	detector := thrashDetector{isExhausted: isMemoryExhausted, last: readPressure()}
+	return &killer{Service: s, detector: detector, machineKills: machineKills(), tasks: s.observe(nil)}
 }
 
 // endVictims looks at the tasks only if there is a reason to.
@@ -57,6 +59,9 @@ func (k *killer) relieveThrashing(ctx context.Context) {
 	if id, found := k.takeBuildStep(); found {
 		k.cfg.Logger.Warn("the node thrashes: ending a build step", "step", id)
 		k.kill(ctx, id)
+
+		// The step does not come back, but the apps stall some more while they read back what it has evicted.
+		k.detector.endShortage()
 		return
 	}
 

@@ -102,3 +102,20 @@ func TestVictimsOfThrashing(t *testing.T) {
 		})
 	}
 }
+
+func TestAppsMayRecoverFromABuild(t *testing.T) {
+	k, killed := newTestKiller(map[string]observed{"web": {memory: 200, isExtra: true}})
+	k.OfferBuildStep("step")
+	now := pressure{at: time.Now()}
+	k.detector = thrashDetector{isExhausted: func() bool { return true }, last: now}
+
+	for range 29 {
+		now.at = now.at.Add(time.Second)
+		now.stalled += time.Second
+		k.chooseAndEnd(t.Context(), k.detector.needsVictim(now))
+	}
+
+	if !slices.Equal(*killed, []string{"step"}) {
+		t.Errorf("29 seconds of thrashing have ended %q", *killed)
+	}
+}
