@@ -53,7 +53,7 @@ var Table = []Case{
 	{Name: "autoscale", databaseMB: 250, replicas: 1, act: autoscaleTooFar, isCulprit: isAddedReplica},
 	{Name: "start-first", databaseMB: 250, replicas: 1, variables: []string{"WORKER_MB=180"}, act: deployWithoutRoom, isCulprit: ofService("shop_web")},
 	{Name: "second-app", Workers: 1, DatabaseNode: 1, Fits: true, LosesNoRequest: true, databaseMB: 550, replicas: 2, act: addApp("blog", "WORKER_MB=220")},
-	{Name: "leak", Fits: true, databaseMB: 250, replicas: 2, act: addApp("leak"), isCulprit: ofService("leak_leak")},
+	{Name: "leak", Fits: true, MaxInnocent: killsForSmallLeak, databaseMB: 250, replicas: 2, act: addApp("leak"), isCulprit: ofService("leak_leak")},
 	{Name: "twenty-deploys", Fits: true, LosesNoRequest: true, databaseMB: 250, replicas: 1, variables: []string{"CACHE_MB=210"}, act: deploys(20)},
 
 	hog(Case{Name: "fast-hog-first-replica", act: hogInFirstReplica(fast), isCulprit: isFirstReplica}),
@@ -88,6 +88,9 @@ const (
 	// killsForData is the price of a hog with a volume, which counts as a database. The four extra replicas go first, and again when they
 	// have restarted.
 	killsForData = 3 * 4
+	// killsForSmallLeak is the price of the database's margin. The leak fills the node at about 410 MB, and the extra replica weighs 420:
+	// a score of 350, and a worker of 70 MB.
+	killsForSmallLeak = 1
 
 	queueWorkers = "QUEUE_WORKERS=3"
 	// updateDelay keeps both versions running for a while.
