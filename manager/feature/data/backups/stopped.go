@@ -37,8 +37,7 @@ func (j *job) dueAroundStop(tx store.ReadTx, s state, due time.Time) time.Time {
 // reasonToSkip says why a run of all jobs leaves one out, or returns "". A stopped app must not fail a nightly script, unless its data
 // has no backup at all.
 func (b *Backups) reasonToSkip(j *job) (note string) {
-	// The run itself reports what does not decode.
-	_ = b.Store.View(func(tx store.ReadTx) {
+	err := b.Store.View(func(tx store.ReadTx) {
 		if j.Dump == nil || !j.isStopped(tx) {
 			return
 		}
@@ -46,6 +45,9 @@ func (b *Backups) reasonToSkip(j *job) (note string) {
 			note = fmt.Sprintf("skipped, because stack %s is stopped; last backed up to %q %s", j.stack(), j.To, printable.Time(last))
 		}
 	})
+	if err != nil {
+		return "" // The run itself reports what does not decode.
+	}
 	return note
 }
 
