@@ -188,7 +188,11 @@ func (d *disk) Remove(ctx context.Context, name string) error {
 func (d *disk) Holders(name string) map[string]bool {
 	holders := map[string]bool{}
 	for _, c := range d.vs.cfg.Containers.All() {
-		if r := c.Record(); r.Task != "" && r.State.Status != container.StateExited && slices.Contains(dataOf(r), name) {
+		r := c.Record()
+		if r.Task == "" || r.State.Status == container.StateExited {
+			continue
+		}
+		if slices.Contains(dataOf(r), name) || slices.Contains(d.boundFoldersOf(r), name) {
 			holders[r.Task] = r.State.Active()
 		}
 	}
