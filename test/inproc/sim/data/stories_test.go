@@ -24,6 +24,7 @@ func TestStorageStories(t *testing.T) {
 		{"recovery-after-leaving", seededKind, recoveryAfterLeaving},
 		{"tidy-up-before-naming", anonymousKind, tidyUpBeforeNaming},
 		{"restore-during-naming", anonymousKind, restoreDuringNaming},
+		{"restore-after-renaming", anonymousKind, restoreAfterRenaming},
 		{"recovery-after-naming-undone", anonymousKind, recoveryAfterNamingUndone},
 		{"move-beside-reports", pairKind, moveBesideReports},
 		{"outage-after-unfinished-move", seededKind, outageAfterUnfinishedMove},
@@ -92,6 +93,19 @@ func restoreDuringNaming(s *site, sub subject) {
 	sub.home.start()
 	s.succeeds(s.settle())
 	s.deployName("")
+}
+
+// restoreAfterRenaming keeps restoring the anonymous name from the moment at which the node has given it up.
+func restoreAfterRenaming(s *site, sub subject) {
+	s.deployName("site_html")
+	s.await(switchedIn)
+
+	for range 5 {
+		if s.restoreOn(s.ctx, sub.home, sub) == nil {
+			s.locked(func() { s.violate(namingKeeps, "%s was restored after it had got another name", sub.names[0]) })
+		}
+		time.Sleep(time.Second)
+	}
 }
 
 // recoveryAfterNamingUndone recovers a state from before a volume got a name and lost it again. That leaves nothing to ask a person.
