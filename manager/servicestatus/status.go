@@ -215,7 +215,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	case r.isAbandoned(t):
 		r.Abandoned++
 		r.abandoned = t
-	case r.givenUp(t):
+	case r.givenUp(t) && (r.svc.Job() || !isRedirected(tasks)):
 		r.broken = append(r.broken, t)
 	case t.State < api.TaskAssigned && makesRoom: // it lacks a node only until the old task has stopped
 	case t.State < api.TaskAssigned:
@@ -362,6 +362,21 @@ func (r *reading) givenUp(t *store.Task) bool {
 		crashes = t.Restarts.GetAttempts()
 	}
 	return crashes >= maxCrashes && r.recent(t.Created)
+}
+
+// isRedirected reports whether the last attempt of a slot was called off before it started, as when its data has turned up on another
+// node. The next task inherits the earlier crashes, but deserves its one try.
+func isRedirected(slot []*store.Task) bool {
+	newest := slot[len(slot)-1]
+	for _, t := range slices.Backward(slot) {
+		if t.State.Terminal() && t.State != api.TaskShutdown {
+			return false
+		}
+		if t.Desired > api.TaskRunning {
+			return t.Started == 0 && t.Revision == newest.Revision
+		}
+	}
+	return false
 }
 
 // limitsAttempts reports whether a restart policy is sure to stop restarting a slot that keeps crashing. With a window it may not,

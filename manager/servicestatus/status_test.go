@@ -36,6 +36,31 @@ func TestWhenACrashingSlotIsGivenUp(t *testing.T) {
 	}
 }
 
+func TestARedirectedSlotGetsOneMoreTry(t *testing.T) {
+	failed := &store.Task{State: api.TaskFailed, Desired: api.TaskShutdown}
+	calledOff := &store.Task{State: api.TaskShutdown, Desired: api.TaskShutdown}
+	stopped := &store.Task{State: api.TaskShutdown, Desired: api.TaskShutdown, Started: 1}
+	next := &store.Task{State: api.TaskAssigned, Desired: api.TaskRunning}
+
+	for _, test := range []struct {
+		name string
+		slot []*store.Task
+		want bool
+	}{
+		{"after a failure", []*store.Task{failed, next}, false},
+		{"called off", []*store.Task{failed, calledOff, next}, true},
+		{"failed again", []*store.Task{calledOff, failed, next}, false},
+		{"stopped while it ran", []*store.Task{failed, stopped, next}, false},
+		{"no history", []*store.Task{next}, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			if got := isRedirected(test.slot); got != test.want {
+				t.Errorf("got %v, want %v", got, test.want)
+			}
+		})
+	}
+}
+
 func TestMonitorPeriod(t *testing.T) {
 	began := time.Now()
 	earlier := began.Add(-time.Second)
