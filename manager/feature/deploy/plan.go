@@ -160,7 +160,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
-		p.warnOfMissingMembers, p.planTasks, p.aboutData(p.checkDatabaseServers),
+		p.warnOfMissingMembers, p.planTasks, p.aboutData(p.checkDatabaseServers), p.aboutData(p.warnOfBoundFolders),
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
 		p.warnOfEndedFailover, p.describeRollout,
