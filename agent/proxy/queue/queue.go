@@ -1,0 +1,233 @@
+// Package queue lets requests wait for a place at a task, the oldest first.
+//
+// It knows neither HTTP nor routes. Each request brings a function that chooses among the tasks, and the queue calls that whenever the
+// answer may have changed. A freed place goes straight to a waiting request, so a newcomer cannot take it first.
+package queue
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// MaxWaiting bounds the requests in one queue.
+const MaxWaiting = 1024
+
+// The reasons why a request gets no place, beside the end of its context.
+var (
+	ErrFull    = errors.New("the queue is full")
+	ErrTimeout = errors.New("no place became free in time")
+	ErrNoTask  = errors.New("none of the request's tasks is left")
+)
+
+// Task counts the places that are taken at one task. It belongs to one Queue.
+type Task struct{ taken atomic.Int32 }
+
+// Taken cannot change during a call of Request.Choose.
+func (t *Task) Taken() int { return int(t.taken.Load()) }
+
+// Request asks for one place.
+type Request struct {
+	// Choose returns a task that has room. If there is none, it says whether there is a task to wait for. It is called under the queue's
+	// lock, also by other goroutines, but never after Enter has returned.
+	Choose func() (task *Task, mayWait bool)
+	// Kind is comparable, and equal for requests that would choose alike. Only the oldest of them is asked.
+	Kind any
+	// Arrived is the request's rank, which it keeps if it has to enter again.
+	Arrived  time.Time
+	Deadline time.Time
+}
+
+// Queue has the waiting requests of one service. The zero value is empty.
+type Queue struct {
+	mu       sync.Mutex
+	waiting  list.List // of *waiter, by Arrived
+	kinds    map[any]*kind
+	occupied int
+	round    uint64 // of dispatch
+}
+
+type kind struct {
+	waiting   int
+	blockedIn uint64 // the last round in which it found no room
+}
+
+type waiter struct {
+	Request
+	kind    *kind
+	element *list.Element // nil once it has left the queue
+	given   chan *Place   // capacity 1; nil stands for ErrNoTask
+}
+
+// Place is the right to have one request open at a task.
+type Place struct {
+	// WasAwaited is false if the place was free when the request came.
+	WasAwaited bool
+
+	queue *Queue
+	task  *Task // nil once it is free
+}
+
+// Enter returns a place at the task that Choose has named last. The caller must free it.
+func (q *Queue) Enter(ctx context.Context, r Request) (*Place, error) {
+	place, w, err := q.takeOrLineUp(r)
+	if w == nil {
+		return place, err
+	}
+
+	timeout := time.NewTimer(time.Until(r.Deadline))
+	defer timeout.Stop()
+	select {
+	case place = <-w.given:
+		err = ErrNoTask
+	case <-timeout.C:
+		place = q.leave(w)
+		err = ErrTimeout
+	case <-ctx.Done():
+		place = q.leave(w)
+	}
+
+	switch {
+	case ctx.Err() != nil:
+		place.Free()
+		return nil, ctx.Err()
+	case place == nil:
+		return nil, err
+	}
+
+	place.WasAwaited = true
+	return place, nil
+}
+
+// takeOrLineUp sets exactly one of its results.
+func (q *Queue) takeOrLineUp(r Request) (*Place, *waiter, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if isFirst := q.kinds[r.Kind] == nil; isFirst {
+		task, mayWait := r.Choose()
+		if task != nil {
+			return q.take(task), nil, nil
+		}
+		if !mayWait {
+			return nil, nil, ErrNoTask
+		}
+	}
+
+	if q.waiting.Len() >= MaxWaiting {
+		return nil, nil, ErrFull
+	}
+	return nil, q.add(r), nil
+}
+
+func (q *Queue) take(task *Task) *Place {
+	task.taken.Add(1)
+	q.occupied++
+	return &Place{queue: q, task: task}
+}
+
+func (q *Queue) add(r Request) *waiter {
+	if q.kinds == nil {
+		q.kinds = map[any]*kind{}
+	}
+	if q.kinds[r.Kind] == nil {
+		q.kinds[r.Kind] = &kind{}
+	}
+	w := &waiter{Request: r, kind: q.kinds[r.Kind], given: make(chan *Place, 1)}
+	w.kind.waiting++
+
+	for e := q.waiting.Back(); e != nil; e = e.Prev() {
+		if !e.Value.(*waiter).Arrived.After(r.Arrived) {
+			w.element = q.waiting.InsertAfter(w, e)
+			return w
+		}
+	}
+	w.element = q.waiting.PushFront(w)
+	return w
+}
+
+func (q *Queue) remove(w *waiter) {
+	q.waiting.Remove(w.element)
+	w.element = nil
+
+	w.kind.waiting--
+	if w.kind.waiting == 0 {
+		delete(q.kinds, w.Kind)
+	}
+}
+
+// leave returns the place that the request was given at the last moment, or nil.
+func (q *Queue) leave(w *waiter) *Place {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	// Time alone can make a task eligible, as when its ejection ends.
+	q.dispatch()
+
+	if w.element == nil {
+		return <-w.given
+	}
+	q.remove(w)
+	return nil
+}
+
+// Free passes the place on. It does nothing the second time, or for nil.
+func (p *Place) Free() {
+	if p == nil {
+		return
+	}
+
+	q := p.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if p.task == nil {
+		return
+	}
+
+	p.task.taken.Add(-1)
+	p.task = nil
+	q.occupied--
+	q.dispatch()
+}
+
+// Dispatch lets the waiting requests choose again. Call it when the tasks or their limits have changed.
+func (q *Queue) Dispatch() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.dispatch()
+}
+
+func (q *Queue) dispatch() {
+	q.round++
+	blockedKinds := 0
+
+	for e := q.waiting.Front(); e != nil && blockedKinds < len(q.kinds); {
+		w := e.Value.(*waiter)
+		e = e.Next()
+		if w.kind.blockedIn == q.round {
+			continue
+		}
+
+		switch task, mayWait := w.Choose(); {
+		case task != nil:
+			q.remove(w)
+			w.given <- q.take(task)
+		case !mayWait:
+			q.remove(w)
+			w.given <- nil
+		default:
+			w.kind.blockedIn = q.round
+			blockedKinds++
+		}
+	}
+}
+
+// Len counts the requests that wait, and those that have a place.
+func (q *Queue) Len() (waiting, occupied int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.waiting.Len(), q.occupied
+}
