@@ -58,6 +58,7 @@ type backend struct {
 	conns    sync.Map                  // *net.TCPConn
 	open     atomic.Int32              // requests of this node, without streams
 	record   record
+	places   *places
 
 	wasPublic atomic.Bool // it has been in rotation for clients, so they may have its pages
 

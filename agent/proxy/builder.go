@@ -64,6 +64,9 @@ func (u *builder) apply(old *table, tables agent.Tables) (*table, []departure) {
 	var departures []departure
 	for id, set := range u.pending {
 		departures = append(departures, u.place(set, next.services[id])...)
+		if s := old.services[id]; s != nil {
+			next.changedQueues = append(next.changedQueues, &s.traffic.queue)
+		}
 		if len(set.byID) == 0 {
 			delete(u.tasks, id)
 		}
@@ -207,6 +210,7 @@ func (u *builder) backendsFor(t *task, keys []backendKey) (backends []*backend) 
 		if t.endpoint.State == stateReady {
 			if b == nil || b.draining { // a task that returns to rotation must not inherit the end of its streams
 				b = newBackend(key, u.peer(t.endpoint.NodeIndex))
+				b.places = placesAt(key, slices.Concat(t.backends, backends))
 			}
 			b.retired.Store(false)
 		}

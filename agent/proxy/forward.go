@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"skein/agent/proxy/queue"
 	"skein/manager/api/checkup"
 	"skein/manager/api/route"
 )
@@ -72,16 +73,30 @@ type exchange struct {
 	unstream func() bool    // nil: the answer is no stream
 
 	triedOtherVersion bool // for an asset; such a request counts for no version and sets no cookie
+
+	// On a route with max-concurrency.
+	queuedAt  time.Time     // when it began to wait
+	queuedFor time.Duration // in all
+	place     *queue.Place  // for the next attempt
+	abandoned *placedCall   // the attempt whose client has left
 }
 
 func (x *exchange) forward() {
 	traffic := x.to.service.traffic
 	traffic.inFlight.Add(1)
 	defer traffic.inFlight.Add(-1)
+	isLimited := x.to.MaxConcurrency > 0
+	if isLimited {
+		traffic.limitedInFlight.Add(1)
+		defer traffic.limitedInFlight.Add(-1)
+	}
 	wake(x.proxy.activity)
 	defer x.finish() // also when a broken response aborts the handler
 	kind := x.in.Header.Get("Content-Type")
 	x.grpc = x.in.ProtoMajor == 2 && strings.HasPrefix(kind, "application/grpc") && !strings.HasPrefix(kind, "application/grpc-web")
+	if !x.isTest() {
+		traffic.countArrival(isLimited)
+	}
 	// After a switch to HTTP/2, further requests on the connection would pass no route. Nor can a connection switch in the middle of a body.
 	if strings.Contains(strings.ToLower(x.in.Header.Get("Upgrade")), "h2") || x.in.ContentLength != 0 {
 		x.in.Header.Del("Upgrade")
@@ -184,6 +199,16 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			continue
 		}
 		wait.end()
+		if to.MaxConcurrency > 0 {
+			placed, refused := x.awaitPlace(x.newTicket(b, session, tried), wait.since)
+			if refused != nil {
+				return nil, refused
+			}
+			if placed == nil {
+				continue
+			}
+			b = placed
+		}
 		if err = x.attempt(out, b, !wait.since.IsZero()); err == nil {
 			if !x.triedOtherVersion {
 				x.keepSession(session)
@@ -231,13 +256,12 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	began, traffic := time.Now(), x.to.service.traffic
 	x.movesTo = nil
 	x.occupy()
-	x.answer, err = x.transport(out, b).RoundTrip(out)
+	x.answer, err = x.send(out, b)
 	if err == nil && x.answer.StatusCode == http.StatusNotFound && x.retryMissingAsset(out) {
 		return nil
 	}
 	x.judgeTask(began, err)
 	if err != nil {
-		x.vacate()
 		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) && !errors.Is(err, errSlow) {
 			status := x.refusal(err).status
 			if x.unwantedGRPC() {
@@ -245,6 +269,8 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 			}
 			x.count(b.revision, began, status)
 		}
+		x.awaitAbandoned()
+		x.vacate()
 		return err
 	}
 	x.count(b.revision, began, x.answer.StatusCode)
@@ -350,6 +376,10 @@ func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 		if r == errNoSuchTask {
 			w.Header().Set(route.NoSuchTaskHeader, "1")
 		}
+		if r == errOverloaded {
+			w.Header().Set("Retry-After", retryAfter)
+			w.Header().Set("Cache-Control", "no-store")
+		}
 		http.Error(w, r.text, r.status)
 	}
 }
@@ -372,55 +402,5 @@ func (x *exchange) finish() {
 		if blamesServer(cmp.Or(a.Trailer.Get("Grpc-Status"), a.Header.Get("Grpc-Status"))) {
 			x.to.service.traffic.countLateError(x.backend.revision)
 		}
-	}
-}
-
-// hold is a request's wait for a task.
-type hold struct {
-	x       *exchange
-	since   time.Time
-	from    time.Time // the route's hold counts from then
-	counted *traffic  // where it counts as held; nil: it does not wait
-}
-
-// until waits for the next table, or only a moment if a task is about to open its port. It reports whether to try again.
-func (h *hold) until(replaced <-chan struct{}, starting bool) bool {
-	first := h.since.IsZero()
-	if first {
-		h.since = time.Now()
-	}
-	if h.counted == nil {
-		h.counted = h.x.to.service.traffic
-		if held := h.counted.held.Add(1); first && held > maxHeld {
-			return false
-		} else if first && held == 1 {
-			h.x.proxy.reportSoon()
-		}
-	}
-	var poll, over <-chan time.Time
-	if starting {
-		poll = time.After(startPoll)
-	}
-	if to := h.x.to; to.service.drains.Load() && to.Hold > 0 && !starting {
-		h.from = time.Time{} // the drain has its own limit
-	} else {
-		h.from = cmp.Or(h.from, time.Now())
-		over = time.After(to.Hold - time.Since(h.from))
-	}
-	select {
-	case <-replaced:
-	case <-poll:
-	case <-over:
-		return false
-	case <-h.x.in.Context().Done():
-		return false
-	}
-	return true
-}
-
-func (h *hold) end() {
-	if h.counted != nil {
-		h.counted.held.Add(-1)
-		h.counted = nil
 	}
 }

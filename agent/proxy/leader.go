@@ -105,6 +105,7 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 // takeReport returns what there is to report, and begins to count anew.
 func (p *Proxy) takeReport() route.Report {
 	r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
+	r.CountsArrivals = true
 	r.CutOff = p.cutOff()
 	r.Retiring = p.health.retiring.Load() || p.stale()
 	for id, s := range p.table.Load().services {

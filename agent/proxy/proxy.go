@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"skein/agent"
 	"skein/agent/proxy/password"
@@ -53,11 +54,14 @@ type Proxy struct {
 	open      atomic.Int64  // requests
 	mu        sync.Mutex    // orders changes of the table
 	builder   *builder
+
+	longestPlace time.Duration // shorter in tests
 }
 
 // New returns a proxy without routes.
 func New(cfg Config) *Proxy {
 	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger), passwords: password.NewChecker()}
+	p.longestPlace = longestPlace
 	p.page = newPageTransport(cfg.DialPage)
 	p.certs.domains = newDomains(p)
 	p.table.Store(&table{replaced: make(chan struct{})})
@@ -115,6 +119,9 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	p.certs.use(ctx, listen && t.active())
 	p.table.Store(t)
 	close(old.replaced)
+	for _, q := range t.changedQueues {
+		q.Dispatch()
+	}
 	for _, d := range departures {
 		d.backend.disconnect(d.state)
 	}

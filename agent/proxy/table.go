@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"skein/agent/proxy/queue"
 	"skein/manager/api"
 	"skein/manager/api/route"
 )
@@ -21,6 +22,8 @@ type table struct {
 	emptied  chan struct{} // closed when a later one has no route
 
 	whereabouts whereabouts
+	// changedQueues are those of the services whose routes or tasks differ from the table before.
+	changedQueues []*queue.Queue
 }
 
 // routes is shared from table to table until the record of a service changes.

@@ -5,13 +5,21 @@ import (
 	"sync/atomic"
 	"time"
 
+	"skein/agent/proxy/queue"
 	"skein/manager/api/route"
 )
 
-// traffic counts a service's requests on this node between two reports.
+// traffic counts a service's requests on this node between two reports, and has those that wait.
 type traffic struct {
 	inFlight, held atomic.Int64
 	grpc           atomic.Bool // a task has answered gRPC
+	arrivals       atomic.Uint64
+
+	// Of routes with max-concurrency.
+	queue           queue.Queue
+	backlog         backlog
+	limitedArrivals atomic.Uint64
+	limitedInFlight atomic.Int64
 
 	mu        sync.Mutex
 	revisions map[uint64]*route.Counters
@@ -34,6 +42,33 @@ func (t *traffic) countLateError(revision uint64) {
 	t.of(revision).Errors++
 }
 
+func (t *traffic) countArrival(isLimited bool) {
+	t.arrivals.Add(1)
+	if isLimited {
+		t.limitedArrivals.Add(1)
+	}
+}
+
+// countUnplaced is for a request that has waited in vain for the revision that it drew.
+func (t *traffic) countUnplaced(revision uint64, hasLeft bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if hasLeft {
+		t.of(revision).LeftQueue++
+	} else {
+		t.of(revision).Shed++
+	}
+}
+
+func (t *traffic) countCompleted(revision uint64, atTask time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.of(revision).Completed++
+	t.of(revision).TaskMicros += uint64(atTask.Microseconds())
+}
+
 func (t *traffic) of(revision uint64) *route.Counters {
 	if t.revisions == nil {
 		t.revisions = map[uint64]*route.Counters{}
@@ -49,7 +84,11 @@ func (t *traffic) take() (r route.ServiceReport, busy bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.InFlight, r.Held = int(t.inFlight.Load()), int(t.held.Load())
-	if r.InFlight+r.Held+len(t.revisions) == 0 {
+	r.Queued, r.Occupied = t.queue.Len()
+	r.LimitedInFlight = int(t.limitedInFlight.Load())
+	r.Arrivals = t.arrivals.Swap(0)
+	r.LimitedArrivals = t.limitedArrivals.Swap(0)
+	if r.InFlight+r.Held+len(t.revisions) == 0 && r.Arrivals == 0 {
 		return r, false
 	}
 	r.Revisions = map[uint64]route.Counters{}

@@ -66,12 +66,18 @@ func Parse(labels map[string]string) ([]Route, error) {
 		}
 	}
 	slices.Sort(keys)
+	if err := checkQueueOptions(keys); err != nil {
+		return nil, err
+	}
+
 	common := Route{
 		Path:    setting.RoutePath.DefaultValue(),
 		HTTPS:   setting.RouteHTTPS.DefaultValue(),
 		Timeout: setting.RouteTimeout.DefaultValue(),
 		Hold:    setting.RouteHold.DefaultValue(),
 		Retries: setting.RouteRetries.DefaultValue(),
+
+		QueueTimeout: setting.RouteQueueTimeout.DefaultValue(),
 	}
 	numbered := map[int][]string{}
 	for _, key := range keys {
@@ -105,6 +111,14 @@ func Parse(labels map[string]string) ([]Route, error) {
 		}
 		routes = append(routes, r)
 	}
+
+	// The digest of a version covers its parsed routes, so a default must not show in those that were stored without it.
+	for i := range routes {
+		if routes[i].MaxConcurrency == 0 {
+			routes[i].QueueTimeout = 0
+		}
+	}
+
 	if err := checkTogether(routes); err != nil {
 		return nil, fmt.Errorf("label %s: %w", Label, err)
 	}
@@ -123,6 +137,21 @@ func SplitLabel(key string) (number int, option string) {
 		return int(n), "host"
 	}
 	return int(n), option
+}
+
+// checkQueueOptions refuses a queue-timeout that no route could use.
+func checkQueueOptions(keys []string) error {
+	find := func(wanted string) int {
+		return slices.IndexFunc(keys, func(key string) bool {
+			_, option := SplitLabel(key)
+			return option == wanted
+		})
+	}
+
+	if i := find("queue-timeout"); i >= 0 && find("max-concurrency") < 0 {
+		return setting.Errorf(keys[i], "requests wait in a queue only with max-concurrency: set that too")
+	}
+	return nil
 }
 
 func checkTogether(routes []Route) error {
@@ -195,6 +224,10 @@ func (r *Route) setOption(option *setting.Setting, v string) (err error) {
 		r.Hold, err = setting.RouteHold.Parse(v)
 	case setting.RouteMaxBody.Setting:
 		r.MaxBody, err = setting.RouteMaxBody.Parse(v)
+	case setting.RouteMaxConcurrency.Setting:
+		r.MaxConcurrency, err = setting.RouteMaxConcurrency.Parse(v)
+	case setting.RouteQueueTimeout.Setting:
+		r.QueueTimeout, err = setting.RouteQueueTimeout.Parse(v)
 	case setting.RouteRetries.Setting:
 		r.Retries, err = setting.RouteRetries.Parse(v)
 	case setting.RouteProxies.Setting:

@@ -49,6 +49,9 @@ type Route struct {
 	Redirect        string         `json:",omitempty"` // [SCHEME://]HOST[:PORT][/PATH]; the route then leads to no task
 	Gate
 
+	MaxConcurrency int           `json:",omitempty"` // open requests of one node at one task; 0: no limit
+	QueueTimeout   time.Duration `json:",omitempty"` // how long further ones wait; 0 without a limit
+
 	// Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this
 	// tells the others to disregard it.
 	ClosedOnOlderNodes bool `json:",omitempty"`

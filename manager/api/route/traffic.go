@@ -49,6 +49,15 @@ type Counters struct {
 	GaveUp    uint64 `json:",omitempty"` // clients that waited and left without an answer
 	// The front page is the route's own path. These count its answers with a status below 300, and with 404.
 	FrontServed, FrontMissing uint64 `json:",omitempty"`
+
+	// With max-concurrency, these requests drew the revision and got no place. They are no attempts, so nothing above counts them.
+	Shed      uint64 `json:",omitempty"` // with 503
+	LeftQueue uint64 `json:",omitempty"`
+	// Completed requests had a place and got a response, even if their clients had left. TaskMicros is the sum of their times at the task.
+	Completed, TaskMicros uint64 `json:",omitempty"`
+
+	// Arrivals are only in Traffic.Total. They count each request for a task once, when it comes; LimitedArrivals those with max-concurrency.
+	Arrivals, LimitedArrivals uint64 `json:",omitempty"`
 }
 
 // Observe counts one attempt.
@@ -78,6 +87,12 @@ func (c Counters) Add(d Counters) Counters {
 	c.Redirects += d.Redirects
 	c.FrontServed += d.FrontServed
 	c.FrontMissing += d.FrontMissing
+	c.Shed += d.Shed
+	c.LeftQueue += d.LeftQueue
+	c.Completed += d.Completed
+	c.TaskMicros += d.TaskMicros
+	c.Arrivals += d.Arrivals
+	c.LimitedArrivals += d.LimitedArrivals
 	for i, n := range d.Statuses {
 		c.Statuses[i] += n
 	}
@@ -95,6 +110,12 @@ func (c Counters) Sub(earlier Counters) Counters {
 	c.Redirects -= min(c.Redirects, earlier.Redirects)
 	c.FrontServed -= min(c.FrontServed, earlier.FrontServed)
 	c.FrontMissing -= min(c.FrontMissing, earlier.FrontMissing)
+	c.Shed -= min(c.Shed, earlier.Shed)
+	c.LeftQueue -= min(c.LeftQueue, earlier.LeftQueue)
+	c.Completed -= min(c.Completed, earlier.Completed)
+	c.TaskMicros -= min(c.TaskMicros, earlier.TaskMicros)
+	c.Arrivals -= min(c.Arrivals, earlier.Arrivals)
+	c.LimitedArrivals -= min(c.LimitedArrivals, earlier.LimitedArrivals)
 	for i, n := range earlier.Statuses {
 		c.Statuses[i] -= min(c.Statuses[i], n)
 	}
@@ -112,6 +133,7 @@ type Traffic struct {
 	Revisions map[uint64]Counters // by the revision of the task, while the service keeps it; 0: requests that found no task
 	InFlight  int                 // open WebSockets and held requests included
 	Held      int                 // requests that wait for a task
+	QueueState
 
 	// Earlier is Revisions as it was some seconds ago, or on a quiet site some requests ago. It is shared, and must not be changed.
 	Earlier   map[uint64]Counters `json:"-"`
@@ -120,6 +142,13 @@ type Traffic struct {
 	Failures []Failure `json:"-"`
 	// Silence is the age of the oldest among the last reports of the ready nodes. Any of them may have been dead for so long.
 	Silence time.Duration `json:"-"`
+}
+
+// QueueState counts the open requests of routes with max-concurrency. They are a part of InFlight.
+type QueueState struct {
+	Queued          int `json:",omitempty"` // wait for a place
+	Occupied        int `json:",omitempty"` // have one
+	LimitedInFlight int `json:",omitempty"` // all of them, also those that are held or past the header of their response
 }
 
 // How often a node reports while routes exist.
@@ -135,6 +164,8 @@ type Report struct {
 	Domains  []string                 `json:",omitempty"` // that the app of AnyHost wants, and that have no certificate
 	CutOff   bool                     `json:",omitempty"` // it reaches no other node, and a route has all its tasks there
 	Retiring bool                     `json:",omitempty"` // its machine shuts down, or its disk hangs
+	// CountsArrivals is false for a node below feature level 12.
+	CountsArrivals bool `json:",omitempty"`
 }
 
 // ServiceReport has the counts since the last report, and the requests that are open.
@@ -143,4 +174,7 @@ type ServiceReport struct {
 	InFlight, Held int
 	Ejected        []Ejection `json:",omitempty"`
 	Failures       []Failure  `json:",omitempty"`
+
+	Arrivals, LimitedArrivals uint64 `json:",omitempty"`
+	QueueState
 }

@@ -55,6 +55,12 @@ var (
 	RouteHold = add(routes, "hold", duration(0, noLimit), Setting{
 		Title: "wait for a ready task", Default: "30s",
 		Help: "How long a request waits for a ready task."})
+	RouteMaxConcurrency = add(routes, "max-concurrency", integer(0, noLimit), Setting{
+		Title: "concurrency limit", Default: "0", Level: 12,
+		Help: "How many requests each node may have open at one task. Further ones wait in a queue; 0: no limit."})
+	RouteQueueTimeout = add(routes, "queue-timeout", duration(0, noLimit), Setting{
+		Title: "wait in the queue", Default: "5s", Level: 12,
+		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503."})
 	RouteRetries = add(routes, "retries", integer(0, 10), Setting{
 		Title: "request retries", Default: "2",
 		Help: "How many further tasks are tried for a request that is safe to repeat."})

@@ -48,10 +48,16 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 			if svc := tx.Service(id); svc != nil {
 				t.count(svc, s.Revisions)
 				t.traffic[id].addFailures(s.Failures)
+				t.traffic[id].addArrivals(s, rep.CountsArrivals)
 				open[id] = route.ServiceReport{
 					InFlight: min(max(s.InFlight, 0), maxOpen),
 					Held:     min(max(s.Held, 0), maxOpen),
 					Ejected:  slices.Clone(s.Ejected[:min(len(s.Ejected), maxEjected)]),
+					QueueState: route.QueueState{
+						Queued:          min(max(s.Queued, 0), maxOpen),
+						Occupied:        min(max(s.Occupied, 0), maxOpen),
+						LimitedInFlight: min(max(s.LimitedInFlight, 0), maxOpen),
+					},
 				}
 				held = held || s.Held > 0
 			}
@@ -89,6 +95,19 @@ func (t *tally) moveMark(now time.Time) {
 	t.mark = maps.Clone(t.Revisions)
 	t.markTime = now
 	t.markRequests = t.Total.Requests
+}
+
+// addArrivals goes by the ended attempts of an older node.
+func (t *tally) addArrivals(s route.ServiceReport, areCounted bool) {
+	if areCounted {
+		t.Total.Arrivals += s.Arrivals
+		t.Total.LimitedArrivals += s.LimitedArrivals
+		return
+	}
+
+	for _, attempts := range s.Revisions {
+		t.Total.Arrivals += attempts.Requests
+	}
 }
 
 // addFailures makes a new list, since readers share the old one.
@@ -151,6 +170,9 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 			if r := t.reports[n.Id]; r.fresh() {
 				sum.InFlight += r.Services[serviceID].InFlight
 				sum.Held += r.Services[serviceID].Held
+				sum.Queued += r.Services[serviceID].Queued
+				sum.Occupied += r.Services[serviceID].Occupied
+				sum.LimitedInFlight += r.Services[serviceID].LimitedInFlight
 			} else if hasProxy(n) {
 				sum.Complete = false
 			}
@@ -162,7 +184,7 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 // Open returns how many requests the tasks of a service have open, WebSockets included.
 func (p *Proxies) Open(serviceID string) int {
 	traffic := p.Traffic(serviceID)
-	return traffic.InFlight - traffic.Held
+	return traffic.InFlight - traffic.Held - traffic.Queued
 }
 
 // Totals is Traffic's Total of each service that had requests.

@@ -1,0 +1,143 @@
+package proxy
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"skein/agent/proxy/queue"
+)
+
+// This file has a request's wait for a place, on a route with max-concurrency.
+
+const (
+	// testPatience outlasts the sender of a test request, which is to see a task that hangs as such.
+	testPatience = 10 * time.Second
+	// retryAfter is in seconds.
+	retryAfter = "5"
+
+	// catchUpFactor times the length of a hold is what a service at 80 % of its capacity needs to work the held requests off.
+	catchUpFactor = 4
+	maxExtraWait  = 30 * time.Second
+)
+
+var errOverloaded = &refusal{http.StatusServiceUnavailable, "the service is overloaded: try again in a moment"}
+
+// awaitPlace returns the task at which the request now has a place. It returns neither a task nor an error if the request has to draw again.
+func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*backend, error) {
+	traffic := x.to.service.traffic
+	now := time.Now()
+	x.queuedAt = cmp.Or(x.queuedAt, heldSince, now)
+
+	// The time that it was held, or has spent at another task, does not count.
+	patience := x.to.QueueTimeout + traffic.backlog.extraWait(now) - x.queuedFor
+	if t.isTest {
+		patience = max(patience, testPatience)
+	}
+
+	place, err := traffic.queue.Enter(x.in.Context(), queue.Request{Choose: t.choose, Kind: t.kind(), Arrived: x.queuedAt, Deadline: now.Add(patience)})
+	x.queuedFor += time.Since(now)
+	if errors.Is(err, queue.ErrNoTask) {
+		return nil, nil
+	}
+
+	hasLeft := x.in.Context().Err() != nil || err == nil && place.WasAwaited && x.clientHasClosed()
+	if err == nil && !hasLeft {
+		x.place = place
+		x.to = t.to
+		return t.chosen, nil
+	}
+
+	place.Free()
+	if !t.isTest {
+		traffic.countUnplaced(t.drawn.revision, hasLeft)
+	}
+	if hasLeft {
+		return nil, errClientGone
+	}
+	x.to.totals.shed.Add(1)
+	return nil, errOverloaded
+}
+
+// clientHasClosed asks the kernel. The server of HTTP/1 notices the end of a connection only once the request's body has been read.
+func (x *exchange) clientHasClosed() bool {
+	client := connOf(x.in)
+	if x.in.ProtoMajor != 1 || client == nil {
+		return false
+	}
+
+	conn := client.halfCloser
+	if balanced, ok := conn.(*balancedConn); ok {
+		conn = balanced.halfCloser
+	}
+	socket, ok := conn.(syscall.Conn)
+	if !ok {
+		return false
+	}
+
+	closed := 0
+	err := withFD(socket, func(fd int) (err error) {
+		closed, err = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
+		return err
+	})
+	return err == nil && closed > 0
+}
+
+// backlog is what a time without a ready task leaves behind. The held requests all reach the queue at once, and delay those after them by
+// up to that time. That is no overload, so they may wait that much longer.
+type backlog struct {
+	mu sync.Mutex
+	// The last hold lasted from began to ended. Holds that overlap are one.
+	began, ended time.Time
+	held         int
+}
+
+// beginHold is called again, with the same time, by a request that has found its task still starting.
+func (b *backlog) beginHold(since time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if b.held == 0 && since.After(b.ended) {
+		b.began = since
+	}
+	b.held++
+}
+
+func (b *backlog) endHold(now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.held--
+	b.ended = now
+}
+
+func (b *backlog) extraWait(now time.Time) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	// A new request may find the task before the held ones wake.
+	if b.held > 0 {
+		b.ended = now
+	}
+
+	extra := min(b.ended.Sub(b.began), maxExtraWait)
+	if now.Sub(b.ended) > catchUpFactor*extra {
+		return 0
+	}
+	return extra
+}
+
+// giveUp is for when the longer wait makes tasks work for clients that leave.
+func (b *backlog) giveUp() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if b.held == 0 {
+		b.began = b.ended
+	}
+}
