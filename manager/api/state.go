@@ -92,6 +92,8 @@ const (
 	// LevelLocalData is the level of managers and nodes that keep a task with the folder that its volume binds, and a standby copy that is
 	// ahead of its volume.
 	LevelLocalData = 12
+	// LevelQueues is the level of managers and nodes that queue requests, buffer uploads and list recent requests.
+	LevelQueues = 12
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

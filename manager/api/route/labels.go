@@ -228,6 +228,8 @@ func (r *Route) setOption(option *setting.Setting, v string) (err error) {
 		r.MaxConcurrency, err = setting.RouteMaxConcurrency.Parse(v)
 	case setting.RouteQueueTimeout.Setting:
 		r.QueueTimeout, err = setting.RouteQueueTimeout.Parse(v)
+	case setting.RouteBufferUploads.Setting:
+		r.BufferUploads, err = setting.RouteBufferUploads.Parse(v)
 	case setting.RouteRetries.Setting:
 		r.Retries, err = setting.RouteRetries.Parse(v)
 	case setting.RouteProxies.Setting:

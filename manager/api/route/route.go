@@ -51,6 +51,7 @@ type Route struct {
 
 	MaxConcurrency int           `json:",omitempty"` // open requests of one node at one task; 0: no limit
 	QueueTimeout   time.Duration `json:",omitempty"` // how long further ones wait; 0 without a limit
+	BufferUploads  bool          `json:",omitempty"`
 
 	// Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this
 	// tells the others to disregard it.

@@ -61,6 +61,9 @@ var (
 	RouteQueueTimeout = add(routes, "queue-timeout", duration(0, noLimit), Setting{
 		Title: "wait in the queue", Default: "5s", Level: 12,
 		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503."})
+	RouteBufferUploads = add(routes, "buffer-uploads", boolean().storingTrueAndFalse(), Setting{
+		Title: "upload buffering", Default: "off", Level: 12,
+		Help: "The node reads the whole body of a request before a task gets it."})
 	RouteRetries = add(routes, "retries", integer(0, 10), Setting{
 		Title: "request retries", Default: "2",
 		Help: "How many further tasks are tried for a request that is safe to repeat."})
