@@ -87,14 +87,17 @@ type tally struct {
 // moveMark keeps Earlier one to two spans behind. A span has both a least time and a least number of requests.
 func (t *tally) moveMark(now time.Time) {
 	const spanTime, spanRequests = 10 * time.Second, 20
-	if now.Sub(t.markTime) < spanTime || t.Total.Requests-t.markRequests < spanRequests {
+
+	// A service that hangs behind its queue gets hardly any attempts, and would go on looking as it did before.
+	requests := t.Total.Requests + t.Total.Shed + t.Total.LeftQueue
+	if now.Sub(t.markTime) < spanTime || requests-t.markRequests < spanRequests {
 		return
 	}
 	t.Earlier = t.mark
 	t.EarlierAt = t.markTime
 	t.mark = maps.Clone(t.Revisions)
 	t.markTime = now
-	t.markRequests = t.Total.Requests
+	t.markRequests = requests
 }
 
 // addArrivals goes by the ended attempts of an older node.
