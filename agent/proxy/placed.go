@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -61,8 +62,9 @@ func (x *exchange) startPlaced(out *http.Request, b *backend) *placedCall {
 		defer close(call.done)
 		defer place.Free()
 
-		if b.timeout == 0 {
-			overdue := time.AfterFunc(x.proxy.longestPlace, func() {
+		// The transport's timeout begins at the end of the body, which never comes if the task does not read.
+		if b.timeout == 0 || out.Body != nil {
+			overdue := time.AfterFunc(cmp.Or(b.timeout, x.proxy.longestPlace), func() {
 				place.Free()
 				close(call.overdue)
 			})
