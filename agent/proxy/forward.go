@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"skein/agent/proxy/queue"
+	"skein/agent/proxy/spool"
 	"skein/manager/api/checkup"
 	"skein/manager/api/route"
 )
@@ -64,6 +65,7 @@ type exchange struct {
 	to       *target
 	grpc     bool
 	body     *requestBody   // nil: there is none
+	buffered *spool.Body    // nil: the body is streamed
 	backend  *backend       // tried last
 	movesTo  *backend       // for the next requests of a sticky client that backend has failed; nil: it stays
 	occupies bool           // it counts as an open request of backend
@@ -157,12 +159,17 @@ func (x *exchange) takeBody(r *httputil.ProxyRequest) {
 	x.body.atEnd = func() { // some servers add a trailer to the header
 		maps.DeleteFunc(r.In.Trailer, func(name string, _ []string) bool { return service.believes(route.FoldHeader(name)) })
 	}
-	r.Out = r.Out.WithContext(httptrace.WithClientTrace(r.Out.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { x.body.touch() }}))
+	body := x.body // bufferUpload drops an empty one
+	r.Out = r.Out.WithContext(httptrace.WithClientTrace(r.Out.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { body.touch() }}))
 	r.Out.Body, x.response.upload = x.body, x.body
 }
 
 // RoundTrip sends the request to one task after another while that is safe, and waits for a task if there is none.
 func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
+	if err := x.bufferUpload(out); err != nil {
+		return nil, err
+	}
+
 	var tried []*backend
 	var err error
 	wait := hold{x: x}
@@ -267,7 +274,9 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 			if x.unwantedGRPC() {
 				status = http.StatusBadRequest
 			}
-			x.count(b.revision, began, status)
+			if x.refusal(err) != errNotBuffered { // this node's disk has failed
+				x.count(b.revision, began, status)
+			}
 		}
 		x.awaitAbandoned()
 		x.vacate()
@@ -376,7 +385,7 @@ func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 		if r == errNoSuchTask {
 			w.Header().Set(route.NoSuchTaskHeader, "1")
 		}
-		if r == errOverloaded {
+		if r == errOverloaded || r == errNotBuffered {
 			w.Header().Set("Retry-After", retryAfter)
 			w.Header().Set("Cache-Control", "no-store")
 		}
@@ -391,6 +400,9 @@ func (x *exchange) finish() {
 	x.vacate()
 	if x.body != nil {
 		x.body.detach()
+	}
+	if x.buffered != nil {
+		x.buffered.Close()
 	}
 	if x.unstream != nil {
 		x.unstream()

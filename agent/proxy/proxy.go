@@ -37,6 +37,9 @@ type Config struct {
 	Conditions func() api.Conditions
 	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
 	Silent func(ctx context.Context, nodes []uint32) ([]uint32, error)
+
+	UploadDir   string // for the bodies of routes with buffer-uploads
+	DiskReserve int64  // the daemon's, in bytes
 }
 
 // Proxy is a node's reverse proxy. It lives as long as the daemon, whatever the node's role.
@@ -48,6 +51,7 @@ type Proxy struct {
 	certs     *certificates
 	ports     *ports
 	passwords *password.Checker
+	uploads   uploads
 	page      *http.Transport
 	news      chan struct{} // capacity 1: the leader should get a report at once
 	activity  chan struct{} // capacity 1: the node may not be idle any more
@@ -71,6 +75,7 @@ func New(cfg Config) *Proxy {
 	p.builder = newBuilder(cfg.Logger)
 	p.activity = make(chan struct{}, 1)
 	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)
+	p.uploads.Spool = newSpool(cfg, p.ports.maxConns)
 	p.ports.trusted = func(a netip.Addr) bool { return p.ports.balancer(a) || p.table.Load().trusts(a) }
 	p.ports.balancer = func(a netip.Addr) bool { return contains(p.table.Load().clusterProxies(), a) }
 	return p

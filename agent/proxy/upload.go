@@ -16,6 +16,7 @@ type requestBody struct {
 	limit   int64         // 0: none
 	pause   time.Duration // 0: any
 	http2   bool
+	stored  bool                     // from is a copy on this node, so the client's connection is left alone
 	control *http.ResponseController // not to be used once end is set
 	atEnd   func()                   // is called when the trailer has arrived
 	closed  chan struct{}            // the transport is done with it
@@ -38,7 +39,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.http2 && b.pause > 0 && b.end == nil { // there the deadline also runs while the task is slow to read
+	if b.readsStream() && b.pause > 0 && b.end == nil { // there the deadline also runs while the task is slow to read
 		_ = b.control.SetReadDeadline(time.Time{})
 	}
 	switch b.read += int64(n); {
@@ -49,6 +50,8 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	case err == io.EOF:
 		b.end = err
 		b.atEnd()
+	case b.stored:
+		b.end = errNotBuffered
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		b.end = errBodyStalls
 	default:
@@ -64,6 +67,7 @@ func (b *requestBody) begin() error {
 	switch {
 	case b.end != nil:
 		return b.end
+	case b.stored:
 	case b.pause > 0:
 		_ = b.control.SetReadDeadline(time.Now().Add(b.pause)) // on a closed connection the read fails too
 	case !b.http2:
@@ -84,11 +88,25 @@ func (b *requestBody) Close() error {
 	default:
 		close(b.closed)
 	}
-	if !b.http2 {
+	if !b.readsStream() {
 		return nil
 	}
 	b.end = cmp.Or(b.end, http.ErrBodyReadAfterClose)
 	return b.from.Close()
+}
+
+// readsStream reports whether the bytes come from a client's stream of HTTP/2.
+func (b *requestBody) readsStream() bool { return b.http2 && !b.stored }
+
+// replay begins again with a copy of the whole body. No transport has got the body yet.
+func (b *requestBody) replay(stored io.ReadCloser) {
+	b.from = stored
+	b.stored = true
+	b.atEnd = func() {}
+
+	b.touched = false
+	b.read = 0
+	b.end = nil
 }
 
 // touch notes that the request has reached a task.
@@ -109,7 +127,7 @@ func (b *requestBody) untouched() bool {
 	return !touched
 }
 
-// arrived reports whether the client has sent all of it.
+// arrived reports whether the client has sent all of it, or all of a stored one has been read.
 func (b *requestBody) arrived() bool {
 	_, _, end := b.state()
 	return end == io.EOF
@@ -139,7 +157,7 @@ func (b *requestBody) await() {
 // detach ends all reading, before the handler returns. The server of HTTP/1 would wait for the rest without a limit.
 func (b *requestBody) detach() {
 	b.mu.Lock()
-	cut := b.end != io.EOF && !b.http2
+	cut := b.end != io.EOF && !b.http2 && !b.stored
 	if cut {
 		_ = b.control.SetReadDeadline(time.Unix(1, 0))
 	}

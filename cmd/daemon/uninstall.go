@@ -33,7 +33,7 @@ const csiDir = "csi"
 // What the daemon has in its two directories, as patterns. All else in them is not ours.
 var (
 	inRunDir   = []string{"skein.sock*", "supervisor.sock", pageSocket + "*", "netns", secretsDir, csiDir, "kernel-settings"}
-	inStateDir = []string{"engine", "images", "images" + images.DamagedSuffix + "*", "build", "registry", "cluster", "cluster.before-*", "audit", "supervisor", "mounts", "daemon.lock"}
+	inStateDir = []string{"engine", "images", "images" + images.DamagedSuffix + "*", "build", "registry", "cluster", "cluster.before-*", "audit", "upload-buffer", "supervisor", "mounts", "daemon.lock"}
 )
 
 func uninstallCommand() *cobra.Command {
