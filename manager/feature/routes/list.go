@@ -73,6 +73,7 @@ func (t *term) allStatuses(tx store.ReadTx) []route.Status {
 	}
 
 	showGates(tx, list)
+	showIgnoredOptions(tx, list)
 	return list
 }
 
