@@ -20,7 +20,7 @@ import (
 
 const (
 	// tolerance is how far above its target a signal may be. Replicas go only if the rest stays at or below it, and the gap prevents flapping.
-	tolerance = 1.1
+	tolerance = load.Tolerance
 	// stepPause lets one step up show in the signals before the next.
 	stepPause = 10 * time.Second
 	// minStep is how many replicas one step may add where doubling adds fewer.

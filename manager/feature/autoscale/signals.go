@@ -33,8 +33,11 @@ type signal struct {
 type reading struct {
 	at          time.Time
 	cpu, memory float64
-	inFlight    float64
 	counted     route.Counters
+	running     float64 // tasks
+
+	unlimited        float64 // open requests of routes without max-concurrency
+	occupied, queued float64 // of the other routes
 }
 
 // overload is the last time that latency was above its target.
@@ -52,21 +55,30 @@ func (s *scaler) mean(value func(reading) float64) (sum float64) {
 
 // signals takes the round's reading, and returns a signal for each target.
 func (s *scaler) signals(o *observation, have int) (list []signal) {
-	r, warm := reading{at: o.now, inFlight: float64(s.traffic.InFlight), counted: s.traffic.Total}, 0
+	r := reading{
+		at:        o.now,
+		counted:   s.traffic.Total,
+		running:   float64(len(o.running)),
+		unlimited: float64(max(0, s.traffic.InFlight-s.traffic.LimitedInFlight)),
+		occupied:  float64(s.traffic.Occupied),
+		queued:    float64(s.traffic.Queued),
+	}
+	warm := 0
 	for _, t := range o.running {
 		if t.measured && t.age >= s.Warmup {
 			r.cpu, r.memory, warm = r.cpu+t.CPUs, r.memory+float64(t.MemoryBytes), warm+1
 		}
 	}
 	s.readings = append(s.readings[max(0, len(s.readings)-smoothRounds):], r)
-	size := load.SizeOf(o.svc.Spec) // not the adjusted one, which follows the same load
-	if target := s.CPU.Of(float64(cmp.Or(size.CPU.Reservation, size.CPU.Limit, 1e9)) / 1e9); target > 0 {
+
+	cpuTarget, memoryTarget := s.UsageTargets(load.SizeOf(o.svc.Spec)) // not the adjusted size, which follows the same load
+	if cpuTarget > 0 {
 		cpu := s.mean(func(r reading) float64 { return r.cpu })
-		list = append(list, o.ofTasks(shared("cpu", cpu, target, number), r.cpu, warm, have))
+		list = append(list, o.ofTasks(shared("cpu", cpu, cpuTarget, number), r.cpu, warm, have))
 	}
-	if target := s.Memory.Of(float64(cmp.Or(size.Memory.Reservation, size.Memory.Limit))); target > 0 {
+	if memoryTarget > 0 {
 		memory := s.mean(func(r reading) float64 { return r.memory })
-		list = append(list, o.ofTasks(shared("memory", memory, target, func(v float64) string { return load.FormatMemory(int64(v)) }), r.memory, warm, have))
+		list = append(list, o.ofTasks(shared("memory", memory, memoryTarget, func(v float64) string { return load.FormatMemory(int64(v)) }), r.memory, warm, have))
 	}
 	if s.routed {
 		list = append(list, s.trafficSignals(o, have)...)
@@ -107,15 +119,16 @@ func (o *observation) ofTasks(sig signal, latest float64, warm, have int) signal
 
 func (s *scaler) trafficSignals(o *observation, have int) (list []signal) {
 	counted := s.traffic.Total.Sub(s.readings[0].counted)
-	rate := float64(counted.Requests) / max(o.now.Sub(s.readings[0].at), smoothRounds*interval).Seconds()
+	window := max(o.now.Sub(s.readings[0].at), smoothRounds*interval)
 	if s.Requests > 0 {
+		rate := float64(counted.Arrivals) / window.Seconds()
 		list = append(list, shared("requests", rate, s.Requests, func(v float64) string { return number(v) + "/s" }))
 	}
 	if s.Concurrency > 0 {
-		list = append(list, shared("concurrency", s.mean(func(r reading) float64 { return r.inFlight }), s.Concurrency, number))
+		list = append(list, s.concurrency(counted, window, have))
 	}
 	if s.Latency > 0 {
-		list = append(list, s.latency(o, counted, rate, have))
+		list = append(list, s.latency(o, withUnplaced(counted), window, have))
 	}
 	var missing string
 	if !s.traffic.Complete || len(s.readings) <= smoothRounds && len(list) > 0 {
@@ -128,7 +141,8 @@ func (s *scaler) trafficSignals(o *observation, have int) (list []signal) {
 		return list
 	}
 	active := signal{Signal: load.Signal{Name: "activity", Text: "no requests", Missing: missing}}
-	if s.traffic.InFlight > 0 || s.traffic.Total.Requests > s.readings[max(0, len(s.readings)-2)].counted.Requests {
+	lastRound := s.traffic.Total.Sub(s.readings[max(0, len(s.readings)-2)].counted)
+	if s.traffic.InFlight > 0 || lastRound.Requests > 0 || lastRound.Arrivals > 0 {
 		active.Value, active.least, active.most, active.Text = 1, 1, 1, "requests arrive"
 	} else if missing != "" {
 		active.most = 1
@@ -138,15 +152,21 @@ func (s *scaler) trafficSignals(o *observation, have int) (list []signal) {
 
 // latency is not divided among replicas: it says that there are too few, but not how many could go. So they go by a quarter at a time,
 // and not down to the load for each at which they were too slow.
-func (s *scaler) latency(o *observation, counted route.Counters, rate float64, have int) signal {
+func (s *scaler) latency(o *observation, counted route.Counters, window time.Duration, have int) signal {
 	sig := signal{Signal: load.Signal{Name: "latency", Target: s.Latency.Seconds(), Text: "too few requests for a latency"}}
 	running := float64(len(o.running))
 	if counted.Requests < minRequests || running == 0 {
 		sig.most = float64(min(have, s.traffic.InFlight)) // they may all hang
 		return sig
 	}
-	p95 := counted.Latency.Quantile(0.95)
+
+	rate := float64(counted.Requests) / window.Seconds()
+	p95 := counted.Latency.Quantile(0.95) + s.standingWait(rate)
 	sig.Value, sig.Text = p95.Seconds(), fmt.Sprintf("latency %v, target %v", p95.Round(100*time.Microsecond), s.Latency)
+	if unplaced := counted.Shed + counted.LeftQueue; 20*unplaced > counted.Requests { // The percentile is no measured time then.
+		sig.Text = fmt.Sprintf("latency above the target %v: %d of %d requests were shed or left the queue", s.Latency, unplaced, counted.Requests)
+	}
+
 	ratio := min(sig.Value/sig.Target, maxLatencyStep)
 	if slices.ContainsFunc(o.running, func(t runningTask) bool { return t.age < max(s.Warmup, o.now.Sub(s.readings[0].at)) }) {
 		sig.most, sig.Missing = float64(have), "a task is warming up"
@@ -157,6 +177,9 @@ func (s *scaler) latency(o *observation, counted route.Counters, rate float64, h
 	}
 	sig.least = running * ratio
 	sig.most = max(sig.least, math.Floor(0.75*running))
+	if counted.Shed > 0 {
+		sig.most = max(sig.most, float64(have))
+	}
 	if o.now.Sub(s.overload.at) < overloadMemory {
 		sig.most = max(sig.most, tolerance*rate/s.overload.ratePerReplica)
 	}

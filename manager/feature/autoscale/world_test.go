@@ -47,11 +47,14 @@ type world struct {
 	stuck   bool // tasks do not start
 	sampled int
 	limits  *usagepb.Limits // sent last
+
+	startTime time.Duration        // of a task
+	firstSeen map[string]time.Time // by task
 }
 
 func simulate(t *testing.T, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, held: make(chan struct{}, 1), traffic: route.Traffic{Complete: true}}
+		w := &world{t: t, held: make(chan struct{}, 1), traffic: route.Traffic{Complete: true}, firstSeen: map[string]time.Time{}}
 		s, proposer := storetest.New()
 		proposer.SetClock(time.Now)
 		storetest.NewCluster(t, nil).View(func(tx store.ReadTx) {
@@ -147,7 +150,11 @@ func (w *world) pass(d time.Duration) {
 		var tasks []*store.Task
 		w.Store.View(func(tx store.ReadTx) { tasks = tx.Tasks() })
 		for _, t := range tasks {
-			if to := min(t.Desired, api.TaskShutdown); t.Live() && t.State < to && !w.stuck {
+			if w.firstSeen[t.ID].IsZero() {
+				w.firstSeen[t.ID] = time.Now()
+			}
+			waits := w.stuck || time.Since(w.firstSeen[t.ID]) < w.startTime
+			if to := min(t.Desired, api.TaskShutdown); t.Live() && t.State < to && !waits {
 				w.report(t.ID, to, "")
 			}
 			var due *api.TaskReport
@@ -160,6 +167,7 @@ func (w *world) pass(d time.Duration) {
 		if w.rate > 100*len(w.running("web")) {
 			bucket = 24 // 1 s
 		}
+		w.traffic.Total.Arrivals += uint64(w.rate)
 		w.traffic.Total.Requests += uint64(w.rate)
 		w.traffic.Total.Latency[bucket] += uint64(w.rate)
 	}
