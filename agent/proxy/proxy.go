@@ -7,6 +7,7 @@ package proxy
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 
 	"skein/agent"
 	"skein/agent/proxy/password"
+	"skein/agent/proxy/recent"
 	"skein/manager/api"
 )
 
@@ -51,6 +53,7 @@ type Proxy struct {
 	certs     *certificates
 	ports     *ports
 	passwords *password.Checker
+	recent    *recent.Store
 	uploads   uploads
 	page      *http.Transport
 	news      chan struct{} // capacity 1: the leader should get a report at once
@@ -66,6 +69,7 @@ type Proxy struct {
 func New(cfg Config) *Proxy {
 	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger), passwords: password.NewChecker()}
 	p.longestPlace = longestPlace
+	p.recent = recent.NewStore()
 	p.page = newPageTransport(cfg.DialPage)
 	p.certs.domains = newDomains(p)
 	p.table.Store(&table{replaced: make(chan struct{})})
@@ -122,6 +126,9 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 		close(t.emptied)
 	}
 	p.certs.use(ctx, listen && t.active())
+	if servicesChanged {
+		p.recent.SetServices(maps.Keys(t.services))
+	}
 	p.table.Store(t)
 	close(old.replaced)
 	for _, q := range t.changedQueues {

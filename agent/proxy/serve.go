@@ -47,9 +47,11 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	x := &exchange{response: response{ResponseWriter: w}, proxy: p, in: r, host: host, to: to, client: clientOf(r, to)}
-	defer to.totals.count(&x.response, time.Now())
+	began := time.Now()
+	defer to.totals.count(&x.response, began)
+	defer x.keepRecent(began)
 	if to.Log {
-		defer x.log(time.Now())
+		defer x.log(began)
 	}
 	x.serve(t.gatesBefore(to, host, r.URL.Path))
 }

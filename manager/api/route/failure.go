@@ -30,19 +30,41 @@ func gaveUp(status int, latency time.Duration) bool {
 
 // PathPattern returns the start of a path, with a star for each segment that is no plain word. Paths come from strangers and may hold
 // tokens, and verdicts go to terminals and webhooks.
-func PathPattern(path string) string {
+func PathPattern(path string) string { return string(AppendPathPattern(nil, path)) }
+
+// AppendPathPattern is PathPattern for a caller that must not allocate.
+func AppendPathPattern(pattern []byte, path string) []byte {
 	const maxSegments = 3
-	segments := strings.SplitN(strings.TrimPrefix(path, "/"), "/", maxSegments+1)
-	for i, segment := range segments {
-		if i == maxSegments || !isPlainWord(segment) {
-			segments[i] = "*"
+	path = strings.TrimPrefix(path, "/")
+	for range maxSegments {
+		segment, rest, hasMore := strings.Cut(path, "/")
+		if !isPlainWord(segment) {
+			segment = "*"
 		}
+
+		pattern = append(pattern, '/')
+		pattern = append(pattern, segment...)
+		if !hasMore {
+			return pattern
+		}
+		path = rest
 	}
-	return "/" + strings.Join(segments, "/")
+	return append(pattern, "/*"...)
 }
 
 func isPlainWord(segment string) bool {
 	const maxLength = 20
 	isVersion := len(segment) == 2 && segment[0] == 'v' && '0' <= segment[1] && segment[1] <= '9'
-	return isVersion || len(segment) <= maxLength && strings.Trim(segment, "abcdefghijklmnopqrstuvwxyz-_.") == ""
+	return isVersion || len(segment) <= maxLength && hasOnlyWordBytes(segment)
+}
+
+func hasOnlyWordBytes(segment string) bool {
+	for _, c := range []byte(segment) {
+		isLetter := 'a' <= c && c <= 'z'
+		isPunctuation := c == '-' || c == '_' || c == '.'
+		if !isLetter && !isPunctuation {
+			return false
+		}
+	}
+	return true
 }

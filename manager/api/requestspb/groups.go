@@ -1,0 +1,60 @@
+package requestspb
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Nodes sum requests up in slices of time, and keep enough of them to cover SumPeriod.
+const (
+	SumSlice  = 30 * time.Second
+	SumPeriod = 5 * time.Minute
+)
+
+// Groups adds groups up by their key.
+type Groups map[string]*Group
+
+// Add adds the figures of a group to those of a key.
+func (groups Groups) Add(key string, more *Group) {
+	if more.Requests == 0 {
+		return
+	}
+	if groups[key] == nil {
+		groups[key] = &Group{Key: key}
+	}
+	groups[key].add(more)
+}
+
+func (g *Group) add(more *Group) {
+	g.Requests += more.Requests
+	g.Errors += more.Errors
+	g.Shed += more.Shed
+	g.Total += more.Total
+	g.Longest = max(g.Longest, more.Longest)
+}
+
+// Heaviest returns up to limit groups by their total time, followed by one without a key for all other requests.
+func (groups Groups) Heaviest(limit int) []*Group {
+	var list []*Group
+	other := &Group{}
+	for key, g := range groups {
+		if key == "" {
+			other.add(g)
+		} else {
+			list = append(list, g)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Group) int {
+		return cmp.Or(cmp.Compare(b.Total, a.Total), cmp.Compare(a.Key, b.Key))
+	})
+
+	kept := min(limit, len(list))
+	for _, g := range list[kept:] {
+		other.add(g)
+	}
+	if other.Requests == 0 {
+		return list[:kept]
+	}
+	return append(list[:kept], other)
+}

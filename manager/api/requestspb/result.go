@@ -1,0 +1,62 @@
+// Package requestspb has what nodes, managers and clients say to each other about recent HTTP requests.
+package requestspb
+
+//go:generate protoc --proto_path=. --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative requests.proto
+
+import "time"
+
+// Result has recent requests, or their sums, and says what they cover.
+type Result struct {
+	// Requests are in order of time. Those before Since are the ones that a node still has, such as the last errors.
+	Requests []Request `json:",omitempty"`
+	// Sums are in order of total time, the largest first. The one without a key is last.
+	Sums []Sum `json:",omitempty"`
+
+	// Since is the start of the period of which no request is left out.
+	Since time.Time
+	Until time.Time
+	// Nodes have answered.
+	Nodes []string
+	// StartedLater are the nodes whose sums begin after Since, with the start of their daemon.
+	StartedLater []string `json:",omitempty"`
+	// Problems name the nodes whose requests are missing, with the cause.
+	Problems []string `json:",omitempty"`
+
+	// Cursor, as the parameter "after", asks for the requests that follow these.
+	Cursor string `json:",omitempty"`
+	// Missed are the nodes of which requests since the given cursor may be left out.
+	Missed []string `json:",omitempty"`
+}
+
+// Request is one request to a route.
+type Request struct {
+	// Time is the end of the response.
+	Time     time.Time
+	Duration time.Duration
+	Status   int
+	// Shed is set if the queue refused the request because of overload.
+	Shed   bool
+	Method string
+	Host   string
+	Path   string
+	// Client is a network, or an address if the route has an access log.
+	Client  string
+	Service string
+	// Task is a name such as shop_web.2, or the id of a task that was removed. It is empty if no task was tried.
+	Task string
+	// Node has received the request.
+	Node string
+}
+
+// Sum counts the requests for one path, or of one client.
+type Sum struct {
+	// Key is the host with the path, or the client. It is empty for the requests that are in no other sum.
+	Key      string
+	Requests uint64
+	// Errors got a 5xx, or their client gave up. They do not include Shed.
+	Errors  uint64
+	Shed    uint64
+	Total   time.Duration
+	Mean    time.Duration
+	Longest time.Duration
+}
