@@ -24,6 +24,7 @@ const (
 	RedirectLoop Code = "redirect-loop"
 	Refuses      Code = "refuses" // nearly all requests get a status from 400 to 498
 	Slow         Code = "slow"
+	Overloaded   Code = "overloaded" // its queue sheds requests, while its tasks complete others
 	JobFailed    Code = "job-failed"
 	JobHangs     Code = "job-hangs"
 	NoNetwork    Code = "no-shared-network" // it looks up a service of its stack that it cannot reach
@@ -67,6 +68,7 @@ var alertKinds = map[Code]string{
 	RedirectLoop: alert.Requests,
 	Refuses:      alert.Requests,
 	Slow:         "",
+	Overloaded:   alert.Requests,
 	JobFailed:    alert.Cron,
 	JobHangs:     alert.Cron,
 	NoNetwork:    alert.Dependency,

@@ -25,6 +25,15 @@ type Traffic struct {
 	Errors   uint64         // status 500 or above, or no answer
 	Statuses map[int]uint64 `json:",omitempty"` // see route.Statuses
 	Median   time.Duration
+	Rates    Rates `json:",omitzero"`
+}
+
+// Rates are requests a second through all nodes, within the last half minute.
+type Rates struct {
+	Arrivals  float64
+	Responses float64 // below status 500, to clients that were still there
+	// LimitedArrivals came by routes with max-concurrency. Completed ones got a response from a task, and Unplaced ones reached none.
+	LimitedArrivals, Completed, Unplaced float64 `json:",omitempty"`
 }
 
 // Service is the judgement of one.

@@ -46,6 +46,7 @@ type behaviour struct {
 	lookups   []string // of the worker
 	metricErr error    // of the worker
 	killed    bool
+	queue     route.Counters // of each second, with max-concurrency
 }
 
 // shop is a stack of the services web, db and worker. The worker is not on the network of db.
@@ -142,6 +143,7 @@ func (s *shop) serve(b behaviour, second int) {
 	defer s.mu.Unlock()
 	s.is = b
 	s.failures = b.failures
+	s.counted = s.counted.Add(b.queue)
 	for _, c := range b.clients {
 		if s.random.Float64() < c.failRate {
 			c.status = 500

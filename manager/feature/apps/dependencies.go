@@ -58,7 +58,7 @@ func (v *verdict) metric(err error) {
 }
 
 // dependent are the conditions that a service gets when another one that it calls is away.
-var dependent = []health.Code{health.Requests, health.Hangs, health.Unhealthy, health.CrashLoop, health.NoTask, health.FewTasks}
+var dependent = []health.Code{health.Requests, health.Hangs, health.Overloaded, health.Unhealthy, health.CrashLoop, health.NoTask, health.FewTasks}
 
 // blameDependencies names the cause of a failing service whose settings name another one of its stack that has no task.
 func blameDependencies(services map[string]*verdict) {

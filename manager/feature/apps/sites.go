@@ -177,6 +177,8 @@ func (all *sites) judge(v *verdict, total route.Counters, last change) {
 	whole := historyOf(readings, v.ID, total)
 	h := whole.since(last.ended)
 	v.requests(h)
+	v.Traffic.Rates = whole.rates(v.now)
+	v.queue(h)
 	counted := h.latest(enough, v.now).sum()
 	v.symptom(s, counted)
 	v.leftDown(last.outage, s.outage, whole, began)
@@ -188,7 +190,7 @@ func (all *sites) judge(v *verdict, total route.Counters, last change) {
 		}
 	}
 	if v.now.Sub(began) < newLeaderDoubt && total.Requests < enough && v.routed() {
-		for _, code := range []health.Code{health.Requests, health.Hangs, health.RedirectLoop, health.Refuses} {
+		for _, code := range []health.Code{health.Requests, health.Hangs, health.RedirectLoop, health.Refuses, health.Overloaded} {
 			v.doubt(code)
 		}
 	}

@@ -100,6 +100,8 @@ func (v *verdict) symptom(s site, c route.Counters) {
 	}
 	nearlyAllLeft := answers.NearlyAll(c.GaveUp, c)
 	switch {
+	case symptom == health.Hangs && v.Has(health.Overloaded) && !nearlyAllLeft:
+		// Clients have spent their patience in the queue, and the others are served.
 	case symptom == health.Hangs && (s.confirmed() || s.sudden && nearlyAllLeft):
 		v.add(health.Down, symptom, "requests hang: %d of the last %d clients gave up waiting", c.GaveUp, c.Requests)
 	case symptom == health.RedirectLoop && s.confirmed():

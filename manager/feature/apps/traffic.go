@@ -38,7 +38,7 @@ type history []period
 
 // historyOf takes the readings, the newest first, and what has been counted until now.
 func historyOf(readings []reading, serviceID string, total route.Counters) history {
-	if total.Requests == 0 {
+	if total.Requests == 0 && total.Arrivals == 0 {
 		return nil
 	}
 	h := make(history, 0, len(readings))
@@ -64,7 +64,7 @@ func (h history) since(t time.Time) history {
 func (h history) latest(requests uint64, now time.Time) history {
 	var seen uint64
 	for i, p := range h {
-		seen += p.Requests
+		seen += p.Requests + unplaced(p.Counters)
 		if seen >= requests && now.Sub(p.began) >= shortWindow {
 			return h[:i+1]
 		}

@@ -5,7 +5,9 @@ import (
 	"reflect"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"skein/manager/api/route"
 	"skein/manager/feature/usage"
 )
 
@@ -33,4 +35,13 @@ func TestOnlyNewTasksAreAskedTwice(t *testing.T) {
 			t.Errorf("measured %v, want %v", reports["a"].Tasks, want)
 		}
 	})
+}
+
+func TestHistoryCountsShedRequestsAsErrors(t *testing.T) {
+	var o object
+	o.setTraffic(route.Counters{Requests: 10, Errors: 2, Shed: 20, LeftQueue: 4}, 2*time.Second)
+
+	if o.now.RequestsPerSecond != 17 || o.now.ErrorsPerSecond != 11 {
+		t.Errorf("got %+v, want 17 requests and 11 errors a second", o.now)
+	}
 }
