@@ -46,6 +46,8 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 		switch r.Code {
 		case health.Requests, health.Slow, health.Hangs, health.Refuses:
 			add(string(r.Code), Fix{}, r)
+		case health.Overloaded:
+			found = append(found, s.explainOverload(r))
 		case health.Memory:
 			if !hasCheck(known, "out-of-memory") {
 				found = append(found, s.recentMemoryKill(r))

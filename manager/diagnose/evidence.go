@@ -63,7 +63,7 @@ func (q *inquiry) causes() []Finding {
 func (s *service) investigate(known []Finding) (found []Finding, checked []string) {
 	var probed []Finding
 	var sent int
-	answered, stalls := make(chan struct{}), s.health().Has(health.Slow, health.Hangs)
+	answered, stalls := make(chan struct{}), s.health().Has(health.Slow, health.Hangs, health.Overloaded)
 	go func() {
 		defer close(answered)
 		probed, sent = s.probeRoutes()
@@ -103,7 +103,7 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 			effects = append(effects, f)
 		}
 	}
-	found = slices.Concat(found, s.compareBinds(inquiries, ailing), causes, effects)
+	found = slices.Concat(found, s.compareBinds(inquiries, ailing), causes, s.checkPileUp(stalls && ailing), effects)
 	// No change of a service takes a node down, and no rollback brings one back.
 	if checkup.HasProblem(where(found, func(f Finding) bool { return f.Check != "node-down" })) {
 		found = append(found, s.lastChange()...)

@@ -107,6 +107,7 @@ func (c *cluster) whyService(ref string) (checkup.Answer, error) {
 	if !checkup.HasProblem(a.Findings) {
 		a.Findings = append(a.Findings, s.checkStarting()...)
 	}
+	a.Findings = append(a.Findings, s.checkTargets()...)
 	decisions := where(c.decisions(), func(d api.Decision) bool { return d.ServiceID == s.ID })
 	slices.SortStableFunc(decisions, func(a, b api.Decision) int { return b.Time.Compare(a.Time) })
 	a.Decisions = decisions[:min(len(decisions), 3)]

@@ -1,0 +1,148 @@
+package diagnose
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/checkup"
+	"skein/manager/api/health"
+	"skein/manager/api/load"
+	"skein/manager/api/route"
+	"skein/manager/api/setting"
+	"skein/runtime/reason"
+	"skein/runtime/shellquote"
+)
+
+// This file explains a service that gets more requests than it can serve.
+
+const (
+	// manyOpen requests at one replica are more than most servers have workers.
+	manyOpen = 10
+	// advisedLoad is the share of their capacity at which the advised replicas would run.
+	advisedLoad = 0.8
+	// maxGrowth bounds the advice for a service that completes next to nothing.
+	maxGrowth = 10
+)
+
+// explainOverload is for a service whose queue sheds requests.
+func (s *service) explainOverload(r health.Reason) Finding {
+	rates := s.health().Traffic.Rates
+
+	var fix Fix
+	switch {
+	case rates.Completed == 0 && rates.Unplaced > 0:
+		fix = s.scaleBy(2)
+	case rates.Unplaced > 0:
+		fix = s.scaleBy(rates.LimitedArrivals / rates.Completed / advisedLoad)
+	case rates.Arrivals > 0:
+		fix = fix.WithNote("No request was shed in the last seconds.")
+	}
+	return s.withLoad(problem(string(health.Overloaded), fix, "%s", r.Text), s.openRequests())
+}
+
+// checkPileUp finds overload on routes without a limit, where the queue is inside the app. Long polls and WebSockets are open requests
+// too, so their number only explains trouble that something else has shown.
+func (s *service) checkPileUp(stalls bool) []Finding {
+	judged := s.health()
+	rates := judged.Traffic.Rates
+
+	fallsBehind := rates.Arrivals > load.Tolerance*rates.Responses
+	suffers := judged.Has(health.Slow, health.Hangs) || fallsBehind && (stalls || s.healthCheckTimedOut())
+	if !suffers || rates.Arrivals == 0 || judged.Has(health.Overloaded) {
+		return nil
+	}
+
+	open := s.openRequests()
+	if open.InFlight-open.LimitedInFlight-open.Held < manyOpen*s.servingReplicas() {
+		return nil
+	}
+
+	// An app that works for clients who have left can do more than its responses show.
+	growth := 2.0
+	wasted := judged.Traffic.Errors + judged.Traffic.Statuses[route.ClientGone]
+	if rates.Responses > 0 && 10*wasted < judged.Traffic.Requests {
+		growth = rates.Arrivals / rates.Responses / advisedLoad
+	}
+
+	fix := s.scaleBy(growth).WithNote("To keep serving under overload, set the route's max-concurrency to the workers of one replica, divided by the nodes that get traffic.")
+	f := advice(string(health.Overloaded), fix, "it looks overloaded: requests pile up inside the app")
+	if s.healthCheckTimedOut() {
+		f.Cause += ", and health checks time out behind them"
+	}
+	if judged.Has(health.Slow, health.Hangs, health.Requests, health.Unhealthy) {
+		f.Severity = checkup.Problem
+	}
+	return []Finding{s.withLoad(f, open)}
+}
+
+func (s *service) healthCheckTimedOut() bool {
+	return slices.ContainsFunc(slices.Concat(s.slots...), func(t api.Task) bool {
+		return t.Why().Code == reason.ProbeTimeout && (runs(t) || s.now.Sub(t.Status.Timestamp) < lately)
+	})
+}
+
+// servingReplicas is at least 1, since a health check may just have ended the last task.
+func (s *service) servingReplicas() int { return max(1, len(s.running)) }
+
+// openRequests has the sums of all nodes.
+func (s *service) openRequests() route.Traffic {
+	routes := list[route.Status](s.cluster, "/skein/routes?name="+s.ID)
+	if len(routes) == 0 {
+		return route.Traffic{}
+	}
+	return orZero(routes[0].Traffic)
+}
+
+// withLoad adds the figures, and the advice that holds for any overload.
+func (s *service) withLoad(f Finding, open route.Traffic) Finding {
+	rates := s.health().Traffic.Rates
+	replicas := float64(s.servingReplicas())
+	atTasks := max(0, open.InFlight-open.Held-open.Queued)
+
+	const text = "for each replica, through all nodes: %.1f arrivals/s, %.1f responses/s, %.0f open requests"
+	figures := fmt.Sprintf(text, rates.Arrivals/replicas, rates.Responses/replicas, float64(atTasks)/replicas)
+	if open.Queued > 0 {
+		figures += fmt.Sprintf(", %.0f in the queue", float64(open.Queued)/replicas)
+	}
+
+	f.Fix = f.Fix.WithNote("More replicas do not help a slow database. To see what takes the time: skein requests %s --by path", shellquote.Word(s.Spec.Name))
+	return f.With(figures)
+}
+
+// scaleBy is the fix that multiplies the running replicas.
+func (s *service) scaleBy(growth float64) Fix {
+	if s.Spec.Mode.Replicated == nil {
+		return Fix{}.WithNote("A global service gets more replicas only with more nodes.")
+	}
+
+	running := s.servingReplicas()
+	needed := max(running+1, int(math.Ceil(float64(running)*min(growth, maxGrowth))))
+	if wanted := int(orZero(s.Spec.Mode.Replicated.Replicas)); wanted >= needed {
+		return Fix{}.WithNote("Only %d of its %d replicas run yet.", len(s.running), wanted)
+	}
+	if !load.Autoscaled(&s.Spec) {
+		return run("skein scale {}={}", s.Spec.Name, needed)
+	}
+
+	if _, most := load.Bounds(&s.Spec); most < needed {
+		return s.update("--detach --label-add {}={}", setting.AutoscaleMax.Name, needed)
+	}
+	return Fix{}.WithNote(`It needs about %d replicas, which its max allows. If "skein autoscale ls" shows no growth, set a concurrency target below the workers of one replica.`, needed)
+}
+
+// checkTargets finds autoscaling that would not react to overload.
+func (s *service) checkTargets() (found []Finding) {
+	var sizes []swarm.Resources
+	for _, n := range s.nodes {
+		sizes = append(sizes, n.Description.Resources)
+	}
+
+	for _, text := range load.UnreachableTargets(&s.Spec, sizes) {
+		found = append(found, advice("autoscale-target", Fix{}, "%s", text))
+	}
+	return about("service "+s.Spec.Name, found...)
+}

@@ -1,0 +1,80 @@
+package diagnose
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/checkup"
+	"skein/manager/api/health"
+	"skein/manager/api/route"
+)
+
+// loadedService has two replicas.
+func loadedService(t *testing.T, judged health.Service, open route.Traffic, labels map[string]string) *service {
+	c := newCluster(t.Context(), func(context.Context, string) (io.ReadCloser, error) {
+		body, err := json.Marshal([]route.Status{{Traffic: &open}})
+		return io.NopCloser(bytes.NewReader(body)), err
+	})
+	c.judged = func() map[string]health.Service { return map[string]health.Service{"web": judged} }
+
+	s := &service{cluster: c, running: make([]api.Task, 2)}
+	s.ID = "web"
+	s.Spec.Annotations = swarm.Annotations{Name: "web", Labels: labels}
+	s.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64(2))}
+	return s
+}
+
+func TestOverloadIsExplained(t *testing.T) {
+	shedding := health.Traffic{Rates: health.Rates{Arrivals: 24, Responses: 8, LimitedArrivals: 24, Completed: 8, Unplaced: 16}}
+	behind := health.Traffic{Requests: 100, Rates: health.Rates{Arrivals: 24, Responses: 8}}
+	abandoned := health.Traffic{Requests: 100, Statuses: map[int]uint64{route.ClientGone: 95}, Rates: health.Rates{Arrivals: 12, Responses: 0.1}}
+	steady := health.Traffic{Requests: 100, Rates: health.Rates{Arrivals: 8, Responses: 8}}
+	queued := route.Traffic{InFlight: 128, QueueState: route.QueueState{Queued: 120, LimitedInFlight: 128}}
+	many := route.Traffic{InFlight: 120}
+
+	for _, c := range []struct {
+		name    string
+		code    health.Code
+		traffic health.Traffic
+		open    route.Traffic
+		stalls  bool
+		max     string
+		want    []string
+	}{
+		{name: "a queue sheds", code: health.Overloaded, traffic: shedding, open: queued,
+			want: []string{"12.0 arrivals/s, 4.0 responses/s, 4 open requests, 60 in the queue", "skein scale web=8", "slow database", "skein requests web --by path"}},
+		{name: "max is too low", code: health.Overloaded, traffic: shedding, max: "2", want: []string{"skein.autoscale.max=8"}},
+		{name: "max is enough", code: health.Overloaded, traffic: shedding, max: "20", want: []string{"about 8 replicas"}},
+		{name: "the spike is over", code: health.Overloaded, traffic: steady, want: []string{"No request was shed"}},
+		{name: "slow without a limit", code: health.Slow, traffic: behind, open: many, want: []string{checkup.Problem, "web=8", "max-concurrency", "60 open"}},
+		{name: "visitors leave", code: health.Hangs, traffic: abandoned, open: many, want: []string{"web=4"}},
+		{name: "only test requests show it yet", traffic: behind, open: many, stalls: true, want: []string{checkup.Advice}},
+		{name: "slow with few requests", code: health.Slow, traffic: steady, open: route.Traffic{InFlight: 3}},
+		{name: "hangs behind a limit", code: health.Hangs, traffic: shedding, open: queued},
+		{name: "long polls", traffic: abandoned, open: many},
+		{name: "WebSockets and a slow home page", traffic: steady, open: many, stalls: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			judged := health.Service{Traffic: c.traffic, Reasons: []health.Reason{{Code: c.code}}}
+			s := loadedService(t, judged, c.open, map[string]string{"skein.autoscale.max": c.max})
+
+			found := where(append(s.checkHealth(nil), s.checkPileUp(c.stalls)...), func(f Finding) bool { return f.Check == "overloaded" })
+			if len(found) != min(1, len(c.want)) {
+				t.Fatalf("found %+v", found)
+			}
+			for _, want := range c.want {
+				if got := fmt.Sprintf("%+v", found); !strings.Contains(got, want) {
+					t.Errorf("want %q in %s", want, got)
+				}
+			}
+		})
+	}
+}
