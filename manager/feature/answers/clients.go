@@ -58,6 +58,18 @@ func (r *review) mayBeDownForClients() bool {
 	if recent.Requests < 2 || !servesNone(recent) {
 		return false
 	}
+
+	// These are the clients of a backlog that the queue lets the tasks work off.
+	queue := &r.clients.overload
+	if queue.wasCollapsed && queue.hasQueue && failsLikeAStart(recent) {
+		return false
+	}
+
+	// A slow version serves all its clients for a moment after each recall, so only a comparison can judge it.
+	if queue.staysSlower() && !queue.hangs() && Good(r.samples().after(r.now.Add(-throughputWindow)).sum().New) > 0 {
+		return false
+	}
+
 	if !r.before.hasSteadyTraffic() {
 		return NearlyAll(recent.Errors, recent) && !r.passesSomeTest()
 	}
@@ -75,6 +87,10 @@ func showsOutage(c route.Counters) bool {
 
 // awaitsCounts reports whether the first answers to clients may still be on their way, as after a short monitor time or a change of leader.
 func (r *review) awaitsCounts() bool {
+	if r.clients.FallsBehind() && r.now.Sub(r.readySince) < maxWait {
+		return true
+	}
+
 	needed := r.before.hasSteadyTraffic() || r.before.Clients.Requests > 0 && len(r.routes) == 0
 	if !needed || r.samples().after(r.liveSince).sum().New.Requests >= Enough {
 		return false

@@ -49,6 +49,10 @@ func (r *review) checkDoubt() finding {
 		found = r.checkRegression()
 	}
 
+	if found.kind == noObjection && d.wasDown && r.clients.mayHangAgain() && r.now.Sub(d.settled) < startPatience+maxWait {
+		found.kind = doubted
+	}
+
 	if found.kind == doubted {
 		recall := r.recall()
 		return r.waits(doubted, r.describeDoubt(recall), recall)

@@ -43,6 +43,8 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 		suspects = []string{r.svc.Name}
 		what += ", while the old version answers"
 	}
+	what += r.clients.ExplainShedding()
+
 	advice := ifIntended
 	if seen.mayBeStarting {
 		advice = ifSlowToStart
@@ -58,7 +60,7 @@ func (r *review) faultOfOutage(seen outage) *Fault {
 }
 
 func (r *review) faultOfRegression(v Verdict) *Fault {
-	what := v.String() + r.failedPaths()
+	what := v.String() + r.failedPaths() + r.clients.ExplainShedding()
 	fault := r.blame([]string{r.svc.Name}, what, ifIntended)
 	fault.Down = r.degraded(what)
 	return fault
@@ -94,6 +96,7 @@ func (r *review) faultOfLastingErrors(seen Count) *Fault {
 
 	suspects := r.suspects()
 	what := fmt.Sprintf("%d of the last %d requests to %s failed%s", seen.Failed, seen.Requests, r.svc.Name, r.failedPaths())
+	what += r.allClients.ExplainShedding()
 	text := fmt.Sprintf(`most requests fail since the change of %s: %s. Nothing was rolled back, since %s. To go back, run "skein rollback %s". %s`,
 		strings.Join(suspects, ", "), what, excuse, r.change.Stack, seeLogs(suspects))
 	return &Fault{Cause: r.cause(suspects[0], text), Services: suspects, Excuse: excuse, Uncompared: true, Down: r.degraded(what)}

@@ -109,7 +109,11 @@ func (r *review) outage() outage {
 	}
 
 	// Old tasks that do the work of more replicas than they are may fail for that alone, which says nothing about the new version.
-	if seen.oldFails && seen.oldIsSlow && r.old.Tasks < r.before.Tasks {
+	// Nor does a test request that has waited in their queue.
+	queue := &r.clients.overload
+	oldServesClients := Good(r.samples().after(r.now.Add(-retryClients)).sum().Old) > 0
+	isOverloaded := r.old.Tasks < r.before.Tasks || queue.isOverloaded(&queue.old) && oldServesClients
+	if seen.oldFails && seen.oldIsSlow && isOverloaded {
 		seen.oldFails = false
 		seen.oldOverloaded = true
 	}

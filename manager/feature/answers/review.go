@@ -106,8 +106,13 @@ func (r *review) readCounts() {
 		r.site.source.Comparing(r.svc.Id, r.before.Old)
 	}
 
-	r.clients.Read(r.traffic, r.old.Revisions, r.next.Revisions, r.now)
-	r.allClients.Read(r.traffic, nil, slices.Collect(maps.Keys(r.traffic.Revisions)), r.now)
+	wasCollapsed := r.keepsCollapsedTasks()
+	r.clients.overload.wasCollapsed = wasCollapsed
+	r.allClients.overload.wasCollapsed = wasCollapsed
+
+	everyVersion := Version{Revisions: slices.Collect(maps.Keys(r.traffic.Revisions))}
+	r.clients.Read(r.traffic, r.old, r.next, r.now)
+	r.allClients.Read(r.traffic, Version{}, everyVersion, r.now)
 	r.lasting.trackSpell(r)
 }
 
@@ -180,6 +185,14 @@ func (r *review) wasDown() bool {
 	}
 	testable, _ := r.site.source.targets(r.tx, r.svc.Id)
 	return r.before.hasManyErrors() && len(testable) > 0 && len(r.routes) == 0
+}
+
+// keepsCollapsedTasks reports whether the service had collapsed under its load, and still runs the same tasks, as when a deploy only adds
+// max-concurrency. Such a service loses clients and passes no test request, without being Down by its errors.
+func (r *review) keepsCollapsedTasks() bool {
+	servedBefore := func(revision uint64) bool { return slices.Contains(r.before.Old, revision) }
+	hadCollapsed := r.before.hasManyErrors() && !r.before.Down && len(r.routes) == 0
+	return hadCollapsed && slices.ContainsFunc(r.next.Revisions, servedBefore)
 }
 
 // heard returns when all nodes were last known to be alive.

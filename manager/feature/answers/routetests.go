@@ -32,6 +32,7 @@ type streak struct {
 	answer   diagnose.TestAnswer
 	at       time.Time // zero: it has given none
 	failures int       // in a row
+	hasQueue bool      // the route has max-concurrency
 }
 
 func (s *streak) add(a diagnose.TestAnswer, statusBefore int, now time.Time) {
@@ -102,6 +103,7 @@ func (s *Site) takeAnswers(w *watch, rec *Record, now time.Time) {
 			tested.old.add(t.answer, rec.Routes[name], now)
 		default:
 			tested.next.add(t.answer, rec.Routes[name], now)
+			tested.next.hasQueue = t.route.MaxConcurrency > 0
 			tested.stage = t.stage
 			w.unansweredSince = time.Time{}
 		}
@@ -171,7 +173,16 @@ func (r *review) askRoutes() (awaited bool) {
 // counts reports whether an answer of the new version says something about its route. A 404 does not while its clients are served:
 // the release has only removed that page. Nor does any failure then of a page that may always have failed.
 func (r *review) counts(s streak) bool {
-	return s.answer.Status != http.StatusNotFound && !r.before.NodesDown || !r.servesMost(1)
+	hasExcuse := s.answer.Status == http.StatusNotFound || r.before.NodesDown || r.mayHaveQueued(s)
+	return !hasExcuse || !r.servesMost(1)
+}
+
+// mayHaveQueued reports whether overload explains a failed test request. It waits with the clients while another one, such as that of
+// a slow route, has the task's extra place.
+func (r *review) mayHaveQueued(s streak) bool {
+	queue := &r.clients.overload
+	looksUnplaced := SymptomOfTest(s.answer) == health.Hangs || s.answer.Status == http.StatusServiceUnavailable
+	return s.hasQueue && looksUnplaced && queue.isOverloaded(&queue.next) && !queue.isSlower
 }
 
 // failingRoutes returns the sorted names of the routes on which the new version keeps failing test requests.

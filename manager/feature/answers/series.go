@@ -26,13 +26,19 @@ type Samples []Sample
 type Series struct {
 	Samples Samples
 	counted map[uint64]route.Counters // at the last reading; nil before the first
+
+	overload overload
 }
 
-// Read adds what the proxies have counted for the old and the new revisions since the last call.
-func (s *Series) Read(traffic route.Traffic, old, next []uint64, now time.Time) {
-	if s.counted != nil {
-		s.add(Sample{At: now, Old: countedSince(s.counted, traffic, old), New: countedSince(s.counted, traffic, next)})
+// Read adds what the proxies have counted for the old and the new version since the last call.
+func (s *Series) Read(traffic route.Traffic, old, next Version, now time.Time) {
+	if s.counted == nil {
+		s.overload.old.beginWith(Lately(traffic, old.Revisions), spanOfLately(traffic, now), old.Tasks, now)
+	} else {
+		counted := Sample{At: now, Old: countedSince(s.counted, traffic, old.Revisions), New: countedSince(s.counted, traffic, next.Revisions)}
+		s.add(s.overload.judge(counted, traffic, old, next))
 	}
+
 	s.counted = map[uint64]route.Counters{}
 	maps.Copy(s.counted, traffic.Revisions)
 }
@@ -63,6 +69,10 @@ func countedSince(earlier map[uint64]route.Counters, traffic route.Traffic, revi
 // Lately returns what the given revisions have answered in the last seconds, or on a quiet site in the last requests.
 func Lately(traffic route.Traffic, revisions []uint64) route.Counters {
 	return countedSince(traffic.Earlier, traffic, revisions)
+}
+
+func spanOfLately(traffic route.Traffic, now time.Time) time.Duration {
+	return max(now.Sub(latestOf(traffic.EarlierAt, traffic.Since)), 2*route.ReportBusy)
 }
 
 func (all Samples) sum() Sample {

@@ -147,8 +147,8 @@ func (s *Site) Open(tx store.ReadTx, stack string, now time.Time) *Record {
 			continue
 		}
 		traffic := s.traffic[svc.Id]
-		lately := Lately(traffic, serving.Revisions)
-		span := max(now.Sub(latestOf(traffic.EarlierAt, traffic.Since)), 2*route.ReportBusy)
+		lately := countsBefore(traffic, serving.Revisions, now)
+		span := spanOfLately(traffic, now)
 		rec.Services[svc.Name] = Before{
 			Old:           serving.Revisions,
 			Tasks:         serving.Tasks,

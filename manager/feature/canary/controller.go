@@ -119,6 +119,9 @@ func (r review) decide() (reason string) {
 	case r.abort(cmp.Or(r.tooManyErrors(true), total.tooSlow(r.set, true))):
 	case r.inDoubt():
 		s.Waiting = "more requests, since some have failed"
+		if r.awaitsQueue() {
+			s.Waiting = "the requests in the queue"
+		}
 	case next < 0:
 		s.Phase = canarystate.Promoted
 		return "promoted: " + passed

@@ -22,7 +22,9 @@ const (
 )
 
 func (o *observation) readAnswers(tx store.ReadTx, svc *store.Service, state canarystate.State, traffic route.Traffic, now time.Time) {
-	o.answers.Read(traffic, state.Old, state.New, now)
+	next := versionOf(tx, svc, state.New)
+	o.answers.Read(traffic, versionOf(tx, svc, state.Old), next, now)
+
 	o.heard = now.Add(-traffic.Silence)
 	o.settled = answers.SettledAround(tx, svc, now).Add(recovery)
 	o.disturbedNow = o.settled.After(now)
@@ -33,10 +35,16 @@ func (o *observation) readAnswers(tx store.ReadTx, svc *store.Service, state can
 	if config := svc.Spec.UpdateConfig; config != nil {
 		grace = max(grace, config.Monitor/2)
 	}
-	next := answers.VersionOf(tx, svc.Id, func(t *store.Task) bool { return slices.Contains(state.New, t.Revision) })
 	if warm := next.LastStart.Add(grace + route.ReportBusy); warm.After(o.settled) {
 		o.settled = warm
 	}
+}
+
+// versionOf keeps the revisions that have no serving task at the moment, since their requests count too.
+func versionOf(tx store.ReadTx, svc *store.Service, revisions []uint64) answers.Version {
+	version := answers.VersionOf(tx, svc.Id, func(t *store.Task) bool { return slices.Contains(revisions, t.Revision) })
+	version.Revisions = revisions
+	return version
 }
 
 // judgeAnswers compares the failed requests of both versions. At the end of a step, which final stands for, it needs less evidence.
@@ -70,7 +78,7 @@ func (r review) tooManyErrors(final bool) string {
 	if verdict.Finding != answers.Worse {
 		return ""
 	}
-	return fmt.Sprintf("%s; max-errors is %v%%", verdict, r.set.MaxErrors)
+	return fmt.Sprintf("%s%s; max-errors is %v%%", verdict, r.seen.answers.ExplainShedding(), r.set.MaxErrors)
 }
 
 // inDoubt reports whether a step that has had its time should go on, because more answers may show a regression.
@@ -80,7 +88,13 @@ func (r review) inDoubt() bool {
 	finding := r.judgeAnswers(true).Finding
 	// A fault may have kept all requests from the new version for the whole step.
 	unheard := finding == answers.NotCompared && r.seen.disturbedNow
-	return patient && (finding == answers.Suspect || unheard)
+	return patient && (finding == answers.Suspect || unheard || r.awaitsQueue())
+}
+
+// awaitsQueue reports whether requests that are queued now may yet count as errors.
+func (r review) awaitsQueue() bool {
+	countsErrors := r.seen.literal || rollout.ComparesAnswers(r.svc.Spec.Labels)
+	return countsErrors && r.seen.answers.FallsBehind()
 }
 
 // lackingEvidence says so if the new version has failed most of its requests, and only before things had settled. One failure of one
@@ -90,5 +104,5 @@ func (r review) lackingEvidence() string {
 	if !verdict.MostlyFails() || verdict.New.Failed < answers.Fewest {
 		return ""
 	}
-	return "nothing shows that it works: " + verdict.String()
+	return "nothing shows that it works: " + verdict.String() + r.seen.answers.ExplainShedding()
 }
