@@ -166,25 +166,16 @@ func (s *service) checkStarting() []Finding {
 
 // whyRoute explains the service that gets the requests for HOST[/PATH] or a URL.
 func (c *cluster) whyRoute(address string) (checkup.Answer, error) {
-	if !strings.Contains(address, "://") {
-		address = "http://" + address
-	}
-	u, err := url.Parse(address)
-	if err != nil {
+	r, ok := route.Lookup(c.routes(), address)
+	if !ok {
 		return checkup.Answer{}, errdefs.ErrNotFound
 	}
-	name := strings.ToLower(u.Hostname())
-	for _, host := range []string{name, route.Wildcard(name), route.AnyHost} {
-		routes := where(c.routes(), func(r route.Status) bool { return r.Host == host && r.Covers(cmp.Or(u.Path, "/")) })
-		if len(routes) > 0 && (host == name || route.IsDomain(name)) {
-			r := slices.MaxFunc(routes, func(a, b route.Status) int { return len(a.Path) - len(b.Path) })
-			c.asked = r.Name
-			a, err := c.whyService(r.ServiceID)
-			a.Name, a.State = r.Name, fmt.Sprintf("routed to service %s: %s", r.Service, a.State)
-			return a, err
-		}
-	}
-	return checkup.Answer{}, errdefs.ErrNotFound
+
+	c.asked = r.Name
+	a, err := c.whyService(r.ServiceID)
+	a.Name = r.Name
+	a.State = fmt.Sprintf("routed to service %s: %s", r.Service, a.State)
+	return a, err
 }
 
 // names are what a misspelt one may mean.
