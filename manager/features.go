@@ -31,6 +31,7 @@ import (
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/previews"
 	"skein/manager/feature/removals"
+	"skein/manager/feature/requests"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
 	"skein/manager/feature/stops"
@@ -91,6 +92,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		copies.Feature(),
 		csi.New(env, writers).Feature(),
 		logsearch.New(env),
+		requests.New(env),
 		cron.New(env),
 		autoscaler.Feature,
 		decisions.New(env),

@@ -22,6 +22,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/logspb"
+	"skein/manager/api/requestspb"
 	"skein/manager/api/usagepb"
 	"skein/manager/api/volumepb"
 	"skein/runtime"
@@ -99,6 +100,7 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 	volumepb.RegisterNodeLeasesServer(s, d.leases)
 	volumepb.RegisterNodeDriversServer(s, d.csi)
 	logspb.RegisterLogsServer(s, d.logs)
+	requestspb.RegisterRequestsServer(s, d.proxy.Requests())
 
 	usage := taskusage.New(d.engine, d.cfg.StateDir, d.network.Driver.FailedLookups)
 	usage.Memory = func() (int64, int64) { return conditions.AvailableMemory(d.cfg.CgroupParent) }

@@ -49,6 +49,7 @@ var (
 		endpoint.MayReadConfig:      reads("config"),
 		endpoint.MayChangeConfig:    changeContent("config"),
 		endpoint.MaySearchLogs:      searchLogs,
+		endpoint.MayListRequests:    listRequests,
 		endpoint.MayEnterContainer:  enterContainer,
 		endpoint.MayBackUp:          runBackups,
 		endpoint.MaySilence:         addSilence,

@@ -40,6 +40,7 @@ const (
 	MayReadConfig      Right = "read, or the config's grant"
 	MayChangeConfig    Right = "deploy, also for all services with the config"
 	MaySearchLogs      Right = "read, for the stacks that are searched"
+	MayListRequests    Right = "deploy, for the stacks that are listed"
 	MayEnterContainer  Right = "deploy; the container's grants"
 	MayBackUp          Right = "deploy, for the volumes' stacks"
 	MaySilence         Right = "deploy, for the object's stack"

@@ -22,6 +22,7 @@ import (
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	"skein/manager/api/recoverypb"
+	"skein/manager/api/requestspb"
 	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
@@ -277,6 +278,9 @@ var (
 		Query: "pattern since until limit service stack", Doc: "Searches the logs of tasks. Times are in RFC 3339."})
 	SearchAudit = add[None, logspb.Result[logspb.AuditEntry]]("GET /skein/audit", Row{By: Leader,
 		Query: "pattern since until limit", Doc: "Searches the audit logs. A node in no cluster searches its own."})
+	ListRequests = add[None, requestspb.Result]("GET /skein/requests", Row{By: Leader, Right: MayListRequests,
+		Query: "name stack only-stacks since status by after",
+		Doc:   "Lists the recent requests to the service, stack or host `name`, or sums them up `by` `path` or `client`. `since` is a duration or in RFC 3339. `only-stacks=true` leaves out services that are in no stack."})
 	ListApps = add[None, []health.App]("GET /skein/apps", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "survival", Doc: "Tells whether each stack and service is healthy, degraded or down, and why. For the stack or service that `survival` names, it adds what the loss of a machine would do."})
 	ListConditions = add[None, []health.Condition]("GET /skein/conditions", Row{By: Leader, Right: AnyUser, Shows: ByStack,

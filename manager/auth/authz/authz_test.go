@@ -20,6 +20,7 @@ import (
 	"skein/manager/api/backuppb"
 	"skein/manager/api/logspb"
 	"skein/manager/api/recoverypb"
+	"skein/manager/api/requestspb"
 	"skein/manager/api/usagepb"
 	"skein/manager/api/volumepb"
 	"skein/runtime/errkind"
@@ -31,6 +32,7 @@ var services = []*grpc.ServiceDesc{
 	&logspb.Logs_ServiceDesc, &volumepb.Volumes_ServiceDesc, &volumepb.NodeVolumes_ServiceDesc, &volumepb.Leases_ServiceDesc, &volumepb.Standbys_ServiceDesc,
 	&volumepb.ClusterVolumes_ServiceDesc, &volumepb.NodeDrivers_ServiceDesc, &volumepb.NodeLeases_ServiceDesc, &volumepb.NodeStandbys_ServiceDesc, &recoverypb.Node_ServiceDesc, &recoverypb.Leader_ServiceDesc,
 	&api.Images_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc, &api.Routes_ServiceDesc, &backuppb.NodeBackups_ServiceDesc,
+	&requestspb.Requests_ServiceDesc,
 }
 
 func allMethods() []string {

@@ -5,6 +5,7 @@ import (
 	"skein/manager/api/backuppb"
 	"skein/manager/api/logspb"
 	"skein/manager/api/recoverypb"
+	"skein/manager/api/requestspb"
 	"skein/manager/api/usagepb"
 	"skein/manager/api/volumepb"
 )
@@ -53,6 +54,8 @@ func rules() map[string]rule {
 
 		usagepb.Usage_Sample_FullMethodName: {who: managers},
 		logspb.Logs_Search_FullMethodName:   {who: managers},
+
+		requestspb.Requests_Recent_FullMethodName: {who: managers},
 
 		// A node says what it has and asks for what its tasks need; whether it may have an image is the handler's business.
 		api.Images_SetImageName_FullMethodName:  {who: nodes, speaksFor: nodeOf},

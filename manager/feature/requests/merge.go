@@ -1,0 +1,167 @@
+package requests
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"skein/manager/api/printable"
+	"skein/manager/api/requestspb"
+	"skein/manager/store"
+)
+
+// rowsOfAllNodes bounds the replies to one call together. Each of a thousand nodes may send 32 rows.
+const rowsOfAllNodes = 32_000
+
+// merger makes one result of the nodes' replies. It trusts neither their size nor their text.
+type merger struct {
+	query       *query
+	rowsOfANode int
+
+	mu            sync.Mutex
+	result        requestspb.Result
+	groups        requestspb.Groups
+	cursor        cursor
+	completeSince map[string]time.Time // by the name of a node
+}
+
+func newMerger(q *query, nodes int) *merger {
+	return &merger{
+		query:         q,
+		rowsOfANode:   min(q.limit, rowsOfAllNodes/max(nodes, 1)),
+		result:        requestspb.Result{Since: q.since, Until: q.until, Nodes: []string{}},
+		groups:        requestspb.Groups{},
+		cursor:        cursor{},
+		completeSince: map[string]time.Time{},
+	}
+}
+
+// safeText is for what a visitor or a worker has written.
+func safeText(text string) string { return printable.Line(fmt.Sprintf("%.200s", text)) }
+
+func (m *merger) add(n *store.Node, reply *requestspb.Reply, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	node := safeText(n.Hostname)
+	if position := m.query.after[n.Index]; position != nil {
+		m.cursor[n.Index] = position // a node that fails now goes on from there
+	}
+	if err != nil {
+		m.addProblem(node, err)
+		return
+	}
+
+	m.result.Nodes = append(m.result.Nodes, node)
+	m.completeSince[node] = later(m.completeSince[node], time.Unix(0, reply.CompleteSince))
+	if reply.Position != nil {
+		m.cursor[n.Index] = reply.Position
+	}
+	if reply.Missed {
+		m.result.Missed = append(m.result.Missed, node)
+	}
+	if reply.Full {
+		m.addProblem(node, errFull)
+	}
+
+	if m.query.wantsSums() {
+		m.addGroups(reply.Groups)
+	} else {
+		m.addRecords(node, reply.Records)
+	}
+}
+
+func (m *merger) addProblem(node string, err error) {
+	m.result.Problems = append(m.result.Problems, fmt.Sprintf("node %s: %s", node, safeText(err.Error())))
+}
+
+func (m *merger) addGroups(groups []*requestspb.Group) {
+	withOther := m.rowsOfANode + 1
+	for _, g := range groups[:min(len(groups), withOther)] {
+		m.groups.Add(safeText(g.Key), g)
+	}
+}
+
+func (m *merger) addRecords(node string, records []*requestspb.Record) {
+	for _, r := range records[:min(len(records), m.rowsOfANode)] {
+		service, isChosen := m.query.serviceNames[r.ServiceId]
+		if !isChosen {
+			continue
+		}
+
+		m.result.Requests = append(m.result.Requests, requestspb.Request{
+			Time:     time.Unix(0, r.Ended),
+			Duration: time.Duration(r.Duration),
+			Status:   int(r.Status),
+			Shed:     r.Shed,
+			Method:   safeText(r.Method),
+			Host:     safeText(r.Host),
+			Path:     safeText(r.Path),
+			Client:   safeText(r.Client),
+			Service:  service,
+			Task:     safeText(r.TaskId),
+			Node:     node,
+		})
+	}
+}
+
+func (m *merger) finish() requestspb.Result {
+	if m.query.wantsSums() {
+		m.finishSums()
+	} else {
+		m.finishList()
+	}
+
+	r := m.result
+	if len(r.Nodes) == 0 {
+		r.Since = r.Until
+	}
+	r.Until = later(r.Until, r.Since) // a busy node's ring may be younger than the query
+
+	for _, names := range [][]string{r.Nodes, r.StartedLater, r.Problems, r.Missed} {
+		slices.Sort(names)
+	}
+	r.Missed = slices.Compact(r.Missed)
+	return r
+}
+
+func (m *merger) finishList() {
+	r := &m.result
+	r.Cursor = m.cursor.String()
+	for _, since := range m.completeSince {
+		r.Since = later(r.Since, since)
+	}
+
+	slices.SortStableFunc(r.Requests, func(a, b requestspb.Request) int { return a.Time.Compare(b.Time) })
+	excess := max(0, len(r.Requests)-m.query.limit)
+	for _, leftOut := range r.Requests[:excess] {
+		r.Since = later(r.Since, leftOut.Time)
+		if len(m.query.after) > 0 {
+			r.Missed = append(r.Missed, leftOut.Node)
+		}
+	}
+	r.Requests = r.Requests[excess:]
+}
+
+func (m *merger) finishSums() {
+	r := &m.result
+	for node, since := range m.completeSince {
+		if since.After(r.Since) {
+			r.StartedLater = append(r.StartedLater, node)
+		}
+	}
+
+	for _, g := range m.groups.Heaviest(maxSums) {
+		total := time.Duration(g.Total)
+		r.Sums = append(r.Sums, requestspb.Sum{
+			Key:      g.Key,
+			Requests: g.Requests,
+			Errors:   g.Errors,
+			Shed:     g.Shed,
+			Total:    total,
+			Mean:     total / time.Duration(max(g.Requests, 1)), // false counts may add up to 0
+			Longest:  time.Duration(g.Longest),
+		})
+	}
+}
