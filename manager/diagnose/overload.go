@@ -51,7 +51,7 @@ func (s *service) checkPileUp(stalls bool) []Finding {
 	rates := judged.Traffic.Rates
 
 	fallsBehind := rates.Arrivals > load.Tolerance*rates.Responses
-	suffers := judged.Has(health.Slow, health.Hangs) || fallsBehind && (stalls || s.healthCheckTimedOut())
+	suffers := judged.Has(health.Slow, health.Hangs) || fallsBehind && (stalls || s.failsHealthChecks())
 	if !suffers || rates.Arrivals == 0 || judged.Has(health.Overloaded) {
 		return nil
 	}
@@ -70,8 +70,8 @@ func (s *service) checkPileUp(stalls bool) []Finding {
 
 	fix := s.scaleBy(growth).WithNote("To keep serving under overload, set the route's max-concurrency to the workers of one replica, divided by the nodes that get traffic.")
 	f := advice(string(health.Overloaded), fix, "it looks overloaded: requests pile up inside the app")
-	if s.healthCheckTimedOut() {
-		f.Cause += ", and health checks time out behind them"
+	if s.failsHealthChecks() {
+		f.Cause += ", and health checks fail behind them"
 	}
 	if judged.Has(health.Slow, health.Hangs, health.Requests, health.Unhealthy) {
 		f.Severity = checkup.Problem
@@ -79,9 +79,14 @@ func (s *service) checkPileUp(stalls bool) []Finding {
 	return []Finding{s.withLoad(f, open)}
 }
 
-func (s *service) healthCheckTimedOut() bool {
+// failsHealthChecks takes any failure, since a command such as curl may give up before the timeout of its check.
+func (s *service) failsHealthChecks() bool {
 	return slices.ContainsFunc(slices.Concat(s.slots...), func(t api.Task) bool {
-		return t.Why().Code == reason.ProbeTimeout && (runs(t) || s.now.Sub(t.Status.Timestamp) < lately)
+		why := t.Why()
+		if runs(t) {
+			return why.Check != reason.CheckPassing
+		}
+		return (why.Code == reason.ProbeTimeout || why.Code == reason.Unhealthy) && s.now.Sub(t.Status.Timestamp) < lately
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/health"
 	"skein/manager/api/route"
+	"skein/runtime/reason"
 )
 
 // loadedService has two replicas.
@@ -46,6 +47,7 @@ func TestOverloadIsExplained(t *testing.T) {
 		traffic health.Traffic
 		open    route.Traffic
 		stalls  bool
+		check   reason.Check
 		max     string
 		want    []string
 	}{
@@ -57,6 +59,7 @@ func TestOverloadIsExplained(t *testing.T) {
 		{name: "slow without a limit", code: health.Slow, traffic: behind, open: many, want: []string{checkup.Problem, "web=8", "max-concurrency", "60 open"}},
 		{name: "visitors leave", code: health.Hangs, traffic: abandoned, open: many, want: []string{"web=4"}},
 		{name: "only test requests show it yet", traffic: behind, open: many, stalls: true, want: []string{checkup.Advice}},
+		{name: "a health check waits", traffic: behind, open: many, check: reason.CheckFailing, want: []string{"health checks fail"}},
 		{name: "slow with few requests", code: health.Slow, traffic: steady, open: route.Traffic{InFlight: 3}},
 		{name: "hangs behind a limit", code: health.Hangs, traffic: shedding, open: queued},
 		{name: "long polls", traffic: abandoned, open: many},
@@ -65,6 +68,9 @@ func TestOverloadIsExplained(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			judged := health.Service{Traffic: c.traffic, Reasons: []health.Reason{{Code: c.code}}}
 			s := loadedService(t, judged, c.open, map[string]string{"skein.autoscale.max": c.max})
+			s.running[0].Status.State = swarm.TaskStateRunning
+			s.running[0].Reason = reason.Reason{Code: reason.CheckFails, Check: c.check}
+			s.slots = [][]api.Task{s.running[:1]}
 
 			found := where(append(s.checkHealth(nil), s.checkPileUp(c.stalls)...), func(f Finding) bool { return f.Check == "overloaded" })
 			if len(found) != min(1, len(c.want)) {

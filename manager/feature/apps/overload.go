@@ -60,10 +60,10 @@ func (h history) withoutCompletion(now time.Time) (c route.Counters, lasted time
 
 func (h history) rates(now time.Time) health.Rates {
 	var c route.Counters
-	for _, p := range h {
+	for i, p := range h {
 		c = c.Add(p.Counters)
-		span := now.Sub(p.began)
-		if span < rateWindow {
+		span := max(now.Sub(p.began), route.ReportBusy)
+		if span < rateWindow && i < len(h)-1 {
 			continue
 		}
 
