@@ -37,7 +37,7 @@ var groups = []struct {
 	names []string
 }{
 	{"Run apps", []string{"status", "deploy", "plan", "logs", "exec", "restart", "scale", "rollback", "ui"}},
-	{"Find out what is wrong", []string{"why", "doctor", "alert", "top", "grep", "audit"}},
+	{"Find out what is wrong", []string{"why", "doctor", "alert", "top", "requests", "grep", "audit"}},
 	{"Parts of apps", []string{"stack", "env", "preview", "service", "route", "certificate", "secret", "config", "cron", "autoscale", "network"}},
 	{"Keep data", []string{"volume", "backup"}},
 	{"Cluster", []string{"machine", "node", "swarm", "cluster", "net", "upgrade", "user", "token", "page", "migrate", "daemon", "dev", "demo"}},

@@ -27,6 +27,7 @@ var shortNames = map[string]folder.ShortNames{
 	"logs":              {Also: folder.Containers | folder.Stacks, SharesList: true},
 	"port-forward":      {Also: folder.Containers},
 	"rebalance":         {},
+	"requests":          {Also: folder.Stacks | folder.Hosts},
 	"restart":           {All: true, Also: folder.Containers | folder.Stacks},
 	"rollback":          {Also: folder.Stacks},
 	"route inspect":     {All: true, Also: folder.Hosts},

@@ -32,6 +32,7 @@ func ownCommands(d daemon.Client) []*cobra.Command {
 		verbs.CronCommand(d),
 		doctor.Command(d),
 		verbs.GrepCommand(d),
+		verbs.RequestsCommand(d),
 		machine.Command(d),
 		migrate.Command(d),
 		verbs.NetCommand(d),

@@ -43,6 +43,9 @@ type Options struct {
 // ListFlags gives a command --format, --quiet and --filter.
 func ListFlags(cmd *cobra.Command) *Options { return addFlags(cmd, "table", "", "f") }
 
+// FollowFlags is ListFlags for a command whose -f is --follow, as in "logs".
+func FollowFlags(cmd *cobra.Command) *Options { return addFlags(cmd, "table", "", "") }
+
 // InspectFlags is ListFlags as Docker's inspect has them: indented JSON by default, and -f is the format.
 func InspectFlags(cmd *cobra.Command) *Options { return addFlags(cmd, "", "f", "") }
 

@@ -1,0 +1,162 @@
+package verbs
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api"
+	"skein/manager/api/account"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+	"skein/manager/api/requestspb"
+	"skein/runtime/errkind"
+	"skein/runtime/reason"
+)
+
+// RequestsCommand is `skein requests`.
+func RequestsCommand(d daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "requests [APP|SERVICE|HOST]", Short: "List recent HTTP requests to routes, from all nodes", Args: cobra.MaximumNArgs(1),
+		Example: "skein requests shop --status 5xx\nskein requests shop.example.com --by path", ValidArgsFunction: d.CompleteSpecs("/services"),
+	}
+	o := output.FollowFlags(cmd)
+	f := cmd.Flags()
+	follow := f.BoolP("follow", "f", false, "Keep printing new requests")
+	since := f.String("since", "", "Only from this time on, as 2030-01-31T12:00:00Z, 2030-01-31, or 42m ago as 42m")
+	status := f.String("status", "", "Only this status or class, such as 404 or 5xx")
+	by := f.String("by", "", "Sum up all requests of the last 5 minutes by path or client")
+	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"path", "client"}, cobra.ShellCompDirectiveNoFileComp))
+
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *by != "" && (*follow || *status != "") {
+			return errors.New("--by sums up all requests of a period, so it does not go with --follow or --status")
+		}
+
+		// A duration goes by the leader's clock, which is nearer to those of the nodes.
+		if _, err := time.ParseDuration(*since); err != nil {
+			*since = instant(*since)
+		}
+		query := url.Values{"name": args, "since": {*since}, "status": {*status}, "by": {*by}}
+		fetch := func(cursor string) (result requestspb.Result, _ error) {
+			query.Set("after", cursor)
+			err := d.Get(cmd, endpoint.ListRequests.Path+"?"+query.Encode(), &result)
+			if lacksRequests(cmd, d, err) {
+				err = errkind.NotBuilt("the managers are too old to list requests: %s", api.LevelAdvice)
+			}
+			return result, err
+		}
+
+		result, err := fetch("")
+		if err != nil {
+			return err
+		}
+		if *follow {
+			follower := requestFollower{out: cmd.OutOrStdout(), notes: cmd.ErrOrStderr(), options: o, fetch: fetch}
+			return follower.run(cmd.Context(), result)
+		}
+		return printRequests(cmd, o, *by, result)
+	}
+	return cmd
+}
+
+// lacksRequests reports whether a call has failed because the daemon or the leader does not know its route.
+func lacksRequests(cmd *cobra.Command, d daemon.Client, err error) bool {
+	if !errdefs.IsPermissionDenied(err) {
+		return reason.Is(err, reason.NoRoute) || errdefs.IsNotImplemented(err)
+	}
+
+	// An older daemon keeps routes that it does not know to admins. A newer one refuses this call to no deployer.
+	var user account.User
+	if d.Get(cmd, "/skein/whoami", &user) != nil {
+		return false
+	}
+	return slices.ContainsFunc(user.Roles, func(role string) bool { return strings.HasPrefix(role, api.UserDeploy) })
+}
+
+func printRequests(cmd *cobra.Command, o *output.Options, by string, result requestspb.Result) (err error) {
+	if by == "" {
+		err = requestTable.Print(cmd.OutOrStdout(), o, result.Requests)
+	} else {
+		err = requestSumTable(by).Print(cmd.OutOrStdout(), o, result.Sums)
+	}
+	if err != nil {
+		return err
+	}
+
+	printCoverage(cmd.ErrOrStderr(), result)
+	if len(result.Problems) > 0 {
+		return fmt.Errorf("the requests of some nodes are missing:\n%s", printable.Text(strings.Join(result.Problems, "\n")))
+	}
+	return nil
+}
+
+var requestTable = output.Table[requestspb.Request]{
+	Header: []string{"TIME", "STATUS", "DURATION", "METHOD", "PATH", "CLIENT", "TASK", "HOST", "SERVICE", "NODE"}, Unprinted: 3,
+	Row: func(r requestspb.Request) []string {
+		status := strconv.Itoa(r.Status)
+		if r.Shed {
+			status += " overload"
+		}
+		return []string{stamp(r.Time), status, requestDuration(r.Duration), r.Method, r.Host + r.Path, r.Client, cmp.Or(r.Task, "-"), r.Host, r.Service, r.Node}
+	},
+	Aliases: func(r requestspb.Request) map[string]string {
+		return map[string]string{"STATUS": strconv.Itoa(r.Status), "PATH": r.Path}
+	},
+	ID: func(r requestspb.Request) string { return r.Host + r.Path },
+}
+
+func requestSumTable(by string) output.Table[requestspb.Sum] {
+	return output.Table[requestspb.Sum]{
+		Header: []string{strings.ToUpper(by), "REQUESTS", "ERRORS", "OVERLOAD", "TOTAL TIME", "MEAN", "LONGEST"},
+		Row: func(s requestspb.Sum) []string {
+			return []string{
+				cmp.Or(s.Key, "(other)"), fmt.Sprint(s.Requests), fmt.Sprint(s.Errors), fmt.Sprint(s.Shed),
+				requestDuration(s.Total), requestDuration(s.Mean), requestDuration(s.Longest),
+			}
+		},
+	}
+}
+
+// requestDuration is finer than printable.Duration, which would show most requests as 0s or 1s.
+func requestDuration(d time.Duration) string {
+	if d < time.Second {
+		return fmt.Sprintf("%.1fms", d.Seconds()*1000)
+	}
+	return d.Round(10 * time.Millisecond).String()
+}
+
+func printCoverage(w io.Writer, r requestspb.Result) {
+	fmt.Fprintf(w, "Covers the last %s (since %s) on %s.\n", printable.Duration(r.Until.Sub(r.Since)), r.Since.Format(time.RFC3339), someNodes(r.Nodes))
+	if len(r.Requests) > 0 && r.Requests[0].Time.Before(r.Since) {
+		fmt.Fprintln(w, "Of earlier requests, only some are still kept.")
+	}
+	if len(r.StartedLater) > 0 {
+		fmt.Fprintf(w, "The daemon of %s started in that period, and has no earlier requests.\n", someNodes(r.StartedLater))
+	}
+}
+
+func someNodes(names []string) string {
+	const maxNames = 10
+	list := printable.Line(strings.Join(names[:min(len(names), maxNames)], ", "))
+	switch {
+	case len(names) == 0:
+		return "no node"
+	case len(names) == 1:
+		return "node " + list
+	case len(names) > maxNames:
+		return fmt.Sprintf("nodes %s and %d more", list, len(names)-maxNames)
+	}
+	return "nodes " + list
+}
