@@ -8,6 +8,7 @@ import {promisify} from 'node:util';
 import {teamDay} from './day.mjs';
 import {volumeKinds} from './kinds.mjs';
 import {startProvider} from './provider.mjs';
+import {recentRequests} from './requests.mjs';
 import {eventually, markup, person, skein, walk} from './walk.mjs';
 
 const {env} = process;
@@ -115,6 +116,8 @@ await walk({
     assert.equal(await skein(`exec shop_web -- sh -c 'echo $GREETING; cat /run/secrets/key'`), `${markup}\nhunter2 ü`);
     await audited(/user ann@example.test +deploy stack +shop +ok/);
   },
+
+  ...recentRequests({deployer: ann, reader: bob, node: nodes[2]}),
 
   async 'break it, and read the cause'() {
     await ann.follow('shop');

@@ -16,6 +16,7 @@ import {stackPath} from './model.js';
 import {overviewTab} from './overview.js';
 import {previewsPath, previewsTab, removePreviewButton} from './previews.js';
 import {removeStack} from './removal.js';
+import {requestsTab} from './requests.js';
 import {stateBadge, stopOrStartButton, stoppedBy} from './stop.js';
 import {terminalTab} from './terminal.js';
 import {variablesTab} from './variables.js';
@@ -46,6 +47,7 @@ export function appPage(app, tab, service) {
     tabs(['apps', app.Name], tab, {
       Overview: () => overviewTab(app),
       Logs: () => logsTab(app),
+      Requests: mayDeploy && (() => requestsTab(app.Name)),
       Terminal: mayDeploy && (() => terminalTab(app, service)),
       Variables: !preview && (() => variablesTab(app.Name)),
       File: mayDeploy && (() => fileTab(app.Name)),
