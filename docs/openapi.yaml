@@ -2227,6 +2227,24 @@ components:
           description: Stuck says what a deploy waits for that has stopped making progress.
           type: string
       type: object
+    health.Rates:
+      description: Rates are requests a second through all nodes, within the last half minute.
+      properties:
+        Arrivals:
+          type: number
+        Completed:
+          description: LimitedArrivals came by routes with max-concurrency. Completed ones got a response from a task, and Unplaced ones reached none.
+          type: number
+        LimitedArrivals:
+          description: LimitedArrivals came by routes with max-concurrency. Completed ones got a response from a task, and Unplaced ones reached none.
+          type: number
+        Responses:
+          description: below status 500, to clients that were still there
+          type: number
+        Unplaced:
+          description: LimitedArrivals came by routes with max-concurrency. Completed ones got a response from a task, and Unplaced ones reached none.
+          type: number
+      type: object
     health.Reason:
       description: 'Reason is one thing that is wrong. Its texts may quote a container: escape them for display.'
       properties:
@@ -2361,6 +2379,8 @@ components:
         Median:
           format: nanoseconds
           type: integer
+        Rates:
+          $ref: '#/components/schemas/health.Rates'
         Requests:
           type: integer
         Statuses:
@@ -3901,6 +3921,118 @@ components:
             - array
             - "null"
       type: object
+    requestspb.Request:
+      description: Request is one request to a route.
+      properties:
+        Client:
+          description: Client is a network, or an address if the route has an access log.
+          type: string
+        Duration:
+          format: nanoseconds
+          type: integer
+        Host:
+          type: string
+        Method:
+          type: string
+        Node:
+          description: Node has received the request.
+          type: string
+        Path:
+          type: string
+        Service:
+          type: string
+        Shed:
+          description: Shed is set if the queue refused the request because of overload.
+          type: boolean
+        Status:
+          type: integer
+        Task:
+          description: Task is a name such as shop_web.2, or the id of a task that was removed. It is empty if no task was tried.
+          type: string
+        Time:
+          description: Time is the end of the response.
+          format: date-time
+          type: string
+      type: object
+    requestspb.Result:
+      description: Result has recent requests, or their sums, and says what they cover.
+      properties:
+        Cursor:
+          description: Cursor, as the parameter "after", asks for the requests that follow these.
+          type: string
+        Missed:
+          description: Missed are the nodes of which requests since the given cursor may be left out.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Nodes:
+          description: Nodes have answered.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Problems:
+          description: Problems name the nodes whose requests are missing, with the cause.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Requests:
+          description: Requests are in order of time. Those before Since are the ones that a node still has, such as the last errors.
+          items:
+            $ref: '#/components/schemas/requestspb.Request'
+          type:
+            - array
+            - "null"
+        Since:
+          description: Since is the start of the period of which no request is left out.
+          format: date-time
+          type: string
+        StartedLater:
+          description: StartedLater are the nodes whose sums begin after Since, with the start of their daemon.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Sums:
+          description: Sums are in order of total time, the largest first. The one without a key is last.
+          items:
+            $ref: '#/components/schemas/requestspb.Sum'
+          type:
+            - array
+            - "null"
+        Until:
+          format: date-time
+          type: string
+      type: object
+    requestspb.Sum:
+      description: Sum counts the requests for one path, or of one client.
+      properties:
+        Errors:
+          description: Errors got a 5xx, or their client gave up. They do not include Shed.
+          type: integer
+        Key:
+          description: Key is the host with the path, or the client. It is empty for the requests that are in no other sum.
+          type: string
+        Longest:
+          format: nanoseconds
+          type: integer
+        Mean:
+          format: nanoseconds
+          type: integer
+        Requests:
+          type: integer
+        Shed:
+          type: integer
+        Total:
+          format: nanoseconds
+          type: integer
+      type: object
     rollout.Status:
       description: Status is an item of GET /skein/canaries, and answers POST /skein/canaries/{id}/promote and abort.
       properties:
@@ -3996,6 +4128,12 @@ components:
     route.Counters:
       description: 'Counters count attempts: a request that is sent to a second task counts twice.'
       properties:
+        Arrivals:
+          description: Arrivals are only in Traffic.Total. They count each request for a task once, when it comes; LimitedArrivals those with max-concurrency.
+          type: integer
+        Completed:
+          description: Completed requests had a place and got a response, even if their clients had left. TaskMicros is the sum of their times at the task.
+          type: integer
         Errors:
           description: status 500 or above, a gRPC status that blames the server, or no answer
           type: integer
@@ -4015,9 +4153,17 @@ components:
           type:
             - array
             - "null"
+        LeftQueue:
+          type: integer
+        LimitedArrivals:
+          description: Arrivals are only in Traffic.Total. They count each request for a task once, when it comes; LimitedArrivals those with max-concurrency.
+          type: integer
         Redirects:
           type: integer
         Requests:
+          type: integer
+        Shed:
+          description: With max-concurrency, these requests drew the revision and got no place. They are no attempts, so nothing above counts them. with 503
           type: integer
         Statuses:
           items:
@@ -4025,6 +4171,9 @@ components:
           type:
             - array
             - "null"
+        TaskMicros:
+          description: Completed requests had a place and got a response, even if their clients had left. TaskMicros is the sum of their times at the task.
+          type: integer
       type: object
     route.Ejection:
       description: Ejection says that a proxy avoids a task, and has had no good answer from it since.
@@ -4070,6 +4219,8 @@ components:
         Ask:
           description: 'of AnyHost: the path at which the app agrees to a certificate'
           type: string
+        BufferUploads:
+          type: boolean
         ClosedOnOlderNodes:
           description: Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this tells the others to disregard it.
           type: boolean
@@ -4118,6 +4269,9 @@ components:
         MaxBody:
           description: 'bytes; 0: no limit'
           type: integer
+        MaxConcurrency:
+          description: 'open requests of one node at one task; 0: no limit'
+          type: integer
         Name:
           description: host and path
           type: string
@@ -4143,6 +4297,10 @@ components:
           type:
             - array
             - "null"
+        QueueTimeout:
+          description: how long further ones wait; 0 without a limit
+          format: nanoseconds
+          type: integer
         Redirect:
           description: '[SCHEME://]HOST[:PORT][/PATH]; the route then leads to no task'
           type: string
@@ -4200,6 +4358,15 @@ components:
           type: integer
         InFlight:
           description: open WebSockets and held requests included
+          type: integer
+        LimitedInFlight:
+          description: all of them, also those that are held or past the header of their response
+          type: integer
+        Occupied:
+          description: have one
+          type: integer
+        Queued:
+          description: wait for a place
           type: integer
         Revisions:
           additionalProperties:
@@ -7864,6 +8031,53 @@ paths:
       x-answered-by: the leader
       x-audited: false
       x-right: admin
+  /skein/requests:
+    get:
+      description: Lists the recent requests to the service, stack or host `name`, or sums them up `by` `path` or `client`. `since` is a duration or in RFC 3339. `only-stacks=true` leaves out services that are in no stack.
+      operationId: ListRequests
+      parameters:
+        - in: query
+          name: name
+          schema:
+            type: string
+        - in: query
+          name: stack
+          schema:
+            type: string
+        - in: query
+          name: only-stacks
+          schema:
+            type: string
+        - in: query
+          name: since
+          schema:
+            type: string
+        - in: query
+          name: status
+          schema:
+            type: string
+        - in: query
+          name: by
+          schema:
+            type: string
+        - in: query
+          name: after
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/requestspb.Result'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy, for the stacks that are listed
   /skein/restore:
     post:
       description: Makes the node the only manager of the cluster in a decrypted backup. Answers with the time of its newest change.
