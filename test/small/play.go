@@ -99,6 +99,7 @@ func (c Cluster) Play(ctx context.Context, played Case) (Result, error) {
 			result.CulpritKilled = true
 		} else {
 			result.Innocent = append(result.Innocent, t.name())
+			result.InnocentErrors = append(result.InnocentErrors, t.lastError)
 		}
 	}
 

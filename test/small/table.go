@@ -147,6 +147,8 @@ type Result struct {
 	DatabaseRestarts int
 	// Innocent names the tasks, other than the culprit's, that were killed or lost a process to the kernel. A slot is there once for each task.
 	Innocent []string
+	// InnocentErrors has the error of each, since a failed health check can end in a kill too.
+	InnocentErrors []string
 	// CulpritKilled says that a process of what caused the shortage was killed.
 	CulpritKilled bool
 	// Warned says that Skein has named the memory that is needed, and what is available.
@@ -169,7 +171,7 @@ func (c Case) Judge(r Result) error {
 		faults = append(faults, errors.New("the database was killed"))
 	}
 	if len(r.Innocent) > c.MaxInnocent {
-		faults = append(faults, fmt.Errorf("more than %d innocent tasks were killed: %v", c.MaxInnocent, r.Innocent))
+		faults = append(faults, fmt.Errorf("more than %d innocent tasks were killed: %v, with the errors %q", c.MaxInnocent, r.Innocent, r.InnocentErrors))
 	}
 	if c.CulpritDies && !r.CulpritKilled {
 		faults = append(faults, errors.New("the culprit was not killed"))

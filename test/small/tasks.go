@@ -26,6 +26,7 @@ type task struct {
 	runs      bool
 	// wasKilled includes the loss of one process, which gunicorn and PostgreSQL survive.
 	wasKilled bool
+	lastError string
 }
 
 func (t task) name() string { return fmt.Sprint(t.service, ".", t.slot) }
@@ -111,6 +112,7 @@ func (l *taskLog) read(ctx context.Context) error {
 			env:       t.Spec.ContainerSpec.Env,
 			runs:      t.Status.State == swarm.TaskStateRunning,
 			wasKilled: l.byID[t.ID].wasKilled || showsKill(t.Status),
+			lastError: t.Status.Err,
 		}
 	}
 	return nil
