@@ -275,3 +275,6 @@ func internal(u *url.URL, r route.Route) bool {
 	}
 	return err != nil && !strings.Contains(u.Hostname(), ".") || a.IsLoopback() || a.IsUnspecified()
 }
+
+// TestTimeout is how long a test request waits for its response.
+const TestTimeout = probeWait

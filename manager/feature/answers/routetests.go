@@ -182,7 +182,11 @@ func (r *review) counts(s streak) bool {
 func (r *review) mayHaveQueued(s streak) bool {
 	queue := &r.clients.overload
 	looksUnplaced := SymptomOfTest(s.answer) == health.Hangs || s.answer.Status == http.StatusServiceUnavailable
-	return s.hasQueue && looksUnplaced && queue.isOverloaded(&queue.next) && !queue.isSlower
+
+	// This needs no old version, which is gone once a canary is promoted.
+	failsWithoutWaiting := sumCompletions(queue.next.latest).meanTime() >= diagnose.TestTimeout
+	isNormal := !queue.isSlower && !failsWithoutWaiting
+	return s.hasQueue && looksUnplaced && queue.isOverloaded(&queue.next) && isNormal
 }
 
 // failingRoutes returns the sorted names of the routes on which the new version keeps failing test requests.

@@ -143,6 +143,7 @@ func specialLimitedReleases() []limitedRelease {
 		{name: "hangs on one page, stop-first", layout: limitedRoute(stopsFirst, monitorOf(15*time.Second)), next: neverResponds.at("/cart")},
 		{name: "hangs beside a long poll", layout: limitedRoute(secondHost), next: neverResponds, both: secondHostPolls},
 		{name: "hangs with max-errors and a long queue", layout: limitedRoute(canaryAt("50"), maxErrors, longQueue), next: neverResponds},
+		{name: "a canary is too slow for a test request", layout: routed(placesOf(4), replicas(2), canaryAt("10,50")), load: 0.48, next: takes(5010 * time.Millisecond)},
 		{name: "is slower with max-errors", layout: limitedRoute(canaryAt("50"), maxErrors), next: tenTimesSlower, says: []string{"takes 2s for one"}},
 	}
 	innocent := []limitedRelease{
