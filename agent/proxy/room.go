@@ -61,6 +61,8 @@ type ticketKind struct {
 	onTrial  bool
 	oldest   uint64
 	ownTask  *backend
+	// isTest leaves out the revisions that a test names, or anybody could make each waiting request a kind of its own.
+	isTest bool
 }
 
 func (x *exchange) newTicket(drawn *backend, s session, tried []*backend) *ticket {
@@ -73,12 +75,13 @@ func (x *exchange) newTicket(drawn *backend, s session, tried []*backend) *ticke
 }
 
 func (t *ticket) kind() any {
-	if t.isTest || len(t.rules.tried) > 0 {
+	if len(t.rules.tried) > 0 {
 		return t
 	}
 
 	to := t.x.to
 	kind := ticketKind{to: to, revision: t.drawn.revision, onTrial: t.x.proxy.trialOf(to.service).covers(t.drawn), oldest: t.rules.oldest}
+	kind.isTest = t.isTest
 	if t.isSticky {
 		kind.ownTask = t.drawn
 	}
