@@ -123,9 +123,14 @@ func parseFlag(flag string) (route.Route, map[string]string, error) {
 		}
 		options[option], alone[route.Key(0, option)] = value, value
 	}
-	if _, named := options["trusted-proxies"]; !named { // the route may have them already: the manager checks the whole
-		alone[route.Key(0, "trusted-proxies")] = "::1"
+
+	// Other options need these, and the route may have them already. The manager checks the whole.
+	for option, placeholder := range map[string]string{"trusted-proxies": "::1", "max-concurrency": "1"} {
+		if _, named := options[option]; !named {
+			alone[route.Key(0, option)] = placeholder
+		}
 	}
+
 	routes, err := route.Parse(alone)
 	if err != nil {
 		return route.Route{}, nil, errors.New(strings.ReplaceAll(strings.TrimPrefix(err.Error(), "label "), route.Key(0, ""), ""))

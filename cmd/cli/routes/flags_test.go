@@ -32,3 +32,30 @@ func TestEdits(t *testing.T) {
 		}
 	}
 }
+
+func TestQueueTimeoutOfAnExistingRoute(t *testing.T) {
+	tests := []struct {
+		name, existing string
+		isRefused      bool
+	}{
+		{name: "with a limit", existing: "a.test,max-concurrency=2"},
+		{name: "without a limit", existing: "a.test", isRefused: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			labels, err := edits{set: []string{test.existing, "a.test,queue-timeout=2s"}}.apply(nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			// This is the manager's check.
+			routes, err := route.Parse(labels)
+			if (err != nil) != test.isRefused {
+				t.Fatalf("the labels %v give the error %v", labels, err)
+			}
+			if err == nil && (routes[0].MaxConcurrency != 2 || routes[0].QueueTimeout.Seconds() != 2) {
+				t.Errorf("got %+v", routes[0])
+			}
+		})
+	}
+}
