@@ -79,6 +79,7 @@ type exchange struct {
 	// On a route with max-concurrency.
 	queuedAt  time.Time     // when it began to wait
 	queuedFor time.Duration // in all
+	hasWaited bool          // it found no free place at first
 	place     *queue.Place  // for the next attempt
 	abandoned *placedCall   // the attempt whose client has left
 }
@@ -192,7 +193,8 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			}
 		}
 		if b == nil {
-			if len(tried) > 0 && !isSilent(err) && !slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() }) {
+			startsOrLeaves := slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() })
+			if len(tried) > 0 && !isSilent(err) && !startsOrLeaves && !x.awaitCrashNotice(err) {
 				return nil, err
 			}
 			if wait.since.IsZero() && x.serveAssetBeforeHold(out) {

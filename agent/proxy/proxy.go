@@ -63,12 +63,14 @@ type Proxy struct {
 	builder   *builder
 
 	longestPlace time.Duration // shorter in tests
+	crashNotice  time.Duration
 }
 
 // New returns a proxy without routes.
 func New(cfg Config) *Proxy {
 	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger), passwords: password.NewChecker()}
 	p.longestPlace = longestPlace
+	p.crashNotice = crashNotice
 	p.recent = recent.NewStore()
 	p.page = newPageTransport(cfg.DialPage)
 	p.certs.domains = newDomains(p)

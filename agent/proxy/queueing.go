@@ -18,6 +18,8 @@ import (
 const (
 	// testPatience outlasts the sender of a test request, which is to see a task that hangs as such.
 	testPatience = 10 * time.Second
+	// crashNotice is how long the news of a crashed task may take to reach this node.
+	crashNotice = 3 * time.Second
 	// retryAfter is in seconds.
 	retryAfter = "5"
 
@@ -49,6 +51,7 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*backend, error) 
 	hasLeft := x.in.Context().Err() != nil || err == nil && place.WasAwaited && x.clientHasClosed()
 	if err == nil && !hasLeft {
 		x.place = place
+		x.hasWaited = x.hasWaited || place.WasAwaited
 		x.to = t.to
 		return t.chosen, nil
 	}
@@ -62,6 +65,30 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*backend, error) 
 	}
 	x.to.totals.shed.Add(1)
 	return nil, errOverloaded
+}
+
+// awaitCrashNotice reports whether the task that has refused a queued request leaves rotation, so that the request can be held.
+// A crash frees the task's places before this node hears of it. In that moment, the whole queue would run into the closed port.
+func (x *exchange) awaitCrashNotice(err error) bool {
+	if !x.hasWaited || !errors.Is(err, errConnect) {
+		return false
+	}
+
+	timeout := time.After(min(x.proxy.crashNotice, x.to.Hold))
+	for {
+		table := x.proxy.table.Load()
+		if x.backend.retired.Load() {
+			return true
+		}
+
+		select {
+		case <-table.replaced:
+		case <-timeout:
+			return false
+		case <-x.in.Context().Done():
+			return false
+		}
+	}
 }
 
 // clientHasClosed asks the kernel. The server of HTTP/1 notices the end of a connection only once the request's body has been read.

@@ -24,6 +24,7 @@ type busyRig struct {
 func newBusyRig(t *testing.T, options string) *busyRig {
 	r := &busyRig{rig: newRig(t), arrived: make(chan string, 100), release: make(chan struct{})}
 	r.longestPlace = 50 * time.Millisecond
+	r.crashNotice = time.Hour
 	r.route(options, nil)
 	r.addTask("a", 1)
 
@@ -42,6 +43,10 @@ func (r *busyRig) addTask(id string, revision uint64) {
 		r.arrived <- id + " " + req.URL.Path
 		_, _ = io.Copy(io.Discard, req.Body)
 
+		if req.URL.Path == "/crash" {
+			req.Context().Value(http.ServerContextKey).(*http.Server).Close()
+			return
+		}
 		if req.URL.Path == "/stream" {
 			_ = http.NewResponseController(w).Flush()
 		}
@@ -291,6 +296,39 @@ func TestRetryFreesItsFirstPlace(t *testing.T) {
 	r.release <- struct{}{}
 	r.wantResponse(second, "task a")
 	r.awaitQueue(0, 0)
+}
+
+func TestQueueOutlastsACrashOfTheOnlyTask(t *testing.T) {
+	tests := []struct {
+		name, options string
+		event         func(*busyRig)
+		want          string
+	}{
+		{"it is replaced", "hold=5m", func(r *busyRig) {
+			r.mesh.Endpoints = r.mesh.Endpoints.Without("a")
+			r.apply()
+			r.addTask("b", 1)
+		}, "task b"},
+		{"it stays with a closed port", "hold=10ms", func(*busyRig) {}, "502"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			r := newBusyRig(t, test.options)
+			fatal := r.visit("POST /crash", "Content-Length: 1")
+			fmt.Fprint(fatal, "x")
+			r.awaitQueue(1, 1)
+			queued := r.visit("POST /", "Content-Length: 5")
+			fmt.Fprint(queued, "order")
+			r.awaitQueue(2, 1)
+
+			r.release <- struct{}{}
+			r.wantResponse(fatal, "502")
+			r.awaitQueue(0, 0)
+
+			test.event(r)
+			r.wantResponse(queued, test.want)
+		})
+	}
 }
 
 func TestExtraWaitAfterAHold(t *testing.T) {
