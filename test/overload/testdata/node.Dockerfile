@@ -1,0 +1,3 @@
+FROM debian-node
+COPY app.js /app.cjs
+CMD sleep $START_SECONDS; exec node /app.cjs
