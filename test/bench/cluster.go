@@ -18,6 +18,7 @@ import (
 
 	"skein/cmd/dev"
 	"skein/test/images"
+	"skein/test/overload"
 )
 
 const upTime = time.Minute
@@ -33,6 +34,8 @@ type bench struct {
 
 	timings *timings // nil unless they are compared with those of another cluster
 	isSwarm bool     // the nodes run Docker's daemons
+
+	sites *overload.Cluster // nil until a step needs it
 }
 
 func newBench(ctx context.Context, o options) (b *bench, err error) {

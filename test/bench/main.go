@@ -36,7 +36,7 @@
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services) with swarm.go, managers.go, deploy.go, rollouts.go, gooddeploys.go, route.go with proxies.go, nodes.go with trial.go, alarms.go and
 // machine.go, onemore.go, bystander.go, site.go and visitor.go (the routed service), compare.go (two builds, targets), peer.go (Docker),
-// downtime.go, routecost.go, statuscost.go, roundtrips.go with triprelay.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
+// downtime.go, overload*.go with ownshare.go, routecost.go, statuscost.go, roundtrips.go with triprelay.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
 import (
@@ -54,6 +54,7 @@ import (
 
 	"skein/test/bench/c1m"
 	"skein/test/bench/netbench"
+	"skein/test/overload"
 )
 
 // options of a run.
@@ -140,6 +141,13 @@ func steps() []step {
 		pullStep(),
 		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", sharedCluster, (*bench).routes},
 		{"slow-replica", "one slow gunicorn task of four: a route beside HAProxy with leastconn", sharedCluster, (*bench).slowReplica},
+		{"overload-spike", "1.5, 3 and 10 times the capacity for a minute, beside HAProxy with maxconn", sharedCluster, withServers((*bench).overloadSpike, appServers...)},
+		{"overload-bursts", "0.8 of the capacity, with bursts and a deploy", sharedCluster, withServers((*bench).overloadBursts, appServers...)},
+		{"overload-cold", "scale from zero and a stop-first update, with a start of 15 s", sharedCluster, withServers((*bench).overloadCold, appServers...)},
+		{"overload-autoscale", "four times the capacity of one replica", sharedCluster, withServers((*bench).overloadAutoscale, overload.Gunicorn)},
+		{"overload-releases", "good, hung and slow releases, beside -old", sharedCluster, withServers((*bench).overloadReleases, overload.Gunicorn)},
+		{"overload-uploads", "ten slow uploads to one worker, beside nginx", sharedCluster, withServers((*bench).overloadUploads, overload.Gunicorn, overload.Nginx)},
+		{"overload-bounds", "10,000 clients at once, and uploads beyond the bound", sharedCluster, withServers((*bench).overloadBounds, overload.Gunicorn)},
 		{"move", "a volume of 1 and of 10 GiB moves while its task runs; a standby copy", sharedCluster, (*bench).moves},
 		{"failover", "a killed node's tasks run elsewhere", sharedCluster, (*bench).failover},
 	}
@@ -172,7 +180,7 @@ func byFlags() error {
 	var o options
 	flag.StringVar(&o.name, "name", "bench", "name of the development cluster")
 	flag.StringVar(&o.binary, "binary", "", "the skein executable (default: build it)")
-	flag.StringVar(&o.only, "only", "", "measurements to make, separated by commas (default: all)")
+	flag.StringVar(&o.only, "only", "", "measurements to make, separated by commas; overload stands for all overload-* (default: all)")
 	flag.IntVar(&o.rounds, "rounds", 40, "rounds of short measurements")
 	flag.IntVar(&o.tasks, "tasks", 100, "tasks of the scale measurement, and of growth at the usual size")
 	flag.IntVar(&o.crowd, "crowd", 1000, "containers of the crowd measurement")
@@ -180,7 +188,7 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", peerProgram("dockerd"), "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", peerProgram("containerd"), "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, route-cost, status-cost, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, route-cost, overload-releases, status-cost, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
@@ -208,7 +216,8 @@ func measure(ctx context.Context, o options) (err error) {
 		}
 	}()
 	for _, s := range steps() {
-		if !selects(o.only, s.name) {
+		isInGroup := strings.HasPrefix(s.name, "overload-") && selects(o.only, "overload")
+		if !selects(o.only, s.name) && !isInGroup {
 			continue
 		}
 		if s.cluster == sharedCluster && b.Cluster == nil {
