@@ -23,8 +23,8 @@ const (
 	// retryAfter is in seconds.
 	retryAfter = "5"
 
-	// catchUpFactor times the length of a hold is what a service at 80 % of its capacity needs to work the held requests off.
-	catchUpFactor = 4
+	// catchUpFactor times the length of a hold is what a service at 90 % of its capacity needs to work the held requests off.
+	catchUpFactor = 9
 	maxExtraWait  = 30 * time.Second
 )
 
