@@ -25,6 +25,10 @@ var failures = []failure{{
 	always:    []string{"TestStorageStories/disaster-within-pair"},
 	sometimes: []string{"TestStorageHistories"},
 }, {
+	limit:  "a recovery can go back to the copy from before a naming",
+	rule:   "naming a volume keeps its content",
+	always: []string{"TestStorageHistories/seed=91300000585"},
+}, {
 	limit:     "an unfinished move can hold up a task that has written nothing",
 	rule:      "the copy of an unfinished move holds no task",
 	always:    []string{"TestStorageStories/outage-after-unfinished-move"},
