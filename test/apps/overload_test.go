@@ -7,6 +7,7 @@ import (
 
 	"skein/test/lab"
 	"skein/test/overload"
+	"skein/test/skip"
 )
 
 // The speed under overload is measured by test/bench. This checks what holds on a busy machine too.
@@ -14,7 +15,7 @@ func TestOverloadStaysInTheProxy(t *testing.T) {
 	lab.NeedRoot(t)
 	packages := os.Getenv("SKEIN_APPS_PACKAGES")
 	if packages == "" {
-		t.Skip("needs SKEIN_APPS_PACKAGES: a directory that test/apps/packages has filled")
+		skip.NeedsSetup(t, "needs SKEIN_APPS_PACKAGES: a directory that test/apps/packages has filled")
 	}
 	t.Parallel()
 

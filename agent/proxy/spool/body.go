@@ -123,13 +123,15 @@ func (b *Body) free() {
 	b.closed = true
 	b.freeMemory()
 
+	// Closing a large file is slow, and all other uploads would meet the bound meanwhile. The free space is checked apart from this.
+	b.spool.disk.giveBack(b.service, b.onDisk)
+	b.onDisk = 0
+
 	if b.file != nil {
 		b.file.Close()
 		b.file = nil
 		b.spool.files.giveBack(b.service, 1)
 	}
-	b.spool.disk.giveBack(b.service, b.onDisk)
-	b.onDisk = 0
 }
 
 func (b *Body) freeMemory() {
