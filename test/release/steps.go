@@ -303,7 +303,7 @@ func machineSteps(o options) []step {
 			evidence: goTests("TestPages/tutorial", "TestInstalledFromClone"),
 		},
 		machineCases("machines-long", "a private network, the removal of a machine with data, a move from Swarm, a restore, a larger disk",
-			"private", "removal", "limit", "twins", "migration", "restore", "larger-disk"),
+			"private", "removal", "limit", "twins", "migration", "restore", "larger-disk", "shrinking"),
 		machineCases("machines-addresses", "a floating address, and machines whose addresses change", "floating", "addresses"),
 	}
 
