@@ -60,6 +60,9 @@ type Counters struct {
 	Arrivals, LimitedArrivals uint64 `json:",omitempty"`
 }
 
+// Unplaced counts the requests that were shed, or whose clients left the queue.
+func (c Counters) Unplaced() uint64 { return c.Shed + c.LeftQueue }
+
 // Observe counts one attempt.
 func (c *Counters) Observe(status int, latency time.Duration, frontPage bool) {
 	c.Requests++

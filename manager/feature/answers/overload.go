@@ -58,7 +58,7 @@ func (o *overload) judge(counted Sample, traffic route.Traffic, old, next Versio
 
 	judged := Sample{At: o.now, Old: attemptsOf(counted.Old), New: attemptsOf(counted.New)}
 	switch {
-	case unplaced(counted.New) == 0:
+	case counted.New.Unplaced() == 0:
 		return judged
 	case o.hangs():
 		o.cause = "the tasks complete none"
@@ -96,7 +96,7 @@ func (o *overload) trackSlowness(old Version, counted route.Counters) {
 	o.isSlower = old.Tasks > 0 && takesLonger && completesFewer
 	if !o.isSlower {
 		o.slowerSince = time.Time{}
-	} else if unplaced(counted) > 0 {
+	} else if counted.Unplaced() > 0 {
 		o.slowerSince = cmp.Or(o.slowerSince, o.now)
 	}
 }
@@ -148,11 +148,11 @@ func attemptsOf(c route.Counters) route.Counters {
 
 // unplacedAsErrors also gives a 503 to a client that has left. Otherwise max-errors would miss a hang behind a long queue-timeout.
 func unplacedAsErrors(c route.Counters) route.Counters {
-	failed := route.Counters{Requests: unplaced(c), Errors: unplaced(c)}
+	failed := route.Counters{Requests: c.Unplaced(), Errors: c.Unplaced()}
 
 	failed.Statuses.Observe(http.StatusServiceUnavailable)
 	for i := range failed.Statuses {
-		failed.Statuses[i] *= unplaced(c)
+		failed.Statuses[i] *= c.Unplaced()
 	}
 	return failed
 }

@@ -35,9 +35,6 @@ func sumCompletions(readings []completions) (total completions) {
 	return total
 }
 
-// unplaced counts the requests that were shed, or whose clients left the queue.
-func unplaced(c route.Counters) uint64 { return c.Shed + c.LeftQueue }
-
 type throughput struct {
 	// latest does not age while the version gets no requests, as an old task beside its successor.
 	latest []completions
@@ -56,7 +53,7 @@ func (t *throughput) beginWith(c route.Counters, span time.Duration, tasks int, 
 }
 
 func (t *throughput) add(c route.Counters, tasks int, now time.Time) {
-	if unplaced(c) > 0 {
+	if c.Unplaced() > 0 {
 		t.lastUnplaced = now
 		t.stuckSince = cmp.Or(t.stuckSince, now)
 	}

@@ -17,22 +17,20 @@ const (
 	rateWindow = 10 * time.Second
 )
 
-func unplaced(c route.Counters) uint64 { return c.Shed + c.LeftQueue }
-
 // queue tells a service that has too much to do from one whose places are all taken by requests that hang.
 func (v *verdict) queue(h history) {
-	if stalled, lasted := h.withoutCompletion(v.now); lasted >= hangsAfter && unplaced(stalled) >= fewest {
+	if stalled, lasted := h.withoutCompletion(v.now); lasted >= hangsAfter && stalled.Unplaced() >= fewest {
 		state := health.Down
-		if answers.Good(stalled) > unplaced(stalled) { // on its routes without a limit
+		if answers.Good(stalled) > stalled.Unplaced() { // on its routes without a limit
 			state = health.Degraded
 		}
-		v.add(state, health.Hangs, "requests hang: the tasks complete none, and %d have waited in the queue in vain", unplaced(stalled))
+		v.add(state, health.Hangs, "requests hang: the tasks complete none, and %d have waited in the queue in vain", stalled.Unplaced())
 		return
 	}
 
 	// Overload ends with its traffic, so a site that has become quiet does not look further back.
 	c := h.latest(0, v.now).sum()
-	lost := unplaced(c)
+	lost := c.Unplaced()
 	all := c.Requests + lost
 
 	switch {
@@ -51,7 +49,7 @@ func (h history) withoutCompletion(now time.Time) (c route.Counters, lasted time
 		}
 
 		c = c.Add(p.Counters)
-		if unplaced(p.Counters) > 0 {
+		if p.Unplaced() > 0 {
 			lasted = now.Sub(p.began)
 		}
 	}
@@ -73,7 +71,7 @@ func (h history) rates(now time.Time) health.Rates {
 			Responses:       perSecond(answers.Good(c) + answers.Refused(c)),
 			LimitedArrivals: perSecond(c.LimitedArrivals),
 			Completed:       perSecond(c.Completed),
-			Unplaced:        perSecond(unplaced(c)),
+			Unplaced:        perSecond(c.Unplaced()),
 		}
 	}
 	return health.Rates{}

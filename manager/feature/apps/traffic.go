@@ -64,7 +64,7 @@ func (h history) since(t time.Time) history {
 func (h history) latest(requests uint64, now time.Time) history {
 	var seen uint64
 	for i, p := range h {
-		seen += p.Requests + unplaced(p.Counters)
+		seen += p.Requests + p.Unplaced()
 		if seen >= requests && now.Sub(p.began) >= shortWindow {
 			return h[:i+1]
 		}

@@ -59,7 +59,7 @@ func (s *scaler) replicaCapacity() float64 {
 
 // withUnplaced counts the requests that got no place as the slowest of all.
 func withUnplaced(counted route.Counters) route.Counters {
-	unplaced := counted.Shed + counted.LeftQueue
+	unplaced := counted.Unplaced()
 	counted.Requests += unplaced
 	counted.Latency[len(counted.Latency)-1] += unplaced
 	return counted

@@ -163,7 +163,7 @@ func (s *scaler) latency(o *observation, counted route.Counters, window time.Dur
 	rate := float64(counted.Requests) / window.Seconds()
 	p95 := counted.Latency.Quantile(0.95) + s.standingWait(rate)
 	sig.Value, sig.Text = p95.Seconds(), fmt.Sprintf("latency %v, target %v", p95.Round(100*time.Microsecond), s.Latency)
-	if unplaced := counted.Shed + counted.LeftQueue; 20*unplaced > counted.Requests { // The percentile is no measured time then.
+	if unplaced := counted.Unplaced(); 20*unplaced > counted.Requests { // The percentile is no measured time then.
 		sig.Text = fmt.Sprintf("latency above the target %v: %d of %d requests were shed or left the queue", s.Latency, unplaced, counted.Requests)
 	}
 

@@ -208,7 +208,7 @@ func (r *round) addReport(cluster, node *object, tasks []string, report usage.Re
 
 func (o *object) setTraffic(c route.Counters, span time.Duration) {
 	// Requests that got no place in a queue are no attempts, but their clients have made them.
-	o.now.RequestsPerSecond = float64(c.Requests+c.Shed+c.LeftQueue) / span.Seconds()
+	o.now.RequestsPerSecond = float64(c.Requests+c.Unplaced()) / span.Seconds()
 	o.now.ErrorsPerSecond = float64(c.Errors+c.Shed) / span.Seconds()
 	o.now.P95Seconds = c.Latency.Quantile(0.95).Seconds()
 }

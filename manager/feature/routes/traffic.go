@@ -89,7 +89,7 @@ func (t *tally) moveMark(now time.Time) {
 	const spanTime, spanRequests = 10 * time.Second, 20
 
 	// A service that hangs behind its queue gets hardly any attempts, and would go on looking as it did before.
-	requests := t.Total.Requests + t.Total.Shed + t.Total.LeftQueue
+	requests := t.Total.Requests + t.Total.Unplaced()
 	if now.Sub(t.markTime) < spanTime || requests-t.markRequests < spanRequests {
 		return
 	}
