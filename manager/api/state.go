@@ -94,6 +94,8 @@ const (
 	LevelLocalData = 12
 	// LevelQueues is the level of managers and nodes that queue requests, buffer uploads and list recent requests.
 	LevelQueues = 12
+	// LevelTokenAlerts is the level of managers that record which tokens are in use, and show the alerts of tokens only to admins.
+	LevelTokenAlerts = 12
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

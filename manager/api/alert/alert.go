@@ -50,12 +50,18 @@ const (
 // EventType is the type of the events of alerts.
 const EventType = "alert"
 
+// ObjectToken is the ObjectType of the alert of a token or client certificate. Only admins see it, since only they may list tokens.
+const ObjectToken = "token"
+
+// AttributeObjectType is the attribute of an event that has the ObjectType of its alert.
+const AttributeObjectType = "object-type"
+
 // Alert is one period in which a condition held.
 type Alert struct {
 	ID         string // the same when it fires and when it is resolved
 	Kind       string
 	State      string
-	ObjectType string // node, service, stack, volume, certificate or cluster
+	ObjectType string // node, service, stack, volume, certificate, token or cluster
 	ObjectID   string
 	Object     string // its name
 	Stack      string `json:",omitempty"`
