@@ -29,6 +29,9 @@ type Plan struct {
 	Rollout string `json:",omitempty"`
 	// WaitForAnonymous lists the services whose tasks wait for what they write to anonymous volumes, other than caches.
 	WaitForAnonymous []string `json:",omitempty"`
+	// CouldStartFirst lists the services whose tasks could overlap in an update although they bind paths of the project without :ro,
+	// because those are uploaded. It has these paths. Only a client knows whether they are what made it choose stop-first.
+	CouldStartFirst map[string][]string `json:",omitempty"`
 }
 
 // Change is what happens to one object.
@@ -70,6 +73,8 @@ type TaskChange struct {
 	From, To string `json:",omitempty"` // host names
 	// Unfit is the scheduler's reason why no node takes them.
 	Unfit string `json:",omitempty"`
+	// WrongPlatform says that they are Unfit because their image is for another platform than the nodes that could take them.
+	WrongPlatform bool `json:",omitempty"`
 }
 
 // Fits reports whether every task finds a node.
