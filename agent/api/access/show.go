@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/manager/api/alert"
 	"skein/manager/api/redact"
 	"skein/manager/api/route"
 )
@@ -42,7 +43,11 @@ func showSpec(kind string) func(*request, Object) bool {
 }
 
 // showByStack shows an object to the readers of the stack that its field Stack names.
-func showByStack(q *request, o Object) bool { return q.user.MayRead(text(o, "Stack")) }
+// What is about a token is hidden even from readers of the whole cluster, who may not list tokens.
+func showByStack(q *request, o Object) bool {
+	isAboutToken := text(o, "ObjectType") == alert.ObjectToken
+	return !isAboutToken && q.user.MayRead(text(o, "Stack"))
+}
 
 func showTask(q *request, o Object) bool { return q.show(q.stackOf(text(o, "ServiceID")), o) }
 
@@ -79,7 +84,8 @@ func showEvent(q *request, o Object) bool {
 	case "node":
 		return true
 	case "decision", "alert":
-		return q.user.MayRead(text(o, "Actor", "Attributes", api.StackLabel))
+		isAboutToken := text(o, "Actor", "Attributes", alert.AttributeObjectType) == alert.ObjectToken
+		return !isAboutToken && q.user.MayRead(text(o, "Actor", "Attributes", api.StackLabel))
 	case "user":
 		return id == q.user.Name
 	case "service", "network", "secret", "config":
