@@ -69,6 +69,9 @@ func Parse(labels map[string]string) ([]Route, error) {
 	if err := checkQueueOptions(keys); err != nil {
 		return nil, err
 	}
+	if err := checkHeaderSpellings(keys); err != nil {
+		return nil, err
+	}
 
 	common := Route{
 		Path:    setting.RoutePath.DefaultValue(),
@@ -171,6 +174,9 @@ func checkTogether(routes []Route) error {
 	if pages > maxPageBytes {
 		return fmt.Errorf("the maintenance pages of all routes have %d bytes, the limit is %d", pages, maxPageBytes)
 	}
+	if err := checkServiceHeaderBytes(routes); err != nil {
+		return err
+	}
 	return checkAnyHost(routes)
 }
 
@@ -179,14 +185,14 @@ func (r *Route) set(label, value string) error {
 	if !known {
 		return setting.Errorf(label, "%s", setting.Explain(setting.Service, label))
 	}
-	if err := r.setOption(option.Setting, value); err != nil {
+	if err := r.setOption(option, value); err != nil {
 		return setting.BadValue(label, value, err)
 	}
 	return nil
 }
 
-func (r *Route) setOption(option *setting.Setting, v string) (err error) {
-	switch option {
+func (r *Route) setOption(option setting.Match, v string) (err error) {
+	switch option.Setting {
 	case setting.RouteHost.Setting:
 		return r.setAddress(v)
 	case setting.RoutePath.Setting:
@@ -201,6 +207,8 @@ func (r *Route) setOption(option *setting.Setting, v string) (err error) {
 		return r.setPassword(v)
 	case setting.RouteAllow.Setting:
 		return r.setAllow(v)
+	case setting.RouteResponseHeader.Setting:
+		return r.setResponseHeader(option.Item, v)
 	case setting.RouteProtocol.Setting:
 		r.H2C = v == "h2c"
 		_, err = setting.RouteProtocol.Parse(v)

@@ -10,8 +10,10 @@ import (
 // Match is the setting that a label belongs to.
 type Match struct {
 	*Setting
-	// Item is what stands for the placeholder, or the number of a route.
+	// Item is what stands for the placeholder.
 	Item string
+	// Route names the one route that the label is of. Find gives its number.
+	Route string
 	// StoredLabel is the label with the setting's own name in place of an alias.
 	StoredLabel string
 }
@@ -30,11 +32,11 @@ func Find(on Object, label string) (Match, bool) {
 			continue
 		}
 		if item, ok := s.match(name); ok {
-			return Match{s, number + item, label}, true
+			return Match{s, item, number, label}, true
 		}
 		if len(s.Aliases) > 0 && slices.Contains(s.Aliases, lastPart(name)) {
 			if item, ok := s.match(withLastPart(name, lastPart(s.Name))); ok {
-				return Match{s, number + item, withLastPart(label, lastPart(s.Name))}, true
+				return Match{s, item, number, withLastPart(label, lastPart(s.Name))}, true
 			}
 		}
 	}

@@ -64,6 +64,9 @@ var (
 	RouteBufferUploads = add(routes, "buffer-uploads", boolean().storingTrueAndFalse(), Setting{
 		Title: "upload buffering", Default: "off", Level: 12,
 		Help: "The node reads the whole body of a request before a task gets it."})
+	RouteResponseHeader = add(routes, "response-headers.NAME", text("one line of text"), Setting{
+		Title: "response header", Level: 12,
+		Help: "Sets this header on the route's responses, in place of the app's. An empty value removes the header."})
 	RouteRetries = add(routes, "retries", integer(0, 10), Setting{
 		Title: "request retries", Default: "2",
 		Help: "How many further tasks are tried for a request that is safe to repeat."})

@@ -2,10 +2,18 @@ package setting
 
 // Subject names the setting for a person, such as "backup schedule of volume shop_db".
 func (m Match) Subject() string {
-	if m.Item == "" {
-		return m.Title
+	title, owner := m.Title, m.Item
+	if m.Section == routes {
+		owner = m.Route
 	}
-	return m.Title + " of " + m.Section.ItemNoun + " " + m.Item
+	if m.Setting == RouteResponseHeader.Setting {
+		title += " " + m.Item
+	}
+
+	if owner == "" {
+		return title
+	}
+	return title + " of " + m.Section.ItemNoun + " " + owner
 }
 
 // Show returns a value as a plan prints it. An empty one stands for a label that is absent.

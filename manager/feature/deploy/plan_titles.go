@@ -20,9 +20,9 @@ func titleFields(changes []project.Change, from, to revision) {
 			// A number that stands for two routes stays a number.
 			switch was, is := from.Services[c.Name].routeOf(label), to.Services[c.Name].routeOf(label); {
 			case is != "" && (was == is || f.Old == ""):
-				match.Item = is
+				match.Route = is
 			case was != "" && f.New == "":
-				match.Item = was
+				match.Route = was
 			}
 			c.Fields[i].Title = match.Subject()
 		}
