@@ -47,6 +47,10 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	x := &exchange{response: response{ResponseWriter: w}, proxy: p, in: r, host: host, to: to, client: clientOf(r, to)}
+	if len(to.ResponseHeaders) > 0 {
+		x.response.editHeader = x.editResponseHeader
+	}
+
 	began := time.Now()
 	defer to.totals.count(&x.response, began)
 	defer x.keepRecent(began)

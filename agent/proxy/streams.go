@@ -15,6 +15,8 @@ type response struct {
 	status int
 	bytes  int64
 
+	editHeader func(status int) // nil: the route has no response-headers
+
 	// Of a request that is passed on.
 	in        *http.Request
 	upload    *requestBody // nil: there is none
@@ -42,6 +44,9 @@ func (r *response) WriteHeader(status int) {
 			r.Header()["Upgrade"] = r.upgrade
 			r.Header().Add("Connection", "Upgrade")
 		}
+	}
+	if r.editHeader != nil {
+		r.editHeader(status)
 	}
 	r.status = status
 	r.ResponseWriter.WriteHeader(status)
@@ -80,6 +85,9 @@ func (r *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, err
 	}
 	r.status = http.StatusSwitchingProtocols
+	if r.editHeader != nil {
+		r.editHeader(r.status)
+	}
 	return upgradedConn{c, io.MultiReader(io.LimitReader(buffered, int64(buffered.Reader.Buffered())), c)}, buffered, nil
 }
 
