@@ -54,6 +54,19 @@ func (x *exchange) wantsAsset() bool {
 	return slices.Contains(assetExtensions, strings.ToLower(path.Ext(x.in.URL.Path)))
 }
 
+// lacksAsset reports whether the response to a request for an asset means that the task has no such file. The server of a single-page
+// app responds to every unknown path with its index.html, or with the requested range of it.
+func lacksAsset(response *http.Response) bool {
+	switch response.StatusCode {
+	case http.StatusNotFound:
+		return true
+	case http.StatusOK, http.StatusPartialContent:
+		mediaType, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
+		return strings.EqualFold(strings.TrimSpace(mediaType), "text/html")
+	}
+	return false
+}
+
 // hides reports whether a task is of a canary or a blue/green version that is to get no clients.
 func (to *target) hides(b *backend) bool {
 	return to.isCanary(b) && to.service.Split.Percent == 0 && !to.service.Split.Recall
@@ -90,11 +103,9 @@ func (to *target) assetSources(version uint64, window time.Duration, trial trial
 	return slices.DeleteFunc(draining, func(b *backend) bool { return b.open.Load() == 0 })
 }
 
-// retryMissingAsset follows a 404, and reports whether another version was asked. If that has the file, its response replaces the 404.
-func (x *exchange) retryMissingAsset(out *http.Request) bool {
-	if !x.wantsAsset() {
-		return false
-	}
+// retryMissingAsset follows a response that lacks the asset, and reports whether another version was asked. If that has the file, its
+// response replaces the first. After true, the caller must not count the attempt.
+func (x *exchange) retryMissingAsset(out *http.Request, began time.Time) bool {
 	to := x.proxy.table.Load().find(x.host, x.in.URL.Path) // The tasks may have changed during the first attempt.
 	if to == nil || to.Path != x.to.Path || to.service.record.ServiceId != x.to.service.record.ServiceId {
 		return false
@@ -104,8 +115,21 @@ func (x *exchange) retryMissingAsset(out *http.Request) bool {
 		return false
 	}
 
-	x.triedOtherVersion = true
+	if x.answer.StatusCode == http.StatusNotFound {
+		x.missedAsset = true
+	} else {
+		// The HTML may be a real page, such as /packages/chart.js. If only its failures counted, its version would look broken.
+		x.judgeTask(began, nil)
+		x.count(x.backend.revision, began, x.answer.StatusCode)
+
+		// A 304 has no type, so it would not show whether the other version has a file or HTML too.
+		out = out.Clone(out.Context())
+		out.Header.Del("If-None-Match")
+		out.Header.Del("If-Modified-Since")
+	}
+
 	if b, response := x.fetchAsset(out, sources); response != nil {
+		x.missedAsset = true
 		x.answer.Body.Close()
 		x.vacate()
 		x.backend.release()
@@ -125,7 +149,7 @@ func (x *exchange) serveAssetBeforeHold(out *http.Request) bool {
 		return false
 	}
 
-	x.triedOtherVersion = true
+	x.missedAsset = true
 	x.backend, x.answer = b, response
 	return true
 }
@@ -145,8 +169,8 @@ func (x *exchange) fetchAsset(out *http.Request, sources []*backend) (*backend, 
 		}
 
 		if err == nil {
-			hasFile := response.StatusCode < http.StatusMultipleChoices || response.StatusCode == http.StatusNotModified
-			if hasFile && timeout.Stop() {
+			succeeded := response.StatusCode < http.StatusMultipleChoices || response.StatusCode == http.StatusNotModified
+			if succeeded && !lacksAsset(response) && timeout.Stop() {
 				return b, response
 			}
 			response.Body.Close()

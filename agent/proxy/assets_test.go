@@ -3,6 +3,7 @@ package proxy
 import (
 	"cmp"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -76,6 +77,7 @@ func TestMissingAssetIsAskedOfTheOtherVersion(t *testing.T) {
 			r.lastPageIn(-assetWindow)
 		}},
 		{name: "missing in both", other: http.NotFound, asked: 1},
+		{name: "the other has only its index.html", other: serveFile("index.html", "other"), asked: 1},
 		{name: "the other fails", other: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }, asked: 1},
 		{name: "the other breaks off", other: func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, asked: 1},
 		{name: "the other hangs", other: func(_ http.ResponseWriter, req *http.Request) { <-req.Context().Done() }, asked: 1},
@@ -117,6 +119,76 @@ func TestMissingAssetIsAskedOfTheOtherVersion(t *testing.T) {
 			}
 			if report, _ := r.traffic("web").take(); tc.asked > 0 && len(report.Revisions)+len(resp.Cookies()) > 0 {
 				t.Errorf("counted %v and set %v, want neither", report.Revisions, resp.Cookies())
+			}
+		})
+	}
+}
+
+// serveFile responds to every path with one file, whose name gives its type. Its first five bytes are its ETag.
+func serveFile(name, content string) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		w.Header().Set("Etag", `"`+content[:5]+`"`)
+		http.ServeContent(w, req, name, time.Time{}, strings.NewReader(content))
+	}
+}
+
+func TestHTMLInPlaceOfAnAsset(t *testing.T) {
+	page := strings.Repeat("first page ", 20_000) // more than any buffer of the proxy
+	script := serveFile("app.js", "other script")
+	otherPage := serveFile("index.html", "other page")
+	cached := http.Header{"If-None-Match": {`"other"`}}
+	ranged := http.Header{"Range": {"bytes=0-4"}}
+
+	for _, tc := range []struct {
+		name, method, path string
+
+		header     http.Header
+		oneVersion bool
+		other      http.HandlerFunc
+		from, body string
+	}{
+		{name: "a script", other: script, from: "other", body: "other script"},
+		{name: "HEAD", method: "HEAD", other: script, from: "other"},
+		{name: "a range", header: ranged, other: script, from: "other", body: "other"},
+		{name: "a cached script", header: cached, other: script, from: "other", body: "other script"},
+		{name: "a real page", other: otherPage, from: "first", body: page},
+		{name: "a cached real page", header: cached, other: otherPage, from: "first", body: page},
+		{name: "a range of a real page", header: ranged, other: otherPage, from: "first", body: "first"},
+		{name: "a real page of one version", other: http.NotFound, from: "first", body: page},
+		{name: "the path of no asset", path: "/orders", other: script, from: "first", body: page},
+		{name: "only scaled", oneVersion: true, other: script, from: "first", body: page},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := newRig(t)
+			r.service("web", "a.test sticky=on", nil)
+			if !tc.oneVersion {
+				r.twoVersions()
+			}
+			r.task("web", "first", 2, serveFile("index.html", page))
+			r.task("web", "other", 1, tc.other)
+			r.state("other", stateDraining)
+			r.lastPageIn(time.Hour)
+
+			req, err := http.NewRequest(tc.method, "http://a.test"+cmp.Or(tc.path, "/chart.js"), nil)
+			r.must(err)
+			maps.Copy(req.Header, tc.header)
+			resp, err := r.client.Do(req)
+			r.must(err)
+			defer resp.Body.Close()
+			body, err := io.ReadAll(resp.Body)
+			r.must(err)
+
+			r.want(resp.Header.Get("Etag"), tc.from)
+			if string(body) != tc.body {
+				t.Errorf("got %d with %d bytes %.20q, want %d bytes %.20q", resp.StatusCode, len(body), body, len(tc.body), tc.body)
+			}
+			if hasCookie := len(resp.Cookies()) > 0; hasCookie != (tc.from == "first") {
+				t.Errorf("got the cookies %v, want one only with the first response", resp.Cookies())
+			}
+
+			report, _ := r.traffic("web").take()
+			if first := report.Revisions[2]; len(report.Revisions) != 1 || first.Requests != 1 || first.Errors != 0 {
+				t.Errorf("counted %+v, want one success of the first task", report.Revisions)
 			}
 		})
 	}

@@ -74,7 +74,8 @@ type exchange struct {
 	cancel   func()         // ends the request to the task
 	unstream func() bool    // nil: the answer is no stream
 
-	triedOtherVersion bool // for an asset; such a request counts for no version and sets no cookie
+	grpcStream  *grpcStream // nil: the response is none
+	missedAsset bool        // the client's task lacked it, and another version was asked; such a request sets no cookie
 
 	// On a route with max-concurrency.
 	queuedAt  time.Time     // when it began to wait
@@ -107,6 +108,10 @@ func (x *exchange) forward() {
 	x.response.in = x.in
 	x.reverse = httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, FlushInterval: flushAfter, BufferPool: &buffers, ErrorLog: silent}
 	x.reverse.ServeHTTP(&x.response, x.in)
+
+	if x.grpcStream != nil {
+		x.grpcStream.addTrailer(x.response.Header())
+	}
 }
 
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
@@ -219,7 +224,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			b = placed
 		}
 		if err = x.attempt(out, b, !wait.since.IsZero()); err == nil {
-			if !x.triedOtherVersion {
+			if !x.missedAsset {
 				x.keepSession(session)
 			}
 			return x.deliver(), nil
@@ -247,7 +252,11 @@ func (x *exchange) deliver() *http.Response {
 	}
 	if x.endless() {
 		x.vacate() // a stream is mostly idle, and says nothing of how busy its task is
-		x.unstream = context.AfterFunc(x.backend.streams, x.cancel)
+		end := x.cancel
+		if x.awaitsGRPCStatus() {
+			end = x.followGRPCStream()
+		}
+		x.unstream = context.AfterFunc(x.backend.streams, end)
 	}
 	return x.answer
 }
@@ -266,7 +275,7 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	x.movesTo = nil
 	x.occupy()
 	x.answer, err = x.send(out, b)
-	if err == nil && x.answer.StatusCode == http.StatusNotFound && x.retryMissingAsset(out) {
+	if err == nil && x.wantsAsset() && lacksAsset(x.answer) && x.retryMissingAsset(out, began) {
 		return nil
 	}
 	x.judgeTask(began, err)
@@ -332,6 +341,9 @@ func (x *exchange) fitAnswer() {
 	switch a.StatusCode {
 	case http.StatusSwitchingProtocols:
 		moveWebSocketFields(x.response.Header(), a.Header)
+	case http.StatusNoContent:
+		// Clients of HTTP/2 take a length for a broken response. The server drops that of a 1xx by itself.
+		a.Header.Del("Content-Length")
 	case http.StatusUpgradeRequired:
 		x.response.upgrade = a.Header["Upgrade"]
 	}
