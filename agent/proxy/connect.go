@@ -24,6 +24,8 @@ var errSlow = fmt.Errorf("%w: it is slow to answer", errConnect)
 type peer struct {
 	slowAt atomic.Pointer[time.Time]
 	usual  atomic.Int64 // how long the last connect took, in nanoseconds
+
+	leeway time.Duration // added to slowAfter; only tests set it
 }
 
 func (p *peer) slow() bool {
@@ -51,7 +53,7 @@ func (b *backend) dial(ctx context.Context) (*watchedConn, error) {
 	}()
 	var slow <-chan time.Time
 	if !b.node.slow() {
-		slow = time.After(slowAfter + 2*time.Duration(b.node.usual.Load()))
+		slow = time.After(slowAfter + b.node.leeway + 2*time.Duration(b.node.usual.Load()))
 	}
 	select {
 	case r := <-done:

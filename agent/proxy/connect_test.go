@@ -29,7 +29,6 @@ func TestSlowConnectGoesElsewhere(t *testing.T) {
 	r.silentTask("web", "dead1")
 	r.silentTask("web", "dead2")
 	r.task("web", "alive", 1, nil)
-	r.builder.peers[0].usual.Store(int64(dialTimeout)) // a busy machine must not make that one slow
 	for range 6 {
 		r.want(r.ask("http://shop.test/", strings.NewReader("order")), "200 alive / order")
 	}

@@ -68,6 +68,9 @@ func (r *rig) start() {
 		}
 		return l, err
 	}
+
+	// On a busy machine even a connect on loopback can be late, and tasks of a node that counts as slow are picked by other rules.
+	r.builder.peers[0] = &peer{leeway: patience}
 	r.apply()
 }
 
