@@ -33,6 +33,7 @@ type certificates struct {
 	log     *slog.Logger
 	index   atomic.Pointer[certificateIndex]
 	domains *domains
+	visited *visitedHosts
 
 	mu       sync.Mutex
 	entries  map[string]entry // by the id of the document; nil while this node serves no route
@@ -191,6 +192,7 @@ func (c *certificates) tlsConfig() *tls.Config {
 			if cert := c.find(host); isValid(cert) {
 				return cert, nil
 			}
+			c.visited.add(host)
 			c.domains.await(hello, host)
 			return c.find(host), nil
 		},

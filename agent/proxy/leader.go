@@ -88,7 +88,7 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 		}
 		r := p.takeReport()
 		// The health path follows the advice, which has to be recent while a load balancer acts on it.
-		busy := len(r.Services)+len(r.Domains) > 0 || r.CutOff || p.health.checked() || p.mayBeJudged(connected)
+		busy := len(r.Services)+len(r.Domains)+len(r.Visited) > 0 || r.CutOff || p.health.checked() || p.mayBeJudged(connected)
 		if due || busy || time.Since(sent) >= idlePause {
 			if err := p.send(ctx, leader, nodeID, r); err != nil {
 				return err
@@ -105,6 +105,7 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 // takeReport returns what there is to report, and begins to count anew.
 func (p *Proxy) takeReport() route.Report {
 	r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
+	r.Visited = p.certs.visited.take()
 	r.CountsArrivals = true
 	r.CutOff = p.cutOff()
 	r.Retiring = p.health.retiring.Load() || p.stale()

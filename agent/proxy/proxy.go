@@ -74,6 +74,7 @@ func New(cfg Config) *Proxy {
 	p.recent = recent.NewStore()
 	p.page = newPageTransport(cfg.DialPage)
 	p.certs.domains = newDomains(p)
+	p.certs.visited = &visitedHosts{proxy: p}
 	p.table.Store(&table{replaced: make(chan struct{})})
 	p.advice.Store(&advice{})
 	p.health.probed = make(chan struct{})

@@ -10,7 +10,7 @@ import (
 // AnyHost is the host of the route that gets all hosts that no other route has, such as customers' own domains.
 const AnyHost = "*"
 
-// MaxReportedDomains bounds Report.Domains.
+// MaxReportedDomains bounds Report.Domains and Report.Visited.
 const MaxReportedDomains = 100
 
 // ACMEPrefix begins the names of ordered certificates in CertificateCollection. The host follows.

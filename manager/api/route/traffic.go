@@ -167,6 +167,8 @@ type Report struct {
 	Domains  []string                 `json:",omitempty"` // that the app of AnyHost wants, and that have no certificate
 	CutOff   bool                     `json:",omitempty"` // it reaches no other node, and a route has all its tasks there
 	Retiring bool                     `json:",omitempty"` // its machine shuts down, or its disk hangs
+	// Visited are hosts of routes for which a client has begun a TLS handshake, and which have no valid certificate.
+	Visited []string `json:",omitempty"`
 	// CountsArrivals is false for a node below feature level 12.
 	CountsArrivals bool `json:",omitempty"`
 }

@@ -6,6 +6,7 @@ package certificates
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"skein/manager/api"
@@ -40,6 +41,8 @@ type Config struct {
 	AllowPublic bool
 	// AskApp asks the service of the route for any host whether it wants a domain: nil is yes, route.ErrDomainRefused is no.
 	AskApp func(ctx context.Context, domain string) error
+	// LookupHost returns the addresses of a host; nil: the machine's resolver does.
+	LookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
 // Nodes are the proxies of all nodes.
@@ -48,6 +51,8 @@ type Nodes interface {
 	Delivered(context.Context) error
 	// Agreed has the customers' domains for which they want a certificate.
 	Agreed() <-chan string
+	// Visited has the hosts of routes for which they have had a handshake and no valid certificate.
+	Visited() <-chan string
 }
 
 type account struct {
@@ -90,14 +95,6 @@ type order struct {
 	Failures  int
 }
 
-type failure struct {
-	Count   int
-	Reason  string
-	RetryAt time.Time
-	// AccountVersion is that of the settings that failed. Other settings are tried at once.
-	AccountVersion uint64
-}
-
 type keeper struct {
 	feature.Env
 	cfg   Config
@@ -106,6 +103,10 @@ type keeper struct {
 
 // New returns the feature.
 func New(env feature.Env, cfg Config, nodes Nodes) feature.Feature {
+	if cfg.LookupHost == nil {
+		cfg.LookupHost = net.DefaultResolver.LookupHost
+	}
+
 	k := &keeper{Env: env, cfg: cfg, nodes: nodes}
 	return feature.Feature{Name: "certificates", Lead: k.lead, Routes: feature.Routes(
 		endpoint.Bind(endpoint.GetACME, k.showAccount),

@@ -112,7 +112,7 @@ func (j *job) confirm(ctx context.Context) error {
 	return err
 }
 
-// budget is the time from which the next order for a new domain may begin. A new leader begins with a full one.
+// budget is the time from which the next order that a handshake has caused may begin. A new leader begins with a full one.
 type budget struct{ from time.Time }
 
 func (b *budget) spend(now time.Time) {

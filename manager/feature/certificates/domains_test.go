@@ -77,7 +77,9 @@ func TestDomainsAreBounded(t *testing.T) {
 			w := newWorld(t, false)
 			w.enable()
 			r := record{Domain: true}
-			w.store.View(func(tx store.ReadTx) { r.Failure = failure{1, "", far, accounts.Get(tx, accountName).Version} })
+			w.store.View(func(tx store.ReadTx) {
+				r.Failure = failure{Count: 1, RetryAt: far, AccountVersion: accounts.Get(tx, accountName).Version}
+			})
 			if n == maxDomains {
 				r.Issued.NotAfter = far
 			}

@@ -100,16 +100,22 @@ func (j *job) fail(ctx context.Context, cause error) error {
 			changes = append(changes, j.endOrder(ctx))
 		}
 	}
+
 	now := time.Now().UTC()
-	count := j.Failure.under(j.settings).Count + 1
-	j.Failure = failure{
-		Count: count, Reason: explain(cause), AccountVersion: j.settings.Version,
-		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.refusedUntil),
+	j.Failure = j.Failure.under(j.settings)
+	j.Failure.AccountVersion = j.settings.Version
+	j.Failure.Reason = explain(cause)
+	j.Failure.add(now, j.Issued.NotAfter.Sub(now), j.ca.refusedUntil)
+
+	isRateLimited := isProblem(cause, acme.ProblemTypeRateLimited)
+	if isRateLimited && j.Failure.RefusedUntil.IsZero() {
+		j.Failure.RefusedUntil = j.Failure.RetryAt // the CA has not said for how long
 	}
-	if isProblem(cause, acme.ProblemTypeRateLimited) && !j.hasCertificate() && !j.Domain && !route.IsWildcard(j.name) {
+	if isRateLimited && !j.hasCertificate() && !j.Domain && !route.IsWildcard(j.name) {
 		j.Failure.Reason += fmt.Sprintf(": if the limit is that of the domain, an admin covers its hosts with: skein certificate order %s", shellquote.Word(route.Wildcard(j.name)))
 	}
-	event := j.decided("attempt %d failed, the next is in %s: %s", count, j.Failure.RetryAt.Sub(now).Round(time.Second), j.Failure.Reason)
+
+	event := j.decided("attempt %d failed, the next is in %s: %s", j.Failure.Count, j.Failure.RetryAt.Sub(now).Round(time.Second), j.Failure.Reason)
 	return j.save(ctx, append(changes, event)...)
 }
 

@@ -23,7 +23,8 @@ const (
 
 // schedule is what a leader knows of its jobs.
 type schedule struct {
-	running map[string]bool // by host
+	running map[string]bool  // by host
+	visits  map[string]visit // by host: the last one since its last job began
 	places  places
 	budget  budget
 }
@@ -39,7 +40,9 @@ func (k *keeper) lead(ctx context.Context) error {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
 	jobs.Go(func() { k.admit(ctx) })
-	s := &schedule{running: map[string]bool{}, places: newPlaces()}
+	visits := make(chan visit)
+	jobs.Go(func() { k.lookUpVisited(ctx, visits) })
+	s := &schedule{running: map[string]bool{}, visits: map[string]visit{}, places: newPlaces()}
 	done, timer := make(chan string, maxOpen), time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -48,6 +51,8 @@ func (k *keeper) lead(ctx context.Context) error {
 			return ctx.Err()
 		case name := <-done:
 			delete(s.running, name)
+		case v := <-visits:
+			s.visits[v.host] = v
 		case <-s.places.freed:
 		case <-timer.C:
 		case <-w.C():
@@ -101,14 +106,25 @@ func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time
 				if rationed {
 					at = later(at, s.budget.from)
 				}
+
+				v, isVisited := s.visits[h.name]
+				isEarly := isVisited && what == obtain && at.After(now) && h.takesEarlyOrders(a, now)
+				if isEarly {
+					at = earlier(at, later(h.Failure.retryAfterVisit(v), s.budget.from))
+				}
+
 				switch {
 				case what == nothing:
 				case at.After(now):
 					wake = earlier(wake, at)
 				case len(s.running) < maxOpen && s.places.take():
 					s.running[h.name] = true
-					if rationed {
+					delete(s.visits, h.name)
+					if rationed || isEarly {
 						s.budget.spend(now)
+					}
+					if isEarly {
+						h.beginEarlyOrder(v, now.UTC())
 					}
 					due = append(due, &job{keeper: k, host: h, settings: a, action: what, places: s.places})
 				}

@@ -85,6 +85,8 @@ func (j *job) place(ctx context.Context) error {
 
 func (j *job) cause() string {
 	switch {
+	case j.Failure.Early.isUnderWay():
+		return "the host has visitors, and no valid certificate"
 	case j.Requested:
 		return "an admin asked for it"
 	case !j.hasCertificate() && j.own.Version != 0:

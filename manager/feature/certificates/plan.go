@@ -148,14 +148,6 @@ func (h host) orderAt(a store.Document[account]) time.Time {
 	return later(at, h.Failure.under(a).RetryAt)
 }
 
-// under returns the failure if it happened with these settings, and otherwise none.
-func (f failure) under(a store.Document[account]) failure {
-	if f.AccountVersion != a.Version {
-		return failure{}
-	}
-	return f
-}
-
 // schedule sets the times of the renewal and of the next check, from what the CA suggests (RFC 9773), if anything.
 func (i *issued) schedule(info acme.RenewalInfo, now time.Time) {
 	life, w := i.NotAfter.Sub(i.At), info.SuggestedWindow
@@ -174,17 +166,6 @@ func (i *issued) schedule(info acme.RenewalInfo, now time.Time) {
 		wait = min(max(info.RetryAfter.Sub(now), time.Minute), 24*time.Hour)
 	}
 	i.CheckAt = now.Add(wait)
-}
-
-// backOff is the pause after the nth failure in a row. It allows five attempts in the first hour, a usual limit of public CAs.
-// left is the rest of the served certificate's life, which is not slept through.
-func backOff(n int, left time.Duration) time.Duration {
-	steps := []time.Duration{5 * time.Second, time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 2 * time.Hour, 6 * time.Hour}
-	pause := steps[min(n, len(steps))-1]
-	if left > 0 {
-		pause = min(pause, max(left/4, 15*time.Minute))
-	}
-	return pause + rand.N(pause/10)
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -15,7 +15,7 @@ func day(n int) time.Time { return time.Date(2030, 1, 1+n, 0, 0, 0, 0, time.UTC)
 func TestNext(t *testing.T) {
 	lasts := func(days int) certificate.Details { return certificate.Details{NotAfter: day(days)} }
 	failing := func(count int, retry time.Time) *host {
-		return &host{record: record{Failure: failure{count, "", retry, 7}}}
+		return &host{record: record{Failure: failure{Count: count, RetryAt: retry, AccountVersion: 7}}}
 	}
 	for name, c := range map[string]struct {
 		change func(*host, *account)
@@ -29,7 +29,7 @@ func TestNext(t *testing.T) {
 		"other account":         {func(h *host, a *account) { a.Account, h.Order = "new", &order{} }, abandon, 0},
 		"other directory":       {func(h *host, a *account) { a.Directory = "new" }, obtain, 0},
 		"no route":              {func(h *host, a *account) { h.service = nil }, discard, 90},
-		"failed":                {func(h *host, a *account) { h.Failure = failure{1, "", day(62), 7} }, obtain, 62},
+		"failed":                {func(h *host, a *account) { h.Failure = failure{Count: 1, RetryAt: day(62), AccountVersion: 7} }, obtain, 62},
 		"shared, no route":      {func(h *host, a *account) { h.service, h.Shared = nil, true }, obtain, 60},
 		"shared, own":           {func(h *host, a *account) { h.Shared, h.Issued, h.own.Value = true, issued{}, lasts(200) }, obtain, 186},
 		"wildcard":              {func(h *host, a *account) { h.wildcard = new(*h) }, discard, 0},
@@ -39,9 +39,15 @@ func TestNext(t *testing.T) {
 		"new, wildcard to come": {func(h *host, a *account) { h.Issued, h.wildcard = issued{}, failing(2, day(0)) }, nothing, 0},
 		"new, wildcard fails":   {func(h *host, a *account) { h.Issued, h.wildcard = issued{}, failing(3, day(0)) }, obtain, 0},
 		"new, wildcard refused": {func(h *host, a *account) { h.Issued, h.wildcard = issued{}, failing(1, day(1)) }, obtain, 0},
-		"domain fails":          {func(h *host, a *account) { h.Domain, h.Failure = true, failure{5, "", day(62), 7} }, obtain, 62},
-		"new domain fails":      {func(h *host, a *account) { h.record = record{Domain: true, Failure: failure{5, "", day(1), 7}} }, discard, 1},
-		"failed, new settings":  {func(h *host, a *account) { h.Failure, h.Issued.CheckAt = failure{1, "", day(62), 6}, day(1) }, checkWindow, 1},
+		"domain fails": {func(h *host, a *account) {
+			h.Domain, h.Failure = true, failure{Count: 5, RetryAt: day(62), AccountVersion: 7}
+		}, obtain, 62},
+		"new domain fails": {func(h *host, a *account) {
+			h.record = record{Domain: true, Failure: failure{Count: 5, RetryAt: day(1), AccountVersion: 7}}
+		}, discard, 1},
+		"failed, new settings": {func(h *host, a *account) {
+			h.Failure, h.Issued.CheckAt = failure{Count: 1, RetryAt: day(62), AccountVersion: 6}, day(1)
+		}, checkWindow, 1},
 	} {
 		h := host{service: &store.Service{}, version: 1}
 		h.Issued = issued{Details: certificate.Details{NotAfter: day(90)}, RenewAt: day(60), CheckAt: day(61)}

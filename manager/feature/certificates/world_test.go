@@ -56,11 +56,21 @@ type world struct {
 	agreed   chan string
 	app      sync.Map // its answer by domain: true, false or an error
 	asked    atomic.Int64
+
+	visited   chan string
+	elsewhere atomic.Bool // DNS leads the CA to another server, which has no answer
 }
 
 func newWorld(t *testing.T, needBinding bool) *world {
+	w := newInternet(t, needBinding)
+	w.startCluster(t)
+	return w
+}
+
+// newInternet starts the CA, and the ports at which it validates.
+func newInternet(t *testing.T, needBinding bool) *world {
 	t.Parallel()
-	w := &world{T: t, store: storetest.NewCluster(t, nil), zone: t.TempDir(), agreed: make(chan string)}
+	w := &world{T: t, zone: t.TempDir()}
 	w.cfg.AskApp = w.askApp
 	w.answer.Store(&route.Challenge{})
 	plain := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
@@ -86,9 +96,18 @@ func newWorld(t *testing.T, needBinding bool) *world {
 	t.Cleanup(w.ca.Close)
 	w.check(os.Chmod(w.zone, 0o700))
 	w.cfg.DNSHook = must(acmetest.WriteHook(w.zone))
+	return w
+}
+
+// startCluster may be called in a synctest bubble.
+func (w *world) startCluster(t *testing.T) {
+	w.T = t
+	w.store = storetest.NewCluster(t, nil)
+	w.agreed = make(chan string)
+	w.visited = make(chan string)
+
 	w.lead()
 	t.Cleanup(func() { w.stop() })
-	return w
 }
 
 func must[T any](v T, err error) T {
@@ -106,11 +125,16 @@ func (w *world) check(err error) {
 }
 
 func (w *world) Delivered(context.Context) error {
+	if w.elsewhere.Load() {
+		return nil
+	}
 	w.store.View(func(tx store.ReadTx) { w.answer.Store(new(routestate.Challenges.Get(tx, shop).Value)) })
 	return nil
 }
 
 func (w *world) Agreed() <-chan string { return w.agreed }
+
+func (w *world) Visited() <-chan string { return w.visited }
 
 func (w *world) askApp(_ context.Context, domain string) error {
 	w.asked.Add(1)

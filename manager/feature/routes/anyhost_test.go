@@ -37,7 +37,7 @@ func TestCheckAnyHost(t *testing.T) {
 func TestReportedDomainsAreChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, _ := leading(t)
-		b, _ := json.Marshal(route.Report{Domains: []string{"*.a.test", "../a", "a.test"}})
+		b, _ := json.Marshal(route.Report{Domains: []string{"*.a.test", "../a", "a.test"}, Visited: []string{"../b", "b.test"}})
 		for range 2 * route.MaxReportedDomains { // nobody receives
 			if _, err := p.ReportProxy(t.Context(), &api.ProxyReport{NodeId: nodeA, Json: b}); err != nil {
 				t.Fatal(err)
@@ -45,6 +45,9 @@ func TestReportedDomainsAreChecked(t *testing.T) {
 		}
 		if a, b := <-p.Agreed(), <-p.Agreed(); a != "a.test" || b != a {
 			t.Errorf("got %s, %s", a, b)
+		}
+		if visited := <-p.Visited(); visited != "b.test" {
+			t.Errorf("got the visited host %s", visited)
 		}
 	})
 }

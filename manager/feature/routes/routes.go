@@ -22,10 +22,11 @@ import (
 // Proxies stands for the proxies of all nodes.
 type Proxies struct {
 	api.UnimplementedRoutesServer
-	env    feature.Env
-	held   atomic.Pointer[chan struct{}]
-	agreed chan string          // capacity route.MaxReportedDomains
-	term   atomic.Pointer[term] // nil while another manager leads
+	env     feature.Env
+	held    atomic.Pointer[chan struct{}]
+	agreed  chan string          // capacity route.MaxReportedDomains
+	visited chan string          // the same
+	term    atomic.Pointer[term] // nil while another manager leads
 
 	comparisons comparisons
 }
@@ -46,6 +47,7 @@ type term struct {
 // New returns the proxies as a manager sees them.
 func New(env feature.Env) *Proxies {
 	p := &Proxies{env: env, agreed: make(chan string, route.MaxReportedDomains)}
+	p.visited = make(chan string, route.MaxReportedDomains)
 	p.held.Store(new(make(chan struct{})))
 	return p
 }

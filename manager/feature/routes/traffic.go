@@ -39,7 +39,8 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 	if err := json.Unmarshal(r.Json, &rep.Report); err != nil || len(rep.Problems) > maxProblems {
 		return nil, errkind.Invalid("the report of node %s is malformed", r.NodeId)
 	}
-	p.passOn(rep.Domains)
+	passOn(rep.Domains, p.agreed)
+	passOn(rep.Visited, p.visited)
 	held := false
 	advice := &api.ProxyAdvice{Given: true, Comparisons: p.comparisons.current()}
 	p.view(t, func(tx store.ReadTx) {
@@ -63,6 +64,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 			}
 		}
 		rep.Services, rep.Domains = open, nil
+		rep.Visited = nil
 		if rep.CutOff {
 			rep.cutOffSince = cmp.Or(t.reports[r.NodeId].cutOffSince, rep.at)
 		}
