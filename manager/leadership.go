@@ -67,6 +67,7 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 	part("levels", func() error { return m.keepLevel(ctx, node, known) })
 	part("calls", func() error { return m.recall.Run(ctx, moved) })
 	part("group", func() error { return m.keepGroup(ctx, node) })
+	part("tokens", func() error { return m.srv.users.RecordUses(ctx, m.log) })
 	for _, f := range m.features {
 		part(f.Name, func() error { return f.Run(ctx, m.store) })
 	}

@@ -19,6 +19,7 @@ func (s *Server) Authenticate(ctx context.Context, p *api.Proof) (*api.User, err
 		return nil, err
 	}
 	if t := tokenOf(rec, p); t != nil && !expired(t) {
+		s.noteUse(t)
 		return findUser(rec, t.User)
 	}
 	err = errkind.Unauthenticated(`the token is unknown, expired or revoked: an admin makes one with "skein token create"`)
@@ -40,8 +41,7 @@ func (s *Server) AddToken(ctx context.Context, r *api.UserToken) (*api.AddTokenR
 			return err
 		}
 		rec.Tokens = slices.DeleteFunc(rec.Tokens, func(t *api.UserToken) bool {
-			nodeIsGone := t.Proof.Kind == api.ProofNode && tx.Node(t.Proof.Value) == nil
-			return expired(t) || nodeIsGone
+			return expired(t) || nodeIsGone(tx, t)
 		})
 		if t := tokenOf(rec, proof); t != nil {
 			return errkind.Exists(`this %s acts as user %s already: end that with "skein token rm %s"`, proof.Kind, t.User, t.Id)
@@ -96,6 +96,10 @@ func tokenOf(rec *api.AccessRecord, p *api.Proof) *api.UserToken {
 		}
 	}
 	return nil
+}
+
+func nodeIsGone(tx store.ReadTx, t *api.UserToken) bool {
+	return t.Proof.Kind == api.ProofNode && tx.Node(t.Proof.Value) == nil
 }
 
 func expired(t *api.UserToken) bool { return t.Expires != 0 && t.Expires <= time.Now().UnixNano() }

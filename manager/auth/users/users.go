@@ -41,11 +41,13 @@ type Server struct {
 	api.UnimplementedUsersServer
 	store     *store.Store
 	linearize func(context.Context) error
+
+	queuedUses chan string // ids of tokens, for RecordUses
 }
 
 // New returns the service. linearize returns when the store has everything that was acknowledged.
 func New(s *store.Store, linearize func(context.Context) error) *Server {
-	return &Server{store: s, linearize: linearize}
+	return &Server{store: s, linearize: linearize, queuedUses: make(chan string, maxQueuedUses)}
 }
 
 // ListUsers lists users and tokens.

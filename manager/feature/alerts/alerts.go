@@ -1,4 +1,4 @@
-// Package alerts tells people of the conditions that package apps finds: once when one begins, and once when it ends.
+// Package alerts tells people of the conditions that package apps finds, and of expiring tokens: once when one begins, and once when it ends.
 //
 // An alert is a document, written in one transaction with its notifications, so a new leader neither repeats nor loses one. Only the time
 // for which a condition has held is in memory: a new leader starts it again.
@@ -120,6 +120,7 @@ func event(a alert.Alert) events.Message {
 		at = a.ResolvedAt
 	}
 	actor := events.Actor{ID: a.ID, Attributes: map[string]string{"kind": a.Kind, "name": a.Object, "message": a.Message}}
+	actor.Attributes[alert.AttributeObjectType] = a.ObjectType
 	if a.PartOf.ID != "" {
 		actor.Attributes["part-of"] = a.PartOf.ID
 	}

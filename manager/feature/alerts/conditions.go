@@ -17,7 +17,7 @@ const (
 	maxMessage = 400 // characters of a text from elsewhere
 )
 
-// findings are the judge's conditions at one time, as alerts by nameOf.
+// findings are the judge's conditions and the expiring tokens at one time, as alerts by nameOf.
 type findings struct {
 	now       time.Time
 	raised    map[string]alert.Alert
@@ -32,7 +32,10 @@ func (s server) find(ctx context.Context, now time.Time) *findings {
 	if err != nil {
 		s.Log.Error("health is judged only in part", "err", err)
 	}
-	return findingsOf(report, now)
+
+	found := findingsOf(report, now)
+	s.Store.View(found.addExpiringTokens)
+	return found
 }
 
 func findingsOf(report apps.Report, now time.Time) *findings {
