@@ -161,6 +161,9 @@ type Sandbox struct {
 	Gateway4, Gateway6 netip.Addr
 	// Metadata lets the gateway leg reach a cloud's metadata service.
 	Metadata bool `json:",omitempty"`
+	// RejectMetadata closes that service, except for DNS, on every leg, bridges included, until the sandbox is removed. It holds only for
+	// processes that have neither CAP_NET_ADMIN nor CAP_NET_RAW.
+	RejectMetadata bool `json:",omitempty"`
 	// Bridge, when set, attaches to a single-host bridge network instead of or beside overlay legs.
 	Bridges []BridgeLeg
 	// DNS answers on 127.0.0.11:53 inside the namespace when true.

@@ -137,6 +137,11 @@ func (d *Driver) addSandbox(ctx context.Context, s Sandbox, ns *netns.Namespace)
 	if err != nil {
 		return err
 	}
+	if s.RejectMetadata { // before it has a way out
+		if err := rejectMetadata(ns, s); err != nil {
+			return fmt.Errorf("block the cloud's metadata service: %w", err)
+		}
+	}
 	if err := endpoint.Apply(ns, links, specs); err != nil {
 		return err
 	}

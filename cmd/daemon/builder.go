@@ -71,7 +71,10 @@ func (b builder) of(ctx context.Context) (*build.Builder, error) {
 	if rights == nil {
 		return b.Builder, nil
 	}
-	return b.Confined(build.Scope{Owner: rights.Owner(), MayRead: rights.MayRead, MayWrite: rights.MayWrite, MayLimit: rights.MayLimit})
+	return b.Confined(build.Scope{
+		Owner: rights.Owner(), MayRead: rights.MayRead, MayWrite: rights.MayWrite, MayLimit: rights.MayLimit,
+		AllowMetadata: rights.AllowsMetadata(),
+	})
 }
 
 // ServeHTTP implements dockerapi.Builder.

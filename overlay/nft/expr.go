@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/link"
+	"skein/runtime/cloudmetadata"
 )
 
 // part is a piece of a rule: expressions for one match or action. It depends on the family of the table.
@@ -28,9 +29,9 @@ type family struct {
 
 var (
 	v4 = family{proto: IPv4, addrLen: 4, srcOff: 12, dstOff: 16, icmp: unix.IPPROTO_ICMP, portUnreachable: 3, addrType: TypeIPv4,
-		loopback: netip.MustParsePrefix("127.0.0.0/8"), metadata: netip.MustParsePrefix("169.254.169.254/32")}
+		loopback: netip.MustParsePrefix("127.0.0.0/8"), metadata: cloudmetadata.IPv4}
 	v6 = family{proto: IPv6, addrLen: 16, srcOff: 8, dstOff: 24, icmp: unix.IPPROTO_ICMPV6, portUnreachable: 4, addrType: TypeIPv6,
-		loopback: netip.MustParsePrefix("::1/128"), metadata: netip.MustParsePrefix("fd00:ec2::254/128")}
+		loopback: netip.MustParsePrefix("::1/128"), metadata: cloudmetadata.IPv6}
 )
 
 func familyOf(six bool) family {

@@ -26,6 +26,8 @@ type Scope struct {
 	MayWrite func(ctx context.Context, image string) error
 	// MayLimit decides whether steps may have a ulimit.
 	MayLimit func(name string) error
+	// AllowMetadata lets steps reach the cloud's metadata service.
+	AllowMetadata bool
 }
 
 // confinedShare: the cache of each confined Builder takes at most a quarter of what the node's own may.

@@ -153,6 +153,7 @@ func (r confinedRunner) Start(ctx context.Context, s Step) (Container, error) {
 		return nil, adminsOnly("have privileges or a cgroup parent", "remove the option")
 	case s.Network == "":
 		s.Network = NetworkSeparate
+		s.RejectMetadata = !r.b.scope.Load().AllowMetadata
 	case s.Network != "none":
 		return nil, errHostNetwork
 	}

@@ -40,6 +40,8 @@ type Step struct {
 	CgroupParent string
 	// Privileged lifts the sandbox; the build's client has been allowed to ask for it.
 	Privileged bool
+	// RejectMetadata keeps a step of NetworkSeparate from the cloud's metadata service.
+	RejectMetadata bool
 }
 
 // NetworkSeparate leads out of the node, and to no other container.

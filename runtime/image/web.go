@@ -19,6 +19,8 @@ import (
 	"github.com/containerd/containerd/v2/core/remotes/docker"
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
+
+	"skein/runtime/cloudmetadata"
 )
 
 const (
@@ -105,6 +107,11 @@ func (w *web) isInsecure(host string) bool {
 	}
 	ip, err := netip.ParseAddr(name)
 	if err != nil {
+		return false
+	}
+
+	// The metadata service speaks plain HTTP. A wide range must not let a user's registry name it as a token server or as a layer's URL.
+	if cloudmetadata.IsAddress(ip) {
 		return false
 	}
 	return slices.ContainsFunc(w.nets, func(n netip.Prefix) bool { return n.Contains(ip.Unmap()) })

@@ -100,3 +100,27 @@ func TestMirrorScheme(t *testing.T) {
 		}
 	}
 }
+
+func TestInsecureRangesLeaveOutMetadata(t *testing.T) {
+	w, err := newWeb(Config{Insecure: []string{"0.0.0.0/0", "::/0"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, tc := range []struct {
+		name, host string
+		want       bool
+	}{
+		{name: "IPv4", host: "169.254.169.254"},
+		{name: "IPv4 mapped to IPv6", host: "[::ffff:169.254.169.254]:80"},
+		{name: "IPv6", host: "[fd00:ec2::254]"},
+		{name: "a registry by IPv4", host: "10.0.0.5:5000", want: true},
+		{name: "a registry by IPv6", host: "[fd00::5]:5000", want: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			if got := w.isInsecure(tc.host); got != tc.want {
+				t.Errorf("got %t, want %t", got, tc.want)
+			}
+		})
+	}
+}

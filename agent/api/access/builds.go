@@ -54,6 +54,11 @@ func (b *Builds) Owner() string { return b.user.Name + " " + b.stack }
 // MayLimit returns an error unless steps may have the ulimit, as services may.
 func (b *Builds) MayLimit(name string) error { return (&request{user: b.user}).checkUlimit(name) }
 
+// AllowsMetadata reports whether steps may reach the cloud's metadata service. They need the same grant as services.
+func (b *Builds) AllowsMetadata() bool {
+	return b.user.Granted("label", api.LabelMetadata+"="+api.MetadataAllow)
+}
+
 // MayWrite returns an error unless a build may give an image the name.
 func (b *Builds) MayWrite(ctx context.Context, image string) error {
 	return b.check(ctx, image, "image", "build")

@@ -78,7 +78,7 @@ func containerOf(s build.Step) (transient.Container, error) {
 	if s.ID == "" || s.Root == "" || len(s.Process.Args) == 0 {
 		return transient.Container{}, fmt.Errorf("it needs an id, a root filesystem and a command: %w", errdefs.ErrInvalidArgument)
 	}
-	t := transient.Container{ID: s.ID, Root: s.Root, Config: processConfig(s.Process)}
+	t := transient.Container{ID: s.ID, Root: s.Root, Config: processConfig(s.Process), RejectMetadata: s.RejectMetadata}
 	t.Config.Hostname = cmp.Or(s.Hostname, defaultHostname)
 	hc := &t.Host
 	hc.Privileged, hc.ReadonlyRootfs, hc.CgroupParent = s.Privileged, s.ReadOnlyRoot, s.CgroupParent

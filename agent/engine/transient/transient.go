@@ -53,6 +53,8 @@ type Container struct {
 	Config container.Config
 	Host   container.HostConfig
 	Root   string // a directory on which its root filesystem is mounted; users are looked up there
+	// RejectMetadata keeps it from the cloud's metadata service, unless it is privileged or on the host's network.
+	RejectMetadata bool
 }
 
 // Prepare connects the container to its network and returns its configuration, without a source for the root filesystem. Release takes
@@ -60,6 +62,10 @@ type Container struct {
 func (t *Preparer) Prepare(ctx context.Context, c Container) (runtime.Config, error) {
 	hc := c.Host
 	hc.LogConfig.Type = logopts.None
+	if c.RejectMetadata {
+		// The rules are in the container's own namespace, where a packet socket would send past them.
+		hc.CapDrop = append([]string{"CAP_NET_RAW"}, hc.CapDrop...)
+	}
 	if _, err := t.cfg.Node().Check(&hc); err != nil {
 		return runtime.Config{}, err
 	}
@@ -80,6 +86,7 @@ func (t *Preparer) Prepare(ctx context.Context, c Container) (runtime.Config, er
 	if !hc.NetworkMode.IsHost() {
 		var sb overlay.Sandbox
 		if sb, r.Networks, err = t.cfg.Local.Allocate(clusternet.LocalPart(r)); err == nil {
+			sb.RejectMetadata = c.RejectMetadata
 			r.Sandbox = sb
 			netns, err = t.cfg.Driver.AddSandbox(ctx, sb)
 		}
