@@ -210,7 +210,7 @@ components:
         ObjectID:
           type: string
         ObjectType:
-          description: node, service, stack, volume, certificate or cluster
+          description: node, service, stack, volume, certificate, token or cluster
           type: string
         Outage:
           type: boolean
@@ -3188,6 +3188,17 @@ components:
           type:
             - array
             - "null"
+        CouldStartFirst:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: CouldStartFirst lists the services whose tasks could overlap in an update although they bind paths of the project without :ro, because those are uploaded. It has these paths. Only a client knows whether they are what made it choose stop-first.
+          type:
+            - object
+            - "null"
         Digest:
           description: 'Digest stands for the project and the plan: see Options.Plan.'
           type: string
@@ -3663,6 +3674,9 @@ components:
         Unfit:
           description: Unfit is the scheduler's reason why no node takes them.
           type: string
+        WrongPlatform:
+          description: WrongPlatform says that they are Unfit because their image is for another platform than the nodes that could take them.
+          type: boolean
       type: object
     project.Turn:
       description: Turn is where a client stands among those that wait to deploy a stack.
@@ -4304,6 +4318,13 @@ components:
         Redirect:
           description: '[SCHEME://]HOST[:PORT][/PATH]; the route then leads to no task'
           type: string
+        ResponseHeaders:
+          additionalProperties:
+            type: string
+          description: by canonical name; an empty value removes the header
+          type:
+            - object
+            - "null"
         Retries:
           description: further tasks that are tried
           type: integer

@@ -29,6 +29,9 @@ func valueForms(s *setting.Setting) (forms []keywords) {
 			forms = append(forms, keywords{"const": word})
 		}
 	}
+	if s == setting.RouteResponseHeader.Setting {
+		forms = append(forms, keywords{"type": "null"}, definition("list"))
+	}
 	if s.Kind == setting.KindWord {
 		return append(forms, definition("variable"))
 	}
@@ -138,6 +141,7 @@ func TestComposeSchema(t *testing.T) {
 		"priority: '${PRIORITY}', node.down-grace: 5m":           true,
 		"routes: [a.test, {host: b.test, port: 81}], canary: on": true,
 		"autoscale: {schedule: [{cron: '@daily', for: 1h}]}":     true,
+		"routes: [{response-headers: {A: 0, B: null}}]":          true,
 		"nonsense: {}":                        false,
 		"canary: {}":                          false,
 		"hook: during":                        false,

@@ -14,7 +14,7 @@ import (
 	"skein/manager/api/setting"
 )
 
-// AddFlags gives "service create" and "service update" --route, and the latter --route-rm.
+// AddFlags gives "service create" and "service update" --route and --route-header, and the latter --route-rm.
 func AddFlags(create, update *cobra.Command, docker *command.DockerCli) {
 	const form = ": HOST[:CONTAINER_PORT][/PATH][,OPTION=VALUE...]"
 	var e edits
@@ -22,9 +22,11 @@ func AddFlags(create, update *cobra.Command, docker *command.DockerCli) {
 	update.Flags().StringArrayVar(&e.set, "route", nil, "Add a route or change its options"+form)
 	update.Flags().StringArrayVar(&e.remove, "route-rm", nil, "Remove a route: HOST[/PATH]")
 	for _, c := range []*cobra.Command{create, update} {
+		c.Flags().StringArrayVar(&e.headers, "route-header", nil, `Set a response header on the routes given with --route, or else on all: "NAME: VALUE"; "NAME:" removes it`)
+
 		run := c.RunE
 		c.RunE = func(cmd *cobra.Command, args []string) error {
-			if len(e.set)+len(e.remove) > 0 {
+			if len(e.set)+len(e.remove)+len(e.headers) > 0 {
 				if err := command.WithAPIClient(editingClient{docker.Client(), e})(docker); err != nil {
 					return err
 				}
@@ -57,7 +59,7 @@ func (c editingClient) ServiceUpdate(ctx context.Context, id string, o client.Se
 }
 
 // edits are the values of the flags.
-type edits struct{ set, remove []string }
+type edits struct{ set, remove, headers []string }
 
 func (e edits) apply(old map[string]string) (map[string]string, error) {
 	if _, err := route.Parse(old); err != nil {
@@ -72,6 +74,11 @@ func (e edits) apply(old map[string]string) (map[string]string, error) {
 	for _, flag := range e.set {
 		if err := set(l, flag); err != nil {
 			return nil, fmt.Errorf("--route %.200q: %w", withoutPassword(flag), err)
+		}
+	}
+	for _, header := range e.headers {
+		if err := setHeader(l, header, e.set); err != nil {
+			return nil, fmt.Errorf("--route-header %.100q: %w", header, err)
 		}
 	}
 	return l, nil

@@ -19,7 +19,7 @@ func TestEdits(t *testing.T) {
 		{"a.test,password=:$2y$10$" + strings.Repeat("x", 53), "", `--route "a.test,...": password: want a user's name of 1 to 64 bytes, without spaces, colons and commas`},
 		{"a.test,hold=1", "", `--route "a.test,hold=1": hold="1": want a duration such as 30s or 2h`},
 	} {
-		labels, err := edits{strings.Fields(c.set), strings.Fields(c.remove)}.apply(old)
+		labels, err := edits{set: strings.Fields(c.set), remove: strings.Fields(c.remove)}.apply(old)
 		got := ""
 		if err != nil {
 			got = err.Error()

@@ -56,6 +56,7 @@ func (c *converter) addSettings(spec *swarm.ServiceSpec) {
 		spec.Mode = c.mode()
 	}
 	if routes != nil || object(settings)["routes"] != nil {
+		c.stack.routed = append(c.stack.routed, c.Name)
 		preferStartFirst(spec)
 	}
 }
@@ -64,8 +65,13 @@ func (c *converter) addLabels(labels map[string]string, label string, value any,
 	list, isList := value.([]any)
 	noValue := value == nil || isList && len(list) == 0
 	noKeys := object(value) != nil && len(object(value)) == 0
+
+	// An empty header is removed from responses. An empty password or allowlist is refused, so that the route is not left open.
+	_, isHeader := route.HeaderOf(label)
+	emptyCounts := isHeader || route.IsGate(label)
+
 	switch {
-	case noKeys, noValue && !route.IsGate(label): // An empty password or allowlist is refused, so that the route is not left open.
+	case noKeys, noValue && !emptyCounts:
 		if advice := emptyKeyAdvice(label, value); advice != "" {
 			c.ignore(advice, path...)
 		}
@@ -111,10 +117,15 @@ func labelValue(value any) string {
 	return fmt.Sprint(value)
 }
 
-// preferStartFirst keeps a web service of one replica answering while it is updated. Two tasks must not write to one volume unasked.
-func preferStartFirst(spec *swarm.ServiceSpec) {
+// defaultsToStartFirst reports whether Skein chooses that order for a routed service. Two tasks must not write to one volume unasked.
+func defaultsToStartFirst(spec *swarm.ServiceSpec) bool {
 	writes := func(m mount.Mount) bool { return !m.ReadOnly && m.Source != "" }
-	if spec.Mode.Replicated == nil || orZero(spec.UpdateConfig).Order != "" || slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes) {
+	return spec.Mode.Replicated != nil && orZero(spec.UpdateConfig).Order == "" && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes)
+}
+
+// preferStartFirst keeps a web service of one replica answering while it is updated.
+func preferStartFirst(spec *swarm.ServiceSpec) {
+	if !defaultsToStartFirst(spec) {
 		return
 	}
 	for _, u := range []**swarm.UpdateConfig{&spec.UpdateConfig, &spec.RollbackConfig} {

@@ -9,7 +9,7 @@ import (
 	"skein/manager/store"
 )
 
-// showIgnoredOptions names the nodes that serve a route, but are too old to queue its requests or buffer its uploads.
+// showIgnoredOptions names the nodes that serve a route, but are too old for some of its options.
 func showIgnoredOptions(tx store.ReadTx, list []route.Status) {
 	var older []string
 	nodes, _ := serving(tx)
@@ -23,10 +23,13 @@ func showIgnoredOptions(tx store.ReadTx, list []route.Status) {
 	}
 
 	slices.Sort(older)
-	problem := strings.Join(abbreviate(older), ", ") + ": an older version ignores max-concurrency and buffer-uploads"
+	ignores := strings.Join(abbreviate(older), ", ") + ": an older version ignores "
 	for i, s := range list {
 		if s.MaxConcurrency > 0 || s.BufferUploads {
-			list[i].Problems = append(slices.Clip(s.Problems), problem)
+			list[i].Problems = append(slices.Clip(s.Problems), ignores+"max-concurrency and buffer-uploads")
+		}
+		if len(s.ResponseHeaders) > 0 {
+			list[i].Problems = append(slices.Clip(list[i].Problems), ignores+"response-headers")
 		}
 	}
 }

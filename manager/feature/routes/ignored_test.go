@@ -20,6 +20,7 @@ func TestNodesThatIgnoreOptionsAreNamed(t *testing.T) {
 	}{
 		{"a queue", route.Route{MaxConcurrency: 1}, "on", named},
 		{"buffered uploads", route.Route{BufferUploads: true}, "on", named},
+		{"response headers", route.Route{ResponseHeaders: map[string]string{"Server": ""}}, "on", []string{"b: an older version ignores response-headers"}},
 		{"neither", route.Route{}, "on", nil},
 		{"the older node serves no routes", route.Route{MaxConcurrency: 1}, "off", nil},
 	}
