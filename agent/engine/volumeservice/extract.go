@@ -129,19 +129,32 @@ func decompress(r *bufio.Reader) (io.ReadCloser, error) {
 type layout struct {
 	top  string // empty before the first entry
 	tool bool   // see toolRoot
+
+	// appleDouble is the one file outside of top that may turn out to hold only the attributes of top.
+	appleDouble string
 }
 
 func (l *layout) add(name string, h *tar.Header) {
+	outside := l.top == "" || !strings.HasPrefix(name+"/", l.top+"/")
+	mayBeAppleDouble := h.Typeflag == tar.TypeReg && strings.HasPrefix(path.Base(name), appleDoublePrefix)
+
 	switch {
+	case outside && mayBeAppleDouble && l.appleDouble == "":
+		l.appleDouble = name
 	case l.top == "" && h.Typeflag == tar.TypeDir:
 		l.top, l.tool = name, h.Name == toolRoot
-	case l.top == "" || !strings.HasPrefix(name+"/", l.top+"/"):
+	case outside:
 		l.top, l.tool = ".", false
 	}
 }
 
 // volume returns the directory in root that has the volume's files.
 func (l *layout) volume(root *os.Root) (string, error) {
+	if l.appleDouble != "" && !isAppleDoubleOf(root, path.Join(unpacked, l.appleDouble), path.Join(unpacked, l.top)) {
+		l.top = "."
+		l.tool = false
+	}
+
 	if l.top == "" {
 		return "", errkind.Invalid("the archive has no files")
 	}
