@@ -1,12 +1,10 @@
 package verbs
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
 	"net/url"
 	"strings"
@@ -156,11 +154,14 @@ func PolicyCommand(d daemon.Client) *cobra.Command {
 
 // readPolicy reads a file of JSON, however an editor has saved it.
 func readPolicy(cmd *cobra.Command, file string) (json.RawMessage, error) {
-	saved, err := readInput(cmd, file, math.MaxInt64)
+	saved, err := openInput(cmd, file)
 	if err != nil {
 		return nil, err
 	}
-	text, err := stackfile.Text(file, bytes.NewReader(saved))
+	defer saved.Close()
+
+	// Text stops at its size limit. The managers' lower limit does not count white space, so it cannot be applied to the file.
+	text, err := stackfile.Text(file, saved)
 	if err != nil {
 		return nil, err
 	}

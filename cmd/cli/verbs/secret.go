@@ -70,16 +70,20 @@ func (c versionVerbs) update() *cobra.Command {
 
 // readInput reads at most limit bytes of a file, or with "-" of standard input.
 func readInput(cmd *cobra.Command, file string, limit int64) ([]byte, error) {
-	in := cmd.InOrStdin()
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
+	in, err := openInput(cmd, file)
+	if err != nil {
+		return nil, err
 	}
+	defer in.Close()
 	return io.ReadAll(io.LimitReader(in, limit))
+}
+
+// openInput opens a file, or with "-" standard input.
+func openInput(cmd *cobra.Command, file string) (io.ReadCloser, error) {
+	if file == "-" {
+		return io.NopCloser(cmd.InOrStdin()), nil
+	}
+	return os.Open(file)
 }
 
 func (c versionVerbs) rollback() *cobra.Command {
