@@ -99,6 +99,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	addFolderNames(root, d)
 	addGuards(root, d, docker)
 	extendContexts(root, d, docker)
+	skipMissingHelpers(root, docker)
 	connectAhead(root, d)
 	setHelp(root)
 	// Docker's verbs expect their client to be set up. Ours ask for it when they need it.

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/config/configfile"
 
 	"skein/manager/api/account"
 )
@@ -37,15 +36,4 @@ func passToken() error {
 		return nil
 	}
 	return os.Setenv(headersEnv, strings.TrimPrefix(os.Getenv(headersEnv)+","+account.TokenHeader+"="+token, ","))
-}
-
-// Logins gives a build the user's logins at registries.
-func Logins(config *configfile.ConfigFile) func(host string) (user, secret string, err error) {
-	return func(host string) (string, string, error) {
-		c, err := config.GetAuthConfig(host)
-		if c.IdentityToken != "" {
-			return "", c.IdentityToken, err
-		}
-		return c.Username, c.Password, err
-	}
 }
