@@ -67,6 +67,17 @@ func connectAhead(root *cobra.Command, d daemon.Client) {
 	}
 }
 
+// checkContextFirst is for a verb that announces each change before it is sent, and would go on announcing after the user's no.
+func checkContextFirst(c *cobra.Command, d daemon.Client) {
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := d.CheckContext(cmd, true); err != nil {
+			return err
+		}
+		return run(cmd, args)
+	}
+}
+
 // afterRun passes the result of a verb through a function.
 func afterRun(c *cobra.Command, then func(cmd *cobra.Command, args []string, err error) error) {
 	if run := c.RunE; run != nil {

@@ -23,6 +23,7 @@ func addGuards(root *cobra.Command, d daemon.Client, docker *command.DockerCli) 
 	guardPrefixes(d, child(root, "rmi"), "image", finders["image"])
 	guardPrefixes(d, child(child(child(root, "swarm"), "join-token"), "rm"), "join token", tokenFinder(d, verbs.JoinTokensPath))
 	guardPrefixes(d, child(child(child(root, "registry"), "token"), "rm"), "registry token", tokenFinder(d, verbs.RegistryTokensPath))
+	checkContextFirst(descendant(root, "stack rm"), d)
 
 	// Not image ls, which has colours, nor what passes on the output of a container.
 	for _, group := range []string{"service", "stack", "node", "secret", "config", "network", "volume", "container", "system"} {

@@ -60,7 +60,7 @@ func TestInterruptWhileInputIsSilent(t *testing.T) {
 func TestInterruptAtAPasswordPrompt(t *testing.T) {
 	for _, command := range []string{"route password admin", "registry login --username admin registry.test", "swarm unlock"} {
 		t.Run(command, func(t *testing.T) {
-			terminal := openPseudoTerminal(t)
+			terminal, _ := openPseudoTerminal(t)
 			echoIsOff := func() bool {
 				state, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
 				if err != nil {
@@ -128,7 +128,7 @@ func serveUploads(t *testing.T) string {
 	return "tcp://" + server.Listener.Addr().String()
 }
 
-func openPseudoTerminal(t *testing.T) *os.File {
+func openPseudoTerminal(t *testing.T) (terminal, master *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -144,10 +144,10 @@ func openPseudoTerminal(t *testing.T) *os.File {
 		t.Fatal(err)
 	}
 
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { terminal.Close() })
-	return terminal
+	return terminal, master
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/config"
+	"github.com/docker/cli/cli/context/store"
 	"github.com/moby/sys/atomicwriter"
+	"github.com/spf13/cobra"
 )
 
 // ConfigDir has what skein keeps for its user, beside the contexts that it shares with docker.
@@ -43,4 +45,33 @@ func UseContext(docker command.Cli, name string) error {
 		return err
 	}
 	return atomicwriter.WriteFile(currentFile(), []byte(name+"\n"), 0o600)
+}
+
+// loadSkeinContext reads a context, and reports whether what is stored shows it to be a Skein cluster's.
+func loadSkeinContext(docker command.Cli, name string) (_ Context, isSkein bool) {
+	record, err := LoadContext(docker, name)
+	if err != nil {
+		return Context{}, false
+	}
+
+	// A cluster's id is no proof: a Docker swarm that skein was once pointed at has left one too.
+	madeBySkein := record.EndpointFollows
+	reachedSkeinManager := record.Cluster.Recovered != ""
+	return record, madeBySkein || reachedSkeinManager
+}
+
+// ContextAmongSeveral returns the name of the context in use if the user has another one of Skein, and else "".
+func (c Client) ContextAmongSeveral(cmd *cobra.Command) string {
+	docker, err := c.Docker(cmd)
+	if err != nil || c.session == nil || docker.CurrentContext() == command.DefaultContextName {
+		return ""
+	}
+
+	names, _ := store.Names(docker.ContextStore()) // The result is only shown.
+	for _, name := range names {
+		if _, isSkein := loadSkeinContext(docker, name); isSkein && name != docker.CurrentContext() {
+			return docker.CurrentContext()
+		}
+	}
+	return ""
 }

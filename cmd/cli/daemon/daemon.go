@@ -52,7 +52,8 @@ func (c Client) Repeatable() Client {
 // session is what the copies of a Client share.
 type session struct {
 	scope     Scope
-	connector *connector // nil before the first use, and for a daemon that is dialled directly
+	connector *connector    // nil before the first use, and for a daemon that is dialled directly
+	guard     *contextGuard // nil unless DOCKER_CONTEXT may mislead the user
 }
 
 // SetScope limits which daemons of a context are used. It must come before the client's first use.
@@ -84,7 +85,8 @@ func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, opti
 	if options.ConfigDir != "" {
 		config.SetDir(options.ConfigDir)
 	}
-	if len(options.Hosts) == 0 && cmp.Or(options.Context, os.Getenv("SKEIN_HOST"), os.Getenv("DOCKER_HOST")) == "" {
+	usesCurrentContext := len(options.Hosts) == 0 && cmp.Or(options.Context, os.Getenv("SKEIN_HOST"), os.Getenv("DOCKER_HOST")) == ""
+	if usesCurrentContext {
 		options.Context = CurrentContext()
 	}
 	host, err := chooseHost(options.Hosts, options.Context, os.Getenv)
@@ -99,6 +101,14 @@ func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, opti
 	if err := docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(agent)); err != nil {
 		return err
 	}
+
+	if usesCurrentContext {
+		s.guard, err = guardContext(cmd, docker)
+		if err != nil {
+			return err
+		}
+	}
+
 	// The verb's own context may have the deadline of one request.
 	s.connector, err = connect(cmd.Root().Context(), docker, s.scope)
 	return err
@@ -138,6 +148,10 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	if err != nil {
 		return nil, err
 	}
+	if err := c.guard().checkRequest(req); err != nil {
+		return nil, err
+	}
+
 	resp, err := c.send(docker, path, req)
 	var unread inputError
 	var notSent *connectError

@@ -148,6 +148,9 @@ func lostConnection(method string, cause error) error {
 // Explain corrects the error that a command ends with. Docker's client says "cannot connect" whatever has gone wrong with a connection,
 // also when the request may have been carried out.
 func (c Client) Explain(err error) error {
+	if refusal := c.guard().refused(); refusal != nil {
+		return refusal // Docker's client calls it a failure to connect.
+	}
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
 	}

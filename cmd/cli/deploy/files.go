@@ -123,6 +123,10 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 
 // build is stack.Options.Builder.
 func (r *run) build(o builder.Options, progress string) error {
+	if err := r.CheckContext(r.cmd, true); err != nil {
+		return err
+	}
+
 	_, err := builder.Build(r.cmd.Context(), r.Hijacker(r.cmd), o, os.Stderr, progress)
 	return err
 }

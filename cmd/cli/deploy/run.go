@@ -122,6 +122,13 @@ func (r *run) log() io.Writer {
 	return r.cmd.OutOrStdout()
 }
 
+// nameContext says where a deploy goes, if the user has a choice.
+func (r *run) nameContext(w io.Writer) {
+	if name := r.ContextAmongSeveral(r.cmd); name != "" {
+		fmt.Fprintln(w, "Context:", printable.Line(name))
+	}
+}
+
 // warn prints each warning once: a deploy repeats those of its plan.
 func (r *run) warn(warnings []string) {
 	for _, text := range warnings {

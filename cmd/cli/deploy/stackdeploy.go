@@ -78,6 +78,10 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err != nil {
 		return err
 	}
+	if !o.Quiet {
+		r.nameContext(r.cmd.ErrOrStderr()) // Standard output stays Docker's.
+	}
+
 	r.readStackAhead(o.Name)
 	switch err := r.probe(o.Name); {
 	case err == nil:

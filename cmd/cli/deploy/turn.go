@@ -33,6 +33,8 @@ func (p place) path(more string) string {
 // startInTurn starts a deploy of a stack and attaches to it. prepare returns the request. With --wait-turn it is called when the turn has come,
 // so it builds and plans on what the deploys before have left.
 func (r *run) startInTurn(stack, verb string, prepare func() (request any, _ error)) error {
+	r.nameContext(r.log())
+
 	var d project.Deploy
 	start := func() error {
 		request, err := prepare()

@@ -58,6 +58,12 @@ func (o *planOptions) run(d daemon.Client, cmd *cobra.Command, v verb) error {
 	if err != nil {
 		return err
 	}
+
+	if o.contextName == "" {
+		if err := d.CheckContext(cmd, !o.planOnly); err != nil {
+			return err
+		}
+	}
 	return newPlanner(w, cmd.OutOrStdout(), o.consent).run(cmd.Context(), v)
 }
 

@@ -136,6 +136,9 @@ func (o *options) carryOver(d daemon.Client, cmd *cobra.Command, c *carrier) err
 			return errors.Join(err, errors.New("nothing was changed; pass --yes to continue without a prompt"))
 		}
 	}
+	if err := d.CheckContext(cmd, true); err != nil { // before anything stops on the source
+		return err
+	}
 	if err := c.carry(cmd.Context()); err != nil {
 		return err
 	}

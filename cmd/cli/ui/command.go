@@ -45,6 +45,11 @@ func Command(c daemon.Client) *cobra.Command {
 		if err := c.Get(cmd, "/version", nil); err != nil {
 			return err
 		}
+		// Later the user looks at the browser, and would miss a question.
+		if err := c.CheckContext(cmd, true); err != nil {
+			return err
+		}
+
 		g := newGuard(cert, func(token string) { fmt.Fprintf(cmd.OutOrStdout(), "%s/#login=%s\n", baseURL(l.Addr(), cert), token) })
 		user, _ := daemon.Token(docker)
 		ctx := cmd.Context()

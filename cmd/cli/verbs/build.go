@@ -101,6 +101,10 @@ func runBuild(d daemon.Client, cmd *cobra.Command, f *buildFlags) error {
 	if err != nil {
 		return err
 	}
+	if err := d.CheckContext(cmd, true); err != nil {
+		return err
+	}
+
 	f.Stdin = cmd.InOrStdin()
 	f.Credentials = daemon.Logins(docker.ConfigFile())
 	if f.quiet {
