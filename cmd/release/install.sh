@@ -30,7 +30,13 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 case $place in
 http://* | https://*)
-	get() { if command -v curl >/dev/null; then curl -fsSL -o "$work/$1" "$place/$1"; else wget -qO "$work/$1" "$place/$1"; fi; }
+	get() {
+		if command -v curl >/dev/null; then
+			curl -fsSL -D "$work/headers" -o "$work/$1" "$place/$1"
+		else
+			wget -qS -O "$work/$1" "$place/$1" 2>"$work/headers"
+		fi
+	}
 	;;
 *)
 	place=$(cd "$place" && if [ -n "$suffix" ]; then cygpath -m "$PWD"; else pwd; fi) || fail "$1 is neither a directory nor a URL"
@@ -44,6 +50,9 @@ if [ $# = 2 ]; then
 	echo "releaser $(cat "$2")" >"$work/signers"
 	ssh-keygen -Y verify -n skein-release -I releaser -f "$work/signers" -s "$work/SHA256SUMS.sig" <"$work/SHA256SUMS" >/dev/null ||
 		fail "the release is not signed by the key in $2: nothing was installed"
+elif [ "${place#http://}" != "$place" ] || grep -qsi '^ *location: *http://' "$work/headers"; then
+	# All other files are checked against SHA256SUMS, so only its way here matters.
+	echo "WARNING: the release comes over plain HTTP, which others on the network can alter. Use HTTPS, or check its signature: sh install.sh PLACE KEY" >&2
 fi
 name=$(sed -n "s/^[0-9a-f]*  \(skein_[0-9A-Za-z.-]*_$kind$suffix\)\$/\1/p" "$work/SHA256SUMS")
 [ -n "$name" ] || fail "the release has no skein for $kind"

@@ -74,5 +74,7 @@ func open(ctx context.Context, place string) (io.ReadCloser, error) {
 		resp.Body.Close()
 		return nil, fmt.Errorf("the server answers with status %d", resp.StatusCode)
 	}
+
+	warnOfPlainHTTP(resp)
 	return resp.Body, nil
 }
