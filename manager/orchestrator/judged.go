@@ -20,8 +20,13 @@ func UpdateConfigOf(spec *swarm.ServiceSpec) swarm.UpdateConfig {
 
 // StartsFirst reports whether the updates of a service are start-first, and its data allows that.
 func StartsFirst(view store.ReadTx, svc *store.Service) bool {
+	return UpdateConfigOf(svc.Spec).Order == swarm.UpdateOrderStartFirst && MayStartFirst(view, svc)
+}
+
+// MayStartFirst reports whether the data of a service allows start-first updates, whatever order it has.
+func MayStartFirst(view store.ReadTx, svc *store.Service) bool {
 	data := dataRules{view: view, svc: svc}
-	return data.order(UpdateConfigOf(svc.Spec).Order) == swarm.UpdateOrderStartFirst
+	return data.order(swarm.UpdateOrderStartFirst) == swarm.UpdateOrderStartFirst
 }
 
 // FailUpdate does to an update in progress what its failure_action says, as if its tasks had crashed, and reports whether that stops it.

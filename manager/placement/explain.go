@@ -57,8 +57,10 @@ func (g *group) why(view store.ReadTx, r explanation) explanation {
 	why.Volume, why.Node = g.home, cmp.Or(n.GetHostname(), g.Node)
 	bound := "its volume group " + g.shares.Name() + " runs on node " + why.Node
 	if g.home != "" {
-		bound = "volume " + g.home + " of this task lives on node " + why.Node + " and would be empty elsewhere: " +
-			volumes.Open(view, nil).WaysOut(g.home, n.GetStatus().GetState() == "down")
+		bound = "volume " + g.home + " of this task lives on node " + why.Node + " and would be empty elsewhere"
+		if why.Code != reason.NoPlatform { // That needs another image, and the data can stay.
+			bound += ": " + volumes.Open(view, nil).WaysOut(g.home, n.GetStatus().GetState() == "down")
+		}
 	}
 	return explanation{strings.TrimSuffix(r.text, ")") + "; " + bound + ")", why.Encode()}
 }

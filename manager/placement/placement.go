@@ -391,7 +391,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 		if !full && g.err == nil {
 			p.rankFailures(view, g.tasks[0], now)
 			if nodes = p.placeTogether(&homes, g); len(nodes) < g.Count {
-				refused = g.explain(p.sched.Refusals(&g.Group))
+				refused = p.namePlatforms(view, g, g.explain(p.sched.Refusals(&g.Group)))
 				// A later group may still fit: into room that waiting tasks gave back, or into its own slots' places within the limit.
 				if len(g.waiting) == 0 && g.Req.MaxPerNode == 0 {
 					blocked[g.need] = refused

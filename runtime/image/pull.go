@@ -15,6 +15,8 @@ import (
 	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"skein/runtime/reason"
 )
 
 const (
@@ -46,6 +48,9 @@ func (s *store) Pull(ctx context.Context, ref string, o PullOptions) (Image, err
 		return img, err
 	})
 	if err != nil {
+		if o.Platform == "" && reason.Of(err).Code == reason.ImagePlatform {
+			err = fmt.Errorf("%w (build --platform %s)", err, wantName)
+		}
 		return Image{}, wrap("pull", familiar(named.String()), denied(named, o.Auth, diskError(s.root, err)))
 	}
 	return img, nil

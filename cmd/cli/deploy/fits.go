@@ -3,6 +3,7 @@ package deploy
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"skein/cmd/cli/stack"
@@ -34,10 +35,24 @@ func (r *run) checkFits(strict bool, plan project.Plan) error {
 	if len(problems) == 0 {
 		return nil
 	}
-	if !strict && r.log() != io.Discard { // The plan above has the reasons.
-		return r.doubt(false, "not every task of %s fits: change the reservations, replicas or placement, or add a node", strings.Join(services, ", "))
+
+	advice := "the reservations, replicas or placement, or add a node"
+	if onlyPlatformsMisfit(plan, services) {
+		advice = "the image to one for the platform of the nodes"
 	}
-	return r.doubt(strict, "%s\nChange the reservations, replicas or placement, or add a node.", strings.Join(problems, "\n"))
+
+	if !strict && r.log() != io.Discard { // The plan above has the reasons.
+		return r.doubt(false, "not every task of %s fits: change %s", strings.Join(services, ", "), advice)
+	}
+	return r.doubt(strict, "%s\nChange %s.", strings.Join(problems, "\n"), advice)
+}
+
+// onlyPlatformsMisfit reports whether the platforms of their images are all that keeps the tasks of some services from a node.
+func onlyPlatformsMisfit(plan project.Plan, services []string) bool {
+	hasOtherCause := func(t project.TaskChange) bool { return t.Unfit != "" && !t.WrongPlatform }
+	return !slices.ContainsFunc(plan.Changes, func(c project.Change) bool {
+		return slices.Contains(services, c.Name) && slices.ContainsFunc(c.Tasks, hasOtherCause)
+	})
 }
 
 // checkFitsIfStrict is checkPlan for the commands that show no plan.

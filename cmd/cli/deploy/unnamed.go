@@ -22,11 +22,7 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 	if err := r.read(http.MethodPost, r.shown(stackPath(stack, "plan")), p, &plan); err != nil {
 		return plan, err
 	}
-	for _, notice := range r.noticesOfFiles {
-		plan.Notices = append(plan.Notices, notice)
-		plan.Warnings = append(plan.Warnings, notice.Text)
-	}
-	plan.Notices = plan.RankedNotices()
+
 	for _, s := range p.Services {
 		spec, c := s.Spec, s.Spec.TaskTemplate.ContainerSpec
 		changes := slices.ContainsFunc(plan.Changes, func(ch project.Change) bool { return ch.Kind == "service" && ch.Name == spec.Name })
@@ -50,6 +46,12 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 			}
 		}
 	}
+
+	for _, notice := range slices.Concat(r.noticesOfFiles, r.deployment.OrderAdvice(plan)) {
+		plan.Notices = append(plan.Notices, notice)
+		plan.Warnings = append(plan.Warnings, notice.Text)
+	}
+	plan.Notices = plan.RankedNotices()
 	return plan, nil
 }
 

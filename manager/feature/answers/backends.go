@@ -52,7 +52,7 @@ type backendComparison struct {
 
 // rollingBackends returns those whose old tasks could serve alone.
 func (r *review) rollingBackends() (backends []rollingBackend) {
-	for _, name := range r.change.backendsOf(r.tx, r.svc) {
+	for _, name := range r.change.BackendsOf(r.tx, r.svc) {
 		svc := r.tx.ServiceByName(name)
 		if svc == nil || r.change.Services[name] != Rolling || !mayBeWithdrawn(svc) || r.change.exempts(r.tx, name) {
 			continue

@@ -138,7 +138,7 @@ func (c *callerCheck) run(r *review) finding {
 // its start, and the errors were of this kind before it. Nothing shows whether a service behind it has started.
 func (c *callerCheck) slowStarters(r *review) []string {
 	if c.beganLikeAStart && !c.callerWasDown {
-		return r.change.backendsOf(r.tx, r.svc)
+		return r.change.BackendsOf(r.tx, r.svc)
 	}
 	return r.suspects()
 }

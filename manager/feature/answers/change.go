@@ -89,7 +89,7 @@ func (c Change) Judges(tx store.ReadTx, svc *store.Service) bool {
 	if phase != Unchanged {
 		return true
 	}
-	return len(c.written()) > 0 && !c.exempts(tx, c.backendsOf(tx, svc)...)
+	return len(c.written()) > 0 && !c.exempts(tx, c.BackendsOf(tx, svc)...)
 }
 
 // exempts reports whether one of some services is meant to cause errors.
@@ -100,9 +100,9 @@ func (c Change) exempts(tx store.ReadTx, names ...string) bool {
 	})
 }
 
-// backendsOf returns the other changed or removed services that a routed one may pass requests on to. If the file does not say, that
+// BackendsOf returns the other changed or removed services that a routed one may pass requests on to. If the file does not say, that
 // is any but a job, or a worker that is changed with it to the same image.
-func (c Change) backendsOf(tx store.ReadTx, svc *store.Service) []string {
+func (c Change) BackendsOf(tx store.ReadTx, svc *store.Service) []string {
 	return c.backendsAmong(tx, svc, c.written())
 }
 

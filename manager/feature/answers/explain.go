@@ -31,7 +31,7 @@ const (
 func (r *review) faultOfOutage(seen outage) *Fault {
 	what := r.describeOutage()
 	suspects := r.suspects()
-	switch backends := r.change.backendsOf(r.tx, r.svc); {
+	switch backends := r.change.BackendsOf(r.tx, r.svc); {
 	case r.wasDown():
 		return r.excused(what, r.svc.Name+" was already down before this change")
 	case seen.oldFails && len(backends) == 0:

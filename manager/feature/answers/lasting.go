@@ -101,7 +101,7 @@ func (r *review) spellMayBeBeginning() bool {
 // hasOtherCause reports whether something else than the change explains the errors.
 func (c *lastingCheck) hasOtherCause(r *review) bool {
 	// The old task of a reverse proxy passes its requests on to the same backends, so it cannot speak for them.
-	oldFailsToo := r.sharedErrors.Failed > 0 && len(r.change.backendsOf(r.tx, r.svc)) == 0
+	oldFailsToo := r.sharedErrors.Failed > 0 && len(r.change.BackendsOf(r.tx, r.svc)) == 0
 
 	hasGoneDown := func(other *store.Service) bool {
 		isBystander := other.Spec.Labels[api.StackLabel] == r.change.Stack && r.change.Services[other.Name] == Unchanged

@@ -50,7 +50,7 @@ func (r *review) checkOutage() finding {
 // deadlineOfOutage returns when the service must be up again.
 func (r *review) deadlineOfOutage(seen outage) time.Time {
 	d := r.doubt
-	if backends := r.change.backendsOf(r.tx, r.svc); seen.oldFails && len(backends) > 0 {
+	if backends := r.change.BackendsOf(r.tx, r.svc); seen.oldFails && len(backends) > 0 {
 		return r.deadlineOfBackends(seen, backends)
 	}
 
@@ -139,7 +139,7 @@ func (r *review) outageOfClients() outage {
 	seen.mayBeStarting = 2*startingFailures(recent) > recent.Requests
 	if old := r.samples().after(r.now.Add(-retryClients)).sum().Old; old.Requests > 0 {
 		// Both versions of a reverse proxy pass on the errors of a changed backend, and by chance one gets a few more of them.
-		sharesErrors := 2*badAnswers(old) > old.Requests && len(r.change.backendsOf(r.tx, r.svc)) > 0
+		sharesErrors := 2*badAnswers(old) > old.Requests && len(r.change.BackendsOf(r.tx, r.svc)) > 0
 		seen.oldFails = servesNone(old) || sharesErrors
 		seen.oldServes = !seen.oldFails
 		seen.oldIsSlow = failsLikeAStart(old)
@@ -174,7 +174,7 @@ func hasHealthCheck(svc *store.Service) bool {
 
 // suspects returns the changed services that may be behind the service's answers. There is at least one.
 func (r *review) suspects() []string {
-	names := r.change.backendsOf(r.tx, r.svc)
+	names := r.change.BackendsOf(r.tx, r.svc)
 	if r.change.Services[r.svc.Name] != Unchanged {
 		return append([]string{r.svc.Name}, names...)
 	}

@@ -20,7 +20,7 @@ const maxStopping = 30 * time.Second
 // overlappingBackends returns the changed services behind the routed one whose old tasks outlast their update. Those with routes are
 // judged by their own.
 func (r *review) overlappingBackends() (backends []*store.Service) {
-	for _, name := range r.change.backendsOf(r.tx, r.svc) {
+	for _, name := range r.change.BackendsOf(r.tx, r.svc) {
 		svc := r.tx.ServiceByName(name)
 		if svc == nil || route.IsRouted(svc.Spec) {
 			continue

@@ -70,6 +70,8 @@ type planner struct {
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
 
+	writableUploads map[string][]string // by service: see noteWritableUpload
+
 	room   placement.Room    // the measurements by which tasks were placed
 	growth []headroom.Growth // of the services that have tasks already
 
@@ -160,10 +162,10 @@ func (p *planner) run(ctx context.Context) error {
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
-		p.warnOfMissingMembers, p.planTasks, p.aboutData(p.checkDatabaseServers), p.aboutData(p.warnOfBoundFolders),
+		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.aboutData(p.checkDatabaseServers), p.aboutData(p.warnOfBoundFolders),
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
-		p.warnOfEndedFailover, p.warnOfTargets, p.describeRollout,
+		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.warnOfGlobalPlatforms, p.listCouldStartFirst, p.describeRollout,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

@@ -10,7 +10,6 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
-	"skein/manager/feature/answers"
 	"skein/manager/feature/routes"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -75,12 +74,7 @@ func (p *planner) describeOrder(tx store.ReadTx, svc *store.Service, c project.C
 
 // testedPaths leaves out the routes that the deploy adds: only one that answered before is asked again.
 func (p *planner) testedPaths(tx store.ReadTx) (paths []string) {
-	change := answers.Change{Stack: p.stack, Services: map[string]answers.Phase{}}
-	for _, st := range p.rec.Steps {
-		if st.changes() {
-			change.Services[st.Name] = answers.Done
-		}
-	}
+	change := p.finishedChange()
 	existed := map[string]bool{}
 	for _, svc := range p.before.Services {
 		for _, r := range route.OfSpec(svc.Spec) {

@@ -8,6 +8,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // slot is a number, or the node for a global service.
@@ -66,6 +67,7 @@ func Compare(tx store.ReadTx, before, after Tasks) (changes []project.TaskChange
 		}
 		if t.State < api.TaskAssigned {
 			c.Unfit = cmp.Or(t.Status.GetErr(), "no address or port is free")
+			c.WrongPlatform = t.Status.Why().Code == reason.NoPlatform
 		} else if c.To = host(t); at.number != 0 {
 			nodes[at.number] = t.NodeID
 		}

@@ -1,0 +1,187 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store/storetest"
+)
+
+// warnsPlainly reports whether a plan has a notice with a text. It fails if that is hidden, asks, or is refused by --strict.
+func (c *cluster) warnsPlainly(p project.Project, text string) bool {
+	c.Helper()
+
+	p.StrictBinds = true
+	for _, n := range c.plan(p).Notices {
+		if !strings.Contains(n.Text, text) {
+			continue
+		}
+		if n != (project.PlanNotice{Severity: project.Warns, Text: n.Text}) {
+			c.Errorf("not a plain warning: %+v", n)
+		}
+		return true
+	}
+	return false
+}
+
+func TestWarningOfNetworkMoves(t *testing.T) {
+	const (
+		file     = "services:\n  web: {image: v1, networks: [%s], %s}\n  db: {image: v2, networks: [%s], %s}\nnetworks: {old: {}, new: {}}"
+		declared = "depends_on: [db]"
+		routed   = "routes: [{host: a.test, port: 80}], x-skein: {compare-answers: 'off'}"
+	)
+	type networks struct{ web, db string }
+	onOld, onBoth, onNew := networks{"old", "old"}, networks{"old, new", "old, new"}, networks{"new", "new"}
+	apart := networks{"old", "new"}
+
+	for _, tt := range []struct {
+		name     string
+		web, db  string
+		from, to networks
+		warns    bool
+	}{
+		{name: "both move at once", web: declared, from: onOld, to: onNew, warns: true},
+		{name: "the first step", web: declared, from: onOld, to: onBoth},
+		{name: "the second step", web: declared, from: onBoth, to: onNew},
+		{name: "only the dependency moves", web: declared, from: onOld, to: apart, warns: true},
+		{name: "the caller joins too late", web: declared, from: onOld, to: networks{"old, new", "new"}, warns: true},
+		{name: "they share no network now", web: declared, from: apart, to: onNew},
+		{name: "the caller does not run", web: declared + ", deploy: {replicas: 0}", from: onOld, to: onNew},
+		{name: "the dependency is a job", web: declared, db: "deploy: {mode: replicated-job}", from: onOld, to: onNew},
+		{name: "nothing says that it calls", from: onOld, to: onNew},
+		{name: "a routed caller", web: routed, from: onOld, to: onNew, warns: true},
+		{name: "a routed service is separated for good", web: routed, from: onOld, to: apart},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				version := func(n networks) project.Project { return c.readCompose(fmt.Sprintf(file, n.web, tt.web, n.db, tt.db)) }
+				c.deploy(version(tt.from), project.Succeeded)
+
+				text := "cannot reach"
+				if tt.warns {
+					text = "shop_web: running tasks cannot reach shop_db once it leaves network shop_old. Move in two steps"
+				}
+				if got := c.warnsPlainly(version(tt.to), text); got != tt.warns {
+					c.Errorf("warns: %t, want %t", got, tt.warns)
+				}
+			})
+		})
+	}
+}
+
+func TestWarningOfDockersDirectory(t *testing.T) {
+	for _, tt := range []struct {
+		name, source, says string
+		atFirst, atUpdate  bool
+	}{
+		{name: "logs", source: "/var/lib/docker/containers", says: "fluentd", atFirst: true, atUpdate: true},
+		{name: "the directory itself", source: "/var//lib/docker/", says: "writes nothing", atFirst: true, atUpdate: true},
+		{name: "an old volume", source: "/var/lib/docker/volumes/db/_data", says: "Keep the bind", atFirst: true},
+		{name: "a similar name", source: "/var/lib/docker-foo", says: "Docker's"},
+		{name: "a path that leaves it", source: "/var/lib/docker/../app", says: "Docker's"},
+		{name: "its parent", source: "/var/lib", says: "Docker's"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				version := func(image string) project.Project { return shop(app("web", image, binds(tt.source+":/in:ro"))) }
+				if got := c.warnsPlainly(version("v1"), tt.says); got != tt.atFirst {
+					c.Errorf("the first plan warns: %t", got)
+				}
+
+				c.deploy(version("v1"), project.Succeeded)
+				if c.warnsPlainly(version("v1"), tt.says) {
+					c.Error("a plan without changes warns")
+				}
+				if got := c.warnsPlainly(version("v2"), tt.says); got != tt.atUpdate {
+					c.Errorf("an update warns: %t", got)
+				}
+			})
+		})
+	}
+}
+
+func TestWhichServicesCouldStartFirst(t *testing.T) {
+	writable := binds("/p/conf:/conf")
+	hostPort := with(`"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":81,"PublishMode":"host"}]}`)
+
+	for _, tt := range []struct {
+		name    string
+		options []option
+		want    []string
+	}{
+		{name: "an uploaded file", options: []option{writable}, want: []string{"./conf"}},
+		{name: "bound twice", options: []option{writable, binds("/p/conf:/again")}, want: []string{"./conf"}},
+		{name: "it has :ro", options: []option{binds("/p/conf:/conf:ro")}},
+		{name: "a path of the node", options: []option{binds("/srv/conf:/conf")}},
+		{name: "a volume too", options: []option{withVolume("data"), writable}},
+		{name: "a host port", options: []option{writable, hostPort}},
+		{name: "a limit per node", options: []option{writable, placed(`"MaxReplicas":1`)}},
+		{name: "start-first already", options: []option{writable, with(`"UpdateConfig":{"Order":"start-first"}`)}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				version := func(image string) project.Project {
+					return bound(app("web", image, tt.options...), found("/p/conf", "", "text"))
+				}
+				for _, image := range []string{"v1", "v2"} {
+					if got := c.plan(version(image)).CouldStartFirst["shop_web"]; !slices.Equal(got, tt.want) {
+						c.Errorf("%s: got %q, want %q", image, got, tt.want)
+					}
+					c.deploy(version(image), project.Succeeded)
+				}
+
+				if got := c.plan(version("v2")).CouldStartFirst; len(got) > 0 {
+					c.Errorf("a plan without changes has %q", got)
+				}
+			})
+		})
+	}
+}
+
+func TestAnImageOfAnotherPlatform(t *testing.T) {
+	const want = "the image is for linux/arm64, not for linux/amd64: build it with --platform linux/amd64"
+
+	for _, tt := range []struct {
+		name    string
+		storage option
+	}{
+		{name: "without data", storage: binds()},
+		{name: "with a volume", storage: withVolume("data")},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				for id, arch := range map[string]string{"n0": "x86_64", "n1": "x86_64", "n2": "x86_64", "n3": "riscv64"} {
+					storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
+						Id: id, Hostname: id, Role: api.RoleWorker, Availability: "active", RpcAddr: id, FeatureLevel: api.FeatureLevel,
+						DescriptionJson: encode(swarm.NodeDescription{Platform: swarm.Platform{OS: "linux", Architecture: arch}}),
+					}}})
+				}
+				notOnRISCV := placed(`"Constraints":["node.id!=n3"]`)
+				c.deploy(shop(app("web", "v1", tt.storage, notOnRISCV)), project.Succeeded)
+
+				next := shop(app("web", "v2", tt.storage, notOnRISCV, placed(`"Platforms":[{"OS":"linux","Architecture":"arm64"}]`)))
+				tasks := c.plan(next).Changes[0].Tasks[0]
+				if !tasks.WrongPlatform || !strings.Contains(tasks.Unfit, want) || strings.Contains(tasks.Unfit, "skein volume") {
+					c.Errorf("got %+v", tasks)
+				}
+				c.deploy(next, project.RolledBack, "unsupported platform on ", want)
+
+				breaks := func(n project.PlanNotice) bool {
+					return n.Severity == project.Breaks && strings.Contains(n.Text, "--platform")
+				}
+				for arch, warns := range map[string]bool{"arm64": true, "amd64": false} {
+					global := app("agent", "v1", with(`"Mode":{"Global":{}}`), placed(`"Platforms":[{"Architecture":"`+arch+`"}]`))
+					if got := slices.ContainsFunc(c.plan(shop(global)).Notices, breaks); got != warns {
+						c.Errorf("a global service for %s warns: %t", arch, got)
+					}
+				}
+			})
+		})
+	}
+}
