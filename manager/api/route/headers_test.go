@@ -32,6 +32,8 @@ func TestResponseHeaders(t *testing.T) {
 		{"a line break at the end", labels{all + "A": "1\n"}, `">-"`},
 		{"a control character", labels{all + "A": "\x7f"}, "control characters"},
 		{"no name", labels{all: "1"}, "no header name"},
+		{"a value in place of a map", labels{Key(0, "response-headers"): "X-A: 1"}, "each header needs"},
+		{"the same for all routes", labels{Label + ".response-headers": "X-A: 1"}, "each header needs"},
 		{"a colon in the name", labels{all + "A:": "1"}, "no header name"},
 		{"framing", labels{all + "content-length": "1"}, "the real Content-Length"},
 		{"framing removed", labels{all + "Sec-WebSocket-Accept": ""}, "leave it out"},

@@ -71,6 +71,11 @@ func Explain(on Object, label string) string {
 	if s := elsewhere(on, label); s != nil {
 		return "unknown option here: it belongs " + s.place()
 	}
+	// The option is right, but was given a list or a text, so its label lacks the header's name.
+	if m, known := Find(on, label+".NAME"); known && m.Setting == RouteResponseHeader.Setting {
+		return `each header needs a key of its own: write "response-headers: {NAME: VALUE}" in a Compose file, ` +
+			`--route-header "NAME: VALUE" in a command, or end the label with ".NAME"`
+	}
 	if keys := Keys(on, label); len(keys) > 0 {
 		return "unknown option: it takes no value, but the keys " + strings.Join(keys, ", ")
 	}
