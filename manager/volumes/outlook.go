@@ -34,6 +34,7 @@ type prospect struct {
 	writes     bool
 	wait       string
 	holds      bool   // it is anonymous, and its task waits for it once it is written
+	image      string // of that task
 	formerName string // under which it has its data so far
 }
 
@@ -71,6 +72,7 @@ func (o *Outlook) Add(svc *store.Service, changes bool) {
 			}
 			if n.Kind == volume.Unnamed {
 				p.holds = o.willHold(svc, n.Name)
+				p.image = containerOf(svc.Spec).Image
 				p.changes = p.changes || p.holds && o.BeginsHolding
 			}
 			if r := o.c.renamingTo(svc, svc.Spec, n.Name); r != nil {
@@ -206,7 +208,7 @@ func (p *prospect) note(c *Catalog, name string) (_ string, always bool) {
 	case p.formerName != "":
 		return "it is volume " + p.formerName + " under a new name", false
 	case p.kind == volume.Unnamed:
-		return volume.NoteOnAnonymous(p.holds), false
+		return volume.NoteOnAnonymous(p.image, p.holds), false
 	case len(sharing) == 0 || !p.writes:
 	case len(slices.Compact(nodes)) > 1:
 		return fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, shellquote.Word(name), store.LabelVolumeHome), true

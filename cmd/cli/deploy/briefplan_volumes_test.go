@@ -8,7 +8,7 @@ import (
 )
 
 func TestBriefPlanShowsWhenAnAnonymousVolumeBeginsToHold(t *testing.T) {
-	kept := volume.Planned{Name: volume.UnnamedName("shop_web", 1, "/data"), Kind: volume.Unnamed, Effect: volume.Kept, Note: volume.NoteOnAnonymous(true)}
+	kept := volume.Planned{Name: volume.UnnamedName("shop_web", 1, "/data"), Kind: volume.Unnamed, Effect: volume.Kept, Note: volume.NoteOnAnonymous("web", true)}
 	for _, test := range []struct {
 		name    string
 		changes []project.Change

@@ -42,7 +42,7 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 			}
 			if !mounted && !slices.ContainsFunc(plan.Volumes, func(v volume.Planned) bool { return v.Name == name }) {
 				holds := slices.Contains(plan.WaitForAnonymous, spec.Name) && !volume.IsCache(c.Image, target)
-				plan.Volumes = append(plan.Volumes, volume.Planned{Name: name, Kind: volume.Unnamed, Effect: volume.CreatedEmpty, Note: volume.NoteOnAnonymous(holds)})
+				plan.Volumes = append(plan.Volumes, volume.Planned{Name: name, Kind: volume.Unnamed, Effect: volume.CreatedEmpty, Note: volume.NoteOnAnonymous(c.Image, holds)})
 			}
 		}
 	}

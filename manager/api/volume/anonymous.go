@@ -49,12 +49,17 @@ func IsCachePath(target string) bool {
 	return path.Base(target) == "node_modules" || slices.ContainsFunc(cachePaths, isWithin)
 }
 
-// NoteOnAnonymous is what a plan says of an anonymous volume, given whether a task that has written to it waits for it.
-func NoteOnAnonymous(holds bool) string {
-	if holds {
-		return "anonymous volume: once its task has written to it, the task waits for this node. To let it start empty on another, set the label skein.volume.home=off"
+// NoteOnAnonymous is what a plan says of an anonymous volume of an image, given whether a task that has written to it waits for it.
+func NoteOnAnonymous(image string, holds bool) string {
+	if !holds {
+		return "anonymous volume: its replica keeps it across deploys, but it does not survive its node. Name it if it holds data"
 	}
-	return "anonymous volume: its replica keeps it across deploys, but it does not survive its node. Name it if it holds data"
+
+	// A database must not be advised to start empty.
+	if database, found := DatabaseOf(image); found {
+		return "anonymous volume: once " + database.Product + " has written to it, the task stays on that node"
+	}
+	return "anonymous volume: once its task has written to it, the task stays on that node. If it may start empty on another, set the label skein.volume.home=off"
 }
 
 // NoteOnScratchFolder is what a plan says of a folder such as ./logs, if its services have no other data.

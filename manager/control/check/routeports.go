@@ -6,6 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
@@ -36,10 +37,24 @@ func publishes(spec *swarm.ServiceSpec, port uint32) bool {
 func checkPublished(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	for _, port := range webPorts {
 		if publishes(spec, port) && anyRoute(tx) && !slices.ContainsFunc(tx.Services(), func(s *store.Service) bool { return publishes(s.Spec, port) }) {
-			return errkind.Conflict("service %s: port %d/tcp serves the cluster's routes: give the service a route, or publish another port", spec.Name, port)
+			return errkind.Conflict("service %s: port %d/tcp serves the cluster's routes: %s", spec.Name, port, adviceOnProxyPort(spec))
 		}
 	}
 	return nil
+}
+
+// adviceOnProxyPort names only the steps that a service still lacks.
+func adviceOnProxyPort(spec *swarm.ServiceSpec) string {
+	unpublish := "do not publish the port"
+	if spec.Labels[api.StackLabel] != "" {
+		// An override file adds to the list of ports, so leaving the port out there is not enough.
+		unpublish = `remove the port from "ports" (in an override file, "ports: !reset []" removes all)`
+	}
+
+	if len(route.Of(spec.Labels)) > 0 {
+		return "the service has a route, so " + unpublish
+	}
+	return "give the service a route and " + unpublish + ", or publish another port"
 }
 
 // takenPorts names who keeps the proxies from their ports.
