@@ -144,7 +144,7 @@ var (
 		Help:  "Requests a second for each replica."})
 	AutoscaleConcurrency = add(autoscale, "concurrency", positive(), Setting{
 		Title: "concurrency target",
-		Help:  "Open requests and WebSockets for each replica."})
+		Help:  "Open requests for each replica. WebSockets count only on routes without max-concurrency."})
 	AutoscaleLatency = add(autoscale, "latency", duration(time.Millisecond, time.Hour), Setting{
 		Title: "latency target",
 		Help:  "The 95th percentile of the time to a response's header."})
