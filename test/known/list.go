@@ -1,18 +1,6 @@
 package known
 
-// scripts begins the name of the test of a file in test/inproc/sim/data/testdata.
-const scripts = "TestRolloutScripts/"
-
 var failures = []failure{{
-	limit: "a node that is out of memory can pause a good update",
-	rule:  "every service runs in the end",
-	sometimes: []string{
-		scripts + "low-memory-pauses-rollback.script", // seed 550659
-		scripts + "low-memory-pauses-update.script",   // seed 551431
-		scripts + "low-memory-pauses-rotation.script", // seed 551531
-		"TestRollouts/seed=98048000067",               // the only node kills the tasks of a deploy and of its rollback
-	},
-}, {
 	limit: "an update can exceed its parallelism while tasks compete for a host port",
 	rule:  "I10",
 	always: []string{

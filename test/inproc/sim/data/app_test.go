@@ -58,6 +58,7 @@ type process struct {
 	stopAt      time.Time // when it will have obeyed its signal
 	sick        sickness
 	crashed     bool
+	outOfMemory bool // it crashed because its node had no memory
 	slow        bool // it has a long request open
 	unwanted    bool // the leader has ordered it to stop
 }
@@ -178,6 +179,7 @@ func (c appController) Ready(ctx context.Context) (string, error) {
 			return
 		}
 		if isKilled {
+			p.outOfMemory = true
 			c.crash(p)
 			return
 		}

@@ -92,6 +92,12 @@ func (w *world) describe(host string) []byte {
 }
 
 func (r *rollouts) run(*people, uint64) {
+	r.playSteps()
+	r.finish()
+}
+
+// playSteps deploys the stack, and performs the steps of the script.
+func (r *rollouts) playSteps() {
 	secret := swarm.SecretSpec{Annotations: swarm.Annotations{Name: "key"}, Data: []byte("key0")}
 	if _, err := r.term.control.CreateDependency(r.ctx, &api.DependencyRequest{Kind: store.KindSecret, SpecJson: encode(secret)}); err != nil {
 		panic(err)
@@ -112,7 +118,6 @@ func (r *rollouts) run(*people, uint64) {
 		}
 		r.verdict = lastVerdict{} // Any step may be a new cause.
 	}
-	r.finish()
 }
 
 // wait lets time pass. Once a second, faults that are due end, requests arrive, and the judge looks.
@@ -156,7 +161,7 @@ func (r *rollouts) finish() {
 		}
 	})
 	for _, service := range shopServices {
-		if !r.waitFor(func(tx store.ReadTx) bool { return r.hasEnded(tx, service) }) {
+		if !r.settles(service) {
 			r.locked(func() { r.violate(comesBack, "%s does not settle: %v", service, r.serving(service)) })
 		}
 	}
@@ -381,7 +386,7 @@ func (r *rollouts) restartService(service string) error {
 	if r.open == nil || r.open.deployID == "" {
 		return errNothing
 	}
-	return r.updateService(service, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) { spec.TaskTemplate.ForceUpdate++ })
+	return r.forceUpdate(service)
 }
 
 func (r *rollouts) scaleTo(service string, replicas int) error {
