@@ -106,7 +106,7 @@ func (s *service) startFailure(t api.Task) Finding {
 		}
 		return problem("command", s.update("--entrypoint {}", need("PROGRAM")).WithNote(script), "the command is missing in the image, or cannot be executed")
 	}
-	return problem("start", s.update("--force").WithNote("Fix the cause first: this command only retries."), "node %s cannot run the task", host)
+	return problem("start", s.retry().WithNote("Fix the cause first: this command only retries."), "node %s cannot run the task", host)
 }
 
 // missingInterpreter explains a script that is there, and whose first line names a program that is not.

@@ -108,8 +108,14 @@ func (s *service) withLoad(f Finding, open route.Traffic) Finding {
 	replicas := float64(s.servingReplicas())
 	atTasks := max(0, open.InFlight-open.Held-open.Queued)
 
-	const text = "for each replica, through all nodes: %.1f arrivals/s, %.1f responses/s, %.0f open requests"
-	figures := fmt.Sprintf(text, rates.Arrivals/replicas, rates.Responses/replicas, float64(atTasks)/replicas)
+	openPerReplica := math.RoundToEven(float64(atTasks) / replicas)
+	noun := "requests"
+	if openPerReplica == 1 {
+		noun = "request"
+	}
+
+	const text = "for each replica, through all nodes: %.1f arrivals/s, %.1f responses/s, %.0f open %s"
+	figures := fmt.Sprintf(text, rates.Arrivals/replicas, rates.Responses/replicas, openPerReplica, noun)
 	if open.Queued > 0 {
 		figures += fmt.Sprintf(", %.0f in the queue", float64(open.Queued)/replicas)
 	}

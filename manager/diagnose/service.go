@@ -80,7 +80,7 @@ func interrupted(t api.Task) bool {
 
 // interruption explains such a task.
 func (s *service) interruption(t api.Task) Finding {
-	fix := s.update("--force").WithNote("That runs it again, if its restart policy does not.")
+	fix := s.retry().WithNote("That runs it again, if its restart policy does not.")
 	if t.Cause() == reason.ByOperator {
 		return problem("interrupted", fix, "its container on node %s was stopped by hand", s.hostOf(t.NodeID))
 	}
@@ -99,7 +99,10 @@ func (s *service) isJob() bool {
 	return s.Spec.Mode.ReplicatedJob != nil || s.Spec.Mode.GlobalJob != nil
 }
 
-// update is the Fix "skein service update" with flags.
+// retry is the Fix that replaces the tasks. It changes nothing that a Compose file holds.
+func (s *service) retry() Fix { return run("skein service update --force {}", s.Spec.Name) }
+
+// update is the Fix "skein service update" with flags that change what a Compose file holds.
 func (s *service) update(flags string, args ...any) Fix {
 	fix := run("skein service update "+flags+" {}", append(args, s.Spec.Name)...)
 	if stack := s.Spec.Labels[stackLabel]; stack != "" {
@@ -153,9 +156,9 @@ func (s *service) check() []Finding {
 		// It was paused for its answers. A forced update would find its tasks healthy, and replace those that work.
 		found = append(found, problem("update-paused", run("skein service rollback {}", s.Spec.Name), "%s", u.Message))
 	case u.State == swarm.UpdateStatePaused && len(found) == 0:
-		found = append(found, problem("update-paused", s.update("--force").WithNote("Or roll back: skein service rollback %s", shellquote.Word(s.Spec.Name)), "%s", u.Message))
+		found = append(found, problem("update-paused", s.retry().WithNote("Or roll back: skein service rollback %s", shellquote.Word(s.Spec.Name)), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackPaused && len(found) == 0:
-		found = append(found, problem("update-paused", s.update("--force"), "%s", u.Message))
+		found = append(found, problem("update-paused", s.retry(), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackCompleted:
 		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", shellquote.Word(s.Spec.Name)), "%s", describeRollback(u.Message)))
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/volumes"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
@@ -17,7 +18,7 @@ import (
 
 // printBriefPlan is printPlan without --verbose: what will change, how, and then what needs attention.
 func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
-	printBriefChanges(w, misfitsFirst(p.Changes))
+	printBriefChanges(w, misfitsFirst(r.foldChosenOrders(p.Changes)))
 	notable := notableVolumes(p)
 	volumes.PrintPlanned(w, withoutBackupNotes(notable))
 	if p.Rollout != "" {
@@ -152,7 +153,9 @@ func joinNewFiles(changes []project.Change) (joined []project.Change) {
 
 // printFacts uses one line if that fits a terminal, and otherwise one for each fact.
 func printFacts(w io.Writer, heading string, facts []string) {
-	const columns = 100
+	const longestLine = 100
+	columns := min(cmp.Or(output.Width(w), longestLine), longestLine)
+
 	line := heading + ": " + strings.Join(facts, "; ")
 	if len(facts) > 0 && utf8.RuneCountInString(line) <= columns {
 		fmt.Fprintln(w, printable.Line(line))

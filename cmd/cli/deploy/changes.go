@@ -15,6 +15,9 @@ import (
 )
 
 func (r *run) printPlan(w io.Writer, p project.Plan) {
+	w = wrapped{w}
+	p.Notices = slices.Concat(p.Notices, r.unsaved)
+
 	if !r.verbose {
 		r.printBriefPlan(w, p)
 		return
@@ -139,8 +142,8 @@ func printChanges(w io.Writer, changes []project.Change) {
 		}
 		for _, f := range withoutRespellings(c.Fields) {
 			if match, known := setting.Find(setting.Service, strings.TrimPrefix(f.Path, "Labels.")); known && f.Title != "" {
-				f.Old = cmp.Or(f.Old, match.Show(""))
-				f.New = cmp.Or(f.New, match.Show(""))
+				f.Old = showSetting(match, f.Old)
+				f.New = showSetting(match, f.New)
 			}
 			path := strings.TrimPrefix(f.Path, "TaskTemplate.")
 			if !strings.HasPrefix(path, "ContainerSpec.Labels") { // the service has labels too
@@ -157,6 +160,14 @@ func printChanges(w io.Writer, changes []project.Change) {
 			fmt.Fprintf(w, "    one at a time until the first has passed its monitor time, then up to %d at once\n", c.Batch)
 		}
 	}
+}
+
+// showSetting returns one side of a changed setting. In a field, a label that is there but empty is a pair of quotes.
+func showSetting(match setting.Match, value string) string {
+	if match.Setting == setting.RouteResponseHeader.Setting && value == `""` {
+		return "(removed from responses)"
+	}
+	return cmp.Or(value, match.Show(""))
 }
 
 func taskLine(t project.TaskChange) string {

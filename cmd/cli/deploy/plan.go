@@ -40,7 +40,7 @@ func planCommand(c daemon.Client) *cobra.Command {
 		if err := r.showPlan(plan); err != nil || len(plan.Changes) == 0 {
 			return err
 		}
-		fmt.Fprintf(r.log(), "To apply exactly this plan, run %q with the same arguments.\n", next)
+		fmt.Fprintf(wrapped{r.log()}, "To apply exactly this plan, run %q with the same arguments.\n", next)
 		return nil
 	}
 	return cmd

@@ -51,6 +51,7 @@ type run struct {
 	breakages     string // the lines of the plan that the verdict repeats
 
 	noticesOfFiles []project.PlanNotice   // see stack.Deployment.Notices
+	unsaved        []project.PlanNotice   // see unsavedDatabases; shown with the plan, but no part of its JSON
 	unchecked      []imagecheck.Unchecked // see stack.Deployment.UncheckedImages
 	deployment     *stack.Deployment      // remembers its lookups of images
 
@@ -134,7 +135,7 @@ func (r *run) warn(warnings []string) {
 	for _, text := range warnings {
 		if !r.warned[text] {
 			r.warned[text] = true
-			fmt.Fprintln(r.cmd.ErrOrStderr(), printable.Text(text))
+			fmt.Fprintln(wrapped{r.cmd.ErrOrStderr()}, printable.Text(text))
 		}
 	}
 }

@@ -47,6 +47,10 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 		}
 	}
 
+	if r.deployment.Preview == nil { // The data of a preview is meant to be thrown away.
+		r.unsaved = unsavedDatabases(p, plan.Volumes)
+	}
+
 	for _, notice := range slices.Concat(r.noticesOfFiles, r.deployment.OrderAdvice(plan)) {
 		plan.Notices = append(plan.Notices, notice)
 		plan.Warnings = append(plan.Warnings, notice.Text)

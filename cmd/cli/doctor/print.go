@@ -22,11 +22,14 @@ var findingTable = output.Table[checkup.Finding]{
 const maxAlike = 3
 
 func printFindings(w io.Writer, found []checkup.Finding) error {
+	const unbroken = 0 // for logs, and for commands, which are pasted
+	width := output.Width(w)
+
 	var b strings.Builder
-	lines := func(prefix string, texts ...string) {
+	lines := func(width int, prefix string, texts ...string) {
 		for _, text := range texts {
 			if text != "" {
-				b.WriteString(printable.Line(prefix+text) + "\n")
+				b.WriteString(output.Wrap(printable.Line(prefix+text), width) + "\n")
 			}
 		}
 	}
@@ -45,11 +48,11 @@ func printFindings(w io.Writer, found []checkup.Finding) error {
 		if f.Fix.Done {
 			f.Severity, f.Fix = "fixed", checkup.Fix{}
 		}
-		lines(strings.ToUpper(f.Severity)+" "+f.Object+": ", f.Cause)
-		lines("  ", f.Details...)
-		lines("  | ", f.Logs...)
-		lines("  "+howToRun(f.Fix)+": ", f.Fix.Command)
-		lines("  ", f.Fix.Note)
+		lines(width, strings.ToUpper(f.Severity)+" "+f.Object+": ", f.Cause)
+		lines(width, "  ", f.Details...)
+		lines(unbroken, "  | ", f.Logs...)
+		lines(unbroken, "  "+howToRun(f.Fix)+": ", f.Fix.Command)
+		lines(width, "  ", f.Fix.Note)
 		b.WriteString("\n")
 	}
 	if isAllClear(found) {

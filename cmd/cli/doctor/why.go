@@ -57,7 +57,7 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 			for _, what := range a.Checked {
 				fmt.Fprintln(w, "  checked:", printable.Line(what))
 			}
-			fmt.Fprintln(w, `If requests still fail, run "skein doctor" to check the nodes and the network between them.`)
+			fmt.Fprintln(w, output.Wrap(`If requests still fail, run "skein doctor" to check the nodes and the network between them.`, output.Width(w)))
 		}
 		return verdict(a.Findings, err)
 	}

@@ -12,7 +12,7 @@ import (
 
 // Confirm asks a question on standard error, and reports whether the answer is yes.
 func Confirm(cmd *cobra.Command, question string) (bool, error) {
-	word, err := Ask(cmd, question+" [y/N] ")
+	word, err := Ask(cmd, Wrap(question+" [y/N]", Width(cmd.ErrOrStderr()))+" ")
 	return strings.EqualFold(word, "y") || strings.EqualFold(word, "yes"), err
 }
 

@@ -3,6 +3,7 @@ package stack
 import (
 	"io"
 
+	"skein/cmd/cli/output"
 	"skein/manager/api/redact"
 	"skein/manager/api/variables"
 )
@@ -40,7 +41,10 @@ type hidingWriter struct {
 
 func (w hidingWriter) Write(text []byte) (int, error) {
 	hidden := w.deployment.confidential(w.source).Message(string(text))
-	if _, err := io.WriteString(w.deployment.cli.Err(), hidden); err != nil {
+
+	// Wrapping comes second: a value that is broken over two lines would not be found.
+	to := w.deployment.cli.Err()
+	if _, err := io.WriteString(to, output.Wrap(hidden, output.Width(to))); err != nil {
 		return 0, err
 	}
 	return len(text), nil

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
@@ -35,7 +36,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 	}
 	keptTags := map[string]bool{} // the services whose digest is not what the registry says now
 	var notes []stackfile.Note
-	defer func() { fmt.Fprint(d.cli.Err(), stackfile.Format(notes)) }()
+	defer func() { fmt.Fprint(d.cli.Err(), output.Wrap(stackfile.Format(notes), output.Width(d.cli.Err()))) }()
 	for key, spec := range sorted(s.Services) {
 		service := project.Service{Spec: *spec, DependsOn: map[string]string{}}
 		for other, condition := range s.dependsOn[key] {

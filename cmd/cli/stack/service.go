@@ -61,6 +61,7 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	if orZero(c.Deploy.UpdateConfig).Order == "" && orZero(spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst {
 		c.stack.unordered = append(c.stack.unordered, c.Name)
 	}
+	c.noteWrittenConfigs()
 	c.addDependencies()
 	c.addBuild()
 	c.addPullPolicy()

@@ -42,6 +42,8 @@ type Stack struct {
 	unordered []string          // start-first services for which the files name no order
 	pullOnce  []string          // services whose pull_policy keeps the deployed image
 
+	withUpdateConfig, withRollbackConfig []string // services for which the files have that key
+
 	maskingHooks []string // also those that are not enabled
 
 	// keptImages has, for the services of a Text whose image is built, a deployed task with that image.

@@ -100,10 +100,10 @@ func printPlan(w io.Writer, plan volume.Plan) {
 		}
 	}
 	for _, p := range plan.Diverged[:min(len(plan.Diverged), maxDiverged)] {
-		lines = append(lines, "differs: "+p.String())
+		lines = append(lines, "other:   different data is in "+p.String())
 	}
 	if more := len(plan.Diverged) - maxDiverged; more > 0 {
-		lines = append(lines, fmt.Sprintf(`differs: %d more, see "skein volume history"`, more))
+		lines = append(lines, fmt.Sprintf(`other:   %d more, see "skein volume history"`, more))
 	}
 	for _, note := range plan.Notes {
 		lines = append(lines, "note:    "+note)

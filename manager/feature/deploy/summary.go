@@ -173,7 +173,7 @@ func keepsSetting(f project.Field, all []project.Field) bool {
 
 func describeField(f project.Field) string {
 	if match, known := matchSetting(f); known && f.Title != "" {
-		return fromTo(f.Title+":", cmp.Or(f.Old, match.Show("")), cmp.Or(f.New, match.Show("")))
+		return fromTo(f.Title+":", showSetting(match, f.Old), showSetting(match, f.New))
 	}
 	switch f.Path {
 	case composekey.InContainer + "Image":
@@ -184,6 +184,14 @@ func describeField(f project.Field) string {
 		return "restarted"
 	}
 	return fromTo(composekey.Of(f.Path), composekey.Value(f.Path, f.Old), composekey.Value(f.Path, f.New))
+}
+
+// showSetting returns one side of a changed setting. In a field, a label that is there but empty is a pair of quotes.
+func showSetting(match setting.Match, value string) string {
+	if match.Setting == setting.RouteResponseHeader.Setting && value == `""` {
+		return "(removed from responses)"
+	}
+	return cmp.Or(value, match.Show(""))
 }
 
 func fromTo(subject, before, after string) string {
