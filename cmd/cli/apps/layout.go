@@ -1,12 +1,12 @@
-// This file fits the output of "status" into a fixed width, so that it reads the same in a terminal, a CI log and a chat.
+// This file fits the output of "status" into the terminal. In a pipe the width is fixed, so that it reads well in a CI log or a chat.
 
 package apps
 
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"skein/cmd/cli/output"
@@ -26,35 +26,95 @@ const (
 	versionColumn = 4
 )
 
-// printFitted prints a list that is filtered already. If its table is too wide, the addresses move below it, and then images lose their
-// beginning. Names and addresses are never cut, because people copy them.
+// terminalWidth is a variable for tests, which have no terminal.
+var terminalWidth = output.Width
+
+func widthOf(w io.Writer) int {
+	if width := terminalWidth(w); width > 0 {
+		return min(width, maxWidth)
+	}
+	return maxWidth
+}
+
+// printFitted prints a list that is filtered already.
 func printFitted[T any](w io.Writer, o *output.Options, table output.Table[T], list []T, addressesOf func(T) []string) error {
 	if !o.IsTable() {
 		return table.Print(w, o, list)
 	}
-	rows := [][]string{slices.Clone(table.Header)}
-	addresses := [][]string{{table.Header[0], table.Header[addressColumn]}}
+
+	rows := [][]string{table.Header}
+	addresses := [][]string{{table.Header[addressColumn]}}
 	for _, item := range list {
-		row := table.Row(item)
-		rows = append(rows, row)
-		for _, address := range addressesOf(item) {
-			addresses = append(addresses, []string{row[0], address})
-		}
-	}
-	if tableWidth(rows) <= maxWidth {
-		return printRows(w, rows)
+		rows = append(rows, table.Row(item))
+		addresses = append(addresses, addressesOf(item))
 	}
 
-	otherColumns := tableWidth(rows) - columnWidth(rows, addressColumn) - columnGap - columnWidth(rows, versionColumn)
+	for i, part := range splitTable(rows, addresses, widthOf(w)) {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		if err := printRows(w, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// splitTable takes the addresses of each row. If the table is too wide, they move below it, then images lose their beginning, and then
+// the last columns move below too. Names and addresses are never cut, because people copy them.
+func splitTable(rows, addresses [][]string, width int) [][][]string {
+	if tableWidth(rows) <= width {
+		return [][][]string{rows}
+	}
+
+	end := len(rows[0])
+	for end > versionColumn+1 && tableWidth(upperTable(rows, end, width)) > width {
+		end--
+	}
+	tables := [][][]string{upperTable(rows, end, width)}
+
+	var onlyAddresses, onlyMoved, both [][]string
 	for i, row := range rows {
-		row[versionColumn] = keepEnd(row[versionColumn], max(maxWidth-otherColumns, minVersionWidth))
-		rows[i] = slices.Delete(row, addressColumn, addressColumn+1)
+		name, moved := row[0], row[end:]
+		onlyMoved = append(onlyMoved, append([]string{name}, moved...))
+		for _, address := range addresses[i] {
+			onlyAddresses = append(onlyAddresses, []string{name, address})
+			both = append(both, append([]string{name, address}, moved...))
+		}
+		if len(addresses[i]) == 0 {
+			both = append(both, append([]string{name, "-"}, moved...))
+		}
 	}
-	if err := printRows(w, rows); err != nil || len(addresses) == 1 {
-		return err
+
+	hasMoved := end < len(rows[0])
+	hasAddresses := len(onlyAddresses) > 1
+	if hasMoved && hasAddresses && tableWidth(both) <= width {
+		return append(tables, both)
 	}
-	fmt.Fprintln(w)
-	return printRows(w, addresses)
+	if hasMoved {
+		tables = append(tables, onlyMoved)
+	}
+	if hasAddresses {
+		tables = append(tables, onlyAddresses)
+	}
+	return tables
+}
+
+// upperTable returns the columns before end, without the addresses, and with the images cut to fit.
+func upperTable(rows [][]string, end, width int) (upper [][]string) {
+	for _, row := range rows {
+		upper = append(upper, slices.Concat(row[:addressColumn], row[versionColumn:end]))
+	}
+
+	const version = versionColumn - 1
+	room := width - tableWidth(upper) + columnWidth(upper, version)
+	for _, row := range upper {
+		// An image is one word, unlike a revision with its state.
+		if !strings.Contains(row[version], " ") {
+			row[version] = keepEnd(row[version], max(room, minVersionWidth))
+		}
+	}
+	return upper
 }
 
 // printRows takes the header as the first row.
@@ -86,20 +146,17 @@ func keepEnd(text string, width int) string {
 	return "…" + string(runes[len(runes)-width+1:])
 }
 
-// unbreakable matches a command or a word, with the spaces before it. A command ends with its quote or its clause.
-var unbreakable = regexp.MustCompile(`( *)("skein [^"]*"\S*|skein(?: \S*[^\s.,;])+\S*|\S+)`)
-
-// printWrapped escapes a text, and continues it on indented lines. A command stays on one line, so that it can be copied.
+// printWrapped escapes a text, and continues it on indented lines.
 func printWrapped(w io.Writer, text string) {
-	var line string
-	for _, match := range unbreakable.FindAllStringSubmatch(printable.Line(text), -1) {
-		spaces, word := match[1], match[2]
-		if line != "" && utf8.RuneCountInString(line+spaces+word) > maxWidth {
-			fmt.Fprintln(w, line)
-			line = ""
-			spaces = "    "
-		}
-		line += spaces + word
+	fmt.Fprintln(w, output.Wrap(printable.Line(text), widthOf(w)))
+}
+
+// printShortened escapes a text, and prints the words that fit on one line.
+func printShortened(w io.Writer, text string) {
+	const mark = " ..."
+	line, _, isCut := strings.Cut(output.Wrap(printable.Line(text), widthOf(w)-len(mark)), "\n")
+	if isCut {
+		line += mark
 	}
 	fmt.Fprintln(w, line)
 }

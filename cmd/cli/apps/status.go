@@ -136,7 +136,7 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		reads := daemon.Reads("/services", appsPath(cmp.Or(args...)), endpoint.ListCertificates.Path, "/info")
 		if len(args) == 0 && o.IsTable() {
-			reads = append(reads, daemon.Read{Path: endpoint.ListConditions.Path})
+			reads = append(reads, daemon.Reads(endpoint.ListConditions.Path, endpoint.ListVolumes.Path)...)
 		}
 		d.ReadAhead(cmd, reads...)
 
@@ -144,81 +144,37 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var shown []service
-		if len(args) > 0 {
-			shown, err = showOne(cmd, o, apps, args[0])
-		} else {
-			shown, err = showAll(cmd, o, apps)
+
+		switch {
+		case len(args) > 0:
+			return printDetails(cmd, o, apps, args[0])
+		case !o.IsTable():
+			return appTable.Print(cmd.OutOrStdout(), o, apps)
 		}
-		if err != nil || !o.IsTable() {
-			return err
-		}
-		printStops(cmd.OutOrStdout(), apps, shown)
-		printUnsavedFiles(cmd.OutOrStdout(), apps, shown)
-		printStuckDeploys(cmd.OutOrStdout(), apps, shown)
-		for _, s := range shown {
-			printReasons(cmd.OutOrStdout(), s.Service)
-		}
-		if len(args) == 0 {
-			return warnOfOtherConditions(d, cmd)
-		}
-		printSurvival(cmd.OutOrStdout(), shown)
-		return nil
+
+		all, readErr := readCauses(d, cmd) // The table is of use without them.
+		return cmp.Or(printOverview(cmd, o, apps, all), readErr)
 	}
 	return cmd
 }
 
-func printReasons(w io.Writer, s health.Service) {
-	if len(s.Reasons) == 0 {
-		return
+func printDetails(cmd *cobra.Command, o *output.Options, apps []app, name string) error {
+	shown, err := showOne(cmd, o, apps, name)
+	if err != nil || !o.IsTable() {
+		return err
 	}
-	var log, cause string
-	fmt.Fprintln(w)
-	for _, r := range s.Reasons {
-		printWrapped(w, s.Name+": "+r.Text)
-		log = cmp.Or(log, r.Log)
-		cause = cmp.Or(cause, r.Cause)
-	}
-	if log != "" {
-		printWrapped(w, "  Log: "+log)
-	}
-	if cause != "" {
-		printWrapped(w, "  Cause: "+cause)
-	}
-	fmt.Fprintln(w, "  See: skein why", printable.Line(s.Name))
+
+	printRemarks(cmd.OutOrStdout(), apps, shown)
+	printReasons(cmd.OutOrStdout(), shown)
+	printSurvival(cmd.OutOrStdout(), shown)
+	return nil
 }
 
-// warnOfOtherConditions prints the conditions that no service shows, such as those of nodes.
-func warnOfOtherConditions(d daemon.Client, cmd *cobra.Command) error {
-	var conditions []health.Condition
-	err := d.Get(cmd, endpoint.ListConditions.Path, &conditions)
-	// Older managers have no such list, and they keep the routes that they do not know to admins.
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsPermissionDenied(err) {
-		return nil
-	}
-	shown := map[string]bool{}
-	for _, c := range conditions {
-		if c.ObjectType == "service" {
-			shown[c.Text] = true
-		}
-	}
-	for _, c := range conditions {
-		if !shown[c.Text] && c.State != health.Healthy {
-			printWrapped(cmd.ErrOrStderr(), "warning: "+c.Text)
-		}
-	}
-	return err
-}
-
-func showAll(cmd *cobra.Command, o *output.Options, apps []app) (shown []service, _ error) {
-	apps, err := appTable.Filter(o, apps)
-	if err != nil {
-		return nil, err
-	}
-	for _, a := range apps {
-		shown = append(shown, a.Services...)
-	}
-	return shown, printFitted(cmd.OutOrStdout(), o, appTable, apps, app.mainAddress)
+// printRemarks explains the table's words "stopped", "partial" and "stuck".
+func printRemarks(w io.Writer, apps []app, shown []service) {
+	printStops(w, apps, shown)
+	printUnsavedFiles(w, apps, shown)
+	printStuckDeploys(w, apps, shown)
 }
 
 func showOne(cmd *cobra.Command, o *output.Options, apps []app, name string) (shown []service, _ error) {

@@ -1,0 +1,23 @@
+package output
+
+import "testing"
+
+func TestWrap(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		width      int
+		want       string
+	}{
+		{"no terminal", "one two", 0, "one two"},
+		{"each line by itself", "one two three\nfour\n", 9, "one two\n    three\nfour\n"},
+		{"a command stays whole", "Now see: skein why shop", 20, "Now see:\n    skein why shop"},
+		{"a command that is too long", "skein why shop", 10, "skein why\n    shop"},
+		{"a word that is too long", "unbreakable", 5, "unbreakable"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if got := Wrap(c.text, c.width); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
