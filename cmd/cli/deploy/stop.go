@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/folder"
 	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
@@ -27,7 +28,7 @@ const stopPoll = 250 * time.Millisecond
 
 func stopCommand(c daemon.Client) *cobra.Command {
 	return &cobra.Command{
-		Use: "stop STACK", Short: "End the tasks of a stack, and keep everything else", Args: cobra.ExactArgs(1),
+		Use: "stop STACK", Short: "End the tasks of a stack, and keep everything else", Args: needsAppName,
 		Long: "End the tasks of a stack, dependents first, and keep everything else. Only \"skein stack start\" brings them back.\n" +
 			"Ctrl-C only detaches: the stop continues.",
 		RunE: func(cmd *cobra.Command, args []string) error { return newRun(c, cmd).stopStack(args[0]) },
@@ -36,7 +37,7 @@ func stopCommand(c daemon.Client) *cobra.Command {
 
 func startCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "start [OPTIONS] STACK", Short: "Start a stopped stack, and wait until it serves", Args: cobra.ExactArgs(1),
+		Use: "start [OPTIONS] STACK", Short: "Start a stopped stack, and wait until it serves", Args: needsAppName,
 		Long: "Start a stopped stack with the same version, replicas and data, and wait until it serves.\n" +
 			"Ctrl-C and the timeout only end the wait: the start continues.",
 	}
@@ -49,6 +50,17 @@ func startCommand(c daemon.Client) *cobra.Command {
 		return newRun(c, cmd).startStack(args[0], *timeout)
 	}
 	return cmd
+}
+
+// needsAppName only suggests the folder's app, because a stop in the wrong folder would be an outage.
+func needsAppName(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+
+	name := cmp.Or(folder.OnlyName(cmd.Context()), "NAME")
+	message := fmt.Sprintf("Name the app: skein stack %s %s", cmd.Name(), printable.Line(name))
+	return errors.New(message)
 }
 
 func (r *run) stopStack(stack string) error {

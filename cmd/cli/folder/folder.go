@@ -42,6 +42,15 @@ func App(d daemon.Client, cmd *cobra.Command) (string, error) {
 	return choose(d, cmd, deployed, "name the app")
 }
 
+// OnlyName returns the name of the current folder's app without asking the cluster. It is empty if there is none, or more than one.
+func OnlyName(ctx context.Context) string {
+	names, err := namesHere(ctx)
+	if err != nil || len(slices.Compact(names)) != 1 {
+		return ""
+	}
+	return names[0]
+}
+
 // namesHere returns the names that the current folder may be deployed under, the one from its Compose files first.
 func namesHere(ctx context.Context) ([]string, error) {
 	here, err := os.Getwd()
