@@ -103,7 +103,7 @@ func (s *service) lastChange() []Finding {
 			fix = fixVariables(*change)
 		}
 	}
-	return []Finding{advice("last-change", fix, "revision %d of %s changed %s", r.Number, strings.ToLower(printable.Time(r.CreatedAt)), strings.Join(checkup.Few(changes), ", "))}
+	return []Finding{advice("last-change", fix, "the last update of this service (%s) changed %s", strings.ToLower(printable.Time(r.CreatedAt)), strings.Join(checkup.Few(changes), ", "))}
 }
 
 // howToUndo says what to do if the last change of the service is at fault.
