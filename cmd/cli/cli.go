@@ -67,6 +67,7 @@ func newRoot(ver string) (*cobra.Command, *cliflags.ClientOptions) {
 		CompletionOptions:     cobra.CompletionOptions{HiddenDefaultCmd: true},
 	}
 	options, _ := dockercli.SetupRootCommand(root)
+	wrapHelp(root)
 	root.Annotations = nil // docker's pointer to its guides
 	root.SetVersionTemplate("Skein version {{.Version}}\n")
 	root.Flags().Lookup("context").Usage = `Context to connect with (default: that of "skein context use")`
@@ -120,6 +121,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 // Run executes the root with arguments and returns the exit code, docker's where docker has one.
 func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writer) int {
 	root.InitDefaultCompletionCmd() // a group too
+	visit(root, explainArgumentCount)
 	verbs.Guard(root)
 	allowDays(root)
 	root.SetArgs(args)

@@ -30,12 +30,13 @@ func adaptDocker(root *cobra.Command, docker *command.DockerCli) {
 	}
 	visit(root, func(c *cobra.Command) {
 		c.Short = ourName(c.Short)
-		c.Long = ourName(c.Long)
+		c.Long = strings.ReplaceAll(ourName(c.Long), "\n$ docker ", "\n  skein ")
 		c.Example = strings.ReplaceAll(c.Example, "docker ", "skein ")
 		if al, ok := c.Annotations["aliases"]; ok {
 			c.Annotations["aliases"] = strings.ReplaceAll(al, "docker ", "skein ")
 		}
 	})
+	child(root, "stack").Short = "Stop, start and remove apps"
 	for _, name := range []string{"init", "join-token"} {
 		if c := child(child(root, "swarm"), name); c != nil {
 			printsJoin(c, docker)

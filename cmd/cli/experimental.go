@@ -3,7 +3,7 @@ package cli
 import "github.com/spf13/cobra"
 
 // macOSNote is part of the root's help on macOS.
-const macOSNote = "\nThe macOS client is experimental: it is built for macOS, but has not been tested there.\n"
+const macOSNote = "\nThe macOS client is experimental: it has not been tested on macOS.\n"
 
 // clusterVolumeFlags are the flags of "volume create" that only apply to cluster volumes.
 var clusterVolumeFlags = []string{

@@ -12,23 +12,25 @@ import (
 
 const intro = `Usage:  skein [OPTIONS] COMMAND
 
-Skein runs containers on a cluster of Linux machines. It has the commands of docker, and more for deploying and operating apps.
+Skein runs containers on a cluster of Linux machines. It has the commands of
+docker, and more for deploying and operating apps.
 
 First steps:
 `
 
-const firstSteps = `  skein demo                                          See it all on this machine; nothing is left behind
-  skein dev up                                        A cluster of three nodes on this machine, to play with
-  skein machine add USER@HOST...                      Create a cluster of Linux machines over SSH
-  skein daemon                                        Run this machine's node, then "skein swarm init" or "skein swarm join"
-  skein deploy                                        Deploy the Compose file of this directory, then "skein status"
-  skein service create --name web -p 80:8080 IMAGE    Run a single service, then "skein scale web=10"
+const firstSteps = `  skein demo                       See it all here; nothing is left behind
+  skein dev up                     Start three nodes here, to play with
+  skein machine add USER@HOST...   Create a cluster of Linux machines over SSH
+  skein daemon                     Run a node here, then "skein swarm init"
+  skein deploy                     Deploy the Compose file of this directory
+  skein status                     See how your apps are doing
 `
 
 // clientSteps are for a system that cannot be a node.
-const clientSteps = `  skein machine add USER@HOST...      Create a cluster of Linux machines over SSH
-  skein -H ssh://USER@HOST node ls    Use an existing cluster; you can set SKEIN_HOST instead of -H
-  skein deploy                        Deploy the Compose file of this directory there, then "skein status"
+const clientSteps = `  skein machine add USER@HOST...     Create a cluster of Linux machines over SSH
+  skein -H ssh://USER@HOST node ls   Use an existing cluster (or set SKEIN_HOST)
+  skein deploy                       Deploy the Compose file of this directory
+  skein status                       See how your apps are doing
 `
 
 // groups is the order of the root's help; verbs that no group names come last.
@@ -36,9 +38,9 @@ var groups = []struct {
 	title string
 	names []string
 }{
-	{"Run apps", []string{"status", "deploy", "plan", "logs", "exec", "restart", "scale", "rollback", "ui"}},
+	{"Run apps", []string{"status", "deploy", "plan", "logs", "exec", "restart", "scale", "rollback", "stack", "ui"}},
 	{"Find out what is wrong", []string{"why", "doctor", "alert", "top", "requests", "grep", "audit"}},
-	{"Parts of apps", []string{"stack", "env", "preview", "service", "route", "certificate", "secret", "config", "cron", "autoscale", "network"}},
+	{"Parts of apps", []string{"env", "preview", "service", "route", "certificate", "secret", "config", "cron", "autoscale", "network"}},
 	{"Keep data", []string{"volume", "backup"}},
 	{"Cluster", []string{"machine", "node", "swarm", "cluster", "net", "upgrade", "user", "token", "page", "migrate", "daemon", "dev", "demo"}},
 	{"Containers of one node", []string{"run", "ps", "stop", "start", "rm", "inspect", "container"}},
@@ -75,7 +77,7 @@ func writeHelp(w io.Writer, root *cobra.Command) {
 		fmt.Fprintf(w, "\n%s:\n", title)
 		for _, c := range cmds {
 			shown[c.Name()] = true
-			fmt.Fprintf(w, "  %-11s %s\n", c.Name(), c.Short)
+			fmt.Fprintln(w, helpColumn(fmt.Sprintf("  %-11s ", c.Name()), c.Short))
 		}
 	}
 	for _, g := range groups {
@@ -94,26 +96,7 @@ func writeHelp(w io.Writer, root *cobra.Command) {
 		}
 	}
 	slices.Sort(rest)
-	fmt.Fprintf(w, "\nMore:\n  %s\n", wrap(rest, 100))
-	fmt.Fprintf(w, "\nOptions:\n%s", root.LocalFlags().FlagUsagesWrapped(110))
+	fmt.Fprintf(w, "\nMore:\n%s\n", helpColumn("  ", strings.Join(rest, ", ")))
+	fmt.Fprintf(w, "\nOptions:\n%s\n", helpFlags(root.LocalFlags()))
 	fmt.Fprint(w, "\nRun 'skein COMMAND --help' for more on a command.\n")
-}
-
-func wrap(words []string, width int) string {
-	var b strings.Builder
-	col := 0
-	for i, word := range words {
-		if i > 0 {
-			if col+len(word)+2 > width {
-				b.WriteString(",\n  ")
-				col = 0
-			} else {
-				b.WriteString(", ")
-				col += 2
-			}
-		}
-		b.WriteString(word)
-		col += len(word)
-	}
-	return b.String()
 }

@@ -18,3 +18,20 @@ func TestDownSuggestsStopAndRemove(t *testing.T) {
 		t.Errorf("got %+v, want a failure that suggests stack stop and stack rm", got)
 	}
 }
+
+func TestWordsOfOtherToolsReplaceGuesses(t *testing.T) {
+	for _, tc := range []struct{ name, want string }{
+		{"apps", "'skein status'"},
+		{"ssh", "'skein exec'"},
+		{"domains", "'skein route'"},
+		{"certs", "'skein certificate'"},
+		{"open", "'skein status' or 'skein ui'"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			got := skein(t, nil, tc.name)
+			if got.code != 1 || !strings.Contains(got.out, "Did you mean "+tc.want+"?") {
+				t.Errorf("got %+v, want a failure that suggests only %s", got, tc.want)
+			}
+		})
+	}
+}

@@ -74,8 +74,11 @@ func setReceiver(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME URL|-", Short: "Add or replace a receiver; with - the URL is read from standard input", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: daemon.Complete(d, receiversPath, func(r alert.Receiver) string { return r.Name }),
+		Long: `Add or replace a receiver. With - the URL is read from standard input.
+
+A webhook's format follows from its host. To choose one, end the URL with #format=NAME, such as teams, json, discord or google-chat.`,
 		Example: `  skein alert receiver set chat https://chat.example.com/hooks/TOKEN
-  skein alert receiver set team 'https://relay.example.com/TOKEN#format=teams'    # or json, discord, google-chat; default: by the host
+  skein alert receiver set team 'https://relay.example.com/TOKEN#format=teams'
   skein alert receiver set ops smtp://USER:PASSWORD@mail.example.com:587 --from skein@example.com --to ops@example.com`,
 	}
 	var r alert.Receiver

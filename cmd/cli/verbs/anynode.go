@@ -48,7 +48,7 @@ func onlyFlags(cmd *cobra.Command, ours string, others ...string) (err error) {
 // AddServiceExec lets exec take a service where no container has that name.
 func AddServiceExec(d daemon.Client, c *cobra.Command) {
 	all := c.Flags().Bool("all", false, "Run in every healthy task of the service, one after the other")
-	c.Use, c.Short = "exec [OPTIONS] CONTAINER|SERVICE [--] COMMAND [ARG...]", "Execute a command in a container, or in a healthy task of a service"
+	c.Use, c.Short = "exec [OPTIONS] CONTAINER|SERVICE [--] COMMAND [ARG...]", "Run a command in a container, or in a healthy task of a service"
 	exec := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		name, command := args[0], args[1:]

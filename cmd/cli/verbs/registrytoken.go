@@ -27,7 +27,7 @@ const RegistryTokensPath = "/skein/registry/tokens"
 
 // RegistryCommand is `skein registry`: the registry that every node has, and the cluster's credentials for others.
 func RegistryCommand(d daemon.Client) *cobra.Command {
-	cmd := &cobra.Command{Use: "registry", Short: "Manage this node's image registry and the cluster's logins to other registries"}
+	cmd := &cobra.Command{Use: "registry", Short: "Manage this node's registry and the cluster's logins to others"}
 	token := &cobra.Command{Use: "token", Short: "Make, list and remove the tokens that clients log in with"}
 	token.AddCommand(registryTokenCreate(d), daemon.ListCommand(d, "List the tokens, without their secrets", RegistryTokensPath, registryTokenTable),
 		removeCommand(d, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and the logins made with them", RegistryTokensPath))

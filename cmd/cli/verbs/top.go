@@ -40,7 +40,7 @@ type usage struct {
 func AddClusterTop(d daemon.Client, c *cobra.Command) {
 	once := c.Flags().Bool("no-stream", false, "Print the tasks once and quit")
 	service := c.Flags().String("service", "", "Show only the tasks of this service")
-	c.Use, c.Short, c.Args = "top [CONTAINER [ps OPTIONS]]", "Show what the tasks of the cluster use, or the processes of a container", cobra.ArbitraryArgs
+	c.Use, c.Short, c.Args = "top [CONTAINER [ps OPTIONS]]", "Show what the cluster's tasks use, or a container's processes", cobra.ArbitraryArgs
 	processes := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {

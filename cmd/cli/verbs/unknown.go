@@ -21,6 +21,40 @@ var synonyms = map[string][]string{
 	"deploy":  {"up"},
 }
 
+// otherToolsWords are commands of Compose, Heroku, Dokku, Kamal and Fly, with ours for the same job. They replace all guesses at the root.
+// Nearest must not know them: deploy --strict refuses a new stack whose name is near a command, and "app" or "proxy" is a good name.
+var otherToolsWords = map[string][]string{
+	"app":         {"skein status", "skein stack"},
+	"apps":        {"skein status"},
+	"bash":        {"skein exec"},
+	"cert":        {"skein certificate"},
+	"certs":       {"skein certificate"},
+	"console":     {"skein exec"},
+	"dashboard":   {"skein ui"},
+	"destroy":     {"skein stack rm"},
+	"details":     {"skein status"},
+	"domain":      {"skein route"},
+	"domains":     {"skein route"},
+	"down":        {"skein stack stop", "skein stack rm"},
+	"enter":       {"skein exec"},
+	"launch":      {"skein deploy"},
+	"letsencrypt": {"skein certificate"},
+	"metrics":     {"skein top"},
+	"open":        {"skein status", "skein ui"},
+	"proxy":       {"skein route", "skein port-forward"},
+	"redeploy":    {"skein deploy"},
+	"releases":    {"skein stack history"},
+	"server":      {"skein machine"},
+	"servers":     {"skein machine"},
+	"setup":       {"skein machine add"},
+	"shell":       {"skein exec", "skein dev shell"},
+	"ssh":         {"skein exec"},
+	"ssl":         {"skein certificate"},
+	"storage":     {"skein volume"},
+	"url":         {"skein status"},
+	"urls":        {"skein status"},
+}
+
 // Guard has a command and all groups below it refuse a word that is none of their verbs, and name the nearest one. Left alone, cobra prints
 // the help and exits with 0, which a script takes for done. Call it when the tree is complete.
 func Guard(cmd *cobra.Command) {
@@ -52,8 +86,8 @@ func Guard(cmd *cobra.Command) {
 func unknown(cmd *cobra.Command, word string) error {
 	text := fmt.Sprintf("%s: unknown command: %s %.100s\n\n", cmd.Root().Name(), cmd.CommandPath(), word)
 	near := Nearest(cmd, word)
-	if cmd.CommandPath() == "skein" && word == "down" { // Compose's verb is about an app, and the root's stop and rm take containers.
-		near = []string{"skein stack stop", "skein stack rm"}
+	if ours, ok := otherToolsWords[word]; ok && !cmd.HasParent() {
+		near = ours
 	}
 	if len(near) > 0 {
 		text += "Did you mean '" + strings.Join(near, "' or '") + "'?\n"
