@@ -1,5 +1,5 @@
 // Package demo shows Skein at work on one machine: a cluster of namespaces, a web app from a registry, scaling, a rolling update under
-// load, a node's death. It ends with a table that says what held, and leaves nothing behind.
+// load, a node's death. It checks each step, and leaves nothing behind.
 package demo
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/output"
 	"skein/cmd/demo/web"
 	"skein/cmd/dev"
 	"skein/runtime/shellquote"
@@ -33,7 +34,7 @@ func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "demo", Short: "Show a three-node cluster serving, scaling and rolling a web app", Args: cobra.NoArgs,
 		Long: `Start a three-node cluster on this machine, deploy a small web app made for the occasion from a registry, scale it from 3 to 10, roll it
-to version 2 under load, kill a node, and print what held. Needs root. Everything is removed at the end.`,
+to version 2 under load, and kill a node. Each step is checked. Needs root. Everything is removed at the end.`,
 		SilenceUsage: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
@@ -77,15 +78,6 @@ type show struct {
 	cluster *dev.Cluster
 	api     *client.Client // of the first node, which is never killed
 	images  *images
-	steps   []step
-	load    loadReport
-}
-
-type step struct {
-	name string
-	took time.Duration
-	note string
-	err  error
 }
 
 func run(ctx context.Context, out io.Writer, name string, keep bool) (err error) {
@@ -98,11 +90,11 @@ func run(ctx context.Context, out io.Writer, name string, keep bool) (err error)
 		s.images.close()
 	}
 	if keep && err == nil {
-		s.table()
 		s.hints()
 		return nil
 	}
-	s.do("remove everything", func() (string, error) {
+
+	removalErr := s.do("remove everything", func() (string, error) {
 		derr := dev.Down(name)
 		if derr == nil {
 			if left := dev.Leftovers(name); len(left) > 0 {
@@ -111,12 +103,8 @@ func run(ctx context.Context, out io.Writer, name string, keep bool) (err error)
 		}
 		return "no process, namespace, link, mount or cgroup left", derr
 	})
-	s.table()
-	for _, st := range s.steps {
-		err = errors.Join(err, st.err)
-	}
-	if err != nil {
-		return errors.New("the demo failed: see the table")
+	if err != nil || removalErr != nil {
+		return errors.New("the demo failed: see the step marked ✗")
 	}
 	return nil
 }
@@ -147,31 +135,24 @@ func (s *show) play(ctx context.Context) error {
 	return nil
 }
 
-// do runs a step, shows it while it works, and remembers how it went. After a failed step later ones are skipped, but for clean-up.
+// do announces a step, runs it, and prints how it went.
 func (s *show) do(name string, f func() (string, error)) error {
-	fmt.Fprintf(s.out, "▸ %s …\n", name)
+	s.say("▸ %s …", name)
+
 	begun := time.Now()
 	note, err := f()
-	took := time.Since(begun)
-	s.steps = append(s.steps, step{name, took, note, err})
 	if err != nil {
-		fmt.Fprintf(s.out, "  ✗ %v\n", err)
+		s.say("  ✗ %v", err)
 		return err
 	}
-	fmt.Fprintf(s.out, "  ✓ %.1f s  %s\n", took.Seconds(), note)
+
+	s.say("  ✓ %.1f s  %s", time.Since(begun).Seconds(), note)
 	return nil
 }
 
-func (s *show) table() {
-	fmt.Fprintf(s.out, "\n%-46s %8s  %-5s %s\n", "STEP", "TIME", "TRUE", "")
-	for _, st := range s.steps {
-		note := st.note
-		if st.err != nil {
-			note = st.err.Error()
-		}
-		fmt.Fprintf(s.out, "%-46s %6.1f s  %-5v %s\n", st.name, st.took.Seconds(), st.err == nil, note)
-	}
-	fmt.Fprintf(s.out, "\nRequests during the rolling update: %d sent, %d failed.\n", s.load.sent, s.load.failed)
+// say prints a line, wrapped for the terminal.
+func (s *show) say(format string, args ...any) {
+	fmt.Fprintln(s.out, output.Wrap(fmt.Sprintf(format, args...), output.Width(s.out)))
 }
 
 func (s *show) hints() {
@@ -188,5 +169,5 @@ func (s *show) hints() {
 	} {
 		fmt.Fprintf(s.out, "  %s\n", l)
 	}
-	fmt.Fprintf(s.out, "The demo's registry is gone, both images are on every node. Remove the cluster with:\n  skein dev down --name %s\n", s.name)
+	fmt.Fprintf(s.out, "The demo's registry is gone, both images are on every node.\nRemove the cluster with:\n  skein dev down --name %s\n", s.name)
 }

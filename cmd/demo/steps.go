@@ -116,17 +116,17 @@ func (s *show) roll(ctx context.Context) (string, error) {
 	if err == nil {
 		err = s.awaitUpdated(ctx)
 	}
-	s.load = load.stop()
+	report := load.stop()
 	if err != nil {
 		return "", err
 	}
-	if s.load.failed > 0 {
-		return "", fmt.Errorf("%d of %d requests failed, the first with: %w", s.load.failed, s.load.sent, s.load.first)
+	if report.failed > 0 {
+		return "", fmt.Errorf("%d of %d requests failed, the first with: %w", report.failed, report.sent, report.first)
 	}
-	if s.load.seen[versions[1]] == 0 {
+	if report.seen[versions[1]] == 0 {
 		return "", errors.New("version 2 never answered")
 	}
-	return fmt.Sprintf("%d requests, none failed; answers: %d from v1, %d from v2", s.load.sent, s.load.seen[versions[0]], s.load.seen[versions[1]]), nil
+	return fmt.Sprintf("%d requests, 0 failed. v1 served %d, v2 served %d.", report.sent, report.seen[versions[0]], report.seen[versions[1]]), nil
 }
 
 func (s *show) awaitUpdated(ctx context.Context) error {
@@ -164,7 +164,7 @@ func (s *show) killNode(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s killed; %s (a real cluster waits %s longer, in case of a pause)", victim.Name, where, setting.InitialDownGrace), nil
+	return fmt.Sprintf("%s killed; %s\n    A real cluster waits %s longer, in case the node has only paused.", victim.Name, where, setting.InitialDownGrace), nil
 }
 
 func (s *show) nodeID(ctx context.Context, n *dev.Node) (string, error) {
