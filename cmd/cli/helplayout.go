@@ -40,6 +40,7 @@ func helpColumn(label, text string) string {
 	var lines []string
 	for {
 		line, _, _ := strings.Cut(output.Wrap(text, helpWidth-len(label)), "\n")
+		line = strings.TrimSuffix(line, output.Continuation) // A usage line is not pasted.
 		if len(lines) == 0 {
 			lines = append(lines, label+line)
 		} else {
@@ -106,14 +107,12 @@ var shellArgument = regexp.MustCompile(`(--[a-z-]+ )?("[^"]*"|'[^']*'|\S)+`)
 
 // helpExamples continues long commands with a backslash, outside of quotes, so that they can be pasted.
 func helpExamples(commands string) string {
-	const continued = ` \`
-
 	var lines []string
 	for command := range strings.SplitSeq(commands, "\n") {
 		line := " "
 		for _, argument := range exampleArguments(command) {
-			if len(line+" "+argument+continued) > helpWidth {
-				lines = append(lines, line+continued)
+			if len(line+" "+argument+output.Continuation) > helpWidth {
+				lines = append(lines, line+output.Continuation)
 				line = "   "
 			}
 			line += " " + argument

@@ -12,6 +12,9 @@ import (
 
 const hangingIndent = "    "
 
+// Continuation ends a line within a command. Without it, pasting the command would run its first half.
+const Continuation = ` \`
+
 // Width returns the number of columns of the terminal that w writes to, or 0 if it is no terminal.
 // A writer that passes its text on to another names that one with a method Unwrap.
 func Width(w io.Writer) int {
@@ -44,7 +47,7 @@ func terminalWidth(fd uintptr) int {
 // Both match with the spaces before them. A command ends with its quote or its clause.
 var (
 	commandOrWord = regexp.MustCompile(` *(?:"skein [^"]*"[^ ]*|skein(?: \S*[^\s.,;])+[^ ]*|[^ ]+)`)
-	word          = regexp.MustCompile(` *[^ ]+`)
+	argument      = regexp.MustCompile(` *(?:'[^']*'|[^ ])+`)
 )
 
 // Wrap breaks each line of a text at spaces, and continues it on indented lines. A command stays on one line where it fits, so that it
@@ -72,24 +75,43 @@ func wrapLine(text string, width int) (lines []string) {
 	}
 
 	var line string
-	for _, piece := range unbreakablePieces(text, width-len(indent)) {
-		if line != "" && utf8.RuneCountInString(line+piece) > width {
+	for _, next := range unbreakablePieces(text, width-len(indent)) {
+		room := width
+		if next.mayNeedContinuation {
+			room -= len(Continuation)
+		}
+
+		if line != "" && utf8.RuneCountInString(line+next.text) > room {
+			if next.continuesCommand {
+				line += Continuation
+			}
 			lines = append(lines, line)
 			line = indent
-			piece = strings.TrimLeft(piece, " ")
+			next.text = strings.TrimLeft(next.text, " ")
 		}
-		line += piece
+		line += next.text
 	}
 	return append(lines, line)
 }
 
-// unbreakablePieces splits a line into words, and commands of at most the given width.
-func unbreakablePieces(line string, width int) (pieces []string) {
-	for _, piece := range commandOrWord.FindAllString(line, -1) {
-		if utf8.RuneCountInString(strings.TrimLeft(piece, " ")) <= width {
-			pieces = append(pieces, piece)
-		} else {
-			pieces = append(pieces, word.FindAllString(piece, -1)...)
+// A piece is a word, a whole command, or an argument of a command that needs several lines.
+type piece struct {
+	text                string
+	continuesCommand    bool
+	mayNeedContinuation bool
+}
+
+// unbreakablePieces keeps commands of at most the given width whole.
+func unbreakablePieces(line string, width int) (pieces []piece) {
+	for _, text := range commandOrWord.FindAllString(line, -1) {
+		if utf8.RuneCountInString(strings.TrimLeft(text, " ")) <= width {
+			pieces = append(pieces, piece{text: text})
+			continue
+		}
+
+		arguments := argument.FindAllString(text, -1)
+		for i, text := range arguments {
+			pieces = append(pieces, piece{text: text, continuesCommand: i > 0, mayNeedContinuation: i < len(arguments)-1})
 		}
 	}
 	return pieces

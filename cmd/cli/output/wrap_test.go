@@ -11,7 +11,8 @@ func TestWrap(t *testing.T) {
 		{"no terminal", "one two", 0, "one two"},
 		{"each line by itself", "one two three\nfour\n", 9, "one two\n    three\nfour\n"},
 		{"a command stays whole", "Now see: skein why shop", 20, "Now see:\n    skein why shop"},
-		{"a command that is too long", "skein why shop", 10, "skein why\n    shop"},
+		{"a command that is too long", "skein why shop", 11, "skein why \\\n    shop"},
+		{"a quoted argument", "skein env set 'A=b c d'", 21, "skein env set \\\n    'A=b c d'"},
 		{"a word that is too long", "unbreakable", 5, "unbreakable"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
