@@ -58,10 +58,12 @@ type Controller interface {
 	// includes the targets of all published ports. The wait for ports is bounded, and note says so if the bound has passed.
 	// It also waits until the task's routes reach it: see Unreachable.
 	Ready(ctx context.Context) (note string, err error)
+	// Activity says what Prepare or Ready is busy with, such as "waiting for port 80", or "". It is called from a second goroutine.
+	Activity() string
 	// Wait returns when the container's process ended, or with news of one that runs: Notice, Unreachable or CheckChange.
 	Wait(ctx context.Context) (Exit, error)
 	// Alive reports whether the container's process exists right now: Wait learns of an exit late if the daemon or the supervisor was
-	// stalled. Unlike the other methods, it is called from a second goroutine while Wait runs.
+	// stalled. It is called from a second goroutine while Wait runs.
 	Alive() bool
 	// Quiet returns when no client's connection is open to the container, it has ended, or limit is over. Asked only once no new clients are sent to it.
 	// Unless all is set, a connection on which one short request follows the other is not waited for: it would never end. And an open request

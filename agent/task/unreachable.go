@@ -4,6 +4,8 @@ package task
 type Unreachable struct {
 	Why   string
 	Final bool // the task is to fail; otherwise the method is called again
+	// AwaitedPort is set while the task is starting, and may yet open that port.
+	AwaitedPort string
 }
 
 func (u Unreachable) Error() string { return u.Why }

@@ -116,7 +116,11 @@ func (w *worker) accept(ctx context.Context) stage {
 
 func (w *worker) prepare(ctx context.Context) stage {
 	w.report(api.TaskPreparing, "preparing", nil)
+
+	stopShowing := w.showActivity(ctx, api.TaskPreparing)
 	err := w.attempt(ctx, w.patient(w.ctl.Prepare))
+	stopShowing()
+
 	switch {
 	case ctx.Err() != nil:
 		return nil
@@ -156,16 +160,21 @@ func (w *worker) start(ctx context.Context) stage {
 // serve waits until the container can be given traffic.
 func (w *worker) serve(ctx context.Context) stage {
 	w.report(api.TaskStarting, "starting", nil)
+
+	stopShowing := w.showActivity(ctx, api.TaskStarting)
 	var note string
 	err := w.step(ctx, func(ctx context.Context) (err error) {
 		for {
 			note, err = w.ctl.Ready(ctx)
-			if u, ok := errors.AsType[Unreachable](err); !ok || u.Final {
+			u, ok := errors.AsType[Unreachable](err)
+			if !ok || u.Final {
 				return err
 			}
-			w.report(api.TaskStarting, older.MessageUnreachable, reason.RouteUnreachable.Mark(err))
+			w.report(api.TaskStarting, older.MessageUnreachable, reason.RouteUnreachable.About(u.AwaitedPort).Mark(err))
 		}
 	})
+	stopShowing()
+
 	switch {
 	case ctx.Err() != nil:
 		return nil

@@ -51,6 +51,8 @@ type Progress struct {
 	ID             string // short layer digest
 	Action         string
 	Current, Total int64
+	// Fetched is how many bytes of all the image's layers are on this node, and Size how many they have.
+	Fetched, Size int64
 }
 
 // PullOptions of one pull.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/images"
@@ -107,6 +108,10 @@ func (s *store) pull(ctx context.Context, named reference.Named, want platforms.
 func (s *store) assemble(ctx context.Context, src source, d *details, report func(Progress)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
+	sum := newLayerSum(d.layers)
+	report = sum.addTo(report)
+
 	got := make([]chan error, len(d.layers))
 	for i := range got {
 		got[i] = make(chan error, 1)
@@ -119,7 +124,7 @@ func (s *store) assemble(ctx context.Context, src source, d *details, report fun
 		for i, l := range d.layers {
 			turns <- struct{}{}
 			go func() {
-				got[i] <- s.fetchLayer(ctx, src, l, report)
+				got[i] <- s.fetchLayer(ctx, src, l, &sum.fetched[i], report)
 				<-turns
 			}()
 		}
@@ -163,14 +168,18 @@ func (s *store) link(ctx context.Context, d *details) error {
 	return s.label(ctx, d.configD.Digest, map[string]string{labelUnpacked: d.top()})
 }
 
-func (s *store) fetchLayer(ctx context.Context, src source, l ocispec.Descriptor, report func(Progress)) error {
+func (s *store) fetchLayer(ctx context.Context, src source, l ocispec.Descriptor, fetched *atomic.Int64, report func(Progress)) error {
 	id, last, started := shortID(l.Digest), time.Time{}, false
 	err := s.fetch(ctx, src, l, func(n int64) {
+		fetched.Store(n)
 		if now := time.Now(); now.Sub(last) >= progressEvery || n == l.Size {
 			last, started = now, true
 			report(Progress{ID: id, Action: "Downloading", Current: n, Total: l.Size})
 		}
 	})
+	if err == nil {
+		fetched.Store(l.Size) // also for a layer that was here already
+	}
 	if err == nil && started {
 		report(Progress{ID: id, Action: "Download complete"})
 	}

@@ -52,7 +52,7 @@ const (
 	Paused           Code = "paused"
 	OldSecrets       Code = "old-secrets"       // its secrets or configs could not be replaced
 	NotListening     Code = "not-listening"     // on the target of a published port
-	RouteUnreachable Code = "route-unreachable" // it does not listen where a route leads
+	RouteUnreachable Code = "route-unreachable" // it does not listen where a route leads; Name: the port, while the task is starting
 	Leaving          Code = "leaving"           // it is unhealthy, gets no new clients, and is about to be ended
 	CheckFails       Code = "check-fails"       // it fails its health check and still gets clients; see Reason.Check
 	Exited           Code = "exited"

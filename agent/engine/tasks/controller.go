@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -33,6 +34,7 @@ type controller struct {
 	check      *reason.Check   // the same; nil before the first result
 	reach      *reach
 	listeners  *listenerIndex
+	activity   atomic.Value // a string: see Activity
 }
 
 // name is the container's: service, slot or node, task.

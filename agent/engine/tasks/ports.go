@@ -88,6 +88,7 @@ func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, 
 		if limit := portWait(r, closed, sockets["tcp"]); time.Since(began) >= limit {
 			return t.giveUpOnPorts(closed, sockets["tcp"], limit)
 		}
+		t.activity.Store(fmt.Sprint("waiting for port ", closed[0].number))
 
 		select {
 		case <-time.After(polls.Next()):

@@ -57,7 +57,12 @@ func (t *controller) fetch(ctx context.Context, ref string) (image.Image, error)
 			return img, task.Fatal{Err: fmt.Errorf("task %s: its registry credentials cannot be read", t.a.TaskId)} // without them in the text
 		}
 	}
-	img, err = pull(ctx, t.Images, ref, storeAuth(auth), t.Auth)
+
+	showProgress := func(p image.Progress) { t.activity.Store(describePull(ref, t.Hostname, p)) }
+	showProgress(image.Progress{})
+	defer t.activity.Store("")
+
+	img, err = pull(ctx, t.Images, ref, image.PullOptions{Auth: storeAuth(auth), Progress: showProgress}, t.Auth)
 	why := api.ReasonOf(err)
 	if why.Code == reason.Other || why.Code == reason.NoSuchFile { // these say less than that a pull has failed
 		why.Code = ""
@@ -78,10 +83,10 @@ func storeAuth(a registry.AuthConfig) *image.Auth {
 	return &image.Auth{Username: a.Username, Password: a.Password, IdentityToken: a.IdentityToken, RegistryToken: a.RegistryToken}
 }
 
-// pull pulls a task's image. own is the credential that came with its service.
-func pull(ctx context.Context, s image.Store, ref string, own *image.Auth, ofCluster func(context.Context, string) (*image.Auth, error)) (img image.Image, err error) {
-	err = credential.Try(ctx, ref, own, ofCluster, func(auth *image.Auth) (err error) {
-		img, err = s.Pull(ctx, ref, image.PullOptions{Auth: auth})
+// pull pulls a task's image. o.Auth is the credential that came with its service.
+func pull(ctx context.Context, s image.Store, ref string, o image.PullOptions, ofCluster func(context.Context, string) (*image.Auth, error)) (img image.Image, err error) {
+	err = credential.Try(ctx, ref, o.Auth, ofCluster, func(auth *image.Auth) (err error) {
+		img, err = s.Pull(ctx, ref, image.PullOptions{Auth: auth, Progress: o.Progress})
 		return err
 	})
 	return img, err

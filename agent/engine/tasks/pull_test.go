@@ -55,7 +55,7 @@ func TestPull(t *testing.T) {
 	} {
 		credential.Forget("r.example")
 		g := &guarded{user: c.lets}
-		_, err := pull(t.Context(), g, "r.example/app", c.own, func(context.Context, string) (*image.Auth, error) { return c.cluster, c.askErr })
+		_, err := pull(t.Context(), g, "r.example/app", image.PullOptions{Auth: c.own}, func(context.Context, string) (*image.Auth, error) { return c.cluster, c.askErr })
 		if (err == nil) != c.ok || cerrdefs.IsUnavailable(err) != c.again || strings.Join(g.came, ",") != c.came {
 			t.Errorf("%s: got %v after asking as %q; want success %t, asking as %q", c.name, err, g.came, c.ok, c.came)
 		}

@@ -49,6 +49,9 @@ func (t *controller) awaitCheckAndRoutes(ctx context.Context, c Container) error
 }
 
 func (t *controller) awaitHealthy(ctx context.Context, c Container) error {
+	t.activity.Store("waiting for its health check")
+	defer t.activity.Store("")
+
 	for {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {

@@ -99,7 +99,7 @@ func (w *reach) look(r record.Container) (over bool, _ error) {
 		return true, nil
 	case problem != w.reported && now.Sub(w.began) >= routeQuiet:
 		w.reported = problem
-		return false, task.Unreachable{Why: problem}
+		return false, task.Unreachable{Why: problem, AwaitedPort: firstClosedPort(service.Routes, listeners)}
 	}
 	return false, nil
 }
@@ -167,6 +167,16 @@ func unreachable(routes []route.Route, listeners []diag.Socket) string {
 			return text + fmt.Sprintf("%s only: have the server listen on 0.0.0.0:%d", some(others), r.Port)
 		}
 		return text + fmt.Sprintf("no port: have the server listen on 0.0.0.0:%d; a slow one needs a health check with a start period", r.Port)
+	}
+	return ""
+}
+
+// firstClosedPort returns the port of the route that unreachable explains.
+func firstClosedPort(routes []route.Route, listeners []diag.Socket) string {
+	for _, r := range routes {
+		if unreachable([]route.Route{r}, listeners) != "" {
+			return fmt.Sprint(r.Port)
+		}
 	}
 	return ""
 }

@@ -359,3 +359,6 @@ func (c *controller) Remove(context.Context) error {
 func (c *controller) Info() task.Info { return c.info }
 
 func (c *controller) Alive() bool { return !c.script.DiesUnseen }
+
+// Activity has nothing to say.
+func (c *controller) Activity() string { return "" }

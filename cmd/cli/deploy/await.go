@@ -32,7 +32,7 @@ func AwaitUpdates(c daemon.Client, cmd *cobra.Command, services []string) error 
 			case verdict.State == project.Succeeded:
 				fmt.Fprintf(cmd.OutOrStdout(), "service %s: update succeeded\n", printable.Line(name))
 			case verdict.State.Done():
-				return failure(fmt.Sprintf("Update of service %s %s", printable.Line(name), verdict.State), verdict)
+				return r.failure(fmt.Sprintf("Update of service %s %s", printable.Line(name), verdict.State), verdict)
 			default:
 				running = append(running, name)
 			}

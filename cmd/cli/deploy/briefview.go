@@ -18,12 +18,12 @@ type briefView struct {
 	out        io.Writer
 	warn       func([]string)
 	seenEvents int
-	printed    map[string]project.Progress
+	printed    map[string]printedLine
 	printedAt  time.Time
 }
 
 func newBriefView(out io.Writer, warn func([]string)) *briefView {
-	return &briefView{out: out, warn: warn, printed: map[string]project.Progress{}, printedAt: time.Now()}
+	return &briefView{out: out, warn: warn, printed: map[string]printedLine{}, printedAt: time.Now()}
 }
 
 func (v *briefView) show(d project.Deploy) {
@@ -42,9 +42,9 @@ func (v *briefView) show(d project.Deploy) {
 		// A service that waits for another is only following depends_on.
 		isActive := p.State != project.Waiting
 		hasNewDetail := p.Detail != "" && p.Detail != last.Detail
-		hasNewCount := !p.State.Done() && p.Ready < p.Wanted && p != last
+		hasNewCount := !p.State.Done() && p.Ready < p.Wanted && p != last.Progress && !last.repeatsTooSoon(p)
 		if isActive && (hasNewDetail || isSlow && hasNewCount) {
-			v.printed[p.Name] = p
+			v.printed[p.Name] = last.followedBy(p)
 			v.printedAt = time.Now()
 			fmt.Fprintf(v.out, "  %s  %s\n", printable.Line(p.Name), printable.Line(describe(p)))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/mattn/go-runewidth"
 	"golang.org/x/term"
 
+	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
@@ -70,6 +71,9 @@ func (w aboveTable) Write(text []byte) (int, error) {
 	return w.to.Write(text)
 }
 
+// Unwrap lets output.Width find the terminal.
+func (w aboveTable) Unwrap() io.Writer { return w.to }
+
 func (t *liveTable) show(d project.Deploy) {
 	t.deploy = d
 	t.warn(d.Warnings)
@@ -78,7 +82,7 @@ func (t *liveTable) show(d project.Deploy) {
 			if t.brief {
 				event.Message = withoutCause(event.Message, d.Cause)
 			}
-			fmt.Fprintln(aboveTable{t, t.out}, printable.Line(event.Message))
+			fmt.Fprintln(aboveTable{t, t.out}, output.Wrap(printable.Line(event.Message), output.Width(t.out)))
 		}
 	}
 	// The cursor cannot return to a line that has wrapped or scrolled away, so the last column and the last row stay free.
@@ -102,9 +106,19 @@ func (t *liveTable) finish() {
 		t.deploy.Services = slices.DeleteFunc(slices.Clone(t.deploy.Services), func(p project.Progress) bool {
 			return t.deploy.State != project.Failed && !hasOwnDetail(p, t.deploy.Cause)
 		})
+		for i, p := range t.deploy.Services {
+			if p.Ready < p.Wanted && !hasOwnDetail(p, t.deploy.Cause) {
+				t.deploy.Services[i].Detail = ""
+				t.deploy.Services[i].Pace = ""
+			}
+		}
 	}
 	columns, _ := t.size()
-	t.draw(tableLines(t.deploy.Services, t.deploy.Stack, max(columns, minColumns)-1))
+	lines := tableLines(t.deploy.Services, t.deploy.Stack, max(columns, minColumns)-1)
+	for i := range lines {
+		lines[i] = output.Wrap(lines[i], output.Width(t.out))
+	}
+	t.draw(lines)
 }
 
 // draw replaces the table with one write, so that it does not flicker.

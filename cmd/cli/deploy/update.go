@@ -137,7 +137,7 @@ func (u *updater) conclude(dockerErr error) error {
 	if errors.Is(dockerErr, errEnough) {
 		dockerErr = nil
 	}
-	return errors.Join(dockerErr, failure(fmt.Sprintf("Update of service %s %s", u.before.Spec.Name, u.verdict.State), u.verdict), u.adviceIfPaused())
+	return errors.Join(dockerErr, u.run.failure(fmt.Sprintf("Update of service %s %s", u.before.Spec.Name, u.verdict.State), u.verdict), u.adviceIfPaused())
 }
 
 // adviceIfPaused returns the way out of a paused update, as the last line of the command's error.

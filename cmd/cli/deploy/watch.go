@@ -11,6 +11,7 @@ import (
 
 	dockercli "github.com/docker/cli/cli"
 
+	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
@@ -108,7 +109,8 @@ func (r *run) follow(d project.Deploy, v display, enough func(project.Deploy) bo
 }
 
 func goesOn(w io.Writer, d project.Deploy) {
-	fmt.Fprintf(w, "Deploy %s is still in progress. To wait for it: skein deploy attach %[1]s\n", printable.Line(d.ID))
+	text := fmt.Sprintf("Deploy %s is still in progress. To wait for it: skein deploy attach %[1]s", printable.Line(d.ID))
+	fmt.Fprintln(w, output.Wrap(text, output.Width(w)))
 }
 
 func (r *run) conclude(w io.Writer, d project.Deploy) error {
@@ -117,19 +119,22 @@ func (r *run) conclude(w io.Writer, d project.Deploy) error {
 		headline += " (" + counted(r.graveWarnings, "warning") + " above about data or exposure)"
 	}
 	if d.State != project.Succeeded {
-		return failure(headline, d.Verdict)
+		return r.failure(headline, d.Verdict)
 	}
-	fmt.Fprintln(w, headline+".")
+	fmt.Fprintln(w, output.Wrap(headline+".", output.Width(w)))
 	r.printUnchecked(w)
 	return nil
 }
 
 // failure has the verdict's exit code, and its cause as the text.
-func failure(headline string, v project.Verdict) error {
+func (r *run) failure(headline string, v project.Verdict) error {
+	if v.Cause != nil {
+		headline += ": " + printable.Line(v.Cause.Message)
+	}
+
 	var b strings.Builder
-	b.WriteString(headline)
+	b.WriteString(output.Wrap(headline, output.Width(r.cmd.ErrOrStderr())))
 	if c := v.Cause; c != nil {
-		b.WriteString(": " + printable.Line(c.Message))
 		var code string
 		if c.ExitCode != nil {
 			code = fmt.Sprint(*c.ExitCode)
@@ -174,8 +179,7 @@ type view struct {
 	events, progress io.Writer
 	warn             func([]string)
 	seenEvents       int
-	seen             map[string]project.Progress
-	seenAt           map[string]time.Time
+	seen             map[string]printedLine
 }
 
 // countInterval keeps a service of a thousand tasks from printing a thousand lines.
@@ -183,7 +187,7 @@ const countInterval = 2 * time.Second
 
 func (v *view) show(d project.Deploy) {
 	if v.seen == nil {
-		v.seen, v.seenAt = map[string]project.Progress{}, map[string]time.Time{}
+		v.seen = map[string]printedLine{}
 	}
 	v.warn(d.Warnings)
 	for ; v.seenEvents < len(d.Events); v.seenEvents++ {
@@ -198,10 +202,11 @@ func (v *view) show(d project.Deploy) {
 		untouched := !shown && p.Action == "" && (p.State == project.Succeeded && p.Detail == "" || p.State == project.Waiting)
 		uncounted := p.Wanted == 0 && p.Detail == "" && !p.State.Done()
 		onlyCount := p.State == was.State && p.Detail == was.Detail && p.Ready < p.Wanted
-		if p == was || untouched || uncounted || onlyCount && time.Since(v.seenAt[p.Name]) < countInterval {
+		tooSoon := onlyCount && time.Since(was.at) < countInterval || was.repeatsTooSoon(p)
+		if p == was.Progress || untouched || uncounted || tooSoon {
 			continue
 		}
-		v.seen[p.Name], v.seenAt[p.Name] = p, time.Now()
+		v.seen[p.Name] = was.followedBy(p)
 		fmt.Fprintf(v.progress, "  %-*s  %s\n", width, printable.Line(p.Name), printable.Line(describe(p)))
 	}
 }

@@ -34,6 +34,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/runtime/reason"
 	"skein/runtime/reason/older"
 )
 
@@ -120,7 +121,11 @@ func (s softStates) LastHold(string) dispatcher.HeldConnections {
 }
 
 func (s softStates) SoftState(id string) (r *api.TaskReport) {
-	s.c.store.View(func(tx store.ReadTx) { r = &api.TaskReport{State: uint32(tx.Task(id).State)} })
+	s.c.store.View(func(tx store.ReadTx) {
+		if t := tx.Task(id); t != nil {
+			r = &api.TaskReport{State: uint32(t.State)}
+		}
+	})
 	return r
 }
 
@@ -190,6 +195,12 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 		return to(api.TaskRejected, 0, "no such image")
 	case image == "sick" && t.Desired() == api.TaskRunning:
 		return to(api.TaskFailed, 137, "unhealthy container")
+	case image == "portless" && t.Desired() == api.TaskRunning:
+		report := to(api.TaskStarting, 0, "have the server listen")
+		if report != nil {
+			report.Reason = reason.RouteUnreachable.About("5232").Encode()
+		}
+		return report
 	case image == "hang":
 		return to(min(t.Desired(), api.TaskStarting), 0, "")
 	case t.State() < api.TaskRunning:

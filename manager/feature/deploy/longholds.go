@@ -10,7 +10,10 @@ import (
 // longHold is from when on callers may have run out of workers, because all of those waited for a connection.
 const longHold = 5 * time.Second
 
-// noteLongHolds tells the user of a deploy that has just succeeded how to spare callers such a wait.
+// expiredHold is the default of skein.hold.timeout, after which connections are refused.
+const expiredHold = 30 * time.Second
+
+// noteLongHolds tells the user of a deploy that has just succeeded about such a wait.
 func (s *server) noteLongHolds(p *pass) {
 	if p.State != project.Succeeded || s.control.Observer == nil {
 		return
@@ -29,7 +32,11 @@ func (s *server) noteLongHolds(p *pass) {
 			continue
 		}
 
-		p.log("New connections to %s were held for %v while it was replaced. If its callers can do without it, set skein.hold.timeout, "+
-			"as in x-skein: {hold: {timeout: 0s}}. They are then refused meanwhile, which a reverse proxy turns into 502.", name, held.For.Round(time.Second))
+		waited := held.For.Round(time.Second)
+		var outcome string
+		if waited >= expiredHold {
+			outcome = " That is the limit, so some may have failed."
+		}
+		p.log("Requests to %s waited up to %v during the restart.%s", name, waited, outcome)
 	}
 }

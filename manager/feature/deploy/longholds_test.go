@@ -30,8 +30,8 @@ func TestALongHoldIsNamed(t *testing.T) {
 				c.mu.Unlock()
 
 				d := c.deploy(shop(app("search", "v2", tt.options...)), project.Succeeded)
-				if got := bytes.Contains(encode(d.Events), []byte("skein.hold.timeout")); got != tt.want {
-					c.Errorf("the setting is named: %t, want %t", got, tt.want)
+				if got := bytes.Contains(encode(d.Events), []byte("Requests to shop_search waited up to")); got != tt.want {
+					c.Errorf("the wait is named: %t, want %t", got, tt.want)
 				}
 			})
 		})

@@ -281,7 +281,7 @@ func (p *pass) observe(st *step, svc *store.Service, since time.Time) servicesta
 	}
 	st.Ready = status.Ready
 	st.Wanted = status.Wanted
-	st.Detail = status.Detail
+	st.Detail = cmp.Or(p.portWait(status), status.Detail)
 	st.Patient = status.Patient
 	return status
 }
@@ -392,6 +392,10 @@ func (p *pass) overdue() *failure {
 	}
 
 	late := stepToBlame(unfinished)
+	if status := p.status[late.Name]; p.portWait(status) != "" {
+		late.Detail = status.Detail // The wait has failed, so the advice is due.
+	}
+
 	cause := causef("%s: %s", missed, late.describeWait())
 	cause.Service = late.Name
 	if starting := p.status[late.Name].Assigned; len(starting) > 0 {

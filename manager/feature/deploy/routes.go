@@ -74,6 +74,9 @@ func (s *server) get(ctx context.Context, r feature.Request) (project.Deploy, er
 
 	shown := rec.shown()
 	err = s.Store.View(func(tx store.ReadTx) { addPace(tx, shown.Services) })
+	if err == nil {
+		err = s.addActivities(shown.Services)
+	}
 	return shown, err
 }
 

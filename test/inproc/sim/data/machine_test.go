@@ -629,3 +629,5 @@ func (*controller) Info() task.Info                    { return task.Info{} }
 
 // Alive is always true, because Wait learns of a model container's end at once.
 func (*controller) Alive() bool { return true }
+
+func (*controller) Activity() string { return "" }
