@@ -34,7 +34,7 @@ func Try[C comparable](ctx context.Context, image string, own *C, ofCluster func
 		if !IsRefusal(err) {
 			return err
 		}
-		refusal = clusterRefusal{err}
+		refusal = fmt.Errorf(`%w (the cluster's login was refused; "skein registry login -u USER REGISTRY" renews it)`, err)
 	}
 
 	// Some registries refuse an expired token even for a public image. Others report a private image as missing.
