@@ -24,6 +24,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/input"
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/remote"
 	"skein/cmd/cli/verbs"
 	"skein/manager/api/printable"
@@ -135,7 +136,8 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writ
 		return 128 + int(sig)
 	}
 	if text := err.Error(); text != "" {
-		fmt.Fprintln(stderr, printable.Text(ourWords(hideQuotedValues(text))))
+		text = printable.Text(ourWords(hideQuotedValues(text)))
+		fmt.Fprintln(stderr, output.Wrap(text, output.Width(stderr)))
 	}
 	var st dockercli.StatusError
 	if errors.As(err, &st) && st.StatusCode != 0 {
