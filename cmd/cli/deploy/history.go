@@ -62,7 +62,8 @@ func historyCommand(c daemon.Client) *cobra.Command {
 func diffCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "diff [OPTIONS] STACK [[FROM] TO]", Short: "Show what changed between two revisions of a stack", Args: cobra.RangeArgs(1, 3),
-		Example: "  skein stack diff shop        # what the newest revision changed\n  skein stack diff shop 3 5",
+		Long:    "Show what changed between two revisions of a stack. By default, show what the newest revision changed.",
+		Example: "  skein stack diff shop\n  skein stack diff shop 3 5",
 	}
 	r := newRun(c, cmd).withCredentialsFlag()
 	cmd.Flags().StringVar(&r.format, "format", "table", "Format of the result: table, json or a Go template")
@@ -89,7 +90,7 @@ func diffCommand(c daemon.Client) *cobra.Command {
 		if err := c.Get(cmd, r.shown(stackPath(args[0], "diff?"+query.Encode())), &changes); err != nil {
 			return err
 		}
-		if printChanges(r.log(), changes); len(changes) == 0 {
+		if printChanges(wrapped{r.log()}, changes); len(changes) == 0 {
 			fmt.Fprintln(r.log(), "No changes.")
 		}
 		return r.result(append([]project.Change{}, changes...), "")
