@@ -65,8 +65,9 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, f
 		}
 	}
 	slices.SortFunc(services, func(a, b swarm.Service) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
-	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	defer w.Flush()
+
+	var table strings.Builder // A tabwriter writes cell by cell, but wrapping needs whole lines.
+	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
 	portsPerLine := 3
 	if verbose {
 		portsPerLine = 1
@@ -76,6 +77,9 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, f
 			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}
+
+	w.Flush()
+	fmt.Fprint(wrapped{to}, table.String())
 }
 
 // serviceAddress is a URL or a port of a service, or what stands in its place.
