@@ -89,7 +89,12 @@ func (v *verdict) takenPorts(holders map[uint32]*store.Service, certificates []c
 			state = health.Degraded
 			continue
 		}
-		why := fmt.Sprintf("service %s publishes port %d, and gets its requests. Give that service a route or another port instead", holder.Name, port)
+
+		fix := "Give that service a route or another port instead"
+		if route.IsRouted(holder.Spec) {
+			fix = "That service has a route, so remove its published port"
+		}
+		why := fmt.Sprintf("service %s publishes port %d, and gets its requests. %s", holder.Name, port, fix)
 		v.noteUnserved(r, why)
 		text = fmt.Sprintf("route %s is not served: %s", r, why)
 	}
