@@ -134,7 +134,7 @@ func (c *Checker) attempts(slot *slotSeen, s *seen, t *store.Task) {
 		return
 	}
 	for _, o := range slot.tasks {
-		if o.ended.After(last.ended) || (o.State == api.TaskRunning && o.Desired == api.TaskShutdown && o.Revision != t.Revision) {
+		if o.ended.After(last.ended) || (c.ranUntilNow(o) && o.Revision != t.Revision) {
 			return // another is replaced, of an older revision that asks for the same, or that ran on until now
 		}
 	}
@@ -158,6 +158,16 @@ func (c *Checker) attempts(slot *slotSeen, s *seen, t *store.Task) {
 	if n > *p.MaxAttempts {
 		c.bad("I11", "task %s is the restart number %d of revision %d in its slot, the policy allows %d", t.ID, n, t.Revision, *p.MaxAttempts)
 	}
+}
+
+// ranUntilNow reports whether a running task is on its way out. One on a node that is down may get its successor before it is told to stop.
+func (c *Checker) ranUntilNow(t *seen) bool {
+	if t.State != api.TaskRunning {
+		return false
+	}
+
+	node := c.nodeOf(t.NodeID).rec
+	return t.Desired == api.TaskShutdown || node != nil && node.Status.GetState() == "down"
 }
 
 func (slot *slotSeen) wasRemoved() bool {
