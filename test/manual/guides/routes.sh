@@ -49,6 +49,10 @@ await '^Set-Cookie' curl -fsSi http://shop.example.com
 prints 413 status -H 'Content-Length: 20000000' -d x http://shop.example.com
 @run route inspect
 said 8080
+
+use_routes response-headers:
+await '^Strict-Transport-Security' curl -fsSi http://shop.example.com
+@run curl -sI
 skein deploy attach >/dev/null
 
 @run maintenance=on

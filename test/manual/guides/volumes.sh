@@ -86,5 +86,6 @@ prints //nas.example.com/media docker volume inspect media
 docker volume rm media
 @run type=tmpfs
 touch /srv/media/film
+docker volume create -o type=none -o o=bind -o device=/srv/media media
 prints film docker run --rm -v media:/media busybox ls /media
 prints 'tmpfs +100.0M' docker run --rm -v scratch:/scratch busybox df -h /scratch
