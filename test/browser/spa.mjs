@@ -57,8 +57,35 @@ async function load(page) {
   return isWhole ? parts.page : JSON.stringify(parts);
 }
 
+/**
+ * Deploys a release, and checks that every page load meanwhile is whole.
+ * @param {import('playwright-core').Page} page
+ * @param {string} previous
+ * @param {string} next
+ * @returns {Promise<boolean>} whether pages were loaded while both releases ran
+ */
+async function loadDuringDeploy(page, previous, next) {
+  await build(next);
+  let isDeploying = true;
+  const deployed = deploy().finally(() => {
+    isDeploying = false;
+  });
+
+  /** @type {string[]} */
+  const loads = [];
+  while (isDeploying) loads.push(await load(page));
+  await deployed;
+
+  const failed = loads.filter(result => result !== previous && result !== next);
+  console.log(`${failed.length} of ${loads.length} page loads failed during the deploy`);
+  assert.deepEqual([...new Set(failed)], []);
+  assert.equal(await load(page), next);
+
+  return loads.includes(next) && loads.indexOf(next) < loads.lastIndexOf(previous);
+}
+
 await run(env.SKEIN, ['import', `${env.SKEIN_APPS_PACKAGES}/nginx.tar`, 'debian-nginx']);
-await build('old');
+await build('v0');
 await deploy();
 await connectToNode();
 
@@ -67,24 +94,15 @@ const page = await newPage();
 const devtools = await page.context().newCDPSession(page);
 await devtools.send('Network.enable');
 await devtools.send('Network.setCacheDisabled', {cacheDisabled: true});
-assert.equal(await load(page), 'old');
+assert.equal(await load(page), 'v0');
 
-await build('new');
-let isDeploying = true;
-const deployed = deploy().finally(() => {
-  isDeploying = false;
-});
-
-/** @type {string[]} */
-const loads = [];
-while (isDeploying) loads.push(await load(page));
-await deployed;
-
-const failed = loads.filter(result => result !== 'old' && result !== 'new');
-console.log(`${failed.length} of ${loads.length} page loads failed during the deploy`);
-assert.deepEqual([...new Set(failed)], []);
-assert.ok(loads.includes('new') && loads.indexOf('new') < loads.lastIndexOf('old'), 'no page was loaded while both releases ran');
-assert.equal(await load(page), 'new');
+// On a busy machine, few loads fit into one deploy, and they may all miss the time when both releases run.
+const maxDeploys = 10;
+let sawBoth = false;
+for (let number = 1; number <= maxDeploys && !sawBoth; number++) {
+  sawBoth = await loadDuringDeploy(page, `v${number - 1}`, `v${number}`);
+}
+assert.ok(sawBoth, 'no page was loaded while both releases ran');
 
 await browser.close();
 process.exit(); // The relays end with this process.
