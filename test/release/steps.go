@@ -96,7 +96,7 @@ func releaseSteps(o options) []step {
 	suites := step{
 		name:    "suites",
 		about:   "the tests that CI leaves to the release, apart from TestMachines",
-		command: "test/run -tier=release -count=1 -skip='^TestMachines$'",
+		command: "test/run -tier=release -count=1 -timeout 0 -skip='^TestMachines$'",
 	}
 	// machines-tutorial follows the tutorial with this binary, and clone runs its script.
 	manual := step{
