@@ -6,12 +6,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"skein/test/skip"
 )
 
 // Go's client accepts a length in all of these, so the test needs a stricter one.
 func TestLengthWithoutBodyOverHTTP2(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("needs curl")
+		skip.NeedsSetup(t, "needs curl")
 	}
 
 	const length = "\r\nContent-Length: 7\r\n\r\n"
