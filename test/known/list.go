@@ -22,4 +22,9 @@ var failures = []failure{{
 	rule:      "the copy of an unfinished move holds no task",
 	always:    []string{"TestStorageStories/outage-after-unfinished-move"},
 	sometimes: []string{"TestStorageHistories"},
+}, {
+	limit: "a release that leaks can cost a good replica on a nearly full node",
+	rule:  "a shortage costs no innocent extra replica",
+	// The kernel chooses among six workers of nearly the same size, of which two are the bad release's.
+	sometimes: []string{"TestSmallMachines/bad-release-start-first"},
 }}

@@ -67,8 +67,10 @@ var Table = []Case{
 	hog(Case{Name: "fast-hog-container", act: hogInContainer(fast)}),
 	hog(Case{Name: "slow-hog-container", act: hogInContainer(slow)}),
 
-	badRelease("stop-first"),
-	badRelease("start-first"),
+	badRelease("bad-release-stop-first", "ORDER=stop-first", "WORKER_MB=60"),
+	// With a fourth task of this size, the node is full before the leak is larger than a worker.
+	badRelease("bad-release-start-first", "ORDER=start-first", "WORKER_MB=60"),
+	badRelease("bad-release-with-room", "ORDER=start-first", "WORKER_MB=45"),
 	leakFix("stop-first"),
 	leakFix("start-first"),
 
@@ -125,11 +127,11 @@ func scaleBeside(c Case) Case {
 	return typicalShop(c)
 }
 
-// badRelease updates three replicas of about 150 MB to a release that takes all memory.
-func badRelease(order string) Case {
+// badRelease updates three replicas of two workers each to a release that takes all memory.
+func badRelease(name string, variables ...string) Case {
 	return typicalShop(Case{
-		Name: "bad-release-" + order, MayWarn: true, CulpritDies: true, replicas: 3,
-		variables: []string{"ORDER=" + order, updateDelay, "WORKER_MB=60"}, act: deployBadRelease, isCulprit: ofRelease(2),
+		Name: name, MayWarn: true, CulpritDies: true, replicas: 3,
+		variables: append([]string{updateDelay}, variables...), act: deployBadRelease, isCulprit: ofRelease(2),
 	})
 }
 
