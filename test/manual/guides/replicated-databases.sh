@@ -99,6 +99,8 @@ survived 'a reboot of each node'
 power_cut
 survived 'a power cut of all nodes'
 
+# n3 may have the primary, and Patroni promotes only a synchronous standby.
+await 'Sync Standby' skein exec db_pg -- patronictl -c /patroni.yaml list
 skein node update --availability drain --wait "$CLUSTER-n3"
 refused 'set etcd is missing' skein machine reboot --yes "$CLUSTER-n2"
 fill ' n2' " $CLUSTER-n2"
