@@ -99,7 +99,23 @@ func (w *world) leaderOnSmallDisk(ctx context.Context) (*dev.Node, error) {
 }
 
 // fill leaves so many bytes of the file's disk.
-func fill(path string, leave int64) error {
+func fill(path string, leave int64) (err error) {
+	// The daemon may take a block after the free space was measured, and tmpfs then allocates nothing at all.
+	const attempts = 10
+
+	for range attempts {
+		err = allocateFreeSpace(path, leave)
+		if !errors.Is(err, unix.ENOSPC) {
+			break
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("fill the disk with %s: %w", path, err)
+	}
+	return nil
+}
+
+func allocateFreeSpace(path string, leave int64) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
