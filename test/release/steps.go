@@ -31,7 +31,7 @@ type step struct {
 type lane int
 
 const (
-	// laneAlone is for steps that keep all processors busy. They run first, with nothing beside them.
+	// laneAlone is for steps that keep all processors busy, or need them free. They run first, with nothing beside them.
 	laneAlone lane = iota
 	// Two upgrade tests would take the same name for their cluster, so they must share a lane.
 	laneClusters
@@ -211,12 +211,15 @@ func powerCommand(size scale) string {
 }
 
 func clusterSteps(o options) []step {
-	steps := []step{{
+	// This runs alone. Its cluster has no node.down-grace, so a daemon that takes three seconds to restart loses its tasks.
+	chaos := step{
 		name:     "chaos",
 		about:    "random faults on five nodes under traffic",
 		command:  soakSeeds(seeds.Chaos, o, chaosCommand),
 		isSeeded: true,
-	}, {
+	}
+
+	steps := []step{{
 		name:     "power",
 		about:    "power cuts of all managers, and damaged files",
 		command:  soakSeeds(seeds.Power, o, powerCommand),
@@ -268,7 +271,7 @@ func clusterSteps(o options) []step {
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestZeroDowntime$' -all-scenarios",
 		evidence: goTests("TestZeroDowntime"),
 	})
-	return inLane(laneClusters, steps)
+	return append([]step{chaos}, inLane(laneClusters, steps)...)
 }
 
 // packagingInputs decide what a machine gets beside the binary. The .deb's own checksum will not do: it changes with each page of the manual.
