@@ -14,6 +14,7 @@ import (
 
 	"skein/cmd/dev"
 	"skein/runtime/backoff"
+	"skein/test/soak/nemesis"
 )
 
 // diskBytes of the small disk: the raft log, its reserve of 64 MiB, and room.
@@ -29,8 +30,8 @@ func fullDisk(ctx context.Context, w *world) error {
 	ballast := filepath.Join(n.StateDir, raftDir, "ballast")
 	defer os.Remove(ballast)
 	for _, leave := range []int64{40 << 20, 0} {
-		if err := fill(ballast, leave); err != nil {
-			return err
+		if err := nemesis.GrowBallast(ballast, leave); err != nil {
+			return fmt.Errorf("fill the disk with %s: %w", ballast, err)
 		}
 		w.say("  disk of leader %s: %d MiB left", n.Name, leave>>20)
 		err := w.firstWrite(ctx)
@@ -96,38 +97,4 @@ func (w *world) leaderOnSmallDisk(ctx context.Context) (*dev.Node, error) {
 		}
 		w.check(ctx, "small disk", true)
 	}
-}
-
-// fill leaves so many bytes of the file's disk.
-func fill(path string, leave int64) (err error) {
-	// The daemon may take a block after the free space was measured, and tmpfs then allocates nothing at all.
-	const attempts = 10
-
-	for range attempts {
-		err = allocateFreeSpace(path, leave)
-		if !errors.Is(err, unix.ENOSPC) {
-			break
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("fill the disk with %s: %w", path, err)
-	}
-	return nil
-}
-
-func allocateFreeSpace(path string, leave int64) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	var st unix.Statfs_t
-	if err := unix.Fstatfs(int(f.Fd()), &st); err != nil {
-		return err
-	}
-	have, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	return unix.Fallocate(int(f.Fd()), 0, 0, have.Size()+int64(st.Bavail)*st.Bsize-leave)
 }

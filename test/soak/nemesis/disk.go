@@ -39,19 +39,26 @@ func FillDisk(n *dev.Node, room int64) (undo func() error, err error) {
 	}
 	path := filepath.Join(n.StateDir, "ballast")
 	undo = func() error { return os.Remove(path) }
+	return undo, GrowBallast(path, room)
+}
+
+// GrowBallast extends a file until its disk has so many bytes left, even while others write there.
+// The caller must have made that disk for the test.
+func GrowBallast(path string, room int64) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
+
 	for step := int64(64 << 20); step >= 4096; {
 		var st unix.Statfs_t
 		if err := unix.Fstatfs(int(f.Fd()), &st); err != nil {
-			return undo, err
+			return err
 		}
 		size, err := f.Seek(0, 2)
 		if err != nil {
-			return undo, err
+			return err
 		}
 		want := min(step, int64(st.Bavail)*st.Bsize-room)
 		if want <= 0 {
@@ -60,10 +67,10 @@ func FillDisk(n *dev.Node, room int64) (undo func() error, err error) {
 		if err := unix.Fallocate(int(f.Fd()), 0, size, want); errors.Is(err, unix.ENOSPC) {
 			step /= 2
 		} else if err != nil {
-			return undo, err
+			return err
 		}
 	}
-	return undo, nil
+	return nil
 }
 
 // FailDisk makes a node's disk answer with I/O errors until it is mounted anew.
