@@ -43,11 +43,21 @@ volumes:
 
 var pinnedServices = []string{"bound", "outside", "fixed"}
 
-// TestBoundFolders reads back the forms of mounts that TestEveryKindOfData leaves out. The last release starts them, so the first
-// pin is that of a task which has claimed nothing, on a worker of that release.
+// TestBoundFolders reads back the forms of mounts that TestEveryKindOfData leaves out. The last release starts them.
 func TestBoundFolders(t *testing.T) {
 	t.Parallel()
-	s := newSiteBeforeUpgrade(t, lastRelease, "bf")
+	upgradeBoundFolders(newSiteBeforeUpgrade(t, lastRelease, "bf"))
+}
+
+// TestBoundFoldersFromFeatureLevel11 starts with 0.12.0, which kept no record of bound folders. So the first pin is that of a task
+// which has claimed nothing, on a worker of that release.
+func TestBoundFoldersFromFeatureLevel11(t *testing.T) {
+	t.Parallel()
+	upgradeBoundFolders(newSiteBeforeUpgrade(t, releaseOfLevel11, "bf11"))
+}
+
+func upgradeBoundFolders(s *site) {
+	t := s.t
 	s.deployBoundFoldersOnWorker()
 
 	s.Binary = lab.Binary(t)

@@ -88,8 +88,9 @@ func TestFromFeatureLevel9(t *testing.T) {
 type release string
 
 const (
-	lastRelease     release = "SKEIN_FORMER_RELEASE"
-	releaseOfLevel9 release = "SKEIN_RELEASE_cf4e8699" // 0.9.0
+	lastRelease      release = "SKEIN_FORMER_RELEASE"
+	releaseOfLevel9  release = "SKEIN_RELEASE_cf4e8699" // 0.9.0
+	releaseOfLevel11 release = "SKEIN_RELEASE_0fe49299" // 0.12.0
 )
 
 // binary skips the test if the release has not been built.
