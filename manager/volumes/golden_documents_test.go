@@ -14,4 +14,5 @@ func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, leftSettings)
 	storetest.CheckGolden(t, givenNames)
 	storetest.CheckGolden(t, Projects)
+	storetest.CheckGolden(t, freeServices)
 }
