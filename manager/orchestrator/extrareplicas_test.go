@@ -32,6 +32,8 @@ func TestExtraReplicas(t *testing.T) {
 		{"an unproven first replica", firstIsNew, "web.1#2 web.2#1"},
 		{"a paused update", firstIsNew + "; status web.1 FAILED; advance 10s agents", "web.1#3 web.2#1"},
 		{"a second unproven version", firstIsNew + "; service web image=v3; advance 2s agents", "web.1#3 web.2#1"},
+		{"a rollback", firstIsNew + "; rollback web", "web.1#2 web.1#3 web.2#1"},
+		{"a rollback while the bad version serves", firstIsNew + "; advance 60s agents; rollback web; advance 2s agents", "web.2#2 web.2#3 web.3#2"},
 		{"after a rolling update", firstIsNew + "; advance 60s agents", "web.2#2 web.3#2"},
 		{"after the update", "service web" + startsFirst + "service web image=v2; advance 30s agents", ""},
 	}
