@@ -17,11 +17,19 @@ import (
 	"skein/test/tier"
 )
 
+// errRunFailed needs no message: the summary has given the cause.
+var errRunFailed = errors.New("the run has failed")
+
 func main() {
-	if err := runRequest(os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, "FAIL:", err)
-		os.Exit(1)
+	err := runRequest(os.Args[1:])
+	if err == nil {
+		return
 	}
+
+	if !errors.Is(err, errRunFailed) {
+		fmt.Fprintln(os.Stderr, "FAIL:", err)
+	}
+	os.Exit(1)
 }
 
 func runRequest(args []string) error {
@@ -53,6 +61,8 @@ func runRequest(args []string) error {
 		noSetup:  noSetup,
 		verbose:  asked.has("v") || asked.has("bench") || asked.has("list"),
 		failFast: asked.has("failfast"),
+
+		laterTiers: tiersAfter(asked.tier),
 	}
 
 	goTest := []string{"test", "-json", "-timeout=30m", fmt.Sprint("-p=", packagesAtOnce(asked.tier))}
@@ -75,12 +85,11 @@ func runRequest(args []string) error {
 	err = r.run(commands...)
 	stop()
 
-	if failed := r.progress.failed; err != nil && len(failed) > 0 {
-		err = fmt.Errorf("tests have failed in %s, as shown above (%w)", strings.Join(failed, ", "), err)
+	// The checkout may be read-only, or belong to somebody else.
+	if passed := r.summarize(err, os.TempDir()); !passed {
+		return errRunFailed
 	}
-
-	fmt.Print(laterTiers(asked.tier))
-	return errors.Join(err, r.summarize())
+	return nil
 }
 
 // packagesAtOnce is more than the processors, because many tests mostly wait.
@@ -117,6 +126,10 @@ func (r *report) run(commands ...*exec.Cmd) (err error) {
 		if err != nil && r.failFast {
 			break
 		}
+	}
+
+	if r.recap != "" {
+		r.print("\nLast messages of the failed tests:\n" + r.recap)
 	}
 	return err
 }

@@ -56,7 +56,7 @@ func TestPlainGoTestRunsTheQuickTier(t *testing.T) {
 			if namesRunner := strings.Contains(output.String(), "test/run ./"+test.folder); namesRunner != skips {
 				t.Errorf("names test/run: %v, want %v\n%s", namesRunner, skips, &output)
 			}
-			if fails := asRoot.summarize() != nil; fails != skips {
+			if fails := !asRoot.summarize(nil, t.TempDir()); fails != skips {
 				t.Errorf("such output fails test/run as root: %v, want %v", fails, skips)
 			}
 		})

@@ -13,7 +13,7 @@ const (
 )
 
 // recapOf returns the first line of the last messages of each test that failed with a long output. It takes all events of a package.
-// The report repeats them at its end, which may be all that a CI service shows.
+// The report repeats them after the last package, since a CI service may show only the end of the output, and keep no file.
 func recapOf(events []event) string {
 	var recap strings.Builder
 	lineCounts := map[string]int{}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +17,9 @@ import (
 
 // event is a line of go test -json: see go doc test2json.
 type event struct{ Action, Package, Test, Output, Key, Value string }
+
+// allTests stands for the tests of a package whose TestMain has run none.
+const allTests = "all tests"
 
 // omission is a test that did not run.
 type omission struct {
@@ -32,10 +34,20 @@ type report struct {
 	verbose  bool
 	failFast bool
 
+	laterTiers []tier.Tier
+
 	progress      progress
 	omitted       []omission
 	knownFailures []string
+	failedTests   []string
 	recap         string
+	transcript    strings.Builder
+}
+
+// print shows a text, and keeps it for the report's file.
+func (r *report) print(text string) {
+	fmt.Fprint(r.out, text)
+	r.transcript.WriteString(text)
 }
 
 // read prints the result of each package when that ends.
@@ -49,9 +61,13 @@ func (r *report) read(events io.Reader) error {
 			return fmt.Errorf("read the output of go test: %w", err)
 		}
 		if r.verbose || e.Package == "" { // the compiler's messages have no package
-			fmt.Fprint(r.out, e.Output)
+			r.print(e.Output)
 		}
 		r.progress.note(e)
+		isTopLevelTest := e.Test != "" && !strings.Contains(e.Test, "/")
+		if e.Action == "fail" && isTopLevelTest {
+			r.failedTests = append(r.failedTests, e.Test)
+		}
 		if e.Action == "attr" && e.Key == known.Attribute && !slices.Contains(r.knownFailures, e.Value) {
 			r.knownFailures = append(r.knownFailures, e.Value)
 		}
@@ -96,7 +112,7 @@ func (r *report) end(last event, events []event) {
 	default:
 		lines = lines[max(0, len(lines)-1):]
 	}
-	fmt.Fprint(r.out, strings.Join(lines, ""))
+	r.print(strings.Join(lines, ""))
 }
 
 var logged = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
@@ -124,59 +140,19 @@ func omissions(last event, events []event) (found []omission) {
 		}
 	}
 	if last.Action == "pass" && !ran {
-		found = append(found, omission{pkg: last.Package, test: "all tests", reason: reasons[""]})
+		found = append(found, omission{pkg: last.Package, test: allTests, reason: reasons[""]})
 	}
 	return found
 }
 
 func (r *report) refuses(o omission) bool { return r.strict && !o.lacking }
 
-// summarize lists what was left out, and fails if any of it should have run.
-func (r *report) summarize() error {
-	if len(r.knownFailures) > 0 {
-		fmt.Fprintf(r.out, "\nKnown failures, which do not fail the run (see docs/reference/limits.md):\n  %s\n", strings.Join(r.knownFailures, "\n  "))
-	}
-	r.list("Left out:", func(o omission) bool { return !r.refuses(o) })
-	if r.noSetup != nil && len(r.omitted) > 0 {
-		fmt.Fprintf(r.out, "\nThose tests are left out because %v\n", r.noSetup)
-	}
-	if r.recap != "" {
-		fmt.Fprintf(r.out, "\nLast messages of the failed tests:\n%s", r.recap)
-	}
-	if !slices.ContainsFunc(r.omitted, r.refuses) {
-		return nil
-	}
-	r.list("Skipped, but must run as root:", r.refuses)
-	return errors.New("tests skipped: add what they need to test/setup and test/tier/tier.go, or call skip.Lacking if it cannot be installed")
+// refused returns the omissions that fail the run.
+func (r *report) refused() []omission {
+	return slices.DeleteFunc(slices.Clone(r.omitted), func(o omission) bool { return !r.refuses(o) })
 }
 
-// maxNames keeps the list short without root, when hundreds of tests skip.
-const maxNames = 4
-
-// list prints omissions by reason, a line for each package.
-func (r *report) list(title string, wanted func(omission) bool) {
-	groups := map[omission]map[string][]string{}
-	for _, o := range r.omitted {
-		if !wanted(o) {
-			continue
-		}
-		key := omission{reason: o.reason, lacking: o.lacking}
-		if groups[key] == nil {
-			groups[key] = map[string][]string{}
-		}
-		groups[key][o.pkg] = append(groups[key][o.pkg], o.test)
-	}
-	if len(groups) > 0 {
-		fmt.Fprintf(r.out, "\n%s\n", title)
-	}
-	for _, key := range slices.SortedFunc(maps.Keys(groups), func(a, b omission) int { return strings.Compare(a.reason, b.reason) }) {
-		fmt.Fprintf(r.out, "  %s\n", key.reason)
-		for _, pkg := range slices.Sorted(maps.Keys(groups[key])) {
-			names, more := groups[key][pkg], ""
-			if len(names) > maxNames && !key.lacking {
-				names, more = names[:maxNames], fmt.Sprintf(" and %d more", len(names)-maxNames)
-			}
-			fmt.Fprintf(r.out, "    %s: %s%s\n", pkg, strings.Join(names, ", "), more)
-		}
-	}
+// leftOut returns the omissions that do not fail the run.
+func (r *report) leftOut() []omission {
+	return slices.DeleteFunc(slices.Clone(r.omitted), r.refuses)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -12,7 +11,7 @@ func TestReport(t *testing.T) {
 	for _, c := range []struct {
 		pkg, run      string
 		strict, fails bool
-		want          string // all of the output; * is any text within a line
+		want          string // all of the saved report; * is any text within a line
 	}{
 		{"kinds", "Passes", true, false, "ok *kinds*\n"},
 		{"kinds", "Nothing", true, false, "ok *kinds*[no tests to run]\n"},
@@ -29,35 +28,12 @@ func TestReport(t *testing.T) {
 		var out strings.Builder
 		r := &report{out: &out, strict: c.strict}
 		err := r.run(exec.CommandContext(t.Context(), "go", "test", "-json", "-run", c.run, "./testdata/"+c.pkg))
-		err = errors.Join(err, r.summarize())
+		printed := out.String()
+		passed := r.summarize(err, t.TempDir())
+		saved := savedReport(t, out.String())
 		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(c.want), `\*`, ".*") + "$")
-		if (err != nil) != c.fails || !want.MatchString(out.String()) {
-			t.Errorf("%+v: got %v and\n%s", c, err, &out)
+		if passed == c.fails || !want.MatchString(saved) || saved != printed+r.details() {
+			t.Errorf("%+v: passed: %v, printed\n%s\nand saved\n%s", c, passed, &out, saved)
 		}
-	}
-}
-
-func TestAnIncompleteRunEndsWithItsCause(t *testing.T) {
-	tests := []struct {
-		name    string
-		omitted []omission
-		want    string
-	}{
-		{name: "nothing was left out"},
-		{
-			name:    "a test was left out",
-			omitted: []omission{{pkg: "shed", test: "TestNail", reason: "needs a hammer"}},
-			want:    "\nLeft out:\n  needs a hammer\n    shed: TestNail\n\nThose tests are left out because the shop is closed\n",
-		},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			var out strings.Builder
-			r := &report{out: &out, noSetup: errors.New("the shop is closed"), omitted: test.omitted}
-
-			if err := r.summarize(); err != nil || out.String() != test.want {
-				t.Errorf("got %v and %q, want %q", err, &out, test.want)
-			}
-		})
 	}
 }

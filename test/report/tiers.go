@@ -95,20 +95,21 @@ func needsOf(wanted tier.Tier, packages []string, isLong bool) []string {
 	return append([]string{"base"}, slices.Compact(needs)...)
 }
 
-// laterTiers names what a run leaves to the tiers after its own.
-func laterTiers(ran tier.Tier) string {
+// tiersAfter returns the tiers to which a run leaves tests.
+func tiersAfter(ran tier.Tier) []tier.Tier {
 	if ran == tier.All {
-		return ""
+		return nil
 	}
-	text := ""
-	for _, later := range tier.InOrder[slices.Index(tier.InOrder, ran)+1:] {
-		var names []string
-		for _, s := range tier.Suites {
-			if s.Tier == later {
-				names = append(names, s.String())
-			}
+	return tier.InOrder[slices.Index(tier.InOrder, ran)+1:]
+}
+
+func commandOf(wanted tier.Tier) string { return "test/run -tier=" + string(wanted) }
+
+func suiteNames(wanted tier.Tier) (names []string) {
+	for _, s := range tier.Suites {
+		if s.Tier == wanted {
+			names = append(names, s.String())
 		}
-		text += "\nLeft to test/run -tier=" + string(later) + ":\n  " + strings.Join(names, "\n  ") + "\n"
 	}
-	return text
+	return names
 }

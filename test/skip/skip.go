@@ -34,21 +34,22 @@ func WithoutProgram(t testing.TB, name string) {
 	}
 }
 
-const needsPrivileges = "needs root privileges to "
+// NeedsPrivileges begins the reason of each skip for lack of privileges. test/report counts those as one cause.
+const NeedsPrivileges = "needs root privileges to "
 
 // WithoutPrivileges skips a test unless it can make namespaces, mounts and cgroups. The purpose completes "needs root privileges to".
 func WithoutPrivileges(t testing.TB, purpose string) {
 	t.Helper()
 	if err := privileges.Check(); err != nil {
 		t.Log(err)
-		t.Skip(needsPrivileges + purpose)
+		t.Skip(NeedsPrivileges + purpose)
 	}
 }
 
 // AllWithoutPrivileges is WithoutPrivileges for a TestMain. It exits, and test/report counts all tests of the package as skipped.
 func AllWithoutPrivileges(purpose string) {
 	if err := privileges.Check(); err != nil {
-		fmt.Println(needsPrivileges + purpose)
+		fmt.Println(NeedsPrivileges + purpose)
 		fmt.Println(err)
 		os.Exit(0)
 	}
