@@ -58,7 +58,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 	}, endpoint.Bind(endpoint.Why, why), endpoint.Bind(endpoint.Doctor, doctor))
 	self := machine.Checkup{
 		StateDir: d.cfg.StateDir, RunDir: d.cfg.RunDir, Reserve: d.cfg.reserve, Engine: d.engine.API(), Network: d.network.Driver, Cluster: d.cluster,
-		Conditions: d.conditions.Current, Warnings: d.apiPortWarnings, MemoryUsers: d.engine.Memory.Users, RollbackBytes: d.images.RollbackBytes,
+		Conditions: d.conditions.Current, Warnings: d.setupWarnings, MemoryUsers: d.engine.Memory.Users, RollbackBytes: d.images.RollbackBytes,
 	}
 	return gateway.New(gateway.Config{
 		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,
@@ -93,9 +93,14 @@ func (d *daemon) serveAPI(ctx context.Context, socket net.Listener) error {
 
 // warnings are what "docker info" says is wrong with the node.
 func (d *daemon) warnings() []string {
-	list := slices.Concat(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings(), d.apiPortWarnings())
+	list := slices.Concat(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings(), d.setupWarnings())
 	for _, c := range d.conditions.Current() {
 		list = append(list, "WARNING: this node is unfit: "+c.Detail)
 	}
 	return list
+}
+
+// setupWarnings are those of the warnings that "skein doctor" has no check of its own for.
+func (d *daemon) setupWarnings() []string {
+	return slices.Concat(d.fileSystemWarnings(), d.apiPortWarnings())
 }

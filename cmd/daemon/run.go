@@ -110,6 +110,9 @@ func (d *daemon) serve(told context.Context) error {
 		if err != nil {
 			return err
 		}
+		for _, warning := range d.fileSystemWarnings() {
+			d.log.Warn(warning)
+		}
 		d.log.Info("ready", "socket", d.cfg.Socket, "hostname", d.cfg.Hostname)
 		notify("READY=1")
 		keeper := d.newKeeper()

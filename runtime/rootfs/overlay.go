@@ -40,6 +40,10 @@ func MountOverlay(m runtime.Mount, lowerdirAppend bool) (int, error) {
 	if m.Type != "overlay" || o.bind {
 		return -1, fmt.Errorf("mount of type %q is no overlay: %w", m.Type, errdefs.ErrInvalidArgument)
 	}
+	if err := checkUpper(o.data); err != nil {
+		return -1, err
+	}
+
 	defer allowRemount(o.data)
 	o.set &^= unix.MOUNT_ATTR_RDONLY
 	source := cmp.Or(m.Source, "overlay")
