@@ -194,9 +194,16 @@ func tail(path string, lines int) string {
 // off is the file of a node whose link is down because it was killed.
 func (c *Cluster) off(n *Node) string { return filepath.Join(c.nodeDir(n), "off") }
 
-// Kill ends everything of the node with SIGKILL: daemon, supervisor, containers. Its link goes down, too: the kernel of a machine without power
-// answers nobody.
+// Kill ends everything of the node with SIGKILL: daemon, supervisor, containers. Its link goes down first, because the kernel would close
+// their connections, and a machine that loses power tells nobody.
 func (c *Cluster) Kill(n *Node) error {
+	if err := os.WriteFile(c.off(n), nil, 0o600); err != nil {
+		return err
+	}
+	if err := c.setCable(n, false); err != nil {
+		return err
+	}
+
 	if err := cgroup.KillTree(c.Group(n)); err != nil {
 		return fmt.Errorf("kill node %s: %w", n.Name, err)
 	}
@@ -211,10 +218,7 @@ func (c *Cluster) Kill(n *Node) error {
 		return err
 	}
 	n.PID = 0
-	if err := os.WriteFile(c.off(n), nil, 0o600); err != nil {
-		return err
-	}
-	return c.setCable(n, false)
+	return nil
 }
 
 // powerOn brings the link of a killed node up again. A link that was cut stays so.
