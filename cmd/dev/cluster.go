@@ -29,7 +29,8 @@ const (
 	cgroupRoot   = "/skein-dev"
 	maxNodes     = 200 // addresses .1 to .200 of the cluster's /24; .254 is the machine's own
 	hostSuffix   = 254
-	subnetSecond = 18 // 198.18.0.0/15 is reserved for tests between devices (RFC 2544): clusters take /24s of 198.18.0.0/16
+	serverSuffix = 253 // see Listen
+	subnetSecond = 18  // 198.18.0.0/15 is reserved for tests between devices (RFC 2544): clusters take /24s of 198.18.0.0/16
 )
 
 var validCluster = regexp.MustCompile(`^[a-z][a-z0-9]{0,5}$`) // short: device names have 15 bytes
@@ -184,6 +185,15 @@ func (c *Cluster) Node(name string) (*Node, error) {
 	return nil, fmt.Errorf("cluster %s has no node %q: it has %s", c.Name, name, strings.Join(names, ", "))
 }
 
+// newHost names a namespace on the cluster's network, and gives it the address that ends in suffix.
+func (c *Cluster) newHost(name string, suffix byte) *Node {
+	address := lastByte(c.Subnet, suffix)
+	if c.IPv6 {
+		address = c.addr6(address)
+	}
+	return &Node{Name: name, Address: address.String(), Namespace: "skein-" + c.Name + "-" + name}
+}
+
 // newNode adds a node with the lowest free number to the cluster's list.
 func (c *Cluster) newNode(role string) (*Node, error) {
 	used := map[string]bool{}
@@ -195,10 +205,8 @@ func (c *Cluster) newNode(role string) (*Node, error) {
 		if used[name] {
 			continue
 		}
-		n := &Node{Name: name, Role: role, Address: lastByte(c.Subnet, byte(i)).String(), Namespace: "skein-" + c.Name + "-" + name}
-		if c.IPv6 {
-			n.Address = c.addr6(lastByte(c.Subnet, byte(i))).String()
-		}
+		n := c.newHost(name, byte(i))
+		n.Role = role
 		n.StateDir = filepath.Join(c.nodeDir(n), "state")
 		n.Socket = filepath.Join(c.runDir(n), "skein", "skein.sock")
 		c.Nodes = append(c.Nodes, n)

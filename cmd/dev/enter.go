@@ -103,7 +103,7 @@ func dropForeign(nodeDir string) error {
 	}
 	clusters := filepath.Dir(filepath.Dir(nodeDir))
 	for _, point := range slices.Backward(points) { // the latest mount lies on top
-		if strings.HasPrefix(point, nodeDir+"/") {
+		if strings.HasPrefix(point, nodeDir+"/") || point == filepath.Dir(nodeDir) { // Its cluster may be on a tmpfs.
 			continue
 		}
 		if point == netnsDir || strings.HasPrefix(point, netnsDir+"/") || strings.HasPrefix(point, clusters+"/") {

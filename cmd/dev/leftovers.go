@@ -37,7 +37,7 @@ func Leftovers(name string) []string {
 	}
 	points, _ := mountPoints("self")
 	for _, point := range points {
-		if strings.HasPrefix(point, clusterDir(name)+"/") || strings.HasPrefix(point, filepath.Join(netnsDir, "skein-"+name+"-")) {
+		if strings.HasPrefix(point+"/", clusterDir(name)+"/") || strings.HasPrefix(point, filepath.Join(netnsDir, "skein-"+name+"-")) {
 			out = append(out, "mount "+point)
 		}
 	}

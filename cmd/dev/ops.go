@@ -38,6 +38,8 @@ type Options struct {
 	Progress io.Writer // told each step; may be nil
 
 	EqualShares bool // a manager gets no more of the processor than a worker
+
+	OnFailure func(*Cluster) // called before Up removes a cluster that did not come up; may be nil
 }
 
 func (o Options) validate() error {
@@ -59,7 +61,7 @@ func (o Options) validate() error {
 }
 
 // Up makes the cluster and returns when all nodes have joined. What was made is removed when it fails.
-func Up(ctx context.Context, o Options) (c *Cluster, err error) {
+func Up(ctx context.Context, o Options) (_ *Cluster, err error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
@@ -69,15 +71,24 @@ func Up(ctx context.Context, o Options) (c *Cluster, err error) {
 			return nil, err
 		}
 	}
-	c, err = claim(o)
+	c, err := claim(o)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
-		if err != nil {
-			err = errors.Join(err, Down(o.Name))
+		if err == nil {
+			return
 		}
+		if o.OnFailure != nil {
+			o.OnFailure(c)
+		}
+		err = errors.Join(err, Down(o.Name))
 	}()
+
+	if err := c.adaptToContainer(o.Progress); err != nil {
+		return nil, err
+	}
+
 	// The nodes run a copy: the one given may be a temporary file of `go run`.
 	c.Binary = filepath.Join(c.dir(), "skein")
 	if err := copyFile(c.Binary, bin); err != nil {
@@ -339,8 +350,8 @@ func removeDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, point := range points {
-		if strings.HasPrefix(point, dir+"/") {
+	for _, point := range slices.Backward(points) {
+		if strings.HasPrefix(point+"/", dir+"/") {
 			_ = unix.Unmount(point, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 		}
 	}

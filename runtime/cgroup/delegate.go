@@ -61,6 +61,24 @@ func (h *Host) delegate(parent string, own bool) {
 	}
 }
 
+// VacateRoot lets a container on cgroup v2 enforce limits. Its processes start in the group that it sees as the root, which can pass
+// no controller on until they have moved to a leaf. They stay under the container's own limits. On a machine it does nothing.
+func VacateRoot() error {
+	h, err := Probe()
+	if err != nil {
+		return err
+	}
+	if h.v2 == "" || len(h.v1) > 0 {
+		return nil
+	}
+
+	// Only the root of a machine has no type.
+	if _, err := os.Stat(filepath.Join(h.v2, "cgroup.type")); err == nil {
+		moveToLeaf(h.v2)
+	}
+	return nil
+}
+
 // moveToLeaf moves the processes of a group to its node leaf, again while they fork: a group that passes controllers on may hold none.
 // What cannot be moved stays.
 func moveToLeaf(dir string) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -227,7 +226,7 @@ func (l *Lab) serve() {
 		}
 	}
 
-	ln, err := net.Listen("tcp", net.JoinHostPort(l.HostAddr().String(), "0"))
+	ln, err := l.Listen()
 	if err != nil {
 		l.t.Fatal(err)
 	}
