@@ -4,7 +4,6 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -30,7 +29,7 @@ const (
 // Command is `skein demo`.
 func Command() *cobra.Command {
 	var keep bool
-	var name string
+	s := &show{}
 	cmd := &cobra.Command{
 		Use: "demo", Short: "Show a three-node cluster serving, scaling and rolling a web app", Args: cobra.NoArgs,
 		Long: `Start a three-node cluster on this machine, deploy a small web app made for the occasion from a registry, scale it from 3 to 10, roll it
@@ -41,15 +40,23 @@ to version 2 under load, and kill a node. Each step is checked. Needs root. Ever
 			defer stop()
 			if !cmd.Flags().Changed("name") {
 				var err error
-				if name, err = dev.FreeName(name); err != nil {
+				if s.name, err = dev.FreeName(s.name); err != nil {
 					return err
 				}
 			}
-			return run(ctx, cmd.OutOrStdout(), name, keep)
+			s.out = cmd.OutOrStdout()
+			return s.run(ctx, keep)
 		},
 	}
 	cmd.Flags().BoolVar(&keep, "keep", false, "leave the cluster up at the end")
-	cmd.Flags().StringVar(&name, "name", "demo", "name of the cluster")
+	cmd.Flags().StringVar(&s.name, "name", "demo", "name of the cluster")
+
+	// These are for test/demo, whose virtual machine may be emulated.
+	cmd.Flags().StringVar(&s.app, "app", "", "static build of the web app, for smaller images")
+	cmd.Flags().DurationVar(&s.stepTimeout, "step-timeout", stepWait, "time after which a step fails")
+	cmd.Flag("app").Hidden = true
+	cmd.Flag("step-timeout").Hidden = true
+
 	cmd.AddCommand(webCommand())
 	return cmd
 }
@@ -78,11 +85,25 @@ type show struct {
 	cluster *dev.Cluster
 	api     *client.Client // of the first node, which is never killed
 	images  *images
+
+	app         string // see readWebApp
+	stepTimeout time.Duration
+	logsNote    string // says where the logs of a failed demo are
 }
 
-func run(ctx context.Context, out io.Writer, name string, keep bool) (err error) {
-	s := &show{out: out, name: name}
-	err = s.play(ctx)
+func (s *show) run(ctx context.Context, keep bool) error {
+	err := s.play(ctx)
+	if s.cluster == nil {
+		// Up has removed what it made. A cluster that had this name before is not ours to remove.
+		return s.failure()
+	}
+
+	interrupted := ctx.Err() != nil
+	if err != nil && !interrupted {
+		s.showTaskError(ctx)
+		s.keepLogs(s.cluster)
+	}
+
 	if s.api != nil {
 		s.api.Close()
 	}
@@ -95,16 +116,16 @@ func run(ctx context.Context, out io.Writer, name string, keep bool) (err error)
 	}
 
 	removalErr := s.do("remove everything", func() (string, error) {
-		derr := dev.Down(name)
+		derr := dev.Down(s.name)
 		if derr == nil {
-			if left := dev.Leftovers(name); len(left) > 0 {
+			if left := dev.Leftovers(s.name); len(left) > 0 {
 				derr = fmt.Errorf("left behind: %v", left)
 			}
 		}
 		return "no process, namespace, link, mount or cgroup left", derr
 	})
 	if err != nil || removalErr != nil {
-		return errors.New("the demo failed: see the step marked ✗")
+		return s.failure()
 	}
 	return nil
 }
@@ -125,7 +146,7 @@ func (s *show) play(ctx context.Context) error {
 		{"every living node answers for all replicas", s.everybodyAnswers},
 	} {
 		if err := s.do(st.name, func() (string, error) {
-			ctx, cancel := context.WithTimeout(ctx, stepWait)
+			ctx, cancel := context.WithTimeout(ctx, s.stepTimeout)
 			defer cancel()
 			return st.do(ctx)
 		}); err != nil {

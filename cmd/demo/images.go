@@ -2,7 +2,6 @@ package demo
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"runtime"
@@ -10,6 +9,7 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"skein/cmd/dev"
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
 )
@@ -24,26 +24,45 @@ type images struct {
 	host   string // host:port
 }
 
-// program is where the web app's images have skein's binary, which serves the app (see webCommand).
+// program is where the web app's images have their executable.
 const program = "/skein"
 
-// webImages makes an image per version: the same layer with this very binary, another configuration.
-func webImages() (map[string]image.Artifact, error) {
-	bin, err := os.ReadFile("/proc/self/exe") // also when the file was replaced since
+// webApp is what the images run.
+type webApp struct {
+	binary    []byte
+	libraries []image.File
+	command   []string
+}
+
+// readWebApp reads a static build of cmd/demo/webapp. Without a file, the app is this very binary (see webCommand).
+func readWebApp(file string) (webApp, error) {
+	if file != "" {
+		binary, err := os.ReadFile(file)
+		return webApp{binary: binary, command: []string{program}}, err
+	}
+
+	binary, err := os.ReadFile("/proc/self/exe") // also when the file was replaced since
 	if err != nil {
-		return nil, fmt.Errorf("read skein's own program: %w", err)
+		return webApp{}, err
 	}
 	beside, err := libraries("self")
+	return webApp{binary: binary, libraries: beside, command: []string{program, "demo", webCommandName}}, err
+}
+
+// webImages makes an image per version: the same layer, another configuration.
+func webImages(file string) (map[string]image.Artifact, error) {
+	app, err := readWebApp(file)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the web app's program: %w", err)
 	}
+
 	config := func(version string) ocispec.ImageConfig {
 		return ocispec.ImageConfig{
-			Entrypoint: []string{program, "demo", webCommandName}, Env: []string{"VERSION=" + version},
+			Entrypoint: app.command, Env: []string{"VERSION=" + version},
 			ExposedPorts: map[string]struct{}{"8080/tcp": {}}, User: "65534:65534",
 		}
 	}
-	first, err := image.FromBinary(program, bin, ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, config(versions[0]), beside...)
+	first, err := image.FromBinary(program, app.binary, ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, config(versions[0]), app.libraries...)
 	if err != nil {
 		return nil, err
 	}
@@ -56,13 +75,13 @@ func webImages() (map[string]image.Artifact, error) {
 	return out, nil
 }
 
-// serveImages starts a registry on addr with the images as web:VERSION.
-func serveImages(addr string, imgs map[string]image.Artifact) (*images, error) {
+// serveImages starts a registry on the cluster's network with the images as web:VERSION.
+func serveImages(cluster *dev.Cluster, imgs map[string]image.Artifact) (*images, error) {
 	reg, err := registry.New(registry.Config{})
 	if err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(addr, "0"))
+	l, err := cluster.Listen()
 	if err != nil {
 		return nil, fmt.Errorf("registry: %w", err)
 	}

@@ -22,7 +22,7 @@ import (
 const pollStep = 50 * time.Millisecond // of API and service, while something is waited for
 
 func (s *show) up(ctx context.Context) (string, error) {
-	c, err := dev.Up(ctx, dev.Options{Name: s.name, Managers: 3})
+	c, err := dev.Up(ctx, dev.Options{Name: s.name, Managers: 3, OnFailure: s.keepLogs})
 	if err != nil {
 		return "", err
 	}
@@ -32,11 +32,11 @@ func (s *show) up(ctx context.Context) (string, error) {
 }
 
 func (s *show) prepare(context.Context) (string, error) {
-	imgs, err := webImages()
+	imgs, err := webImages(s.app)
 	if err != nil {
 		return "", err
 	}
-	if s.images, err = serveImages(s.cluster.HostAddr().String(), imgs); err != nil {
+	if s.images, err = serveImages(s.cluster, imgs); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s and %s", s.images.ref(versions[0]), s.images.ref(versions[1])), nil
@@ -86,6 +86,10 @@ func (s *show) awaitRunning(ctx context.Context, n int, dead map[string]bool) (s
 }
 
 func spreadText(perNode map[string]int) string {
+	if len(perNode) == 0 {
+		return "none runs"
+	}
+
 	counts := slices.Sorted(maps.Values(perNode))
 	slices.Reverse(counts)
 	return "tasks per node: " + strings.Trim(strings.Join(strings.Fields(fmt.Sprint(counts)), " + "), "[]")
@@ -221,6 +225,9 @@ func (s *show) everybodyAnswers(ctx context.Context) (string, error) {
 
 func names(m map[string]bool) string { return strings.Join(slices.Sorted(maps.Keys(m)), " ") }
 
+// direct ignores HTTP_PROXY, because no proxy reaches the cluster's network.
+var direct = &http.Client{Transport: &http.Transport{}}
+
 // ask does one request and returns the web app's host name and version.
 func ask(ctx context.Context, url string, fresh bool) (host, version string, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -228,7 +235,7 @@ func ask(ctx context.Context, url string, fresh bool) (host, version string, err
 		return "", "", err
 	}
 	req.Close = fresh
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := direct.Do(req)
 	if err != nil {
 		return "", "", err
 	}
