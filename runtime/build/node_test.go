@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"skein/runtime/build/client"
 	"skein/runtime/image"
 	"skein/test/skip"
+	"skein/test/unpacked"
 )
 
 // node is a builder on an image store of its own. It is a client.Daemon.
@@ -169,13 +169,9 @@ func (n *node) makeBase(t testing.TB) {
 // busybox returns the program that gives test images their shell.
 func busybox(t testing.TB) string {
 	t.Helper()
-	p, err := exec.LookPath("busybox")
+	b, err := unpacked.Busybox()
 	if err != nil {
-		skip.NeedsSetup(t, "no busybox on this machine: steps need a static shell")
-	}
-	b, err := os.ReadFile(p)
-	if err != nil {
-		t.Fatal(err)
+		skip.NeedsSetup(t, "steps need a shell: %v", err)
 	}
 	return string(b)
 }

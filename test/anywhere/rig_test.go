@@ -119,7 +119,7 @@ func (r *rig) restart(node int) {
 // deploy runs the service web on every node, with a network, a port and a route. Its image comes from one node.
 func (r *rig) deploy(from int, networkFlags string) {
 	r.t.Helper()
-	r.run(from, `cd %s; mkdir bin; cp /bin/busybox bin/sh; cp %s/webapp-v1 webapp; echo %s >marker; tar -c . | skein import - app`, r.t.TempDir(), filepath.Dir(r.Binary), marker)
+	r.run(from, `cd %s; mkdir bin; cp "$(command -v busybox)" bin/sh; cp %s/webapp-v1 webapp; echo %s >marker; tar -c . | skein import - app`, r.t.TempDir(), filepath.Dir(r.Binary), marker)
 	r.run(0, `skein network create -d overlay %s net
 		skein service create -q --name web --mode global --network name=net,alias=%[2]s -p 8080:8080 --route web.test:8080 -e VERSION=%[2]s --hostname '{{.Node.Hostname}}' \
 			--label skein.node.down-grace=1m --update-order start-first --update-monitor 1s app /webapp`, networkFlags, marker)

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
+
+	"skein/test/unpacked"
 )
 
 // The app of docs/guides/deploy.md. The peer's has no network, since its dockerd has none; that spares it some time.
@@ -56,9 +58,9 @@ func (s *shop) edit(network, check, deploy string) error {
 
 func (b *bench) newShop() (*shop, error) {
 	s := &shop{bench: b, folder: filepath.Join(b.dir, "shop")}
-	busybox, err := os.ReadFile("/bin/busybox")
+	busybox, err := unpacked.Busybox()
 	if err := errors.Join(err, os.Mkdir(s.folder, 0o755), s.write("busybox", string(busybox)), s.write("Dockerfile", shopDockerfile)); err != nil {
-		return nil, fmt.Errorf("%w: the app needs Debian's busybox-static", err)
+		return nil, err
 	}
 	return s, nil
 }

@@ -32,7 +32,7 @@ func TestSSHDOneLoginCarriesEverything(t *testing.T) {
 	for name, prepare := range map[string]string{
 		"dash":                 "true",
 		"bash":                 "ln -s /bin/bash bin/sh",
-		"busybox without perl": "ln -s /bin/false bin/perl; cp /bin/busybox bin; for tool in sh dd cat tail mkdir mkfifo mktemp rm; do ln -s busybox bin/$tool; done",
+		"busybox without perl": `ln -s /bin/false bin/perl; cp "$(command -v busybox)" bin; for tool in sh dd cat tail mkdir mkfifo mktemp rm; do ln -s busybox bin/$tool; done`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)

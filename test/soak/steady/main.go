@@ -2,7 +2,7 @@
 //
 //	go run ./test/soak steady -minutes 120
 //
-// It needs root and Debian's busybox-static. See test/soak/README.md.
+// It needs root and a static busybox on the PATH. See test/soak/README.md.
 package steady
 
 import (

@@ -17,6 +17,7 @@ import (
 
 	"skein/cmd/dev"
 	"skein/runtime/backoff"
+	"skein/test/unpacked"
 )
 
 const (
@@ -88,9 +89,9 @@ type workload struct {
 // newWorkload deploys the first version of the app.
 func newWorkload(ctx context.Context, cluster *dev.Cluster, dir string, seed uint64) (*workload, error) {
 	w := &workload{cluster: cluster, home: dir, folder: filepath.Join(dir, "shop"), rand: rand.New(rand.NewPCG(seed, 0))}
-	busybox, err := os.ReadFile("/bin/busybox")
+	busybox, err := unpacked.Busybox()
 	if err != nil {
-		return nil, fmt.Errorf("%w: the app needs Debian's busybox-static", err)
+		return nil, err
 	}
 	err = errors.Join(
 		os.MkdirAll(filepath.Join(w.folder, "www"), 0o755),
