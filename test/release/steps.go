@@ -91,7 +91,7 @@ func releaseSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: ". test/setup base kernel machines netplan swarm postgresql apps real-apps python plugins registry balancers replicated uploads browser vite last-release " + strings.Join(formerReleases(), " "),
+		command: ". test/setup base kernel machines netplan swarm postgresql apps real-apps python plugins registry balancers replicated uploads browser vite docker-peer places last-release " + strings.Join(formerReleases(), " "),
 	}
 	suites := step{
 		name:    "suites",
@@ -119,6 +119,7 @@ func releaseSteps(o options) []step {
 		[]step{build, prepare, checkVulnerabilities()},
 		sourceSteps(o),
 		[]step{suites, manual, lastReleaseTests, kernelStep()},
+		demoSteps(),
 		smallGuestSteps(),
 		clusterSteps(o),
 		machineSteps(o),
@@ -177,6 +178,33 @@ func kernelStep() step {
 		command:  `. test/setup base kernel; go run ./test/vm -skein "$SKEIN_TEST_BINARY" -timeout 20m -run ` + quote(checks),
 		evidence: []string{"PASS plain bridge network", "PASS layers 30 run", "PASS cluster service"},
 	}
+}
+
+// demoSteps run README's first command where newcomers try it.
+func demoSteps() (steps []step) {
+	places := []struct{ name, about string }{
+		{"privileged", "in a privileged container of Docker, in a checkout of another owner"},
+		{"unprivileged", "as root with a container's default capabilities"},
+		{"firewall", "on a Debian with busybox and ufw, in a copy without .git"},
+		{"user", "as an ordinary user"},
+	}
+	for _, place := range places {
+		steps = append(steps, step{
+			name:     "demo-" + place.name,
+			about:    "test/demo " + place.about + "; from the source",
+			command:  "test/release/places/run " + place.name + " test/demo",
+			inputs:   []string{"test/demo", "test/flags", "test/modules", "test/privileges", "test/setup", "test/unpack", "test/vm", "test/release/places", ".ci/packages"},
+			evidence: []string{"PASS " + place.name + " test/demo"},
+		})
+	}
+
+	return append(steps, step{
+		name:     "demo-cgroup-v2",
+		about:    "the demo in a guest with only cgroup v2, and in a container there",
+		command:  `. test/setup base kernel; go run ./test/vm -skein "$SKEIN_TEST_BINARY" -timeout 30m -run '^demo '`,
+		inputs:   []string{"test/vm"},
+		evidence: []string{"PASS demo "},
+	})
 }
 
 func smallGuestSteps() []step {
