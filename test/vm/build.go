@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -50,7 +51,12 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 	if err := modules(c, root, release); err != nil {
 		return err
 	}
-	if c.arch == runtime.GOARCH {
+	if c.runsDemo() {
+		if err := addDemo(ctx, c, root); err != nil {
+			return err
+		}
+	}
+	if c.arch == runtime.GOARCH && !c.demo {
 		if err := tools(ctx, root); err != nil {
 			return err
 		}
@@ -88,7 +94,28 @@ func (c config) guestBusybox() string {
 	if c.arch == runtime.GOARCH {
 		return c.busybox
 	}
-	return filepath.Join(c.root, "bin/busybox")
+	return c.unpacked("bin/busybox")
+}
+
+// defaultBusybox prefers the unpacked one, because the host's may be missing or linked dynamically.
+func (c config) defaultBusybox() string {
+	if unpacked := c.unpacked("bin/busybox"); c.arch == runtime.GOARCH && exists(unpacked) {
+		return unpacked
+	}
+	return "/usr/bin/busybox"
+}
+
+// unpacked finds a file of bin or lib in the root. Newer packages have those folders below usr.
+func (c config) unpacked(name string) string {
+	if merged := filepath.Join(c.root, "usr", name); exists(merged) {
+		return merged
+	}
+	return filepath.Join(c.root, name)
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // tools copies the host's programs that driverChecks run, with their libraries. One that is missing fails its check.
@@ -148,10 +175,13 @@ func units(ctx context.Context, c config, root string) error {
 
 // modules copies kernel modules and lists what they depend on.
 func modules(c config, root, release string) error {
-	from := filepath.Join(c.root, "lib/modules", release)
+	from := c.unpacked("lib/modules/" + release)
 	to := filepath.Join(root, "lib/modules", release)
 	for _, d := range moduleDirs(c.arch) {
 		src := filepath.Join(from, "kernel", d)
+		if !exists(src) { // Kernels differ in what they have built in.
+			continue
+		}
 		err := filepath.WalkDir(src, func(p string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() {
 				return err

@@ -19,6 +19,7 @@ import (
 // guestInit is the guest's first process: it leaves the initial root, which cannot be a container's parent, for a tmpfs, mounts what a
 // distribution mounts, starts the checks, reaps orphans and turns the machine off.
 func guestInit() {
+	fmt.Println(startLine)
 	err := prepare()
 	if err == nil {
 		err = superviseChecks()
@@ -26,7 +27,7 @@ func guestInit() {
 	if err != nil {
 		fmt.Println("FAIL guest:", err)
 	}
-	fmt.Println("DONE guest")
+	fmt.Println(endLine)
 	unix.Sync()
 	_ = unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
 	_ = unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART)
@@ -134,6 +135,14 @@ type check struct {
 
 // guestChecks runs the checks in order, each with the state that the earlier ones left.
 func guestChecks() int {
+	if exists(demoRequestFile) {
+		if err := guestDemo(); err != nil {
+			fmt.Println("FAIL demo:", err)
+			return 1
+		}
+		return 0
+	}
+
 	only, err := regexp.Compile(read("/etc/vm-run"))
 	if err != nil {
 		fmt.Println("FAIL run:", err)
@@ -142,7 +151,7 @@ func guestChecks() int {
 	rel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
 	fmt.Printf("INFO kernel %s on %s\n", strings.TrimSpace(string(rel)), runtime.GOARCH)
 	g := &guest{socket: "/run/skein/skein.sock"}
-	for _, c := range append(checks(), unitChecks()...) {
+	for _, c := range append(checks(), unitChecks("unit ", unitOnHost)...) {
 		if !only.MatchString(c.name) && !strings.HasPrefix(c.name, "setup") && !strings.HasSuffix(c.name, " end") {
 			continue
 		}
@@ -162,28 +171,6 @@ func guestChecks() int {
 		}
 	}
 	return 0
-}
-
-// unitChecks run the test binaries that were brought along.
-func unitChecks() []check {
-	var out []check
-	_ = filepath.WalkDir("/unit", func(p string, e os.DirEntry, err error) error {
-		if err == nil && e.Name() == "unit.test" {
-			out = append(out, check{"unit " + strings.TrimPrefix(filepath.Dir(p), "/unit/"), func(*guest) error {
-				ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-				defer cancel()
-				cmd := exec.CommandContext(ctx, p, "-test.v", "-test.run="+read("/etc/vm-unit"))
-				cmd.Dir, cmd.WaitDelay = filepath.Dir(p), 3*time.Second
-				b, err := cmd.CombinedOutput()
-				if err == nil {
-					return nil
-				}
-				return fmt.Errorf("%w\n%s", err, brief(string(b)))
-			}})
-		}
-		return nil
-	})
-	return out
 }
 
 // brief keeps of a test's output what is not about success.
