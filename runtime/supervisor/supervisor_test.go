@@ -81,6 +81,12 @@ func hideV1() {
 }
 
 func TestOnlyV2(t *testing.T) {
+	// On a host with cgroup v1, Docker mounts only those hierarchies.
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	if err == nil && !strings.Contains(string(mounts), " - cgroup2 ") {
+		skip.Lacking(t, "cgroup v2")
+	}
+
 	t.Setenv(onlyV2, "1")
 	e := newEnv(t)
 	c := e.config("v2", "ls", "/sys/fs/cgroup", "read", "/proc/self/cgroup", "mknod", "write", "/dev/null", "x", "write", "/sys/fs/cgroup/cgroup.procs", "1", "sleep")
@@ -88,7 +94,7 @@ func TestOnlyV2(t *testing.T) {
 	e.until(func() bool { return strings.Contains(e.log(c), "write /sys") })
 	e.must(e.sup.Pause(e.ctx, "v2"))
 	e.must(e.sup.Resume(e.ctx, "v2"))
-	_, err := e.sup.Exec(e.ctx, "v2", runtime.Process{ID: "x", Args: []string{"/inside", "mknod", "exit", "4"}})
+	_, err = e.sup.Exec(e.ctx, "v2", runtime.Process{ID: "x", Args: []string{"/inside", "mknod", "exit", "4"}})
 	e.must(err)
 	var out lockedBuffer
 	e.must(e.sup.Attach(e.ctx, "v2", "x", runtime.Streams{Stdout: &out}))
