@@ -257,5 +257,5 @@ func cpio(root, file string) error {
 	if err := entry("TRAILER!!!", 0, nil); err != nil {
 		return err
 	}
-	return f.Sync()
+	return f.Close()
 }

@@ -20,11 +20,11 @@ func checks() []check {
 		return smallChecks()
 	}
 
-	list := []check{{demoHostCheck, demoOnHost}, {"setup daemon", startPlain}}
+	list := []check{{"setup daemon", startPlain}}
 	list = append(list, layerChecks()...)
 	list = append(list, driverChecks()...)
 	list = append(list, nodeChecks("plain ")...)
-	list = append(list, check{demoContainerCheck, demoInContainer})
+	list = append(list, demoChecks()...)
 	list = append(list, unitChecks("container unit ", unitInContainer)...)
 	list = append(list, check{"plain end", func(g *guest) error { return g.endDaemon("/skein") }})
 	list = append(list, sizeLimits("xfs", "mkfs.xfs -q"), sizeLimits("ext4", "mkfs.ext4 -q -O quota,project"))

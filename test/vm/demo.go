@@ -44,14 +44,16 @@ type demoExit int
 func (code demoExit) Error() string { return fmt.Sprintf("the demo exited with %d", int(code)) }
 
 // demoCommand suits an emulated processor, which would take minutes to pack and unpack images of the whole binary.
+// GOGC trades memory for time, also in the nodes.
 func demoCommand(args ...string) []string {
-	return append([]string{"/bin/skein", "demo", "--app", webApp, "--step-timeout", "4m"}, args...)
+	return append([]string{"env", "GOGC=400", "/bin/skein", "demo", "--app", webApp, "--step-timeout", "4m"}, args...)
 }
 
-// runsDemo reports whether the guest runs the demo, by itself or in a check.
+// runsDemo reports whether the guest runs the demo, by itself or in a check that --run names.
+// Those checks are not among the default ones, because they change the guest's clock and leave it one processor.
 func (c config) runsDemo() bool {
 	selected, err := regexp.Compile(c.run)
-	if err != nil { // The guest reports it.
+	if c.run == "" || err != nil { // The guest reports the error.
 		return c.demo
 	}
 	return c.demo || selected.MatchString(demoHostCheck) || selected.MatchString(demoContainerCheck)

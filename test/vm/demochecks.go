@@ -10,6 +10,14 @@ const (
 	detailPrefix = "    "
 )
 
+// demoChecks are there only if the host was asked for them: see runsDemo.
+func demoChecks() []check {
+	if !exists(webApp) {
+		return nil
+	}
+	return []check{{demoHostCheck, demoOnHost}, {demoContainerCheck, demoInContainer}}
+}
+
 func demoOnHost(*guest) error {
 	return stream(detailPrefix, demoCommand())
 }

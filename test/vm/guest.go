@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// guestInit is the guest's first process: it leaves the initial root, which cannot be a container's parent, for a tmpfs, mounts what a
+// guestInit is the guest's first process: it leaves the initial root, which cannot be a container's parent, for a bind mount of it, mounts what a
 // distribution mounts, starts the checks, reaps orphans and turns the machine off.
 func guestInit() {
 	fmt.Println(startLine)
@@ -37,19 +37,15 @@ func prepare() error {
 	if err := os.Mkdir("/new", 0o755); err != nil {
 		return err
 	}
-	if err := unix.Mount("tmpfs", "/new", "tmpfs", 0, "size=80%,mode=755"); err != nil {
-		return fmt.Errorf("mount tmpfs: %w", err)
+	// The initial root is a tmpfs already. A second mount of it saves copying its files, which is slow under emulation.
+	if err := unix.Mount("/", "/new", "", unix.MS_BIND, ""); err != nil {
+		return fmt.Errorf("bind the initial root: %w", err)
 	}
-	entries, err := os.ReadDir("/")
-	if err != nil {
+	if err := unix.Mount("", "/new", "", unix.MS_REMOUNT, "size=80%"); err != nil {
+		return fmt.Errorf("enlarge the root: %w", err)
+	}
+	if err := os.Chmod("/new", 0o755); err != nil {
 		return err
-	}
-	for _, e := range entries {
-		if e.Name() != "new" && e.Name() != "dev" { // /dev/console is open
-			if err := move("/"+e.Name(), "/new/"+e.Name()); err != nil {
-				return err
-			}
-		}
 	}
 	if err := errors.Join(os.Chdir("/new"), unix.Mount(".", "/", "", unix.MS_MOVE, ""), unix.Chroot("."), os.Chdir("/")); err != nil {
 		return fmt.Errorf("switch root: %w", err)
@@ -73,29 +69,6 @@ func prepare() error {
 		return fmt.Errorf("lo: %w\n%s", err, b)
 	}
 	return unix.Sethostname([]byte("vm"))
-}
-
-// move copies a tree to another filesystem and frees the memory of each file at once.
-func move(from, to string) error {
-	info, err := os.Lstat(from)
-	if err != nil {
-		return err
-	}
-	if !info.IsDir() {
-		b, err := os.ReadFile(from)
-		if err == nil {
-			err = os.WriteFile(to, b, info.Mode())
-		}
-		return errors.Join(err, os.Remove(from))
-	}
-	if err := os.Mkdir(to, info.Mode()); err != nil {
-		return err
-	}
-	entries, err := os.ReadDir(from)
-	for _, e := range entries {
-		err = errors.Join(err, move(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())))
-	}
-	return err
 }
 
 func superviseChecks() error {

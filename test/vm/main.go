@@ -4,6 +4,7 @@
 //	go run ./test/vm --root DIR [--run REGEXP] [--unit ./runtime/cgroup,...]
 //
 // With --demo it runs "skein demo" with the remaining arguments instead of the checks. test/demo does that where it lacks privileges.
+// The checks of the demo run only if they are named: --run '^demo '.
 //
 // With --arch arm64 on another host, DIR has the arm64 packages of a kernel and of busybox-static, and the host has qemu-system-arm and busybox. The checks that need the
 // host's programs (CIFS, size limits) cannot pass then: add --run '^plain (exit|init|bridge)|^cluster' --timeout 20m.

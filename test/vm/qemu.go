@@ -23,11 +23,16 @@ const (
 // kvmStartWait ends a guest that hangs, as it can under nested virtualization. With a working KVM it starts in a few seconds.
 const kvmStartWait = 30 * time.Second
 
+// fastKernel turns off what is costly to emulate. Above all, a kernel that distrusts the TSC asks an emulated device
+// each time a program reads the clock.
+const fastKernel = "tsc=reliable mitigations=off init_on_alloc=0 transparent_hugepage=madvise"
+
 var errNotStarted = errors.New("the guest did not start")
 
 // machines are what QEMU emulates for an architecture.
 var machines = map[string]struct{ program, board, cpu, console string }{
-	"amd64": {"qemu-system-x86_64", "pc", "max", "ttyS0"},
+	// On a newer processor, programs use AVX and "rep movsb", which are slower to emulate than what they replace.
+	"amd64": {"qemu-system-x86_64", "pc", "Nehalem,rdrand=on,rdtscp=on", "ttyS0"},
 	"arm64": {"qemu-system-aarch64", "virt,gic-version=max", "cortex-a72", "ttyAMA0"},
 }
 
@@ -36,13 +41,17 @@ func qemu(ctx context.Context, c config, kernel, initrd string) *exec.Cmd {
 	if c.accel == "kvm" {
 		m.cpu = "host"
 	}
+	// By the real clock, the timers of three emulated managers leave no time for their work, and a busy host makes them miss deadlines.
+	if c.accel == "tcg" && c.runsDemo() {
+		c.icount = true
+	}
 	processors := "2"
 	if c.icount {
 		processors = "1" // With that clock they would only take turns.
 	}
 
 	args := []string{"-M", m.board, "-cpu", m.cpu, "-smp", processors, "-m", fmt.Sprint(c.memory), "-nographic", "-no-reboot", "-nodefaults", "-serial", "stdio", "-net", "none",
-		"-kernel", kernel, "-initrd", initrd, "-append", "console=" + m.console + " quiet loglevel=4 panic=-1 random.trust_cpu=on"}
+		"-kernel", kernel, "-initrd", initrd, "-append", "console=" + m.console + " quiet loglevel=4 panic=-1 random.trust_cpu=on " + fastKernel}
 	args = append(args, "-accel", c.accel)
 	if c.disk != "" {
 		args = append(args, "-drive", "if=virtio,format=raw,cache=unsafe,file="+c.disk)
@@ -59,7 +68,7 @@ func qemu(ctx context.Context, c config, kernel, initrd string) *exec.Cmd {
 
 	cmd := exec.CommandContext(ctx, program, args...)
 	// Ctrl-C reaches only this program, which then knows why QEMU has ended. QEMU never outlives it.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
 
@@ -76,7 +85,7 @@ func boot(ctx context.Context, c config, kernel, initrd string, out io.Writer, o
 		return err
 	}
 
-	fmt.Fprintln(out, "QEMU cannot use /dev/kvm, so it emulates the processor. That takes a few minutes, and each step is far slower than on a real machine.")
+	fmt.Fprintln(out, "QEMU cannot use /dev/kvm, so it emulates the processor. That takes a few minutes.\nThe times below are by the clock of that slow processor.")
 	c.accel = "tcg"
 	return runQEMU(ctx, c, kernel, initrd, onLine)
 }
