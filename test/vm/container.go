@@ -19,7 +19,7 @@ const likeDocker = `
 // inContainer returns a command that runs words in the folder dir of a new privileged container, which has the guest's programs.
 func (g *guest) inContainer(dir string, words ...string) []string {
 	run := []string{"/bin/skein", "-H", "unix://" + g.socket, "run", "--rm", "--privileged", "--workdir", dir}
-	for _, file := range []string{"/bin/skein", webApp, "/init", "/bb.tar", "/unit"} {
+	for _, file := range []string{"/bin/skein", webApp, "/init", "/etc/group", "/bb.tar", "/unit"} {
 		if exists(file) {
 			run = append(run, "-v", file+":"+file)
 		}
