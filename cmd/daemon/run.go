@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -111,7 +112,7 @@ func (d *daemon) serve(told context.Context) error {
 			return err
 		}
 		for _, warning := range d.fileSystemWarnings() {
-			d.log.Warn(warning)
+			d.log.Warn(strings.TrimPrefix(warning, "WARNING: "))
 		}
 		d.log.Info("ready", "socket", d.cfg.Socket, "hostname", d.cfg.Hostname)
 		notify("READY=1")

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/handle"
+	"skein/runtime/rootfs"
 )
 
 // mounter mounts what a step needs in this process's mount namespace, and undoes it in reverse.
@@ -37,6 +38,12 @@ func (m *mounter) root(r executor.Mount) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("mount the root filesystem: %w", err)
 	}
+	for _, layers := range ms {
+		if err := rootfs.CheckUpper(layers.Options); err != nil {
+			return "", err
+		}
+	}
+
 	dir, err := m.place(ms)
 	if err != nil {
 		return "", fmt.Errorf("mount the root filesystem: %w", err)

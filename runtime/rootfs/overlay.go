@@ -40,7 +40,7 @@ func MountOverlay(m runtime.Mount, lowerdirAppend bool) (int, error) {
 	if m.Type != "overlay" || o.bind {
 		return -1, fmt.Errorf("mount of type %q is no overlay: %w", m.Type, errdefs.ErrInvalidArgument)
 	}
-	if err := checkUpper(o.data); err != nil {
+	if err := CheckUpper(m.Options); err != nil {
 		return -1, err
 	}
 

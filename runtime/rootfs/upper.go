@@ -13,9 +13,9 @@ func OnOverlay(dir string) bool {
 	return unix.Statfs(dir, &stat) == nil && stat.Type == unix.OVERLAYFS_SUPER_MAGIC
 }
 
-// checkUpper names the cause where the kernel would say only "invalid argument".
-func checkUpper(options []option) error {
-	for _, o := range options {
+// CheckUpper names the cause where the kernel would refuse the options of an overlay with only "invalid argument".
+func CheckUpper(options []string) error {
+	for _, o := range parseOptions(options).data {
 		if o.key == "upperdir" && OnOverlay(o.value) {
 			return fmt.Errorf("the writable layer %s cannot be on overlayfs: mount a volume or a disk on the daemon's state directory: %w", o.value, errdefs.ErrFailedPrecondition)
 		}
