@@ -4,6 +4,7 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -146,9 +147,14 @@ func (s *show) play(ctx context.Context) error {
 		{"every living node answers for all replicas", s.everybodyAnswers},
 	} {
 		if err := s.do(st.name, func() (string, error) {
-			ctx, cancel := context.WithTimeout(ctx, s.stepTimeout)
+			limited, cancel := context.WithTimeout(ctx, s.stepTimeout)
 			defer cancel()
-			return st.do(ctx)
+
+			note, err := st.do(limited)
+			if ctx.Err() != nil {
+				return "", errors.New("interrupted")
+			}
+			return note, err
 		}); err != nil {
 			return err
 		}
