@@ -361,6 +361,53 @@ func TestDeviceProgram(t *testing.T) {
 	}
 }
 
+// TestNestedDeviceFilter: only below a group that may use every device can a group have a filter of its own.
+func TestNestedDeviceFilter(t *testing.T) {
+	type rules = []specs.LinuxDeviceCgroup
+	deny := specs.LinuxDeviceCgroup{Access: "rwm"}
+	allow := specs.LinuxDeviceCgroup{Allow: true, Access: "rwm"}
+	allowSome := specs.LinuxDeviceCgroup{Allow: true, Type: "c", Access: "rwm"}
+
+	tests := []struct {
+		name      string
+		outer     []rules // applied in turn
+		wantNests bool
+	}{
+		{name: "privileged", outer: []rules{{deny, allow, allowSome}}, wantNests: true},
+		{name: "privileged_later", outer: []rules{{deny}, {allow}}, wantNests: true},
+		{name: "some_devices", outer: []rules{{deny, allowSome}}},
+		{name: "only_mknod", outer: []rules{{deny, {Allow: true, Access: "m"}}}},
+		{name: "all_but_some", outer: []rules{{allow, {Type: "b", Access: "w"}}}},
+	}
+	h, parent := host(t)
+	if h.v2 == "" {
+		skip.Lacking(t, "cgroup v2")
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			outer, err := h.Create(parent, test.name, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, list := range test.outer {
+				if err := outer.devicesV2(list); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			inner := &Group{v2: filepath.Join(outer.v2, "inner")}
+			if err := os.Mkdir(inner.v2, 0o755); err != nil {
+				t.Fatal(err)
+			}
+			defer os.Remove(inner.v2)
+
+			if err := inner.devicesV2(rules{deny}); (err == nil) != test.wantNests {
+				t.Errorf("got %v, want success: %v", err, test.wantNests)
+			}
+		})
+	}
+}
+
 // TestProcessesInParent: a service's processes are in its own group, as systemd starts them, and give way to groups with limits.
 func TestProcessesInParent(t *testing.T) {
 	h, parent := host(t)

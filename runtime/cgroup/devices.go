@@ -1,10 +1,12 @@
 package cgroup
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+	"slices"
 	"unsafe"
 )
 
@@ -82,6 +84,12 @@ func (g *Group) devicesV2(rules []specs.LinuxDeviceCgroup) error {
 	if len(rules) > maxRules {
 		return fmt.Errorf("%d device rules, at most %d", len(rules), maxRules)
 	}
+
+	// The kernel refuses any filter below ours. A privileged container needs none, and can then run containers itself.
+	if allowsAllDevices(rules) {
+		return g.detachDeviceFilter()
+	}
+
 	code := deviceProgram(rules)
 	license := []byte("Apache-2.0\x00")
 	load := struct {
@@ -108,6 +116,38 @@ func (g *Group) devicesV2(rules []specs.LinuxDeviceCgroup) error {
 	attach := struct{ target, prog, typ, flags uint32 }{uint32(dir), uint32(fd), attachCgroupDevice, 0}
 	if _, err := bpf(bpfProgAttach, unsafe.Pointer(&attach), unsafe.Sizeof(attach)); err != nil {
 		return fmt.Errorf("attach device filter to %s: %w", g.v2, err)
+	}
+	return nil
+}
+
+// allowsAllDevices reports whether a rule allows everything, and no later one denies anything.
+func allowsAllDevices(rules []specs.LinuxDeviceCgroup) bool {
+	isAny := func(number *int64) bool { return number == nil || *number < 0 }
+	for _, rule := range slices.Backward(rules) {
+		if !rule.Allow {
+			return false
+		}
+
+		anyDevice := (rule.Type == "" || rule.Type == "a") && isAny(rule.Major) && isAny(rule.Minor)
+		if anyDevice && rule.Access == "rwm" {
+			return true
+		}
+	}
+	return false
+}
+
+// detachDeviceFilter removes the v2 group's filter, if it has one.
+func (g *Group) detachDeviceFilter() error {
+	dir, err := unix.Open(g.v2, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("detach device filter: %w", err)
+	}
+	defer unix.Close(dir)
+
+	detach := struct{ target, prog, typ uint32 }{target: uint32(dir), typ: attachCgroupDevice}
+	_, err = bpf(unix.BPF_PROG_DETACH, unsafe.Pointer(&detach), unsafe.Sizeof(detach))
+	if err != nil && !errors.Is(err, unix.ENOENT) {
+		return fmt.Errorf("detach device filter from %s: %w", g.v2, err)
 	}
 	return nil
 }
