@@ -20,6 +20,7 @@ import (
 	"syscall"
 
 	"skein/runtime/atomicfile"
+	"skein/runtime/cgroup"
 	"skein/runtime/shellquote"
 )
 
@@ -233,7 +234,7 @@ func (c *Cluster) daemonPID(n *Node) int {
 
 // inCgroup reports whether the process is in the group or below it, in any hierarchy.
 func inCgroup(pid int, group string) bool {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	b, err := cgroup.Memberships(pid)
 	if err != nil {
 		return false
 	}

@@ -78,7 +78,7 @@ func lowerOOMScore() error {
 // Processor raises the weight of the calling process's cgroup if that competes with each single container below parent. A process outside
 // of parent competes with all containers as one group, whatever their number and weights, and its cgroup belongs to the service manager.
 func Processor(parent string) error {
-	memberships, err := os.ReadFile("/proc/self/cgroup")
+	memberships, err := cgroup.Memberships(os.Getpid())
 	if err != nil {
 		return err
 	}

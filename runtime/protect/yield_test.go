@@ -22,17 +22,19 @@ func TestYield(t *testing.T) {
 	parent := fmt.Sprintf("/skein-protect-%d", os.Getpid())
 	t.Cleanup(func() { check(cgroup.RemoveTree(parent)) })
 	var output strings.Builder
-	cmd := exec.CommandContext(t.Context(), "cat", "-", "/proc/self/oom_score_adj", "/proc/self/cgroup")
+	cmd := exec.CommandContext(t.Context(), "cat", "-", "/proc/self/oom_score_adj")
 	cmd.Stdout = &output
 	input, err := cmd.StdinPipe()
 	check(err)
 	check(cmd.Start())
 	check(Yield(parent, cmd.Process))
+	memberships, err := cgroup.Memberships(cmd.Process.Pid)
+	check(err)
 	check(input.Close())
 	check(cmd.Wait())
 
-	score, memberships, _ := strings.Cut(output.String(), "\n")
-	group, isSibling := siblingOfContainers(memberships, parent)
+	score := strings.TrimSpace(output.String())
+	group, isSibling := siblingOfContainers(string(memberships), parent)
 	if score != "1000" || !isSibling {
 		t.Fatalf("the child has the score %s, in:\n%s", score, memberships)
 	}

@@ -2,7 +2,6 @@
 package kernel
 
 import (
-	"fmt"
 	"os"
 	"path"
 	"runtime"
@@ -32,7 +31,7 @@ var cgroupVersion = sync.OnceValue(func() string {
 
 // Groups returns the directories of a process's cgroups by controller; "" is the tree of version 2. It is nil when the process has ended.
 func Groups(pid int) map[string]string {
-	b, err := cgroup.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	b, err := cgroup.Memberships(pid)
 	if err != nil {
 		return nil
 	}
