@@ -286,10 +286,7 @@ func TestFreezeKillJoin(t *testing.T) {
 	if err := Join(parent, cmd.Process.Pid); err != nil {
 		t.Fatal(err)
 	}
-	g := &Group{host: h, name: filepath.Join(parent, nodeLeaf)}
-	if h.v2 != "" {
-		g.v2 = filepath.Join(h.v2, g.name)
-	}
+	g := h.group(filepath.Join(parent, nodeLeaf))
 	if !g.Populated() {
 		t.Error("not populated")
 	}

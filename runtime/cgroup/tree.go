@@ -82,12 +82,24 @@ func KillTree(parent string) error {
 	}
 	if h.v2 != "" {
 		err = killV2(filepath.Join(h.v2, parent))
+	} else if freezer, ok := h.v1["freezer"]; ok {
+		err = thawTreeV1(filepath.Join(freezer, parent))
 	}
 	// Processes may be in a v1 group alone, when they were put there by somebody else.
 	for _, dir := range h.roots(parent) {
 		err = errors.Join(err, killV1(dir))
 	}
 	return err
+}
+
+// thawTreeV1 thaws a group and those below it. A process that cgroup v1 has frozen does not die, even of SIGKILL.
+func thawTreeV1(dir string) error {
+	return filepath.WalkDir(dir, func(group string, entry os.DirEntry, err error) error {
+		if err == nil && entry.IsDir() {
+			err = write(group, "freezer.state", "THAWED")
+		}
+		return ignoreGone(err)
+	})
 }
 
 // RemoveTree removes all groups of the subtree in every hierarchy; its processes must be dead or dying.
