@@ -43,7 +43,7 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 12
+	FeatureLevel = 13
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2
@@ -96,6 +96,12 @@ const (
 	LevelQueues = 12
 	// LevelTokenAlerts is the level of managers that record which tokens are in use, and show the alerts of tokens only to admins.
 	LevelTokenAlerts = 12
+	// LevelRetries is the level of managers that retry an update in the slots where it has failed, and that keep the last good version
+	// running while an update fits no node.
+	LevelRetries = 13
+	// LevelTargets is the level of managers and nodes that give each task behind a published port a target of its own, and that know of
+	// listeners which no file declares.
+	LevelTargets = 13
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.
