@@ -37,12 +37,12 @@ func NoteUpdate(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 		return
 	}
 	spec := DecodeSpec(rec.SpecJson)
-	onlyRotates := SameVersion(old.Spec, spec) && rec.ForceUpdate == old.ForceUpdate
+	onlyRotates := SameVersion(old.Spec, spec) && spec.TaskTemplate.ForceUpdate == old.Spec.TaskTemplate.ForceUpdate
 	if !onlyScales(old.Spec, spec) && !(onlyRotates && HoldsRotations(tx, old)) {
 		addChange(tx, old, rec, SameVersion(old.Spec, spec))
 		// Closing a site repairs nothing. A new update might find no task to replace, and the failing version would count as good.
 		onlyChangesAccess := sameApartFromAccess(old.Spec, spec) && !ReplacesTasks(old.Spec, spec)
-		if onlyChangesAccess && !Proven(tx, old) {
+		if onlyChangesAccess && !Proven(tx, old) || staysPausedForResponses(old, spec) {
 			continueUpdate(old, rec)
 		}
 		return

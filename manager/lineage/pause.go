@@ -1,0 +1,66 @@
+package lineage
+
+import (
+	"bytes"
+	"maps"
+	"reflect"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/api/specdefault"
+	"skein/manager/revise"
+	"skein/manager/store"
+	"skein/runtime/reason"
+)
+
+// This file says which writes end the pause of an update.
+
+// NoteSent is NoteUpdate for a spec that a client has sent. If that changes nothing, it retries an update that paused for failed tasks.
+func NoteSent(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
+	isIdentical := bytes.Equal(rec.SpecJson, old.SpecJson)
+	if isIdentical {
+		rec.ForceUpdate = old.ForceUpdate // A retry may have raised it above that of the spec.
+	}
+	if !asksForRetry(tx, old, DecodeSpec(rec.SpecJson)) {
+		NoteUpdate(tx, old, rec)
+		return
+	}
+
+	// The failures so far do not count for a new revision. It is no change that a rollback could undo.
+	if isIdentical {
+		rec.ForceUpdate++
+	}
+	beginLineage(tx, old, rec)
+	rec.Lineage.KeepsPrevious = true
+	rec.UpdateStatus = nil
+}
+
+func asksForRetry(tx store.ReadTx, old *store.Service, spec *swarm.ServiceSpec) bool {
+	// An older leader would begin with a slot that serves.
+	if tx.Cluster().GetFeatureLevel() < api.LevelRetries {
+		return false
+	}
+	if !UpdateFailed(tx, old) || old.UpdateStatus.Why().Code != reason.TaskFailed {
+		return false
+	}
+
+	// Clients differ in the defaults that they spell out.
+	sameSettings := maps.Equal(revise.SettingsOf(old.Spec), revise.SettingsOf(spec))
+	return onlyScales(old.Spec, spec) && sameSettings && maps.Equal(old.Spec.Labels, spec.Labels)
+}
+
+// staysPausedForResponses reports whether an edit leaves the cause of HTTP errors as it is. Nothing watches the responses of such an
+// update, and its tasks look healthy, so it would give the bad version to all replicas.
+func staysPausedForResponses(old *store.Service, spec *swarm.ServiceSpec) bool {
+	if stateOf(old) != swarm.UpdateStatePaused || old.UpdateStatus.Why().Code != reason.DeployFailed {
+		return false
+	}
+	if specdefault.UpdateConfig(spec.UpdateConfig).FailureAction == swarm.UpdateFailureActionContinue {
+		return false
+	}
+
+	sameTasks := !ReplacesTasks(old.Spec, spec) && SameTemplate(old.Spec.TaskTemplate, spec.TaskTemplate)
+	return sameTasks && reflect.DeepEqual(route.OfSpec(old.Spec), route.OfSpec(spec))
+}
