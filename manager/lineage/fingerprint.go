@@ -95,3 +95,14 @@ func SameTemplate(a, b swarm.TaskSpec) bool {
 	sameConstraints := slices.Equal(fill(&a.Placement).Constraints, fill(&b.Placement).Constraints)
 	return sameConstraints && !ReplacesTasks(&swarm.ServiceSpec{TaskTemplate: a}, &swarm.ServiceSpec{TaskTemplate: b})
 }
+
+// SameMounts reports whether the tasks of two specs mount the same.
+func SameMounts(a, b *swarm.ServiceSpec) bool {
+	onlyMounts := func(spec *swarm.ServiceSpec) swarm.TaskSpec {
+		if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
+			return swarm.TaskSpec{}
+		}
+		return swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Mounts: spec.TaskTemplate.ContainerSpec.Mounts}}
+	}
+	return SameTemplate(onlyMounts(a), onlyMounts(b))
+}

@@ -27,6 +27,7 @@ func (p *pass) decide() policy.Decision {
 		Proven: p.sum.proven, Watched: p.sum.watched, Passed: p.sum.passed,
 		Serving: p.sum.serving, ServingOld: p.sum.servingOld, ServingNew: p.sum.servingNew,
 		NeedRoom: p.sum.needsRoom, Stranded: p.sum.stranded,
+		Broken: p.sum.broken, OnTrial: p.sum.onTrial,
 	}
 	return policy.Decide(p.describeUpdate(), p.rules(), slots)
 }
@@ -91,9 +92,9 @@ func WaitOf(view store.ReadTx, svc *store.Service, now time.Time) policy.Wait {
 
 	cfg := p.config()
 	p.monitor = int64(cfg.Monitor)
+	p.phase = p.phaseOfProgress()
 	p.countShares()
 	p.countDelays(cfg.Delay)
-	p.phase = p.phaseOfProgress()
 	return p.decide().Wait
 }
 

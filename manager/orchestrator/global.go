@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes/disks"
 	"skein/scheduler"
@@ -39,6 +40,7 @@ func (p *pass) admit(s *slot) {
 	}
 	req := p.o.facts(p.svc.Spec).req
 	s.suspended = n.node.State == scheduler.Ready && SuspendsGlobalTasks(n.rec.Conditions())
+	s.awaitsNode = n.node.State == scheduler.Down && p.wantsNode(n)
 	switch {
 	case req == nil || n.node.State == scheduler.Paused || n.node.State == scheduler.Unknown || s.suspended:
 		if req != nil && !s.suspended && s.pulling && s.newest().State >= api.TaskAssigned {
@@ -59,11 +61,38 @@ func (p *pass) admit(s *slot) {
 	case n.node.State == scheduler.Drained && p.neededInDrain(s):
 		s.wakeAt(p.now + int64(time.Second))
 		s.skip = true
-	case n.node.State != scheduler.Ready || !req.MatchesAll(&n.node):
+	case n.node.State != scheduler.Ready || !p.wantsNode(n):
 		p.shutdown(s, s.wanted...)
 		p.retireLost(s)
 		s.skip = true
 		p.out.cut()
+	}
+}
+
+// wantsNode reports whether a global service has a slot on a node. Its constraints are orders, but an image that suits none of the nodes
+// is a mistake. All slots then stay, and their new tasks wait like any that fit nowhere.
+func (p *pass) wantsNode(n *knownNode) bool {
+	if !p.sum.lacksPlatform {
+		return p.matches(p.svc.Revision, &n.node)
+	}
+
+	anyPlatform := *p.o.facts(p.svc.Spec).req
+	anyPlatform.Platforms = nil
+	hadSlot := p.svc.Previous != nil && p.matches(p.lastGood(), &n.node)
+	return hadSlot || anyPlatform.MatchesAll(&n.node)
+}
+
+func (o *Orchestrator) lacksPlatform(view store.ReadTx, svc *store.Service) bool {
+	isGlobal := svc.Spec.Mode.Global != nil || svc.Spec.Mode.GlobalJob != nil
+	return isGlobal && placement.LacksPlatform(view, o.facts(svc.Spec).req)
+}
+
+// platformsChanged adds the services to the work whose image has got its first node, or lost its last. That concerns all their slots.
+func (o *Orchestrator) platformsChanged(view store.ReadTx, g *gathering) {
+	for _, svc := range view.Services() {
+		if sum := o.services[svc.Id]; sum != nil && sum.lacksPlatform != o.lacksPlatform(view, svc) {
+			g.of(svc.Id).whole = true
+		}
 	}
 }
 

@@ -199,11 +199,15 @@ func (p *pass) withdrawSuccessors() {
 			continue
 		}
 		old, next := s.wanted[0], s.newest()
-		if old.State != api.TaskRunning || next.Desired != api.TaskReady {
+		if old == next || next.Desired != api.TaskReady {
 			continue
 		}
-		outdated := !p.clean(next) && !p.clean(old)
-		if !isStandIn(next) && !outdated {
+
+		// Beside a task that runs and is up to date, endSurplus ends an outdated one.
+		runs := old.State == api.TaskRunning
+		outdated := !p.clean(next) && (!p.clean(old) || !runs)
+		hasComeBack := runs && isStandIn(next)
+		if !hasComeBack && !outdated {
 			continue
 		}
 		isNext := func(t *store.Task) bool { return t == next }

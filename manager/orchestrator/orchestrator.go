@@ -173,6 +173,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			o.nodeChanged(view, k.ID, &g)
 		}
 	}
+	if slices.ContainsFunc(dirty.Keys, func(k store.Key) bool { return k.Kind == store.KindNode }) {
+		o.platformsChanged(view, &g)
+	}
 	o.members.beginStep(&g)
 	return g.sorted()
 }

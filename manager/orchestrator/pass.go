@@ -43,6 +43,7 @@ type pass struct {
 	delaying          int                // see policy.Slots
 	updateRules       *updatestate.Rules // nil until they are needed
 	inPlace           *placement.InPlace // nil until it is needed
+	misfit            *bool              // the same
 	triaged           *Triage            // the same
 	startups          []startup          // of its dependencies; nil until they are needed
 }
@@ -63,6 +64,7 @@ type slot struct {
 
 	unreachable *store.Task // ran on a node that is down, and may go on if that comes back
 	suspended   bool        // it is paused because its node cannot start tasks, so no update waits for it
+	awaitsNode  bool        // of a global service: its node is down
 	blocked     bool        // it waits for something in other slots, so every pass looks at it
 }
 
@@ -79,6 +81,7 @@ func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summa
 // loadAll groups all the service's tasks by slot.
 func (p *pass) loadAll() {
 	p.whole = true
+	p.sum.lacksPlatform = p.o.lacksPlatform(p.view, p.svc)
 	tasks := p.view.TasksByService(p.svc.Id)
 	for i := 0; i < len(tasks); {
 		at := p.placeOf(tasks[i])
@@ -207,6 +210,9 @@ func (p *pass) fits(t *store.Task, n *knownNode) bool {
 	if slices.Contains(p.o.unfit[t.NodeID], t.ID) {
 		return false
 	}
+	if t.State < api.TaskAssigned && p.sum.lacksPlatform {
+		return true // It waits for its node, and says why.
+	}
 	return p.matches(t.Revision, &n.node) || (p.matcher().HasSameTasks(t.Revision) && p.matches(p.svc.Revision, &n.node))
 }
 
@@ -277,6 +283,7 @@ func (p *pass) run() {
 	if p.rollout() {
 		return
 	}
+	p.withdrawMisfits()
 	p.replaceLost()
 	p.moveSlots()
 	p.fill()
@@ -298,6 +305,11 @@ func (p *pass) remember() {
 // create makes the slot's next task. It waits at READY, with its image and network prepared, for startAfter, for
 // the end of those that leave, and of those it must not run beside.
 func (p *pass) create(s *slot, startAfter int64, inherited *api.Restarts) {
+	p.createOf(p.nextRevision(s), s, startAfter, inherited)
+}
+
+// createOf is create for a caller that has chosen the revision.
+func (p *pass) createOf(revision uint64, s *slot, startAfter int64, inherited *api.Restarts) {
 	item := &api.TaskCreate_Item{Slot: s.slot, NodeId: s.node, Desired: uint32(api.TaskRunning), StartAfter: startAfter, Restarts: inherited,
 		Generation: max(1, uint32(p.view.Version()))}
 	if n := len(s.tasks); n > 0 {
@@ -313,12 +325,11 @@ func (p *pass) create(s *slot, startAfter int64, inherited *api.Restarts) {
 	if !p.counts {
 		item.Restarts = nil
 	}
-	revision := p.nextRevision(s)
 	spec := p.svc.Revs[revision]
 	if req := p.o.facts(spec).req; s.node != "" && req != nil {
 		n := p.o.node(p.view, s.node)
 		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, spec) != (scheduler.Resources{}) || len(req.Generic) > 0 || n != nil && n.node.Version < api.FeatureLevel
-		if n != nil && placement.LacksMemoryController(&n.node) {
+		if p.sum.lacksPlatform || n != nil && placement.LacksMemoryController(&n.node) {
 			p.out.later = true // Only the placement controller knows which tasks such a node can start.
 		}
 	}
@@ -377,12 +388,19 @@ func (p *pass) promote() {
 		if s.skip && !s.paused {
 			continue
 		}
-		for _, t := range s.wanted {
+
+		// The old task of a slot may have yet to start: see misfit.go.
+		waiting, mustWait := s.wanted, p.mustWait(s)
+		if s.pulling && mustWait && slices.ContainsFunc(s.wanted, noRoom) {
+			waiting, mustWait = s.leave, false
+		}
+
+		for _, t := range waiting {
 			switch {
 			case t.Desired >= api.TaskRunning || s.ending[t]:
 			case t.StartAfter > p.now:
 				s.wakeAt(t.StartAfter)
-			case p.waitsForStop(s) || p.mustWait(s):
+			case mustWait || p.waitsForStop(s):
 			case s.unreachable == nil || p.takeOver(s, t):
 				p.out.run = append(p.out.run, t.ID)
 				p.out.cut()

@@ -37,6 +37,9 @@ func (p *pass) nextRevision(s *slot) uint64 {
 	if t == nil && p.failedUpdate() && lineage.UpdateFailed(p.view, p.svc) {
 		t = &store.Task{Slot: s.slot, NodeID: s.node, Revision: p.svc.ServiceRecord.Previous}
 	}
+	if p.fallsBack(s) {
+		return p.lastGood()
+	}
 	if t != nil && p.keepsVersion(t) {
 		return t.Revision
 	}
@@ -44,7 +47,9 @@ func (p *pass) nextRevision(s *slot) uint64 {
 }
 
 // continues reports whether the successor of a task has the same version.
-func (p *pass) continues(t *store.Task) bool { return p.clean(t) || p.keepsVersion(t) }
+func (p *pass) continues(t *store.Task) bool {
+	return p.clean(t) || p.keepsVersion(t) || p.isOfLastGood(t) && p.isMisfit()
+}
 
 // keepsVersion reports whether a task is of an earlier version, which its successor must have too.
 func (p *pass) keepsVersion(t *store.Task) bool {
@@ -52,29 +57,46 @@ func (p *pass) keepsVersion(t *store.Task) bool {
 		return false
 	}
 	spec := p.svc.Revs[t.Revision]
+	return p.canCreate(spec) && !p.newVersionHadData(t, spec)
+}
+
+// canCreate reports whether an earlier spec, which may be nil, still has its secrets, configs and networks.
+func (p *pass) canCreate(spec *swarm.ServiceSpec) bool {
 	if spec == nil {
 		return false
 	}
-	removed := func(id string) bool { return p.view.Dependency(id) == nil }
-	return !slices.ContainsFunc(store.DependencyIDs(spec), removed) && !p.newVersionHadData(t, spec)
+
+	lacksDependency := func(id string) bool { return p.view.Dependency(id) == nil }
+	lacksNetwork := func(id string) bool { return p.view.Network(id) == nil }
+	return !slices.ContainsFunc(store.DependencyIDs(spec), lacksDependency) && !slices.ContainsFunc(store.NetworkIDs(spec), lacksNetwork)
 }
 
 // newVersionHadData reports whether the new version may have mounted a volume of an old task. It may have changed the format of the data,
 // which the old version could then damage.
 func (p *pass) newVersionHadData(old *store.Task, spec *swarm.ServiceSpec) bool {
-	shared, ofSlot := commonVolumes(spec, p.svc.Spec)
+	tasks, shared := p.tasksWithDataOf(p.placeOf(old), spec, p.svc.Spec)
+	tried, started := p.newTasksAmong(tasks)
+
+	// The task that had a shared volume may be gone from the history, so only tasks that never started are proof.
+	return started || shared && !tried
+}
+
+// tasksWithDataOf returns the tasks that can have mounted the data that two specs have in common in a slot, and whether slots share it.
+func (p *pass) tasksWithDataOf(at place, old, later *swarm.ServiceSpec) (_ []*store.Task, shared bool) {
+	shared, ofSlot := commonVolumes(old, later)
 	if shared {
-		// The task that had the volume may be gone from the history, so only tasks that never started are proof.
-		tried, started := p.newTasksAmong(p.view.TasksByService(p.svc.Id))
-		return started || !tried
+		return p.view.TasksByService(p.svc.Id), true
 	}
 
 	passesBetweenImages := func(cp *volumes.Copy) bool { return !volume.IsUndeclaredCache(cp.Name) }
-	if ofSlot || slices.ContainsFunc(volumes.Open(p.view, nil).Unnamed(spec), passesBetweenImages) {
-		_, started := p.newTasksAmong(p.view.TasksBySlot(p.svc.Id, old.Slot, old.NodeID))
-		return started
+	if ofSlot || slices.ContainsFunc(volumes.Open(p.view, nil).Unnamed(old), passesBetweenImages) {
+		return p.view.TasksBySlot(p.svc.Id, at.slot, at.node), false
 	}
-	return false
+	return nil, false
+}
+
+func mayHaveStarted(t *store.Task) bool {
+	return t.State >= api.TaskAssigned && t.State != api.TaskRejected
 }
 
 // newTasksAmong reports whether any of the tasks is of the new version, and whether one of those may have started.
@@ -84,7 +106,7 @@ func (p *pass) newTasksAmong(tasks []*store.Task) (tried, started bool) {
 			continue
 		}
 		tried = true
-		if t.State >= api.TaskAssigned && t.State != api.TaskRejected {
+		if mayHaveStarted(t) {
 			return true, true
 		}
 	}

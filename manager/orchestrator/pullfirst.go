@@ -8,18 +8,19 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/specdefault"
+	"skein/manager/lineage"
 	"skein/manager/store"
 )
 
-// A stop-first update that brings another image, or needs other room, ends a slot's task only when its successor is READY: it has a node and
-// its image by then. An image or room that cannot be had stops nothing.
+// A stop-first update that brings another image or other mounts, or needs other room, ends a slot's task only when its successor is READY:
+// it has all these by then. What cannot be had stops nothing.
 // The waiting successor is told from others, as in a move, by its Restarts.Moved.
 
 // lookAgain is when a slot that waits for others is looked at again: they are looked at alone when they change.
 const lookAgain = time.Second
 
 // untilPrepared returns the task that goes on until the slot's next one is prepared, nil if the slot need not wait: nothing runs there, or
-// the next task needs no pull and fits in place of the old one.
+// the next task needs nothing new and fits in place of the old one.
 func (p *pass) untilPrepared(s *slot) *store.Task {
 	all := slices.Concat(s.wanted, s.leave)
 	i := slices.IndexFunc(all, func(t *store.Task) bool { return t.State == api.TaskRunning })
@@ -27,8 +28,9 @@ func (p *pass) untilPrepared(s *slot) *store.Task {
 		return nil
 	}
 	old := all[i]
-	awaitsImage := p.otherImage(old) && specdefault.UpdateConfig(p.svc.Spec.UpdateConfig).FailureAction != swarm.UpdateFailureActionContinue
-	if !awaitsImage && p.mayStop(s, old, nil, swarm.UpdateOrderStopFirst) {
+	needsPreparing := p.otherImage(old) || !lineage.SameMounts(p.svc.Revs[old.Revision], p.svc.Spec)
+	preparesFirst := needsPreparing && specdefault.UpdateConfig(p.svc.Spec.UpdateConfig).FailureAction != swarm.UpdateFailureActionContinue
+	if !preparesFirst && p.mayStop(s, old, nil, swarm.UpdateOrderStopFirst) {
 		return nil
 	}
 	return old
@@ -65,7 +67,8 @@ func (p *pass) pulls(s *slot) {
 			return // it moves, whether the update goes on or not
 		}
 		for i, t := range *from {
-			if t != next && t.State == api.TaskRunning && !p.clean(t) {
+			goesOn := t.State == api.TaskRunning || p.isOfLastGood(t) // Beside a misfit it may have yet to start.
+			if t != next && goesOn && !p.clean(t) {
 				*from = slices.Delete(slices.Clone(*from), i, i+1)
 				s.leave, s.pulling = append(slices.Clone(s.leave), t), true
 				return

@@ -244,7 +244,15 @@ func (p *pass) attempts(t *store.Task, policy specdefault.RestartPolicy) uint64 
 // itself and may be replaced always is, in the same transaction that retires it; one without a successor was the last.
 func (p *pass) finished(s *slot) bool {
 	t := s.newest()
-	if t == nil || len(s.wanted) > 0 || len(s.leave) > 0 || len(s.lost) > 0 || (!p.ownEnd(t) && t.State < api.TaskStarting) {
+	if t == nil || len(s.wanted) > 0 || len(s.leave) > 0 || len(s.lost) > 0 {
+		return false
+	}
+	return p.wasLastAttempt(t)
+}
+
+// wasLastAttempt reports whether a task that was retired without a successor is to get none.
+func (p *pass) wasLastAttempt(t *store.Task) bool {
+	if !p.ownEnd(t) && t.State < api.TaskStarting {
 		return false
 	}
 	if !p.ownEnd(t) && stopstate.Resumes(p.view, p.svc, t) {

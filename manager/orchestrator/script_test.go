@@ -30,8 +30,8 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 // TestScripts runs testdata/*.txt: blocks of commands, "----", expected output, an empty line. All controllers run, with a store and a
 // virtual clock. Commands:
 //
-//	node NAME [ready|down|active|pause|drain|cpu=2|mem=1G|level=4|unfit=DISK_FULL|label.zone=x|remove]...
-//	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|addlabel=|priority=]...  create or change
+//	node NAME [ready|down|active|pause|drain|arch=arm64|cpu=2|mem=1G|level=4|unfit=DISK_FULL|label.zone=x|remove]...
+//	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|arch=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|addlabel=|priority=]...  create or change
 //	lineage              note later changes of services, as control does
 //	rollback NAME        as control does it by hand
 //	remove NAME
@@ -211,6 +211,8 @@ func (sc *script) node(name string, args []string) {
 		case key == "level":
 			level, _ := strconv.ParseUint(value, 10, 32)
 			n.FeatureLevel = uint32(level)
+		case key == "arch":
+			d.Platform.Architecture = value
 		case key == "mem":
 			d.Resources.MemoryBytes = bytesOf(value)
 		case strings.HasPrefix(key, "label."):
@@ -300,6 +302,8 @@ func setSpec(t testing.TB, spec *swarm.ServiceSpec, arg string) {
 		tt.LogDriver = &swarm.Driver{Name: "json-file", Options: map[string]string{"max-size": value}}
 	case "constraint":
 		tt.Placement.Constraints = slices.DeleteFunc([]string{value}, func(s string) bool { return s == "" })
+	case "arch":
+		tt.Placement.Platforms = []swarm.Platform{{OS: "linux", Architecture: value}}
 	case "hostport":
 		spec.EndpointSpec = &swarm.EndpointSpec{Ports: []swarm.PortConfig{{Protocol: "tcp", TargetPort: 80, PublishedPort: uint32(n), PublishMode: swarm.PortConfigPublishModeHost}}}
 	case "maxpernode":

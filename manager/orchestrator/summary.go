@@ -15,13 +15,15 @@ type summary struct {
 	filled numbers
 	top    uint64 // no slot above has tasks
 	shares map[place]share
-	dirty  queue // slots a rolling update has still to deal with
-	leave  queue // slots that wait for their turn to move
+	dirty  [turns]queue // slots a rolling update has still to deal with
+	leave  queue        // slots that wait for their turn to move
 	recent map[place]int64
 	sums
 	rate rate
 	// blocked are the slots that the next pass must look at, whichever others have changed.
 	blocked []place
+	// lacksPlatform is for a global service: see placement.LacksPlatform.
+	lacksPlatform bool
 }
 
 // share is what one slot contributes to the sums.
@@ -46,6 +48,9 @@ type share struct {
 	servingNew bool // its new task is up and serves, and none has failed
 	proven     bool // a new task has run for long enough to let the other slots begin
 	needsRoom  bool // its new task fits on no node
+
+	turn    turn // of a dirty slot
+	onTrial bool // see isOnTrial
 }
 
 type sums struct {
@@ -53,6 +58,7 @@ type sums struct {
 	serving, servingOld, servingGood                        int
 	inFlight, watched, passed, stranded                     int
 	servingNew, proven, needsRoom                           int
+	broken, onTrial                                         int
 
 	failedTask string // one that failed
 }
@@ -73,8 +79,8 @@ func (m *summary) set(at place, n share) {
 	}
 	m.count(&old, -1)
 	m.count(&n, 1)
-	if n.dirty && !old.dirty {
-		m.dirty.add(at)
+	if n.dirty && (!old.dirty || n.turn != old.turn) {
+		m.dirty[n.turn].add(at)
 	}
 	if n.leave && !old.leave {
 		m.leave.add(at)
@@ -104,6 +110,7 @@ func (m *summary) count(s *share, by int) {
 		{s.serving, &m.serving}, {s.servingOld, &m.servingOld}, {s.servingGood, &m.servingGood},
 		{s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
 		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
+		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial},
 	} {
 		if c.on {
 			*c.n += by

@@ -38,21 +38,22 @@ func (p *pass) rollout() bool {
 	}
 	if !p.updating() || void {
 		// An update that was superseded by a spec which leaves nothing to do still has to be called complete.
-		if !slices.ContainsFunc(p.slots, p.isDirty) && (!void || state == swarm.UpdateStateCompleted) {
+		if !p.hasWork(state == "" || void) && (!void || state == swarm.UpdateStateCompleted) {
 			return false
 		}
 		state = swarm.UpdateStateUpdating
 		st = &api.UpdateStatus{Started: max(p.now, p.svc.RevisionCreated())}
 		p.setStatus(st, state, reason.Reason{Code: reason.Rolling}, inProgress)
 	}
+	p.phase = p.phaseOfProgress()
 	p.countShares()
 	if p.tooManyFailures(&cfg) {
+		p.phase = policy.Idle
 		if state == swarm.UpdateStateUpdating {
 			p.phase = p.phaseOfPause()
 		}
 		return p.react(&cfg, st, state)
 	}
-	p.phase = p.phaseOfProgress()
 	p.repairMembers()
 	p.startSlots(&cfg)
 	if p.decide().Complete {
@@ -60,6 +61,25 @@ func (p *pass) rollout() bool {
 	}
 	return false
 }
+
+// hasWork reports whether an update has to begin. A spec that has had none yet also answers for the slots that would get or keep its
+// version by themselves: otherwise it would count as good without having run.
+func (p *pass) hasWork(isNewSpec bool) bool {
+	if isNewSpec && p.whole {
+		return slices.ContainsFunc(p.slots, func(s *slot) bool { return p.needsTurn(s) || p.isOnTrial(s) })
+	}
+	return slices.ContainsFunc(p.slots, p.isDirty)
+}
+
+// needsTurn reports whether an update in progress has yet to begin a slot. An old task that has just crashed would be replaced anyway,
+// but not before the update has stopped one that serves.
+func (p *pass) needsTurn(s *slot) bool {
+	hasCrashed := !s.skip && s.isLost() && p.ownEnd(s.newest())
+	return p.isDirty(s) || p.needsRetry(s) || hasCrashed && !p.clean(s.newest())
+}
+
+// isLost reports whether a slot has lost its task, and has no other yet.
+func (s *slot) isLost() bool { return len(s.lost) > 0 && len(s.wanted) == 0 }
 
 // config returns the settings in force: those of the rollback, if there is one, or else of updates.
 func (p *pass) config() swarm.UpdateConfig {
@@ -109,8 +129,16 @@ func (p *pass) superseded(state swarm.UpdateState) bool {
 func (p *pass) shareOf(s *slot) share {
 	sh := share{leave: p.sum.shares[s.place].leave, moving: p.sum.shares[s.place].moving}
 	if (s.skip && !s.paused) || s.newest() == nil {
+		sh.stranded = s.awaitsNode && !p.rollsBack()
 		return sh
 	}
+	if p.needsLastGood(s) {
+		s.wakeAt(p.now + int64(roomPoll))
+		sh.coming = true
+		p.noteServing(s, &sh)
+		return sh
+	}
+
 	fresh := p.fresh(s)
 	if len(fresh) > 0 && (fresh[0] != s.tasks[0] || fresh[0].Restarts.GetUpdated()) { // else the slot comes from scaling up
 		sh.made = true
@@ -145,15 +173,19 @@ func (p *pass) shareOf(s *slot) share {
 	}
 	switch {
 	case s.paused:
-	case p.isDirty(s):
+	case p.needsTurn(s):
 		sh.dirty = true
+		sh.turn = p.turnOf(s)
+		sh.coming = sh.coming || s.isLost()
 		sh.made, sh.busy = false, false // an earlier attempt may have been called off
 	case p.stranded(s):
 		sh.stranded = true
 		sh.busy, sh.coming, sh.watched = false, false, false
-	case len(s.lost) > 0 && len(s.wanted) == 0:
+	case s.isLost():
 		sh.coming = true // replaced in this pass
 	}
+	isDecided := sh.passed || sh.failed != ""
+	sh.onTrial = !sh.dirty && !isDecided && p.isOnTrial(s)
 	p.noteServing(s, &sh)
 	if sh.servingOld && sh.failed == "" && p.awaitsAnotherTry(s, fresh) {
 		sh.coming = true
@@ -272,7 +304,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 	delayEnds := p.countDelays(cfg.Delay)
 
 	for p.decide().MayBegin && !p.full() {
-		at, ok := p.sum.dirty.next(func(at place) bool { return p.sum.shares[at].dirty })
+		at, ok := p.sum.nextDirty()
 		if !ok {
 			return
 		}
@@ -287,7 +319,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 // beginSlot starts a dirty slot, and counts it as busy.
 func (p *pass) beginSlot(s *slot) {
 	p.startSlot(s, p.order())
-	sh := share{made: true, busy: true, coming: true}
+	sh := share{made: true, busy: true, coming: true, onTrial: p.hasFailedBefore(s)}
 	p.noteServing(s, &sh)
 	p.sum.set(s.place, sh)
 }
@@ -295,27 +327,26 @@ func (p *pass) beginSlot(s *slot) {
 // startSlot makes the slot's new task. Stop-first ends the old ones now, or when the new one is prepared; it runs when they ended.
 // Start-first keeps one of them until the new one runs.
 func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
-	keep, inherited := (*store.Task)(nil), &api.Restarts{Updated: true}
+	inherited := &api.Restarts{Updated: true}
 	s.pulling = false // an earlier attempt is over
+
+	var keep *store.Task
 	if order == swarm.UpdateOrderStartFirst {
-		for _, t := range slices.Concat(s.wanted, s.leave) {
-			if noRoom(t) || s.unreachable != nil {
-				continue // it serves nobody, and could take the node that the new one needs
-			}
-			if keep == nil || (t.State == api.TaskRunning && keep.State != api.TaskRunning) {
-				keep = t
-			}
-			if p.servesLastGood(t) {
-				keep = t
-				break
-			}
-		}
+		keep = p.untilServing(s)
+	} else {
+		keep = p.untilPrepared(s)
 	}
-	if order != swarm.UpdateOrderStartFirst {
-		if keep = p.untilPrepared(s); keep != nil {
-			s.pulling, inherited.Moved = true, p.now
-		}
+
+	holder := p.holderOf(s)
+	if !slices.ContainsFunc(s.tasks, p.serves) && holder != nil && p.isOfLastGood(holder) && p.fallsBack(s) {
+		keep = holder
+		inherited.Predecessor = api.Predecessor_SERVING // It will serve by the time that the new task has a node.
 	}
+	if keep != nil && order != swarm.UpdateOrderStartFirst {
+		s.pulling = true
+		inherited.Moved = p.now
+	}
+
 	for _, t := range slices.Concat(s.wanted, s.leave) {
 		if t != keep {
 			p.shutdown(s, t)
@@ -325,9 +356,25 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 	if s.pulling {
 		s.wanted, s.leave = nil, []*store.Task{keep}
 	}
-	p.create(s, 0, inherited)
+	p.createOf(p.svc.Revision, s, 0, inherited)
 	s.skip = true
 	p.out.cut()
+}
+
+// untilServing returns the task that a start-first slot keeps until its next one serves; nil if none is worth keeping.
+func (p *pass) untilServing(s *slot) (keep *store.Task) {
+	for _, t := range slices.Concat(s.wanted, s.leave) {
+		if noRoom(t) || s.unreachable != nil || p.clean(t) {
+			continue // it serves nobody, and could take the node that the new one needs
+		}
+		if p.servesLastGood(t) {
+			return t
+		}
+		if keep == nil || (t.State == api.TaskRunning && keep.State != api.TaskRunning) {
+			keep = t
+		}
+	}
+	return keep
 }
 
 // complete ends the update or rollback.

@@ -212,7 +212,13 @@ func (w *world) putService(id string, spec *swarm.ServiceSpec, status *api.Updat
 
 	rec := &api.ServiceRecord{Id: id, Name: id, SpecJson: text, UpdateStatus: status}
 	if w.notesLineage {
-		w.store.View(func(tx store.ReadTx) { lineage.NoteUpdate(tx, tx.Service(id), rec) })
+		w.store.View(func(tx store.ReadTx) {
+			old := tx.Service(id)
+			if status == nil && string(text) == string(old.SpecJson) {
+				rec.UpdateStatus = old.UpdateStatus
+			}
+			lineage.NoteSent(tx, old, rec)
+		})
 	}
 	return w.try(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 }

@@ -84,6 +84,34 @@ func (r *InPlace) FitsElsewhere(old *store.Task) (fits bool) {
 	return fits && unreadable == nil
 }
 
+// FitsAlone reports whether any slot would find a node for a revision if all tasks of the service were gone.
+func (r *InPlace) FitsAlone(revision uint64) bool {
+	need := r.placement.requirements(r.view, &store.Task{ServiceID: r.svc.Id, Revision: revision})
+	if need.err != nil {
+		return false
+	}
+
+	fitsWithin := func(bound binding) bool {
+		group := &scheduler.Group{Service: r.svc.Id, Node: bound.node, Req: bound.narrow(need.Requirements)}
+		isForeign := func(t store.TaskRef) bool { return t.ServiceID() != r.svc.Id }
+		return bound.wait == "" && slices.ContainsFunc(r.view.Nodes(), func(node *store.Node) bool { return r.fitsAmong(node, group, isForeign) })
+	}
+	if r.svc.Spec.Mode.Global != nil {
+		return fitsWithin(binding{})
+	}
+
+	// Slots differ only in where their data is.
+	fits := false
+	tried := map[binding]bool{}
+	r.view.EachTaskOfService(r.svc.Id, func(t store.TaskRef) bool {
+		bound := bindingOf(r.view, r.catalog, &store.Task{ServiceID: r.svc.Id, Slot: t.Slot(), Revision: revision})
+		fits = !tried[bound] && fitsWithin(bound)
+		tried[bound] = true
+		return !fits
+	})
+	return fits
+}
+
 // successorOf returns what the successor of a task that still exists would ask for.
 func (r *InPlace) successorOf(old *store.Task) (*scheduler.Group, binding) {
 	next := &store.Task{ServiceID: old.ServiceID, Slot: old.Slot, Revision: r.svc.Revision}
@@ -104,11 +132,16 @@ func (r *InPlace) ByLimitOrPort(old *store.Task) bool {
 
 // fitsOn asks a scheduler that knows one node, with all its tasks but without, which may be nil.
 func (r *InPlace) fitsOn(node *store.Node, group *scheduler.Group, without *store.Task) bool {
+	return r.fitsAmong(node, group, func(t store.TaskRef) bool { return without == nil || t.ID() != without.ID })
+}
+
+// fitsAmong is fitsOn with those of the node's tasks that stay.
+func (r *InPlace) fitsAmong(node *store.Node, group *scheduler.Group, stays func(store.TaskRef) bool) bool {
 	sched := scheduler.New()
 	sched.SetNode(NodeOf(node))
 	if competes(group.Req) {
 		r.view.EachTaskOfNode(node.Id, func(t store.TaskRef) bool {
-			if !t.Live() || without != nil && t.ID() == without.ID {
+			if !t.Live() || !stays(t) {
 				return true
 			}
 			if held := r.willHold(t); held != nil {

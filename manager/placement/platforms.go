@@ -69,3 +69,26 @@ func platformList(platforms []scheduler.Platform) string {
 	slices.Sort(names)
 	return strings.Join(slices.Compact(names), ",")
 }
+
+// LacksPlatform reports whether the constraints allow some nodes, up or down, and the image suits none of them.
+// A global service then wants a task on each of those nodes all the same, which waits and says why.
+func LacksPlatform(view store.ReadTx, req *scheduler.Requirements) bool {
+	if req == nil || len(req.Platforms) == 0 {
+		return false
+	}
+	constraints := scheduler.Requirements{Constraints: req.Constraints}
+	image := scheduler.Requirements{Platforms: req.Platforms}
+
+	allowsNodes := false
+	for _, record := range view.Nodes() {
+		node := NodeOf(record)
+		if !constraints.MatchesAll(&node) {
+			continue
+		}
+		if image.MatchesAll(&node) {
+			return false
+		}
+		allowsNodes = true
+	}
+	return allowsNodes
+}

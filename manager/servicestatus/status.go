@@ -151,6 +151,10 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 	default:
 		nodes = map[string]bool{}
 		req, err := placement.RequirementsOf(r.svc.Spec)
+		if placement.LacksPlatform(r.tx, req) {
+			req.Platforms = nil
+		}
+
 		down := 0
 		for _, rec := range r.tx.Nodes() {
 			switch n := placement.NodeOf(rec); {

@@ -128,3 +128,6 @@ func taskRequest(spec *swarm.ServiceSpec, internal func(network string) bool) *a
 	req.Gateway = !own && (published || wayOut)
 	return req
 }
+
+// NetworkIDs returns the networks of the cluster that the tasks of a spec join.
+func NetworkIDs(spec *swarm.ServiceSpec) []string { return networkTargets(spec) }

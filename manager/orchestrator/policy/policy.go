@@ -69,6 +69,9 @@ type Slots struct {
 
 	NeedRoom int // the new task fits on no node
 	Stranded int // they have no node, through no fault of the update
+
+	Broken  int // Outdated, and nothing is lost by beginning them, so they go first
+	OnTrial int // an earlier attempt at this version has reached them, and they have yet to show that it works
 }
 
 // Decision is what an update may do now.
@@ -153,6 +156,8 @@ func (s situation) waitToBegin() Wait {
 	}
 
 	switch {
+	case s.awaitsTrial() && s.slots.Broken == 0:
+		return ForProof
 	case s.update.Parallelism == 0:
 		return NoWait
 	case uint64(s.slots.Starting) >= s.batch():
@@ -165,6 +170,8 @@ func (s situation) waitToBegin() Wait {
 	}
 	return NoWait
 }
+
+func (s situation) awaitsTrial() bool { return s.slots.OnTrial > 0 && !s.update.IgnoresFailures }
 
 // firstBatch is how many slots may have a new task before the proof.
 func (s situation) firstBatch() uint64 {
@@ -193,6 +200,8 @@ func (s situation) waitToComplete() Wait {
 	switch {
 	case s.slots.Coming > 0:
 		return ForStart
+	case s.awaitsTrial():
+		return ForMonitor
 	case s.slots.Watched > 0 && (!s.update.IgnoresFailures || s.hasFallback()):
 		return ForMonitor // If failures are ignored, only a fallback depends on the outcome.
 	case s.slots.Passed > 0 && s.rules.Hold != updatestate.NoHold:

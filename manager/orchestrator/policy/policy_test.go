@@ -46,6 +46,10 @@ func TestDecide(t *testing.T) {
 		{"a rollback", Update{Phase: RollingBack, Parallelism: 1}, recallOf(2), firstOfTwo, begins},
 		{"a tolerated failure", stopFirst, rules{}, Slots{Outdated: 2, Begun: 1, Failed: 1, ServingOld: 2}, begins},
 		{"a long monitor time", startFirst, rules{KeepsFallback: true}, proven, Decision{MayBegin: true, Keep: Keep{Last: true}}},
+		{"a retry holds even all at once", Update{Phase: Updating}, rules{}, Slots{Outdated: 2, Proven: 1, OnTrial: 1}, Decision{Wait: ForProof}},
+		{"a retry holds no broken slot", stopFirst, rules{}, Slots{Outdated: 2, Broken: 1, OnTrial: 1}, begins},
+		{"a retry whose failure is ignored", Update{Phase: Updating, IgnoresFailures: true}, rules{}, Slots{Outdated: 2, OnTrial: 1}, begins},
+		{"a retry of the last slot", stopFirst, rules{}, Slots{OnTrial: 1}, Decision{Wait: ForMonitor}},
 		{"a delay", stopFirst, rules{}, Slots{Outdated: 1, Begun: 1, Delaying: 1}, Decision{Wait: ForDelay}},
 		{"batches grow", startFirst, rules{Pace: unpaced}, secondStarts, begins},
 		{"stop-first ones do not", stopFirst, rules{Pace: unpaced}, secondStarts, Decision{Wait: ForStart}},
@@ -76,7 +80,7 @@ func TestAHoldNeverLetsAnUpdateGoFurther(t *testing.T) {
 	for range 10_000 {
 		update := Update{Updating, 1, uint64(n()), n() > 0, n() > 0, n() == 0, n() > 0}
 		rules := updatestate.Rules{KeepsFallback: n() > 0, Pace: updatestate.Pace{LeftToSkein: true, LargestBatch: uint64(2 * n())}}
-		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
+		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
 
 		free := Decide(update, rules, slots)
 		rules.Hold = updatestate.Hold(n())

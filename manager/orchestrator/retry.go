@@ -1,0 +1,78 @@
+package orchestrator
+
+import (
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/orchestrator/policy"
+	"skein/manager/store"
+)
+
+// This file owns one rule: while a failure repeats, editing or retrying the update costs no further serving replica. Such a write begins
+// a new update of the same version. The slots that the earlier attempt has reached look up to date, but have proved nothing yet.
+
+// ofEarlierAttempt reports whether a task has the current version, from an unfinished update that the current one has superseded.
+func (p *pass) ofEarlierAttempt(t *store.Task) bool {
+	followsUnfinished := p.svc.Lineage.GetKeepsPrevious() && !p.rollsBack()
+	if !followsUnfinished || t.Desired >= api.TaskRemove {
+		return false
+	}
+	return !p.isOfLastGood(t) && !p.ofThisUpdate(t) && p.clean(t)
+}
+
+// showsFailure reports whether a task of an earlier attempt has failed, or follows one that has.
+func (p *pass) showsFailure(t *store.Task) bool {
+	if !p.ofEarlierAttempt(t) {
+		return false
+	}
+	if t.State == api.TaskComplete && !p.conditionAllows(p.policy(t), t) {
+		return false // It may have done work that must not be done twice.
+	}
+
+	_, failed := p.outcome(t)
+	return failed || t.Restarts.GetFailed()
+}
+
+func (p *pass) hasFailedBefore(s *slot) bool { return slices.ContainsFunc(s.tasks, p.showsFailure) }
+
+// needsRetry reports whether a slot has failed in an earlier attempt, and is not trying again by itself right now.
+// The update then gives it a new task, without the restart delay and whatever attempts it has used up.
+func (p *pass) needsRetry(s *slot) bool {
+	newest := s.newest()
+	if s.skip || newest == nil || !p.showsFailure(newest) {
+		return false
+	}
+
+	isTrying := func(t *store.Task) bool { return t.Desired == api.TaskRunning && p.clean(t) }
+	return !slices.ContainsFunc(s.wanted, isTrying) && !slices.ContainsFunc(s.leave, isTrying)
+}
+
+// isOnTrial reports whether a slot that an earlier attempt has reached has yet to show that the version works. Where it has failed,
+// that takes the whole monitor time, since the failure may come as late as before.
+func (p *pass) isOnTrial(s *slot) bool {
+	if s.skip || !slices.ContainsFunc(s.tasks, p.ofEarlierAttempt) || p.stranded(s) {
+		return false
+	}
+
+	period := min(p.monitor, int64(policy.MaxProofTime))
+	if p.hasFailedBefore(s) {
+		period = p.monitor
+	}
+
+	onTrial := false
+	for _, t := range s.tasks {
+		if t.Desired > api.TaskRunning || !p.clean(t) || p.onFaultyNode(t) {
+			continue
+		}
+
+		passed, lookAgain := PassedMonitor(p.view, t, period, p.now)
+		if passed {
+			return false
+		}
+		if lookAgain != 0 {
+			s.wakeAt(lookAgain)
+		}
+		onTrial = true
+	}
+	return onTrial
+}

@@ -1,0 +1,61 @@
+package orchestrator
+
+import (
+	"slices"
+
+	"skein/manager/store"
+)
+
+// turn is the place of a slot in the order of a rolling update, which risks first what serves least. Within a turn, slots go by number.
+type turn uint8
+
+const (
+	turnOfBroken   turn = iota // nothing serves there, or this version has failed there
+	turnOfCrashing             // its task serves, but may be between two crashes
+	turnOfServing
+	turnOfStuck // it cannot leave a node that is down or unfit, and would hold up all that come after it
+
+	turns
+)
+
+func (p *pass) turnOf(s *slot) turn {
+	if p.isMember {
+		return turnOfServing // repairMembers takes the broken ones.
+	}
+
+	if t := s.newest(); p.onFaultyNode(t) && (s.slot == 0 || !p.room().FitsElsewhere(t)) {
+		return turnOfStuck
+	}
+
+	serving := slices.IndexFunc(s.tasks, func(t *store.Task) bool { return p.serves(t) && !Unhealthy(t.Status) })
+	if serving < 0 || p.hasFailedBefore(s) {
+		return turnOfBroken
+	}
+
+	t := s.tasks[serving]
+	if steady := t.Started + int64(ShortLife); t.Restarts.GetCrashes() > 0 && steady > p.now {
+		s.wakeAt(steady)
+		return turnOfCrashing
+	}
+	return turnOfServing
+}
+
+// onFaultyNode reports whether a task has a node that is down or unfit.
+func (p *pass) onFaultyNode(t *store.Task) bool {
+	if t.NodeID == "" {
+		return false
+	}
+	n := p.o.node(p.view, t.NodeID)
+	return n != nil && (!p.reachable(t) || n.rec.Conditions().Unfit())
+}
+
+// nextDirty takes the slot whose turn has come.
+func (m *summary) nextDirty() (place, bool) {
+	for current := range turns {
+		isDue := func(at place) bool { return m.shares[at].dirty && m.shares[at].turn == current }
+		if at, ok := m.dirty[current].next(isDue); ok {
+			return at, true
+		}
+	}
+	return place{}, false
+}
