@@ -273,7 +273,7 @@ func updated(tx store.WriteTx, old *store.Service, spec *swarm.ServiceSpec, from
 	if !bytes.Equal(rec.SpecJson, old.SpecJson) {
 		rec.UpdateStatus = nil // it spoke of the spec before
 	}
-	lineage.NoteUpdate(tx, old, rec)
+	lineage.NoteSent(tx, old, rec)
 	return put, warnings, nil
 }
 
