@@ -496,11 +496,12 @@ func (x *ListenerBatch) GetTasks() []*TaskListeners {
 }
 
 type TaskListeners struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	Ports         []uint32               `protobuf:"varint,2,rep,packed,name=ports,proto3" json:"ports,omitempty"` // its published or exposed TCP ports that are open beyond loopback: the lowest MaxListenerPorts
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TaskId          string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Ports           []uint32               `protobuf:"varint,2,rep,packed,name=ports,proto3" json:"ports,omitempty"`                                            // its published or exposed TCP ports that are open beyond loopback: the lowest MaxListenerPorts
+	UndeclaredPorts []uint32               `protobuf:"varint,3,rep,packed,name=undeclared_ports,json=undeclaredPorts,proto3" json:"undeclared_ports,omitempty"` // likewise its other ports outside the ephemeral range, if it has no health check and no route
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TaskListeners) Reset() {
@@ -543,6 +544,13 @@ func (x *TaskListeners) GetTaskId() string {
 func (x *TaskListeners) GetPorts() []uint32 {
 	if x != nil {
 		return x.Ports
+	}
+	return nil
+}
+
+func (x *TaskListeners) GetUndeclaredPorts() []uint32 {
+	if x != nil {
+		return x.UndeclaredPorts
 	}
 	return nil
 }
@@ -2097,6 +2105,7 @@ type Assignment struct {
 	Updating          bool                   `protobuf:"varint,38,opt,name=updating,proto3" json:"updating,omitempty"`                                          // with service_listens: it is a task of the new version in an update, which is no rollback
 	ExtraReplica      bool                   `protobuf:"varint,39,opt,name=extra_replica,json=extraReplica,proto3" json:"extra_replica,omitempty"`              // its service can do without it, so the kernel kills it early when the node runs out of memory
 	Statefulness      Statefulness           `protobuf:"varint,40,opt,name=statefulness,proto3,enum=skein.api.v1.Statefulness" json:"statefulness,omitempty"`
+	AwaitsListener    bool                   `protobuf:"varint,41,opt,name=awaits_listener,json=awaitsListener,proto3" json:"awaits_listener,omitempty"` // until it runs: unless something else says when it is ready, it has to listen on some fixed TCP port
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2339,6 +2348,13 @@ func (x *Assignment) GetStatefulness() Statefulness {
 		return x.Statefulness
 	}
 	return Statefulness_STATEFUL_IF_MOUNTED
+}
+
+func (x *Assignment) GetAwaitsListener() bool {
+	if x != nil {
+		return x.AwaitsListener
+	}
+	return false
 }
 
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
@@ -2939,6 +2955,8 @@ type TaskEndpoint struct {
 	BoundHostPorts []*BoundPort           `protobuf:"bytes,11,rep,name=bound_host_ports,json=boundHostPorts,proto3" json:"bound_host_ports,omitempty"` // mode host, mesh table only
 	NoBoundPorts   bool                   `protobuf:"varint,12,opt,name=no_bound_ports,json=noBoundPorts,proto3" json:"no_bound_ports,omitempty"`      // its node is older, and drops what other nodes send to its service's bound_ports
 	CutOff         bool                   `protobuf:"varint,20,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`                          // its node has the condition OVERLAY_BLOCKED
+	OwnTargets     []*PortConfig          `protobuf:"bytes,21,rep,name=own_targets,json=ownTargets,proto3" json:"own_targets,omitempty"`               // mesh table only: the published ports that lead to another target than its service's
+	AwaitsListener bool                   `protobuf:"varint,22,opt,name=awaits_listener,json=awaitsListener,proto3" json:"awaits_listener,omitempty"`  // network tables only: as in its Assignment
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3064,6 +3082,20 @@ func (x *TaskEndpoint) GetCutOff() bool {
 	return false
 }
 
+func (x *TaskEndpoint) GetOwnTargets() []*PortConfig {
+	if x != nil {
+		return x.OwnTargets
+	}
+	return nil
+}
+
+func (x *TaskEndpoint) GetAwaitsListener() bool {
+	if x != nil {
+		return x.AwaitsListener
+	}
+	return false
+}
+
 var File_dispatcher_proto protoreflect.FileDescriptor
 
 const file_dispatcher_proto_rawDesc = "" +
@@ -3088,10 +3120,11 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x0eNodeConditions\x12/\n" +
 	"\x04list\x18\x01 \x03(\v2\x1b.skein.api.v1.NodeConditionR\x04list\"B\n" +
 	"\rListenerBatch\x121\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x1b.skein.api.v1.TaskListenersR\x05tasks\">\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x1b.skein.api.v1.TaskListenersR\x05tasks\"i\n" +
 	"\rTaskListeners\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
-	"\x05ports\x18\x02 \x03(\rR\x05ports\"\xaf\x03\n" +
+	"\x05ports\x18\x02 \x03(\rR\x05ports\x12)\n" +
+	"\x10undeclared_ports\x18\x03 \x03(\rR\x0fundeclaredPorts\"\xaf\x03\n" +
 	"\tNodeFacts\x12/\n" +
 	"\x06routes\x18\x01 \x03(\v2\x17.skein.api.v1.FactRouteR\x06routes\x12,\n" +
 	"\x05ports\x18\x02 \x03(\v2\x16.skein.api.v1.FactPortR\x05ports\x12!\n" +
@@ -3217,7 +3250,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xac\b\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xd5\b\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -3253,7 +3286,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x0fservice_listens\x18% \x03(\rR\x0eserviceListens\x12\x1a\n" +
 	"\bupdating\x18& \x01(\bR\bupdating\x12#\n" +
 	"\rextra_replica\x18' \x01(\bR\fextraReplica\x12>\n" +
-	"\fstatefulness\x18( \x01(\x0e2\x1a.skein.api.v1.StatefulnessR\fstatefulness\"\xc8\x04\n" +
+	"\fstatefulness\x18( \x01(\x0e2\x1a.skein.api.v1.StatefulnessR\fstatefulness\x12'\n" +
+	"\x0fawaits_listener\x18) \x01(\bR\x0eawaitsListener\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -3314,7 +3348,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x05ports\x18\x02 \x03(\rR\x05ports\"O\n" +
 	"\tBoundPort\x12,\n" +
 	"\x04port\x18\x01 \x01(\v2\x18.skein.api.v1.PortConfigR\x04port\x12\x14\n" +
-	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\xb5\x03\n" +
+	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\x99\x04\n" +
 	"\fTaskEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -3333,7 +3367,10 @@ const file_dispatcher_proto_rawDesc = "" +
 	" \x01(\x04R\brevision\x12A\n" +
 	"\x10bound_host_ports\x18\v \x03(\v2\x17.skein.api.v1.BoundPortR\x0eboundHostPorts\x12$\n" +
 	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts\x12\x17\n" +
-	"\acut_off\x18\x14 \x01(\bR\x06cutOff*P\n" +
+	"\acut_off\x18\x14 \x01(\bR\x06cutOff\x129\n" +
+	"\vown_targets\x18\x15 \x03(\v2\x18.skein.api.v1.PortConfigR\n" +
+	"ownTargets\x12'\n" +
+	"\x0fawaits_listener\x18\x16 \x01(\bR\x0eawaitsListener*P\n" +
 	"\fStatefulness\x12\x17\n" +
 	"\x13STATEFUL_IF_MOUNTED\x10\x00\x12\x12\n" +
 	"\x0eSTATEFUL_NEVER\x10\x01\x12\x13\n" +
@@ -3479,13 +3516,14 @@ var file_dispatcher_proto_depIdxs = []int32{
 	44, // 57: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
 	44, // 58: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
 	33, // 59: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
-	3,  // 60: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
-	18, // 61: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
-	61, // [61:62] is the sub-list for method output_type
-	60, // [60:61] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	44, // 60: skein.api.v1.TaskEndpoint.own_targets:type_name -> skein.api.v1.PortConfig
+	3,  // 61: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
+	18, // 62: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
+	62, // [62:63] is the sub-list for method output_type
+	61, // [61:62] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_dispatcher_proto_init() }
