@@ -60,7 +60,11 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 	case reason.MembersApart:
 		return s.noNodeApart(why.Name, len(usable))
 	case reason.NoPlatform:
-		return s.wrongPlatform(usable[0], platformsOf(t.Spec))
+		var have []string
+		for _, p := range orZero(t.Spec.Placement).Platforms {
+			have = append(have, p.OS+"/"+p.Architecture)
+		}
+		return s.wrongPlatform(usable[0], strings.Join(have, ", "))
 	case reason.NoPlugin:
 		if why.Name == checkup.MemoryPlugin {
 			fix := s.update("--limit-memory 0").WithNote("To keep the limit, on %s %s.", hostname(usable[0]), checkup.EnableMemoryController)
@@ -71,35 +75,6 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 		return problem("version", Fix{}.WithNote("Upgrade Skein on %s.", hostname(usable[0])), "the service needs a newer version than the suitable nodes (%d) have", len(usable))
 	}
 	return problem("pending", Fix{}, "%d of %d tasks wait for a node", count, len(s.slots))
-}
-
-func platformsOf(task swarm.TaskSpec) string {
-	var names []string
-	for _, p := range orZero(task.Placement).Platforms {
-		names = append(names, p.OS+"/"+p.Architecture)
-	}
-	return strings.Join(names, ", ")
-}
-
-// checkGlobalNodes says why a global service has no task, if no node suits it.
-func (s *service) checkGlobalNodes() []Finding {
-	usable := where(s.eligible(), available)
-	if len(usable) == 0 {
-		return []Finding{s.noNode(s.eligible())}
-	}
-
-	var image scheduler.Requirements
-	for _, p := range orZero(s.Spec.TaskTemplate.Placement).Platforms {
-		image.Platforms = append(image.Platforms, scheduler.Platform{OS: p.OS, Arch: p.Architecture})
-	}
-	runsImage := func(n swarm.Node) bool {
-		p := n.Description.Platform
-		return image.MatchesAll(&scheduler.Node{Platform: scheduler.Platform{OS: p.OS, Arch: p.Architecture}})
-	}
-	if slices.ContainsFunc(s.eligible(), runsImage) {
-		return nil
-	}
-	return []Finding{s.wrongPlatform(usable[0], platformsOf(s.Spec.TaskTemplate))}
 }
 
 func (s *service) constraints() []string { return orZero(s.Spec.TaskTemplate.Placement).Constraints }

@@ -148,8 +148,8 @@ func (s *service) check() []Finding {
 		return about("service "+s.Spec.Name, append(s.checkMembers(), data...)...)
 	}
 	found = append(found, s.withSharedCause(s.checkSlots(current))...)
-	if s.Spec.Mode.Global != nil && len(s.running) == 0 && len(found) == 0 {
-		found = s.checkGlobalNodes()
+	if s.Spec.Mode.Global != nil && len(s.running) == 0 && len(found) == 0 && !slices.ContainsFunc(s.eligible(), available) {
+		found = append(found, s.noNode(s.eligible()))
 	}
 	switch u := orZero(s.UpdateStatus); {
 	case u.State == swarm.UpdateStatePaused && len(found) == 0 && !s.taskEndedSince(orZero(u.StartedAt)):
