@@ -3179,6 +3179,17 @@ components:
           format: date-time
           type: string
       type: object
+    project.NodeLabels:
+      description: NodeLabels asks for the plan of a change to a node's labels.
+      properties:
+        Labels:
+          additionalProperties:
+            type: string
+          description: Labels are all that the node would have.
+          type:
+            - object
+            - "null"
+      type: object
     project.Plan:
       description: Plan is what a deploy would do. It has no Changes if the stack is as it should be.
       properties:
@@ -3253,6 +3264,9 @@ components:
           type: boolean
         NeedsConsent:
           description: NeedsConsent has a client ask before it goes on, if a person is there to answer.
+          type: boolean
+        Refuses:
+          description: Refuses marks the reason for which managers will not apply the plan.
           type: boolean
         Routine:
           description: Routine marks a note about something that the plan leaves as it is. People are shown it only if they ask.
@@ -7457,6 +7471,36 @@ paths:
       tags:
         - Monitoring
       x-answered-by: the node
+      x-audited: false
+      x-right: admin
+  /skein/node-labels/{id}/plan:
+    post:
+      description: Tells which tasks would leave a node if it had other labels.
+      operationId: PlanNodeLabels
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/project.NodeLabels'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Plan'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
       x-audited: false
       x-right: admin
   /skein/page:

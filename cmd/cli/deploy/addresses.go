@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -38,6 +39,7 @@ func (r *run) showAddresses(d project.Deploy) {
 	}
 	ctx, daemon := r.cmd.Context(), docker.Client()
 	services, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+d.Stack)})
+	countGlobalTasks(ctx, daemon, d.Stack, services.Items)
 	var certificates []certificate.Status
 	var apps []health.App
 	var faults routeFaults
@@ -54,6 +56,26 @@ func (r *run) showAddresses(d project.Deploy) {
 		info, _ = daemon.Info(ctx, client.InfoOptions{})
 	}
 	printAddresses(r.log(), services.Items, apps, faults, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"), r.verbose)
+}
+
+// countGlobalTasks sets the ServiceStatus of a stack's global services. That takes a second list, since one with counts lacks some ports.
+func countGlobalTasks(ctx context.Context, daemon client.APIClient, stack string, services []swarm.Service) {
+	if !slices.ContainsFunc(services, func(s swarm.Service) bool { return s.Spec.Mode.Global != nil }) {
+		return
+	}
+
+	filters := client.Filters{}.Add("label", api.StackLabel+"="+stack).Add("mode", "global")
+	counted, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: filters, Status: true})
+	for _, global := range counted.Items {
+		if i := slices.IndexFunc(services, func(s swarm.Service) bool { return s.ID == global.ID }); i >= 0 {
+			services[i].ServiceStatus = global.ServiceStatus
+		}
+	}
+}
+
+// runsNowhere reports whether a global service is known to have no node.
+func runsNowhere(s swarm.Service) bool {
+	return s.Spec.Mode.Global != nil && s.ServiceStatus != nil && s.ServiceStatus.DesiredTasks == 0
 }
 
 // printAddresses names published ports at the address of one node.
@@ -73,7 +95,11 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, f
 		portsPerLine = 1
 	}
 	for _, s := range services {
-		for _, address := range addressLines(judgedAddresses(s, judged[s.Spec.Name], faults, certificates, node), portsPerLine) {
+		lines := addressLines(judgedAddresses(s, judged[s.Spec.Name], faults, certificates, node), portsPerLine)
+		if len(lines) > 0 && runsNowhere(s) {
+			lines = []string{"NOT SERVED: it runs on no node. See: skein why " + s.Spec.Name}
+		}
+		for _, address := range lines {
 			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}

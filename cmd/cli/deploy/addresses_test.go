@@ -17,6 +17,8 @@ func TestPrintAddresses(t *testing.T) {
 	if err := json.Unmarshal([]byte(`[
 		{"Spec":{"Name":"web","Labels":{"skein.routes":"a.test:81/api,b.test,c.test,x.d.test,e.test,f.test","skein.routes.0.host":"a.test/off","skein.routes.0.https":"off"}}},
 		{"Spec":{"Name":"worker"}},
+		{"Spec":{"Name":"off","Mode":{"Global":{}}},"ServiceStatus":{},"Endpoint":{"Ports":[{"Protocol":"tcp","PublishedPort":81}]}},
+		{"Spec":{"Name":"on","Mode":{"Global":{}}},"ServiceStatus":{"DesiredTasks":1},"Endpoint":{"Ports":[{"Protocol":"tcp","PublishedPort":82}]}},
 		{"Spec":{"Name":"db"},"Endpoint":{"Ports":[{"Protocol":"tcp","PublishedPort":5432},{"Protocol":"udp","PublishedPort":53,"PublishMode":"host"}]}}]`), &services); err != nil {
 		t.Fatal(err)
 	}
@@ -29,6 +31,8 @@ func TestPrintAddresses(t *testing.T) {
 	}, "fd00::1", false)
 	const want = `  db   [fd00::1]:5432/tcp (every node)
   db   port 53/udp (the nodes of its tasks)
+  off  NOT SERVED: it runs on no node. See: skein why off
+  on   [fd00::1]:82/tcp (every node)
   web  https://a.test/api
   web  http://b.test (its certificate is being ordered)
   web  http://c.test

@@ -54,6 +54,9 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	if err != nil {
 		return p, err
 	}
+	if err := plan.Refusal(); err != nil {
+		return p, err
+	}
 	docker, err := r.Docker(r.cmd)
 	if err != nil {
 		return p, err

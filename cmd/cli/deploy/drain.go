@@ -19,7 +19,8 @@ import (
 	"skein/runtime/shellquote"
 )
 
-// ExtendNodeUpdate has a drain first name the services that will lose their last replica, and gives it --yes, --wait and --force.
+// ExtendNodeUpdate has a drain or a change of labels first name the services that will lose their last replica.
+// It gives a drain --yes, --wait and --force.
 func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 	update := cmd.RunE
 	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask before a drain stops the last replica of a service")
@@ -33,6 +34,7 @@ func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 			if *force {
 				return errors.New("--force needs --availability drain")
 			}
+			newRun(c, cmd).announceLabels(args[0], listFlag(cmd, "label-add"), listFlag(cmd, "label-rm"))
 			return update(cmd, args)
 		}
 		docker, err := c.Docker(cmd)
@@ -88,6 +90,13 @@ func (r *run) drainWarnings(nodeID string) (warnings []string, _ error) {
 			warnings = append(warnings, "warning: the drain will wait: "+held+"; --force stops it anyway")
 		}
 	}
+
+	stopped, err := r.lastReplicaWarnings(plan, nodeID)
+	return append(warnings, stopped...), err
+}
+
+// lastReplicaWarnings names each service of a node's plan that runs only on that node and would find no other.
+func (r *run) lastReplicaWarnings(plan project.Plan, nodeID string) (warnings []string, _ error) {
 	for _, change := range plan.Changes {
 		if slices.ContainsFunc(change.Tasks, func(t project.TaskChange) bool { return t.To != "" }) {
 			continue

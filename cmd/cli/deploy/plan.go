@@ -33,6 +33,9 @@ func planCommand(c daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := plan.Refusal(); err != nil {
+			return err
+		}
 		next := "skein apply"
 		if r.rememberPlan(f.Name, plan.Digest) != nil {
 			next += " --plan " + plan.Digest

@@ -325,6 +325,8 @@ var (
 var (
 	PlanDrain = add[None, project.Plan]("POST /skein/drains/{id}/plan", Row{By: Leader, Audit: Never,
 		Doc: "Tells what draining a node would change."})
+	PlanNodeLabels = add[project.NodeLabels, project.Plan]("POST /skein/node-labels/{id}/plan", Row{By: Leader, Audit: Never,
+		Doc: "Tells which tasks would leave a node if it had other labels."})
 	PlanRemoval = add[None, Removal]("GET /skein/removals/{id}/plan", Row{By: Leader,
 		Doc: "Tells which services, standby copies and images depend on a node, or on the roles of the other nodes."})
 	PlanRebalance = add[None, []TaskMove]("GET /skein/rebalance", Row{By: Manager,

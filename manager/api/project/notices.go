@@ -1,6 +1,12 @@
 package project
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	"skein/manager/api/printable"
+	"skein/runtime/errkind"
+)
 
 // Severity says how much a PlanNotice matters.
 type Severity string
@@ -21,6 +27,8 @@ type PlanNotice struct {
 	NeedsConsent bool `json:",omitempty"`
 	// Asks is like NeedsConsent, but --strict does not refuse the plan for it.
 	Asks bool `json:",omitempty"`
+	// Refuses marks the reason for which managers will not apply the plan.
+	Refuses bool `json:",omitempty"`
 	// AboutData marks a notice about volumes, bound paths or backups.
 	AboutData bool `json:",omitempty"`
 	// Routine marks a note about something that the plan leaves as it is. People are shown it only if they ask.
@@ -47,4 +55,19 @@ func (p Plan) RankedNotices() (ranked []PlanNotice) {
 		seen[n.Text] = true
 		return repeated
 	})
+}
+
+// Refusal says why managers will not apply a plan; nil if they will.
+func (p Plan) Refusal() error {
+	var reasons []string
+	for _, n := range p.Notices {
+		if n.Refuses {
+			reasons = append(reasons, printable.Line(n.Text))
+		}
+	}
+
+	if len(reasons) == 0 {
+		return nil
+	}
+	return errkind.Invalid("%s", strings.Join(reasons, "\n"))
 }

@@ -88,3 +88,9 @@ func (p Plan) Fits() bool {
 	}
 	return true
 }
+
+// NodeLabels asks for the plan of a change to a node's labels.
+type NodeLabels struct {
+	// Labels are all that the node would have.
+	Labels map[string]string
+}

@@ -20,7 +20,7 @@ func nameInCluster(tx store.ReadTx, kind, ref string) string {
 		if err == nil {
 			return s.Name
 		}
-	case "nodes", "drains":
+	case "nodes", "drains", "node-labels":
 		n, _ := tx.FindNode(ref)
 		return n.GetHostname()
 	case "networks":

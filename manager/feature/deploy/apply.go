@@ -177,6 +177,9 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 	if err != nil {
 		return nil, s.hideInRefusal(req, err)
 	}
+	if err := p.plan.Refusal(); err != nil {
+		return nil, err
+	}
 	if req.Plan != "" && req.Plan != p.plan.Digest {
 		return nil, errChanged(req.stack)
 	}

@@ -56,6 +56,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 			endpoint.Bind(endpoint.GetBalance, s.balance),
 			endpoint.Bind(endpoint.ListMemberSets, s.listMemberSets),
 			endpoint.Bind(endpoint.PlanDrain, s.planDrain),
+			endpoint.BindBody(endpoint.PlanNodeLabels, s.planNodeLabels),
 		),
 	}
 	f.Routes[project.RouteNotice] = s.notice

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -22,6 +23,21 @@ import (
 
 // planDrain answers where the tasks of a node would go if it were drained. It changes nothing.
 func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan, error) {
+	return s.planNodeChange(ctx, r.Ref, nodeChange{drains: true})
+}
+
+// planNodeLabels answers which tasks would leave a node if it had other labels, and where they would go. It changes nothing.
+func (s *server) planNodeLabels(ctx context.Context, r feature.Request, body project.NodeLabels) (project.Plan, error) {
+	return s.planNodeChange(ctx, r.Ref, nodeChange{labels: body.Labels})
+}
+
+// nodeChange is a drain, or else a new set of labels.
+type nodeChange struct {
+	drains bool
+	labels map[string]string
+}
+
+func (s *server) planNodeChange(ctx context.Context, ref string, change nodeChange) (project.Plan, error) {
 	select {
 	case s.planning <- struct{}{}:
 		defer func() { <-s.planning }()
@@ -37,7 +53,7 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan
 	var sets []memberset.Set
 	var nodeID string
 	_, err = cluster.Update(ctx, func(tx store.WriteTx) error {
-		node, err := tx.FindNode(r.Ref)
+		node, err := tx.FindNode(ref)
 		if err != nil {
 			return err
 		}
@@ -46,11 +62,15 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan
 				ids[svc.Name], before[svc.Id] = svc.Id, forecast.TasksOf(tx, svc.Id)
 			}
 		}
-		staying = volumes.Open(tx, nil).Drained(node)
 		sets = orchestrator.MemberSets(tx, time.Now())
 		nodeID = node.Id
 		node = proto.CloneOf(node)
-		node.Availability = string(swarm.NodeAvailabilityDrain)
+		if change.drains {
+			staying = volumes.Open(tx, nil).Drained(node)
+			node.Availability = string(swarm.NodeAvailabilityDrain)
+		} else {
+			node.Labels = change.labels
+		}
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: node}})
 		return nil
 	})
@@ -67,6 +87,9 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan
 		plan.Held = heldOnNode(sets, orchestrator.MemberSets(tx, time.Now()), nodeID)
 		plan.Warnings = append(plan.Warnings, plan.Held...)
 		for _, name := range keys(ids) {
+			if !change.drains && staysOn(tx, ids[name], nodeID) {
+				continue // Whatever else happens to its tasks is not due to the labels.
+			}
 			if tasks, _ := forecast.Compare(tx, before[ids[name]], forecast.TasksOf(tx, ids[name])); tasks != nil {
 				plan.Changes = append(plan.Changes, project.Change{Kind: kindService, Name: name, Action: project.Update, Tasks: tasks})
 			}
@@ -76,4 +99,9 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%d tasks of service %s have a lower priority and end to make room", cluster.Preempted[name], name))
 	}
 	return plan, err
+}
+
+// staysOn reports whether a service keeps a running task on a node.
+func staysOn(tx store.ReadTx, serviceID, nodeID string) bool {
+	return slices.ContainsFunc(tx.TasksByService(serviceID), func(t *store.Task) bool { return t.NodeID == nodeID && keepsRunning(t) })
 }

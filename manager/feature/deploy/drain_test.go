@@ -55,3 +55,36 @@ func TestDrainGoesAsPlanned(t *testing.T) {
 		})
 	})
 }
+
+func TestPlanOfNodeLabels(t *testing.T) {
+	onEdge := placed(`"Constraints":["node.labels.edge==true"]`)
+
+	for _, tt := range []struct {
+		name   string
+		labels map[string]string
+		want   []string
+	}{
+		{name: "removed", want: []string{"shop_proxy", "shop_web"}},
+		{name: "changed", labels: map[string]string{"edge": "false"}, want: []string{"shop_proxy", "shop_web"}},
+		{name: "another is added", labels: map[string]string{"edge": "true", "zone": "a"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.editNode("n1", func(n *api.NodeRecord) { n.Labels = map[string]string{"edge": "true"} })
+				c.deploy(shop(app("proxy", "v1", globalMode, onEdge), app("web", "v1", onEdge)), project.Succeeded)
+
+				// One of these replicas waits for a node, whatever the labels are.
+				c.send(app("crowded", "v1", replicas(2), on("n1"), oneOnEachNode))
+				time.Sleep(time.Minute)
+
+				var got []string
+				for _, change := range ask[project.Plan](c, "POST /skein/node-labels/{id}/plan", "n1", project.NodeLabels{Labels: tt.labels}).Changes {
+					got = append(got, change.Name)
+				}
+				if !reflect.DeepEqual(got, tt.want) {
+					c.Errorf("got %q, want %q", got, tt.want)
+				}
+			})
+		})
+	}
+}

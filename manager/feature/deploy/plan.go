@@ -161,11 +161,11 @@ func (p *planner) run(ctx context.Context) error {
 		p.warnOfFailingServices, p.noteFailover, p.noteDatabaseServers, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
-		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
+		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials, p.checkGlobalConstraints,
 		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.aboutData(p.checkDatabaseServers), p.aboutData(p.warnOfBoundFolders),
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
-		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.warnOfGlobalPlatforms, p.listCouldStartFirst, p.describeRollout,
+		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.listCouldStartFirst, p.describeRollout,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

@@ -148,11 +148,12 @@ func TestAnImageOfAnotherPlatform(t *testing.T) {
 	const want = "the image is for linux/arm64, not for linux/amd64: build it with --platform linux/amd64"
 
 	for _, tt := range []struct {
-		name    string
-		storage option
+		name  string
+		shape option
 	}{
-		{name: "without data", storage: binds()},
-		{name: "with a volume", storage: withVolume("data")},
+		{name: "without data", shape: binds()},
+		{name: "with a volume", shape: withVolume("data")},
+		{name: "global", shape: globalMode},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -163,24 +164,18 @@ func TestAnImageOfAnotherPlatform(t *testing.T) {
 					}}})
 				}
 				notOnRISCV := placed(`"Constraints":["node.id!=n3"]`)
-				c.deploy(shop(app("web", "v1", tt.storage, notOnRISCV)), project.Succeeded)
+				c.deploy(shop(app("web", "v1", tt.shape, notOnRISCV)), project.Succeeded)
 
-				next := shop(app("web", "v2", tt.storage, notOnRISCV, placed(`"Platforms":[{"OS":"linux","Architecture":"arm64"}]`)))
-				tasks := c.plan(next).Changes[0].Tasks[0]
+				next := shop(app("web", "v2", tt.shape, notOnRISCV, placed(`"Platforms":[{"OS":"linux","Architecture":"arm64"}]`)))
+				change := c.plan(next).Changes[0]
+				if len(change.Tasks) != 1 || change.AlreadyUnfit != 0 {
+					c.Fatalf("want one new misfit, and no other task changed: %+v", change)
+				}
+				tasks := change.Tasks[0]
 				if !tasks.WrongPlatform || !strings.Contains(tasks.Unfit, want) || strings.Contains(tasks.Unfit, "skein volume") {
 					c.Errorf("got %+v", tasks)
 				}
 				c.deploy(next, project.RolledBack, "unsupported platform on ", want)
-
-				breaks := func(n project.PlanNotice) bool {
-					return n.Severity == project.Breaks && strings.Contains(n.Text, "--platform")
-				}
-				for arch, warns := range map[string]bool{"arm64": true, "amd64": false} {
-					global := app("agent", "v1", with(`"Mode":{"Global":{}}`), placed(`"Platforms":[{"Architecture":"`+arch+`"}]`))
-					if got := slices.ContainsFunc(c.plan(shop(global)).Notices, breaks); got != warns {
-						c.Errorf("a global service for %s warns: %t", arch, got)
-					}
-				}
 			})
 		})
 	}

@@ -1,0 +1,91 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/scheduler"
+)
+
+// checkGlobalConstraints names the global services and jobs of a deploy whose constraints match no node. They get no task that could say so.
+// It runs before planTasks, while the copy still has the services as they are.
+func (p *planner) checkGlobalConstraints(context.Context) error {
+	p.view(func(tx store.ReadTx) {
+		for _, st := range p.rec.Steps {
+			spec := p.target.Services[st.Name].Spec
+			if st.Action == "" || spec == nil || !isGlobalWithoutNode(tx, spec) {
+				continue
+			}
+
+			cause := fmt.Sprintf("no node matches its constraints (%s)", strings.Join(sortedConstraints(spec), ", "))
+			if !p.refusesParking() || !constraintsTakeOffline(tx, spec) {
+				p.noticeAbout(project.Warns, st.Name, cause+`, so it runs nowhere. Correct them, or label a node with "skein node update --label-add"`)
+				continue
+			}
+
+			text := fmt.Sprintf(`service %s would stop serving: %s. Correct them, or label a node first. `+
+				`To park the service on purpose, use "skein service update --constraint-add"`, st.Name, cause)
+			p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Breaks, Text: text, Refuses: true})
+		}
+	})
+	return nil
+}
+
+// refusesParking is true for "skein deploy", "plan" and "apply". To the other commands a constraint is an order, as it is to Docker.
+func (p *planner) refusesParking() bool {
+	isStackDeploy := p.RunJobs
+	isRollback := p.earlier != nil
+	return !isStackDeploy && !isRollback && !p.single
+}
+
+// isGlobalWithoutNode also counts nodes that are down or drained: a constraint that matches one is no typo.
+func isGlobalWithoutNode(tx store.ReadTx, spec *swarm.ServiceSpec) bool {
+	if spec.Mode.Global == nil && spec.Mode.GlobalJob == nil {
+		return false
+	}
+	req, err := placement.RequirementsOf(spec)
+	if err != nil {
+		return false // control has checked the spec
+	}
+
+	constraints := scheduler.Requirements{Constraints: req.Constraints}
+	return !slices.ContainsFunc(tx.Nodes(), func(record *store.Node) bool {
+		node := placement.NodeOf(record)
+		return constraints.MatchesAll(&node)
+	})
+}
+
+// constraintsTakeOffline reports whether a spec without a node changes the constraints of a service that serves a port or a route.
+func constraintsTakeOffline(tx store.ReadTx, spec *swarm.ServiceSpec) bool {
+	have := tx.ServiceByName(spec.Name)
+	if have == nil || have.Job() || slices.Equal(sortedConstraints(have.Spec), sortedConstraints(spec)) {
+		return false
+	}
+
+	publishes := have.Spec.EndpointSpec != nil && len(have.Spec.EndpointSpec.Ports) > 0
+	if !publishes && !route.IsRouted(have.Spec) {
+		return false
+	}
+	return slices.ContainsFunc(tx.TasksByService(have.Id), keepsRunning)
+}
+
+// keepsRunning reports whether a task runs, and has not been told to stop.
+func keepsRunning(t *store.Task) bool {
+	return t.State == api.TaskRunning && t.Desired <= api.TaskRunning
+}
+
+func sortedConstraints(spec *swarm.ServiceSpec) []string {
+	if spec.TaskTemplate.Placement == nil {
+		return nil
+	}
+	return slices.Sorted(slices.Values(spec.TaskTemplate.Placement.Constraints))
+}
