@@ -75,7 +75,8 @@ func (c *churn) changeRecord() {
 		nw.PutEndpoints(e)
 		block := oneOf(c, e.Node, e.Node, 60)
 		e.Addr4, e.Addr6 = addr(fmt.Sprintf("10.192.%d.%d", 4*block, number)), addr(fmt.Sprintf("fd12:3456:789a::%x:%d", block, number))
-		mesh.PutBackend(Backend{Endpoint: e, HostPorts: oneOf(c, nil, []PublishedPort{c.port()}), RoutePorts: oneOf(c, nil, []uint16{80}), NoBoundPorts: c.IntN(4) == 0})
+		mesh.PutBackend(Backend{Endpoint: e, HostPorts: oneOf(c, nil, []PublishedPort{c.port()}), RoutePorts: oneOf(c, nil, []uint16{80}), NoBoundPorts: c.IntN(4) == 0,
+			OwnTargets: oneOf(c, nil, []PublishedPort{c.port()})})
 	}
 	c.cfg.Networks = []Network{nw}
 }

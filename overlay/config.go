@@ -115,6 +115,8 @@ type Endpoint struct {
 	Addr6     netip.Addr
 	State     EndpointState
 	Names     []string // names of this container besides the service's
+	// AwaitsListener marks a task that is unready only until it listens on some port: see lookupPeers.
+	AwaitsListener bool
 }
 
 // Mesh is the routing mesh: published ports of the cluster and their backends' gateway addresses.
@@ -147,6 +149,8 @@ type Backend struct {
 	Endpoint
 	// HostPorts answer on the task's own node only.
 	HostPorts []PublishedPort
+	// OwnTargets are the ports of its service that lead to another target in this task.
+	OwnTargets []PublishedPort
 	// RoutePorts are TCP ports that processes of all nodes may connect to, although they are not published. Containers may not.
 	RoutePorts []uint16
 	// NoBoundPorts keeps the task out of those ports of its service that have Addrs.

@@ -3,6 +3,7 @@ package overlay
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"skein/overlay/dns"
 )
@@ -14,6 +15,9 @@ func (d *directory) lookupOwn(name string, client *Endpoint) (dns.Record, bool) 
 		return dns.Record{}, false
 	}
 	service := d.counted.Services.Get(client.ServiceID)
+	if client.AwaitsListener {
+		return d.lookupPeers(name, service, client)
+	}
 	if !slices.Contains(d.servicesByName[name], service) {
 		return dns.Record{}, false
 	}
@@ -21,6 +25,25 @@ func (d *directory) lookupOwn(name string, client *Endpoint) (dns.Record, bool) 
 	if ready, _ := d.lookupReady(name, service.Stack); service.DNSRR && !slices.Contains(ready.Addrs, client.Addr4) {
 		record.Addrs = append(record.Addrs, ready.Addrs...)
 	}
+	return record, true
+}
+
+// lookupPeers answers a task that is unready only until it listens as if it were ready, and likewise the others of its batch. A peer may
+// look for itself in tasks.NAME, or ask its siblings through the VIP, before it listens.
+func (d *directory) lookupPeers(name string, service *Service, client *Endpoint) (dns.Record, bool) {
+	serviceName, listsTasks := strings.CutPrefix(name, "tasks.")
+	if !listsTasks || !slices.Contains(d.servicesByName[serviceName], service) {
+		return dns.Record{}, false
+	}
+
+	record, _ := d.lookupReady(name, service.Stack)
+	unready := []*Endpoint{client}
+	for peer := range d.tasks[serviceState{service.ID, Starting}] {
+		if peer.AwaitsListener && peer != client {
+			unready = append(unready, peer)
+		}
+	}
+	record.Addrs = appendAddrs(record.Addrs, unready...)
 	return record, true
 }
 

@@ -174,20 +174,34 @@ func (p *portBalancer) countServed(c portClaim, delta int) {
 func (p *portBalancer) countBackend(c portClaim, b *Backend, delta int) {
 	excluded := b.NoBoundPorts && c.Addrs != nil && c.task == nil
 	serves := b.State == Ready && !excluded
+	port := b.targetOf(c)
 	for _, f := range p.families {
 		a := pick(f.v6, b.Addr4, b.Addr6)
 		if !a.IsValid() {
 			continue
 		}
 		if serves {
-			f.dealer.count(c.key(), nft.AddrPort(a, c.Target), p.near[b.Node], delta)
+			f.dealer.count(c.key(), nft.AddrPort(a, port), p.near[b.Node], delta)
 			p.uses.countServing(a, c.protocol(), delta)
 		}
 		// A starting task may be reached already, because another node may learn before this one that it is ready.
 		if b.Node == p.self && (serves || b.State == Starting) {
-			p.countTarget(target{a, c.protocol(), c.Target}, delta)
+			p.countTarget(target{a, c.protocol(), port}, delta)
+			if port != c.Target { // Older nodes know only the service's target, and the task may listen on both.
+				p.countTarget(target{a, c.protocol(), c.Target}, delta)
+			}
 		}
 	}
+}
+
+// targetOf returns the port of a backend that a published port leads to.
+func (b *Backend) targetOf(c portClaim) uint16 {
+	for _, own := range b.OwnTargets {
+		if own.Published == c.Published && own.Protocol == c.Protocol {
+			return own.Target
+		}
+	}
+	return c.Target
 }
 
 func (p *portBalancer) countTarget(t target, delta int) {

@@ -3,6 +3,7 @@ package overlay
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 )
 
@@ -69,6 +70,48 @@ func TestNamesOfUnreadyTasks(t *testing.T) {
 			}
 			if leadsTo != tt.leadsTo {
 				t.Errorf("the service leads to the unready task %d, want %d", leadsTo, tt.leadsTo)
+			}
+		})
+	}
+}
+
+func TestNamesForATaskThatAwaitsAListener(t *testing.T) {
+	const ready, awaits, alsoAwaits, checked, vip = 1, 2, 3, 4, 100 // the ends of their addresses
+	address := func(end byte) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, end}) }
+	nw := Network{ID: "net", Name: "net"}
+	nw.PutServices(Service{ID: "app", Names: []string{"app"}, VIP4: address(vip)})
+	nw.PutEndpoints(
+		Endpoint{ID: "a", ServiceID: "app", Addr4: address(ready), State: Ready},
+		Endpoint{ID: "b", ServiceID: "app", Addr4: address(awaits), State: Starting, AwaitsListener: true},
+		Endpoint{ID: "c", ServiceID: "app", Addr4: address(alsoAwaits), State: Starting, AwaitsListener: true},
+		Endpoint{ID: "d", ServiceID: "app", Addr4: address(checked), State: Starting},
+	)
+	r := resolver{cfg: &Config{Networks: []Network{nw}}}
+	r.updateDirectories()
+
+	for _, tt := range []struct {
+		name   string
+		client byte
+		lookup string
+		want   []byte
+	}{
+		{"it finds itself and its batch", awaits, "tasks.app", []byte{ready, awaits, alsoAwaits}},
+		{"it reaches its siblings by the VIP", awaits, "app", []byte{vip}},
+		{"a ready task does not find it", ready, "tasks.app", []byte{ready}},
+		{"nor does one with a health check", checked, "tasks.app", []byte{ready}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			leg := Leg{NetworkID: "net", Addr4: netip.PrefixFrom(address(tt.client), 24)}
+			client := Sandbox{Legs: []Leg{leg}, Gateway4: netip.MustParseAddr("10.192.0.2"), Gateway6: netip.MustParseAddr("fd00::2")}
+
+			record, _ := r.view(client, nil).Lookup(tt.lookup)
+			var got []byte
+			for _, a := range record.Addrs {
+				got = append(got, a.As4()[3])
+			}
+			slices.Sort(got)
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("%s resolves to %v, want %v", tt.lookup, got, tt.want)
 			}
 		})
 	}

@@ -315,6 +315,7 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 	if table == api.MeshTable {
 		e.Addr4, e.Addr6 = plain(t.Gateway4), plain(t.Gateway6)
 		e.HostPorts, e.BoundHostPorts = hostPorts(svc, t)
+		e.OwnTargets = d.ownTargets(svc, t, n.rec)
 		e.NoBoundPorts = n.rec.FeatureLevel < api.LevelGates && len(d.spread.services[t.ServiceID][table].GetBoundPorts()) > 0
 		if ports := d.spread.routes[t.ServiceID].ports[t.Revision]; ports != nil && n.rec.FeatureLevel >= api.LevelDeploys { // older nodes let no proxy in
 			e.RoutePorts, e.Revision = ports, t.Revision
@@ -322,6 +323,7 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 		return e
 	}
 	e.Names = taskNames(t, svc, n.rec)
+	e.AwaitsListener = t.State < api.TaskRunning && d.tasks[t.ID].listenerWait == listenerWaitOnly
 	for _, a := range t.Attachments {
 		if a.NetworkId != table {
 			continue

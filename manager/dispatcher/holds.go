@@ -19,9 +19,10 @@ import (
 
 // hold is the replacement of one task. It is kept for as long as that task lives, even if it is over, so that it does not begin again.
 type hold struct {
-	replaced  string   // task id
-	successor string   // task id, as of the last round; empty while there is none, as at the start of a volume move
-	ports     []uint32 // on which the replaced task listened
+	replaced  string      // task id
+	successor string      // task id, as of the last round; empty while there is none, as at the start of a volume move
+	ports     []uint32    // on which the replaced task listened
+	moved     []movedPort // of the replaced task
 	began     time.Time
 	timer     *time.Timer
 	over      bool
@@ -77,6 +78,7 @@ func (d *Dispatcher) refreshHold(tx store.ReadTx, serviceID string) {
 	h := d.spread.holds[serviceID]
 	if stopping != nil && (h == nil || h.replaced != stopping.ID) {
 		h = d.beginHold(stopping, setting.HoldTimeout.Get(svc.Spec.Labels))
+		h.moved = movedPorts(svc, stopping.Revision)
 	}
 	if h == nil {
 		return
@@ -129,7 +131,12 @@ func (d *Dispatcher) choosePorts(svc *store.Service, h *hold, stopping, successo
 	}
 
 	if len(svc.Ports) > 0 {
-		h.meshPorts = h.ports
+		h.meshPorts = slices.Clone(h.ports)
+	}
+	for _, p := range h.moved {
+		if slices.Contains(h.ports, p.ownTarget) {
+			h.meshPorts = append(h.meshPorts, p.newestTarget) // Nodes find the published port by that.
+		}
 	}
 	for _, port := range h.ports {
 		// The VIP leads nowhere until the old task has ended.

@@ -19,9 +19,13 @@ type replacement struct {
 	old, next  string
 	generation uint32
 
-	held    map[string][]uint32 // by table, as the node was told
-	awaited []uint32            // by the newest task
-	beats   uint64
+	held  map[string][]uint32 // by table, as the node was told
+	beats uint64
+
+	// What the node was told of the newest task.
+	assigned          *api.Assignment
+	template          *api.Template
+	onMesh, onNetwork *api.TaskEndpoint
 }
 
 type event = func(*replacement)
@@ -55,9 +59,21 @@ func (r *replacement) passSecond() {
 		for _, s := range m.GetTable().GetServices() {
 			r.held[m.GetTable().Table] = s.Hold.GetPorts()
 		}
+		for _, e := range m.GetTable().GetEndpoints() {
+			switch {
+			case e.TaskId != r.next:
+			case m.GetTable().Table == api.MeshTable:
+				r.onMesh = e
+			default:
+				r.onNetwork = e
+			}
+		}
+		for _, template := range m.GetAssignments().GetTemplates() {
+			r.template = template
+		}
 		for _, a := range m.GetAssignments().GetSet() {
 			if a.TaskId == r.next {
-				r.awaited = a.ServiceListens
+				r.assigned = a
 			}
 		}
 		return nil, m.GetHeartbeat().GetSequence() == r.beats
@@ -160,7 +176,7 @@ func TestWhatAReplacementAwaitsAndHolds(t *testing.T) {
 						l.t.Errorf("%s %v, want port 80: %v", what, ports, want)
 					}
 				}
-				expect("the new task awaits", r.awaited, tt.awaits)
+				expect("the new task awaits", r.assigned.GetServiceListens(), tt.awaits)
 				expect("the VIP holds", r.held[id("net")], tt.vip)
 				expect("the mesh holds", r.held[api.MeshTable], tt.mesh)
 			})

@@ -20,6 +20,9 @@ type listeners struct {
 	tasks    map[string]taskListeners
 	services map[string]*serviceListeners
 	changed  map[string]bool // the services to look at in the next round
+
+	reports map[string]*api.TaskListeners // by live task, also if it listens nowhere
+	surveys map[string]listenerSurvey     // by service
 }
 
 type taskListeners struct {
@@ -36,7 +39,10 @@ type serviceListeners struct {
 }
 
 func newListeners() *listeners {
-	return &listeners{tasks: map[string]taskListeners{}, services: map[string]*serviceListeners{}, changed: map[string]bool{}}
+	return &listeners{
+		tasks: map[string]taskListeners{}, services: map[string]*serviceListeners{}, changed: map[string]bool{},
+		reports: map[string]*api.TaskListeners{}, surveys: map[string]listenerSurvey{},
+	}
 }
 
 // set replaces the ports of a task.
@@ -71,8 +77,13 @@ func (l *listeners) noteTask(id string, t *store.Task) {
 		l.changed[t.ServiceID] = true
 	}
 
+	if t != nil && t.Live() {
+		return
+	}
+
+	delete(l.reports, id)
 	known, listened := l.tasks[id]
-	if !listened || t != nil && t.Live() {
+	if !listened {
 		return
 	}
 	l.set(known.service, id, nil)
@@ -111,6 +122,15 @@ func (d *Dispatcher) noteListeners(n *node, batch *api.ListenerBatch) {
 		for _, report := range batch.GetTasks() {
 			t, exists := tx.TaskRef(report.TaskId)
 			if !exists || !t.Live() || t.NodeID() != n.id {
+				continue
+			}
+
+			d.listeners.reports[report.TaskId] = report
+			if len(movedPorts(tx.Service(t.ServiceID()), t.Revision())) > 0 {
+				d.dirty.mark(store.KindTask, report.TaskId)
+				d.schedule()
+			}
+			if len(report.Ports) == 0 {
 				continue
 			}
 
@@ -169,9 +189,10 @@ func (s *serviceListeners) expectsSuccessor(tx store.ReadTx, svc *store.Service)
 
 func checkListeners(node string, batch *api.ListenerBatch) error {
 	isNoPort := func(port uint32) bool { return port == 0 || port > math.MaxUint16 }
-	isInvalid := func(t *api.TaskListeners) bool {
-		return len(t.Ports) > api.MaxListenerPorts || slices.ContainsFunc(t.Ports, isNoPort)
+	areInvalid := func(ports []uint32) bool {
+		return len(ports) > api.MaxListenerPorts || slices.ContainsFunc(ports, isNoPort)
 	}
+	isInvalid := func(t *api.TaskListeners) bool { return areInvalid(t.Ports) || areInvalid(t.UndeclaredPorts) }
 	if len(batch.GetTasks()) > api.MaxStatusReports || slices.ContainsFunc(batch.GetTasks(), isInvalid) {
 		return errkind.Invalid("node %s: a report of listening ports may have %d tasks with %d ports each, from 1 to 65535",
 			node, api.MaxStatusReports, api.MaxListenerPorts)

@@ -118,6 +118,7 @@ type taskEntry struct {
 	queued   bool // in the node's changed
 
 	graphChanged bool // what its service depends on has changed since it was sent
+	listenerWait listenerWait
 }
 
 // flush is one round: look at what changed, tell tables before the assignments that need them, then greet some of the new sessions.
@@ -196,6 +197,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	}
 	d.spread.refreshShared(tx, x)
 	for _, id := range x.keys[store.KindService] {
+		d.refreshSurvey(tx, id)
 		if rerouted := d.spread.setRoutes(tx, id); d.spread.setService(id, tx.Service(id)) || rerouted {
 			for _, t := range tx.TasksByService(id) {
 				x.mark(store.KindTask, t.ID)
@@ -267,11 +269,12 @@ func (d *Dispatcher) refreshNode(tx store.ReadTx, id string, x *dirty) (managers
 }
 
 // refreshLevel looks at all tasks again when the cluster reaches the level at which nodes confirm monitor times. Otherwise an update that
-// is under way would wait for reports that no node was asked for.
+// is under way would wait for reports that no node was asked for. The same goes for the level at which tasks keep their own targets.
 func (d *Dispatcher) refreshLevel(tx store.ReadTx, x *dirty) {
 	before := d.level
 	d.level = tx.Cluster().GetFeatureLevel()
-	if before < api.LevelRollouts && d.level >= api.LevelRollouts {
+	reaches := func(level uint32) bool { return before < level && d.level >= level }
+	if reaches(api.LevelRollouts) || reaches(api.LevelTargets) {
 		for id := range d.tasks {
 			x.mark(store.KindTask, id)
 		}
@@ -316,6 +319,7 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 		e = nil
 	case e == nil:
 		e = &now
+		e.listenerWait = d.listenerWaitOf(tx, t, e)
 		d.tasks[id] = e
 	case e.node != now.node: // never a live one: tasks do not move
 		d.drop(e, id)

@@ -478,6 +478,7 @@ func (d *Dispatcher) assignment(tx store.ReadTx, t *store.Task, e *taskEntry) *a
 	if svc := tx.Service(t.ServiceID); svc != nil && t.State < api.TaskRunning { // not in the template: they may be replaced within a revision
 		a.RegistryAuth = svc.RegistryAuth(t.Revision)
 		d.assignListeners(a, svc)
+		a.AwaitsListener = e.listenerWait != noListenerWait
 	}
 	a.Attachments = t.Attachments
 	a.Gateway4, a.Gateway6 = plain(t.Gateway4), plain(t.Gateway6)

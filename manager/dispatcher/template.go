@@ -37,7 +37,8 @@ func (d *Dispatcher) templateOf(tx store.ReadTx, t *store.Task) *template {
 	if tx.Cluster().GetFeatureLevel() >= api.LevelDeploys {
 		spec = rotation.ForNodes(spec)
 	}
-	m := &api.Template{ServiceId: t.ServiceID, Revision: t.Revision, ServiceName: svc.Name, Ports: svc.Ports, Dependencies: store.DependencyIDs(spec)}
+	m := &api.Template{ServiceId: t.ServiceID, Revision: t.Revision, ServiceName: svc.Name, Dependencies: store.DependencyIDs(spec)}
+	m.Ports = portsOfRevision(svc, t.Revision)
 	task := spec.TaskTemplate
 	if task.LogDriver == nil {
 		task.LogDriver = d.logDriver

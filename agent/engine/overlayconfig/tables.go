@@ -82,6 +82,7 @@ func meshService(id string, s *api.ServiceEndpoint) *overlay.MeshService {
 
 func backend(id string, e *api.TaskEndpoint) *overlay.Backend {
 	b := &overlay.Backend{Endpoint: *endpoint(id, e), HostPorts: publishedPorts(e.HostPorts, e.BoundHostPorts, true), NoBoundPorts: e.NoBoundPorts}
+	b.OwnTargets = publishedPorts(e.OwnTargets, nil, false)
 	for _, port := range e.RoutePorts {
 		b.RoutePorts = append(b.RoutePorts, uint16(port))
 	}
@@ -102,6 +103,7 @@ func service(id string, s *api.ServiceEndpoint) *overlay.Service {
 func endpoint(id string, e *api.TaskEndpoint) *overlay.Endpoint {
 	return &overlay.Endpoint{
 		ID: id, ServiceID: e.ServiceId, Node: e.NodeIndex, Addr4: Addr(e.Addr4), Addr6: Addr(e.Addr6), State: overlay.EndpointState(e.State), Names: e.Names,
+		AwaitsListener: e.AwaitsListener,
 	}
 }
 

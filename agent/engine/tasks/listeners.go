@@ -1,4 +1,4 @@
-// This file finds out on which of their published and exposed ports tasks listen. The leader passes that on to new tasks of the same service.
+// This file finds out on which TCP ports tasks listen. The leader passes that on to new tasks of the same service.
 
 package tasks
 
@@ -13,6 +13,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/task"
 	"skein/manager/api"
+	"skein/manager/api/ephemeral"
 	"skein/overlay/diag"
 	"skein/runtime/backoff"
 )
@@ -38,29 +39,45 @@ func (x *Executor) Listeners() (task.Listeners, <-chan struct{}) {
 	return x.listeners.tasks, x.listeners.changed.next()
 }
 
-// add records open ports of a task, and returns all that it has opened so far. None is taken back, because a server that shuts down
-// closes the very ports that its successor has to open.
-func (l *listenerIndex) add(taskID string, open []uint32) []uint32 {
+// add records open ports of a task, and returns the declared ones that it has opened so far. None is taken back, because a server that
+// shuts down closes the very ports that its successor has to open.
+func (l *listenerIndex) add(taskID string, declared, undeclared []uint32) []uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	before := l.tasks.Get(taskID).GetPorts()
-	ports := slices.Concat(before, open)
-	slices.Sort(ports)
-	ports = slices.Compact(ports)
-	ports = ports[:min(len(ports), api.MaxListenerPorts)]
+	before := l.tasks.Get(taskID)
+	declared = mergePorts(before.GetPorts(), declared)
+	undeclared = mergePorts(before.GetUndeclaredPorts(), undeclared)
 
-	if !slices.Equal(ports, before) {
-		l.tasks = l.tasks.With(taskID, &api.TaskListeners{TaskId: taskID, Ports: ports})
+	if !slices.Equal(declared, before.GetPorts()) || !slices.Equal(undeclared, before.GetUndeclaredPorts()) {
+		l.tasks = l.tasks.With(taskID, &api.TaskListeners{TaskId: taskID, Ports: declared, UndeclaredPorts: undeclared})
 		l.changed.wake()
 	}
-	return ports
+	return declared
 }
 
-func (l *listenerIndex) portsOf(taskID string) []uint32 {
+func mergePorts(a, b []uint32) []uint32 {
+	ports := slices.Concat(a, b)
+	slices.Sort(ports)
+	ports = slices.Compact(ports)
+	return ports[:min(len(ports), api.MaxListenerPorts)]
+}
+
+// reportEvenIfEmpty has the leader told of a task that may listen nowhere.
+func (l *listenerIndex) reportEvenIfEmpty(taskID string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.tasks.Get(taskID).GetPorts()
+
+	if l.tasks.Get(taskID) == nil {
+		l.tasks = l.tasks.With(taskID, &api.TaskListeners{TaskId: taskID})
+		l.changed.wake()
+	}
+}
+
+func (l *listenerIndex) of(taskID string) *api.TaskListeners {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tasks.Get(taskID)
 }
 
 func (l *listenerIndex) forget(taskID string) {
@@ -89,23 +106,45 @@ func (t *controller) declaredPorts(r record.Container) map[uint32]bool {
 	return ports
 }
 
-// noteListeners records the declared ports that are open beyond loopback, and returns all that have been so far.
-func (t *controller) noteListeners(declared map[uint32]bool, listeners []diag.Socket) []uint32 {
-	var open []uint32
+// goesByAnyListener reports whether a task may be behind a VIP, with neither a health check nor a route to say when it is ready.
+func (t *controller) goesByAnyListener(r record.Container) bool {
+	return len(t.a.Attachments) > 0 && !t.onHost() && r.HealthCheck() == nil && !t.a.Routed
+}
+
+// isFixedListener reports whether clients elsewhere can know a listener's port, and reach it.
+func isFixedListener(s diag.Socket) bool {
+	return !s.Local.Addr().IsLoopback() && !ephemeral.Includes(uint32(s.Local.Port()))
+}
+
+// noteListeners records the ports that are open beyond loopback, and returns the declared ones that have been so far.
+func (t *controller) noteListeners(r record.Container, declared map[uint32]bool, listeners []diag.Socket) []uint32 {
+	var open, undeclared []uint32
 	for _, s := range listeners {
 		number := uint32(s.Local.Port())
-		if declared[number] && !s.Local.Addr().IsLoopback() {
+		switch {
+		case declared[number] && !s.Local.Addr().IsLoopback():
 			open = append(open, number)
+		case isFixedListener(s) && t.goesByAnyListener(r):
+			undeclared = append(undeclared, number)
 		}
 	}
-	return t.listeners.add(t.a.TaskId, open)
+	return t.listeners.add(t.a.TaskId, open, undeclared)
+}
+
+// foundAllListeners reports whether further looks are of no use. One listener is enough to tell a server from a worker.
+func (t *controller) foundAllListeners(r record.Container, declared map[uint32]bool) bool {
+	found := t.listeners.of(t.a.TaskId)
+	if len(declared) == 0 && t.goesByAnyListener(r) {
+		return len(found.GetUndeclaredPorts()) > 0
+	}
+	return len(found.GetPorts()) == len(declared)
 }
 
 // watchListeners looks at a task's sockets in the background, until nothing is left to find or stop is called.
 func (t *controller) watchListeners(ctx context.Context, c Container) (stop func()) {
 	r, _, _ := c.Watch()
 	declared := t.declaredPorts(r)
-	if len(t.listeners.portsOf(t.a.TaskId)) == len(declared) {
+	if t.foundAllListeners(r, declared) {
 		return func() {}
 	}
 
@@ -126,9 +165,13 @@ func (t *controller) pollListeners(ctx context.Context, c Container, declared ma
 		}
 
 		listeners, _ := t.reach.listeners(r.State.Pid) // a process that has just ended has none
-		open := t.noteListeners(declared, listeners)
+		open := t.noteListeners(r, declared, listeners)
+		if len(t.a.Ports) > 0 { // Without a report the leader takes the task's targets to be right.
+			t.listeners.reportEvenIfEmpty(t.a.TaskId)
+		}
+
 		age := time.Since(r.State.StartedAt)
-		if len(open) == len(declared) || age >= watchAtLeast {
+		if t.foundAllListeners(r, declared) || age >= watchAtLeast {
 			return
 		}
 

@@ -27,9 +27,12 @@ type awaitedPort struct {
 	published bool
 	// served says that other tasks of the service listen on it. Any other port may be unused, and gets only readyWait.
 	served bool
+	// anyFixed stands in for the number: every fixed port beyond loopback will do, since a new version may have moved it.
+	anyFixed bool
 }
 
 // awaitedPorts returns the served ports that the task's own version still declares, and without a health check all published ones.
+// If there are none, the leader may ask for any fixed port.
 func (t *controller) awaitedPorts(r record.Container, declared map[uint32]bool) (ports []awaitedPort) {
 	publishedTCP := map[uint32]bool{}
 	for _, p := range t.a.Ports {
@@ -52,6 +55,10 @@ func (t *controller) awaitedPorts(r record.Container, declared map[uint32]bool) 
 		if declared[number] && !publishedTCP[number] {
 			ports = append(ports, awaitedPort{protocol: "tcp", number: number, served: true})
 		}
+	}
+
+	if len(ports) == 0 && t.a.AwaitsListener && t.goesByAnyListener(r) {
+		return []awaitedPort{{protocol: "tcp", served: true, anyFixed: true}}
 	}
 	return ports
 }
@@ -79,16 +86,17 @@ func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, 
 		if needsUDP {
 			sockets["udp"] = boundUDP(r.State.Pid)
 		}
-		open := t.noteListeners(declared, sockets["tcp"])
+		open := t.noteListeners(r, declared, sockets["tcp"])
 
 		closed := closedPorts(awaited, sockets, t.hasMoved(open) || t.isHealthyAndOpen(r, open))
-		if len(closed) == 0 {
+		// A declared port is fixed, whatever its number.
+		if len(closed) == 0 || closed[0].anyFixed && len(open) > 0 {
 			return "", nil
 		}
 		if limit := portWait(r, closed, sockets["tcp"]); time.Since(began) >= limit {
 			return t.giveUpOnPorts(closed, sockets["tcp"], limit)
 		}
-		t.activity.Store(fmt.Sprint("waiting for port ", closed[0].number))
+		t.activity.Store(closed[0].activity())
 
 		select {
 		case <-time.After(polls.Next()):
@@ -99,7 +107,26 @@ func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, 
 	}
 }
 
-func (p awaitedPort) matches(s diag.Socket) bool { return uint32(s.Local.Port()) == p.number }
+func (p awaitedPort) activity() string {
+	if p.anyFixed {
+		return "waiting for it to listen on a port"
+	}
+	return fmt.Sprint("waiting for port ", p.number)
+}
+
+func (p awaitedPort) String() string {
+	if p.anyFixed {
+		return "a fixed TCP port beyond loopback"
+	}
+	return fmt.Sprintf("port %d/%s", p.number, p.protocol)
+}
+
+func (p awaitedPort) matches(s diag.Socket) bool {
+	if p.anyFixed {
+		return isFixedListener(s)
+	}
+	return uint32(s.Local.Port()) == p.number
+}
 
 func (p awaitedPort) isOpen(sockets []diag.Socket) bool {
 	return slices.ContainsFunc(sockets, func(s diag.Socket) bool {
@@ -154,7 +181,7 @@ func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, wait
 	var names []string
 	cause := "the target port is another, or the process does not listen"
 	for _, p := range closed {
-		names = append(names, fmt.Sprintf("port %d/%s", p.number, p.protocol))
+		names = append(names, p.String())
 		if !p.served {
 			continue
 		}

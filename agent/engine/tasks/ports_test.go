@@ -18,9 +18,10 @@ import (
 // server is a running container that exposes port 80, and the engine that has it.
 type server struct {
 	Engine
-	health       container.HealthStatus // empty: it has no health check
-	first, later string                 // its listeners
-	opens        time.Duration          // when those change
+	health         container.HealthStatus // empty: it has no health check
+	first, later   string                 // its listeners
+	opens          time.Duration          // when those change
+	exposesNothing bool
 
 	started time.Time
 	looks   int
@@ -34,6 +35,9 @@ func (s *server) Watch() (r record.Container, _ bool, _ <-chan struct{}) {
 	r.State.Status = container.StateRunning
 	r.State.StartedAt = s.started
 	r.Config = &container.Config{ExposedPorts: network.PortSet{network.MustParsePort("80/tcp"): {}}}
+	if s.exposesNothing {
+		r.Config.ExposedPorts = nil
+	}
 	if s.health != "" {
 		r.Config.Healthcheck = &container.HealthConfig{Test: []string{"CMD", "true"}}
 	}
@@ -59,12 +63,14 @@ func TestReadyAwaitsPorts(t *testing.T) {
 	type ports = []uint32
 	const ready, warns, fails = "ready", "warns", "fails"
 	slow := server{later: "0.0.0.0:80", opens: 25 * time.Second}
+	undeclared := func(first string) server { return server{first: first, later: "0.0.0.0:9000", opens: 20 * time.Second} }
 	loopback := server{later: "127.0.0.1:80", health: container.Healthy}
 	for _, tt := range []struct {
 		name              string
 		server            server
 		served, published ports
 		routed, updating  bool
+		anyListener       bool
 		want              string
 		seconds           int
 	}{
@@ -93,12 +99,19 @@ func TestReadyAwaitsPorts(t *testing.T) {
 		{name: "a published port moves to loopback", server: loopback, served: ports{80}, published: ports{80}, updating: true, want: fails, seconds: 30},
 		{name: "loopback outside an update", server: loopback, served: ports{80}, published: ports{80}, want: warns, seconds: 30},
 		{name: "an exposed port moves to loopback", server: loopback, served: ports{80}, updating: true, want: warns, seconds: 30},
+		{name: "an undeclared port", server: undeclared(""), anyListener: true, want: ready, seconds: 20},
+		{name: "an undeclared port outside an update", server: undeclared(""), want: ready},
+		{name: "loopback and ephemeral ports come first", server: undeclared("127.0.0.1:9000 0.0.0.0:40000"), anyListener: true, want: ready, seconds: 20},
+		{name: "an undeclared port is dropped", anyListener: true, want: warns, seconds: 60},
+		{name: "a health check goes before any port", server: loopback, anyListener: true, want: ready},
+		{name: "a declared port goes before any port", server: server{first: "0.0.0.0:9000", later: "0.0.0.0:80", opens: 5 * time.Second},
+			served: ports{80}, anyListener: true, want: ready, seconds: 5},
 		{name: "a temporary server on loopback", server: server{first: "127.0.0.1:80", later: "0.0.0.0:80", opens: 50 * time.Second},
 			served: ports{80}, published: ports{80}, updating: true, want: ready, seconds: 50},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := &api.Assignment{ServiceListens: tt.served, Updating: tt.updating}
+				a := &api.Assignment{ServiceListens: tt.served, Updating: tt.updating, AwaitsListener: tt.anyListener, Attachments: []*api.Attachment{{}}}
 				for _, target := range tt.published {
 					a.Ports = append(a.Ports, &api.PortConfig{Protocol: "tcp", Target: target})
 				}
@@ -152,8 +165,42 @@ func TestWatchListeners(t *testing.T) {
 
 				time.Sleep(tt.after)
 				synctest.Wait()
-				if got := c.listeners.portsOf("t"); !slices.Equal(got, tt.want) || tt.server.looks > tt.mostLooks {
+				if got := c.listeners.of("t").GetPorts(); !slices.Equal(got, tt.want) || tt.server.looks > tt.mostLooks {
 					t.Errorf("found %v in %d looks, want %v in at most %d", got, tt.server.looks, tt.want, tt.mostLooks)
+				}
+			})
+		})
+	}
+}
+
+func TestWatchUndeclaredListeners(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		server    server
+		published []*api.PortConfig
+		reported  bool
+		want      []uint32
+		mostLooks int
+	}{
+		{name: "a server", server: server{later: "0.0.0.0:9000 127.0.0.1:9001 0.0.0.0:40000"}, reported: true, want: []uint32{9000}, mostLooks: 1},
+		{name: "a worker", mostLooks: 23},
+		{name: "a health check", server: server{later: "0.0.0.0:9000", health: container.Healthy}},
+		{name: "a wrong target", published: []*api.PortConfig{{Protocol: "tcp", Target: 80}}, reported: true, mostLooks: 23},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tt.server.exposesNothing = true
+				c := tt.server.start(&api.Assignment{Ports: tt.published, Attachments: []*api.Attachment{{}}})
+				stop := c.watchListeners(t.Context(), &tt.server)
+				time.Sleep(24 * time.Hour)
+				stop()
+
+				got := c.listeners.of("t")
+				if (got != nil) != tt.reported || len(got.GetPorts()) > 0 || !slices.Equal(got.GetUndeclaredPorts(), tt.want) {
+					t.Errorf("the report is %v, want one: %v, with the undeclared ports %v", got, tt.reported, tt.want)
+				}
+				if tt.server.looks > tt.mostLooks {
+					t.Errorf("%d looks, want at most %d", tt.server.looks, tt.mostLooks)
 				}
 			})
 		})

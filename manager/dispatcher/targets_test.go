@@ -1,0 +1,207 @@
+package dispatcher_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/memberset"
+	"skein/manager/store"
+)
+
+// rollout is a service whose replicas run on node w1.
+type rollout struct {
+	*replacement
+	tasks []string
+}
+
+func newRollout(l *lab, replicas int, nodeLevel uint32) *rollout {
+	l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.LevelTargets })
+	l.node("w1")
+	r := &rollout{replacement: &replacement{generation: 1, held: map[string][]uint32{}}}
+	r.tasks = l.tasks("web", slices.Repeat([]string{"w1"}, replicas)...)
+	r.peer = l.dial("w1").hello(&api.Hello{FeatureLevel: nodeLevel})
+	for _, task := range r.tasks {
+		r.report(running(task))
+	}
+	r.passSecond()
+	return r
+}
+
+func (r *rollout) tell(reports ...*api.TaskListeners) {
+	r.send(&api.AgentMessage{Kind: &api.AgentMessage_Listeners{Listeners: &api.ListenerBatch{Tasks: reports}}})
+	r.passSecond()
+}
+
+func (r *rollout) revision() (number uint64) {
+	r.l.store.View(func(tx store.ReadTx) { number = tx.Service(id("web")).Revision })
+	return number
+}
+
+func (r *rollout) create(revision uint64) {
+	change := r.creation()
+	change.GetCreateTasks().Revision = revision
+	r.l.apply(change)
+	r.passSecond()
+}
+
+func (r *rollout) publish(port swarm.PortConfig) {
+	r.changeSpec(func(s *swarm.ServiceSpec) { s.EndpointSpec = &swarm.EndpointSpec{Ports: []swarm.PortConfig{port}} })
+	r.passSecond()
+}
+
+func TestTaskKeepsTheTargetOfItsVersion(t *testing.T) {
+	type ports = []uint32
+	own := swarm.PortConfig{PublishedPort: 8080, TargetPort: 80}
+	moved := swarm.PortConfig{PublishedPort: 8080, TargetPort: 3000}
+	for _, tt := range []struct {
+		name      string
+		newest    swarm.PortConfig
+		reports   []ports
+		olderNode bool
+		want      string
+	}{
+		{name: "it listens there", newest: moved, reports: []ports{{80}}, want: "8080:80"},
+		{name: "it listens on both", newest: moved, reports: []ports{{80, 3000}}, want: "8080:80"},
+		{name: "it listens later", newest: moved, reports: []ports{{}, {80}}, want: "8080:80"},
+		{name: "a new leader has no report yet", newest: moved, want: "8080:80"},
+		{name: "a wrong target is corrected", newest: moved, reports: []ports{{}}},
+		{name: "its node is older", newest: moved, reports: []ports{{80}}, olderNode: true},
+		{name: "the same target", newest: own, reports: []ports{{80}}},
+		{name: "another published port", newest: swarm.PortConfig{PublishedPort: 9090, TargetPort: 3000}, reports: []ports{{80}}},
+		{name: "another protocol", newest: swarm.PortConfig{Protocol: "udp", PublishedPort: 8080, TargetPort: 3000}, reports: []ports{{80}}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			bubble(t, func(l *lab) {
+				level := uint32(api.FeatureLevel)
+				if tt.olderNode {
+					level = api.LevelTargets - 1
+				}
+				r := newRollout(l, 1, level)
+				defer r.cancel()
+
+				// The task is made after the change, like one that is restarted in a paused update.
+				r.publish(own)
+				former := r.revision()
+				r.publish(tt.newest)
+				r.create(former)
+				for _, open := range tt.reports {
+					r.tell(&api.TaskListeners{TaskId: r.next, Ports: open})
+				}
+
+				if got := mappings(r.onMesh.OwnTargets); got != tt.want {
+					l.t.Errorf("its own targets are %q, want %q", got, tt.want)
+				}
+				if got := mappings(r.template.Ports); got != "8080:80" {
+					l.t.Errorf("its assignment publishes %q, want 8080:80", got)
+				}
+			})
+		})
+	}
+}
+
+func mappings(ports []*api.PortConfig) (text string) {
+	for _, p := range ports {
+		text += fmt.Sprintf("%d:%d", p.Published, p.Target)
+	}
+	return text
+}
+
+func TestHoldFollowsAMovedTarget(t *testing.T) {
+	bubble(t, func(l *lab) {
+		r := newRollout(l, 1, api.FeatureLevel)
+		defer r.cancel()
+		r.changeSpec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{} })
+		r.publish(swarm.PortConfig{PublishedPort: 8080, TargetPort: 80})
+		r.create(r.revision())
+		r.report(running(r.next))
+		r.listens(r.next)
+
+		r.publish(swarm.PortConfig{PublishedPort: 8080, TargetPort: 3000})
+		stop := &api.TaskDesire{TaskIds: append(r.tasks, r.next), Desired: uint32(api.TaskShutdown)}
+		l.apply(&api.Change{Kind: &api.Change_DesireTasks{DesireTasks: stop}})
+		r.passSecond()
+
+		if held := r.held[api.MeshTable]; !slices.Contains(held, 3000) {
+			l.t.Errorf("the mesh holds %v, want the newest target 3000 too", held)
+		}
+	})
+}
+
+func TestWhoAwaitsAnyListener(t *testing.T) {
+	type step = func(*rollout)
+	listen := func(ports ...uint32) step { // One for each task, or 0.
+		return func(r *rollout) {
+			var reports []*api.TaskListeners
+			for i, port := range ports {
+				if port != 0 {
+					reports = append(reports, &api.TaskListeners{TaskId: r.tasks[i], UndeclaredPorts: []uint32{port}})
+				}
+			}
+			r.tell(reports...)
+		}
+	}
+	state := func(state swarm.UpdateState) step {
+		return func(r *rollout) {
+			r.l.apply(&api.Change{Kind: &api.Change_UpdateStatus{UpdateStatus: &api.UpdateStatus{ServiceId: id("web"), State: string(state)}}})
+		}
+	}
+	end := func(count int) step {
+		return func(r *rollout) {
+			for _, task := range r.tasks[:count] {
+				r.report(&api.TaskReport{TaskId: task, State: uint32(api.TaskShutdown)})
+			}
+		}
+	}
+	spec := func(change func(*swarm.ServiceSpec)) step { return func(r *rollout) { r.changeSpec(change) } }
+	member := spec(func(s *swarm.ServiceSpec) { s.Labels = map[string]string{memberset.Label: "db"} })
+	dnsrr := spec(func(s *swarm.ServiceSpec) { s.EndpointSpec = &swarm.EndpointSpec{Mode: swarm.ResolutionModeDNSRR} })
+	single := spec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{} })
+	all := listen(9000, 9000, 9000)
+	update := state(swarm.UpdateStateUpdating)
+
+	for _, tt := range []struct {
+		name  string
+		steps []step
+		want  bool
+	}{
+		{name: "all listen", steps: []step{all, update}, want: true},
+		{name: "the last old task has ended", steps: []step{all, update, end(3)}, want: true},
+		{name: "a rollback", steps: []step{all, update, end(3), state(swarm.UpdateStatePaused), state(swarm.UpdateStateRollbackStarted)}, want: true},
+		{name: "a new leader hears of them later", steps: []step{update, all}, want: true},
+		{name: "no update", steps: []step{all}},
+		{name: "the update after", steps: []step{all, update, end(3), state(swarm.UpdateStateCompleted), update}},
+		{name: "workers", steps: []step{listen(), update}},
+		{name: "different ports", steps: []step{listen(9000, 9000, 9001), update}},
+		{name: "an ephemeral port", steps: []step{listen(40000, 40000, 40000), update}},
+		{name: "standbys", steps: []step{listen(0, 0, 9000), update}},
+		{name: "their leader is left", steps: []step{listen(0, 0, 9000), update, end(2)}},
+		{name: "only their leader runs", steps: []step{listen(0, 0, 9000), end(2), update}},
+		{name: "each takes over in turn", steps: []step{listen(9000), update, all}},
+		{name: "a member set", steps: []step{member, all, update}},
+		{name: "no VIP", steps: []step{dnsrr, all, update}},
+		{name: "one replica", steps: []step{single, all, update}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			bubble(t, func(l *lab) {
+				r := newRollout(l, 3, api.FeatureLevel)
+				defer r.cancel()
+				for _, happen := range tt.steps {
+					happen(r)
+					r.passSecond()
+				}
+
+				r.create(r.revision())
+				if r.assigned.AwaitsListener != tt.want || r.onNetwork.AwaitsListener != tt.want {
+					l.t.Errorf("the assignment says %v and the endpoint %v, want %v", r.assigned.AwaitsListener, r.onNetwork.AwaitsListener, tt.want)
+				}
+				if len(r.assigned.ServiceListens) > 0 {
+					l.t.Errorf("%v count as declared ports", r.assigned.ServiceListens)
+				}
+			})
+		})
+	}
+}
