@@ -3520,6 +3520,42 @@ components:
         Spec:
           $ref: '#/components/schemas/swarm.ServiceSpec'
       type: object
+    project.ServiceVerdict:
+      description: ServiceVerdict is how the change of one service stands.
+      properties:
+        Cause:
+          $ref: '#/components/schemas/project.Cause'
+        Change:
+          description: 'Change is the kind that was judged. Managers up to 0.13.0 know none: they judge every write as an update, and fill in only Verdict.'
+          type: string
+        Ready:
+          description: replicas that run or have completed
+          type: integer
+        Retryable:
+          description: the update is paused, and an unchanged write tries it again
+          type: boolean
+        State:
+          type: string
+        Stopping:
+          description: removed tasks that the verdict waits for
+          type: integer
+        Unconfirmed:
+          description: removed tasks on nodes that are down, which may still run
+          type: integer
+        Waiting:
+          description: what holds up the change, if that is known
+          type: string
+        Wanted:
+          description: replicas
+          type: integer
+        Warnings:
+          description: what a change that has succeeded leaves missing
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
     project.Source:
       description: 'Source is what a project was made from. It is stored with the deploy: add fields, change none.'
       properties:
@@ -3840,14 +3876,6 @@ components:
           type:
             - array
             - "null"
-      type: object
-    project.Verdict:
-      description: Verdict is how a deploy or the update of one service stands.
-      properties:
-        Cause:
-          $ref: '#/components/schemas/project.Cause'
-        State:
-          type: string
       type: object
     project.WithheldFile:
       description: WithheldFile is a file in a writable folder of which a node has kept its own version.
@@ -9105,7 +9133,7 @@ paths:
       x-right: admin
   /skein/updates/{id}:
     get:
-      description: Judges a service's update. `since` is its `UpdatedAt` before it; `wait` waits up to 20 s for the end.
+      description: 'Judges a change of a service: `change` is `create`, `update`, `rollback` or `scale`. `since` and `replicas` are its `UpdatedAt` and its replica count before that; `wait` waits up to 20 s for the end.'
       operationId: GetVerdict
       parameters:
         - in: path
@@ -9118,6 +9146,14 @@ paths:
           schema:
             type: string
         - in: query
+          name: change
+          schema:
+            type: string
+        - in: query
+          name: replicas
+          schema:
+            type: string
+        - in: query
           name: wait
           schema:
             type: string
@@ -9126,7 +9162,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/project.Verdict'
+                $ref: '#/components/schemas/project.ServiceVerdict'
           description: Done.
         default:
           $ref: '#/components/responses/Error'

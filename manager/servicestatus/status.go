@@ -16,18 +16,18 @@ import (
 	"skein/manager/api/specdefault"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
-	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/serving"
 	"skein/manager/store/stopstate"
 	"skein/runtime/reason"
-	"skein/scheduler"
 )
 
 const (
 	// maxCrashes in a row fail a slot that no rolling update watches. Many programs exit until their database answers.
 	maxCrashes = orchestrator.CrashLoopLength
+	// maxRetryStart bounds the wait for a retry to begin. The orchestrator leaves no sign if it finds nothing to try again.
+	maxRetryStart = 5 * time.Second
 )
 
 // Status is how far a service is with its current spec.
@@ -69,17 +69,36 @@ type reading struct {
 	abandoned   *store.Task   // of one of the Abandoned slots
 	broken      []*store.Task // the newest task of each slot that has failed
 	firstFailed *store.Task
+
+	outwaitsCrashes bool // a slot fails only when its restart policy gives up
+	ignoresRoutes   bool // a task passes although it does not listen where a route leads
+	untried         int  // NoNode slots whose task of the current spec has yet to look for a node
 }
 
 // Read returns the status of a service. Crashes and rollbacks before since do not count.
 func Read(tx store.ReadTx, svc *store.Service, since, now time.Time) Status {
-	if cronjob.Is(svc.Spec) || stopstate.IsStopped(tx, svc) {
+	if isIdle(tx, svc) {
 		return Status{Done: true}
 	}
-	r := &reading{tx: tx, svc: svc, since: since, now: now, upToDate: lineage.UpToDate(tx, svc), rerouted: rerouted(svc)}
-	r.exitExcused = orchestrator.ExitExcused(tx, svc)
+	return newReading(tx, svc, since, now).readAll()
+}
+
+// isIdle reports whether a change of a service starts no task.
+func isIdle(tx store.ReadTx, svc *store.Service) bool {
+	return cronjob.Is(svc.Spec) || stopstate.IsStopped(tx, svc)
+}
+
+func newReading(tx store.ReadTx, svc *store.Service, since, now time.Time) *reading {
+	return &reading{
+		tx: tx, svc: svc, since: since, now: now,
+		upToDate: lineage.UpToDate(tx, svc), exitExcused: orchestrator.ExitExcused(tx, svc), rerouted: rerouted(svc),
+	}
+}
+
+// readAll judges the service by all its slots, and by its update.
+func (r *reading) readAll() Status {
 	nodes := r.countWanted()
-	for _, tasks := range SlotsOf(tx, svc.Id) {
+	for _, tasks := range SlotsOf(r.tx, r.svc.Id) {
 		if nodes == nil || nodes[tasks[0].NodeID] {
 			r.readSlot(tasks)
 		}
@@ -90,8 +109,23 @@ func Read(tx store.ReadTx, svc *store.Service, since, now time.Time) Status {
 		r.Settled = r.Failure == nil && r.NoNode == r.Wanted
 		return r.Status
 	}
+	if deadline := r.retryDeadline(); deadline.After(r.now) {
+		r.Wake = deadline
+		return r.Status
+	}
 	r.judgeSlots()
 	return r.Status
+}
+
+// retryDeadline returns until when the failures of an earlier attempt do not count; zero if there are none. The write that retries or
+// edits a failed update clears its status, and the orchestrator begins anew only in its next pass.
+func (r *reading) retryDeadline() time.Time {
+	mayRetry := r.svc.UpdateStatus.GetState() == "" && r.svc.Lineage.GetKeepsPrevious()
+	isEarlier := func(t *store.Task) bool { return t.Revision < lineage.UpdateRevision(r.svc) }
+	if !mayRetry || !slices.ContainsFunc(r.broken, isEarlier) {
+		return time.Time{}
+	}
+	return time.Unix(0, r.svc.RevisionCreated()).Add(maxRetryStart)
 }
 
 // judgeSlots draws the conclusion from the counted slots of a service that no rolling update watches.
@@ -149,24 +183,13 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 	case mode.Global == nil && mode.GlobalJob == nil:
 		r.Wanted = adjusted.Replicas(r.tx, r.svc)
 	default:
-		nodes = map[string]bool{}
-		req, err := placement.RequirementsOf(r.svc.Spec)
-		if placement.LacksPlatform(r.tx, req) {
-			req.Platforms = nil
+		global := NodesOfGlobal(r.tx, r.svc)
+		nodes = global.Wanted
+		if len(global.Silent) > 0 {
+			r.Detail = "no contact with node " + global.Silent[0]
 		}
 
-		down := 0
-		for _, rec := range r.tx.Nodes() {
-			switch n := placement.NodeOf(rec); {
-			case err != nil || !req.MatchesAll(&n):
-			case orchestrator.SuspendsGlobalTasks(rec.Conditions()):
-				down++
-			case n.State == scheduler.Ready:
-				nodes[rec.Id] = true
-			case n.State == scheduler.Down:
-				down++
-			}
-		}
+		down := len(global.Down)
 		r.Wanted = len(nodes)
 		if r.Wanted == 0 && down > 0 && !r.svc.Job() { // it should run, so it does not succeed without a task
 			r.Wanted = down
@@ -185,6 +208,8 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Detail = newest.Status.GetErr()
 		if newest.Live() {
 			r.Detail = "node " + r.tx.Node(newest.NodeID).GetHostname() + " is down"
+		} else if !r.upToDate(newest) {
+			r.untried++
 		}
 		return
 	}
@@ -332,7 +357,7 @@ func (r *reading) monitor(t *store.Task) {
 			r.Wake = over
 		}
 	case !passed: // its node has yet to report
-	case unreachable(t):
+	case unreachable(t) && !r.ignoresRoutes:
 		r.broken = append(r.broken, t)
 	default:
 		r.Passed++
@@ -357,6 +382,9 @@ func (r *reading) givenUp(t *store.Task) bool {
 	}
 	if t.State.Terminal() {
 		return t.Desired > api.TaskRunning && t.State != api.TaskShutdown // a successor would have come with the desired state
+	}
+	if r.outwaitsCrashes {
+		return false
 	}
 	if limitsAttempts(r.svc.Spec.TaskTemplate.RestartPolicy) {
 		return false // The owner has chosen the number of attempts, and the orchestrator gives the slot up after them.

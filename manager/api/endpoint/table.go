@@ -88,8 +88,9 @@ var (
 
 // Services
 var (
-	GetVerdict = add[None, project.Verdict]("GET /skein/updates/{id}", Row{By: Leader, Right: MayReadService,
-		Query: "since wait", Doc: "Judges a service's update. `since` is its `UpdatedAt` before it; `wait` waits up to 20 s for the end."})
+	GetVerdict = add[None, project.ServiceVerdict]("GET /skein/updates/{id}", Row{By: Leader, Right: MayReadService,
+		Query: "since change replicas wait", Doc: "Judges a change of a service: `change` is `create`, `update`, `rollback` or `scale`. " +
+			"`since` and `replicas` are its `UpdatedAt` and its replica count before that; `wait` waits up to 20 s for the end."})
 	PlanUpdate = add[swarm.ServiceSpec, project.Plan]("POST /skein/updates/{id}/plan", Row{By: Leader, Right: MayPlanService, Audit: Never,
 		Query: "show-credentials", Doc: "Tells what an update of the service would change."})
 	ListRevisions = add[None, []Raw[Revision]]("GET /skein/services/{id}/revisions", Row{By: AnyManager,

@@ -24,10 +24,10 @@ func Idle(tx store.WriteTx, stack string) bool {
 	return true
 }
 
-// addRotation adds the site's answers to the status of a service, if its update is a rotation that began after since.
+// addRotation adds the site's answers to the status of a service, if its update is a rotation that did not begin before since.
 func addRotation(s *servicestatus.Status, tx store.ReadTx, svc *store.Service, since time.Time) {
 	rotation := answers.Rotations.Get(tx, svc.Spec.Labels[api.StackLabel]).Value
-	if rotation.Revisions[svc.Id] != lineage.UpdateRevision(svc) || !rotation.Started.After(since) {
+	if rotation.Revisions[svc.Id] != lineage.UpdateRevision(svc) || rotation.Started.Before(since) {
 		return
 	}
 	s.Done = false

@@ -3,6 +3,8 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -10,9 +12,11 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
+	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // planService answers what an update of one service would do.
@@ -30,37 +34,93 @@ func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.
 	})
 }
 
-// serviceVerdict answers how the newest update of one service stands. It is read from the service, its tasks and a rotation; nothing is stored.
-func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project.Verdict, error) {
-	var since time.Time
-	if text := r.Query.Get("since"); text != "" && since.UnmarshalText([]byte(text)) != nil {
-		return project.Verdict{}, errkind.Invalid("invalid value for \"since\": want a time such as 2006-01-02T15:04:05.999999999Z")
+// serviceVerdict answers how a change of one service stands. It is read from the service, its tasks and a rotation; nothing is stored.
+func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project.ServiceVerdict, error) {
+	change, err := parseServiceChange(r.Query)
+	if err != nil {
+		return project.ServiceVerdict{}, err
 	}
+
 	wait, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	var v project.Verdict
+	var v project.ServiceVerdict
 	var logs logSource
-	err := s.follow(wait, func() (wake time.Time, over bool, err error) {
+	err = s.follow(wait, func() (wake time.Time, over bool, err error) {
 		undecodable := s.Store.View(func(tx store.ReadTx) {
 			var svc *store.Service
 			if svc, err = tx.FindService(r.Ref); err == nil {
-				status := servicestatus.Read(tx, svc, since.Add(time.Nanosecond), time.Now())
-				if !svc.Job() && (status.Returned != nil || !addsReplicas(svc)) {
-					status.Excuse(status.Returned == nil)
-				}
-				addRotation(&status, tx, svc, since)
-				v, wake = verdictOf(status), status.Wake
-				explainEnd(v.Cause, svc)
+				v, wake = judgeServiceChange(tx, svc, change)
 				logs = logSourceOf(tx, v.Cause)
 			}
 		})
 		return wake, v.State.Done() || !r.Query.Has("wait"), cmp.Or(undecodable, err)
 	})
 	if err != nil && wait.Err() == nil {
-		return project.Verdict{}, err
+		return project.ServiceVerdict{}, err
 	}
 	s.readLogs(ctx, v.Cause, logs)
 	return v, ctx.Err()
+}
+
+func parseServiceChange(query url.Values) (servicestatus.Change, error) {
+	change := servicestatus.Change{Kind: project.ServiceChange(query.Get("change"))}
+	switch change.Kind {
+	case "", project.ServiceCreate, project.ServiceUpdate, project.ServiceRollback, project.ServiceScale:
+	default:
+		return change, errkind.Invalid(`invalid value for "change": want create, update, rollback or scale`)
+	}
+
+	var since time.Time
+	if text := query.Get("since"); text != "" && since.UnmarshalText([]byte(text)) != nil {
+		return change, errkind.Invalid(`invalid value for "since": want a time such as 2006-01-02T15:04:05.999999999Z`)
+	}
+	change.Since = since.Add(time.Nanosecond)
+
+	replicas, err := strconv.ParseUint(cmp.Or(query.Get("replicas"), "0"), 10, 31)
+	if err != nil {
+		return change, errkind.Invalid(`invalid value for "replicas": want the number of replicas before the change`)
+	}
+	change.Replicas = int(replicas)
+	return change, nil
+}
+
+// judgeServiceChange also returns when time alone changes the verdict.
+func judgeServiceChange(tx store.ReadTx, svc *store.Service, change servicestatus.Change) (project.ServiceVerdict, time.Time) {
+	var outcome servicestatus.Outcome
+	if change.Kind != "" {
+		outcome = servicestatus.ReadChange(tx, svc, change, time.Now())
+	} else {
+		// The caller does not say what it wrote, if anything, so the question is about the newest update.
+		outcome.Status = servicestatus.Read(tx, svc, change.Since, time.Now())
+		if !svc.Job() && (outcome.Returned != nil || !addsReplicas(svc)) {
+			outcome.Excuse(outcome.Returned == nil)
+		}
+	}
+	if change.Kind != project.ServiceScale {
+		addRotation(&outcome.Status, tx, svc, change.Since)
+	}
+
+	v := project.ServiceVerdict{
+		Verdict: verdictOf(outcome.Status), Change: change.Kind,
+		Wanted: outcome.Wanted, Ready: outcome.Ready, Stopping: outcome.Stopping, Unconfirmed: outcome.Unconfirmed,
+	}
+	explainEnd(v.Cause, svc)
+
+	switch v.State {
+	case project.Succeeded:
+		v.Warnings = outcome.Missing
+	case project.Failed:
+		v.Retryable = isRetryable(tx, svc)
+	case project.Running, project.RollingBack:
+		v.Waiting = outcome.Detail
+	}
+	return v, outcome.Wake
+}
+
+// isRetryable reports whether an unchanged write would end the pause of an update: see lineage.NoteSent.
+func isRetryable(tx store.ReadTx, svc *store.Service) bool {
+	pausedForTasks := lineage.UpdateFailed(tx, svc) && svc.UpdateStatus.Why().Code == reason.TaskFailed
+	return pausedForTasks && tx.Cluster().GetFeatureLevel() >= api.LevelRetries
 }
 
 func verdictOf(s servicestatus.Status) project.Verdict {

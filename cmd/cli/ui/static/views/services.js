@@ -136,7 +136,7 @@ function reasons(tasks) {
 function rollout(s, tasks, mine) {
   const status = s.UpdateStatus;
   if (!status?.State || status.State === 'completed') return null;
-  const failed = status.State !== 'updating' && cause(/** @type {project.Verdict} */ (read(url`/api/skein/updates/${s.ID}`).data)?.Cause);
+  const failed = status.State !== 'updating' && cause(/** @type {project.ServiceVerdict} */ (read(url`/api/skein/updates/${s.ID}`).data)?.Cause);
   if (!isRolling(s)) return h('details.note.warn', h('summary', sentence(plain(status.Message ?? status.State)), ' ', time(status.CompletedAt)), failed);
   /** @param {swarm.TaskSpec} spec */
   const shape = spec => JSON.stringify([spec.ContainerSpec, spec.ForceUpdate, spec.Resources, spec.Networks]);

@@ -1,0 +1,184 @@
+package servicestatus
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+)
+
+// This file has the rules by which "service create", "update", "rollback" and "scale" end.
+
+// Change is a client's write of one service.
+type Change struct {
+	Kind     project.ServiceChange
+	Since    time.Time // later than the write before it, and not later than this one
+	Replicas int       // the count before it, for a replicated service
+}
+
+// Outcome is the status of a service, as far as one change answers for it.
+type Outcome struct {
+	Status
+	// Of the tasks that the change removes, Stopping ones have yet to end. Unconfirmed ones are on nodes that are down.
+	Stopping, Unconfirmed int
+	// Missing says which replicas do not run although the change is done.
+	Missing []string
+}
+
+// ReadChange returns how a change stands.
+func ReadChange(tx store.ReadTx, svc *store.Service, change Change, now time.Time) Outcome {
+	if isIdle(tx, svc) {
+		return Outcome{Status: Status{Done: true}}
+	}
+
+	r := newReading(tx, svc, change.Since, now)
+	r.countWanted()
+	addsReplicas := change.Kind == project.ServiceCreate || isReplicated(svc) && r.Wanted > change.Replicas
+
+	// No good version is at stake in new replicas or a job, and their program may exit until its database is up.
+	onlyStarts := change.Kind == project.ServiceCreate || change.Kind == project.ServiceScale
+	r.outwaitsCrashes = onlyStarts || svc.Job() || addsReplicas && svc.UpdateStatus.GetState() == ""
+	r.ignoresRoutes = change.Kind != project.ServiceUpdate
+
+	if change.Kind == project.ServiceScale && isReplicated(svc) {
+		r.readScaling(change.Replicas)
+	} else {
+		r.readAll()
+		r.judgeRollback(change.Kind)
+
+		answersForRoom := svc.Job() || addsReplicas && r.Returned == nil
+		if !answersForRoom && r.untried == 0 {
+			r.Excuse(r.Returned == nil)
+		}
+	}
+
+	outcome := Outcome{Status: r.Status}
+	outcome.Stopping, outcome.Unconfirmed = r.countRemoved(change)
+	outcome.Done = r.Done && outcome.Stopping == 0
+	if outcome.Done {
+		outcome.Missing = r.describeMissing()
+	}
+	return outcome
+}
+
+func isReplicated(svc *store.Service) bool { return !svc.Job() && svc.Spec.Mode.Global == nil }
+
+// judgeRollback tells the rollback that a client has asked for from one that has undone its change.
+func (r *reading) judgeRollback(kind project.ServiceChange) {
+	switch {
+	case kind == project.ServiceRollback:
+		r.Returned = nil
+		r.Done = r.Done || r.OnlyUnhealthy // The version is back, and what else ails it may last.
+	case kind == project.ServiceUpdate && r.Returned == nil:
+		r.Returned = r.requestedRollback()
+	}
+}
+
+// requestedRollback returns a cause if somebody has asked for a rollback since the change.
+func (r *reading) requestedRollback() *project.Cause {
+	status := r.svc.UpdateStatus
+	state := swarm.UpdateState(status.GetState())
+	isRollback := state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackCompleted
+	if !isRollback || status.Why().Code.Failure() || !r.recent(status.Started) {
+		return nil
+	}
+	return &project.Cause{Service: r.svc.Name, Message: `somebody asked for a rollback: see "skein service history ` + r.svc.Name + `"`}
+}
+
+// readScaling judges a replicated service only by the slots that were added to a former count.
+func (r *reading) readScaling(former int) {
+	// While an update is paused or has a canary, added replicas rightly get an earlier version.
+	r.upToDate = func(*store.Task) bool { return true }
+
+	slots := SlotsOf(r.tx, r.svc.Id)
+	written := r.writtenAt()
+	needed := max(0, r.Wanted-former)
+	if r.Wanted == former {
+		r.Returned = r.requestedRollback()
+		if !r.hasUnfinishedUpdate() {
+			// The same count again is how a script repeats a command that was cut off, so any replica may be one that it has added.
+			written = 0
+			needed = r.Wanted
+		}
+	}
+
+	earlier := *r
+	added := 0
+	for _, tasks := range slots {
+		if tasks[0].Created < written {
+			earlier.readSlot(tasks)
+			continue
+		}
+		added++
+		r.readSlot(tasks)
+	}
+	r.Ready += earlier.Ready
+	if len(slots) != r.Wanted {
+		return // The orchestrator has yet to add or remove some.
+	}
+
+	// An earlier slot looks added once its first tasks are forgotten, so it is enough that as many pass as were asked for.
+	needed = min(needed, added)
+	r.Done = r.Passed+r.Unhealthy >= needed
+	switch {
+	case added-len(r.broken)-r.Abandoned >= needed:
+	case len(r.broken) > 0:
+		r.Failure = r.cause(r.broken[0])
+	default:
+		r.Failure = r.cause(r.abandoned)
+	}
+}
+
+func (r *reading) hasUnfinishedUpdate() bool {
+	state := swarm.UpdateState(r.svc.UpdateStatus.GetState())
+	return state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted || IsPaused(r.svc)
+}
+
+// writtenAt returns when the change was stored. Later writes may have followed it.
+func (r *reading) writtenAt() int64 {
+	written := r.svc.RevisionCreated()
+	r.tx.Revisions(r.svc.Id, func(revision *api.Revision) bool {
+		if !r.recent(revision.Created) {
+			return false
+		}
+		written = revision.Created
+		return true
+	})
+	return written
+}
+
+// countRemoved counts the tasks that a change ends without a successor, and that may still write to their volumes.
+func (r *reading) countRemoved(change Change) (stopping, unconfirmed int) {
+	var excluded map[string]bool
+	if r.svc.Spec.Mode.Global != nil {
+		excluded = NodesOfGlobal(r.tx, r.svc).Excluded
+	}
+
+	// An update also removes its extra replicas, which nobody needs to wait for.
+	scales := change.Kind == project.ServiceScale || r.Wanted < change.Replicas || r.Wanted == 0
+	removesSlots := isReplicated(r.svc) && scales
+
+	for _, t := range r.tx.TasksByService(r.svc.Id) {
+		isRemoved := excluded[t.NodeID] || removesSlots && t.Desired >= api.TaskRemove
+		switch {
+		case !isRemoved || !t.Live():
+		case orchestrator.OnDownNode(r.tx, t):
+			unconfirmed++
+		default:
+			stopping++
+		}
+	}
+
+	if removesSlots {
+		// Until the orchestrator has chosen the slots that go, it could be any.
+		isEmpty := func(tasks []*store.Task) bool { return !slices.ContainsFunc(tasks, (*store.Task).Live) }
+		occupied := slices.DeleteFunc(SlotsOf(r.tx, r.svc.Id), isEmpty)
+		stopping += max(0, len(occupied)-r.Wanted)
+	}
+	return stopping, unconfirmed
+}
