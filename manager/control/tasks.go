@@ -45,7 +45,7 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 	}
 	o := s.observer()
 	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) (err error) {
-		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}, complete: map[string]bool{}}
+		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}, complete: map[string]bool{}, wantedNodes: map[string]map[string]bool{}}
 		l.eachTask(after, func(t store.TaskRef) bool {
 			if !l.matches(t) {
 				return true
@@ -56,6 +56,9 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 			shown := taskObject(tx, t.Task(), softState(o, t.ID()))
 			if l.delaysConvergence(t) {
 				shown.DesiredState = swarm.TaskStateRunning
+			}
+			if l.awaitsItsTurn(t) {
+				shown.DesiredState = swarm.TaskStateShutdown
 			}
 			err = p.add(placeOf(t).String(), shown)
 			return err == nil
@@ -70,7 +73,8 @@ type lister struct {
 	f     filters
 	fresh map[string]map[uint64]bool // service → revision → its tasks are what the current spec asks for
 
-	complete map[string]bool // service → all its replicas run
+	complete    map[string]bool            // service → all its replicas run
+	wantedNodes map[string]map[string]bool // global service → the nodes that should run it
 }
 
 func (l *lister) matches(t store.TaskRef) bool {
@@ -81,7 +85,7 @@ func (l *lister) matches(t store.TaskRef) bool {
 	return l.f.exact("service", t.ServiceID(), name) && l.f.match("node", func(ref string) bool { return l.onNode(t, ref) }) &&
 		l.f.match("id", func(want string) bool { return strings.HasPrefix(t.ID(), want) }) && l.named(t, name) && l.labelled(t, svc) &&
 		l.f.exact("desired-state", shownDesire(l.tx, svc, t).String()) && l.f.exact("runtime", "container") &&
-		(!l.f.on("_up-to-date") || (svc != nil && l.upToDate(svc, t.Revision())))
+		(!l.f.on("_up-to-date") || (svc != nil && l.countsForProgress(svc, t)))
 }
 
 // named matches a task's name: that of its service, its slot or node, its id.

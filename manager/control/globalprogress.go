@@ -1,0 +1,46 @@
+package control
+
+import (
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/servicestatus"
+	"skein/manager/store"
+)
+
+// Docker's progress display takes each node with a task in the filter _up-to-date for one that a global service has to run on. So the
+// filter has to show a task for each node that should run one, and for no other.
+
+// countsForProgress reports whether a task passes the filter _up-to-date.
+func (l *lister) countsForProgress(svc *store.Service, t store.TaskRef) bool {
+	if !l.upToDate(svc, t.Revision()) {
+		return l.awaitsItsTurn(t)
+	}
+	if svc.Spec.Mode.Global == nil || l.nodesOf(svc)[t.NodeID()] {
+		return true
+	}
+
+	if l.tx.Node(t.NodeID()).GetStatus().GetState() == string(swarm.NodeStateDown) {
+		return len(l.nodesOf(svc)) == 0 // A service that has lost all its nodes has not converged.
+	}
+	return t.State() == api.TaskRunning
+}
+
+// awaitsItsTurn reports whether a task of a global service stands in for the successor that an update has yet to make. It is shown as
+// meant to shut down. Otherwise the display would say "converged" in the delay after the first node.
+func (l *lister) awaitsItsTurn(t store.TaskRef) bool {
+	if !l.f.on("_up-to-date") || t.Desired() > api.TaskRunning {
+		return false
+	}
+
+	svc := l.tx.Service(t.ServiceID())
+	isGlobal := svc != nil && svc.Spec.Mode.Global != nil
+	return isGlobal && !l.upToDate(svc, t.Revision()) && l.nodesOf(svc)[t.NodeID()]
+}
+
+func (l *lister) nodesOf(svc *store.Service) map[string]bool {
+	if l.wantedNodes[svc.Id] == nil {
+		l.wantedNodes[svc.Id] = servicestatus.NodesOfGlobal(l.tx, svc).Wanted
+	}
+	return l.wantedNodes[svc.Id]
+}
