@@ -65,10 +65,12 @@ func extendServices(root *cobra.Command, d daemon.Client, docker *command.Docker
 	routes.AddFlags(create, update, docker)
 	routes.ChoosePorts(docker, create, update)
 	verbs.AddAddresses(create, update, docker)
+	deploy.ExtendServiceCreate(d, docker, create)
 	deploy.ExtendServiceUpdate(d, docker, update)
 	deploy.ExtendServiceScale(d, docker, child(service, "scale"))
 	verbs.ShowAddresses(child(service, "ls"), docker)
 	verbs.AddRollbackTo(d, child(service, "rollback"))
+	deploy.ExtendServiceRollback(d, docker, child(service, "rollback"))
 	service.AddCommand(verbs.CanaryCommands(d)...)
 	service.AddCommand(verbs.HistoryCommand(d))
 

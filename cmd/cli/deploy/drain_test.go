@@ -59,3 +59,7 @@ func TestDrainWaitsForTheEnd(t *testing.T) {
 		})
 	}
 }
+
+func taskOn(node string, state, desired swarm.TaskState) swarm.Task {
+	return swarm.Task{Slot: 1, NodeID: node, DesiredState: desired, Status: swarm.TaskStatus{State: state}}
+}

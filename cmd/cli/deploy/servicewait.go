@@ -1,0 +1,141 @@
+package deploy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+
+	"skein/manager/api/printable"
+	"skein/manager/api/project"
+)
+
+// serviceWait is the wait that service create, update, scale and rollback share.
+type serviceWait struct {
+	run     *run
+	docker  command.Cli
+	write   serviceWrite
+	verdict project.ServiceVerdict // the latest
+}
+
+// awaitService shows the progress of a write until the managers have judged it. The last line calls the service by ref.
+func (r *run) awaitService(docker command.Cli, write serviceWrite, ref string) error {
+	w := &serviceWait{run: r, docker: docker, write: write}
+
+	// The first request returns at once, and tells whether these managers judge such a write.
+	err := w.ask("")
+	if w.verdict.Stopping > 0 {
+		fmt.Fprintf(r.log(), "Waiting for the removed tasks of %s to end.\n", write.name)
+	}
+
+	bars := startBars(r.cmd.Context(), docker, ref, r.quiet)
+	defer bars.close()
+
+	for err == nil && w.isJudged() && !w.verdict.State.Done() {
+		err = w.ask("&wait=1")
+		bars.showWait(w.verdict.Waiting)
+	}
+
+	wasRemoved := w.isJudged() && errdefs.IsNotFound(err)
+	switch {
+	case hasNoVerdict(err) && !wasRemoved:
+		return bars.decide()
+	case err != nil:
+		return err
+	case !w.isJudged():
+		return w.followOlderManager(bars)
+	}
+
+	if w.verdict.State == project.Succeeded && w.verdict.Unconfirmed == 0 {
+		bars.showSuccess(w.verdict, write.isJob)
+	}
+	bars.close()
+	return w.report()
+}
+
+func hasNoVerdict(err error) bool { return tooOld(err) || errdefs.IsPermissionDenied(err) }
+
+// isJudged reports whether the manager has understood what kind of write it is asked about.
+func (w *serviceWait) isJudged() bool { return w.verdict.Change == w.write.kind }
+
+func (w *serviceWait) ask(moreQuery string) error {
+	var verdict project.ServiceVerdict
+	if err := w.run.persist(http.MethodGet, w.write.verdictPath()+moreQuery, nil, &verdict); err != nil {
+		return err
+	}
+	w.verdict = verdict
+	return nil
+}
+
+func (w *serviceWait) askUntilDone() error {
+	for {
+		if err := w.ask("&wait=1"); err != nil || w.verdict.State.Done() {
+			return err
+		}
+	}
+}
+
+// followOlderManager leaves the end to Docker's bars. Such a manager judges only updates, and may do so too early unless they were
+// rolled back: it waits neither for restarts nor for removed tasks.
+func (w *serviceWait) followOlderManager(bars *progressBars) error {
+	if w.write.kind != project.ServiceUpdate {
+		return bars.decide()
+	}
+
+	err := w.askUntilDone()
+	if err == nil && w.verdict.State != project.RolledBack {
+		<-bars.ended
+		err = w.askUntilDone()
+	}
+	if hasNoVerdict(err) {
+		return bars.decide()
+	}
+	if err != nil {
+		return err
+	}
+
+	if w.verdict.State == project.Succeeded {
+		bars.showOwnEnd()
+	}
+	bars.close()
+	return w.report()
+}
+
+// report prints the warnings of a final verdict, and returns the command's error.
+func (w *serviceWait) report() error {
+	name := w.write.name
+	for _, text := range w.verdict.Warnings {
+		w.run.warn([]string{"warning: " + printable.Line(text)})
+	}
+	if w.verdict.Unconfirmed > 0 {
+		const text = `warning: removed tasks of %s may still run on nodes that are down, until those return: see "skein service ps %[1]s"`
+		w.run.warn([]string{fmt.Sprintf(text, name)})
+	}
+	if w.verdict.State == project.Succeeded {
+		return nil
+	}
+
+	subjects := map[project.ServiceChange]string{project.ServiceCreate: "Start", project.ServiceRollback: "Rollback", project.ServiceScale: "Scaling"}
+	headline := fmt.Sprintf("%s of service %s %s", cmp.Or(subjects[w.write.kind], "Update"), name, w.verdict.State)
+	return errors.Join(w.run.failure(headline, w.verdict.Verdict), w.adviceIfPaused())
+}
+
+// adviceIfPaused returns the ways out of a paused update, as the last lines of the command's error.
+func (w *serviceWait) adviceIfPaused() error {
+	now, err := w.docker.Client().ServiceInspect(w.run.cmd.Context(), w.write.id, client.ServiceInspectOptions{})
+	status := now.Service.UpdateStatus
+	if err != nil || status == nil || status.State != swarm.UpdateStatePaused {
+		return nil
+	}
+
+	advice := "the update is paused; to roll it back, run: skein service rollback " + w.write.name
+	if w.verdict.Retryable {
+		advice += "\nto try it again once the cause is gone, run: skein service update " + w.write.name
+	}
+	return errors.New(advice)
+}
