@@ -1,13 +1,9 @@
 package known
 
 var failures = []failure{{
-	limit: "an update can exceed its parallelism while tasks compete for a place on a node",
-	rule:  "I10",
-	always: []string{
-		"TestSeeds/seed=16425000649", // a node returns from a reboot, and another service gets the port
-		"TestSeeds/seed=16425000995", // a task of the superseded update gets the port, starts, and is stopped
-		"TestSeeds/seed=2439000231",  // a waiting task of the old version gets the one place that a node has
-	},
+	limit:  "an update can exceed its parallelism while tasks compete for a place on a node",
+	rule:   "no more slots are down than the parallelism allows",
+	always: []string{"TestParallelismWithScarcePlaces"},
 }, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
