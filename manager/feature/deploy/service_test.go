@@ -32,6 +32,7 @@ func TestVerdictByKindOfChange(t *testing.T) {
 	push := func(c *cluster) {
 		c.must(c.control.CreateNetwork(c.Context(), &api.CreateRequest{SpecJson: []byte(`{"Name":"pushed"}`)}))
 	}
+	startDatabase := func(c *cluster) { c.send(app("db", "v1")) }
 	killN0 := func(c *cluster) { c.killNode("n0") }
 	silenceN0 := func(c *cluster) { c.silence("n0") }
 	loseN0 := func(c *cluster) {
@@ -68,8 +69,8 @@ func TestVerdictByKindOfChange(t *testing.T) {
 		{"update waits for a node", update, steps{web("v1")}, steps{web("v1", nowhere)}, project.Running, "no suitable node"},
 		{"update is rolled back by somebody", update, steps{web("v1")}, steps{web("v2"), later, rollBack}, project.RolledBack, "somebody"},
 		{"unchanged after a rollback", update, steps{web("v1"), web("v2"), rollBack}, steps{web("v1")}, project.Succeeded, ""},
-		{"retry", update, steps{web("v1", once), web("missing", once), push},
-			steps{slowOrchestrator, web("missing", once), undecidedUntilItActs}, project.Succeeded, ""},
+		{"retry", update, steps{web("v1", once), web("client", once), startDatabase},
+			steps{slowOrchestrator, web("client", once), undecidedUntilItActs}, project.Succeeded, ""},
 		{"retry fails again", update, steps{web("v1"), web("crash")}, steps{web("crash")}, project.Failed, "exit (3)"},
 		{"update finds a replica its node", update, steps{web("v1", replicas(2), onePerNode, onlyN0)},
 			steps{slowOrchestrator, web("v1", replicas(2), onePerNode), undecidedUntilItActs}, project.Succeeded, `"Ready":2`},
