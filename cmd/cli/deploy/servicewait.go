@@ -30,10 +30,20 @@ func (r *run) awaitService(docker command.Cli, write serviceWrite, ref string) e
 	// The first request returns at once, and tells whether these managers judge such a write.
 	err := w.ask("")
 	if w.verdict.Stopping > 0 {
-		fmt.Fprintf(r.log(), "Waiting for the removed tasks of %s to end.\n", write.name)
+		r.announceRemovedTasks(write.name)
 	}
 
-	bars := startBars(r.cmd.Context(), docker, ref, r.quiet)
+	quiet := r.quiet
+	lacksVerdict := hasNoVerdict(err) || err == nil && !w.isJudged()
+	if write.kind == project.ServiceScale && lacksVerdict {
+		confirmed, err := r.awaitScaleDown(write.name)
+		if err != nil {
+			return err
+		}
+		quiet = quiet || !confirmed
+	}
+
+	bars := startBars(r.cmd.Context(), docker, ref, quiet)
 	defer bars.close()
 
 	for err == nil && w.isJudged() && !w.verdict.State.Done() {
@@ -113,8 +123,7 @@ func (w *serviceWait) report() error {
 		w.run.warn([]string{"warning: " + printable.Line(text)})
 	}
 	if w.verdict.Unconfirmed > 0 {
-		const text = `warning: removed tasks of %s may still run on nodes that are down, until those return: see "skein service ps %[1]s"`
-		w.run.warn([]string{fmt.Sprintf(text, name)})
+		w.run.warnOfUnconfirmedEnd(name)
 	}
 	if w.verdict.State == project.Succeeded {
 		return nil
@@ -138,4 +147,13 @@ func (w *serviceWait) adviceIfPaused() error {
 		advice += "\nto try it again once the cause is gone, run: skein service update " + w.write.name
 	}
 	return errors.New(advice)
+}
+
+func (r *run) announceRemovedTasks(service string) {
+	fmt.Fprintf(r.log(), "Waiting for the removed tasks of %s to end.\n", service)
+}
+
+func (r *run) warnOfUnconfirmedEnd(service string) {
+	const text = `warning: removed tasks of %s may still run on nodes that are down, until those return: see "skein service ps %[1]s"`
+	r.warn([]string{fmt.Sprintf(text, service)})
 }

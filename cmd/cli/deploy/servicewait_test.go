@@ -54,6 +54,8 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 	says := func(kind project.ServiceChange, state project.State) fields {
 		return fields{"Change": kind, "State": state}
 	}
+	var scaledToZero swarm.Service
+	scaledToZero.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64)}
 	endless := tasklessService{replicas: 1}
 	paused := tasklessService{state: swarm.UpdateStatePaused}
 
@@ -83,12 +85,18 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 		{name: "forbidden", kind: update, verdicts: []any{errdefs.ErrPermissionDenied}, want: converged},
 		{name: "no such route", kind: update, bars: paused, verdicts: []any{errdefs.ErrNotFound}, code: 1, want: "service update paused"},
 		{name: "an older manager does not judge scaling", kind: scale, verdicts: []any{says("", project.Failed)}, want: converged},
+		{name: "removed tasks under an older manager", kind: scale, verdicts: []any{says("", project.Succeeded)}, want: "Waiting for the removed"},
 		{name: "an older manager rolls back", kind: update, bars: endless, verdicts: []any{says("", project.RolledBack)}, code: 2},
 		{name: "an older manager pauses", kind: update, bars: paused, verdicts: []any{says("", project.Failed)},
 			code: 1, want: "skein service rollback web", not: "skein service update"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r, printed := script{"/skein/updates/id": test.verdicts}.run(t)
+			r, printed := script{
+				"/skein/updates/id": test.verdicts,
+				"/services/web":     {scaledToZero},
+				"/nodes":            {[]swarm.Node{}},
+				"/tasks":            {[]swarm.Task{taskOn("a", "starting", "remove")}, []swarm.Task{}},
+			}.run(t)
 			r.quiet = test.quiet
 			var drawn strings.Builder
 			docker := redirectedCli{Cli: cliOfService{service: test.bars}, out: streams.NewOut(&drawn)}
