@@ -32,6 +32,7 @@ type Lab struct {
 	t        testing.TB
 	Registry string // host:port as nodes reach it
 	Binary   string
+	images   *registry.Registry
 	env      []string // nil until Setenv or Unsetenv is called
 }
 
@@ -235,10 +236,32 @@ func (l *Lab) serve() {
 	go func() { defer close(done); _ = srv.Serve(ln) }()
 	l.t.Cleanup(func() { srv.Close(); <-done })
 	l.Registry = ln.Addr().String()
+	l.images = reg
 }
 
 // Image is the tests' web app, version v1 or v2.
 func (l *Lab) Image(version string) string { return l.Registry + "/web:" + version }
+
+// AddImage puts version v2 of the web app into the registry under another tag. The image claims an architecture, and sets variables.
+func (l *Lab) AddImage(tag, arch string, env ...string) {
+	l.t.Helper()
+	dir, err := build()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	program, err := os.ReadFile(filepath.Join(dir, "webapp-v2"))
+	if err != nil {
+		l.t.Fatal(err)
+	}
+
+	art, err := image.FromBinary("/webapp", program, ocispec.Platform{OS: "linux", Architecture: arch}, ocispec.ImageConfig{Env: env})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	if _, err := l.images.Put("web:"+tag, art.MediaType, art.Manifest, art.Blobs()...); err != nil {
+		l.t.Fatal(err)
+	}
+}
 
 func (l *Lab) dumpLogs() {
 	if l.Cluster == nil {
@@ -262,6 +285,12 @@ func (l *Lab) Docker(node int, args ...string) (stdout, stderr string, code int)
 		skip.NeedsSetup(l.t, "no docker command line on this machine")
 	}
 	return l.run(path, append([]string{"-H", "unix://" + l.Nodes[node].Socket}, args...)...)
+}
+
+// Skein runs the cluster's own command line against a node.
+func (l *Lab) Skein(node int, args ...string) (stdout, stderr string, code int) {
+	l.t.Helper()
+	return l.run(l.Binary, append([]string{"-H", "unix://" + l.Nodes[node].Socket}, args...)...)
 }
 
 // cliWait bounds one command.
