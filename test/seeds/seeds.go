@@ -23,6 +23,7 @@ const (
 	Survival     Simulator = "survival"
 	Storage      Simulator = "storage"
 	Rollouts     Simulator = "rollouts"
+	Shapes       Simulator = "shapes"
 	Teams        Simulator = "teams"
 	Machines     Simulator = "machines"
 	Orchestrator Simulator = "orchestrator"
@@ -37,7 +38,7 @@ const (
 	RealMachines Simulator = "real-machines"
 )
 
-var simulators = []Simulator{Control, Volumes, Survival, Storage, Rollouts, Teams, Machines, Orchestrator, Members, Backups, Chaos, Power, RealMachines}
+var simulators = []Simulator{Control, Volumes, Survival, Storage, Rollouts, Shapes, Teams, Machines, Orchestrator, Members, Backups, Chaos, Power, RealMachines}
 
 // ListPath is where the list lies, from the root of the repository.
 const ListPath = "test/seeds/failed.txt"

@@ -61,6 +61,11 @@ type process struct {
 	outOfMemory bool // it crashed because its node had no memory
 	slow        bool // it has a long request open
 	unwanted    bool // the leader has ordered it to stop
+
+	// Only the histories of shapes set these.
+	release   release
+	doomed    bool // it fails within its monitor time
+	completed bool
 }
 
 func (p *process) String() string {
@@ -72,7 +77,7 @@ func (p *process) crashesAfter() time.Duration {
 	if slices.ContainsFunc(p.environment, func(entry string) bool { return strings.Contains(entry, "="+crashes) }) {
 		return crashAfter[crashes]
 	}
-	if behaviour(p.secret) == crashes {
+	if behaviour(p.secret) == crashes || p.doomed && behaviour(p.image) != crashesLate {
 		return crashAfter[crashes]
 	}
 	return crashAfter[behaviour(p.image)]
@@ -123,7 +128,9 @@ func (c appController) withProcess(f func(*process)) {
 func (c appController) State(context.Context) (s task.State, _ error) {
 	c.withProcess(func(p *process) {
 		s = task.State{Created: true, Running: p.running, Ended: p.ended, Exit: task.Exit{Code: 1, At: p.endedAt}}
-		if !p.crashed && p.stopAt.IsZero() && c.w.defect != blamesApp {
+		if p.completed {
+			s.Exit.Code = 0
+		} else if !p.crashed && p.stopAt.IsZero() && c.w.defect != blamesApp {
 			s.Exit.Cause = reason.ByNode
 		}
 	})
@@ -140,12 +147,18 @@ func (c appController) Prepare(ctx context.Context) error {
 	if err := c.writeRecord(ctx); err != nil {
 		return err
 	}
+	if err := c.checkMounts(); err != nil && c.w.defect != checksLate {
+		return err
+	}
 	p := &process{
 		container:   &container{service: strings.TrimPrefix(c.spec.Name, "shop_"), slot: c.a.Slot, exit: make(chan struct{})},
 		machine:     c.machine,
 		taskID:      c.a.TaskId,
 		image:       c.spec.TaskTemplate.ContainerSpec.Image,
 		environment: c.spec.TaskTemplate.ContainerSpec.Env,
+	}
+	if c.w.rollouts.shaped != nil {
+		p.release = releaseOf(&c.spec)
 	}
 	c.w.rollouts.inspect(func(tx store.ReadTx) {
 		p.secret = secretOf(tx, &c.spec)
@@ -162,8 +175,14 @@ func (c appController) Start(ctx context.Context) error {
 	if err := c.writeRecord(ctx); err != nil {
 		return err
 	}
+	if err := c.checkMounts(); err != nil {
+		return err
+	}
 	c.withProcess(func(p *process) {
 		p.running = !p.ended
+		if h := c.w.rollouts.shaped; h != nil {
+			h.judgeStart(p)
+		}
 		c.w.judgeStopped(p.container)
 	})
 	return nil
@@ -185,6 +204,9 @@ func (c appController) Ready(ctx context.Context) (string, error) {
 		}
 		p.readyAt = time.Now()
 		c.w.note("%v is ready %s", p, p.secret)
+		if h := c.w.rollouts.shaped; h != nil {
+			h.decideFate(p)
+		}
 		if after := p.crashesAfter(); after > 0 {
 			time.AfterFunc(after, func() { c.withProcess(c.crash) })
 		}

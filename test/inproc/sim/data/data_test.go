@@ -3,7 +3,6 @@ package data
 import (
 	"context"
 	"flag"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"runtime/debug"
@@ -62,10 +61,8 @@ func playWorld(t *testing.T, seed uint64, planted defect, counts map[string]int,
 			w.rollouts = r
 			nodes = r.script.nodes
 		}
-		for i := range nodes {
-			w.machines = append(w.machines, &machine{w: w, host: fmt.Sprint("n", i), disk: map[string]*stored{}, unmounted: map[string]*stored{},
-				containers: map[string]*container{}, reports: map[string]*api.TaskReport{}, told: map[string]*api.Assignment{}})
-			p.join(w.machines[i])
+		for range nodes {
+			p.addMachine("")
 		}
 		w.elect()
 		if _, err := w.term.control.CreateNetwork(ctx, &api.CreateRequest{SpecJson: []byte(`{"Name":"ingress","Ingress":true}`)}); err != nil {
@@ -201,6 +198,9 @@ func (d defect) answer(a *volumepb.Answer) *volumepb.Answer {
 func (d defect) controller(c loop.Controller) loop.Controller {
 	if c.Name() == "orchestrator" && (d == givesUp || d == evicts) {
 		return givingUpController{c, d}
+	}
+	if c.Name() == "orchestrator" && d.misleadsOrchestrator() {
+		return misledController{c, d}
 	}
 	if c.Name() == "placement" && d == heedless {
 		return heedlessController{c}

@@ -150,6 +150,21 @@ func believedRunning(tx store.ReadTx, p *process) bool {
 
 // judgeStops runs after each entry of the log, and checks rule 1 for the good processes that it has ordered to stop.
 func (r *rollouts) judgeStops(tx store.ReadTx) {
+	for _, p := range r.newlyStopped(tx) {
+		if r.stopping || behaviour(p.image) != good {
+			continue
+		}
+		r.counts["stops judged"]++
+		r.judgeEviction(tx, p)
+		if fault := r.faultOfStop(tx, p); fault != "" {
+			r.violate(keepsServing, "%v is stopped, but %s", p, fault)
+		}
+		r.judgeCapacity(tx, p)
+	}
+}
+
+// newlyStopped notes the orders to stop. It returns those of their processes that served, on a node that is not drained.
+func (r *rollouts) newlyStopped(tx store.ReadTx) (stopped []*process) {
 	for _, p := range r.processes {
 		if p.unwanted || p.ended {
 			continue
@@ -163,30 +178,31 @@ func (r *rollouts) judgeStops(tx store.ReadTx) {
 		p.unwanted = true
 		r.note("%v is ordered to stop", p)
 		drained := tx.Node(p.machine.id).Availability == "drain" || time.Since(r.drainSeen[p.machine]) < time.Second
-		if !served || drained || r.stopping || behaviour(p.image) != good {
-			continue
+		if served && !drained {
+			stopped = append(stopped, p)
 		}
-		r.counts["stops judged"]++
-		r.judgeEviction(tx, p)
-		if fault := r.faultOfStop(tx, p); fault != "" {
-			r.violate(keepsServing, "%v is stopped, but %s", p, fault)
-		}
-		r.judgeCapacity(tx, p)
 	}
+	return stopped
 }
 
-// faultOfStop says why a serving process should have gone on, or returns "".
-func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
-	svc := stackService(tx, stopped.service)
+// isScaledAway reports whether the slot of a process is gone, and enough others are left.
+func isScaledAway(tx store.ReadTx, p *process) bool {
+	svc := stackService(tx, p.service)
 	wantedSlots := map[uint64]bool{}
 	for _, t := range tx.TasksByService(svc.Id) {
 		if t.Desired < api.TaskRemove {
 			wantedSlots[t.Slot] = true
 		}
 	}
-	if !wantedSlots[stopped.slot] && len(wantedSlots) >= adjusted.Replicas(tx, svc) {
-		return "" // it was scaled down
+	return !wantedSlots[p.slot] && len(wantedSlots) >= adjusted.Replicas(tx, svc)
+}
+
+// faultOfStop says why a serving process should have gone on, or returns "".
+func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
+	if isScaledAway(tx, stopped) {
+		return ""
 	}
+	svc := stackService(tx, stopped.service)
 	var replaced, prepared, othersServe, oldRemains, newPassed bool
 	for _, p := range r.processes {
 		if p.service != stopped.service || p == stopped {

@@ -31,6 +31,8 @@ type machine struct {
 	w          *world
 	host       string
 	id         string // in the cluster; empty after it was removed
+	kind       string // of a node that has joined later
+	isHeld     bool   // its silence makes it unknown instead of down, as when many nodes are silent at once
 	joins      int
 	disk       map[string]*stored
 	unmounted  map[string]*stored // what it has, and does not see for now

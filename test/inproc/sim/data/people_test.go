@@ -186,7 +186,7 @@ func (p *people) changeService(svc *store.Service, f func(*swarm.ServiceSpec, *a
 	f(&spec, r)
 	r.SpecJson = encode(spec)
 	_, err := p.term.control.UpdateService(p.ctx, r)
-	p.said(err, "update %s: image %s, %d replicas, rollback %q", svc.Name, spec.TaskTemplate.ContainerSpec.Image, *spec.Mode.Replicated.Replicas, r.Rollback)
+	p.said(err, "update %s: image %s, mode %s, rollback %q", svc.Name, spec.TaskTemplate.ContainerSpec.Image, encode(spec.Mode), r.Rollback)
 	return err
 }
 

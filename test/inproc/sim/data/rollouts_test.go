@@ -33,6 +33,10 @@ func (s script) play(t *testing.T, planted defect, counts map[string]int) (broke
 		r.team = newTeam(r)
 		return playWorld(t, s.seed, planted, counts, r, r.team.run)
 	}
+	if s.hasShape() {
+		r.shaped = newShaped(r)
+		return playWorld(t, s.seed, planted, counts, r, r.shaped.run)
+	}
 	return playWorld(t, s.seed, planted, counts, r, r.run)
 }
 

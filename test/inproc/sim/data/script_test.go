@@ -16,7 +16,7 @@ type script struct {
 	nodes    int
 	replicas int
 	order    string // start-first, stop-first, or default: start-first by Skein's choice
-	variant  string // of the service web: plain, tight, zones, canary or autoscale; or team
+	variant  string // of the service web: plain, tight, zones, canary or autoscale; or team, or a shape
 	steps    []step
 }
 
@@ -173,8 +173,8 @@ func (s script) simplifications() (list []script) {
 			c.steps = slices.Delete(c.steps, i, i+1)
 		})
 	}
-	// The steps of a team mean nothing in another variant.
-	if s.variant != "plain" && s.variant != teamVariant {
+	// The steps of a team or a shape mean nothing in the plain variant.
+	if s.variant != "plain" && s.variant != teamVariant && !s.hasShape() {
 		add(func(c *script) { c.variant = "plain" })
 	}
 	namesLastNode := func(next step) bool { return next.target == fmt.Sprint("n", s.nodes-1) }

@@ -34,7 +34,8 @@ type rollouts struct {
 	expectations
 	fitnessJudge
 
-	team      *team // nil unless the script is a team's, which has a judge of its own
+	team      *team   // nil unless the script is a team's, which has a judge of its own
+	shaped    *shaped // nil unless the variant is a shape
 	policies  policies
 	processes []*process
 	serial    int // numbers images and secrets
@@ -85,6 +86,11 @@ func (w *world) describe(host string) []byte {
 	if w.rollouts == nil {
 		return []byte("{}")
 	}
+	if w.rollouts.shaped != nil {
+		var m *machine
+		w.locked(func() { m = w.machines[slices.IndexFunc(w.machines, func(m *machine) bool { return m.host == host })] })
+		return encode(m.description())
+	}
 	return encode(swarm.NodeDescription{
 		Resources: swarm.Resources{NanoCPUs: 4e9, MemoryBytes: int64(w.rollouts.room()) * taskMemory},
 		Engine:    swarm.EngineDescription{Labels: map[string]string{"zone": zoneOf(host)}},
@@ -127,6 +133,10 @@ func (r *rollouts) wait(d time.Duration) {
 		time.Sleep(time.Until(r.nextTick))
 		r.nextTick = time.Now().Add(time.Second)
 		r.endFaults(time.Now())
+		if r.shaped != nil {
+			r.shaped.judge()
+			continue
+		}
 		if r.team != nil {
 			r.team.judgeAtRest()
 		} else {
@@ -139,8 +149,12 @@ func (r *rollouts) wait(d time.Duration) {
 }
 
 // waitFor reports whether a condition comes true in time. A deploy may take ten minutes to give up, and slow stops come on top.
-func (r *rollouts) waitFor(condition func(store.ReadTx) bool) (holds bool) {
-	for end := time.Now().Add(20 * time.Minute); !holds && time.Now().Before(end); {
+func (r *rollouts) waitFor(condition func(store.ReadTx) bool) bool {
+	return r.waitUpTo(20*time.Minute, condition)
+}
+
+func (r *rollouts) waitUpTo(limit time.Duration, condition func(store.ReadTx) bool) (holds bool) {
+	for end := time.Now().Add(limit); !holds && time.Now().Before(end); {
 		r.wait(time.Second)
 		r.inspect(func(tx store.ReadTx) { holds = condition(tx) })
 	}
@@ -152,14 +166,7 @@ func (r *rollouts) finish() {
 	if !r.waitFor(func(store.ReadTx) bool { return r.open == nil || r.open.starved || r.open.deployID == "" }) {
 		r.locked(func() { r.violate(ownFaults, "the deploy of %s gets no verdict", r.open.image) })
 	}
-	r.endFaults(time.Now().Add(time.Hour))
-	r.locked(func() {
-		r.note("all faults end")
-		for _, m := range r.machines {
-			m.cutFor(0)
-			m.fault.until = time.Time{}
-		}
-	})
+	r.endAllFaults()
 	for _, service := range shopServices {
 		if !r.settles(service) {
 			r.locked(func() { r.violate(comesBack, "%s does not settle: %v", service, r.serving(service)) })
@@ -171,6 +178,17 @@ func (r *rollouts) finish() {
 	if !r.waitFor(released) {
 		r.locked(func() { r.violate(holdsEnd, "the stack is at rest, and a hold stays") })
 	}
+}
+
+func (r *rollouts) endAllFaults() {
+	r.endFaults(time.Now().Add(time.Hour))
+	r.locked(func() {
+		r.note("all faults end")
+		for _, m := range r.machines {
+			m.cutFor(0)
+			m.fault.until = time.Time{}
+		}
+	})
 }
 
 func (r *rollouts) endFaults(dueBy time.Time) {
@@ -210,7 +228,7 @@ func (r *rollouts) perform(s step) error {
 		return r.restartService(s.target)
 	case "rotate":
 		return r.rotate()
-	case "drain", "reboot", "restart", "cut", "disk-full", "disk-hung", "disk-dead", "supervisor", "tunnel", "memory":
+	case "drain", "reboot", "restart", "cut", "silence", "disk-full", "disk-hung", "disk-dead", "supervisor", "tunnel", "memory":
 		return r.disturbNodes(s, time.Duration(number)*time.Second)
 	case "stop":
 		return r.stopAndStart(s.target, time.Duration(number)*time.Second)
@@ -247,8 +265,11 @@ func (r *rollouts) disturbNodes(s step, length time.Duration) error {
 			continue
 		}
 		switch s.verb {
-		case "cut":
-			r.locked(func() { m.cutFor(length) })
+		case "cut", "silence":
+			r.locked(func() {
+				m.cutFor(length)
+				m.isHeld = s.verb == "silence"
+			})
 		case "drain":
 			r.activeAt[m] = time.Now().Add(length)
 			return r.makeAvailable(m, swarm.NodeAvailabilityDrain)

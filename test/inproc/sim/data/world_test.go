@@ -76,6 +76,7 @@ type world struct {
 
 	ledger     *ledger // nil unless it is a storage history
 	breakpoint *breakpoint
+	electedAt  time.Time
 	stopped    bool // the stack is, and all its processes have ended
 }
 
@@ -152,6 +153,8 @@ func (p *proposer) Propose(ctx context.Context, txns []*api.Txn) (uint64, []erro
 	}
 	if r := p.w.rollouts; r != nil && r.team != nil {
 		r.inspect(r.team.judgeEntry)
+	} else if r != nil && r.shaped != nil {
+		r.inspect(r.shaped.judgeEntry)
 	} else if r != nil {
 		r.inspect(r.judgePlacement)
 		r.inspect(r.judgeStops)
@@ -223,7 +226,10 @@ func (w *world) elect() {
 	}
 	cfg.Store = w.defect.store(t.store)
 	t.control = control.New(cfg)
-	w.locked(func() { w.term = t })
+	w.locked(func() {
+		w.term = t
+		w.electedAt = time.Now()
+	})
 	parts.Go(func() { w.watchNodes(t) })
 }
 
@@ -241,10 +247,13 @@ func (w *world) watchNodes(t *term) {
 	heard := map[string]time.Time{}
 	for began := time.Now(); t.ctx.Err() == nil; _ = w.takes(t.ctx, time.Second) {
 		here := map[string]string{}
+		held := map[string]bool{}
 		w.locked(func() {
 			for _, m := range w.machines {
 				if m.reaches() {
 					here[m.id], heard[m.id] = m.host, time.Now()
+				} else if m.isHeld {
+					held[m.id] = true
 				}
 			}
 		})
@@ -258,6 +267,9 @@ func (w *world) watchNodes(t *term) {
 					status.Conditions = conditions[n.Id]
 				} else if time.Since(began) > silence && time.Since(heard[n.Id]) > silence {
 					status.State = "down"
+					if held[n.Id] && n.Status.GetState() != "down" && n.Availability != "drain" {
+						status.State = "unknown"
+					}
 					status.Conditions = nil
 				}
 				if status.State != n.Status.GetState() || !n.Conditions().Equal(status.Conditions) {
