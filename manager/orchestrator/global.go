@@ -40,7 +40,11 @@ func (p *pass) admit(s *slot) {
 	}
 	req := p.o.facts(p.svc.Spec).req
 	s.suspended = n.node.State == scheduler.Ready && SuspendsGlobalTasks(n.rec.Conditions())
-	s.awaitsNode = n.node.State == scheduler.Down && p.wantsNode(n)
+	switch n.node.State {
+	case scheduler.Down, scheduler.Unknown, scheduler.Drained:
+		s.awaitsNode = p.wantsNode(n)
+	}
+
 	switch {
 	case req == nil || n.node.State == scheduler.Paused || n.node.State == scheduler.Unknown || s.suspended:
 		if req != nil && !s.suspended && s.pulling && s.newest().State >= api.TaskAssigned {

@@ -69,6 +69,10 @@ func (p *pass) stranded(s *slot) bool {
 	if !noRoom(next) {
 		return next.Live() && p.clean(next) && !p.reachable(next)
 	}
+	if p.hasJustMadeRoom(s, next) {
+		s.wakeAt(p.now + int64(roomPoll))
+		return false
+	}
 	// An update from before the upgrade has not marked its tasks, so each of them may have replaced one that served.
 	if lineage.HasLineage(p.svc) && next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
 		return true
@@ -82,6 +86,13 @@ func (p *pass) stranded(s *slot) bool {
 		}
 	}
 	return false
+}
+
+// hasJustMadeRoom reports whether a pending task was kept off a node by an earlier one of its slot, whose end placement has yet to see.
+func (p *pass) hasJustMadeRoom(s *slot, next *store.Task) bool {
+	return slices.ContainsFunc(s.tasks, func(t *store.Task) bool {
+		return t.State.Terminal() && t.Updated >= next.Created && p.room().Fits(t)
+	})
 }
 
 // noteProof fills in what the slot's new tasks contribute to the proof of their version.

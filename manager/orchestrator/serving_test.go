@@ -40,6 +40,7 @@ func TestRetryCostsNoFurtherReplica(t *testing.T) {
 		{"unchanged", "replicas=3", paused + "service web; wait; leader; service web; wait", "v1 v1 paused"},
 		{"no history", "replicas=3", "history 0;" + paused + "service web; wait", "v1 v1 paused"},
 		{"global", "global", paused + "service web label=x; wait", "v1 paused"},
+		{"a host port", "global hostport=80", paused + "service web; wait; service web; wait", "v1 paused"},
 		{"the only replica", "replicas=1", paused + "service web label=x; wait", "paused"},
 		{"only one slot fails", "replicas=4", "service web image=v2 u.order=stop-first; agents; crashes web.2; wait; service web u.parallelism=3; wait", "v1 v1 v2 paused"},
 		{"the cause is gone", "replicas=3", paused + "mended; service web; wait", "v2 v2 v2 completed"},
@@ -72,6 +73,9 @@ func TestLastGoodVersionStandsInForAMisfit(t *testing.T) {
 		{"killed to make room", "replicas=2 mem=400M constraint=node.id==a", "service web image=v2 mem=900M; wait; status web.2#1 failed;" + loss, "v2 completed"},
 		{"global", "global", misfit + "status web.a#1 failed; node c mem=1G; wait", "v1 v1 v1 updating"},
 		{"global, its only node reboots", "global constraint=node.id==a", misfit + "node a down; wait; node a ready; wait", "v1 updating"},
+		{"global, its only node is drained", "global constraint=node.id==a", misfit + "node a drain; wait; node a active; wait", "v1 updating"},
+		{"global, its only node is silent", "global constraint=node.id==a", misfit + "node a unknown; wait", "v1 updating"},
+		{"global, written during a reboot", "global constraint=node.id==a", "node a down;" + misfit + "status web.a#1 failed; node a ready; wait", "v1 updating"},
 	})
 }
 

@@ -66,9 +66,15 @@ func (p *pass) rollout() bool {
 // version by themselves: otherwise it would count as good without having run.
 func (p *pass) hasWork(isNewSpec bool) bool {
 	if isNewSpec && p.whole {
-		return slices.ContainsFunc(p.slots, func(s *slot) bool { return p.needsTurn(s) || p.isOnTrial(s) })
+		return slices.ContainsFunc(p.slots, func(s *slot) bool { return p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s) })
 	}
 	return slices.ContainsFunc(p.slots, p.isDirty)
+}
+
+// isOutOfReach reports whether a global slot has an earlier version on a node that is down or silent.
+func (p *pass) isOutOfReach(s *slot) bool {
+	t := s.newest()
+	return s.awaitsNode && t != nil && !p.clean(t) && !p.drained(t)
 }
 
 // needsTurn reports whether an update in progress has yet to begin a slot. An old task that has just crashed would be replaced anyway,
@@ -189,6 +195,10 @@ func (p *pass) shareOf(s *slot) share {
 	p.noteServing(s, &sh)
 	if sh.servingOld && sh.failed == "" && p.awaitsAnotherTry(s, fresh) {
 		sh.coming = true
+	}
+	if s.awaitsNode && !p.rollsBack() { // What a silent node last said is no reason to call the update complete.
+		sh.stranded = true
+		sh.serving = false
 	}
 	return sh
 }
