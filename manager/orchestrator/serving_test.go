@@ -91,6 +91,13 @@ func TestGlobalImageThatSuitsNoNode(t *testing.T) {
 	})
 }
 
+func TestGlobalUpdateWatchesANodeThatComesBack(t *testing.T) {
+	const lost = "status web.a#1 failed; node a down; wait;"
+	playStories(t, []story{
+		{"without a task", "global constraint=node.id==a", lost + "crashes v2; service web image=v2; wait; node a ready; wait", "paused"},
+	})
+}
+
 func TestMountsArePreparedFirst(t *testing.T) {
 	playStories(t, []story{
 		{"one that is missing", "replicas=1", "service web volume=d; status web.1 rejected; wait", "v1 paused"},

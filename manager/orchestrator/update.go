@@ -187,7 +187,7 @@ func (p *pass) shareOf(s *slot) share {
 	case p.stranded(s):
 		sh.stranded = true
 		sh.busy, sh.coming, sh.watched = false, false, false
-	case s.isLost():
+	case s.isLost(), p.isEmpty(s):
 		sh.coming = true // replaced in this pass
 	}
 	isDecided := sh.passed || sh.failed != ""
