@@ -26,9 +26,21 @@ func (p *pass) isMisfit() bool {
 	}
 
 	if p.misfit == nil {
-		p.misfit = new(!p.room().FitsAlone(p.svc.Revision) && !p.hasFoundNode() && p.lastGoodCanRun())
+		p.misfit = new(p.onlyLastGoodFits())
 	}
 	return *p.misfit
+}
+
+func (p *pass) onlyLastGoodFits() bool {
+	return !p.room().FitsAlone(p.svc.Revision) && !p.hasFoundNode() && p.lastGoodCanRun()
+}
+
+// returnsToMisfit reports whether a global slot is back from a drain during which a misfit was written. No update has begun then.
+func (p *pass) returnsToMisfit(s *slot) bool {
+	if s.skip || s.node == "" || p.svc.UpdateStatus.GetState() != "" {
+		return false
+	}
+	return s.newest() != nil && p.isEmpty(s) && !p.clean(s.newest()) && p.onlyLastGoodFits()
 }
 
 // hasFoundNode reports whether a task of the new version has run, or is about to.

@@ -114,6 +114,9 @@ func (p *pass) loadSlots(at []place) bool {
 	if !p.updating() && !p.standsStill() && slices.ContainsFunc(p.slots, p.isDirty) {
 		return false // an update begins
 	}
+	if slices.ContainsFunc(p.slots, p.returnsToMisfit) {
+		return false // the same
+	}
 	return p.svc.Spec.Mode.Global != nil || p.sum.filled.count <= p.replicas()
 }
 

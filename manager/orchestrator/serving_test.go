@@ -75,6 +75,7 @@ func TestLastGoodVersionStandsInForAMisfit(t *testing.T) {
 		{"global, its only node reboots", "global constraint=node.id==a", misfit + "node a down; wait; node a ready; wait", "v1 updating"},
 		{"global, its only node is drained", "global constraint=node.id==a", misfit + "node a drain; wait; node a active; wait", "v1 updating"},
 		{"global, its only node is silent", "global constraint=node.id==a", misfit + "node a unknown; wait", "v1 updating"},
+		{"global, written during a drain", "global constraint=node.id==a", "node a drain; wait;" + misfit + "node a active; wait", "v1 updating"},
 		{"global, written during a reboot", "global constraint=node.id==a", "node a down;" + misfit + "status web.a#1 failed; node a ready; wait", "v1 updating"},
 	})
 }

@@ -66,7 +66,9 @@ func (p *pass) rollout() bool {
 // version by themselves: otherwise it would count as good without having run.
 func (p *pass) hasWork(isNewSpec bool) bool {
 	if isNewSpec && p.whole {
-		return slices.ContainsFunc(p.slots, func(s *slot) bool { return p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s) })
+		return slices.ContainsFunc(p.slots, func(s *slot) bool {
+			return p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s) || p.returnsToMisfit(s)
+		})
 	}
 	return slices.ContainsFunc(p.slots, p.isDirty)
 }
