@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skein/manager/api"
 	"skein/manager/loop"
 	"skein/manager/store"
@@ -161,11 +163,11 @@ func TestPlantedDefectsOfShapes(t *testing.T) {
 		rule    string
 		first   uint64 // where it was last found, to save time
 	}{
-		{forgetsAttempt, retryIsFree, 0},
-		{completesEarly, runsEverywhere, 0},
-		{seesNoCrashes, brokenFirst, 0},
-		{onlyNewest, lastGoodStandsIn, 0},
-		{checksLate, mountsFirst, 0},
+		{forgetsAttempt, retryIsFree, 64},
+		{completesEarly, runsEverywhere, 13},
+		{seesNoCrashes, brokenFirst, 25},
+		{onlyNewest, lastGoodStandsIn, 33},
+		{checksLate, mountsFirst, 39},
 		{startsAtOnce, neverTwo, 0},
 	} {
 		t.Run(string(c.planted), func(t *testing.T) {
@@ -201,8 +203,10 @@ func (c misledController) Step(view store.ReadTx, dirty loop.Keys, now time.Time
 
 	for _, proposed := range changes {
 		for _, part := range proposed.Txn.GetChanges() {
-			if create := part.GetCreateTasks(); create != nil {
-				c.falsify(create, svc)
+			for _, item := range part.GetCreateTasks().GetItems() {
+				if c.defect == startsAtOnce {
+					item.Desired = uint32(api.TaskRunning)
+				}
 			}
 		}
 	}
@@ -215,24 +219,18 @@ func (c misledController) Step(view store.ReadTx, dirty loop.Keys, now time.Time
 	return changes, wake
 }
 
-func (c misledController) falsify(create *api.TaskCreate, svc *store.Service) {
-	switch c.defect {
-	case onlyNewest:
-		create.Revision = svc.Revision
-		for _, item := range create.Items {
-			item.Desired = uint32(api.TaskRunning)
-		}
-	case startsAtOnce:
-		for _, item := range create.Items {
-			item.Desired = uint32(api.TaskRunning)
-		}
-	}
-}
-
-// misleadingView shows tasks of earlier revisions as running well, although they follow a crash.
 type misleadingView struct {
 	store.ReadTx
 	defect defect
+}
+
+func (v misleadingView) Cluster() *api.ClusterRecord {
+	cluster := v.ReadTx.Cluster()
+	if v.defect == onlyNewest {
+		cluster = proto.CloneOf(cluster)
+		cluster.FeatureLevel = api.LevelRetries - 1
+	}
+	return cluster
 }
 
 func (v misleadingView) TasksByService(id string) []*store.Task {
@@ -243,6 +241,7 @@ func (v misleadingView) TasksBySlot(id string, slot uint64, node string) []*stor
 	return v.hideCrashes(v.ReadTx.TasksBySlot(id, slot, node))
 }
 
+// hideCrashes shows tasks of earlier revisions as running well, although they follow a crash.
 func (v misleadingView) hideCrashes(tasks []*store.Task) (shown []*store.Task) {
 	if v.defect != forgetsAttempt && v.defect != seesNoCrashes {
 		return tasks
