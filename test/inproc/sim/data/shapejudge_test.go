@@ -331,6 +331,8 @@ func (h *shaped) lackAtEnd(tx store.ReadTx) (rule, lack string) {
 		return comesBack, fmt.Sprintf("%v runs in %d slots of %d", v, len(running), wanted)
 	case isUpdating(svc):
 		return comesBack, fmt.Sprintf("the update to %v does not end", v)
+	case h.awaited != nil && h.awaited.deployID == "" && h.isJob() && h.failsEverywhere(v):
+		return "", "" // "service update" waits for a job while restarts remain, and this one has no limit.
 	case h.awaited != nil:
 		return comesBack, fmt.Sprintf("the change to %v gets no verdict", h.awaited.release)
 	}

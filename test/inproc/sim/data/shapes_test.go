@@ -168,7 +168,7 @@ func TestPlantedDefectsOfShapes(t *testing.T) {
 		{seesNoCrashes, brokenFirst, 25},
 		{onlyNewest, lastGoodStandsIn, 33},
 		{checksLate, mountsFirst, 39},
-		{startsAtOnce, neverTwo, 0},
+		{startsAtOnce, neverTwo, 20},
 	} {
 		t.Run(string(c.planted), func(t *testing.T) {
 			const most = 1000

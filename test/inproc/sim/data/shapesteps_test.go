@@ -34,6 +34,7 @@ type shaped struct {
 type attempt struct {
 	release
 	deployID string
+	query    url.Values // for the verdict of a "service update"
 	began    time.Time
 	before   release
 	fromRest bool // the version before was good, and fully rolled out
@@ -191,6 +192,7 @@ func (h *shaped) rollOut(s step) (err error) {
 	if s.verb == "deploy" {
 		next.deployID, err = h.deploySpec(spec)
 	} else {
+		next.query = verdictQuery(svc)
 		err = h.changeService(svc, func(sent *swarm.ServiceSpec, _ *api.UpdateRequest) { *sent = spec })
 	}
 	if err == nil {
@@ -213,6 +215,14 @@ func (h *shaped) deploySpec(spec swarm.ServiceSpec) (deployID string, _ error) {
 	return started.ID, err
 }
 
+func verdictQuery(before *store.Service) url.Values {
+	query := url.Values{"change": {"update"}, "since": {time.Unix(0, before.Meta.Updated).Format(time.RFC3339Nano)}}
+	if mode := before.Spec.Mode.Replicated; mode != nil {
+		query.Set("replicas", fmt.Sprint(*mode.Replicas))
+	}
+	return query
+}
+
 // verdictOf asks what the command line would, and says when the verdict was given.
 func (h *shaped) verdictOf(a *attempt) (project.Verdict, time.Time) {
 	if a.deployID != "" {
@@ -223,7 +233,7 @@ func (h *shaped) verdictOf(a *attempt) (project.Verdict, time.Time) {
 		return deploy.Verdict, deploy.Ended
 	}
 
-	request := feature.Request{Ref: "shop_web", Query: url.Values{"since": {a.began.Format(time.RFC3339Nano)}}}
+	request := feature.Request{Ref: "shop_web", Query: a.query}
 	response, err := h.term.routes["GET /skein/updates/{id}"](h.term.ctx, request)
 
 	var verdict project.Verdict
