@@ -33,9 +33,22 @@ func (p *pass) mayStop(s *slot, old, next *store.Task, order swarm.UpdateOrder) 
 	case order == swarm.UpdateOrderStartFirst:
 		return noRoom(next) && p.mayGiveWay(s, old) && p.takeRoomOf(s, old)
 	case noRoom(next):
-		return p.takeRoomOf(s, old)
+		return !p.hasJustReturned(s, old, next) && p.takeRoomOf(s, old)
 	}
 	return p.prepared(next)
+}
+
+// hasJustReturned reports whether next was refused while the node of old was away, and placement may not have tried again yet.
+// That leaves no sign if it is refused for the same reason, so the wait has a bound.
+func (p *pass) hasJustReturned(s *slot, old, next *store.Task) bool {
+	back := p.view.Node(old.NodeID).GetStatus().GetSince()
+	until := back + int64(lookAgain)
+	if back <= next.Updated || until <= p.now {
+		return false
+	}
+
+	s.wakeAt(until)
+	return true
 }
 
 // serves reports whether a task runs, is meant to, and can be reached.

@@ -11,10 +11,17 @@ import (
 // This file owns one rule: while a failure repeats, editing or retrying the update costs no further serving replica. Such a write begins
 // a new update of the same version. The slots that the earlier attempt has reached look up to date, but have proved nothing yet.
 
+func (p *pass) followsUnfinished() bool { return p.svc.Lineage.GetKeepsPrevious() && !p.rollsBack() }
+
+// judgesAddedSlots reports whether the slots that come from scaling up count for the update. With a host port or a limit per node, one
+// of them may take the node of the slot that has failed, and must then take its trial too.
+func (p *pass) judgesAddedSlots() bool {
+	return p.followsUnfinished() && p.svc.Spec.Mode.Global == nil && !p.describeUpdate().SharesNodes
+}
+
 // ofEarlierAttempt reports whether a task has the current version, from an unfinished update that the current one has superseded.
 func (p *pass) ofEarlierAttempt(t *store.Task) bool {
-	followsUnfinished := p.svc.Lineage.GetKeepsPrevious() && !p.rollsBack()
-	if !followsUnfinished || t.Desired >= api.TaskRemove {
+	if !p.followsUnfinished() || t.Desired >= api.TaskRemove {
 		return false
 	}
 	return !p.isOfLastGood(t) && !p.ofThisUpdate(t) && p.clean(t)

@@ -24,6 +24,7 @@ func TestUpdateBeginsWithBrokenSlots(t *testing.T) {
 		{"between two crashes", "replicas=2", "crashes web.2; wait;" + bad, "v1 paused"},
 		{"up for a moment", "replicas=2", "status web.2 failed; advance 7s agents; crashes web.2;" + bad, "v1 paused"},
 		{"rejected", "replicas=2", "status web.2 failed; status web.2 rejected; crashes web.2;" + bad, "v1 paused"},
+		{"just rolled back", "replicas=2", "status web.2 failed; service web image=v3 u.order=stop-first; agents; service web image=v1; agents; crashes web.2;" + bad, "v1 paused"},
 		{"given up", "replicas=2 restart=none", "status web.2 failed;" + bad, "v1 paused"},
 		{"global", "global", "crashes web.b; wait;" + bad, "v1 paused"},
 		{"its data is on a dead node", "replicas=2 volume=d{{.Task.Slot}}", "node a down; service web image=v2; wait", "v2 updating"},
@@ -41,6 +42,7 @@ func TestRetryCostsNoFurtherReplica(t *testing.T) {
 		{"no history", "replicas=3", "history 0;" + paused + "service web; wait", "v1 v1 paused"},
 		{"global", "global", paused + "service web label=x; wait", "v1 paused"},
 		{"a host port", "global hostport=80", paused + "service web; wait; service web; wait", "v1 paused"},
+		{"more replicas than nodes", "replicas=2 hostport=80", paused + "service web label=x; service web replicas=3; wait", "v1 paused"},
 		{"the only replica", "replicas=1", paused + "service web label=x; wait", "paused"},
 		{"only one slot fails", "replicas=4", "service web image=v2 u.order=stop-first; agents; crashes web.2; wait; service web u.parallelism=3; wait", "v1 v1 v2 paused"},
 		{"the cause is gone", "replicas=3", paused + "mended; service web; wait", "v2 v2 v2 completed"},
@@ -102,6 +104,7 @@ func TestGlobalUpdateWatchesANodeThatComesBack(t *testing.T) {
 func TestMountsArePreparedFirst(t *testing.T) {
 	playStories(t, []story{
 		{"one that is missing", "replicas=1", "service web volume=d; status web.1 rejected; wait", "v1 paused"},
+		{"its node comes back", "replicas=1 constraint=node.id==a", "node a down; service web volume=d; wait; node a ready; status web.1 rejected; wait", "v1 paused"},
 		{"with a host port", "global hostport=80", "service web volume=d; wait", "v1 v1 completed"},
 	})
 }

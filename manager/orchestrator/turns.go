@@ -33,7 +33,9 @@ func (p *pass) turnOf(s *slot) turn {
 	}
 
 	t := s.tasks[serving]
-	if steady := t.Started + int64(ShortLife); t.Restarts.GetCrashes() > 0 && steady > p.now {
+	// The count of crashes begins anew with each version, as after a rollback.
+	hasCrashed := t.Restarts.GetCrashes() > 0 || slices.ContainsFunc(s.tasks, p.ownEnd)
+	if steady := t.Started + int64(ShortLife); hasCrashed && steady > p.now {
 		s.wakeAt(steady)
 		return turnOfCrashing
 	}

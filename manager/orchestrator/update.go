@@ -148,7 +148,7 @@ func (p *pass) shareOf(s *slot) share {
 	}
 
 	fresh := p.fresh(s)
-	if len(fresh) > 0 && (fresh[0] != s.tasks[0] || fresh[0].Restarts.GetUpdated()) { // else the slot comes from scaling up
+	if len(fresh) > 0 && (fresh[0] != s.tasks[0] || fresh[0].Restarts.GetUpdated() || p.judgesAddedSlots()) { // else the slot comes from scaling up
 		sh.made = true
 		for _, t := range fresh {
 			up, failed := p.outcome(t)
