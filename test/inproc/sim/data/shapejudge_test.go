@@ -196,7 +196,10 @@ func (h *shaped) judgeTurn(tx store.ReadTx, stopped *process, v release) {
 	serving := h.seatsWhere((*process).servesWell)
 	for at, p := range newest {
 		tasks := tasksIn(tx, at)
-		hasNode := h.isSteady(p.machine) && v.fits(p.machine)
+		takesItsNode := func(other *process) bool {
+			return h.isOnePerNode() && other.machine == p.machine && other.running && !other.doomed
+		}
+		hasNode := h.isSteady(p.machine) && v.fits(p.machine) && !slices.ContainsFunc(h.processes, takesItsNode)
 		if at == stopped.seat() || !p.doomed || serving[at] || len(tasks) == 0 || !hasNode {
 			continue
 		}
@@ -345,12 +348,15 @@ func (h *shaped) lackBesideMisfit(svc *store.Service, misfit release) string {
 		return ""
 	}
 
+	first := slices.IndexFunc(h.processes, previous.isRunBy)
+	if first < 0 && h.isGlobal() {
+		return "" // The service was parked, so no version has served that could go on.
+	}
+
 	// The old version must not get data that a later one may have changed.
-	if h.variant == withVolume {
-		first := slices.IndexFunc(h.processes, previous.isRunBy)
-		if slices.ContainsFunc(h.processes[max(first, 0):], func(p *process) bool { return !previous.isRunBy(p) }) {
-			return ""
-		}
+	isLater := func(p *process) bool { return !previous.isRunBy(p) }
+	if h.variant == withVolume && slices.ContainsFunc(h.processes[max(first, 0):], isLater) {
+		return ""
 	}
 
 	h.counts["ended beside a misfit"] = 1
