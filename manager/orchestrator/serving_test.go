@@ -66,6 +66,7 @@ func TestLastGoodVersionStandsInForAMisfit(t *testing.T) {
 		{"all nodes reboot", "replicas=1", misfit + "node b down; node a down; wait;" + loss + "node a ready; wait", "v1 updating"},
 		{"a node arrives", "replicas=2", misfit + loss + "node c mem=64G; wait", "v2 v2 completed"},
 		{"an edit", "replicas=1", misfit + "service web label=x; wait;" + loss, "v1 updating"},
+		{"an edit while all are down", "replicas=1", misfit + "status web.1#1 failed; node b down; node a down; wait; service web label=x; node a ready; wait", "v1 updating"},
 		{"another misfit", "replicas=1", misfit + "status web.1#1 failed; service web image=v3; wait", "v1 updating"},
 		{"a volume", "replicas=1 volume=d", misfit + loss, "v1 updating"},
 		{"room comes during the restart", "replicas=1 volume=d", misfit + "status web.1#1 failed; advance 5s; node a mem=64G; wait", "v2 completed"},

@@ -67,7 +67,8 @@ func (p *pass) rollout() bool {
 func (p *pass) hasWork(isNewSpec bool) bool {
 	if isNewSpec && p.whole {
 		return slices.ContainsFunc(p.slots, func(s *slot) bool {
-			return p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s) || p.returnsToMisfit(s)
+			stillWaits := s.slot != 0 && p.followsUnfinished() && slices.ContainsFunc(s.wanted, p.waitsInVain)
+			return stillWaits || p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s) || p.returnsToMisfit(s)
 		})
 	}
 	return slices.ContainsFunc(p.slots, p.isDirty)

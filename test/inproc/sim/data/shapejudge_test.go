@@ -227,12 +227,25 @@ func (h *shaped) judge() {
 	}
 	h.inspect(func(tx store.ReadTx) {
 		v := releaseOf(stackService(tx, web).Spec)
-		if slices.ContainsFunc(h.machines, func(m *machine) bool { return !v.fits(m) }) {
+		if slices.ContainsFunc(h.machines, func(m *machine) bool { return !v.fits(m) || h.isAvoided(m) }) {
 			h.lastFault = time.Now() // There is no free choice of nodes.
 		} else if h.isAtRest(tx) {
 			h.judgeSpread(tx, web)
 		}
 	})
+}
+
+// isAvoided reports whether so many tasks have crashed on a node that placement prefers the others.
+func (h *shaped) isAvoided(m *machine) bool {
+	const tooMany = 5
+
+	crashed := 0
+	for _, p := range h.processes {
+		if p.machine == m && p.crashed {
+			crashed++
+		}
+	}
+	return crashed >= tooMany
 }
 
 func (h *shaped) judgeVerdict(tx store.ReadTx, a *attempt, verdict project.Verdict, at time.Time) {
