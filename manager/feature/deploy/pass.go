@@ -213,6 +213,12 @@ func (p *pass) judgeStep(st *step) *failure {
 	if cause := cmp.Or(status.Returned, status.Failure); cause != nil && st.wasFailing() && st.returnedByItself(svc, status) {
 		return st.failureAsBefore(cause)
 	}
+
+	// The deploy has found its version in the middle of an update, which has gone back since.
+	hasReturned := st.Action == "" && status.Returned != nil && p.State == project.Running
+	if hasReturned && (!hasTemplateOf(svc.Spec, want) || !runsTasksOf(svc.Spec, want)) {
+		status.Failure = status.Returned
+	}
 	return st.failureOf(status, replaced)
 }
 
