@@ -25,6 +25,7 @@ func (p *pass) admitNodes() {
 	}
 	for _, s := range p.slots {
 		p.admit(s)
+		p.noteVacating(s)
 	}
 }
 

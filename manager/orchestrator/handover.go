@@ -236,7 +236,7 @@ func (p *pass) withdrawSuccessors() {
 // anyway, so a long request on an old task delays no update and no rollback.
 func (p *pass) waitsForStop(s *slot) bool {
 	if !p.leaving(s) {
-		return false
+		return p.waitsForFormerNode(s)
 	}
 	if p.svc.Job() || p.order() == swarm.UpdateOrderStopFirst {
 		return true

@@ -24,6 +24,7 @@ type summary struct {
 	blocked []place
 	// lacksPlatform is for a global service: see placement.LacksPlatform.
 	lacksPlatform bool
+	vacating      map[string]bool // by node: see noteVacating
 }
 
 // share is what one slot contributes to the sums.
@@ -64,7 +65,7 @@ type sums struct {
 }
 
 func newSummary(svc *store.Service, old *summary) *summary {
-	s := &summary{version: svc.Meta.GetVersion(), shares: map[place]share{}, recent: map[place]int64{}}
+	s := &summary{version: svc.Meta.GetVersion(), shares: map[place]share{}, recent: map[place]int64{}, vacating: map[string]bool{}}
 	if old != nil {
 		s.rate = old.rate
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/test/lab"
 )
 
@@ -94,15 +96,14 @@ func deployedBeforeLabelling(a *shapedApp) {
 	a.awaitEnd(tasks)
 }
 
-// singletonMoves wants that the old task is never kept for the new one. It may still be shutting down when that starts on the other node.
 func singletonMoves(a *shapedApp) {
 	old := a.establish(skeinDeploy)
 	a.change(0, skeinDeploy, appSettings{constraint: onThirdNode}, "--detach")
 
 	a.Eventually(lab.Patience, "the task has moved", func() (bool, string) {
-		now := a.staying()
+		now := a.tasksIn(swarm.TaskStateRunning)
 		if len(now) > 1 {
-			a.t.Fatal("two tasks run, and neither was told to stop")
+			a.t.Fatal("two tasks run")
 		}
 		return len(now) == 1 && countShared(now, old) == 0, fmt.Sprint(len(now), " run")
 	})
