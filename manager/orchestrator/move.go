@@ -126,7 +126,7 @@ func (p *pass) mayMove(s *slot) bool {
 			return true // it serves no other node, so its move takes nothing from the service
 		}
 		busy := p.sum.moving
-		if until := n.rec.Meta.GetUpdated() + int64(movePatience); p.updating() && until > p.now {
+		if until := n.rec.Meta.GetUpdated() + int64(movePatience); p.updating() && until > p.now && !p.isMisfit() {
 			busy += p.sum.busy
 			p.wakeAt(until)
 		}

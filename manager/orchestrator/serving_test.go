@@ -189,3 +189,11 @@ func (r *storyRun) outcome() string {
 	slices.Sort(words)
 	return strings.Join(append(words, r.state("web")), " ")
 }
+
+func TestMisfitDelaysNoDrain(t *testing.T) {
+	sc := playCommands(t, nil, "node a mem=1G; node b mem=1G; service web replicas=2; agents; service web mem=8G; node b drain; advance 3s agents")
+
+	if moved := sc.count("web", func(task *store.Task) bool { return running(task) && task.NodeID == "a" }); moved != 2 {
+		t.Errorf("%d of 2 tasks run on the node that is left:\n%s", moved, sc.out.String())
+	}
+}
