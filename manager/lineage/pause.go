@@ -37,12 +37,17 @@ func NoteSent(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 	rec.UpdateStatus = nil
 }
 
-func asksForRetry(tx store.ReadTx, old *store.Service, spec *swarm.ServiceSpec) bool {
+// IsRetryable reports whether an unchanged write would end the pause of an update.
+func IsRetryable(tx store.ReadTx, svc *store.Service) bool {
 	// An older leader would begin with a slot that serves.
 	if tx.Cluster().GetFeatureLevel() < api.LevelRetries {
 		return false
 	}
-	if !UpdateFailed(tx, old) || old.UpdateStatus.Why().Code != reason.TaskFailed {
+	return UpdateFailed(tx, svc) && svc.UpdateStatus.Why().Code == reason.TaskFailed
+}
+
+func asksForRetry(tx store.ReadTx, old *store.Service, spec *swarm.ServiceSpec) bool {
+	if !IsRetryable(tx, old) {
 		return false
 	}
 

@@ -16,7 +16,6 @@ import (
 	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/runtime/errkind"
-	"skein/runtime/reason"
 )
 
 // planService answers what an update of one service would do.
@@ -110,17 +109,11 @@ func judgeServiceChange(tx store.ReadTx, svc *store.Service, change servicestatu
 	case project.Succeeded:
 		v.Warnings = outcome.Missing
 	case project.Failed:
-		v.Retryable = isRetryable(tx, svc)
+		v.Retryable = lineage.IsRetryable(tx, svc)
 	case project.Running, project.RollingBack:
 		v.Waiting = outcome.Detail
 	}
 	return v, outcome.Wake
-}
-
-// isRetryable reports whether an unchanged write would end the pause of an update: see lineage.NoteSent.
-func isRetryable(tx store.ReadTx, svc *store.Service) bool {
-	pausedForTasks := lineage.UpdateFailed(tx, svc) && svc.UpdateStatus.Why().Code == reason.TaskFailed
-	return pausedForTasks && tx.Cluster().GetFeatureLevel() >= api.LevelRetries
 }
 
 func verdictOf(s servicestatus.Status) project.Verdict {
