@@ -43,6 +43,7 @@ func ReadChange(tx store.ReadTx, svc *store.Service, change Change, now time.Tim
 	// No good version is at stake in new replicas or a job, and their program may exit until its database is up.
 	onlyStarts := change.Kind == project.ServiceCreate || change.Kind == project.ServiceScale
 	r.outwaitsCrashes = onlyStarts || svc.Job() || addsReplicas && svc.UpdateStatus.GetState() == ""
+	r.crashesSince = svc.Meta.GetUpdated() // Since may be long before the write.
 	r.ignoresRoutes = change.Kind != project.ServiceUpdate
 
 	if change.Kind == project.ServiceScale && isReplicated(svc) {

@@ -70,9 +70,10 @@ type reading struct {
 	broken      []*store.Task // the newest task of each slot that has failed
 	firstFailed *store.Task
 
-	outwaitsCrashes bool // a slot fails only when its restart policy gives up
-	ignoresRoutes   bool // a task passes although it does not listen where a route leads
-	untried         int  // NoNode slots whose task of the current spec has yet to look for a node
+	outwaitsCrashes bool  // a slot fails only when its restart policy gives up
+	crashesSince    int64 // a crash loop counts only if it goes on after this time
+	ignoresRoutes   bool  // a task passes although it does not listen where a route leads
+	untried         int   // NoNode slots whose task of the current spec has yet to look for a node
 }
 
 // Read returns the status of a service. Crashes and rollbacks before since do not count.
@@ -386,7 +387,9 @@ func (r *reading) givenUp(t *store.Task) bool {
 	if r.svc.Job() && t.Desired > api.TaskRunning && t.Slot != 0 { // also one that was lost with its node
 		return true
 	}
-	if t.State.Terminal() {
+	// A task that was rejected while it was prepared stays the newest for the whole restart delay.
+	awaitsDelay := t.State == api.TaskRejected && t.Desired == api.TaskReady
+	if t.State.Terminal() && !awaitsDelay {
 		return t.Desired > api.TaskRunning && t.State != api.TaskShutdown // a successor would have come with the desired state
 	}
 	if r.outwaitsCrashes {
@@ -399,7 +402,7 @@ func (r *reading) givenUp(t *store.Task) bool {
 	if r.svc.Job() {
 		crashes = t.Restarts.GetAttempts()
 	}
-	return crashes >= maxCrashes && r.recent(t.Created)
+	return crashes >= maxCrashes && r.recent(t.Created) && t.Created >= r.crashesSince
 }
 
 // isRedirected reports whether the last attempt of a slot was called off before it started, as when its data has turned up on another
