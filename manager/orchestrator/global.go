@@ -41,10 +41,8 @@ func (p *pass) admit(s *slot) {
 	}
 	req := p.o.facts(p.svc.Spec).req
 	s.suspended = n.node.State == scheduler.Ready && SuspendsGlobalTasks(n.rec.Conditions())
-	switch n.node.State {
-	case scheduler.Down, scheduler.Unknown, scheduler.Drained:
-		s.awaitsNode = p.wantsNode(n)
-	}
+	isSilent := n.node.State == scheduler.Down || n.node.State == scheduler.Unknown
+	s.awaitsNode = isSilent && p.wantsNode(n)
 
 	switch {
 	case req == nil || n.node.State == scheduler.Paused || n.node.State == scheduler.Unknown || s.suspended:

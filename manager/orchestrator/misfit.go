@@ -3,6 +3,8 @@ package orchestrator
 import (
 	"slices"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/orchestrator/policy"
 	"skein/manager/store"
@@ -35,9 +37,11 @@ func (p *pass) onlyLastGoodFits() bool {
 	return !p.room().FitsAlone(p.svc.Revision) && !p.hasFoundNode() && p.lastGoodCanRun()
 }
 
-// returnsToMisfit reports whether a global slot is back from a drain during which a misfit was written. No update has begun then.
+// returnsToMisfit reports whether a global slot is back from a drain, during which the update to a misfit had nothing to do.
 func (p *pass) returnsToMisfit(s *slot) bool {
-	if s.skip || s.node == "" || p.svc.UpdateStatus.GetState() != "" {
+	state := swarm.UpdateState(p.svc.UpdateStatus.GetState())
+	isOver := state == "" || state == swarm.UpdateStateCompleted
+	if s.skip || s.node == "" || !isOver {
 		return false
 	}
 	return s.newest() != nil && p.isEmpty(s) && !p.clean(s.newest()) && p.onlyLastGoodFits()

@@ -64,7 +64,7 @@ type slot struct {
 
 	unreachable *store.Task // ran on a node that is down, and may go on if that comes back
 	suspended   bool        // it is paused because its node cannot start tasks, so no update waits for it
-	awaitsNode  bool        // of a global service: its node is down, silent or drained
+	awaitsNode  bool        // of a global service: its node is down or silent
 	blocked     bool        // it waits for something in other slots, so every pass looks at it
 }
 

@@ -197,3 +197,11 @@ func TestMisfitDelaysNoDrain(t *testing.T) {
 		t.Errorf("%d of 2 tasks run on the node that is left:\n%s", moved, sc.out.String())
 	}
 }
+
+func TestGlobalUpdateEndsWithoutAServingTask(t *testing.T) {
+	const hasRunOnce = "status web.a complete; status web.b complete;"
+	playStories(t, []story{
+		{"all nodes are drained", "global", "service web image=v2; node a drain; node b drain; wait", "completed"},
+		{"it runs once, and a node is down", "global restart=none", hasRunOnce + "node b down; service web image=v2; agents; status web.a complete; wait", "completed"},
+	})
+}

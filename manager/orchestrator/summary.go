@@ -52,6 +52,8 @@ type share struct {
 
 	turn    turn // of a dirty slot
 	onTrial bool // see isOnTrial
+	absent  bool // of a global service: its node is down or silent
+	present bool // it has tasks, and the update can reach it
 }
 
 type sums struct {
@@ -59,7 +61,7 @@ type sums struct {
 	serving, servingOld, servingGood                        int
 	inFlight, watched, passed, stranded                     int
 	servingNew, proven, needsRoom                           int
-	broken, onTrial                                         int
+	broken, onTrial, absent, present                        int
 
 	failedTask string // one that failed
 }
@@ -111,7 +113,7 @@ func (m *summary) count(s *share, by int) {
 		{s.serving, &m.serving}, {s.servingOld, &m.servingOld}, {s.servingGood, &m.servingGood},
 		{s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
 		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
-		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial},
+		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial}, {s.absent, &m.absent}, {s.present, &m.present},
 	} {
 		if c.on {
 			*c.n += by

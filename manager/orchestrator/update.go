@@ -65,10 +65,13 @@ func (p *pass) rollout() bool {
 // hasWork reports whether an update has to begin. A spec that has had none yet also answers for the slots that would get or keep its
 // version by themselves: otherwise it would count as good without having run.
 func (p *pass) hasWork(isNewSpec bool) bool {
+	if slices.ContainsFunc(p.slots, p.returnsToMisfit) {
+		return true
+	}
 	if isNewSpec && p.whole {
 		return slices.ContainsFunc(p.slots, func(s *slot) bool {
 			stillWaits := s.slot != 0 && p.followsUnfinished() && slices.ContainsFunc(s.wanted, p.waitsInVain)
-			return stillWaits || p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s) || p.returnsToMisfit(s)
+			return stillWaits || p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s)
 		})
 	}
 	return slices.ContainsFunc(p.slots, p.isDirty)
@@ -77,7 +80,7 @@ func (p *pass) hasWork(isNewSpec bool) bool {
 // isOutOfReach reports whether a global slot has an earlier version on a node that is down or silent.
 func (p *pass) isOutOfReach(s *slot) bool {
 	t := s.newest()
-	return s.awaitsNode && t != nil && !p.clean(t) && !p.drained(t)
+	return s.awaitsNode && t != nil && !p.clean(t)
 }
 
 // needsTurn reports whether an update in progress has yet to begin a slot. An old task that has just crashed would be replaced anyway,
@@ -137,8 +140,9 @@ func (p *pass) superseded(state swarm.UpdateState) bool {
 // shareOf is what a slot contributes to a rolling update.
 func (p *pass) shareOf(s *slot) share {
 	sh := share{leave: p.sum.shares[s.place].leave, moving: p.sum.shares[s.place].moving}
+	sh.absent = s.awaitsNode
+	sh.present = !s.skip && s.newest() != nil
 	if (s.skip && !s.paused) || s.newest() == nil {
-		sh.stranded = s.awaitsNode && !p.rollsBack()
 		return sh
 	}
 	if p.needsLastGood(s) {
@@ -198,10 +202,6 @@ func (p *pass) shareOf(s *slot) share {
 	p.noteServing(s, &sh)
 	if sh.servingOld && sh.failed == "" && p.awaitsAnotherTry(s, fresh) {
 		sh.coming = true
-	}
-	if s.awaitsNode && !p.rollsBack() { // What a silent node last said is no reason to call the update complete.
-		sh.stranded = true
-		sh.serving = false
 	}
 	return sh
 }
@@ -332,7 +332,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 // beginSlot starts a dirty slot, and counts it as busy.
 func (p *pass) beginSlot(s *slot) {
 	p.startSlot(s, p.order())
-	sh := share{made: true, busy: true, coming: true, onTrial: p.hasFailedBefore(s)}
+	sh := share{present: true, made: true, busy: true, coming: true, onTrial: p.hasFailedBefore(s)}
 	p.noteServing(s, &sh)
 	p.sum.set(s.place, sh)
 }

@@ -72,6 +72,9 @@ type Slots struct {
 
 	Broken  int // Outdated, and nothing is lost by beginning them, so they go first
 	OnTrial int // an earlier attempt at this version has reached them, and they have yet to show that it works
+
+	Absent  int // of a global service: their node is down or silent
+	Present int // they have tasks, and the update can reach them
 }
 
 // Decision is what an update may do now.
@@ -208,6 +211,8 @@ func (s situation) waitToComplete() Wait {
 		return ForResponses
 	case s.slots.Stranded > 0 && s.slots.Serving == 0:
 		return ForNode // Nothing shows that this version runs.
+	case s.slots.Absent > 0 && s.slots.Present == 0 && s.update.Phase == Updating:
+		return ForNode
 	}
 	return NoWait
 }

@@ -80,7 +80,7 @@ func TestAHoldNeverLetsAnUpdateGoFurther(t *testing.T) {
 	for range 10_000 {
 		update := Update{Updating, 1, uint64(n()), n() > 0, n() > 0, n() == 0, n() > 0}
 		rules := updatestate.Rules{KeepsFallback: n() > 0, Pace: updatestate.Pace{LeftToSkein: true, LargestBatch: uint64(2 * n())}}
-		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
+		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
 
 		free := Decide(update, rules, slots)
 		rules.Hold = updatestate.Hold(n())
