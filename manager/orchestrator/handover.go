@@ -29,7 +29,7 @@ func (p *pass) mayStop(s *slot, old, next *store.Task, order swarm.UpdateOrder) 
 	case p.cutOff(next) && !p.cutOff(old) && p.serves(old):
 		return p.yieldsRoom(s, old, next, order)
 	case p.serves(next):
-		return !p.isKeptForProof(s, old) && !p.isFallback(s, old)
+		return !p.isKeptForProof(s, old) && !p.isFallback(s, old) && !p.isKeptInFailedRollback(s, old, next)
 	case order == swarm.UpdateOrderStartFirst:
 		return noRoom(next) && p.mayGiveWay(s, old) && p.takeRoomOf(s, old)
 	case noRoom(next):
@@ -91,6 +91,21 @@ func (p *pass) isKeptForProof(s *slot, old *store.Task) bool {
 	}
 	s.blocked = true
 	return true
+}
+
+// isKeptInFailedRollback reports whether old stays because next has yet to pass its monitor time. A rollback trusts its version only
+// until that has failed.
+func (p *pass) isKeptInFailedRollback(s *slot, old, next *store.Task) bool {
+	isFailedRollback := p.paused && !p.failedUpdate()
+	if !isFailedRollback || !p.servesOld(old) {
+		return false
+	}
+
+	passed, lookAgain := PassedMonitor(p.view, next, p.monitor, p.now)
+	if lookAgain != 0 {
+		s.wakeAt(lookAgain)
+	}
+	return !passed
 }
 
 // isFallback reports whether old is the last task of its version, and has to stay.

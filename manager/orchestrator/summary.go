@@ -53,7 +53,7 @@ type share struct {
 	turn    turn // of a dirty slot
 	onTrial bool // see isOnTrial
 	absent  bool // of a global service: its node is down or silent
-	present bool // it has tasks, and the update can reach it
+	present bool // a task has run there, and the update can reach it
 }
 
 type sums struct {

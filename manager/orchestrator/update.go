@@ -141,7 +141,7 @@ func (p *pass) superseded(state swarm.UpdateState) bool {
 func (p *pass) shareOf(s *slot) share {
 	sh := share{leave: p.sum.shares[s.place].leave, moving: p.sum.shares[s.place].moving}
 	sh.absent = s.awaitsNode
-	sh.present = !s.skip && s.newest() != nil
+	sh.present = !s.skip && slices.ContainsFunc(s.tasks, func(t *store.Task) bool { return t.Started != 0 || t.State == api.TaskComplete })
 	if (s.skip && !s.paused) || s.newest() == nil {
 		return sh
 	}
@@ -332,7 +332,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 // beginSlot starts a dirty slot, and counts it as busy.
 func (p *pass) beginSlot(s *slot) {
 	p.startSlot(s, p.order())
-	sh := share{present: true, made: true, busy: true, coming: true, onTrial: p.hasFailedBefore(s)}
+	sh := share{made: true, busy: true, coming: true, onTrial: p.hasFailedBefore(s)}
 	p.noteServing(s, &sh)
 	p.sum.set(s.place, sh)
 }

@@ -74,7 +74,7 @@ type Slots struct {
 	OnTrial int // an earlier attempt at this version has reached them, and they have yet to show that it works
 
 	Absent  int // of a global service: their node is down or silent
-	Present int // they have tasks, and the update can reach them
+	Present int // a task has run there, and the update can reach them
 }
 
 // Decision is what an update may do now.
