@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/sandbox"
+	"skein/test/cgroups"
 	"skein/test/skip"
 )
 
@@ -230,7 +231,7 @@ func TestCommands(t *testing.T) {
 	s.want(1, "is not running", "kill", "c", "TERM")
 	s.want(0, "", "delete", "c")
 	s.want(1, "does not exist", "state", "c")
-	if m, _ := filepath.Glob(fmt.Sprintf("/sys/fs/cgroup/*/skein-test-cmd-%d*", os.Getpid())); len(m) > 0 {
+	if m := cgroups.Glob(t, fmt.Sprintf("/skein-test-cmd-%d*", os.Getpid())); len(m) > 0 {
 		t.Errorf("groups left: %v", m)
 	}
 }

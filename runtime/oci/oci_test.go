@@ -19,6 +19,7 @@ import (
 
 	"skein/runtime/cgroup"
 	"skein/runtime/sandbox"
+	"skein/test/cgroups"
 	"skein/test/skip"
 )
 
@@ -133,7 +134,7 @@ func (w *world) clean() {
 	if e, _ := os.ReadDir(w.Root); len(e) > 0 {
 		w.t.Errorf("state left: %v", e)
 	}
-	if m, _ := filepath.Glob(fmt.Sprintf("/sys/fs/cgroup/*/skein-test-oci-%d*", os.Getpid())); len(m) > 0 {
+	if m := cgroups.Glob(w.t, fmt.Sprintf("/skein-test-oci-%d*", os.Getpid())); len(m) > 0 {
 		w.t.Errorf("groups left: %v", m)
 	}
 }
@@ -435,7 +436,7 @@ func TestDiscard(t *testing.T) {
 			t.Errorf("without %q: its process still waits", lost)
 		}
 		reap(c.PID())
-		if left, _ := filepath.Glob("/sys/fs/cgroup/*" + cgroupParent + "/" + c.rec.ID); len(left) > 0 {
+		if left := cgroups.Glob(t, cgroupParent+"/"+c.rec.ID); len(left) > 0 {
 			t.Errorf("without %q: %v is left", lost, left)
 		}
 		w.clean()
@@ -448,7 +449,7 @@ func TestDiscard(t *testing.T) {
 // TestDefaultGroups: containers without a path of their own share a parent that goes with the last of them.
 func TestDefaultGroups(t *testing.T) {
 	w := newWorld(t)
-	before, _ := filepath.Glob("/sys/fs/cgroup/*" + cgroupParent)
+	before := cgroups.Glob(t, cgroupParent)
 	if len(before) > 0 {
 		skip.Lacking(t, "a machine without other containers of skein-oci: %v", before)
 	}
@@ -463,14 +464,14 @@ func TestDefaultGroups(t *testing.T) {
 		list = append(list, c)
 	}
 	for i, c := range list { // the first made the parent, the second leaves last
-		if made, _ := filepath.Glob("/sys/fs/cgroup/*" + cgroupParent + "/" + c.rec.ID); len(made) == 0 {
+		if made := cgroups.Glob(t, cgroupParent+"/"+c.rec.ID); len(made) == 0 {
 			t.Errorf("container %d has no groups", i)
 		}
 		if err := c.Delete(true); err != nil {
 			t.Error(err)
 		}
 	}
-	if left, _ := filepath.Glob("/sys/fs/cgroup/*" + cgroupParent); len(left) > 0 {
+	if left := cgroups.Glob(t, cgroupParent); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 	w.clean()

@@ -28,6 +28,7 @@ import (
 	"skein/runtime/image"
 	"skein/runtime/mountns"
 	"skein/runtime/supervisor"
+	"skein/test/cgroups"
 	"skein/test/skip"
 )
 
@@ -202,7 +203,7 @@ func (w *world) empty() {
 	if files, err := os.ReadDir(w.dir + "/engine/containers"); err != nil || len(files) > 0 {
 		w.t.Errorf("files are left: %v %v", files, err)
 	}
-	groups, _ := filepath.Glob("/sys/fs/cgroup/*" + w.scfg.Cgroup + "/step*")
+	groups := cgroups.Glob(w.t, w.scfg.Cgroup+"/step*")
 	if len(groups) > 0 {
 		w.t.Errorf("groups are left: %v", groups)
 	}
