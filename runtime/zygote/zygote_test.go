@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -309,6 +310,11 @@ func TestSecluded(t *testing.T) {
 
 // TestOpenWhileOthersRename: the kernel refuses names with ".." while anything is renamed anywhere; the interpreter tries again.
 func TestOpenWhileOthersRename(t *testing.T) {
+	// A kernel without preemption finishes each lookup before the one processor can rename.
+	if runtime.NumCPU() < 2 {
+		skip.Lacking(t, "a second processor")
+	}
+
 	dir := t.TempDir()
 	if err := os.Mkdir(dir+"/d", 0o700); err != nil {
 		t.Fatal(err)
