@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	goruntime "runtime"
 	"slices"
@@ -25,6 +24,7 @@ import (
 	"skein/runtime/cgroup"
 	"skein/runtime/logs"
 	"skein/runtime/sandbox"
+	"skein/test/compile"
 	"skein/test/skip"
 )
 
@@ -124,10 +124,8 @@ func buildBase(dir string) error {
 			return err
 		}
 	}
-	cmd := exec.Command("go", "build", "-o", filepath.Join(dir, "base/inside"), "./testdata/inside")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build test program: %w\n%s", err, out)
+	if err := compile.Inside(context.Background(), filepath.Join(dir, "base/inside"), compile.Options{}); err != nil {
+		return err
 	}
 	if err := os.Symlink("../inside", filepath.Join(dir, "base/bin/inside")); err != nil {
 		return err

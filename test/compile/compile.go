@@ -12,6 +12,9 @@ import (
 // BinaryVariable names a skein executable that the tests run instead of building one. That is how a release is tested as shipped.
 const BinaryVariable = "SKEIN_TEST_BINARY"
 
+// InsideVariable names the program of Inside, built beforehand for a machine without Go.
+const InsideVariable = "SKEIN_TEST_INSIDE"
+
 // Options say how a build differs from a static one for this machine. Each of them compiles all dependencies again.
 type Options struct {
 	// Arch is a value of GOARCH.
@@ -24,15 +27,25 @@ type Options struct {
 
 // Skein writes the executable under test to the file out. A test that calls it must import test/programs, as test/lab and test/images do.
 func Skein(ctx context.Context, out string, options Options) error {
-	given := os.Getenv(BinaryVariable)
+	return copyOrCompile(ctx, out, BinaryVariable, "skein/cmd/skein", options)
+}
+
+// Inside writes the program that tests of the supervisor and of build steps run in their containers to the file out.
+func Inside(ctx context.Context, out string, options Options) error {
+	return copyOrCompile(ctx, out, InsideVariable, "skein/runtime/supervisor/testdata/inside", options)
+}
+
+// copyOrCompile prefers the executable that the environment variable names, unless the options ask for another kind of build.
+func copyOrCompile(ctx context.Context, out, variable, pkg string, options Options) error {
+	given := os.Getenv(variable)
 	isNative := options.Arch == "" || options.Arch == runtime.GOARCH
 	if given == "" || options.Race || !isNative {
-		return Program(ctx, out, "skein/cmd/skein", options)
+		return Program(ctx, out, pkg, options)
 	}
 
 	program, err := os.ReadFile(given)
 	if err != nil {
-		return fmt.Errorf("%s: %w", BinaryVariable, err)
+		return fmt.Errorf("%s: %w", variable, err)
 	}
 	return os.WriteFile(out, program, 0o755)
 }

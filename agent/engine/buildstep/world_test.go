@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	goruntime "runtime"
 	"strings"
@@ -29,6 +28,7 @@ import (
 	"skein/runtime/mountns"
 	"skein/runtime/supervisor"
 	"skein/test/cgroups"
+	"skein/test/compile"
 	"skein/test/skip"
 )
 
@@ -93,10 +93,8 @@ func buildRoot(dir string) error {
 			return err
 		}
 	}
-	cmd := exec.Command("go", "build", "-o", filepath.Join(dir, "base/bin/inside"), "skein/runtime/supervisor/testdata/inside")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build test program: %w\n%s", err, out)
+	if err := compile.Inside(context.Background(), filepath.Join(dir, "base/bin/inside"), compile.Options{}); err != nil {
+		return err
 	}
 	return errors.Join(os.Symlink("bin/inside", filepath.Join(dir, "base/inside")),
 		os.WriteFile(filepath.Join(dir, "base/etc/passwd"), []byte("root:x:0:0::/root:/bin/sh\napp:x:1000:1001::/home/app:/bin/sh\n"), 0o644))
