@@ -57,9 +57,6 @@ func newWorld(t *testing.T) *world {
 	if err == nil {
 		err = os.WriteFile(filepath.Join(w.bundle, "rootfs/full/sub/file"), []byte("content"), 0o640)
 	}
-	if err == nil {
-		err = os.WriteFile(filepath.Join(w.bundle, "vol/mine"), nil, 0o644)
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,6 +219,20 @@ func TestLifecycle(t *testing.T) {
 	w.clean()
 }
 
+// mountVolumeFromDisk mounts a folder with the file "mine" on the bundle's vol. The world's tmpfs has no ID-mapped mounts before Linux 6.3.
+func (w *world) mountVolumeFromDisk() {
+	w.t.Helper()
+	disk := w.t.TempDir()
+	volume := filepath.Join(w.bundle, "vol")
+
+	if err := os.WriteFile(filepath.Join(disk, "mine"), nil, 0o644); err != nil {
+		w.t.Fatal(err)
+	}
+	if err := unix.Mount(disk, volume, "", unix.MS_BIND, ""); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
 // TestInside looks at containers from within.
 func TestInside(t *testing.T) {
 	id := func(n uint32) *uint32 { return &n }
@@ -251,6 +262,7 @@ func TestInside(t *testing.T) {
 			return ""
 		}},
 		"mounts": {func(w *world, s *specs.Spec) {
+			w.mountVolumeFromDisk()
 			s.Root.Readonly = true
 			s.Mounts = append(s.Mounts, specs.Mount{Destination: "/out", Source: filepath.Join(w.bundle, "rootfs/out"), Options: []string{"bind"}},
 				specs.Mount{Destination: "/full", Type: "tmpfs", Options: []string{"tmpcopyup", "ro"}},
