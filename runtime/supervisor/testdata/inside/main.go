@@ -102,7 +102,7 @@ func run(cmd string, a []string) int {
 		d, _ := os.ReadDir("/proc/self/fd")
 		var s []string
 		for _, e := range d {
-			if t, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil && !strings.HasPrefix(t, "anon_inode") && !strings.HasPrefix(t, "/sys/fs/cgroup/cpu/") {
+			if t, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil && !strings.HasPrefix(t, "anon_inode") && !isCPULimit(t) {
 				s = append(s, e.Name()) // the others are the Go runtime's
 			}
 		}
@@ -260,4 +260,9 @@ func run(cmd string, a []string) int {
 		fmt.Println("files", r.Max)
 	}
 	return 0
+}
+
+// isCPULimit reports whether Go itself keeps the file open, to follow the CPU limit on cgroup v1 or v2.
+func isCPULimit(file string) bool {
+	return strings.HasPrefix(file, "/sys/fs/cgroup/cpu/") || file == "/sys/fs/cgroup/cpu.max"
 }
