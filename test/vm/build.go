@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -120,7 +119,12 @@ func exists(file string) bool {
 
 // tools copies the host's programs that driverChecks run, with their libraries. One that is missing fails its check.
 func tools(ctx context.Context, root string) error {
-	for _, name := range []string{"smbd", "smbpasswd", "mkfs.xfs", "mkfs.ext4", "apparmor_parser"} {
+	return copyPrograms(ctx, root, "usr/sbin", "smbd", "smbpasswd", "mkfs.xfs", "mkfs.ext4", "apparmor_parser")
+}
+
+// copyPrograms copies those of the programs that the host has into the guest's folder dir, and their libraries to where they are on the host.
+func copyPrograms(ctx context.Context, root, dir string, names ...string) error {
+	for _, name := range names {
 		program, err := exec.LookPath(name)
 		if err != nil {
 			continue
@@ -129,7 +133,7 @@ func tools(ctx context.Context, root string) error {
 		if err != nil {
 			return fmt.Errorf("ldd %s: %w", program, err)
 		}
-		if err := copyFile(filepath.Join(root, "usr/sbin", name), program, 0o755); err != nil {
+		if err := copyFile(filepath.Join(root, dir, name), program, 0o755); err != nil {
 			return err
 		}
 		for _, file := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
@@ -147,27 +151,6 @@ func copyAppArmorABI(c config, root string) error {
 	for _, from := range []string{filepath.Join(c.root, "apparmor", file), file} {
 		if _, err := os.Stat(from); err == nil {
 			return copyFile(filepath.Join(root, file), from, 0o644)
-		}
-	}
-	return nil
-}
-
-// units compiles the tests of packages, with their testdata where the tests look for it.
-func units(ctx context.Context, c config, root string) error {
-	if c.unit == "" {
-		return nil
-	}
-	for _, pkg := range strings.Split(c.unit, ",") {
-		dir := filepath.Join(root, "unit", path.Clean(pkg))
-		cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", filepath.Join(dir, "unit.test"), pkg)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOARCH="+c.arch)
-		if b, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("go test -c %s: %w\n%s", pkg, err, b)
-		}
-		if _, err := os.Stat(filepath.Join(pkg, "testdata")); err == nil {
-			if err := os.CopyFS(filepath.Join(dir, "testdata"), os.DirFS(filepath.Join(pkg, "testdata"))); err != nil {
-				return err
-			}
 		}
 	}
 	return nil

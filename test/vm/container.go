@@ -18,8 +18,13 @@ const likeDocker = `
 
 // inContainer returns a command that runs words in the folder dir of a new privileged container, which has the guest's programs.
 func (g *guest) inContainer(dir string, words ...string) []string {
+	return g.inContainerWith(nil, dir, words...)
+}
+
+// inContainerWith is inContainer with more of the guest's files and folders.
+func (g *guest) inContainerWith(shared []string, dir string, words ...string) []string {
 	run := []string{"/bin/skein", "-H", "unix://" + g.socket, "run", "--rm", "--privileged", "--workdir", dir}
-	for _, file := range []string{"/bin/skein", webApp, "/init", "/etc/group", "/bb.tar", "/unit"} {
+	for _, file := range append([]string{"/bin/skein", webApp, "/init", "/etc/group", "/bb.tar"}, shared...) {
 		if exists(file) {
 			run = append(run, "-v", file+":"+file)
 		}
