@@ -93,20 +93,20 @@ func TestKilledSupervisor(t *testing.T) {
 		if d.id == "oom" {
 			want = runtime.Exit{Code: 137, OOMKilled: true}
 		}
-		if got.Code != want.Code || got.OOMKilled != want.OOMKilled || got.Err != "" {
+		if !orphanExitedWith(t, got, want.Code) || got.OOMKilled != want.OOMKilled || got.Err != "" {
 			t.Errorf("%s %s ended with %+v, want %+v", d.id, d.exec, got, want)
 		}
 	}
 	late := e.attach("eof", "xlate", true)
 	e.say(late, "nobody came before")
 	late.in.Close()
-	if got := e.execExit("xlate"); got.Code != 3 {
+	if got := e.execExit("xlate"); !orphanExitedWith(t, got, 3) {
 		t.Errorf("end of an additional process's input: %+v", got)
 	}
 	// The end of input reaches its reader though the descriptor is kept elsewhere, too.
 	x := e.attach("eof", "", true)
 	x.in.Close()
-	if got := e.wait("eof"); got.Code != 3 {
+	if got := e.wait("eof"); !orphanExitedWith(t, got, 3) {
 		t.Errorf("end of input: %+v", got)
 	}
 	e.must(e.sup.Signal(e.ctx, "log", 9))

@@ -1013,7 +1013,7 @@ func TestEndBetweenSupervisors(t *testing.T) {
 	e.until(func() bool { return !processAlive(victim) })
 	e.must(unix.Kill(pid, unix.SIGKILL))
 	time.Sleep(50 * time.Millisecond) // whoever is too fast has time to reap it
-	if x := e.wait("box"); x.Code != 137 {
+	if x := e.wait("box"); !orphanExitedWith(t, x, 137) {
 		t.Errorf("end told as %+v, want 137", x)
 	}
 	e.until(func() bool { return !processAlive(pid) }) // and it is no zombie for ever
@@ -1049,7 +1049,7 @@ func TestEndBeforeItIsKept(t *testing.T) {
 	e.must(unix.Kill(victim, unix.SIGKILL))
 	e.until(func() bool { return !processAlive(victim) })
 	e.must(os.Remove(fill))
-	if x := e.wait("box"); x.Code != 137 {
+	if x := e.wait("box"); !orphanExitedWith(t, x, 137) {
 		t.Errorf("end told as %+v, want 137", x)
 	}
 	e.must(e.sup.Delete(e.ctx, "box"))
@@ -1137,7 +1137,7 @@ func TestAdoptOrphans(t *testing.T) {
 	}
 	begun := time.Now()
 	e.must(e.sup.Signal(e.ctx, "box", int(unix.SIGKILL)))
-	if ev := <-events; ev.ContainerID != "box" || ev.Exit.Code != 137 {
+	if ev := <-events; ev.ContainerID != "box" || !orphanExitedWith(t, ev.Exit, 137) {
 		t.Errorf("end told as %+v, want 137", ev)
 	}
 	if d := time.Since(begun); d >= reapWait { // it waited for an exit code that nobody would bring

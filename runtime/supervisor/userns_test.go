@@ -37,6 +37,7 @@ func ownerOf(t *testing.T, name string) string {
 
 // TestUserNamespace: root inside is nobody outside; layers and mapped volumes keep their own numbers on disk, plain binds do not.
 func TestUserNamespace(t *testing.T) {
+	skipWithoutMappedLayers(t)
 	e := newEnv(t)
 	c := e.remapped("box", "status", "host", "fds", "write", "/new", "1", "write", "/vol/f", "1", "write", "/plain/f", "1", "read", "/proc/self/uid_map",
 		"ls", "/dev", "ls", "/sys/class/net", "read", "/proc/keys", "write", "/proc/sys/kernel/hostname", "x", "sysctl", "net/ipv4/ip_unprivileged_port_start",
@@ -81,6 +82,7 @@ func TestUserNamespace(t *testing.T) {
 // TestUserNamespaceLife: a process outside the container's root, additional processes, a terminal, a joined namespace, a second start of the
 // supervisor.
 func TestUserNamespaceLife(t *testing.T) {
+	skipWithoutMappedLayers(t)
 	e := newEnv(t)
 	c := e.remapped("box", "status", "sleep")
 	c.Spec.Process.User = specs.User{UID: 1000, GID: 1000}
@@ -125,6 +127,7 @@ func TestUserNamespaceLife(t *testing.T) {
 }
 
 func TestUserNamespaceRefusals(t *testing.T) {
+	skipWithoutMappedLayers(t) // Every case would be refused for that reason.
 	e := newEnv(t)
 	for name, change := range map[string]func(*runtime.Config){
 		"no maps":      func(c *runtime.Config) { c.Spec.Linux.UIDMappings = nil },
