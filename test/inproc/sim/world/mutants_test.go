@@ -214,7 +214,8 @@ func TestCheckerFindsPlantedDefects(t *testing.T) {
 			return c.GetDesireTasks().GetDesired() != uint32(api.TaskRemove)
 		})}), "I3|I4|I10|rest"},
 		"constraints ignored": {mutate("placement", placements(func(tx store.ReadTx, p *api.TaskPlacement, i int) {
-			if p.NodeIds[i] != "" {
+			// The store itself refuses another node for a global task, which would then only wait.
+			if p.NodeIds[i] != "" && tx.Task(p.TaskIds[i]).Slot != 0 {
 				nodes := tx.Nodes()
 				p.NodeIds[i] = nodes[int(tx.Version())%len(nodes)].Id
 			}
