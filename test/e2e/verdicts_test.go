@@ -73,7 +73,7 @@ var commandCases = []commandCase{
 func TestServiceCommandsEnd(t *testing.T) {
 	for _, program := range []string{"busybox", "docker"} {
 		if _, err := exec.LookPath(program); err != nil {
-			skip.NeedsSetup(t, "%s", "no "+program+" on this machine")
+			skip.NeedsSetup(t, "no %s on this machine", program)
 		}
 	}
 
