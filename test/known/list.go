@@ -5,6 +5,10 @@ var failures = []failure{{
 	rule:   "no more slots are down than the parallelism allows",
 	always: []string{"TestParallelismWithScarcePlaces"},
 }, {
+	limit:  "an unchanged deploy can succeed during an unproven update",
+	rule:   "4 success needs evidence",
+	always: []string{"TestShapeHistories/seed=106694"},
+}, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
 	always:    []string{"TestStorageStories/disaster-within-pair"},
