@@ -9,6 +9,22 @@ var failures = []failure{{
 	rule:   "4 success needs evidence",
 	always: []string{"TestShapeHistories/seed=106694"},
 }, {
+	limit:     "a scale-down can worsen the spread beside a crashing replica",
+	rule:      "5 the spread gets no worse",
+	sometimes: []string{"TestShapeHistories/seed=108665"},
+}, {
+	limit:  "a deploy during an update can wait until its timeout",
+	rule:   "every service runs in the end",
+	always: []string{"TestShapeHistories/seed=111148"},
+}, {
+	limit:  "an update that follows a waiting one can end too early",
+	rule:   "what has succeeded runs wherever it is wanted",
+	always: []string{"TestShapeHistories/seed=111712"},
+}, {
+	limit:  "such an update can succeed without proof",
+	rule:   "4 success needs evidence",
+	always: []string{"TestShapeHistories/seed=111712"},
+}, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
 	always:    []string{"TestStorageStories/disaster-within-pair"},
