@@ -41,7 +41,7 @@ func (h Histogram) Quantile(q float64) time.Duration {
 // Counters count attempts: a request that is sent to a second task counts twice.
 type Counters struct {
 	Requests uint64
-	Errors   uint64    // status 500 or above, a gRPC status that blames the server, or no answer
+	Errors   uint64    // status 500 or above, a gRPC status that blames the server, no answer, or a body that the task broke off
 	Statuses Statuses  `json:",omitzero"`
 	Latency  Histogram // until the header of the response, without the wait for a task
 
@@ -58,6 +58,8 @@ type Counters struct {
 
 	// Arrivals are only in Traffic.Total. They count each request for a task once, when it comes; LimitedArrivals those with max-concurrency.
 	Arrivals, LimitedArrivals uint64 `json:",omitempty"`
+	// Lanes are only in Traffic.Total too: the site's own requests, navigations, and the rest. Nodes below feature level 13 count none.
+	Lanes Lanes `json:",omitzero"`
 }
 
 // Unplaced counts the requests that were shed, or whose clients left the queue.
@@ -96,6 +98,7 @@ func (c Counters) Add(d Counters) Counters {
 	c.TaskMicros += d.TaskMicros
 	c.Arrivals += d.Arrivals
 	c.LimitedArrivals += d.LimitedArrivals
+	c.Lanes = c.Lanes.Add(d.Lanes)
 	for i, n := range d.Statuses {
 		c.Statuses[i] += n
 	}
@@ -119,6 +122,7 @@ func (c Counters) Sub(earlier Counters) Counters {
 	c.TaskMicros -= min(c.TaskMicros, earlier.TaskMicros)
 	c.Arrivals -= min(c.Arrivals, earlier.Arrivals)
 	c.LimitedArrivals -= min(c.LimitedArrivals, earlier.LimitedArrivals)
+	c.Lanes = c.Lanes.Sub(earlier.Lanes)
 	for i, n := range earlier.Statuses {
 		c.Statuses[i] -= min(c.Statuses[i], n)
 	}
@@ -151,6 +155,7 @@ type Traffic struct {
 type QueueState struct {
 	Queued          int `json:",omitempty"` // wait for a place
 	Occupied        int `json:",omitempty"` // have one
+	OpenBodies      int `json:",omitempty"` // have none, while their task sends a body of unknown length that is not endless
 	LimitedInFlight int `json:",omitempty"` // all of them, also those that are held or past the header of their response
 }
 
@@ -181,5 +186,6 @@ type ServiceReport struct {
 	Failures       []Failure  `json:",omitempty"`
 
 	Arrivals, LimitedArrivals uint64 `json:",omitempty"`
+	Lanes                     Lanes  `json:",omitzero"`
 	QueueState
 }

@@ -57,6 +57,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 					QueueState: route.QueueState{
 						Queued:          min(max(s.Queued, 0), maxOpen),
 						Occupied:        min(max(s.Occupied, 0), maxOpen),
+						OpenBodies:      min(max(s.OpenBodies, 0), maxOpen),
 						LimitedInFlight: min(max(s.LimitedInFlight, 0), maxOpen),
 					},
 				}
@@ -107,6 +108,7 @@ func (t *tally) addArrivals(s route.ServiceReport, areCounted bool) {
 	if areCounted {
 		t.Total.Arrivals += s.Arrivals
 		t.Total.LimitedArrivals += s.LimitedArrivals
+		t.Total.Lanes = t.Total.Lanes.Add(s.Lanes)
 		return
 	}
 
@@ -177,6 +179,7 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 				sum.Held += r.Services[serviceID].Held
 				sum.Queued += r.Services[serviceID].Queued
 				sum.Occupied += r.Services[serviceID].Occupied
+				sum.OpenBodies += r.Services[serviceID].OpenBodies
 				sum.LimitedInFlight += r.Services[serviceID].LimitedInFlight
 			} else if hasProxy(n) {
 				sum.Complete = false
