@@ -17,6 +17,7 @@ type Failure struct {
 	Revision uint64
 	Path     string // see PathPattern
 	Status   int
+	BrokeOff bool `json:",omitempty"` // the task sent that status, and only a part of the body
 }
 
 // Failed reports whether a request has ended with a server error, or with a client that gave up waiting.
