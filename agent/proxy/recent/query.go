@@ -63,6 +63,7 @@ func (s *Store) sumUp(q *requestspb.Query, reply *requestspb.Reply) {
 		}
 	})
 	reply.Groups = groups.Heaviest(int(q.Limit))
+	reply.HasTaskTimes = true
 }
 
 func (s *Store) list(q *requestspb.Query, reply *requestspb.Reply) {

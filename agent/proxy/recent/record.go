@@ -15,6 +15,7 @@ import (
 type Request struct {
 	Began    time.Time
 	Duration time.Duration
+	AtTask   time.Duration // the part of Duration from the start of its attempts to their end; 0 if no task was tried
 	Status   int
 	Method   string
 	Host     string
@@ -37,6 +38,7 @@ const (
 type record struct {
 	mark
 	duration time.Duration
+	atTask   time.Duration
 	address  address
 	client   client
 	method   [12]byte
@@ -65,6 +67,7 @@ type client struct {
 func (rec *record) fill(r *Request) {
 	rec.ended = r.Began.UnixNano() + int64(r.Duration)
 	rec.duration = r.Duration
+	rec.atTask = r.AtTask
 	rec.status = uint16(r.Status)
 	rec.isShed = r.IsShed
 	rec.isStream = r.IsStream

@@ -33,7 +33,7 @@ func storeOf(services int) *Store {
 
 func request(path string, status int) *Request {
 	return &Request{
-		Began: begin, Duration: time.Millisecond, Status: status, Method: "GET", Host: "shop.test", URL: &url.URL{Path: path},
+		Began: begin, Duration: time.Millisecond, AtTask: time.Millisecond, Status: status, Method: "GET", Host: "shop.test", URL: &url.URL{Path: path},
 		Client: netip.MustParseAddr("192.0.2.77"), TaskID: strings.Repeat("t", 25), IsLogged: true,
 	}
 }
@@ -165,6 +165,7 @@ func TestSumsCoverTheirPeriodDespiteAScan(t *testing.T) {
 
 	slow := request("/slow", 500)
 	slow.Duration = time.Second
+	slow.AtTask = time.Second
 	for i := 1; i <= 10000; i++ {
 		s.Add("0", request(fmt.Sprint("/scan", i), 404))
 		if i%1000 == 0 {
@@ -179,6 +180,7 @@ func TestSumsCoverTheirPeriodDespiteAScan(t *testing.T) {
 	// These halve the shares.
 	stream := request("/socket", 101)
 	stream.Duration = time.Hour
+	stream.AtTask = time.Hour
 	stream.IsStream = true
 	for id := range fullShares {
 		s.Add(strconv.Itoa(id+1), stream)
@@ -199,6 +201,35 @@ func heapBytes() int {
 	runtime.GC()
 	runtime.ReadMemStats(&stats)
 	return int(stats.HeapAlloc)
+}
+
+func TestWaitingRequestsPushOutNoSlowPath(t *testing.T) {
+	s := storeOf(1)
+	slow := request("/search", 200)
+	slow.Duration = time.Second
+	slow.AtTask = time.Second
+	s.Add("0", slow)
+
+	shed := request("/search", 503)
+	shed.IsShed = true
+	shed.AtTask = 0
+	s.Add("0", shed)
+
+	for i := range 2 * fullRows {
+		queued := request(fmt.Sprint("/static/", i), 200)
+		queued.IsLogged = true
+		queued.Duration = 5 * time.Second
+		s.Add("0", queued)
+	}
+
+	reply := s.ask(&requestspb.Query{Grouping: requestspb.Grouping_BY_PATH, Limit: 1})
+	first := reply.Groups[0]
+	if first.Key != "shop.test/search" || first.AtTask != int64(time.Second) || first.ReachedTask != 1 {
+		t.Errorf("the first group is %v, want the search with one request and one second at its task", first)
+	}
+	if !reply.HasTaskTimes {
+		t.Error("the reply looks like that of an older node")
+	}
 }
 
 func TestMemoryIsBounded(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 )
 
 type sum struct {
-	requests, errors, shed uint32
-	total, longest         time.Duration
+	requests, errors, shed, reachedTask uint32
+	total, longest, atTask              time.Duration
 }
 
 func sumOf(rec *record) sum {
@@ -23,6 +23,10 @@ func sumOf(rec *record) sum {
 	if !rec.isStream {
 		one.total = rec.duration
 		one.longest = rec.duration
+		one.atTask = rec.atTask
+	}
+	if one.atTask > 0 {
+		one.reachedTask = 1
 	}
 	return one
 }
@@ -31,12 +35,22 @@ func (s *sum) add(more sum) {
 	s.requests += more.requests
 	s.errors += more.errors
 	s.shed += more.shed
+	s.reachedTask += more.reachedTask
 	s.total += more.total
+	s.atTask += more.atTask
 	s.longest = max(s.longest, more.longest)
 }
 
 func (s *sum) encode() *requestspb.Group {
-	return &requestspb.Group{Requests: uint64(s.requests), Errors: uint64(s.errors), Shed: uint64(s.shed), Total: int64(s.total), Longest: int64(s.longest)}
+	return &requestspb.Group{
+		Requests:    uint64(s.requests),
+		Errors:      uint64(s.errors),
+		Shed:        uint64(s.shed),
+		ReachedTask: uint64(s.reachedTask),
+		Total:       int64(s.total),
+		Longest:     int64(s.longest),
+		AtTask:      int64(s.atTask),
+	}
 }
 
 type key interface {
@@ -47,7 +61,7 @@ type key interface {
 // table sums requests up by a key, in a fixed number of rows. Each request is in exactly one row, or in other.
 //
 // When it is full, a new key takes over the lightest row and inherits its weight (the Space-Saving algorithm). So a key with more than
-// one row's share of the total time has a row, however many random paths a scanner asks for.
+// one row's share of the time at tasks has a row, however many random paths a scanner asks for.
 type table[K key] struct {
 	size  int
 	heads []head // one for each row, and apart from them so that a search reads few cache lines
@@ -57,7 +71,7 @@ type table[K key] struct {
 
 type head struct {
 	hash   uint64
-	weight time.Duration // the total time of all keys that have had the row
+	weight time.Duration // the time at tasks of all keys that have had the row
 }
 
 type row[K key] struct {
@@ -69,7 +83,7 @@ var hashSeed = maphash.MakeSeed()
 
 func (t *table[K]) add(k *K, more sum) {
 	i := t.rowFor(k)
-	t.heads[i].weight += more.total
+	t.heads[i].weight += more.atTask
 	t.rows[i].sum.add(more)
 }
 

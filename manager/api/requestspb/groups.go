@@ -31,10 +31,12 @@ func (g *Group) add(more *Group) {
 	g.Errors += more.Errors
 	g.Shed += more.Shed
 	g.Total += more.Total
+	g.AtTask += more.AtTask
+	g.ReachedTask += more.ReachedTask
 	g.Longest = max(g.Longest, more.Longest)
 }
 
-// Heaviest returns up to limit groups by their total time, followed by one without a key for all other requests.
+// Heaviest returns up to limit groups by their time at tasks and then their total time, followed by one without a key for all other requests.
 func (groups Groups) Heaviest(limit int) []*Group {
 	var list []*Group
 	other := &Group{}
@@ -46,7 +48,7 @@ func (groups Groups) Heaviest(limit int) []*Group {
 		}
 	}
 	slices.SortFunc(list, func(a, b *Group) int {
-		return cmp.Or(cmp.Compare(b.Total, a.Total), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(cmp.Compare(b.AtTask, a.AtTask), cmp.Compare(b.Total, a.Total), cmp.Compare(a.Key, b.Key))
 	})
 
 	kept := min(limit, len(list))

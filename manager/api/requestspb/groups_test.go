@@ -15,6 +15,11 @@ func TestHeaviestGroups(t *testing.T) {
 		added, want []*Group
 	}{
 		{name: "by total time", added: []*Group{one("a", 1), one("b", 5)}, want: []*Group{one("b", 5), one("a", 1)}},
+		{
+			name:  "the time at tasks goes before the wait",
+			added: []*Group{one("a", 9), {Key: "b", Requests: 1, Total: 2, AtTask: 2, ReachedTask: 1}},
+			want:  []*Group{{Key: "b", Requests: 1, Total: 2, AtTask: 2, ReachedTask: 1}, one("a", 9)},
+		},
 		{name: "a tie goes by the key", added: []*Group{one("b", 1), one("a", 1)}, want: []*Group{one("a", 1), one("b", 1)}},
 		{name: "an empty group", added: []*Group{{Key: "a"}}},
 		{

@@ -234,6 +234,7 @@ type Reply struct {
 	Position      *Position              `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`                                 // for the next query
 	Missed        bool                   `protobuf:"varint,5,opt,name=missed,proto3" json:"missed,omitempty"`                                    // requests behind the query's position may be left out
 	Full          bool                   `protobuf:"varint,6,opt,name=full,proto3" json:"full,omitempty"`                                        // the node has had no room for one of the services
+	HasTaskTimes  bool                   `protobuf:"varint,7,opt,name=has_task_times,json=hasTaskTimes,proto3" json:"has_task_times,omitempty"`  // older nodes leave at_task and reached_task of their groups empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -306,6 +307,13 @@ func (x *Reply) GetMissed() bool {
 func (x *Reply) GetFull() bool {
 	if x != nil {
 		return x.Full
+	}
+	return false
+}
+
+func (x *Reply) GetHasTaskTimes() bool {
+	if x != nil {
+		return x.HasTaskTimes
 	}
 	return false
 }
@@ -434,6 +442,8 @@ type Group struct {
 	Shed          uint64                 `protobuf:"varint,4,opt,name=shed,proto3" json:"shed,omitempty"`
 	Total         int64                  `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
 	Longest       int64                  `protobuf:"varint,6,opt,name=longest,proto3" json:"longest,omitempty"`
+	AtTask        int64                  `protobuf:"varint,7,opt,name=at_task,json=atTask,proto3" json:"at_task,omitempty"`                // the part of total that was spent at tasks
+	ReachedTask   uint64                 `protobuf:"varint,8,opt,name=reached_task,json=reachedTask,proto3" json:"reached_task,omitempty"` // the requests that at_task is of
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -510,6 +520,20 @@ func (x *Group) GetLongest() int64 {
 	return 0
 }
 
+func (x *Group) GetAtTask() int64 {
+	if x != nil {
+		return x.AtTask
+	}
+	return 0
+}
+
+func (x *Group) GetReachedTask() uint64 {
+	if x != nil {
+		return x.ReachedTask
+	}
+	return 0
+}
+
 var File_requests_proto protoreflect.FileDescriptor
 
 const file_requests_proto_rawDesc = "" +
@@ -529,14 +553,15 @@ const file_requests_proto_rawDesc = "" +
 	"\x05after\x18\b \x01(\v2\x1b.skein.requests.v1.PositionR\x05after\"8\n" +
 	"\bPosition\x12\x10\n" +
 	"\x03run\x18\x01 \x01(\rR\x03run\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xfa\x01\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xa0\x02\n" +
 	"\x05Reply\x123\n" +
 	"\arecords\x18\x01 \x03(\v2\x19.skein.requests.v1.RecordR\arecords\x120\n" +
 	"\x06groups\x18\x02 \x03(\v2\x18.skein.requests.v1.GroupR\x06groups\x12%\n" +
 	"\x0ecomplete_since\x18\x03 \x01(\x03R\rcompleteSince\x127\n" +
 	"\bposition\x18\x04 \x01(\v2\x1b.skein.requests.v1.PositionR\bposition\x12\x16\n" +
 	"\x06missed\x18\x05 \x01(\bR\x06missed\x12\x12\n" +
-	"\x04full\x18\x06 \x01(\bR\x04full\"\xf6\x01\n" +
+	"\x04full\x18\x06 \x01(\bR\x04full\x12$\n" +
+	"\x0ehas_task_times\x18\a \x01(\bR\fhasTaskTimes\"\xf6\x01\n" +
 	"\x06Record\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\x03R\x05ended\x12\x1a\n" +
 	"\bduration\x18\x02 \x01(\x03R\bduration\x12\x16\n" +
@@ -549,14 +574,16 @@ const file_requests_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\t \x01(\tR\tserviceId\x12\x17\n" +
 	"\atask_id\x18\n" +
-	" \x01(\tR\x06taskId\"\x91\x01\n" +
+	" \x01(\tR\x06taskId\"\xcd\x01\n" +
 	"\x05Group\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x16\n" +
 	"\x06errors\x18\x03 \x01(\x04R\x06errors\x12\x12\n" +
 	"\x04shed\x18\x04 \x01(\x04R\x04shed\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\x03R\x05total\x12\x18\n" +
-	"\alongest\x18\x06 \x01(\x03R\alongest*0\n" +
+	"\alongest\x18\x06 \x01(\x03R\alongest\x12\x17\n" +
+	"\aat_task\x18\a \x01(\x03R\x06atTask\x12!\n" +
+	"\freached_task\x18\b \x01(\x04R\vreachedTask*0\n" +
 	"\bGrouping\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aBY_PATH\x10\x01\x12\r\n" +

@@ -9,7 +9,7 @@ import "time"
 type Result struct {
 	// Requests are in order of time. Those before Since are the ones that a node still has, such as the last errors.
 	Requests []Request `json:",omitempty"`
-	// Sums are in order of total time, the largest first. The one without a key is last.
+	// Sums are in order of their time at tasks, the largest first. The one without a key is last.
 	Sums []Sum `json:",omitempty"`
 
 	// Since is the start of the period of which no request is left out.
@@ -59,4 +59,10 @@ type Sum struct {
 	Total   time.Duration
 	Mean    time.Duration
 	Longest time.Duration
+
+	// TotalAtTask is the part of Total that was spent at tasks, without the wait in the queue. An older node counts with its Total, and an
+	// older leader leaves the field out.
+	TotalAtTask *time.Duration `json:",omitempty"`
+	// MeanAtTask is the mean of that time among the requests that reached a task.
+	MeanAtTask *time.Duration `json:",omitempty"`
 }

@@ -66,7 +66,7 @@ func (m *merger) add(n *store.Node, reply *requestspb.Reply, err error) {
 	}
 
 	if m.query.wantsSums() {
-		m.addGroups(reply.Groups)
+		m.addGroups(reply)
 	} else {
 		m.addRecords(node, reply.Records)
 	}
@@ -76,9 +76,14 @@ func (m *merger) addProblem(node string, err error) {
 	m.result.Problems = append(m.result.Problems, fmt.Sprintf("node %s: %s", node, safeText(err.Error())))
 }
 
-func (m *merger) addGroups(groups []*requestspb.Group) {
+func (m *merger) addGroups(reply *requestspb.Reply) {
 	withOther := m.rowsOfANode + 1
-	for _, g := range groups[:min(len(groups), withOther)] {
+	for _, g := range reply.Groups[:min(len(reply.Groups), withOther)] {
+		// An older node knows only the total, which is right while nothing queues. With no time at all, its slow paths would come last.
+		if !reply.HasTaskTimes {
+			g.AtTask = g.Total
+			g.ReachedTask = g.Requests
+		}
 		m.groups.Add(safeText(g.Key), g)
 	}
 }
@@ -154,6 +159,7 @@ func (m *merger) finishSums() {
 
 	for _, g := range m.groups.Heaviest(maxSums) {
 		total := time.Duration(g.Total)
+		atTask := time.Duration(g.AtTask)
 		r.Sums = append(r.Sums, requestspb.Sum{
 			Key:      g.Key,
 			Requests: g.Requests,
@@ -162,6 +168,9 @@ func (m *merger) finishSums() {
 			Total:    total,
 			Mean:     total / time.Duration(max(g.Requests, 1)), // false counts may add up to 0
 			Longest:  time.Duration(g.Longest),
+
+			TotalAtTask: &atTask,
+			MeanAtTask:  new(atTask / time.Duration(max(g.ReachedTask, 1))),
 		})
 	}
 }
