@@ -60,7 +60,7 @@ func (r *Route) Gated() bool { return r.closedBy("password") || r.closedBy("allo
 // Routes are those of one stack.
 type Routes []*Route
 
-// RoutesOf returns the routes of some services.
+// RoutesOf returns the routes of some services. Clients keep gates too, so an option that they do not know must hide none.
 func RoutesOf(specs ...*swarm.ServiceSpec) (all Routes) {
 	for _, spec := range sortedByName(specs) {
 		labels := route.Number(RouteLabels(spec))
@@ -74,7 +74,7 @@ func RoutesOf(specs ...*swarm.ServiceSpec) (all Routes) {
 		}
 		delete(options, -1)
 		numbers := slices.Sorted(maps.Keys(options))
-		for i, r := range route.Of(labels) {
+		for i, r := range route.LenientOf(labels) {
 			own := options[numbers[i]]
 			for gate := range gateNouns {
 				if key := labels.LabelOf(numbers[i], gate); key != "" {
@@ -190,7 +190,8 @@ func WithRouteLabels(spec *swarm.ServiceSpec, labels map[string]string) *swarm.S
 	return &result
 }
 
-// sameRoutes reports whether two sets of labels declare the same routes, however they number and spell them.
+// sameRoutes reports whether two sets of labels declare the same routes, however they number and spell them. With an unknown option
+// they never do, since they may differ in it.
 func sameRoutes(a, b map[string]string) bool {
 	byAddress := func(labels map[string]string) map[string]route.Route {
 		routes := map[string]route.Route{}

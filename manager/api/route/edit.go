@@ -51,9 +51,9 @@ func (l Numbered) Free() (n int) {
 	return n
 }
 
-// Find returns the number of the route with the host and path of r, or -1.
+// Find returns the number of the route with the host and path of r, or -1. Unknown options hide no route.
 func (l Numbered) Find(r Route) int {
-	if i := slices.IndexFunc(Of(l), r.Same); i >= 0 {
+	if i := slices.IndexFunc(LenientOf(l), r.Same); i >= 0 {
 		return l.numbers()[i]
 	}
 	return -1

@@ -34,7 +34,7 @@ const (
 // IsLabel reports whether a label belongs to routes.
 func IsLabel(key string) bool { return key == Label || strings.HasPrefix(key, Label+".") }
 
-// Of returns the routes of a stored service; none if its labels are wrong.
+// Of returns the routes of a stored service; none if its labels are wrong. Clients use LenientOf.
 func Of(labels map[string]string) []Route {
 	routes, _ := Parse(labels)
 	return routes
@@ -42,12 +42,13 @@ func Of(labels map[string]string) []Route {
 
 // OfSpec is Of with a port in each route: its own, else the target of the only port that the service publishes, else 80.
 // A redirect has none.
-func OfSpec(spec *swarm.ServiceSpec) []Route {
+func OfSpec(spec *swarm.ServiceSpec) []Route { return withPorts(Of(spec.Labels), spec) }
+
+func withPorts(routes []Route, spec *swarm.ServiceSpec) []Route {
 	port := uint16(HTTPPort)
 	if e := spec.EndpointSpec; e != nil && len(e.Ports) == 1 {
 		port = uint16(e.Ports[0].TargetPort)
 	}
-	routes := Of(spec.Labels)
 	for i := range routes {
 		routes[i].Port = cmp.Or(routes[i].Port, port)
 		if routes[i].Redirect != "" {
@@ -58,7 +59,9 @@ func OfSpec(spec *swarm.ServiceSpec) []Route {
 }
 
 // Parse reads the routes in a service's labels: first those of the list, then the numbered ones. The error names the label.
-func Parse(labels map[string]string) ([]Route, error) {
+func Parse(labels map[string]string) ([]Route, error) { return parse(labels, refuseUnknown) }
+
+func parse(labels map[string]string, unknown unknownOptions) ([]Route, error) {
 	var keys []string
 	for key := range labels {
 		if IsLabel(key) && key != Label && key != Label+".host" {
@@ -86,7 +89,7 @@ func Parse(labels map[string]string) ([]Route, error) {
 	for _, key := range keys {
 		if n, _ := SplitLabel(key); n >= 0 {
 			numbered[n] = append(numbered[n], key)
-		} else if err := common.set(key, labels[key]); err != nil {
+		} else if err := common.set(key, labels[key], unknown); err != nil {
 			return nil, err
 		}
 	}
@@ -105,12 +108,12 @@ func Parse(labels map[string]string) ([]Route, error) {
 	for _, n := range slices.Sorted(maps.Keys(numbered)) {
 		r := common
 		for _, key := range numbered[n] {
-			if err := r.set(key, labels[key]); err != nil {
+			if err := r.set(key, labels[key], unknown); err != nil {
 				return nil, err
 			}
 		}
 		if r.Host == "" {
-			return nil, setting.Errorf(numbered[n][0], "the route has no host: add %s.%d.host", Label, n)
+			return nil, missingHost(n, numbered[n])
 		}
 		routes = append(routes, r)
 	}
@@ -126,6 +129,20 @@ func Parse(labels map[string]string) ([]Route, error) {
 		return nil, fmt.Errorf("label %s: %w", Label, err)
 	}
 	return routes, nil
+}
+
+// missingHost names an unknown option first, because that may be a misspelled "host".
+func missingHost(number int, labels []string) error {
+	for _, label := range labels {
+		if _, known := setting.Find(setting.Service, label); !known {
+			return unknownOption(label)
+		}
+	}
+	return setting.Errorf(labels[0], "the route has no host: add %s", Key(number, "host"))
+}
+
+func unknownOption(label string) error {
+	return setting.Errorf(label, "%s", setting.Explain(setting.Service, label))
 }
 
 // SplitLabel returns the number of the route that a label below Label is of, -1 if it is of all, and its option.
@@ -180,11 +197,15 @@ func checkTogether(routes []Route) error {
 	return checkAnyHost(routes)
 }
 
-func (r *Route) set(label, value string) error {
+func (r *Route) set(label, value string, unknown unknownOptions) error {
 	option, known := setting.Find(setting.Service, label)
-	if !known {
-		return setting.Errorf(label, "%s", setting.Explain(setting.Service, label))
+	if !known && unknown == skipUnknown {
+		return nil
 	}
+	if !known {
+		return unknownOption(label)
+	}
+
 	if err := r.setOption(option, value); err != nil {
 		return setting.BadValue(label, value, err)
 	}

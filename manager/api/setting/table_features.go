@@ -57,10 +57,10 @@ var (
 		Help: "How long a request waits for a ready task."})
 	RouteMaxConcurrency = add(routes, "max-concurrency", integer(0, noLimit), Setting{
 		Title: "concurrency limit", Default: "0", Level: 12,
-		Help: "How many requests each node may have open at one task. Further ones wait in a queue; 0: no limit."})
+		Help: "How many requests each node may have open at one task. A streamed page counts until it ends. Further requests wait in a queue; 0: no limit."})
 	RouteQueueTimeout = add(routes, "queue-timeout", duration(0, noLimit), Setting{
 		Title: "wait in the queue", Default: "5s", Level: 12,
-		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503."})
+		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503; 0: it gets 503 at once."})
 	RouteBufferUploads = add(routes, "buffer-uploads", boolean().storingTrueAndFalse(), Setting{
 		Title: "upload buffering", Default: "off", Level: 12,
 		Help: "The node reads the whole body of a request before a task gets it."})
@@ -144,7 +144,7 @@ var (
 		Help:  "Requests a second for each replica."})
 	AutoscaleConcurrency = add(autoscale, "concurrency", positive(), Setting{
 		Title: "concurrency target",
-		Help:  "Open requests for each replica. WebSockets count only on routes without max-concurrency."})
+		Help:  "Open requests for each replica, including streamed responses. WebSockets and event streams count only on routes without max-concurrency."})
 	AutoscaleLatency = add(autoscale, "latency", duration(time.Millisecond, time.Hour), Setting{
 		Title: "latency target",
 		Help:  "The 95th percentile of the time to a response's header."})

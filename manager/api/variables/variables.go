@@ -245,7 +245,7 @@ func (a App) ownCode() map[string]bool {
 		if slices.Contains(a.Source.Built, name) {
 			built[imageName(spec)] = true
 		}
-		if len(route.Of(spec.Labels)) > 0 {
+		if len(route.LenientOf(spec.Labels)) > 0 {
 			routed[imageName(spec)] = true
 		}
 	}
