@@ -34,6 +34,9 @@ type Rates struct {
 	Responses float64 // below status 500, to clients that were still there
 	// LimitedArrivals came by routes with max-concurrency. Completed ones got a response from a task, and Unplaced ones reached none.
 	LimitedArrivals, Completed, Unplaced float64 `json:",omitempty"`
+	// Demand is the work that those routes were asked for, as a multiple of the work that was completed. It includes the rest of the
+	// pages whose visitors were refused.
+	Demand float64 `json:",omitempty"`
 }
 
 // Service is the judgement of one.

@@ -17,6 +17,8 @@ type Scaling struct {
 	Signals           []Signal
 	Reason            string    // why it has this number of replicas
 	Changed           time.Time `json:",omitzero"`
+	// Ceiling is the number beyond which replicas have lately brought no more responses; 0 if none is known.
+	Ceiling int `json:",omitempty"`
 }
 
 // Signal compares one measurement with its target.
