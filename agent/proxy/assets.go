@@ -105,7 +105,7 @@ func (to *target) assetSources(version uint64, window time.Duration, trial trial
 
 // retryMissingAsset follows a response that lacks the asset, and reports whether another version was asked. If that has the file, its
 // response replaces the first. After true, the caller must not count the attempt.
-func (x *exchange) retryMissingAsset(out *http.Request, began time.Time) bool {
+func (x *exchange) retryMissingAsset(out *http.Request) bool {
 	to := x.proxy.table.Load().find(x.host, x.in.URL.Path) // The tasks may have changed during the first attempt.
 	if to == nil || to.Path != x.to.Path || to.service.record.ServiceId != x.to.service.record.ServiceId {
 		return false
@@ -119,8 +119,7 @@ func (x *exchange) retryMissingAsset(out *http.Request, began time.Time) bool {
 		x.missedAsset = true
 	} else {
 		// The HTML may be a real page, such as /packages/chart.js. If only its failures counted, its version would look broken.
-		x.judgeTask(began, nil)
-		x.count(x.backend.revision, began, x.answer.StatusCode)
+		x.attempt.countHeader(x.answer)
 
 		// A 304 has no type, so it would not show whether the other version has a file or HTML too.
 		out = out.Clone(out.Context())
@@ -131,7 +130,7 @@ func (x *exchange) retryMissingAsset(out *http.Request, began time.Time) bool {
 	if b, response := x.fetchAsset(out, sources); response != nil {
 		x.missedAsset = true
 		x.answer.Body.Close()
-		x.vacate()
+		x.endAttempt()
 		x.backend.release()
 		x.backend, x.answer = b, response
 	}

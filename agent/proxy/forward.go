@@ -68,7 +68,7 @@ type exchange struct {
 	buffered *spool.Body    // nil: the body is streamed
 	backend  *backend       // tried last
 	movesTo  *backend       // for the next requests of a sticky client that backend has failed; nil: it stays
-	occupies bool           // it counts as an open request of backend
+	attempt  *attempt       // nil: none is open, as for an asset from another version
 	answer   *http.Response // of backend
 	err      error          // why there is none
 	cancel   func()         // ends the request to the task
@@ -81,8 +81,6 @@ type exchange struct {
 	queuedAt  time.Time     // when it began to wait
 	queuedFor time.Duration // in all
 	hasWaited bool          // it found no free place at first
-	place     *queue.Place  // for the next attempt
-	abandoned *placedCall   // the attempt whose client has left
 }
 
 func (x *exchange) forward() {
@@ -213,17 +211,20 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			continue
 		}
 		wait.end()
+		var place *queue.Place
 		if to.MaxConcurrency > 0 {
-			placed, refused := x.awaitPlace(x.newTicket(b, session, tried), wait.since)
+			ticket := x.newTicket(b, session, tried)
+			var refused error
+			place, refused = x.awaitPlace(ticket, wait.since)
 			if refused != nil {
 				return nil, refused
 			}
-			if placed == nil {
+			if place == nil {
 				continue
 			}
-			b = placed
+			b = ticket.chosen
 		}
-		if err = x.attempt(out, b, !wait.since.IsZero()); err == nil {
+		if err = x.try(out, b, place, !wait.since.IsZero()); err == nil {
 			if !x.missedAsset {
 				x.keepSession(session)
 			}
@@ -251,7 +252,9 @@ func (x *exchange) deliver() *http.Response {
 		compress(x.in, x.answer)
 	}
 	if x.endless() {
-		x.vacate() // a stream is mostly idle, and says nothing of how busy its task is
+		if x.attempt != nil {
+			x.attempt.vacate() // a stream is mostly idle, and says nothing of how busy its task is
+		}
 		end := x.cancel
 		if x.awaitsGRPCStatus() {
 			end = x.followGRPCStream()
@@ -266,53 +269,6 @@ func (x *exchange) transport(out *http.Request, b *backend) http.RoundTripper {
 		return b.transportHTTP2()
 	}
 	return b.http1
-}
-
-// attempt sends the request to one task, and counts the outcome for its revision.
-func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error) {
-	x.backend, out.URL.Host, out.Trailer = b, b.host, x.in.Trailer // a clone of the trailer would stay empty
-	began, traffic := time.Now(), x.to.service.traffic
-	x.movesTo = nil
-	x.occupy()
-	x.answer, err = x.send(out, b)
-	if err == nil && x.wantsAsset() && lacksAsset(x.answer) && x.retryMissingAsset(out, began) {
-		return nil
-	}
-	x.judgeTask(began, err)
-	if err != nil {
-		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) && !errors.Is(err, errSlow) {
-			status := x.refusal(err).status
-			if x.unwantedGRPC() {
-				status = http.StatusBadRequest
-			}
-			if x.refusal(err) != errNotBuffered { // this node's disk has failed
-				x.count(b.revision, began, status)
-			}
-		}
-		x.awaitAbandoned()
-		x.vacate()
-		return err
-	}
-	x.count(b.revision, began, x.answer.StatusCode)
-	if x.grpc {
-		traffic.grpc.Store(true)
-	}
-	return nil
-}
-
-func (x *exchange) occupy() {
-	x.occupies = true
-	x.backend.open.Add(1)
-	if !x.isTest() {
-		x.backend.record.useTry()
-	}
-}
-
-func (x *exchange) vacate() {
-	if x.occupies {
-		x.occupies = false
-		x.backend.open.Add(-1)
-	}
 }
 
 // isTest reports whether the request comes from "skein why" or from a deploy.
@@ -408,10 +364,10 @@ func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 }
 
 func (x *exchange) finish() {
-	if x.occupies && x.backend.retired.Load() {
+	if x.attempt != nil && x.attempt.isOpen && x.backend.retired.Load() {
 		x.to.service.lastDrainingPage.setNow()
 	}
-	x.vacate()
+	x.endAttempt()
 	if x.body != nil {
 		x.body.detach()
 	}
@@ -423,10 +379,5 @@ func (x *exchange) finish() {
 	}
 	if x.backend != nil {
 		x.backend.release()
-	}
-	if a := x.answer; x.grpc && a != nil && a.StatusCode == http.StatusOK {
-		if blamesServer(cmp.Or(a.Trailer.Get("Grpc-Status"), a.Header.Get("Grpc-Status"))) {
-			x.to.service.traffic.countLateError(x.backend.revision)
-		}
 	}
 }

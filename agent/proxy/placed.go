@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"sync"
 	"time"
+
+	"skein/agent/proxy/queue"
 )
 
 // This file has a request's time at a task, on a route with max-concurrency. Most servers go on working for a client that has left. If
@@ -13,109 +16,122 @@ import (
 // longestPlace frees the place of a request whose route has no timeout.
 const longestPlace = time.Minute
 
-// placedCall is a request that its client cannot cancel before the header of the response.
+// placedCall is a request that its client cannot cancel while it has its place.
 type placedCall struct {
-	cancel func()
-	// overdue is closed when the place was freed without a response.
-	overdue chan struct{}
+	task    *backend
+	traffic *traffic // nil: the request is a test
+	began   time.Time
+	overdue *time.Timer
 
-	done     chan struct{} // closed when these two are set, and the place is free
+	mu    sync.Mutex
+	place *queue.Place  // nil once it is free
+	freed chan struct{} // closed then
+
+	done     chan struct{} // closed when these two are set
 	response *http.Response
 	err      error
+
+	isAbandoned bool // the client has left before that
 }
 
-// send returns when the task has responded or the client has left. After an error, the caller calls awaitAbandoned.
-func (x *exchange) send(out *http.Request, b *backend) (*http.Response, error) {
-	if x.place == nil {
-		return x.transport(out, b).RoundTrip(out)
-	}
+func (a *attempt) sendPlaced(out *http.Request, place *queue.Place) (*http.Response, error) {
+	x := a.x
+	call := a.startPlaced(out, place)
+	a.placed = call
 
-	began := time.Now()
-	call := x.startPlaced(out, b)
 	select {
 	case <-call.done:
 	case <-out.Context().Done():
-		b.places.unanswered.CompareAndSwap(nil, &began)
+		call.isAbandoned = true
+		a.task.places.unanswered.CompareAndSwap(nil, new(a.began))
 		if x.queuedFor > x.to.QueueTimeout {
 			x.to.service.traffic.backlog.giveUp()
 		}
-		x.abandoned = call
 		return nil, errClientGone
 	}
 
-	context.AfterFunc(out.Context(), call.cancel)
 	if call.err != nil && x.refusal(call.err) == errLate {
-		b.places.unanswered.CompareAndSwap(nil, &began)
+		a.task.places.unanswered.CompareAndSwap(nil, new(a.began))
 	}
 	return call.response, call.err
 }
 
-// startPlaced hands the request's place over to a call.
-func (x *exchange) startPlaced(out *http.Request, b *backend) *placedCall {
+func (a *attempt) startPlaced(out *http.Request, place *queue.Place) *placedCall {
+	x := a.x
+	call := &placedCall{task: a.task, began: a.began, place: place, freed: make(chan struct{}), done: make(chan struct{})}
+	if !x.isTest() {
+		call.traffic = x.to.service.traffic
+	}
+
+	// The transport's timeout begins at the end of the request's body, which never comes if the task does not read.
+	call.overdue = time.AfterFunc(cmp.Or(a.task.timeout, x.proxy.longestPlace), call.free)
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(out.Context()))
-	call := &placedCall{cancel: cancel, overdue: make(chan struct{}), done: make(chan struct{})}
+	context.AfterFunc(out.Context(), func() {
+		call.awaitFreeOrDrain(x.proxy)
+		cancel()
+	})
 
-	place := x.place
-	x.place = nil
-
-	go func() {
-		defer close(call.done)
-		defer place.Free()
-
-		// The transport's timeout begins at the end of the body, which never comes if the task does not read.
-		if b.timeout == 0 || out.Body != nil {
-			overdue := time.AfterFunc(cmp.Or(b.timeout, x.proxy.longestPlace), func() {
-				place.Free()
-				close(call.overdue)
-			})
-			defer overdue.Stop()
-		}
-
-		began := time.Now()
-		call.response, call.err = x.transport(out, b).RoundTrip(out.WithContext(ctx))
-		if call.err != nil {
-			return
-		}
-
-		b.places.unanswered.Store(nil)
-		if !x.isTest() {
-			x.to.service.traffic.countCompleted(b.revision, time.Since(began))
-		}
-	}()
+	go call.run(x.transport(out, a.task), out.WithContext(ctx))
 	return call
 }
 
-// awaitAbandoned keeps the handler until a call without a client has ended, since that may still read the request's body.
-func (x *exchange) awaitAbandoned() {
-	call := x.abandoned
-	if call == nil {
+func (c *placedCall) run(transport http.RoundTripper, out *http.Request) {
+	defer close(c.done)
+
+	c.response, c.err = transport.RoundTrip(out)
+	if c.err != nil {
+		c.free()
 		return
 	}
-	x.abandoned = nil
+	c.task.places.unanswered.Store(nil)
 
-	x.awaitResponseOrDrain(call)
-	call.cancel()
-	<-call.done
+	c.countCompleted()
+	c.free()
+}
 
-	if call.err == nil {
-		call.response.Body.Close()
+func (c *placedCall) countCompleted() {
+	if c.traffic != nil {
+		c.traffic.countCompleted(c.task.revision, time.Since(c.began))
 	}
 }
 
-// awaitResponseOrDrain does not keep a task from stopping: its node waits for every open request.
-func (x *exchange) awaitResponseOrDrain(call *placedCall) {
+// free passes the place on, unless that has happened. The request goes on for as long as its client stays.
+func (c *placedCall) free() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.place == nil {
+		return
+	}
+
+	c.place.Free()
+	c.place = nil
+	close(c.freed)
+}
+
+// awaitFreeOrDrain does not keep a task from stopping: its node waits for every open request.
+func (c *placedCall) awaitFreeOrDrain(p *Proxy) {
 	for {
-		table := x.proxy.table.Load()
-		if x.backend.retired.Load() {
+		table := p.table.Load()
+		if c.task.retired.Load() {
 			return
 		}
 
 		select {
 		case <-table.replaced:
-		case <-call.done:
-			return
-		case <-call.overdue:
+		case <-c.freed:
 			return
 		}
 	}
+}
+
+// end keeps the handler until a call without a client has ended, since that may still read the request's body.
+func (c *placedCall) end() {
+	<-c.done
+	if c.isAbandoned && c.err == nil {
+		c.response.Body.Close()
+	}
+
+	c.overdue.Stop()
+	c.free()
 }

@@ -30,8 +30,8 @@ const (
 
 var errOverloaded = &refusal{http.StatusServiceUnavailable, "the service is overloaded: try again in a moment"}
 
-// awaitPlace returns the task at which the request now has a place. It returns neither a task nor an error if the request has to draw again.
-func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*backend, error) {
+// awaitPlace returns a place at the task that the ticket has chosen. It returns neither a place nor an error if the request has to draw again.
+func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, error) {
 	traffic := x.to.service.traffic
 	now := time.Now()
 	x.queuedAt = cmp.Or(x.queuedAt, heldSince, now)
@@ -50,10 +50,9 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*backend, error) 
 
 	hasLeft := x.in.Context().Err() != nil || err == nil && place.WasAwaited && x.clientHasClosed()
 	if err == nil && !hasLeft {
-		x.place = place
 		x.hasWaited = x.hasWaited || place.WasAwaited
 		x.to = t.to
-		return t.chosen, nil
+		return place, nil
 	}
 
 	place.Free()

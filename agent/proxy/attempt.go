@@ -1,0 +1,124 @@
+package proxy
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"time"
+
+	"skein/agent/proxy/queue"
+)
+
+// attempt is one request at one task. It owns what the request holds there, and what is counted of it. Only the handler's goroutine
+// uses it.
+type attempt struct {
+	x     *exchange
+	task  *backend
+	began time.Time
+
+	isOpen   bool           // it counts in task.open
+	placed   *placedCall    // nil: the route has no max-concurrency
+	response *http.Response // nil until its header has been counted
+}
+
+// try sends the request to one task. The place is nil on a route without a limit. After a success, the attempt lasts until x.finish.
+func (x *exchange) try(out *http.Request, b *backend, place *queue.Place, wasHeld bool) (err error) {
+	out.URL.Host = b.host
+	out.Trailer = x.in.Trailer // a clone of the trailer would stay empty
+
+	a := x.beginAttempt(b)
+	x.answer, err = a.send(out, place)
+	if err != nil {
+		a.countFailure(err, wasHeld)
+		x.endAttempt()
+		return err
+	}
+
+	if x.wantsAsset() && lacksAsset(x.answer) && x.retryMissingAsset(out) {
+		return nil
+	}
+	a.countHeader(x.answer)
+	return nil
+}
+
+func (x *exchange) beginAttempt(b *backend) *attempt {
+	x.attempt = &attempt{x: x, task: b, began: time.Now(), isOpen: true}
+	x.backend = b
+	x.movesTo = nil
+
+	b.open.Add(1)
+	if !x.isTest() {
+		b.record.useTry()
+	}
+	return x.attempt
+}
+
+// endAttempt does nothing if there is none.
+func (x *exchange) endAttempt() {
+	if x.attempt != nil {
+		x.attempt.end()
+		x.attempt = nil
+	}
+}
+
+// send returns when the task has sent a header, or the client has left.
+func (a *attempt) send(out *http.Request, place *queue.Place) (*http.Response, error) {
+	if place == nil {
+		return a.x.transport(out, a.task).RoundTrip(out)
+	}
+	return a.sendPlaced(out, place)
+}
+
+// countHeader records the status and the latency, for the task's ejection and for its revision.
+func (a *attempt) countHeader(response *http.Response) {
+	a.response = response
+	a.x.judgeTask(a.began, nil)
+	a.x.count(a.task.revision, a.began, response.StatusCode)
+
+	if a.x.grpc {
+		a.x.to.service.traffic.grpc.Store(true)
+	}
+}
+
+// countFailure is countHeader for an attempt that got none.
+func (a *attempt) countFailure(err error, wasHeld bool) {
+	x := a.x
+	x.judgeTask(a.began, err)
+
+	mayConnectLater := wasHeld || a.task.starting(startGrace) || errors.Is(err, errSlow)
+	switch refusal := x.refusal(err); {
+	case errors.Is(err, errConnect) && mayConnectLater:
+	case refusal == errNotBuffered: // this node's disk has failed
+	case x.unwantedGRPC():
+		x.count(a.task.revision, a.began, http.StatusBadRequest)
+	default:
+		x.count(a.task.revision, a.began, refusal.status)
+	}
+}
+
+// vacate takes the attempt out of the task's open requests.
+func (a *attempt) vacate() {
+	if a.isOpen {
+		a.isOpen = false
+		a.task.open.Add(-1)
+	}
+}
+
+// end gives up all that the attempt holds, and counts what only its end shows.
+func (a *attempt) end() {
+	if a.placed != nil {
+		a.placed.end()
+	}
+	a.vacate()
+
+	if a.hasFailedGRPC() {
+		a.x.to.service.traffic.countLateError(a.task.revision)
+	}
+}
+
+func (a *attempt) hasFailedGRPC() bool {
+	if !a.x.grpc || a.response == nil || a.response.StatusCode != http.StatusOK {
+		return false
+	}
+	return blamesServer(cmp.Or(a.response.Trailer.Get("Grpc-Status"), a.response.Header.Get("Grpc-Status")))
+}
