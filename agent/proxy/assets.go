@@ -61,8 +61,7 @@ func lacksAsset(response *http.Response) bool {
 	case http.StatusNotFound:
 		return true
 	case http.StatusOK, http.StatusPartialContent:
-		mediaType, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
-		return strings.EqualFold(strings.TrimSpace(mediaType), "text/html")
+		return hasMediaType(response, "text/html")
 	}
 	return false
 }

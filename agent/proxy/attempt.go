@@ -19,6 +19,9 @@ type attempt struct {
 	isOpen   bool           // it counts in task.open
 	placed   *placedCall    // nil: the route has no max-concurrency
 	response *http.Response // nil until its header has been counted
+
+	body       taskBody
+	isOpenBody bool // it counts in traffic.openBodies
 }
 
 // try sends the request to one task. The place is nil on a route without a limit. After a success, the attempt lasts until x.finish.
@@ -111,8 +114,32 @@ func (a *attempt) end() {
 	}
 	a.vacate()
 
-	if a.hasFailedGRPC() {
-		a.x.to.service.traffic.countLateError(a.task.revision)
+	traffic := a.x.to.service.traffic
+	if a.isOpenBody {
+		traffic.openBodies.Add(-1)
+	}
+
+	switch {
+	case a.hasFailedGRPC():
+		traffic.countLateError(a.task.revision)
+	case a.body.brokeOff:
+		a.countBrokenBody()
+	}
+}
+
+func (a *attempt) countBrokenBody() {
+	x := a.x
+	x.brokeOff = true
+
+	if x.isTest() {
+		// Without the header, its sender would take the broken connection for a fault of this node.
+		_ = http.NewResponseController(&x.response).Flush()
+		return
+	}
+
+	countedAsSuccess := a.response != nil && a.response.StatusCode < http.StatusInternalServerError
+	if countedAsSuccess {
+		x.to.service.traffic.countBrokenBody(a.task.revision, a.response.StatusCode, x.in.URL.Path)
 	}
 }
 

@@ -76,6 +76,7 @@ type exchange struct {
 
 	grpcStream  *grpcStream // nil: the response is none
 	missedAsset bool        // the client's task lacked it, and another version was asked; such a request sets no cookie
+	brokeOff    bool        // the task has sent only a part of the response's body
 
 	// On a route with max-concurrency.
 	queuedAt  time.Time     // when it began to wait
@@ -247,14 +248,18 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 
 // deliver prepares the task's response for the client.
 func (x *exchange) deliver() *http.Response {
+	if body, ok := x.answer.Body.(*directBody); ok && x.answer.ContentLength <= int64(body.conn.r.Buffered()) {
+		x.reverse.FlushInterval = 0 // all of it is here, and a timer is costly; one of unknown length is flushed in any case
+	}
+	if x.attempt != nil {
+		x.attempt.followBody(x.answer)
+	}
+
 	x.fitAnswer()
 	if x.to.Compress {
 		compress(x.in, x.answer)
 	}
 	if x.endless() {
-		if x.attempt != nil {
-			x.attempt.vacate() // a stream is mostly idle, and says nothing of how busy its task is
-		}
 		end := x.cancel
 		if x.awaitsGRPCStatus() {
 			end = x.followGRPCStream()
@@ -285,9 +290,6 @@ func (x *exchange) count(revision uint64, began time.Time, status int) {
 // fitAnswer keeps what httputil or the server would change.
 func (x *exchange) fitAnswer() {
 	a := x.answer
-	if body, ok := a.Body.(*directBody); ok && a.ContentLength <= int64(body.conn.r.Buffered()) {
-		x.reverse.FlushInterval = 0 // all of it is here, and a timer is costly; one of unknown length is flushed in any case
-	}
 	if a.Header["Content-Type"] == nil {
 		x.response.Header()["Content-Type"] = nil // or the server would guess one
 	}

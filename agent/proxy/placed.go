@@ -26,6 +26,8 @@ type placedCall struct {
 	mu    sync.Mutex
 	place *queue.Place  // nil once it is free
 	freed chan struct{} // closed then
+	// isPage is set with the header of a streamed page, which is completed only as its place is freed.
+	isPage bool
 
 	done     chan struct{} // closed when these two are set
 	response *http.Response
@@ -64,6 +66,7 @@ func (a *attempt) startPlaced(out *http.Request, place *queue.Place) *placedCall
 	}
 
 	// The transport's timeout begins at the end of the request's body, which never comes if the task does not read.
+	// It does not cover the body of a page either.
 	call.overdue = time.AfterFunc(cmp.Or(a.task.timeout, x.proxy.longestPlace), call.free)
 
 	ctx, cancel := context.WithCancel(context.WithoutCancel(out.Context()))
@@ -86,8 +89,20 @@ func (c *placedCall) run(transport http.RoundTripper, out *http.Request) {
 	}
 	c.task.places.unanswered.Store(nil)
 
+	if isStreamedPage(out.Method, c.response) && c.keepForPage() {
+		return
+	}
 	c.countCompleted()
 	c.free()
+}
+
+// keepForPage reports whether the call still has its place.
+func (c *placedCall) keepForPage() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.isPage = c.place != nil
+	return c.isPage
 }
 
 func (c *placedCall) countCompleted() {
@@ -104,6 +119,9 @@ func (c *placedCall) free() {
 		return
 	}
 
+	if c.isPage {
+		c.countCompleted()
+	}
 	c.place.Free()
 	c.place = nil
 	close(c.freed)
@@ -129,6 +147,9 @@ func (c *placedCall) awaitFreeOrDrain(p *Proxy) {
 func (c *placedCall) end() {
 	<-c.done
 	if c.isAbandoned && c.err == nil {
+		if c.isPage {
+			discardPage(c.response.Body)
+		}
 		c.response.Body.Close()
 	}
 

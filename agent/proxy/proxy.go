@@ -63,6 +63,7 @@ type Proxy struct {
 	builder   *builder
 
 	longestPlace time.Duration // shorter in tests
+	maxBlocked   time.Duration // longer in tests
 	crashNotice  time.Duration
 }
 
@@ -70,6 +71,7 @@ type Proxy struct {
 func New(cfg Config) *Proxy {
 	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger), passwords: password.NewChecker()}
 	p.longestPlace = longestPlace
+	p.maxBlocked = maxBlocked
 	p.crashNotice = crashNotice
 	p.recent = recent.NewStore()
 	p.page = newPageTransport(cfg.DialPage)

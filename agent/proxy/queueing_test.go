@@ -47,7 +47,10 @@ func (r *busyRig) addTask(id string, revision uint64) {
 			req.Context().Value(http.ServerContextKey).(*http.Server).Close()
 			return
 		}
-		if req.URL.Path == "/stream" {
+		if req.URL.Path == "/page" {
+			w.Header().Set("Content-Type", "text/html")
+		}
+		if req.URL.Path == "/stream" || req.URL.Path == "/page" {
 			_ = http.NewResponseController(w).Flush()
 		}
 		if req.URL.Path != "/" {

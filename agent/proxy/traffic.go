@@ -20,6 +20,7 @@ type traffic struct {
 	backlog         backlog
 	limitedArrivals atomic.Uint64
 	limitedInFlight atomic.Int64
+	openBodies      atomic.Int64
 
 	mu        sync.Mutex
 	revisions map[uint64]*route.Counters
@@ -40,6 +41,17 @@ func (t *traffic) countLateError(revision uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.of(revision).Errors++
+}
+
+// countBrokenBody is countLateError with an example.
+func (t *traffic) countBrokenBody(revision uint64, status int, path string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.of(revision).Errors++
+	if len(t.failures) < route.MaxFailures {
+		t.failures = append(t.failures, route.Failure{Revision: revision, Path: route.PathPattern(path), Status: status, BrokeOff: true})
+	}
 }
 
 func (t *traffic) countArrival(isLimited bool) {
@@ -86,6 +98,7 @@ func (t *traffic) take() (r route.ServiceReport, busy bool) {
 	r.InFlight, r.Held = int(t.inFlight.Load()), int(t.held.Load())
 	r.Queued, r.Occupied = t.queue.Len()
 	r.LimitedInFlight = int(t.limitedInFlight.Load())
+	r.OpenBodies = int(t.openBodies.Load())
 	r.Arrivals = t.arrivals.Swap(0)
 	r.LimitedArrivals = t.limitedArrivals.Swap(0)
 	if r.InFlight+r.Held+len(t.revisions) == 0 && r.Arrivals == 0 {
