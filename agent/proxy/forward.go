@@ -79,6 +79,7 @@ type exchange struct {
 	brokeOff    bool        // the task has sent only a part of the response's body
 
 	// On a route with max-concurrency.
+	lane      route.Lane
 	queuedAt  time.Time     // when it began to wait
 	queuedFor time.Duration // in all
 	hasWaited bool          // it found no free place at first
@@ -89,7 +90,9 @@ func (x *exchange) forward() {
 	traffic.inFlight.Add(1)
 	defer traffic.inFlight.Add(-1)
 	isLimited := x.to.MaxConcurrency > 0
+	x.lane = route.LaneOther // also if the route gets its limit while the request is held
 	if isLimited {
+		x.lane = laneOf(x.in, x.client.hostName())
 		traffic.limitedInFlight.Add(1)
 		defer traffic.limitedInFlight.Add(-1)
 	}
@@ -98,7 +101,7 @@ func (x *exchange) forward() {
 	kind := x.in.Header.Get("Content-Type")
 	x.grpc = x.in.ProtoMajor == 2 && strings.HasPrefix(kind, "application/grpc") && !strings.HasPrefix(kind, "application/grpc-web")
 	if !x.isTest() {
-		traffic.countArrival(isLimited)
+		traffic.countArrival(isLimited, x.lane)
 	}
 	// After a switch to HTTP/2, further requests on the connection would pass no route. Nor can a connection switch in the middle of a body.
 	if strings.Contains(strings.ToLower(x.in.Header.Get("Upgrade")), "h2") || x.in.ContentLength != 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/agent/proxy/queue"
+	"skein/manager/api/route"
 )
 
 // This file has a request's time at a task, on a route with max-concurrency. Most servers go on working for a client that has left. If
@@ -20,6 +21,7 @@ const longestPlace = time.Minute
 type placedCall struct {
 	task    *backend
 	traffic *traffic // nil: the request is a test
+	lane    route.Lane
 	began   time.Time
 	overdue *time.Timer
 
@@ -60,7 +62,7 @@ func (a *attempt) sendPlaced(out *http.Request, place *queue.Place) (*http.Respo
 
 func (a *attempt) startPlaced(out *http.Request, place *queue.Place) *placedCall {
 	x := a.x
-	call := &placedCall{task: a.task, began: a.began, place: place, freed: make(chan struct{}), done: make(chan struct{})}
+	call := &placedCall{task: a.task, lane: x.lane, began: a.began, place: place, freed: make(chan struct{}), done: make(chan struct{})}
 	if !x.isTest() {
 		call.traffic = x.to.service.traffic
 	}
@@ -107,7 +109,7 @@ func (c *placedCall) keepForPage() bool {
 
 func (c *placedCall) countCompleted() {
 	if c.traffic != nil {
-		c.traffic.countCompleted(c.task.revision, time.Since(c.began))
+		c.traffic.countCompleted(c.task.revision, c.lane, time.Since(c.began))
 	}
 }
 

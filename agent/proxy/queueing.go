@@ -42,7 +42,8 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, err
 		patience = max(patience, testPatience)
 	}
 
-	place, err := traffic.queue.Enter(x.in.Context(), queue.Request{Choose: t.choose, Kind: t.kind(), Arrived: x.queuedAt, Deadline: now.Add(patience)})
+	request := queue.Request{Choose: t.choose, Kind: t.kind(), Lane: x.lane, Arrived: x.queuedAt, Deadline: now.Add(patience)}
+	place, err := traffic.queue.Enter(x.in.Context(), request)
 	x.queuedFor += time.Since(now)
 	if errors.Is(err, queue.ErrNoTask) {
 		return nil, nil
@@ -57,7 +58,7 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, err
 
 	place.Free()
 	if !t.isTest {
-		traffic.countUnplaced(t.drawn.revision, hasLeft)
+		traffic.countUnplaced(t.drawn.revision, x.lane, hasLeft)
 	}
 	if hasLeft {
 		return nil, errClientGone

@@ -18,13 +18,13 @@ type traffic struct {
 	// Of routes with max-concurrency.
 	queue           queue.Queue
 	backlog         backlog
-	limitedArrivals atomic.Uint64
 	limitedInFlight atomic.Int64
 	openBodies      atomic.Int64
 
 	mu        sync.Mutex
 	revisions map[uint64]*route.Counters
 	failures  []route.Failure
+	lanes     route.Lanes
 }
 
 func (t *traffic) count(revision uint64, latency time.Duration, status int, path string, frontPage bool) {
@@ -54,18 +54,23 @@ func (t *traffic) countBrokenBody(revision uint64, status int, path string) {
 	}
 }
 
-func (t *traffic) countArrival(isLimited bool) {
+func (t *traffic) countArrival(isLimited bool, lane route.Lane) {
 	t.arrivals.Add(1)
-	if isLimited {
-		t.limitedArrivals.Add(1)
+	if !isLimited {
+		return
 	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lanes[lane].Arrivals++
 }
 
 // countUnplaced is for a request that has waited in vain for the revision that it drew.
-func (t *traffic) countUnplaced(revision uint64, hasLeft bool) {
+func (t *traffic) countUnplaced(revision uint64, lane route.Lane, hasLeft bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	t.lanes[lane].Unplaced++
 	if hasLeft {
 		t.of(revision).LeftQueue++
 	} else {
@@ -73,12 +78,15 @@ func (t *traffic) countUnplaced(revision uint64, hasLeft bool) {
 	}
 }
 
-func (t *traffic) countCompleted(revision uint64, atTask time.Duration) {
+func (t *traffic) countCompleted(revision uint64, lane route.Lane, atTask time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	t.of(revision).Completed++
 	t.of(revision).TaskMicros += uint64(atTask.Microseconds())
+
+	t.lanes[lane].Completed++
+	t.lanes[lane].TaskMicros += uint64(atTask.Microseconds())
 }
 
 func (t *traffic) of(revision uint64) *route.Counters {
@@ -100,7 +108,13 @@ func (t *traffic) take() (r route.ServiceReport, busy bool) {
 	r.LimitedInFlight = int(t.limitedInFlight.Load())
 	r.OpenBodies = int(t.openBodies.Load())
 	r.Arrivals = t.arrivals.Swap(0)
-	r.LimitedArrivals = t.limitedArrivals.Swap(0)
+
+	r.Lanes = t.lanes
+	t.lanes = route.Lanes{}
+	for _, lane := range r.Lanes {
+		r.LimitedArrivals += lane.Arrivals
+	}
+
 	if r.InFlight+r.Held+len(t.revisions) == 0 && r.Arrivals == 0 {
 		return r, false
 	}

@@ -1,6 +1,6 @@
-// Package queue lets requests wait for a place at a task, the oldest first.
+// Package queue lets requests wait for a place at a task. Lanes share the time of the places, and within a lane the oldest goes first.
 //
-// It knows neither HTTP nor routes. Each request brings a function that chooses among the tasks, and the queue calls that whenever the
+// It knows no HTTP. Each request brings a function that chooses among the tasks, and the queue calls that whenever the
 // answer may have changed. A freed place goes straight to a waiting request, so a newcomer cannot take it first.
 package queue
 
@@ -11,9 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"skein/manager/api/route"
 )
 
-// MaxWaiting bounds the requests in one queue.
+// MaxWaiting bounds the requests in one lane. Under a common bound, newcomers would leave no room for the requests of admitted pages.
 const MaxWaiting = 1024
 
 // The reasons why a request gets no place, beside the end of its context.
@@ -34,20 +36,21 @@ type Request struct {
 	// Choose returns a task that has room. If there is none, it says whether there is a task to wait for. It is called under the queue's
 	// lock, also by other goroutines, but never after Enter has returned.
 	Choose func() (task *Task, mayWait bool)
-	// Kind is comparable, and equal for requests that would choose alike. Only the oldest of them is asked.
+	// Kind is comparable, and equal for requests that would choose alike. Only the first in turn is asked.
 	Kind any
-	// Arrived is the request's rank, which it keeps if it has to enter again.
+	Lane route.Lane
+	// Arrived is the request's rank in its lane, which it keeps if it has to enter again.
 	Arrived  time.Time
 	Deadline time.Time
 }
 
 // Queue has the waiting requests of one service. The zero value is empty.
 type Queue struct {
-	mu       sync.Mutex
-	waiting  list.List // of *waiter, by Arrived
-	kinds    map[any]*kind
-	occupied int
-	round    uint64 // of dispatch
+	mu           sync.Mutex
+	lanes        [route.LaneCount]lane
+	kinds        map[any]*kind
+	round        uint64 // of dispatch
+	blockedKinds int    // in that round
 }
 
 type kind struct {
@@ -68,6 +71,7 @@ type Place struct {
 	WasAwaited bool
 
 	queue *Queue
+	lane  *lane
 	task  *Task // nil once it is free
 }
 
@@ -110,23 +114,23 @@ func (q *Queue) takeOrLineUp(r Request) (*Place, *waiter, error) {
 	if isFirst := q.kinds[r.Kind] == nil; isFirst {
 		task, mayWait := r.Choose()
 		if task != nil {
-			return q.take(task), nil, nil
+			return q.take(task, &q.lanes[r.Lane]), nil, nil
 		}
 		if !mayWait {
 			return nil, nil, ErrNoTask
 		}
 	}
 
-	if q.waiting.Len() >= MaxWaiting {
+	if q.lanes[r.Lane].waiting.Len() >= MaxWaiting {
 		return nil, nil, ErrFull
 	}
 	return nil, q.add(r), nil
 }
 
-func (q *Queue) take(task *Task) *Place {
+func (q *Queue) take(task *Task, l *lane) *Place {
 	task.taken.Add(1)
-	q.occupied++
-	return &Place{queue: q, task: task}
+	l.occupy(1)
+	return &Place{queue: q, lane: l, task: task}
 }
 
 func (q *Queue) add(r Request) *waiter {
@@ -139,18 +143,12 @@ func (q *Queue) add(r Request) *waiter {
 	w := &waiter{Request: r, kind: q.kinds[r.Kind], given: make(chan *Place, 1)}
 	w.kind.waiting++
 
-	for e := q.waiting.Back(); e != nil; e = e.Prev() {
-		if !e.Value.(*waiter).Arrived.After(r.Arrived) {
-			w.element = q.waiting.InsertAfter(w, e)
-			return w
-		}
-	}
-	w.element = q.waiting.PushFront(w)
+	w.element = q.lanes[r.Lane].insert(w)
 	return w
 }
 
 func (q *Queue) remove(w *waiter) {
-	q.waiting.Remove(w.element)
+	q.lanes[w.Lane].waiting.Remove(w.element)
 	w.element = nil
 
 	w.kind.waiting--
@@ -189,7 +187,7 @@ func (p *Place) Free() {
 
 	p.task.taken.Add(-1)
 	p.task = nil
-	q.occupied--
+	p.lane.occupy(-1)
 	q.dispatch()
 }
 
@@ -201,10 +199,20 @@ func (q *Queue) Dispatch() {
 }
 
 func (q *Queue) dispatch() {
-	q.round++
-	blockedKinds := 0
+	if len(q.kinds) == 0 {
+		return
+	}
 
-	for e := q.waiting.Front(); e != nil && blockedKinds < len(q.kinds); {
+	q.round++
+	q.blockedKinds = 0
+	for _, next := range q.lanesInTurn() {
+		q.dispatchLane(&q.lanes[next])
+	}
+}
+
+// dispatchLane passes over the requests that find no room, since later ones may want another task.
+func (q *Queue) dispatchLane(l *lane) {
+	for e := l.waiting.Front(); e != nil && q.blockedKinds < len(q.kinds); {
 		w := e.Value.(*waiter)
 		e = e.Next()
 		if w.kind.blockedIn == q.round {
@@ -214,13 +222,13 @@ func (q *Queue) dispatch() {
 		switch task, mayWait := w.Choose(); {
 		case task != nil:
 			q.remove(w)
-			w.given <- q.take(task)
+			w.given <- q.take(task, l)
 		case !mayWait:
 			q.remove(w)
 			w.given <- nil
 		default:
 			w.kind.blockedIn = q.round
-			blockedKinds++
+			q.blockedKinds++
 		}
 	}
 }
@@ -229,5 +237,10 @@ func (q *Queue) dispatch() {
 func (q *Queue) Len() (waiting, occupied int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.waiting.Len(), q.occupied
+
+	for i := range q.lanes {
+		waiting += q.lanes[i].waiting.Len()
+		occupied += q.lanes[i].occupied
+	}
+	return waiting, occupied
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"skein/manager/api/route"
 )
 
 // onePlace asks for the only place of a task.
@@ -53,12 +55,14 @@ func TestRefusals(t *testing.T) {
 		name      string
 		ahead     int
 		otherTask bool
+		lane      route.Lane
 		want      error
 		after     time.Duration
 	}{
 		{name: "a free place"},
 		{name: "the last to be let in", ahead: MaxWaiting, want: ErrTimeout, after: time.Second},
 		{name: "a full queue", ahead: MaxWaiting + 1, want: ErrFull},
+		{name: "beside a full lane", ahead: MaxWaiting + 1, lane: route.LaneOther, want: ErrTimeout, after: time.Second},
 		{name: "a free place beside a full queue", ahead: MaxWaiting + 1, otherTask: true},
 	}
 	for _, test := range tests {
@@ -78,7 +82,10 @@ func TestRefusals(t *testing.T) {
 				if test.otherTask {
 					task = &Task{}
 				}
-				_, err := q.Enter(t.Context(), onePlace(task, time.Now()))
+				last := onePlace(task, time.Now())
+				last.Lane = test.lane
+
+				_, err := q.Enter(t.Context(), last)
 				if took := time.Since(request.Arrived); !errors.Is(err, test.want) || took != test.after {
 					t.Errorf("got %v after %v, want %v after %v", err, took, test.want, test.after)
 				}
@@ -129,6 +136,7 @@ func (m *model) visit(random *rand.Rand) {
 	set := random.IntN(len(m.waiting))
 	var chosen int
 	request := Request{Kind: set, Arrived: time.Now(), Deadline: time.Now().Add(ticks(10))}
+	request.Lane = route.Lane(random.IntN(route.LaneCount))
 	request.Choose = func() (task *Task, mayWait bool) {
 		chosen, mayWait = m.choose(set)
 		if chosen >= 0 {
