@@ -87,6 +87,9 @@ func (x *exchange) receiveUpload() (err error) {
 // refuseUpload counts the client's faults for no revision. The node's are not counted for the service, or they could fail its deploy.
 func (x *exchange) refuseUpload(err error) *refusal {
 	fault := x.body.fault()
+	if fault == errNotBuffered {
+		return fault
+	}
 	if errors.Is(err, spool.ErrTooLarge) {
 		fault = errBodySize
 	}

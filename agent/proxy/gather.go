@@ -9,13 +9,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"skein/agent/proxy/unread"
 )
 
 // gatherLimit is the size from which a write is worth its system call.
 const gatherLimit = 16 << 10
 
 // gatheringListener yields a *gatheringConn for each connection.
-type gatheringListener struct{ net.Listener }
+type gatheringListener struct {
+	net.Listener
+	budget *unread.Budget
+}
 
 // Accept implements net.Listener.
 func (l gatheringListener) Accept() (net.Conn, error) {
@@ -23,7 +28,7 @@ func (l gatheringListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &gatheringConn{halfCloser: c.(halfCloser)}, nil
+	return &gatheringConn{halfCloser: c.(halfCloser), account: unread.Conn{Budget: l.budget}}, nil
 }
 
 // gatheringConn is a client's connection. Once it is known to speak HTTP/2, small writes leave together: net/http writes each header and
@@ -34,9 +39,21 @@ type gatheringConn struct {
 	halfCloser
 	gathers atomic.Bool
 
+	account unread.Conn
+	isHTTP1 atomic.Bool // it needs no account, because its unread bodies stay in the socket
+
 	mu      sync.Mutex // held during a write, so a client that does not read holds up the next
 	pending []byte     // of buffers; nil: nothing waits
 	err     error      // of a write that nobody waited for
+}
+
+// Read implements net.Conn.
+func (c *gatheringConn) Read(p []byte) (int, error) {
+	n, err := c.halfCloser.Read(p)
+	if !c.isHTTP1.Load() {
+		c.account.Receive(n)
+	}
+	return n, err
 }
 
 // Write implements net.Conn.

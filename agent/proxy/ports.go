@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/connlimit"
+	"skein/agent/proxy/unread"
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/runtime/immutable"
@@ -39,6 +40,7 @@ type ports struct {
 	changed  func() // the problems are others
 	listen   func(port int) (*net.TCPListener, error)
 	maxConns int
+	unread   *unread.Budget
 	trusted  func(netip.Addr) bool // may take all connections
 	balancer func(netip.Addr) bool // may use the PROXY protocol
 	https    atomic.Bool           // that port is served
@@ -70,6 +72,7 @@ func newPorts(cfg Config, handler http.Handler, tlsConfig *tls.Config, changed f
 		cfg: cfg, handler: handler, tls: tlsConfig, changed: changed, all: [2]port{{number: route.HTTPPort}, {number: route.HTTPSPort}},
 		listen:   func(port int) (*net.TCPListener, error) { return net.ListenTCP("tcp", &net.TCPAddr{Port: port}) },
 		maxConns: int(min(files.Cur/8, connsCeiling)), // two ports, and as many to tasks: half of the daemon's descriptors
+		unread:   newUnreadBudget(cfg),
 	}
 }
 
@@ -198,9 +201,9 @@ func (ps *ports) serve(p *port, tcp *net.TCPListener) {
 	bounded := connlimit.New(timeoutListener{tcp}, ps.maxConns, ps.trusted)
 	server := &http.Server{
 		Handler: ps.handler, Protocols: &protocols, ReadHeaderTimeout: headerTimeout, IdleTimeout: clientIdle, MaxHeaderBytes: maxHeaderBytes, ErrorLog: silent,
-		ConnState: bounded.ConnState, ConnContext: withConn,
+		ConnState: bounded.ConnState, ConnContext: withConn, HTTP2: http2Config(),
 	}
-	var l net.Listener = gatheringListener{balancedListener{bounded, ps.balancer}}
+	var l net.Listener = gatheringListener{balancedListener{bounded, ps.balancer}, ps.unread}
 	if p.number == route.HTTPSPort {
 		l = tls.NewListener(l, ps.tls)
 	}

@@ -42,6 +42,7 @@ type Config struct {
 
 	UploadDir   string // for the bodies of routes with buffer-uploads
 	DiskReserve int64  // the daemon's, in bytes
+	Memory      int64  // the node's, in bytes; 0: unknown
 }
 
 // Proxy is a node's reverse proxy. It lives as long as the daemon, whatever the node's role.
@@ -61,6 +62,8 @@ type Proxy struct {
 	open      atomic.Int64  // requests
 	mu        sync.Mutex    // orders changes of the table
 	builder   *builder
+
+	dropLogged atomic.Pointer[time.Time] // when a dropped body was last logged
 
 	longestPlace time.Duration // shorter in tests
 	maxBlocked   time.Duration // longer in tests

@@ -25,9 +25,20 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 && r.ProtoMajor == 1 { // the server reads what is left of a body before it answers
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(clientIdle))
 	}
-	if c := connOf(r); c != nil && r.ProtoMajor == 2 {
+
+	switch c := connOf(r); {
+	case c == nil:
+	case r.ProtoMajor == 2:
 		c.gathers.Store(true)
+		if r.ContentLength != 0 {
+			charged, release := p.chargeBody(c, r)
+			defer release()
+			r = charged
+		}
+	default:
+		c.isHTTP1.Store(true)
 	}
+
 	if r.URL.Path == healthPath {
 		p.serveHealth(w, r)
 		return

@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"skein/agent/proxy/unread"
 )
 
 // requestBody limits a body in size and in its pauses. It is read in a goroutine that may outlive the handler.
@@ -135,6 +137,10 @@ func (b *requestBody) arrived() bool {
 
 // fault returns what was wrong with the body, or nil.
 func (b *requestBody) fault() *refusal {
+	if charged, ok := b.from.(*unread.Body); ok && charged.IsDropped() {
+		return errNotBuffered
+	}
+
 	_, _, end := b.state()
 	r, _ := end.(*refusal)
 	return r

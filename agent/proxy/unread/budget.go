@@ -1,0 +1,68 @@
+// Package unread bounds the bytes of request bodies that a server of HTTP/2 has received and no handler has read.
+//
+// net/http does not tell that number, so it is estimated from what each socket has delivered and what its bodies have yielded.
+// Above the bound, bodies are dropped. Reading the socket more slowly would also stall the bodies that the others wait for.
+package unread
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// StreamWindow is the most that one body can hold. The server must be given it as the window of a stream.
+const StreamWindow = 1 << 20
+
+// Budget is shared by all connections of a node.
+type Budget struct {
+	limit int64
+	held  atomic.Int64
+
+	mu    sync.Mutex    // is taken before that of a Conn
+	conns map[*Conn]int // with the number of their open bodies
+}
+
+// NewBudget takes a limit in bytes.
+func NewBudget(limit int64) *Budget {
+	return &Budget{limit: limit, conns: map[*Conn]int{}}
+}
+
+func (b *Budget) countBodies(c *Conn, change int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.conns[c] += change
+	if b.conns[c] == 0 {
+		delete(b.conns, c)
+	}
+}
+
+// enforce drops bodies until the rest fits. Its caller holds no lock.
+func (b *Budget) enforce() {
+	for b.held.Load() > b.limit {
+		body := b.takeExcess()
+		if body == nil {
+			return
+		}
+
+		body.onDrop()
+		body.Close()
+	}
+}
+
+// takeExcess takes a body from the connection that holds the most. It returns nil if others have made room meanwhile.
+func (b *Budget) takeExcess() *Body {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	var largest *Conn
+	for c := range b.conns {
+		if largest == nil || c.charged.Load() > largest.charged.Load() {
+			largest = c
+		}
+	}
+
+	if largest == nil || b.held.Load() <= b.limit {
+		return nil
+	}
+	return largest.takeLargest()
+}
