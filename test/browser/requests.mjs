@@ -34,6 +34,7 @@ export function recentRequests({deployer, reader, node}) {
 
       await show('By client');
       await deployer.see('Total time');
+      await deployer.see('Mean at task');
       await deployer.row('127.0.0.0/24').waitFor();
       await deployer.check('app-requests-by-client');
     },

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,20 +34,26 @@ func RequestsCommand(d daemon.Client) *cobra.Command {
 	f := cmd.Flags()
 	follow := f.BoolP("follow", "f", false, "Keep printing new requests")
 	since := f.String("since", "", "Only from this time on, as 2030-01-31T12:00:00Z, 2030-01-31, or 42m ago as 42m")
-	status := f.String("status", "", "Only this status or class, such as 404 or 5xx")
+	var status statusFlag
+	f.Var(&status, "status", "Only this status or class, such as 404 or 5xx")
 	by := f.String("by", "", "Sum up all requests of the last 5 minutes by path or client")
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"path", "client"}, cobra.ShellCompDirectiveNoFileComp))
 
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *by != "" && (*follow || *status != "") {
+		if *by != "" && (*follow || status.last != "") {
 			return errors.New("--by sums up all requests of a period, so it does not go with --follow or --status")
+		}
+
+		if status.count > 1 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: only the last --status counts (%s). For several, use --filter 'status=4*' --filter 'status=5*'\n", printable.Line(status.last))
 		}
 
 		// A duration goes by the leader's clock, which is nearer to those of the nodes.
 		if _, err := time.ParseDuration(*since); err != nil {
 			*since = instant(*since)
 		}
-		query := url.Values{"name": args, "since": {*since}, "status": {*status}, "by": {*by}}
+		search := requestSearch{names: args, since: *since, status: status.last, by: *by, filters: o.Filters}
+		query := search.query()
 		fetch := func(cursor string) (result requestspb.Result, _ error) {
 			query.Set("after", cursor)
 			err := d.Get(cmd, endpoint.ListRequests.Path+"?"+query.Encode(), &result)
@@ -66,10 +71,29 @@ func RequestsCommand(d daemon.Client) *cobra.Command {
 			follower := requestFollower{out: cmd.OutOrStdout(), notes: cmd.ErrOrStderr(), options: o, fetch: fetch}
 			return follower.run(cmd.Context(), result)
 		}
-		return printRequests(cmd, o, *by, result)
+		return printRequests(cmd, o, search, result)
 	}
 	return cmd
 }
+
+// statusFlag is a string flag that counts how often it was given.
+type statusFlag struct {
+	last  string
+	count int
+}
+
+// Set implements pflag.Value.
+func (f *statusFlag) Set(value string) error {
+	f.last = value
+	f.count++
+	return nil
+}
+
+// String implements pflag.Value.
+func (f *statusFlag) String() string { return f.last }
+
+// Type implements pflag.Value.
+func (f *statusFlag) Type() string { return "string" }
 
 // lacksRequests reports whether a call has failed because the daemon or the leader does not know its route.
 func lacksRequests(cmd *cobra.Command, d daemon.Client, err error) bool {
@@ -85,21 +109,34 @@ func lacksRequests(cmd *cobra.Command, d daemon.Client, err error) bool {
 	return slices.ContainsFunc(user.Roles, func(role string) bool { return strings.HasPrefix(role, api.UserDeploy) })
 }
 
-func printRequests(cmd *cobra.Command, o *output.Options, by string, result requestspb.Result) (err error) {
-	if by == "" {
-		err = requestTable.Print(cmd.OutOrStdout(), o, result.Requests)
+func printRequests(cmd *cobra.Command, o *output.Options, search requestSearch, result requestspb.Result) (err error) {
+	var shown int
+	if search.by == "" {
+		shown, err = printMatches(cmd.OutOrStdout(), requestTable, o, result.Requests)
 	} else {
-		err = requestSumTable(by).Print(cmd.OutOrStdout(), o, result.Sums)
+		shown, err = printMatches(cmd.OutOrStdout(), requestSumTable(search.by), o, result.Sums)
 	}
 	if err != nil {
 		return err
 	}
 
+	if shown == 0 {
+		search.explainEmpty(cmd.ErrOrStderr(), result)
+	}
 	printCoverage(cmd.ErrOrStderr(), result)
 	if len(result.Problems) > 0 {
 		return fmt.Errorf("the requests of some nodes are missing:\n%s", printable.Text(strings.Join(result.Problems, "\n")))
 	}
 	return nil
+}
+
+// printMatches prints the rows that the filters keep, and returns their number.
+func printMatches[T any](w io.Writer, table output.Table[T], o *output.Options, rows []T) (int, error) {
+	matches, err := table.Filter(o, rows)
+	if err != nil {
+		return 0, err
+	}
+	return len(matches), table.Print(w, o, matches)
 }
 
 var requestTable = output.Table[requestspb.Request]{
@@ -119,14 +156,23 @@ var requestTable = output.Table[requestspb.Request]{
 
 func requestSumTable(by string) output.Table[requestspb.Sum] {
 	return output.Table[requestspb.Sum]{
-		Header: []string{strings.ToUpper(by), "REQUESTS", "ERRORS", "OVERLOAD", "TOTAL TIME", "MEAN", "LONGEST"},
+		Header: []string{strings.ToUpper(by), "REQUESTS", "ERRORS", "OVERLOAD", "TOTAL TIME", "MEAN", "LONGEST", "AT TASK", "MEAN AT TASK"},
 		Row: func(s requestspb.Sum) []string {
 			return []string{
 				cmp.Or(s.Key, "(other)"), fmt.Sprint(s.Requests), fmt.Sprint(s.Errors), fmt.Sprint(s.Shed),
 				requestDuration(s.Total), requestDuration(s.Mean), requestDuration(s.Longest),
+				timeAtTask(s.TotalAtTask), timeAtTask(s.MeanAtTask),
 			}
 		},
 	}
+}
+
+// timeAtTask shows a dash if the leader is too old to report that time.
+func timeAtTask(d *time.Duration) string {
+	if d == nil {
+		return "-"
+	}
+	return requestDuration(*d)
 }
 
 // requestDuration is finer than printable.Duration, which would show most requests as 0s or 1s.

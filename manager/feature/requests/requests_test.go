@@ -162,9 +162,24 @@ func TestSumsOfAllNodes(t *testing.T) {
 		}}, nil
 	})
 
-	expect(t, "sums", result.Sums, "[{/slow 2 2 0 100ns 50ns 50ns} {/frequent 20 0 4 20ns 1ns 1ns} { 200 0 0 200ns 1ns 1ns}]")
+	expect(t, "sums", result.Sums, "[{/slow 2 2 0 100ns 50ns 50ns 100ns 50ns} {/frequent 20 0 4 20ns 1ns 1ns 20ns 1ns} { 200 0 0 200ns 1ns 1ns 200ns 1ns}]")
 	expect(t, "period", result.Until.Sub(result.Since), "5m10s")
 	expect(t, "started later", result.StartedLater, "[n1]")
+}
+
+func TestSumsRankByTheTimeAtTasks(t *testing.T) {
+	replies := []*requestspb.Reply{
+		{HasTaskTimes: true, Groups: []*requestspb.Group{
+			{Key: "/shed", Requests: 9, Shed: 9, Total: 900},
+			{Key: "/slow", Requests: 2, Shed: 1, Total: 80, AtTask: 50, ReachedTask: 1},
+		}},
+		{Groups: []*requestspb.Group{{Key: "/older-node", Requests: 2, Total: 20}}},
+	}
+	result := resultOf(t, "by=path", len(replies), func(_ context.Context, n *store.Node, _ *requestspb.Query) (*requestspb.Reply, error) {
+		return replies[n.Index], nil
+	})
+
+	expect(t, "sums", result.Sums, "[{/slow 2 0 1 80ns 40ns 0s 50ns 50ns} {/older-node 2 0 0 20ns 10ns 0s 20ns 10ns} {/shed 9 0 9 900ns 100ns 0s 0s 0s}]")
 }
 
 func TestAThousandBusyNodes(t *testing.T) {

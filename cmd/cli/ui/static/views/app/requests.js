@@ -90,6 +90,8 @@ function sumTable(by, sums) {
     Requests: s => amount(s.Requests),
     Errors: s => amount(s.Errors),
     Overload: s => amount(s.Shed),
+    'At task': s => timeAtTask(s.TotalAtTask),
+    'Mean at task': s => timeAtTask(s.MeanAtTask),
     'Total time': s => elapsed(s.Total),
     Mean: s => elapsed(s.Mean),
     Longest: s => elapsed(s.Longest),
@@ -105,6 +107,9 @@ function statusBadge({Status, Shed}) {
 
 /** @param {number} value */
 const amount = value => h('data', {value}, number(value));
+
+/** @param {number | null} [nanoseconds] An older leader reports none. */
+const timeAtTask = nanoseconds => (typeof nanoseconds === 'number' ? elapsed(nanoseconds) : muted('-'));
 
 /** @param {number} nanoseconds */
 function elapsed(nanoseconds) {
