@@ -50,6 +50,7 @@ func (c *converter) addSettings(spec *swarm.ServiceSpec) {
 		setting.Normalize(setting.Service, spec.Labels) // An alias under deploy.labels must not hide that a setting is given twice.
 		c.addLabels(spec.Labels, settingsRoot, settings, extension)
 		c.addLabels(spec.Labels, route.Label, routes, "routes")
+		foldHeaders(spec.Labels)
 	}
 	if c.Deploy.Mode == "" && cronjob.Is(spec) {
 		c.Deploy.Mode = "replicated-job"
@@ -67,7 +68,7 @@ func (c *converter) addLabels(labels map[string]string, label string, value any,
 	noKeys := object(value) != nil && len(object(value)) == 0
 
 	// An empty header is removed from responses. An empty password or allowlist is refused, so that the route is not left open.
-	_, isHeader := route.HeaderOf(label)
+	header, isHeader := route.HeaderOf(label)
 	emptyCounts := isHeader || route.IsGate(label)
 
 	switch {
@@ -84,7 +85,11 @@ func (c *converter) addLabels(labels map[string]string, label string, value any,
 			c.addLabels(labels, label+"."+strconv.Itoa(i), item, append(slices.Clip(path), strconv.Itoa(i))...)
 		}
 	default:
-		c.stack.setLabel(c.Name, labels, label, labelValue(value), append([]string{"services", c.Name}, path...))
+		place := append([]string{"services", c.Name}, path...)
+		if isHeader {
+			c.stack.warnOfMisreadHeader(header, value, place)
+		}
+		c.stack.setLabel(c.Name, labels, label, labelValue(value), place)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/route"
 )
 
@@ -29,6 +30,41 @@ func TestResponseHeadersSurviveComposeAndConfig(t *testing.T) {
 				if !maps.Equal(got, want) {
 					t.Errorf("from %s: got %q, want %q", input.Files, got, want)
 				}
+			}
+		})
+	}
+}
+
+func TestHeadersAsPeopleWriteThem(t *testing.T) {
+	tests := []struct{ name, written, header, want, warning string }{
+		{name: "folded", written: "A: >\n  a;\n    b;\n\n  c\n", header: "A", want: "a; b; c"},
+		{name: "literal", written: "A: |\n  a;\n  b  c\n", header: "A", want: "a; b  c"},
+		{name: "one line", written: `A: " a  b "`, header: "A", want: " a  b "},
+		{name: "a list for a CSP", written: "content-security-policy: [a, b]", header: "content-security-policy", want: "a,b", warning: "semicolons"},
+		{name: "a list of one", written: "Content-Security-Policy: [a]", header: "Content-Security-Policy", want: "a"},
+		{name: "a list that takes commas", written: "Cache-Control: [a, b]", header: "Cache-Control", want: "a,b"},
+		{name: "a comma in braces", written: "{A: é, no-store }", header: "no-store", warning: "quote the whole value"},
+		{name: "removals in braces", written: `{A: , "B": null, C : ~}`, header: "A"},
+		{name: "a removal", written: "Server:", header: "Server"},
+		{name: "a dash", written: "-Server:", header: "-Server", warning: `"Server: null"`},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			const start = "services:\n web:\n  image: web\n  routes:\n   host: a.test\n   future: 1\n   response-headers:"
+			inDir(t, "a.yml", start+strings.ReplaceAll("\n"+test.written, "\n", "\n    "))
+			s := must(must(Open(Input{Files: []string{"a.yml"}})).ReadCompose(t.Context(), "new"))
+
+			got, isSet := s.Services["web"].Labels[route.Label+"."+route.HeaderOption+test.header]
+			if !isSet || got != test.want {
+				t.Errorf("got %q (set: %v), want %q", got, isSet, test.want)
+			}
+
+			warnings := stackfile.Format(s.warnings)
+			if !strings.Contains(warnings, test.warning) || test.warning == "" && warnings != "" {
+				t.Errorf("warns %q, want %q", warnings, test.warning)
+			}
+			if len(s.Ignored)+len(s.Refused) > 0 {
+				t.Errorf("--strict would refuse %v %v", s.Ignored, s.Refused)
 			}
 		})
 	}

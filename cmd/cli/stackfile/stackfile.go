@@ -2,6 +2,7 @@
 package stackfile
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -40,6 +41,38 @@ func (f File) HasMergeTags() bool { return hasMergeTags(&f.root) }
 
 func hasMergeTags(n *yaml.Node) bool {
 	return n.Tag == "!reset" || n.Tag == "!override" || slices.ContainsFunc(n.Content, hasMergeTags)
+}
+
+// HasKeyWithoutColon reports whether the file has a key like b in "{a: 1, b}". Only the text tells that from "{a: 1, b: }".
+func (f File) HasKeyWithoutColon(key string) bool { return f.hasKeyWithoutColon(&f.root, key) }
+
+func (f File) hasKeyWithoutColon(n *yaml.Node, key string) bool {
+	hasBraces := n.Kind == yaml.MappingNode && n.Style&yaml.FlowStyle != 0
+	for i, child := range n.Content {
+		if hasBraces && i%2 == 0 && child.Value == key {
+			rest, found := strings.CutPrefix(strings.TrimLeft(f.lineFrom(child), `"'`), key)
+			if found && !strings.HasPrefix(strings.TrimLeft(rest, "\"' \t"), ":") {
+				return true
+			}
+		}
+		if f.hasKeyWithoutColon(child, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// lineFrom returns the text from the start of a node to the end of that line.
+func (f File) lineFrom(n *yaml.Node) string {
+	number := 0
+	for line := range bytes.Lines(f.Text) {
+		number++
+		if number == n.Line {
+			characters := bytes.Runes(line)
+			return string(characters[min(n.Column-1, len(characters)):])
+		}
+	}
+	return ""
 }
 
 // members returns the values of a mapping, with aliases and merge keys resolved. Other nodes have none.
