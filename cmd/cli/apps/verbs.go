@@ -185,7 +185,7 @@ func isJob(spec swarm.ServiceSpec) bool {
 
 func webTier(spec swarm.ServiceSpec) bool {
 	writes := func(m mount.Mount) bool { return !m.ReadOnly && m.Type != mount.TypeTmpfs }
-	return len(route.OfSpec(&spec)) > 0 && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes)
+	return len(route.LenientOfSpec(&spec)) > 0 && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes)
 }
 
 // RollbackCommand is "rollback".

@@ -43,7 +43,7 @@ func (r *run) showAddresses(d project.Deploy) {
 	var certificates []certificate.Status
 	var apps []health.App
 	var faults routeFaults
-	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 }) {
+	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.LenientOf(s.Spec.Labels)) > 0 }) {
 		_ = r.Get(r.cmd, certificatesPath, &certificates)
 		if d.State.Done() {
 			certificates = r.offerCertificates(services.Items, certificates)
@@ -155,7 +155,7 @@ func RankedAddresses(s swarm.Service, certificates []certificate.Status, node st
 
 // judgedAddresses has the reason in the place of each address that the leader knows not to work.
 func judgedAddresses(s swarm.Service, judged health.Service, faults routeFaults, certificates []certificate.Status, node string) (list []serviceAddress) {
-	for _, r := range route.Of(s.Spec.Labels) {
+	for _, r := range route.LenientOf(s.Spec.Labels) {
 		if why := judged.Unserved[r.String()]; why != "" {
 			list = append(list, serviceAddress{text: fmt.Sprintf("%s is NOT SERVED: %s", r, why)})
 		} else if fault := faults[r.String()]; fault != "" {

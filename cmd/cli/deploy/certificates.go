@@ -39,7 +39,7 @@ func (r *run) noteHosts() {
 // uncertified returns the public hosts of the services that nothing gives a certificate.
 func uncertified(services []swarm.Service, all []certificate.Status) (hosts []string) {
 	for _, s := range services {
-		for _, r := range route.Of(s.Spec.Labels) {
+		for _, r := range route.LenientOf(s.Spec.Labels) {
 			_, public := publicsuffix.PublicSuffix(r.Host)
 			missing := slices.ContainsFunc(all, func(c certificate.Status) bool { return c.Name == r.Host && c.State == certificate.Missing })
 			if public && missing && r.HTTPS != route.HTTPSOff && !strings.HasPrefix(r.Host, "*") && !slices.Contains(hosts, r.Host) {

@@ -56,12 +56,12 @@ func newRoutes(d project.Deploy, services []swarm.Service, isFirst bool) (names 
 		switch action := actions[s.Spec.Name]; {
 		case isFirst, action == project.Create:
 		case action == project.Update && s.PreviousSpec != nil:
-			before = route.Of(s.PreviousSpec.Labels)
+			before = route.LenientOf(s.PreviousSpec.Labels)
 		default:
 			continue
 		}
 
-		routes := route.Of(s.Spec.Labels)
+		routes := route.LenientOf(s.Spec.Labels)
 		for _, r := range routes[:min(len(routes), maxAddresses)] {
 			if r.Host != route.AnyHost && !slices.ContainsFunc(before, r.Same) {
 				names = append(names, r.String())

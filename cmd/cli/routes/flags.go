@@ -62,7 +62,7 @@ func (c editingClient) ServiceUpdate(ctx context.Context, id string, o client.Se
 type edits struct{ set, remove, headers []string }
 
 func (e edits) apply(old map[string]string) (map[string]string, error) {
-	if _, err := route.Parse(old); err != nil {
+	if _, err := route.ParseLenient(old); err != nil {
 		return nil, err
 	}
 	l := route.Number(old)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api/route"
 )
 
@@ -57,5 +59,33 @@ func TestQueueTimeoutOfAnExistingRoute(t *testing.T) {
 				t.Errorf("got %+v", routes[0])
 			}
 		})
+	}
+}
+
+func TestUnknownOptionsOutlastEdits(t *testing.T) {
+	old := map[string]string{"skein.routes": "a.test", "skein.routes.all": "X", "skein.routes.0.host": "b.test", "skein.routes.0.own": "Y"}
+
+	tests := []struct {
+		name  string
+		edits edits
+		want  string
+	}{
+		{name: "an option", edits: edits{set: []string{"b.test:81"}}, want: "[0.host:b.test 0.own:Y 0.port:81 1.host:a.test all:X]"},
+		{name: "a header", edits: edits{headers: []string{"A:"}}, want: "[0.host:b.test 0.own:Y 1.host:a.test all:X response-headers.A:]"},
+		{name: "another route is removed", edits: edits{remove: []string{"a.test"}}, want: "[0.host:b.test 0.own:Y all:X]"},
+		{name: "a new route inherits none", edits: edits{remove: []string{"b.test"}, set: []string{"c.test"}}, want: "[0.host:c.test 1.host:a.test all:X]"},
+		{name: "a typed one is refused", edits: edits{set: []string{"b.test,own=Z"}}, want: `--route "b.test,own=Z": own: unknown option`},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			got := strings.ReplaceAll(fmt.Sprint(test.edits.apply(old)), "skein.routes.", "")
+			if !strings.Contains(got, test.want) {
+				t.Errorf("got %s, want %s", got, test.want)
+			}
+		})
+	}
+
+	if !lacksPort(&swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: old}}) {
+		t.Error("the routes would not get the exposed port")
 	}
 }

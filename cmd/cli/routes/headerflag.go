@@ -17,7 +17,7 @@ func setHeader(labels route.Numbered, header string, routeFlags []string) error 
 	}
 	value = strings.Trim(value, " ")
 
-	routes, err := route.Parse(labels)
+	routes, err := route.ParseLenient(labels)
 	if err != nil {
 		return err
 	}
@@ -49,6 +49,6 @@ func setHeader(labels route.Numbered, header string, routeFlags []string) error 
 		labels[route.Key(number, route.HeaderOption+name)] = value
 	}
 
-	_, err = route.Parse(labels)
+	_, err = route.ParseLenient(labels)
 	return err
 }

@@ -57,7 +57,7 @@ func (c PortChooser) Set(ctx context.Context, spec *swarm.ServiceSpec, before sw
 
 // lacksPort reports whether a route leads to the default port.
 func lacksPort(spec *swarm.ServiceSpec) bool {
-	return !slices.EqualFunc(route.Of(spec.Labels), route.OfSpec(spec), func(named, used route.Route) bool { return named.Port == used.Port })
+	return !slices.EqualFunc(route.LenientOf(spec.Labels), route.LenientOfSpec(spec), func(named, used route.Route) bool { return named.Port == used.Port })
 }
 
 // exposedBySpec lists the TCP ports of a Compose file's expose and ports.

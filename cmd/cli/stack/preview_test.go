@@ -81,3 +81,26 @@ secrets: {url: {file: url}}
 	contains(t, string(files[1].Content)+string(s.Secrets["url"].Data), "!pv.test")
 	contains(t, stackfile.Format(s.warnings), "secrets.url", "conf/binary", "!conf/site")
 }
+
+func TestPreviewNeverKeepsProductionsHost(t *testing.T) {
+	tests := []struct {
+		name, route string
+		want        []string
+	}{
+		{name: "an unknown option", route: "{host: shop.test, future: 1}", want: []string{".pv.test", "skein.routes.0.future:1", "!a.yml"}},
+		{name: "an unknown value", route: "{host: shop.test, protocol: h9}", want: []string{"a.yml:1: services.web.routes.0.protocol", "upgrade this client"}},
+		{name: "a misspelled host", route: "{hots: shop.test}", want: []string{"routes.0.hots: unknown option"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inDir(t, "a.yml", "services: {web: {image: web, routes: ["+test.route+"]}}")
+			source := must(Open(Input{Files: []string{"a.yml"}}))
+			source.preview = &previewer{Preview: preview.Preview{Stack: "shop--pr", Of: "shop", Name: "pr", Domain: "pv.test"}}
+			s := must(source.ReadCompose(t.Context(), "shop--pr"))
+
+			got := fmt.Sprint(s.Refused, s.Services["web"].Labels)
+			contains(t, got, test.want...)
+			contains(t, got, "!shop.test")
+		})
+	}
+}

@@ -3,7 +3,9 @@ package stack
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -15,6 +17,7 @@ import (
 
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
 )
 
 // previewHold lets a request wait until a database and the app behind it have woken.
@@ -23,9 +26,9 @@ const previewHold = "2m"
 // moveAddresses gives the routes hosts of the preview, also where the files name them otherwise, and takes the fixed ports away.
 func (v *previewer) moveAddresses(s *Stack) {
 	hosts := map[string]string{}
-	for key, spec := range s.Services {
-		if len(route.Of(spec.Labels)) > 0 { // wrong ones are for the managers to name
-			v.moveRoutes(s, key, hosts)
+	for key := range s.Services {
+		if err := v.moveRoutes(s, key, hosts); err != nil {
+			s.refuseUnmovedRoutes(key, err)
 		}
 	}
 	v.hosts = hosts
@@ -47,11 +50,32 @@ func (v *previewer) moveAddresses(s *Stack) {
 	}
 }
 
-func (v *previewer) moveRoutes(s *Stack, key string, hosts map[string]string) {
+// refuseUnmovedRoutes cannot leave the refusal to the managers: newer ones may accept what this client cannot read.
+func (s *Stack) refuseUnmovedRoutes(service string, cause error) {
+	label := route.Label
+	if wrong, ok := errors.AsType[*setting.Error](cause); ok {
+		label = wrong.Label
+	}
+	why := fmt.Sprintf("%v; the preview cannot get its own hosts: correct the route, or upgrade this client if it is older than the cluster", cause)
+	s.Refused = append(s.Refused, s.refusal(service, why, label))
+
+	// The labels still name production's hosts.
+	maps.DeleteFunc(s.Services[service].Labels, func(label, _ string) bool { return route.IsLabel(label) })
+}
+
+func (v *previewer) moveRoutes(s *Stack, key string, hosts map[string]string) error {
 	spec := s.Services[key]
+	routes, err := route.ParseLenient(spec.Labels)
+	if err != nil || len(routes) == 0 {
+		return err
+	}
+
 	before, labels := route.Number(spec.Labels), route.Number(spec.Labels)
-	for _, r := range route.Of(before) {
+	for _, r := range routes {
 		n := before.Find(r)
+		if n < 0 {
+			return fmt.Errorf("route %s is not found among the service's labels", r)
+		}
 		if strings.HasPrefix(r.Host, "*") {
 			s.warn("a preview has no route for many hosts, so "+r.String()+" is left out", "services", key)
 			labels.Remove(n)
@@ -72,6 +96,7 @@ func (v *previewer) moveRoutes(s *Stack, key string, hosts map[string]string) {
 		}
 	}
 	spec.Labels = labels
+	return nil
 }
 
 // hostWord takes in an @ before a host, since an address for mail stays as it is. It leaves out the full stop of a sentence.

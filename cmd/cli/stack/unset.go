@@ -142,7 +142,7 @@ func asInFile(spec swarm.ServiceSpec) map[string][]string {
 		add("ports", fmt.Sprintf("%d:%d", p.PublishedPort, p.TargetPort))
 		add("ports.published", fmt.Sprint(p.PublishedPort))
 	}
-	for _, r := range route.Of(spec.Labels) {
+	for _, r := range route.LenientOf(spec.Labels) {
 		for _, path := range []string{"routes", "routes.host", extension + ".routes", extension + ".routes.host"} {
 			add(path, r.String())
 		}

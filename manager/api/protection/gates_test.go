@@ -137,3 +137,18 @@ func TestNoChangeOpensAnAddressUnasked(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnknownOptionHidesNoGate(t *testing.T) {
+	web := func(labels map[string]string) []*swarm.ServiceSpec {
+		labels["skein.routes.0.host"] = "a.test"
+		return []*swarm.ServiceSpec{{Annotations: swarm.Annotations{Name: "web", Labels: labels}}}
+	}
+	const allow, future = "skein.routes.0.allow", "skein.routes.0.future"
+	before := web(map[string]string{future: "1", allow: "192.0.2.0/24"})
+	after := web(map[string]string{future: "2"})
+
+	got := decided(DeployGates, before, after)[0].Labels
+	if got[allow] != "192.0.2.0/24" || got[future] != "2" {
+		t.Errorf("got %v, want the former allowlist and the option's new value", got)
+	}
+}
