@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api/route"
+	"skein/manager/feature/demand"
 )
 
 // This file tells overload from a bad release on routes with max-concurrency. Both make the queue shed requests. Those count as errors
@@ -65,6 +66,12 @@ func (o *overload) judge(counted Sample, traffic route.Traffic, old, next Versio
 	case o.staysSlower():
 		const text = "the new version takes %v for one, and the old version %v"
 		o.cause = fmt.Sprintf(text, o.next.typicalTime().Round(time.Millisecond), sumCompletions(o.old.latest).meanTime().Round(time.Millisecond))
+
+		// The assets of the few pages that it serves would otherwise outnumber the visitors whom it refuses.
+		if unsent := unsentPerUnplaced(traffic.Total); unsent > 0 {
+			counted.New.Shed += unsent * counted.New.Unplaced()
+			o.cause += fmt.Sprintf(" (each counts as a page of %d requests)", 1+unsent)
+		}
 	default:
 		return judged
 	}
@@ -72,6 +79,11 @@ func (o *overload) judge(counted Sample, traffic route.Traffic, old, next Versio
 	o.lastCounted = o.now
 	judged.New = judged.New.Add(unplacedAsErrors(counted.New))
 	return judged
+}
+
+// unsentPerUnplaced returns how many further requests a service has lost with each one that got no place.
+func unsentPerUnplaced(total route.Counters) uint64 {
+	return uint64(demand.Of(total, 0).Unsent) / max(total.Unplaced(), 1)
 }
 
 func (o *overload) trackHang() {

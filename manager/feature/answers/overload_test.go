@@ -70,3 +70,26 @@ func TestWhenShedRequestsAreErrors(t *testing.T) {
 		})
 	}
 }
+
+func TestAssetsDoNotHideTheVisitorsThatASlowVersionRefuses(t *testing.T) {
+	pages := func(served uint64, each time.Duration, refused uint64) route.Counters {
+		c := completing(24*served, each, refused)
+		c.Lanes[route.LaneNavigation] = route.LaneCounters{Arrivals: served + refused, Unplaced: refused, Completed: served, TaskMicros: c.TaskMicros / 2}
+		c.Lanes[route.LaneSite] = route.LaneCounters{Arrivals: 23 * served, Completed: 23 * served, TaskMicros: c.TaskMicros / 2}
+		return c
+	}
+	old := pages(4, 10*time.Millisecond, 0)
+	next := pages(2, 100*time.Millisecond, 2)
+
+	var queue overload
+	var traffic route.Traffic
+	var judged Sample
+	for second := range int64(20) {
+		traffic.Total = traffic.Total.Add(old).Add(next)
+		judged = queue.judge(Sample{At: time.Unix(second, 0), Old: old, New: next}, traffic, Version{Tasks: 1}, Version{Tasks: 1})
+	}
+
+	if 2*judged.New.Errors != judged.New.Requests {
+		t.Errorf("%d of %d requests failed, want half", judged.New.Errors, judged.New.Requests)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
+	"skein/manager/feature/demand"
 )
 
 // This file judges the requests that a route with max-concurrency has passed to no task. They are no attempts, so no other rule sees them.
@@ -29,14 +30,12 @@ func (v *verdict) queue(h history) {
 	}
 
 	// Overload ends with its traffic, so a site that has become quiet does not look further back.
-	c := h.latest(0, v.now).sum()
-	lost := c.Unplaced()
-	all := c.Requests + lost
+	loss := demand.LossOf(h.latest(0, v.now).sum(), fewest)
 
 	switch {
-	case lost >= fewest && 100*lost >= degradedPercent*all:
-		v.add(health.Degraded, health.Overloaded, "it is overloaded: %d of the last %d requests got 503 or left the queue", lost, all)
-	case lost > 0 && 200*lost >= degradedPercent*all:
+	case loss.Lost >= fewest && 100*loss.Lost >= degradedPercent*loss.All:
+		v.add(health.Degraded, health.Overloaded, "it is overloaded: %d of the last %d %s got 503 or left the queue", loss.Lost, loss.All, loss.Noun)
+	case loss.Lost > 0 && 200*loss.Lost >= degradedPercent*loss.All:
 		v.doubt(health.Overloaded)
 	}
 }
@@ -72,6 +71,7 @@ func (h history) rates(now time.Time) health.Rates {
 			LimitedArrivals: perSecond(c.LimitedArrivals),
 			Completed:       perSecond(c.Completed),
 			Unplaced:        perSecond(c.Unplaced()),
+			Demand:          demand.Multiple(c, 0),
 		}
 	}
 	return health.Rates{}
