@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skein/manager/api/route"
+	"skein/manager/feature/demand"
 )
 
 // This file measures routes with max-concurrency. Their tasks never see more than they can take, so the demand shows only at the queue.
@@ -11,7 +12,7 @@ import (
 // maxSurplus times the replicas that would just keep up is the most that concurrency asks for while requests queue.
 const maxSurplus = 1.5
 
-// concurrency counts the open requests of routes without a limit. For the others it takes how many would be open if none had to wait
+// concurrency counts the open requests that need no place. For the others it takes how many would be open if none had to wait
 // (Little's law): the length of the queue says for how long replicas were too few, and not by how many.
 func (s *scaler) concurrency(counted route.Counters, window time.Duration, have int) signal {
 	unlimited := s.mean(func(r reading) float64 { return r.unlimited })
@@ -23,30 +24,37 @@ func (s *scaler) concurrency(counted route.Counters, window time.Duration, have 
 			sig.most = max(sig.most, float64(have))
 			sig.Missing = "requests wait, and none has been completed"
 		}
-		return sig
+		return sig.ofRoutes(unlimited / s.Concurrency)
 	}
 
-	arrivals := float64(counted.LimitedArrivals) / window.Seconds()
-	secondsAtTask := float64(counted.TaskMicros) / 1e6 / float64(counted.Completed)
-	demand := max(arrivals*secondsAtTask, occupied)
-	sig := shared("concurrency", unlimited+demand, s.Concurrency, number)
+	asked := demand.Of(counted, s.traffic.Queued).Work / window.Seconds()
+	sig := shared("concurrency", unlimited+max(asked, occupied), s.Concurrency, number)
 
 	// If the nodes have more places at a task than it has workers, the time at a full task includes a wait inside the app. What full
 	// tasks complete is their capacity either way.
-	if capacity := s.replicaCapacity(); capacity > 0 {
-		keepingUp := arrivals / capacity
+	if capacity := s.replicaCapacity(demand.TimesOf(counted)); capacity > 0 {
+		keepingUp := asked / capacity
 		sig.least = min(sig.least, unlimited/s.Concurrency+maxSurplus*keepingUp)
 	}
-	return sig
+	return sig.ofRoutes(unlimited / s.Concurrency)
 }
 
-// replicaCapacity returns the requests a second that a replica has completed in the rounds that ended with a queue, or 0.
-func (s *scaler) replicaCapacity() float64 {
+// requests counts the arrivals, and those that refused visitors would have added.
+func (s *scaler) requests(counted route.Counters, window time.Duration) signal {
+	rate := (float64(counted.Arrivals) + demand.Of(counted, s.traffic.Queued).Unsent) / window.Seconds()
+	unlimited := (float64(counted.Arrivals) - float64(counted.LimitedArrivals)) / window.Seconds()
+
+	sig := shared("requests", rate, s.Requests, func(v float64) string { return number(v) + "/s" })
+	return sig.ofRoutes(unlimited / s.Requests)
+}
+
+// replicaCapacity returns the work a second that a replica has completed in the rounds that ended with a queue, or 0.
+func (s *scaler) replicaCapacity(times demand.Times) float64 {
 	var completed, replicaSeconds float64
 	for i, r := range s.readings[1:] {
 		if r.queued > 0 {
 			before := s.readings[i]
-			completed += float64(r.counted.Sub(before.counted).Completed)
+			completed += times.Completed(r.counted.Sub(before.counted))
 			replicaSeconds += r.running * r.at.Sub(before.at).Seconds()
 		}
 	}
@@ -67,10 +75,16 @@ func withUnplaced(counted route.Counters) route.Counters {
 
 // standingWait is the time that requests spend in a queue that was never empty within the window. A service that is just beyond its
 // capacity sheds too few requests for the percentile, although all of them wait for seconds.
-func (s *scaler) standingWait(requestsPerSecond float64) time.Duration {
+func (s *scaler) standingWait(counted route.Counters, window time.Duration) time.Duration {
 	shortest := s.readings[0].queued
 	for _, r := range s.readings {
 		shortest = min(shortest, r.queued)
 	}
-	return time.Duration(shortest / requestsPerSecond * float64(time.Second))
+
+	// The site's own requests pass the navigations that wait, so they do not move the queue.
+	moved := float64(counted.Requests)
+	if navigations := counted.Lanes[route.LaneNavigation].Completed; navigations >= minRequests {
+		moved = max(moved-float64(counted.Lanes[route.LaneSite].Completed), float64(navigations))
+	}
+	return time.Duration(shortest / moved * float64(window))
 }

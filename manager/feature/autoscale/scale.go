@@ -39,6 +39,7 @@ type scaler struct {
 	readings []reading
 	overload overload
 	needs    needs
+	trial    trial
 	chosen   int // in the last round
 
 	step     *step  // of this round, until the round has taken it
@@ -100,6 +101,10 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 	signals := s.signals(o, have)
 	least, most, open := s.BoundsAt(o.now)
 	want, reason := s.choose(o, signals, have, doc.Value.Time)
+
+	s.followTrial(tx, o, have)
+	want, reason = s.trial.ceiling.limit(o, signals, have, want, reason)
+
 	if bounded := max(least, min(want, most)); bounded != want {
 		bound := fmt.Sprintf("min is %d", least)
 		if bounded < want {
@@ -113,8 +118,15 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 	if o.frozen {
 		want, reason = have, fmt.Sprintf("frozen; it would have %d: %s", want, reason)
 	}
+	if want > have && have > 0 && s.traffic.Total.LimitedArrivals > 0 {
+		s.trial.stepUpFrom(have, o.now)
+	}
+
 	s.chosen = want
 	status := &load.Scaling{Replicas: want, Running: len(o.running), Min: least, Max: most, Reason: s.withShortage(reason), Changed: doc.Value.Time}
+	if s.trial.ceiling != nil {
+		status.Ceiling = s.trial.ceiling.replicas
+	}
 	for _, sig := range signals {
 		sig.Replicas = roundUp(sig.least)
 		status.Signals = append(status.Signals, sig.Signal)

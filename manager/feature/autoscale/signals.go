@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api/load"
 	"skein/manager/api/route"
+	"skein/manager/feature/demand"
 )
 
 const (
@@ -27,6 +28,16 @@ const (
 type signal struct {
 	load.Signal
 	least, most float64
+
+	isOfRoutes bool
+	unlimited  float64 // the part of least that is for requests which need no place
+}
+
+// ofRoutes marks a signal that a queue can drive up.
+func (sig signal) ofRoutes(unlimited float64) signal {
+	sig.isOfRoutes = true
+	sig.unlimited = unlimited
+	return sig
 }
 
 // reading has the sums of one round.
@@ -36,7 +47,7 @@ type reading struct {
 	counted     route.Counters
 	running     float64 // tasks
 
-	unlimited        float64 // open requests of routes without max-concurrency
+	unlimited        float64 // open requests of routes without max-concurrency, and open bodies that hold no place
 	occupied, queued float64 // of the other routes
 }
 
@@ -59,7 +70,7 @@ func (s *scaler) signals(o *observation, have int) (list []signal) {
 		at:        o.now,
 		counted:   s.traffic.Total,
 		running:   float64(len(o.running)),
-		unlimited: float64(max(0, s.traffic.InFlight-s.traffic.LimitedInFlight)),
+		unlimited: float64(max(0, s.traffic.InFlight-s.traffic.LimitedInFlight) + s.traffic.OpenBodies),
 		occupied:  float64(s.traffic.Occupied),
 		queued:    float64(s.traffic.Queued),
 	}
@@ -98,7 +109,7 @@ func number(v float64) string { return fmt.Sprint(math.Round(v*1000) / 1000) }
 // shared is the signal of a load that replicas divide among them.
 func shared(name string, total, target float64, format func(float64) string) signal {
 	text := fmt.Sprintf("%s %s in all, target %s a replica", name, format(total), format(target))
-	return signal{load.Signal{Name: name, Value: total, Target: target, Text: text}, total / target, total / target}
+	return signal{Signal: load.Signal{Name: name, Value: total, Target: target, Text: text}, least: total / target, most: total / target}
 }
 
 // ofTasks completes a signal of what the warm tasks use. Each of the others may be as busy as those, or at its target.
@@ -121,14 +132,17 @@ func (s *scaler) trafficSignals(o *observation, have int) (list []signal) {
 	counted := s.traffic.Total.Sub(s.readings[0].counted)
 	window := max(o.now.Sub(s.readings[0].at), smoothRounds*interval)
 	if s.Requests > 0 {
-		rate := float64(counted.Arrivals) / window.Seconds()
-		list = append(list, shared("requests", rate, s.Requests, func(v float64) string { return number(v) + "/s" }))
+		list = append(list, s.requests(counted, window))
 	}
 	if s.Concurrency > 0 {
 		list = append(list, s.concurrency(counted, window, have))
 	}
 	if s.Latency > 0 {
-		list = append(list, s.latency(o, withUnplaced(counted), window, have))
+		sig := s.latency(o, counted, window, have)
+		if 2*counted.LimitedArrivals > counted.Arrivals { // A percentile cannot be split by route.
+			sig = sig.ofRoutes(0)
+		}
+		list = append(list, sig)
 	}
 	var missing string
 	if !s.traffic.Complete || len(s.readings) <= smoothRounds && len(list) > 0 {
@@ -153,6 +167,9 @@ func (s *scaler) trafficSignals(o *observation, have int) (list []signal) {
 // latency is not divided among replicas: it says that there are too few, but not how many could go. So they go by a quarter at a time,
 // and not down to the load for each at which they were too slow.
 func (s *scaler) latency(o *observation, counted route.Counters, window time.Duration, have int) signal {
+	loss := demand.LossOf(counted, minRequests)
+	counted = withUnplaced(counted)
+
 	sig := signal{Signal: load.Signal{Name: "latency", Target: s.Latency.Seconds(), Text: "too few requests for a latency"}}
 	running := float64(len(o.running))
 	if counted.Requests < minRequests || running == 0 {
@@ -161,10 +178,11 @@ func (s *scaler) latency(o *observation, counted route.Counters, window time.Dur
 	}
 
 	rate := float64(counted.Requests) / window.Seconds()
-	p95 := counted.Latency.Quantile(0.95) + s.standingWait(rate)
+	p95 := counted.Latency.Quantile(0.95) + s.standingWait(counted, window)
 	sig.Value, sig.Text = p95.Seconds(), fmt.Sprintf("latency %v, target %v", p95.Round(100*time.Microsecond), s.Latency)
-	if unplaced := counted.Unplaced(); 20*unplaced > counted.Requests { // The percentile is no measured time then.
-		sig.Text = fmt.Sprintf("latency above the target %v: %d of %d requests were shed or left the queue", s.Latency, unplaced, counted.Requests)
+	if 20*loss.Lost > loss.All { // The percentile is no measured time then.
+		sig.Value = max(sig.Value, maxLatencyStep*sig.Target)
+		sig.Text = fmt.Sprintf("latency above the target %v: %d of %d %s were shed or left the queue", s.Latency, loss.Lost, loss.All, loss.Noun)
 	}
 
 	ratio := min(sig.Value/sig.Target, maxLatencyStep)
