@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"skein/manager/api/backup"
@@ -10,6 +11,7 @@ import (
 	"skein/manager/api/composekey"
 	"skein/manager/api/jsondiff"
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 )
 
@@ -22,6 +24,10 @@ var harmlessKeys = []string{
 func suspectChanges(changes []jsondiff.Change) (names []string) {
 	var environment []jsondiff.Change
 	for _, c := range changes {
+		if addsReplicas(c) {
+			continue
+		}
+
 		switch name := settingName(c.Path); name {
 		case "":
 		case "environment":
@@ -35,6 +41,14 @@ func suspectChanges(changes []jsondiff.Change) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// addsReplicas reports whether a change is the scaling that is advised for overload.
+func addsReplicas(c jsondiff.Change) bool {
+	counts := []string{"Mode.Replicated.Replicas", "Labels." + setting.AutoscaleMin.Name, "Labels." + setting.AutoscaleMax.Name}
+	before, errBefore := strconv.Atoi(c.Old)
+	after, errAfter := strconv.Atoi(c.New)
+	return slices.Contains(counts, c.Path) && errBefore == nil && errAfter == nil && after > before
 }
 
 // settingName returns the section of a Compose file that has a field, or "" for a harmless one.

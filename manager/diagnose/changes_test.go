@@ -14,6 +14,9 @@ func TestChangesHaveTheUsersWords(t *testing.T) {
 		{container(`"Env":["B=1","C=1"]`), container(`"Env":["A=1","B=1","C=1"]`), "environment (A)"},
 		{`{}`, container(`"Image":"web:2","Args":["a","b"]`), "command, image"},
 		{`{}`, container(`"TTY":true`), "tty"},
+		{`{"Mode":{"Replicated":{"Replicas":2}}}`, `{"Mode":{"Replicated":{"Replicas":10}}}`, ""},
+		{`{"Labels":{"skein.autoscale.max":"3"}}`, `{"Labels":{"skein.autoscale.max":"12"}}`, ""},
+		{`{"Labels":{"skein.autoscale.max":"12"}}`, `{"Labels":{"skein.autoscale.max":"3"}}`, "x-skein settings"},
 		{`{}`, `{"Labels":{"skein.backup.pg.to":"safe"}}`, ""},
 		{`{}`, `{"Labels":{"skein.backup.pg.to":"safe","skein.routes.0.host":"a.test"}}`, "routes"},
 	} {

@@ -81,6 +81,7 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 	}
 	all.Wait()
 	<-answered
+	known = s.withUpstream(known, inquiries)
 	known = slices.Concat(known, s.checkStatuses(), probed)
 	ailing := checkup.HasProblem(known) || s.health().Has(health.NoNetwork) || s.health().Has(ofTasks...)
 	// A test request and the clients fare equally badly. That may be as the app wants it, but it is worth a search for a cause.

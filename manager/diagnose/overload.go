@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -9,10 +10,12 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/checkup"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
 	"skein/manager/api/load"
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
+	"skein/manager/api/volume"
 	"skein/runtime/reason"
 	"skein/runtime/shellquote"
 )
@@ -35,9 +38,10 @@ func (s *service) explainOverload(r health.Reason) Finding {
 	var fix Fix
 	switch {
 	case rates.Completed == 0 && rates.Unplaced > 0:
-		fix = s.scaleBy(2)
+		fix = s.addCapacity(2)
 	case rates.Unplaced > 0:
-		fix = s.scaleBy(rates.LimitedArrivals / rates.Completed / advisedLoad)
+		demand := cmp.Or(rates.Demand, rates.LimitedArrivals/rates.Completed) // An older leader reports none.
+		fix = s.addCapacity(demand / advisedLoad)
 	case rates.Arrivals > 0:
 		fix = fix.WithNote("No request was shed in the last seconds.")
 	}
@@ -68,15 +72,36 @@ func (s *service) checkPileUp(stalls bool) []Finding {
 		growth = rates.Arrivals / rates.Responses / advisedLoad
 	}
 
-	fix := s.scaleBy(growth).WithNote("To keep serving under overload, set the route's max-concurrency to the workers of one replica, divided by the nodes that get traffic.")
-	f := advice(string(health.Overloaded), fix, "it looks overloaded: requests pile up inside the app")
+	f := advice(string(health.Overloaded), s.addCapacity(growth), "it looks overloaded: requests pile up inside the app")
 	if s.failsHealthChecks() {
 		f.Cause += ", and health checks fail behind them"
 	}
 	if judged.Has(health.Slow, health.Hangs, health.Requests, health.Unhealthy) {
 		f.Severity = checkup.Problem
 	}
-	return []Finding{s.withLoad(f, open)}
+	return []Finding{s.withLoad(f, open), s.adviseLimit()}
+}
+
+func (s *service) hasLimit() bool {
+	return slices.ContainsFunc(route.Of(s.Spec.Labels), func(r route.Route) bool { return r.MaxConcurrency > 0 })
+}
+
+// adviseLimit tells how to move the queue out of the app.
+func (s *service) adviseLimit() Finding {
+	const check, cause = "no-request-limit", "without max-concurrency, an overloaded app works for visitors who have left"
+
+	workers := "the number of workers of one replica"
+	if s.upstream != nil && !s.upstream.keepsData {
+		workers = fmt.Sprintf("the number of all workers of %s, divided by the replicas of %s", s.upstream.Spec.Name, s.Spec.Name)
+	}
+
+	// The label would also limit the routes that were left out on purpose.
+	if s.hasLimit() {
+		return advice(check, Fix{}.WithNote("Set it on the busy route too, to %s.", workers), cause)
+	}
+
+	fix := s.update("--detach --label-add {}={}", route.Label+".max-concurrency", need("WORKERS"))
+	return advice(check, fix.WithNote("WORKERS is %s. This limits all its routes: long polls need one without a limit.", workers), cause)
 }
 
 // failsHealthChecks takes any failure, since a command such as curl may give up before the timeout of its check.
@@ -120,12 +145,50 @@ func (s *service) withLoad(f Finding, open route.Traffic) Finding {
 		figures += fmt.Sprintf(", %.0f in the queue", float64(open.Queued)/replicas)
 	}
 
+	if s.upstream != nil {
+		f.Cause += "; it waits for service " + s.upstream.Spec.Name
+	}
+	if node := s.emptyNode(); node != "" {
+		f.Fix = f.Fix.WithNote("Node %s runs none of its replicas. To move some there: skein rebalance --apply %s.", node, shellquote.Word(s.Spec.Name))
+	}
+
 	f.Fix = f.Fix.WithNote("More replicas do not help a slow database. To see what takes the time: skein requests %s --by path", shellquote.Word(s.Spec.Name))
 	return f.With(figures)
 }
 
+// emptyNode names a node that has no task of the service, and would get one by a rebalance.
+func (s *service) emptyNode() string {
+	var moves []endpoint.TaskMove
+	if s.get(endpoint.PlanRebalance.Path+"?service="+s.ID, &moves) != nil {
+		return "" // The caller may not rebalance.
+	}
+
+	for _, move := range moves {
+		hasTask := slices.ContainsFunc(s.running, func(t api.Task) bool { return t.NodeID == move.ToNode })
+		if !hasTask && !move.Moving {
+			return move.ToHostname
+		}
+	}
+	return ""
+}
+
+// ceiling returns the number beyond which the autoscaler has found replicas useless, or 0.
+func (s *service) ceiling() int {
+	var status load.Status
+	if !load.Autoscaled(&s.Spec) || s.get("/skein/load/"+s.ID, &status) != nil {
+		return 0
+	}
+	return orZero(status.Scaling).Ceiling
+}
+
 // scaleBy is the fix that multiplies the running replicas.
 func (s *service) scaleBy(growth float64) Fix {
+	if known, isDatabase := volume.DatabaseOf(orZero(s.Spec.TaskTemplate.ContainerSpec).Image); isDatabase {
+		return Fix{}.WithNote("It runs %s, whose replicas would not share their data. Give it more CPU or memory.", known.Product)
+	}
+	if ceiling := s.ceiling(); ceiling > 0 {
+		return Fix{}.WithNote("The autoscaler has tried more replicas of %s than %d, and they did not help. Look at what they share: a service behind them, or the node's CPUs.", s.Spec.Name, ceiling)
+	}
 	if s.Spec.Mode.Replicated == nil {
 		return Fix{}.WithNote("A global service gets more replicas only with more nodes.")
 	}
@@ -133,7 +196,7 @@ func (s *service) scaleBy(growth float64) Fix {
 	running := s.servingReplicas()
 	needed := max(running+1, int(math.Ceil(float64(running)*min(growth, maxGrowth))))
 	if wanted := int(orZero(s.Spec.Mode.Replicated.Replicas)); wanted >= needed {
-		return Fix{}.WithNote("Only %d of its %d replicas run yet.", len(s.running), wanted)
+		return Fix{}.WithNote("Only %d of the %d replicas of %s run yet.", len(s.running), wanted, s.Spec.Name)
 	}
 	if !load.Autoscaled(&s.Spec) {
 		return run("skein scale {}={}", s.Spec.Name, needed)
@@ -141,6 +204,9 @@ func (s *service) scaleBy(growth float64) Fix {
 
 	if _, most := load.Bounds(&s.Spec); most < needed {
 		return s.update("--detach --label-add {}={}", setting.AutoscaleMax.Name, needed)
+	}
+	if len(route.Of(s.Spec.Labels)) == 0 { // It can have no concurrency target.
+		return Fix{}.WithNote(`%s needs about %d replicas, which its max allows. If "skein autoscale ls" shows no growth, raise its min.`, s.Spec.Name, needed)
 	}
 	return Fix{}.WithNote(`It needs about %d replicas, which its max allows. If "skein autoscale ls" shows no growth, set a concurrency target below the workers of one replica.`, needed)
 }

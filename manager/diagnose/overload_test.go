@@ -56,7 +56,7 @@ func TestOverloadIsExplained(t *testing.T) {
 		{name: "max is too low", code: health.Overloaded, traffic: shedding, max: "2", want: []string{"skein.autoscale.max=8"}},
 		{name: "max is enough", code: health.Overloaded, traffic: shedding, max: "20", want: []string{"about 8 replicas"}},
 		{name: "the spike is over", code: health.Overloaded, traffic: steady, want: []string{"No request was shed"}},
-		{name: "slow without a limit", code: health.Slow, traffic: behind, open: many, want: []string{checkup.Problem, "web=8", "max-concurrency", "60 open"}},
+		{name: "slow without a limit", code: health.Slow, traffic: behind, open: many, want: []string{checkup.Problem, "web=8", `skein.routes.max-concurrency="${WORKERS:?}" web`, "60 open"}},
 		{name: "visitors leave", code: health.Hangs, traffic: abandoned, open: many, want: []string{"web=4"}},
 		{name: "only test requests show it yet", traffic: behind, open: many, stalls: true, want: []string{checkup.Advice}},
 		{name: "a health check waits", traffic: behind, open: many, check: reason.CheckFailing, want: []string{"health checks fail"}},
@@ -72,12 +72,13 @@ func TestOverloadIsExplained(t *testing.T) {
 			s.running[0].Reason = reason.Reason{Code: reason.CheckFails, Check: c.check}
 			s.slots = [][]api.Task{s.running[:1]}
 
-			found := where(append(s.checkHealth(nil), s.checkPileUp(c.stalls)...), func(f Finding) bool { return f.Check == "overloaded" })
+			all := append(s.checkHealth(nil), s.checkPileUp(c.stalls)...)
+			found := where(all, func(f Finding) bool { return f.Check == "overloaded" })
 			if len(found) != min(1, len(c.want)) {
 				t.Fatalf("found %+v", found)
 			}
 			for _, want := range c.want {
-				if got := fmt.Sprintf("%+v", found); !strings.Contains(got, want) {
+				if got := fmt.Sprintf("%+v", all); !strings.Contains(got, want) {
 					t.Errorf("want %q in %s", want, got)
 				}
 			}

@@ -166,7 +166,7 @@ func (c *cluster) describe(list []netip.AddrPort) string {
 			text = "the DNS server at " + text
 		}
 		for _, s := range c.allServices() {
-			if slices.ContainsFunc(s.Endpoint.VirtualIPs, func(v swarm.EndpointVirtualIP) bool { return v.Addr.Addr() == a.Addr() }) {
+			if hasVirtualIP(s, a.Addr()) {
 				text = fmt.Sprintf("service %s, port %d", s.Spec.Name, a.Port())
 			}
 		}

@@ -37,6 +37,8 @@ type service struct {
 	swarm.Service
 	slots   [][]api.Task // each with its newest task first
 	running []api.Task
+	// upstream is what its tasks wait for. It is nil until they have been examined, and if there is nothing.
+	upstream *upstream
 }
 
 func (c *cluster) service(svc swarm.Service, tasks []api.Task) *service {
