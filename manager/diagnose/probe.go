@@ -32,6 +32,7 @@ const (
 	probeWait    = 5 * time.Second
 	maxProbed    = route.MaxTested
 	maxRedirects = 8
+	maxPageBytes = 1 << 20
 )
 
 // Dial opens the connections of requests to routes. It is only given addresses of the cluster's nodes, with port 80 or 443.
@@ -47,7 +48,9 @@ type outcome struct {
 	assets    []*url.URL // scripts and styles of the same host that the page needs
 	err       error
 
-	noSuchTask bool // the node has none of the revisions that were asked for
+	noSuchTask bool      // the node has none of the revisions that were asked for
+	brokeOff   bool      // the page lacks its end
+	beganAt    time.Time // when the top of the page had arrived; zero without a response
 }
 
 // via connects to a node, whichever host is asked for.
@@ -102,6 +105,8 @@ func (c *cluster) request(n swarm.Node, r route.Route, to url.URL, revisions ...
 	if o.node, o.err = n, err; err == nil {
 		o.status, o.assets = resp.StatusCode, assetsOf(resp)
 		o.noSuchTask = resp.Header.Get(route.NoSuchTaskHeader) != ""
+		o.beganAt = time.Now()
+		o.brokeOff = breaksOff(resp)
 		resp.Body.Close()
 	}
 	return o
@@ -114,7 +119,9 @@ type TestAnswer struct {
 	Status  int // 0: no answer in time
 	// Loops is set if the redirects never lead to a page.
 	Loops bool
-	Took  time.Duration
+	// BrokeOff is set if the page lacks its end.
+	BrokeOff bool
+	Took     time.Duration
 }
 
 // SendTestRequest asks for a route through the node with the given address. If revisions are given, only their tasks may answer.
@@ -130,8 +137,9 @@ func SendTestRequest(ctx context.Context, dial Dial, address string, r route.Rou
 		Reached: o.err == nil || os.IsTimeout(o.err),
 		Status:  o.status,
 		// Without a trusted proxy in front, the app never learns that a client came by HTTPS.
-		Loops: o.redirects >= maxRedirects || o.lacksHTTPS() && len(r.TrustedProxies) == 0,
-		Took:  time.Since(began),
+		Loops:    o.redirects >= maxRedirects || o.lacksHTTPS() && len(r.TrustedProxies) == 0,
+		BrokeOff: o.brokeOff,
+		Took:     cmp.Or(o.beganAt, time.Now()).Sub(began),
 	}
 }
 
@@ -140,8 +148,22 @@ func (o outcome) lacksHTTPS() bool {
 	return o.status == 0 && o.last != nil && o.last.Scheme == "https" && !os.IsTimeout(o.err)
 }
 
+func isPage(response *http.Response) bool {
+	return response.StatusCode == http.StatusOK && strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
+}
+
+// breaksOff reads the rest of a page. One that is merely slow or large has not broken off.
+func breaksOff(page *http.Response) bool {
+	if !isPage(page) {
+		return false
+	}
+
+	_, err := io.CopyN(io.Discard, page.Body, maxPageBytes)
+	return errors.Is(err, io.ErrUnexpectedEOF)
+}
+
 func assetsOf(page *http.Response) (list []*url.URL) {
-	if page.StatusCode != http.StatusOK || !strings.HasPrefix(page.Header.Get("Content-Type"), "text/html") {
+	if !isPage(page) {
 		return nil
 	}
 	base, tokens := page.Request.URL, html.NewTokenizer(io.LimitReader(page.Body, maxLogs))
@@ -222,6 +244,7 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 	}
 	worst := slices.MaxFunc(reached, func(a, b outcome) int { return cmp.Or(a.status, 600) - cmp.Or(b.status, 600) })
 	alike := len(where(reached, func(o outcome) bool { return o.status == worst.status }))
+	broken := where(reached, func(o outcome) bool { return o.brokeOff })
 	f := problem("probe", Fix{}, "%d of %d test requests for %s got %d %s", alike, len(reached), r, worst.status, http.StatusText(worst.status))
 	switch seen := s.health().Traffic; {
 	case worst.redirects >= maxRedirects && r.Path != "/" && !r.StripPath && strings.Count(worst.location.Path, r.Path) >= maxRedirects:
@@ -238,6 +261,8 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 		}
 	case worst.status == 0:
 		f.Cause = fmt.Sprintf("%d of %d test requests for %s got no answer: %v", alike, len(reached), r, errors.Unwrap(worst.err))
+	case worst.status < 400 && len(broken) > 0:
+		f.Cause = fmt.Sprintf("%d of %d test requests for %s got a page that breaks off before its end", len(broken), len(reached), r)
 	case worst.status < 400, worst.status == http.StatusUnauthorized:
 		return append(found, s.checkAssets(r, worst)...)
 	case alike < len(reached) && worst.status != http.StatusTooManyRequests: // the tasks differ

@@ -163,7 +163,14 @@ func describeTest(routeName string, a diagnose.TestAnswer) string {
 	if a.Loops {
 		return "GET " + routeName + " is redirected in a loop"
 	}
-	return "GET " + routeName + " gets " + describeStatus(a.Status)
+	return "GET " + routeName + " gets " + describeResponse(a.Status, a.BrokeOff)
+}
+
+func describeResponse(status int, brokeOff bool) string {
+	if brokeOff {
+		return "a response that breaks off"
+	}
+	return describeStatus(status)
 }
 
 func describeStatus(status int) string {
@@ -178,7 +185,7 @@ func (r *review) failedPaths() string {
 	counts := map[string]int{}
 	for _, f := range failuresSince(r.earlierFailures, r.traffic.Failures) {
 		if slices.Contains(r.next.Revisions, f.Revision) {
-			counts[f.Path+" gets "+describeStatus(f.Status)]++
+			counts[f.Path+" gets "+describeResponse(f.Status, f.BrokeOff)]++
 		}
 	}
 	if len(counts) == 0 {

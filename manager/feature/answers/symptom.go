@@ -54,7 +54,7 @@ func SymptomOfTest(a diagnose.TestAnswer) health.Code {
 		return health.RedirectLoop
 	case a.Status == 0:
 		return health.Hangs
-	case a.Status >= http.StatusInternalServerError:
+	case a.Status >= http.StatusInternalServerError, a.BrokeOff:
 		return health.Requests
 	case a.Status == http.StatusBadRequest, a.Status == http.StatusNotFound, a.Status == http.StatusMisdirectedRequest:
 		return health.Refuses // A test request has no login, so other refusals show nothing.
