@@ -113,6 +113,7 @@ func (a *attempt) end() {
 		a.placed.end()
 	}
 	a.vacate()
+	a.x.atTask += time.Since(a.began)
 
 	traffic := a.x.to.service.traffic
 	if a.isOpenBody {

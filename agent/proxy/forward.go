@@ -74,9 +74,10 @@ type exchange struct {
 	cancel   func()         // ends the request to the task
 	unstream func() bool    // nil: the answer is no stream
 
-	grpcStream  *grpcStream // nil: the response is none
-	missedAsset bool        // the client's task lacked it, and another version was asked; such a request sets no cookie
-	brokeOff    bool        // the task has sent only a part of the response's body
+	grpcStream  *grpcStream   // nil: the response is none
+	missedAsset bool          // the client's task lacked it, and another version was asked; such a request sets no cookie
+	atTask      time.Duration // of the attempts that have ended
+	brokeOff    bool          // the task has sent only a part of the response's body
 
 	// On a route with max-concurrency.
 	lane      route.Lane

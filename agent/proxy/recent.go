@@ -20,11 +20,13 @@ func (x *exchange) keepRecent(began time.Time) {
 	r := recent.Request{
 		Began:    began,
 		Duration: time.Since(began),
+		AtTask:   x.atTask,
 		Status:   x.response.status,
 		Method:   x.in.Method,
 		Host:     x.host,
 		URL:      x.in.URL,
 		Client:   x.client.addr,
+		BrokeOff: x.brokeOff,
 		IsShed:   errors.Is(x.err, errOverloaded),
 		IsStream: x.unstream != nil && !x.grpc, // most calls of gRPC are short
 		IsLogged: x.to.Log,

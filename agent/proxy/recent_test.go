@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"skein/manager/api/checkup"
 	"skein/manager/api/requestspb"
@@ -56,4 +57,19 @@ func TestAShedRequestIsKeptAsOverload(t *testing.T) {
 	r := newBusyRig(t, "queue-timeout=1ms")
 	r.wantResponse(r.visit("GET /"), "503")
 	r.want(r.recentRequests(), "503 shop.test/ 127.0.0.0/24 task= shed=true")
+}
+
+func TestSumsHaveTheTimeAtTheTaskAndBrokenBodies(t *testing.T) {
+	r := newBodyRig(t, "queue-timeout=1ms", time.Hour, "GET")
+	r.begin(pageHeader)
+	r.wantResponse(r.visit("GET /"), "503")
+
+	r.toProxy.Close()
+	r.wantResponse(r.first)
+
+	reply, err := r.Requests().Recent(t.Context(), &requestspb.Query{AllServices: true, Limit: 10, Grouping: requestspb.Grouping_BY_PATH})
+	r.must(err)
+	if sum := reply.Groups[0]; sum.Errors != 1 || sum.Shed != 1 || sum.ReachedTask != 1 || sum.AtTask >= sum.Total {
+		t.Errorf("the sum is %v", sum)
+	}
 }

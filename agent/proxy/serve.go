@@ -118,6 +118,9 @@ func (x *exchange) log(began time.Time) {
 	if x.backend != nil {
 		attrs = append(attrs, "task", x.backend.task)
 	}
+	if x.brokeOff {
+		attrs = append(attrs, "err", "the task broke off the body of its response")
+	}
 	if x.err != nil {
 		attrs = append(attrs, "err", short(x.err.Error()))
 	}

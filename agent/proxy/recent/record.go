@@ -23,6 +23,7 @@ type Request struct {
 	Client   netip.Addr
 	TaskID   string
 
+	BrokeOff bool // the task sent only a part of the body
 	IsShed   bool // refused because of overload
 	IsStream bool // open for as long as the client likes, so its duration is no load
 	IsLogged bool // its route has an access log, so path and client need no mask
@@ -44,6 +45,7 @@ type record struct {
 	method   [12]byte
 	taskID   [26]byte
 	status   uint16
+	brokeOff bool
 	isShed   bool
 	isStream bool
 }
@@ -69,6 +71,7 @@ func (rec *record) fill(r *Request) {
 	rec.duration = r.Duration
 	rec.atTask = r.AtTask
 	rec.status = uint16(r.Status)
+	rec.brokeOff = r.BrokeOff
 	rec.isShed = r.IsShed
 	rec.isStream = r.IsStream
 	setText(rec.method[:], r.Method)
@@ -118,7 +121,9 @@ func (c client) String() string {
 	return netip.PrefixFrom(addr, int(c.bits)).String()
 }
 
-func (rec *record) hasFailed() bool { return route.Failed(int(rec.status), rec.duration) }
+func (rec *record) hasFailed() bool {
+	return rec.brokeOff || route.Failed(int(rec.status), rec.duration)
+}
 
 func (rec *record) encode(serviceID string) *requestspb.Record {
 	return &requestspb.Record{
