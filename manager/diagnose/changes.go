@@ -24,7 +24,9 @@ var harmlessKeys = []string{
 func suspectChanges(changes []jsondiff.Change) (names []string) {
 	var environment []jsondiff.Change
 	for _, c := range changes {
-		if addsReplicas(c) {
+		// Both are advised for overload, which a rollback would make worse.
+		addsLimit := c.Path == "Labels."+limitLabel && c.Old == ""
+		if addsLimit || addsReplicas(c) {
 			continue
 		}
 
@@ -43,7 +45,7 @@ func suspectChanges(changes []jsondiff.Change) (names []string) {
 	return slices.Compact(names)
 }
 
-// addsReplicas reports whether a change is the scaling that is advised for overload.
+// addsReplicas reports whether a change raises the replicas or their bounds.
 func addsReplicas(c jsondiff.Change) bool {
 	counts := []string{"Mode.Replicated.Replicas", "Labels." + setting.AutoscaleMin.Name, "Labels." + setting.AutoscaleMax.Name}
 	before, errBefore := strconv.Atoi(c.Old)

@@ -14,6 +14,7 @@ func TestChangesHaveTheUsersWords(t *testing.T) {
 		{container(`"Env":["B=1","C=1"]`), container(`"Env":["A=1","B=1","C=1"]`), "environment (A)"},
 		{`{}`, container(`"Image":"web:2","Args":["a","b"]`), "command, image"},
 		{`{}`, container(`"TTY":true`), "tty"},
+		{`{}`, `{"Labels":{"skein.routes.max-concurrency":"4"}}`, ""},
 		{`{"Mode":{"Replicated":{"Replicas":2}}}`, `{"Mode":{"Replicated":{"Replicas":10}}}`, ""},
 		{`{"Labels":{"skein.autoscale.max":"3"}}`, `{"Labels":{"skein.autoscale.max":"12"}}`, ""},
 		{`{"Labels":{"skein.autoscale.max":"12"}}`, `{"Labels":{"skein.autoscale.max":"3"}}`, "x-skein settings"},

@@ -29,6 +29,8 @@ const (
 	advisedLoad = 0.8
 	// maxGrowth bounds the advice for a service that completes next to nothing.
 	maxGrowth = 10
+	// limitLabel sets max-concurrency for all routes of a service.
+	limitLabel = route.Label + ".max-concurrency"
 )
 
 // explainOverload is for a service whose queue sheds requests.
@@ -100,7 +102,7 @@ func (s *service) adviseLimit() Finding {
 		return advice(check, Fix{}.WithNote("Set it on the busy route too, to %s.", workers), cause)
 	}
 
-	fix := s.update("--detach --label-add {}={}", route.Label+".max-concurrency", need("WORKERS"))
+	fix := s.update("--detach --label-add {}={}", limitLabel, need("WORKERS"))
 	return advice(check, fix.WithNote("WORKERS is %s. This limits all its routes: long polls need one without a limit.", workers), cause)
 }
 
