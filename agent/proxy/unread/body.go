@@ -15,9 +15,9 @@ type Body struct {
 	isClosed  atomic.Bool
 
 	// Under the lock of conn.
-	remaining int64 // of its length
-	mayHold   int64 // the most that the server can have buffered for it
-	isReading bool
+	remaining  int64 // of its length
+	mayHold    int64 // the most that the server can have buffered for it
+	awaitsData bool
 }
 
 // Open charges a stream until the body is closed. A negative length is unknown.
@@ -42,31 +42,43 @@ func (b *Body) setMayHold(bytes int64) {
 
 // Read implements io.Reader.
 func (b *Body) Read(p []byte) (int, error) {
-	c := b.conn
-	var receivedBefore int64
-	c.update(func() {
-		b.isReading = true
-		receivedBefore = c.received
-	})
-
+	b.awaitData()
 	n, err := b.stream.Read(p)
 
+	c := b.conn
 	c.update(func() {
-		b.isReading = false
 		c.balance -= int64(n)
 		b.remaining -= int64(n)
 		if err != nil {
 			b.remaining = 0
 		}
 
-		meanwhile := min(c.received-receivedBefore, c.recent())
-		mayHold := b.mayHold + meanwhile - int64(n)
+		mayHold := b.mayHold - int64(n)
 		if n < len(p) { // it has emptied the server's buffer
 			mayHold = min(mayHold, c.recent())
 		}
 		b.setMayHold(mayHold)
 	})
 	return n, err
+}
+
+// awaitData is the only time in which a body costs nothing. A read of no bytes blocks just while the server's buffer is empty.
+// A real one also waits for the connection's goroutine, so on a busy node, full bodies spend most of their time in it.
+func (b *Body) awaitData() {
+	c := b.conn
+	var receivedBefore int64
+	c.update(func() {
+		b.awaitsData = true
+		receivedBefore = c.received
+	})
+
+	_, _ = b.stream.Read(nil) // the next read has the error too
+
+	c.update(func() {
+		b.awaitsData = false
+		meanwhile := min(c.received-receivedBefore, c.recent())
+		b.setMayHold(b.mayHold + meanwhile)
+	})
 }
 
 // Close implements io.Closer. It may be called again, and during a Read.

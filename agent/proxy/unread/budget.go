@@ -5,6 +5,7 @@
 package unread
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 )
@@ -16,6 +17,8 @@ const StreamWindow = 1 << 20
 type Budget struct {
 	limit int64
 	held  atomic.Int64
+
+	garbage atomic.Int64 // of the bodies that were dropped since the last collection
 
 	mu    sync.Mutex    // is taken before that of a Conn
 	conns map[*Conn]int // with the number of their open bodies
@@ -46,6 +49,15 @@ func (b *Budget) enforce() {
 
 		body.onDrop()
 		body.Close()
+		b.collectGarbage()
+	}
+}
+
+// collectGarbage makes the memory of dropped bodies usable again. By itself, Go would first let the heap double.
+func (b *Budget) collectGarbage() {
+	garbage := b.garbage.Load()
+	if garbage > b.limit/4 && b.garbage.CompareAndSwap(garbage, 0) {
+		go runtime.GC()
 	}
 }
 

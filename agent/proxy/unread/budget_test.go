@@ -2,7 +2,11 @@ package unread
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -24,6 +28,16 @@ func openIdle(t *testing.T, c *Conn) {
 
 	go read(body, 1)
 	synctest.Wait()
+}
+
+// busyStream has data, but a server that is slow to hand it over.
+type busyStream struct{ io.ReadCloser }
+
+func (s busyStream) Read(p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	return s.ReadCloser.Read(p)
 }
 
 func read(body *Body, size int) { _, _ = body.Read(make([]byte, size)) }
@@ -69,6 +83,13 @@ func TestCharge(t *testing.T) {
 			c.Receive(5000)
 			openIdle(t, c)
 		}, 0},
+		{"a reader that the server holds up", func(t *testing.T, c *Conn) {
+			stream, _ := io.Pipe()
+			t.Cleanup(func() { stream.Close() })
+			go read(c.Open(busyStream{stream}, unknownLength, func() {}), 1)
+			synctest.Wait()
+			c.Receive(5000)
+		}, 5000},
 		{"old framing beside an idle stream", func(t *testing.T, c *Conn) {
 			openIdle(t, c)
 			c.Receive(StreamWindow)
@@ -95,6 +116,26 @@ func TestCharge(t *testing.T) {
 			})
 		})
 	}
+}
+
+// net/http does not promise this. Without it, idle streams would be charged for their connection's framing.
+func TestAnEmptyReadWaitsForData(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(10 * time.Millisecond))
+		if _, err := r.Body.Read(nil); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("it returned before its deadline, with %v", err)
+		}
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+
+	silent, _ := io.Pipe()
+	response, err := server.Client().Post(server.URL, "", silent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
 }
 
 func TestTheLargestHolderLosesItsNewestBody(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// handoverTime is how long data may have arrived before its handler starts, or before its reader wakes.
-const handoverTime = time.Second
+// handoverTime is how long data may have arrived before its handler starts, or before its reader wakes, on a very busy node.
+const handoverTime = 5 * time.Second
 
 // Conn is the account of one connection.
 type Conn struct {
@@ -36,7 +36,7 @@ func (c *Conn) Receive(bytes int) {
 
 		// The bytes may be for any of the bodies.
 		for _, body := range c.bodies {
-			if !body.isReading {
+			if !body.awaitsData {
 				body.setMayHold(body.mayHold + n)
 			}
 		}
@@ -75,18 +75,18 @@ func (c *Conn) recent() int64 { return c.thisPeriod + c.lastPeriod }
 
 // settle brings the connection's part of the budget up to date.
 func (c *Conn) settle() (hasGrown bool) {
-	var inAll, inWaiting int64
+	var inAll, inUnread int64
 	for _, body := range c.bodies {
 		inAll += body.mayHold
-		if !body.isReading {
-			inWaiting += body.mayHold
+		if !body.awaitsData {
+			inUnread += body.mayHold
 		}
 	}
 
 	// What no body can hold was headers, framing or discarded data. It must not add up on a connection that lasts for days.
 	c.balance = max(0, min(c.balance, inAll+c.recent()))
 
-	growth := min(c.balance, inWaiting) - c.charged.Load()
+	growth := min(c.balance, inUnread) - c.charged.Load()
 	if growth != 0 {
 		c.charged.Add(growth)
 		c.Budget.held.Add(growth)
@@ -102,7 +102,7 @@ func (c *Conn) takeLargest() *Body {
 	var largest *Body
 	var most int64
 	for _, body := range slices.Backward(c.bodies) {
-		if !body.isReading && body.mayHold > most {
+		if !body.awaitsData && body.mayHold > most {
 			largest = body
 			most = body.mayHold
 		}
@@ -112,6 +112,7 @@ func (c *Conn) takeLargest() *Body {
 	}
 
 	largest.isDropped.Store(true)
+	c.Budget.garbage.Add(min(most, c.balance))
 	c.remove(largest)
 	c.settle()
 	return largest
