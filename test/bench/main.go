@@ -147,6 +147,7 @@ func steps() []step {
 		{"overload-autoscale", "four times the capacity of one replica", sharedCluster, withServers((*bench).overloadAutoscale, overload.Gunicorn)},
 		{"overload-releases", "good, hung and slow releases, beside -old", sharedCluster, withServers((*bench).overloadReleases, overload.Gunicorn)},
 		{"overload-uploads", "ten slow uploads to one worker, beside nginx", sharedCluster, withServers((*bench).overloadUploads, overload.Gunicorn, overload.Nginx)},
+		{"overload-photos", "20 uploads at once from each visitor over HTTP/2, on a node of 1 GB; a single one beside -old", ownClusters, (*bench).overloadPhotos},
 		{"overload-bounds", "10,000 clients at once, and uploads beyond the bound", sharedCluster, withServers((*bench).overloadBounds, overload.Gunicorn)},
 		{"move", "a volume of 1 and of 10 GiB moves while its task runs; a standby copy", sharedCluster, (*bench).moves},
 		{"failover", "a killed node's tasks run elsewhere", sharedCluster, (*bench).failover},
