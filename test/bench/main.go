@@ -45,6 +45,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -76,6 +77,7 @@ type options struct {
 	old         string
 	oldBench    string
 	workloads   string
+	cases       regexp.Regexp
 	usual       bool
 	passes      int
 	nodes       string
@@ -141,6 +143,11 @@ func steps() []step {
 		pullStep(),
 		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", sharedCluster, (*bench).routes},
 		{"slow-replica", "one slow gunicorn task of four: a route beside HAProxy with leastconn", sharedCluster, (*bench).slowReplica},
+		{"overload-pages", "whole pages, alone and among other clients, beside HAProxy with and without priorities", sharedCluster, withServers((*bench).overloadPages, overload.Node)},
+		{"overload-browser", "Chromium among visitors at three times the capacity", sharedCluster, withServers((*bench).overloadBrowser, overload.Node)},
+		{"overload-streams", "Next.js; slow readers, downloads and event streams, beside -old", sharedCluster, withServers((*bench).overloadStreams, overload.Node, overload.Next)},
+		{"overload-page-scaling", "autoscaling with whole pages, beside -old", sharedCluster, withServers((*bench).overloadPageScaling, overload.Node)},
+		{"overload-backends", "autoscaled services that wait for php-fpm or PostgreSQL", sharedCluster, withServers((*bench).overloadBackends, overload.Nginx, overload.FPM, overload.Gunicorn, overload.Postgres)},
 		{"overload-spike", "1.5, 3 and 10 times the capacity for a minute, beside HAProxy with maxconn", sharedCluster, withServers((*bench).overloadSpike, appServers...)},
 		{"overload-bursts", "0.8 of the capacity, with bursts and a deploy", sharedCluster, withServers((*bench).overloadBursts, appServers...)},
 		{"overload-cold", "scale from zero and a stop-first update, with a start of 15 s", sharedCluster, withServers((*bench).overloadCold, appServers...)},
@@ -189,10 +196,11 @@ func byFlags() error {
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", peerProgram("dockerd"), "docker engine of the steps build, deploy, managers and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", peerProgram("containerd"), "containerd whose pull is compared with, where it is installed; its ctr is beside it")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, route-cost, overload-releases, status-cost, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, good-deploys, zero-downtime, deploy-times, route-cost, overload-streams, overload-page-scaling, overload-releases, status-cost, round-trips, nodes, one-more, bystander, managers, swarm, build and pull measure too")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
+	flag.TextVar(&o.cases, "cases", regexp.MustCompile(""), "a regular expression for the cases of overload-pages, overload-streams, overload-page-scaling and overload-backends")
 	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts and good-deploys (0: two), and of deploy-times, nodes, one-more and bystander (0: one)")
 	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")
 	flag.BoolVar(&o.equalShares, "equal-shares", false, "give a manager the processor share of one worker, not of 16")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,7 +28,7 @@ func withServers(run func(*bench, context.Context) error, servers ...overload.Se
 	return func(b *bench, ctx context.Context) error {
 		for _, server := range servers {
 			if packagesOf(server) == "" {
-				fmt.Printf("  left out: it needs %s, so run \". test/setup apps puma\" first\n", server)
+				fmt.Printf("  left out: it needs %s, so run \". test/setup overload\" first\n", server)
 				return nil
 			}
 		}
@@ -40,8 +41,11 @@ func withServers(run func(*bench, context.Context) error, servers ...overload.Se
 }
 
 func packagesOf(server overload.Server) string {
-	if server == overload.Puma {
-		return os.Getenv("SKEIN_PUMA_PACKAGES")
+	switch server {
+	case overload.Puma, overload.FPM:
+		return os.Getenv("SKEIN_OVERLOAD_PACKAGES")
+	case overload.Next:
+		return os.Getenv("SKEIN_NEXT_PACKAGES")
 	}
 	return os.Getenv("SKEIN_APPS_PACKAGES")
 }
@@ -59,8 +63,11 @@ func (b *bench) provideServers(ctx context.Context, servers ...overload.Server) 
 		if _, err := b.apis[0].ImageInspect(ctx, "overload-"+string(server)); err == nil {
 			return nil // an earlier step has built it
 		}
-		if err := b.sites.BuildImage(ctx, server, packagesOf(server)); err != nil || server == overload.Nginx {
+		if err := b.sites.BuildImage(ctx, server, packagesOf(server)); err != nil {
 			return err
+		}
+		if server != overload.Next && !slices.Contains(appServers, server) {
+			return nil // it is no site by itself
 		}
 
 		// No measured start should include the transfer of an image.
@@ -71,7 +78,22 @@ func (b *bench) provideServers(ctx context.Context, servers ...overload.Server) 
 	})
 }
 
-// newSite follows the recipe of the scaling guide. Its visitors come through the first nodes.
+// withOldCluster runs the build that -old names beside this one.
+func (b *bench) withOldCluster(ctx context.Context, server overload.Server, run func(old *bench) error) (err error) {
+	old := b.with(oldBuild)
+	old.opts.name += "0"
+	defer func() { err = errors.Join(err, old.down()) }()
+
+	if err := old.up(ctx, len(b.Nodes), 0); err != nil {
+		return err
+	}
+	if err := old.provideServers(ctx, server); err != nil {
+		return err
+	}
+	return run(old)
+}
+
+// newSite has as many places as workers. Its visitors come through the first nodes.
 func (b *bench) newSite(name string, server overload.Server, entries int) overload.Site {
 	site := overload.Site{
 		Cluster:        b.sites,

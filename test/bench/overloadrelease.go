@@ -96,27 +96,19 @@ func (b *bench) planReleases(prefix string) []plannedRelease {
 	return plans
 }
 
-func (b *bench) overloadReleases(ctx context.Context) (err error) {
+func (b *bench) overloadReleases(ctx context.Context) error {
 	if b.opts.old == "" {
 		return b.playReleases(ctx, nil)
 	}
 
-	old := b.with(oldBuild)
-	old.opts.name += "0"
-	defer func() { err = errors.Join(err, old.down()) }()
-	if err := old.up(ctx, len(b.Nodes), 0); err != nil {
-		return err
-	}
-	if err := old.provideServers(ctx, overload.Gunicorn); err != nil {
-		return err
-	}
-
-	var oldSites []overload.Site
-	for _, plan := range old.planReleases("spare") {
-		plan.site.MaxConcurrency = 0
-		oldSites = append(oldSites, plan.site)
-	}
-	return whileDeployed(ctx, oldSites, func() error { return b.playReleases(ctx, oldSites) })
+	return b.withOldCluster(ctx, overload.Gunicorn, func(old *bench) error {
+		var oldSites []overload.Site
+		for _, plan := range old.planReleases("spare") {
+			plan.site.MaxConcurrency = 0
+			oldSites = append(oldSites, plan.site)
+		}
+		return whileDeployed(ctx, oldSites, func() error { return b.playReleases(ctx, oldSites) })
+	})
 }
 
 // playReleases takes the old build's sites in the order of planReleases, or none.

@@ -95,18 +95,30 @@ func installed(program string) bool {
 
 func middle[T cmp.Ordered](list []T) T { return slices.Sorted(slices.Values(list))[len(list)/2] }
 
-// servePage runs the site with a certificate on the first node, and returns the task's address.
-func (b *bench) servePage(ctx context.Context) (string, error) {
-	node, cert := b.Nodes[0], filepath.Join(b.dir, "site.pem")
+func (b *bench) certificateFile() string { return filepath.Join(b.dir, "site.pem") }
+
+// addCertificate gives the cluster a self-signed certificate, and leaves it in certificateFile for other proxies.
+func (b *bench) addCertificate(ctx context.Context, host string) error {
+	cert := b.certificateFile()
 	for _, cmd := range []*exec.Cmd{
-		exec.CommandContext(ctx, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN="+siteHost,
-			"-addext", "subjectAltName=DNS:"+siteHost, "-out", cert, "-keyout", cert+".key"),
+		exec.CommandContext(ctx, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN="+host,
+			"-addext", "subjectAltName=DNS:"+host, "-out", cert, "-keyout", cert+".key"),
 		b.cli(ctx, "certificate", "add", cert, cert+".key"),
 	} {
 		if _, err := timed(cmd); err != nil {
-			return "", err
+			return err
 		}
 	}
+	return nil
+}
+
+// servePage runs the site with a certificate on the first node, and returns the task's address.
+func (b *bench) servePage(ctx context.Context) (string, error) {
+	if err := b.addCertificate(ctx, siteHost); err != nil {
+		return "", err
+	}
+
+	node := b.Nodes[0]
 	err := b.createSite(ctx, 1, func(s *swarm.ServiceSpec) {
 		s.Labels[route.Label] += "," + node.Address + ":8080"
 		s.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.hostname==" + b.hostname(node)}}

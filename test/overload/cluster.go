@@ -18,15 +18,18 @@ import (
 //go:embed testdata
 var files embed.FS
 
-// Server is a web server of Debian.
+// Server is the program of an image.
 type Server string
 
-// The servers. Nginx only stands in front of another.
+// The servers. Nginx only stands in front of another, and Postgres behind Gunicorn. FPM is php-fpm, which needs Nginx.
 const (
 	Gunicorn Server = "gunicorn"
 	Puma     Server = "puma"
 	Node     Server = "node"
 	Nginx    Server = "nginx"
+	Next     Server = "next"
+	FPM      Server = "fpm"
+	Postgres Server = "postgres"
 )
 
 // Cluster is where sites run.
@@ -36,7 +39,7 @@ type Cluster struct {
 	Dir    string         // the caller removes it
 }
 
-// BuildImage builds a server's image from a directory that test/apps/packages has filled.
+// BuildImage builds a server's image from a directory that test/setup has filled.
 func (c *Cluster) BuildImage(ctx context.Context, server Server, packages string) error {
 	dir := filepath.Join(c.Dir, string(server))
 	if err := os.CopyFS(dir, files); err != nil {

@@ -16,17 +16,23 @@ import (
 
 var composeTemplate = template.Must(template.ParseFS(files, "testdata/compose.yaml.tmpl"))
 
-// Site is a stack with one app. Its page is "/". Any other path needs a worker too, but takes no time.
+// Site is a stack with one app. Its page is "/", and an API call takes a third of that page's time.
+// Any other path needs a worker too, but takes no time.
 type Site struct {
 	Cluster *Cluster
 	Name    string
 	Entries []string // the addresses that visitors use in turn
+
+	HTTP2      bool // page visitors use HTTPS and HTTP/2, for which the cluster needs a certificate of SecureHosts
+	WholePages bool // page visitors also request the scripts and API calls that the HTML names
 
 	Server      Server
 	Version     int
 	Workers     int // of one replica
 	RequestTime time.Duration
 	StartTime   time.Duration // before the server is started
+	WarmUp      time.Duration // for so long after its start, Node takes four times as long
+	HasDatabase bool          // all replicas of gunicorn wait for one lock in PostgreSQL, which allows the capacity of one
 	CountsOpen  bool          // gunicorn accepts all requests before they wait for a worker, so that Visit.Open has them
 
 	Replicas    int    // 0 if it is autoscaled
@@ -40,12 +46,31 @@ type Site struct {
 	BehindNginx    bool
 }
 
+// SecureHosts covers the sites that use HTTP/2.
+const SecureHosts = "*" + secureDomain
+
+const secureDomain = ".secure.test"
+
 // Host is that of the site's route.
-func (s Site) Host() string { return s.Name + ".test" }
+func (s Site) Host() string {
+	if s.HTTP2 {
+		return s.Name + secureDomain
+	}
+	return s.Name + ".test"
+}
 
 // Capacity is in pages a second. For an autoscaled site, it is that of one replica.
 func (s Site) Capacity() float64 {
-	return float64(max(s.Replicas, 1)*s.Workers) / s.RequestTime.Seconds()
+	work := s.RequestTime
+	if s.WholePages && s.Server != Next { // Next's page makes no API calls
+		work *= 2
+	}
+	return s.capacityFor(work)
+}
+
+// capacityFor returns how often in a second the workers can do a piece of work.
+func (s Site) capacityFor(work time.Duration) float64 {
+	return float64(max(s.Replicas, 1)*s.Workers) / work.Seconds()
 }
 
 // Deploy returns what the command printed. If the deploy does not succeed, the error wraps an exec.ExitError.

@@ -3,6 +3,7 @@ package overload
 import (
 	"context"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"strconv"
@@ -36,6 +37,20 @@ func NewBrowser(patience time.Duration, source net.Addr) *http.Client {
 // and waits for the open requests.
 func (s Site) StartVisitors(ctx context.Context, load Load, patience time.Duration) (finish func(atLeast time.Duration) Visits) {
 	browser := NewBrowser(patience, nil)
+	gap := func(elapsed time.Duration) float64 { return 1 / (load(elapsed) * s.Capacity()) }
+	return startArrivals(ctx, gap, func(turn int) Visit { return s.Get(ctx, browser, turn, "/") })
+}
+
+// schedule returns the seconds from one arrival to the next.
+type schedule func(elapsed time.Duration) float64
+
+// atRandom has arrivals come independently of each other. Sites that are compared get the same ones, by the same seed.
+func atRandom(seed uint64, load Load, capacity float64) schedule {
+	random := rand.New(rand.NewPCG(seed, 0))
+	return func(elapsed time.Duration) float64 { return random.ExpFloat64() / (load(elapsed) * capacity) }
+}
+
+func startArrivals(ctx context.Context, gap schedule, arrive func(turn int) Visit) (finish func(atLeast time.Duration) Visits) {
 	arriving, stop := context.WithCancel(ctx)
 	began := time.Now()
 
@@ -49,7 +64,8 @@ func (s Site) StartVisitors(ctx context.Context, load Load, patience time.Durati
 			planned := due
 			running.Go(func() {
 				sent := time.Since(began)
-				visit := s.Get(ctx, browser, turn, "/")
+				visit := arrive(turn)
+				visit.Took = time.Since(began) - sent
 				visit.Sent = sent
 				visit.lag = sent - planned
 
@@ -57,7 +73,7 @@ func (s Site) StartVisitors(ctx context.Context, load Load, patience time.Durati
 				defer mu.Unlock()
 				visits = append(visits, visit)
 			})
-			due += time.Duration(float64(time.Second) / (load(due) * s.Capacity()))
+			due += time.Duration(float64(time.Second) * gap(due))
 		}
 	})
 

@@ -11,12 +11,14 @@ import (
 	"time"
 )
 
-// Visit is the outcome of one request.
+// Visit is the outcome of one request. That of a whole page is its first failure, if it has one.
 type Visit struct {
 	Sent time.Duration // since the first visitor
 	lag  time.Duration // behind the schedule
 	Took time.Duration
 	Err  error // if there was no complete response
+
+	IsAdmitted bool // the HTML of a page began with status 200, whatever became of the rest
 
 	Status     int
 	RetryAfter string
@@ -55,6 +57,17 @@ func (visits Visits) Count(matches func(Visit) bool) int {
 		}
 	}
 	return count
+}
+
+// SentBetween returns the visits that began in a period.
+func (visits Visits) SentBetween(from, to time.Duration) Visits {
+	return slices.DeleteFunc(slices.Clone(visits), func(v Visit) bool { return v.Sent < from || v.Sent >= to })
+}
+
+// ServedPerSecond counts the visits that ended well in a period.
+func (visits Visits) ServedPerSecond(from, to time.Duration) float64 {
+	served := visits.Count(func(v Visit) bool { return v.IsServed() && v.Ended() >= from && v.Ended() < to })
+	return float64(served) / (to - from).Seconds()
 }
 
 // AreAllServed is false without visits.

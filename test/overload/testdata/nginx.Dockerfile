@@ -1,4 +1,4 @@
 FROM debian-nginx
 RUN mkdir -p /var/lib/nginx
-COPY nginx.conf /
+COPY nginx.conf nginx-fpm.conf /
 CMD ["/usr/sbin/nginx", "-e", "stderr", "-c", "/nginx.conf"]

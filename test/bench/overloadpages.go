@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"skein/test/overload"
+)
+
+const (
+	pagesSettle = 25 * time.Second
+	pagesEnd    = pagesSettle + time.Minute
+	// pagesWatched keeps the overload up while the last visitors who count load their pages.
+	pagesWatched = pagesEnd + 10*time.Second
+)
+
+// protocol is how visitors reach a site.
+type protocol string
+
+const (
+	plainHTTP1  protocol = "h1"
+	secureHTTP2 protocol = "h2"
+)
+
+var protocols = []protocol{plainHTTP1, secureHTTP2}
+
+// pageTraffic has loads and a goal as multiples of the capacity.
+type pageTraffic struct {
+	name       string
+	entries    int
+	visitors   float64
+	others     overload.Client
+	othersLoad float64 // 0 if the visitors are alone
+	goal       float64
+}
+
+var pageTraffics = []pageTraffic{
+	{name: "load150", entries: 1, visitors: 1.5, goal: 0.8},
+	{name: "load300", entries: 1, visitors: 3, goal: 0.8},
+	{name: "load300", entries: 3, visitors: 3, goal: 0.8},
+	{name: "load1000", entries: 1, visitors: 10, goal: 0.8},
+	{name: "webhooks", entries: 1, visitors: 3, others: overload.Webhook, othersLoad: 0.05, goal: 0.8},
+	{name: "crawler", entries: 1, visitors: 3, others: overload.Crawler, othersLoad: 2, goal: 0.25},
+	{name: "polling", entries: 1, visitors: 3, others: overload.PollingTab, othersLoad: 0.5, goal: 0.35},
+}
+
+// newPageSite follows the recipe of the scaling guide, and can serve two whole pages a second.
+func (b *bench) newPageSite(name string, server overload.Server, over protocol, entries int) overload.Site {
+	site := b.newSite(name+"-"+string(over), server, entries)
+	site.WholePages = true
+	site.Replicas = 1
+	site.Workers = 4
+	site.MaxConcurrency = site.Workers
+	site.RequestTime = time.Second
+
+	if over == secureHTTP2 {
+		site.HTTP2 = true
+		for i := range site.Entries {
+			site.Entries[i] = b.Nodes[i].Address + ":443"
+		}
+	}
+	return site
+}
+
+func (b *bench) isSelected(site overload.Site) bool { return b.opts.cases.MatchString(site.Name) }
+
+func (b *bench) overloadPages(ctx context.Context) error {
+	if !installed(queueingHAProxy.name) {
+		return nil
+	}
+	if err := b.addCertificate(ctx, overload.SecureHosts); err != nil {
+		return err
+	}
+
+	// Both at once would be too much for two cores.
+	for _, over := range protocols {
+		if err := b.pagesOver(ctx, over); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *bench) pagesOver(ctx context.Context, over protocol) error {
+	var cases []overloadCase
+	var peers []*haproxySite
+	for _, traffic := range pageTraffics {
+		site := b.newPageSite(traffic.name, overload.Node, over, traffic.entries)
+		if !b.isSelected(site) {
+			continue
+		}
+
+		plain := b.newHAProxySite(site, "haproxy")
+		ranked := b.newHAProxySite(site, "priority")
+		ranked.rule = ownPagesFirst
+		peers = append(peers, plain, ranked)
+		cases = append(cases, overloadCase{site, func() ([]figure, error) { return comparePages(ctx, traffic, site, plain.Site, ranked.Site) }})
+	}
+	return b.whileBehindHAProxy(ctx, peers, func() error { return playCases(ctx, cases) })
+}
+
+func comparePages(ctx context.Context, traffic pageTraffic, ours, plain, ranked overload.Site) ([]figure, error) {
+	var results [3][]figure
+	err := allAtOnce([]overload.Site{ours, plain, ranked}, func(i int, site overload.Site) error {
+		results[i] = playPages(ctx, site, traffic)
+		return ctx.Err()
+	})
+
+	figures := results[0]
+	for i, peer := range []string{"HAProxy", "HAProxy with priorities"} {
+		text := peer
+		for _, f := range results[i+1] {
+			text += "; " + f.text
+		}
+		figures = append(figures, figure{text: text})
+	}
+	return figures, err
+}
+
+func playPages(ctx context.Context, site overload.Site, traffic pageTraffic) []figure {
+	finish := site.StartPageVisitors(ctx, overload.Steady(traffic.visitors))
+	var others overload.Visits
+	if traffic.othersLoad > 0 {
+		finishOthers := site.StartClients(ctx, traffic.others, overload.Steady(traffic.othersLoad))
+		others = finishOthers(pagesWatched).SentBetween(pagesSettle, pagesEnd)
+	}
+	visits := finish(pagesWatched)
+
+	counted := visits.SentBetween(pagesSettle, pagesEnd)
+	admitted := counted.Count(func(v overload.Visit) bool { return v.IsAdmitted })
+	whole := atLeastPercent(90, counted.Count(overload.Visit.IsServed), admitted, "admitted pages are whole")
+	figures := []figure{shareOfCapacity(site, visits, pagesSettle, pagesEnd, traffic.goal), whole, {text: describeVisits(counted)}}
+
+	if traffic.othersLoad > 0 {
+		served := atLeastPercent(95, others.Count(overload.Visit.IsServed), len(others), "other requests are served")
+		if traffic.others != overload.Webhook {
+			served.goal = ""
+		}
+		figures = append(figures, served)
+	}
+	return figures
+}
+
+// overloadBrowser is a step of its own, because Chromium takes most of a core.
+func (b *bench) overloadBrowser(ctx context.Context) error {
+	if err := b.addCertificate(ctx, overload.SecureHosts); err != nil {
+		return err
+	}
+
+	site := b.newPageSite("chromium", overload.Node, secureHTTP2, 1)
+	return playCases(ctx, []overloadCase{{site, func() ([]figure, error) { return playChromium(ctx, site) }}})
+}
+
+func playChromium(ctx context.Context, site overload.Site) ([]figure, error) {
+	playwright := os.Getenv("SKEIN_PLAYWRIGHT")
+	if playwright == "" {
+		return []figure{{text: `left out: it needs Playwright, so run ". test/setup overload" first`}}, nil
+	}
+
+	finish := site.StartPageVisitors(ctx, overload.Steady(3))
+	defer finish(0)
+	if err := overload.Sleep(ctx, pagesSettle); err != nil {
+		return nil, err
+	}
+
+	loads, err := site.LoadInChromium(ctx, playwright, pagesEnd-pagesSettle)
+	if err != nil {
+		return nil, err
+	}
+	return []figure{
+		atLeastPercent(90, loads.Whole, loads.Whole+loads.Broken, "admitted pages are whole"),
+		{text: fmt.Sprintf("%d loads are refused", loads.Refused)},
+	}, nil
+}
+
+func shareOfCapacity(site overload.Site, visits overload.Visits, from, to time.Duration, goal float64) figure {
+	share := visits.ServedPerSecond(from, to) / site.Capacity()
+	return figure{fmt.Sprintf("%.2f of the capacity", share), fmt.Sprint(goal), share >= goal}
+}
+
+func atLeastPercent(percent, count, total int, what string) figure {
+	return figure{fmt.Sprintf("%d of %d %s", count, total, what), fmt.Sprintf("%d %%", percent), total > 0 && 100*count >= percent*total}
+}

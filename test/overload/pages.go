@@ -1,0 +1,78 @@
+package overload
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// pagePatience is for a whole page. Its HTML must arrive within Patience.
+	pagePatience = 30 * time.Second
+
+	// endOfPage tells a complete page from a streamed one that has ended with an error.
+	endOfPage = "The end of the page"
+)
+
+// pageParts are requested one kind after the other. Each pattern finds their paths in the HTML.
+var pageParts = []struct {
+	pattern *regexp.Regexp
+	purpose purpose
+}{
+	{regexp.MustCompile(`<script src="(/[^"]+)"`), scriptLoad},
+	{regexp.MustCompile(`fetch\("(/[^"]+)"\)`), apiCall},
+}
+
+// StartPageVisitors is like StartVisitors, but they arrive at random and behave like browsers with an empty cache.
+func (s Site) StartPageVisitors(ctx context.Context, load Load) (finish func(atLeast time.Duration) Visits) {
+	return startArrivals(ctx, atRandom(1, load, s.Capacity()), func(turn int) Visit { return s.loadPage(ctx, turn) })
+}
+
+func (s Site) loadPage(ctx context.Context, turn int) Visit {
+	ctx, leave := context.WithTimeout(ctx, pagePatience)
+	defer leave()
+
+	t := s.openTab(ctx, turn)
+	html := t.navigate(ctx)
+	if !html.IsServed() || !s.WholePages {
+		return html
+	}
+
+	// A browser goes on after a script has failed, so a broken page costs the app work too.
+	var parts Visits
+	for _, kind := range pageParts {
+		matches := kind.pattern.FindAllStringSubmatch(html.body, -1)
+		visits := make(Visits, len(matches))
+		var running sync.WaitGroup
+		for i, match := range matches {
+			running.Go(func() { visits[i] = visitOf(t.get(ctx, match[1], kind.purpose)) })
+		}
+		running.Wait()
+		parts = append(parts, visits...)
+	}
+
+	for _, part := range parts {
+		if !part.IsServed() {
+			part.IsAdmitted = true
+			return part
+		}
+	}
+	return html
+}
+
+func (t *tab) navigate(ctx context.Context) Visit {
+	ctx, leave := context.WithTimeout(ctx, Patience)
+	defer leave()
+
+	response, err := t.get(ctx, "/", navigation)
+	visit := visitOf(response, err)
+	if visit.IsServed() && !strings.Contains(visit.body, endOfPage) {
+		visit = Visit{Err: errors.New("the HTML lacks its end")}
+	}
+	visit.IsAdmitted = err == nil && response.StatusCode == http.StatusOK
+	return visit
+}
