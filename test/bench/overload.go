@@ -13,7 +13,7 @@ import (
 	"skein/test/overload"
 )
 
-// This file has what the steps overload-* share. Each plays its cases side by side, as stacks of one cluster of three nodes.
+// This file has what the steps overload-* share. Each plays its cases side by side, as stacks of one cluster.
 
 // siteWorkers can be divided among one node and among three.
 const siteWorkers = 3
@@ -37,6 +37,20 @@ func withServers(run func(*bench, context.Context) error, servers ...overload.Se
 			return err
 		}
 		return b.withOwnShare(func() error { return run(b, ctx) })
+	}
+}
+
+// onOneNode gives a step a cluster of its own, which leaves more of the processors to its sites than the shared one does.
+func onOneNode(run func(*bench, context.Context) error) func(*bench, context.Context) error {
+	return func(b *bench, ctx context.Context) (err error) {
+		node := b.with(thisBuild)
+		node.opts.name += "1"
+		defer func() { err = errors.Join(err, node.down()) }()
+
+		if err := node.up(ctx, 1, 0); err != nil {
+			return err
+		}
+		return run(node, ctx)
 	}
 }
 
@@ -66,8 +80,8 @@ func (b *bench) provideServers(ctx context.Context, servers ...overload.Server) 
 		if err := b.sites.BuildImage(ctx, server, packagesOf(server)); err != nil {
 			return err
 		}
-		if server != overload.Next && !slices.Contains(appServers, server) {
-			return nil // it is no site by itself
+		if len(b.Nodes) == 1 || !slices.Contains(appServers, server) {
+			return nil
 		}
 
 		// No measured start should include the transfer of an image.
@@ -154,20 +168,22 @@ func playCases(ctx context.Context, cases []overloadCase) error {
 		sites = append(sites, c.site)
 	}
 
-	return whileDeployed(ctx, sites, func() error {
-		before := readMachineTime()
-		figures := make([][]figure, len(cases))
-		err := allAtOnce(cases, func(i int, c overloadCase) (err error) {
-			figures[i], err = c.play()
-			return err
-		})
+	return whileDeployed(ctx, sites, func() error { return playDeployed(cases) })
+}
 
-		for i, c := range cases {
-			printFigures(c.site.Name, figures[i])
-		}
-		printMachineLoad(before)
+func playDeployed(cases []overloadCase) error {
+	before := readMachineTime()
+	figures := make([][]figure, len(cases))
+	err := allAtOnce(cases, func(i int, c overloadCase) (err error) {
+		figures[i], err = c.play()
 		return err
 	})
+
+	for i, c := range cases {
+		printFigures(c.site.Name, figures[i])
+	}
+	printMachineLoad(before)
+	return err
 }
 
 func printFigures(name string, figures []figure) {

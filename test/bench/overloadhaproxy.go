@@ -25,15 +25,13 @@ var queueingHAProxy = peerProxy{"haproxy", "-db -f CONFIG", `defaults
 TASK
 `}
 
-// haproxySite is a copy of a site, with replicas of its own, whose visitors come through HAProxy.
+// haproxySite is a site whose visitors come through HAProxy.
 type haproxySite struct {
 	overload.Site
 	rule string // a line of the configuration, or empty
 }
 
-func (b *bench) newHAProxySite(site overload.Site, suffix string) *haproxySite {
-	site.Name += "-" + suffix
-
+func (b *bench) newHAProxySite(site overload.Site) *haproxySite {
 	// HAProxy reaches only the tasks of its own node, and would not find a replaced one.
 	site.OnNode = b.hostname(b.Nodes[0])
 	site.HealthCheck = ""
@@ -42,10 +40,6 @@ func (b *bench) newHAProxySite(site overload.Site, suffix string) *haproxySite {
 
 // whileBehindHAProxy deploys the sites, and replaces each of their entries by a listener with its own queue and counts, as a node has.
 func (b *bench) whileBehindHAProxy(ctx context.Context, peers []*haproxySite, measure func() error) error {
-	if len(peers) == 0 {
-		return measure()
-	}
-
 	// Their routes only serve to find the tasks, by plain HTTP.
 	var routed []overload.Site
 	for _, peer := range peers {

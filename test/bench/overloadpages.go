@@ -46,6 +46,18 @@ var pageTraffics = []pageTraffic{
 	{name: "polling", entries: 1, visitors: 3, others: overload.PollingTab, othersLoad: 0.5, goal: 0.35},
 }
 
+type pageProxy struct {
+	name      string
+	isHAProxy bool
+	rule      string
+}
+
+var pageProxies = []pageProxy{
+	{name: "skein"},
+	{name: "priority", isHAProxy: true, rule: ownPagesFirst},
+	{name: "haproxy", isHAProxy: true},
+}
+
 // newPageSite follows the recipe of the scaling guide, and can serve two whole pages a second.
 func (b *bench) newPageSite(name string, server overload.Server, over protocol, entries int) overload.Site {
 	site := b.newSite(name+"-"+string(over), server, entries)
@@ -64,6 +76,13 @@ func (b *bench) newPageSite(name string, server overload.Server, over protocol, 
 	return site
 }
 
+// halved is for steps whose requests would otherwise fill the processors.
+func halved(site overload.Site) overload.Site {
+	site.Workers /= 2
+	site.MaxConcurrency /= 2
+	return site
+}
+
 func (b *bench) isSelected(site overload.Site) bool { return b.opts.cases.MatchString(site.Name) }
 
 func (b *bench) overloadPages(ctx context.Context) error {
@@ -74,49 +93,51 @@ func (b *bench) overloadPages(ctx context.Context) error {
 		return err
 	}
 
-	// Both at once would be too much for two cores.
-	for _, over := range protocols {
-		if err := b.pagesOver(ctx, over); err != nil {
+	// All at once would be too much for two cores.
+	for _, proxy := range pageProxies {
+		if err := b.pagesThrough(ctx, proxy); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *bench) pagesOver(ctx context.Context, over protocol) error {
+func (b *bench) pagesThrough(ctx context.Context, proxy pageProxy) error {
 	var cases []overloadCase
 	var peers []*haproxySite
 	for _, traffic := range pageTraffics {
-		site := b.newPageSite(traffic.name, overload.Node, over, traffic.entries)
-		if !b.isSelected(site) {
-			continue
-		}
+		for _, over := range protocols {
+			site := halved(b.newPageSite(proxy.name+"-"+traffic.name, overload.Node, over, traffic.entries))
+			if !b.isSelected(site) {
+				continue
+			}
 
-		plain := b.newHAProxySite(site, "haproxy")
-		ranked := b.newHAProxySite(site, "priority")
-		ranked.rule = ownPagesFirst
-		peers = append(peers, plain, ranked)
-		cases = append(cases, overloadCase{site, func() ([]figure, error) { return comparePages(ctx, traffic, site, plain.Site, ranked.Site) }})
+			if !proxy.isHAProxy {
+				cases = append(cases, overloadCase{site, func() ([]figure, error) { return playPages(ctx, site, traffic), ctx.Err() }})
+				continue
+			}
+
+			peer := b.newHAProxySite(site)
+			peer.rule = proxy.rule
+			peers = append(peers, peer)
+			cases = append(cases, overloadCase{site, func() ([]figure, error) { return withoutGoals(playPages(ctx, peer.Site, traffic)), ctx.Err() }})
+		}
 	}
-	return b.whileBehindHAProxy(ctx, peers, func() error { return playCases(ctx, cases) })
+
+	switch {
+	case len(cases) == 0:
+		return nil
+	case proxy.isHAProxy:
+		return b.whileBehindHAProxy(ctx, peers, func() error { return playDeployed(cases) })
+	}
+	return playCases(ctx, cases)
 }
 
-func comparePages(ctx context.Context, traffic pageTraffic, ours, plain, ranked overload.Site) ([]figure, error) {
-	var results [3][]figure
-	err := allAtOnce([]overload.Site{ours, plain, ranked}, func(i int, site overload.Site) error {
-		results[i] = playPages(ctx, site, traffic)
-		return ctx.Err()
-	})
-
-	figures := results[0]
-	for i, peer := range []string{"HAProxy", "HAProxy with priorities"} {
-		text := peer
-		for _, f := range results[i+1] {
-			text += "; " + f.text
-		}
-		figures = append(figures, figure{text: text})
+func withoutGoals(figures []figure) []figure {
+	for i := range figures {
+		figures[i].goal = ""
 	}
-	return figures, err
+	return figures
 }
 
 func playPages(ctx context.Context, site overload.Site, traffic pageTraffic) []figure {

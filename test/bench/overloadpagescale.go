@@ -40,9 +40,7 @@ func (b *bench) overloadPageScaling(ctx context.Context) error {
 	} {
 		compared = append(compared, comparedCase{
 			siteOn: func(cluster *bench) overload.Site {
-				site := cluster.newPageSite(c.name, overload.Node, secureHTTP2, 1)
-				site.Workers = 2
-				site.MaxConcurrency = site.Workers
+				site := halved(cluster.newPageSite(c.name, overload.Node, secureHTTP2, 1))
 				site.WarmUp = c.warmUp
 				return autoscaled(site, 1, c.target)
 			},
@@ -83,7 +81,7 @@ func (b *bench) overloadBackends(ctx context.Context) error {
 		{"database-pages", overload.Gunicorn, true},
 		{"database-html", overload.Gunicorn, false},
 	} {
-		site := autoscaled(b.newPageSite(c.name, c.server, secureHTTP2, 1), 2, "concurrency: 3")
+		site := autoscaled(b.newPageSite(c.name, c.server, plainHTTP1, 1), 2, "concurrency: 3")
 		site.WholePages = c.wholePages
 		site.HasDatabase = c.server == overload.Gunicorn
 		cases = append(cases, overloadCase{site, func() ([]figure, error) { return playBackend(ctx, site) }})

@@ -36,7 +36,8 @@ func (b *bench) spikesThrough(ctx context.Context, entries int) error {
 			site := b.newSite(fmt.Sprint("load", percent), server, entries)
 			site.RequestTime = time.Second // half the arrivals, which two cores can send and refuse
 
-			peer := b.newHAProxySite(site, "haproxy")
+			peer := b.newHAProxySite(site)
+			peer.Name += "-haproxy"
 			peers = append(peers, peer)
 			cases = append(cases, overloadCase{site, func() ([]figure, error) { return playSpike(ctx, site, peer.Site, float64(percent)/100) }})
 		}

@@ -30,13 +30,13 @@ func (b *bench) overloadStreams(ctx context.Context) error {
 		}})
 	}
 
-	scaled := autoscaled(b.newNextSite("autoscaled", secureHTTP2), 1, "concurrency: 3")
+	scaled := autoscaled(b.newNextSite("autoscaled", secureHTTP2), 1, "concurrency: 1.5")
 	alone = append(alone, overloadCase{scaled, func() ([]figure, error) { return playScaledNext(ctx, scaled) }})
 	return b.playBesideOld(ctx, compared, alone)
 }
 
 func (b *bench) newNextSite(name string, over protocol) overload.Site {
-	site := b.newPageSite(name, overload.Next, over, 1)
+	site := halved(b.newPageSite(name, overload.Next, over, 1))
 	site.RequestTime = 2 * time.Second // the query is all of this page's work
 	return site
 }
