@@ -27,8 +27,10 @@ func (s *scaler) concurrency(counted route.Counters, window time.Duration, have 
 		return sig.ofRoutes(unlimited / s.Concurrency)
 	}
 
-	asked := demand.Of(counted, s.traffic.Queued).Work / window.Seconds()
+	estimate := demand.Of(counted, s.traffic.Queued)
+	asked := estimate.Work / window.Seconds()
 	sig := shared("concurrency", unlimited+max(asked, occupied), s.Concurrency, number)
+	sig.keepsVisitorsOut = estimate.Unsent > 0
 
 	// If the nodes have more places at a task than it has workers, the time at a full task includes a wait inside the app. What full
 	// tasks complete is their capacity either way.
@@ -41,10 +43,12 @@ func (s *scaler) concurrency(counted route.Counters, window time.Duration, have 
 
 // requests counts the arrivals, and those that refused visitors would have added.
 func (s *scaler) requests(counted route.Counters, window time.Duration) signal {
-	rate := (float64(counted.Arrivals) + demand.Of(counted, s.traffic.Queued).Unsent) / window.Seconds()
+	unsent := demand.Of(counted, s.traffic.Queued).Unsent
+	rate := (float64(counted.Arrivals) + unsent) / window.Seconds()
 	unlimited := (float64(counted.Arrivals) - float64(counted.LimitedArrivals)) / window.Seconds()
 
 	sig := shared("requests", rate, s.Requests, func(v float64) string { return number(v) + "/s" })
+	sig.keepsVisitorsOut = unsent > 0
 	return sig.ofRoutes(unlimited / s.Requests)
 }
 

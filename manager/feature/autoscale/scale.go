@@ -40,6 +40,7 @@ type scaler struct {
 	overload overload
 	needs    needs
 	trial    trial
+	lastUp   stepUp
 	chosen   int // in the last round
 
 	step     *step  // of this round, until the round has taken it
@@ -118,7 +119,9 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 	if o.frozen {
 		want, reason = have, fmt.Sprintf("frozen; it would have %d: %s", want, reason)
 	}
-	if want > have && have > 0 && s.traffic.Total.LimitedArrivals > 0 {
+	// The numbers that a growing step passes last too short to be measured.
+	isGrowing := want <= s.lastUp.to && o.now.After(s.lastUp.began) && o.now.Sub(s.lastUp.began) < stepPause
+	if want > have && have > 0 && !isGrowing && s.traffic.Total.LimitedArrivals > 0 {
 		s.trial.stepUpFrom(have, o.now)
 	}
 
@@ -158,10 +161,11 @@ func (s *scaler) choose(o *observation, signals []signal, have int, changed time
 	if len(s.needs) == 0 || have > s.chosen || o.updating { // a new leader or revision knows nothing of the time before
 		s.needs.add(have, o.now, s.Cooldown)
 	}
-	if top.least > float64(have)*tolerance && (have == 0 || o.now.Sub(changed).Abs() >= stepPause) {
-		want := min(roundUp(top.least), max(2*have, have+minStep))
-		s.needs.add(want, o.now, s.Cooldown)
-		return want, top.Text
+	if top.least > float64(have)*tolerance {
+		if want := s.stepTowards(top, have, changed, o.now); want > have {
+			s.needs.add(want, o.now, s.Cooldown)
+			return want, top.Text
+		}
 	}
 	least, _, _ := s.BoundsAt(o.now)
 	peak := s.needs.add(min(enough, have), o.now, s.Cooldown)
@@ -178,6 +182,32 @@ func (s *scaler) choose(o *observation, signals []signal, have int, changed time
 		return have, fmt.Sprintf("data is missing (%s); %s", missing, top.Text)
 	}
 	return have, top.Text
+}
+
+// stepUp is the last time that replicas were added.
+type stepUp struct {
+	began    time.Time
+	to, most int
+}
+
+// stepTowards returns as many replicas as may be had now, for a signal that asks for more than there are.
+func (s *scaler) stepTowards(sig signal, have int, changed, now time.Time) int {
+	// A step in the first seconds of a spike goes by a mean that is mostly from before it. The demand of visitors who are kept out does
+	// not depend on the replicas, so such a step can grow to its full size without waiting for its effect.
+	mayGrow := sig.keepsVisitorsOut && s.lastUp.to == have
+	if mayGrow {
+		changed = s.lastUp.began
+	}
+
+	switch {
+	case have == 0 || now.Sub(changed).Abs() >= stepPause:
+		s.lastUp = stepUp{began: now, most: max(2*have, have+minStep)}
+	case !mayGrow:
+		return have
+	}
+
+	s.lastUp.to = min(roundUp(sig.least), s.lastUp.most)
+	return s.lastUp.to
 }
 
 func scaleTo(svc *store.Service, version uint64, from, to int, reason string, now time.Time) []*api.Change {

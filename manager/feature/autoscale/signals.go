@@ -29,6 +29,8 @@ type signal struct {
 	load.Signal
 	least, most float64
 
+	keepsVisitorsOut bool // it includes the pages of visitors who wait or were refused
+
 	isOfRoutes bool
 	unlimited  float64 // the part of least that is for requests which need no place
 }

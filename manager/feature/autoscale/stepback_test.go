@@ -69,7 +69,7 @@ func TestUsefulReplicasComeFastAndStay(t *testing.T) {
 		within   time.Duration
 		want     int
 	}{
-		{name: "concurrency", workers: 24, pageWork: second, labels: recipe, within: 20 * second, want: 6},
+		{name: "concurrency", workers: 24, pageWork: second, labels: recipe, within: 10 * second, want: 6},
 		{name: "requests", workers: 24, pageWork: second, labels: routed + "autoscale.min=2 autoscale.requests=72", within: 20 * second, want: 6},
 		{name: "latency", workers: 12, pageWork: second, labels: routed + "autoscale.min=2 autoscale.latency=2s", within: 30 * second, want: 3},
 		{name: "max is too low", workers: 80, pageWork: second, labels: recipe, within: 30 * second, want: 10},

@@ -32,9 +32,10 @@ func (t throughput) observations() float64 {
 
 // comparison has the natural logarithms of ratios, so that 0.1 is about 10 % more, and a margin means the same in both directions.
 type comparison struct {
-	gain     float64 // in completed work a second
-	slowdown float64 // in the time of a request at the task
-	noise    float64 // the standard error of both
+	gain      float64 // in completed work a second
+	responses float64 // the gain in their plain number
+	slowdown  float64 // in the time of a request at the task
+	noise     float64 // the standard error of these
 }
 
 // compare tells how more replicas did against fewer. It values responses at the times of the fewer, which include less waiting inside
@@ -48,9 +49,10 @@ func compare(fewer, more throughput) comparison {
 	}
 
 	return comparison{
-		gain:     math.Log(workOfMore / more.span.Seconds() / (workOfFewer / fewer.span.Seconds())),
-		slowdown: math.Log(float64(more.TaskMicros) / 1e6 / workOfMore),
-		noise:    math.Sqrt(1/fewer.observations() + 1/more.observations()),
+		gain:      math.Log(workOfMore / more.span.Seconds() / (workOfFewer / fewer.span.Seconds())),
+		responses: math.Log(more.perSecond() / fewer.perSecond()),
+		slowdown:  math.Log(float64(more.TaskMicros) / 1e6 / workOfMore),
+		noise:     math.Sqrt(1/fewer.observations() + 1/more.observations()),
 	}
 }
 
@@ -66,5 +68,8 @@ func (c comparison) showsNoUse(growth float64) bool {
 
 	// More places before the same bottleneck make each request slower. Replicas that merely get no requests do not.
 	waitsInApp := c.slowdown > expected/2
-	return wouldHaveShown && waitsInApp && !c.hasRisen(growth)
+
+	// Within a few seconds, a wave of HTML can end before its API calls do. Work then misleads, but the number of responses does not.
+	hasKeptPace := c.responses > expected
+	return wouldHaveShown && waitsInApp && !hasKeptPace && !c.hasRisen(growth)
 }
