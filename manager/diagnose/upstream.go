@@ -24,7 +24,7 @@ type upstream struct {
 func (s *service) withUpstream(known []Finding, inquiries []*inquiry) []Finding {
 	var awaited []netip.AddrPort
 	for _, q := range inquiries {
-		awaited = append(awaited, q.Awaited...)
+		awaited = slices.Concat(awaited, q.Awaited, q.Busy)
 	}
 	s.upstream = s.upstreamAt(awaited)
 

@@ -120,9 +120,17 @@ func readSockets(ctx context.Context, e *checkup.Evidence, pid int) {
 	}
 	defer ns.Close()
 	first := waiting(ns)
+	firstBusy := busyServersOf(ns)
 	if len(first) == 0 || backoff.Sleep(ctx, connectWait) != nil {
 		return
 	}
+
+	for _, server := range busyServersOf(ns) {
+		if slices.Contains(firstBusy, server) {
+			e.Busy = append(e.Busy, server)
+		}
+	}
+
 	for ends, s := range waiting(ns) {
 		switch before, still := first[ends]; {
 		case !still:

@@ -22,6 +22,7 @@ type Evidence struct {
 	FailedConnects uint64           // attempts that were refused, or given up
 	Unanswered     []netip.AddrPort `json:",omitempty"` // connections that it still tries to open
 	Awaited        []netip.AddrPort `json:",omitempty"` // servers with an open connection that has been silent for a second
+	Busy           []netip.AddrPort `json:",omitempty"` // servers that had a call open for most of its clients, twice and a second apart
 	Backlog        uint32           // connections that it has not accepted
 
 	UID    uint32  // of its newest process
