@@ -46,6 +46,7 @@ func TestHeadersAsPeopleWriteThem(t *testing.T) {
 		{name: "a comma in braces", written: "{A: é, no-store }", header: "no-store", warning: "quote the whole value"},
 		{name: "removals in braces", written: `{A: , "B": null, C : ~}`, header: "A"},
 		{name: "a removal", written: "Server:", header: "Server"},
+		{name: "a date", written: "Sunset: 2030-06-01", header: "Sunset", want: "2030-06-01 00:00:00 +0000 UTC", warning: "quote it"},
 		{name: "a dash", written: "-Server:", header: "-Server", warning: `"Server: null"`},
 	}
 	for _, test := range tests {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/route"
@@ -34,12 +35,15 @@ func foldHeaders(labels map[string]string) {
 // warnOfMisreadHeader names forms that seldom do what their author meant. Releases accepted them, so they keep their meaning and pass --strict.
 func (s *Stack) warnOfMisreadHeader(name string, value any, path []string) {
 	list, _ := value.([]any)
+	_, isDate := value.(time.Time)
 	key := path[len(path)-1]
 	lacksColon := func(f stackfile.File) bool { return f.HasKeyWithoutColon(key) }
 
 	switch {
 	case strings.HasPrefix(name, "-"):
 		s.warn(fmt.Sprintf(`a leading dash removes no header: write "%s: null"`, strings.TrimLeft(name, "-")), path...)
+	case isDate:
+		s.warn(fmt.Sprintf("YAML reads this as a date, which is sent as %q: quote it", labelValue(value)), path...)
 	case len(list) > 1 && slices.Contains(semicolonHeaders, name):
 		s.warn(`a list is joined with commas, but this header's directives need semicolons: write one value, with ";" between them`, path...)
 	case value == nil && slices.ContainsFunc(s.files, lacksColon):

@@ -51,6 +51,8 @@ func (f File) syntaxError(err error) error {
 			cause = "a code fence of Markdown: remove the line"
 		case bytes.HasPrefix(line, []byte("\u00a0")), bytes.Contains(line, []byte(":\u00a0")):
 			cause = "a no-break space, as copied from a web page: YAML wants plain spaces"
+		case i+1 >= near && bytes.HasSuffix(bytes.TrimSpace(line), []byte(": *")):
+			cause = `a star begins an alias in YAML: write "*"`
 		default:
 			continue
 		}
