@@ -131,6 +131,7 @@ func (rec *record) encode(serviceID string) *requestspb.Record {
 		Duration:  int64(rec.duration),
 		Status:    uint32(rec.status),
 		Shed:      rec.isShed,
+		BrokeOff:  rec.brokeOff,
 		Method:    textOf(rec.method[:]),
 		Host:      textOf(rec.address.host[:]),
 		Path:      textOf(rec.address.path[:]),

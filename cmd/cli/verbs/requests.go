@@ -146,6 +146,9 @@ var requestTable = output.Table[requestspb.Request]{
 		if r.Shed {
 			status += " overload"
 		}
+		if r.BrokeOff {
+			status += " broken"
+		}
 		return []string{stamp(r.Time), status, requestDuration(r.Duration), r.Method, r.Host + r.Path, r.Client, cmp.Or(r.Task, "-"), r.Host, r.Service, r.Node}
 	},
 	Aliases: func(r requestspb.Request) map[string]string {

@@ -330,6 +330,7 @@ type Record struct {
 	Client        string                 `protobuf:"bytes,8,opt,name=client,proto3" json:"client,omitempty"`
 	ServiceId     string                 `protobuf:"bytes,9,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	TaskId        string                 `protobuf:"bytes,10,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	BrokeOff      bool                   `protobuf:"varint,11,opt,name=broke_off,json=brokeOff,proto3" json:"broke_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,6 +433,13 @@ func (x *Record) GetTaskId() string {
 		return x.TaskId
 	}
 	return ""
+}
+
+func (x *Record) GetBrokeOff() bool {
+	if x != nil {
+		return x.BrokeOff
+	}
+	return false
 }
 
 type Group struct {
@@ -561,7 +569,7 @@ const file_requests_proto_rawDesc = "" +
 	"\bposition\x18\x04 \x01(\v2\x1b.skein.requests.v1.PositionR\bposition\x12\x16\n" +
 	"\x06missed\x18\x05 \x01(\bR\x06missed\x12\x12\n" +
 	"\x04full\x18\x06 \x01(\bR\x04full\x12$\n" +
-	"\x0ehas_task_times\x18\a \x01(\bR\fhasTaskTimes\"\xf6\x01\n" +
+	"\x0ehas_task_times\x18\a \x01(\bR\fhasTaskTimes\"\x93\x02\n" +
 	"\x06Record\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\x03R\x05ended\x12\x1a\n" +
 	"\bduration\x18\x02 \x01(\x03R\bduration\x12\x16\n" +
@@ -574,7 +582,8 @@ const file_requests_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\t \x01(\tR\tserviceId\x12\x17\n" +
 	"\atask_id\x18\n" +
-	" \x01(\tR\x06taskId\"\xcd\x01\n" +
+	" \x01(\tR\x06taskId\x12\x1b\n" +
+	"\tbroke_off\x18\v \x01(\bR\bbrokeOff\"\xcd\x01\n" +
 	"\x05Group\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x16\n" +

@@ -34,6 +34,8 @@ type Request struct {
 	Time     time.Time
 	Duration time.Duration
 	Status   int
+	// BrokeOff is set if the task sent only a part of the body.
+	BrokeOff bool `json:",omitempty"`
 	// Shed is set if the queue refused the request because of overload.
 	Shed   bool
 	Method string
@@ -53,7 +55,7 @@ type Sum struct {
 	// Key is the host with the path, or the client. It is empty for the requests that are in no other sum.
 	Key      string
 	Requests uint64
-	// Errors got a 5xx, or their client gave up. They do not include Shed.
+	// Errors got a 5xx or a part of a body, or their client gave up. They do not include Shed.
 	Errors  uint64
 	Shed    uint64
 	Total   time.Duration

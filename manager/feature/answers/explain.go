@@ -153,7 +153,7 @@ func (r *review) describeOutage() string {
 		return fmt.Sprintf("%d of the last %d requests to %s were refused, most with %s",
 			refused, recent.Requests, r.svc.Name, describeStatus(CommonestRefusal(recent)))
 	}
-	return fmt.Sprintf("%d of the last %d requests to %s failed%s", CountOf(recent).Failed, recent.Requests, r.svc.Name, r.failedPaths())
+	return fmt.Sprintf("%d of the last %d requests to %s failed%s", CountOf(recent).Failed, max(recent.Requests, CountOf(recent).Failed), r.svc.Name, r.failedPaths())
 }
 
 func describeTest(routeName string, a diagnose.TestAnswer) string {

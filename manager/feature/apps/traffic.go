@@ -119,7 +119,8 @@ func (v *verdict) requests(h history) {
 	longer := h.latest(enoughForRate, v.now).sinceFirstError()
 	switch {
 	case answers.FailsEverybody(c):
-		v.add(health.Down, health.Requests, text, c.Errors, c.Requests)
+		// A body can break off long after its request was counted.
+		v.add(health.Down, health.Requests, text, c.Errors, max(c.Requests, c.Errors))
 	case tooManyErrors(c):
 		v.add(health.Degraded, health.Requests, text, c.Errors, c.Requests)
 	case longer.keepsFailing() && tooManyErrors(longer.sum()):

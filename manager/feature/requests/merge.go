@@ -100,6 +100,7 @@ func (m *merger) addRecords(node string, records []*requestspb.Record) {
 			Duration: time.Duration(r.Duration),
 			Status:   int(r.Status),
 			Shed:     r.Shed,
+			BrokeOff: r.BrokeOff,
 			Method:   safeText(r.Method),
 			Host:     safeText(r.Host),
 			Path:     safeText(r.Path),

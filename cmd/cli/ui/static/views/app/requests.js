@@ -99,7 +99,8 @@ function sumTable(by, sums) {
 }
 
 /** @param {requestspb.Request} request */
-function statusBadge({Status, Shed}) {
+function statusBadge({Status, Shed, BrokeOff}) {
+  if (BrokeOff) return badge(`${Status} broken`, 'bad');
   if (Shed) return badge(`${Status} overload`, 'warn');
   if (Status >= 500) return badge(Status, 'bad');
   return badge(Status, Status >= 400 ? 'warn' : 'good');
