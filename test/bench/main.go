@@ -145,7 +145,8 @@ func steps() []step {
 		{"slow-replica", "one slow gunicorn task of four: a route beside HAProxy with leastconn", sharedCluster, (*bench).slowReplica},
 		{"overload-pages", "whole pages, alone and among other clients, beside HAProxy with and without priorities", sharedCluster, withServers((*bench).overloadPages, overload.Node)},
 		{"overload-browser", "Chromium among visitors at three times the capacity", ownClusters, onOneNode(withServers((*bench).overloadBrowser, overload.Node))},
-		{"overload-streams", "Next.js; slow readers, downloads and event streams, beside -old", ownClusters, onOneNode(withServers((*bench).overloadStreams, overload.Node, overload.Next))},
+		{"overload-next", "Next.js with a loading.js, fixed and autoscaled", ownClusters, onOneNode(withServers((*bench).overloadNext, overload.Next))},
+		{"overload-streams", "slow readers, downloads and event streams, beside -old", ownClusters, onOneNode(withServers((*bench).overloadStreams, overload.Node))},
 		{"overload-page-scaling", "autoscaling with whole pages, beside -old", ownClusters, onOneNode(withServers((*bench).overloadPageScaling, overload.Node))},
 		{"overload-backends", "autoscaled services that wait for php-fpm or PostgreSQL", ownClusters, onOneNode(withServers((*bench).overloadBackends, overload.Nginx, overload.FPM, overload.Gunicorn, overload.Postgres))},
 		{"overload-spike", "1.5, 3 and 10 times the capacity for a minute, beside HAProxy with maxconn", sharedCluster, withServers((*bench).overloadSpike, appServers...)},
@@ -200,7 +201,7 @@ func byFlags() error {
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot, commit and simulated, a multiple of 1,000")
 	flag.StringVar(&o.oldBench, "old-bench", "", "an older build of this program, whose c1m the step simulated runs too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
-	flag.TextVar(&o.cases, "cases", regexp.MustCompile(""), "a regular expression for the cases of overload-pages, overload-streams, overload-page-scaling and overload-backends")
+	flag.TextVar(&o.cases, "cases", regexp.MustCompile(""), "a regular expression for the cases of overload-pages, overload-next, overload-streams, overload-page-scaling and overload-backends")
 	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts and good-deploys (0: two), and of deploy-times, nodes, one-more and bystander (0: one)")
 	flag.IntVar(&o.others, "others", 2000, "other tasks of one-more, a multiple of 20")
 	flag.BoolVar(&o.equalShares, "equal-shares", false, "give a manager the processor share of one worker, not of 16")

@@ -14,7 +14,6 @@ import (
 
 func (b *bench) overloadStreams(ctx context.Context) error {
 	var compared []comparedCase
-	var alone []overloadCase
 	for _, over := range protocols {
 		for _, body := range []overload.LongBody{overload.GzippedHTML, overload.Download, overload.Export, overload.EventStream} {
 			compared = append(compared, comparedCase{
@@ -23,7 +22,13 @@ func (b *bench) overloadStreams(ctx context.Context) error {
 				goal:   "no more than the old build",
 			})
 		}
+	}
+	return b.playBesideOld(ctx, compared, nil)
+}
 
+func (b *bench) overloadNext(ctx context.Context) error {
+	var alone []overloadCase
+	for _, over := range protocols {
 		fixed := b.newNextSite("fixed", over)
 		alone = append(alone, overloadCase{fixed, func() ([]figure, error) {
 			return playPages(ctx, fixed, pageTraffic{visitors: 3, goal: 0.9}), ctx.Err()
@@ -32,7 +37,7 @@ func (b *bench) overloadStreams(ctx context.Context) error {
 
 	scaled := autoscaled(b.newNextSite("autoscaled", secureHTTP2), 1, "concurrency: 1.5")
 	alone = append(alone, overloadCase{scaled, func() ([]figure, error) { return playScaledNext(ctx, scaled) }})
-	return b.playBesideOld(ctx, compared, alone)
+	return b.playBesideOld(ctx, nil, alone)
 }
 
 func (b *bench) newNextSite(name string, over protocol) overload.Site {
