@@ -91,6 +91,7 @@ func (s *Source) loadProject(ctx context.Context, name string) (*types.Project, 
 		return nil, nil, err
 	}
 	s.reading.profiles = m.options.Profiles
+	s.reading.cutCommands = findCutCommands(m.tree)
 	m.beforeEnvFiles = s.noteEnvFiles
 	p, err := m.project()
 	return p, keys, err
@@ -130,6 +131,7 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	} else {
 		stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
 	}
+	s.warnOfCutCommands(ctx, stack)
 	for _, k := range keys {
 		if k.path[0] == "services" {
 			if _, off := p.DisabledServices[k.path[1]]; off {

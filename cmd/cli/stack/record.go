@@ -38,6 +38,8 @@ type reading struct {
 	ofIncludes map[string]string
 	envFiles   []serviceEnvFile
 	profiles   []string
+
+	cutCommands []cutCommand
 }
 
 // useRecord lets the files be read with the stack's variables. The record is nil in a cluster that keeps none.
