@@ -88,6 +88,12 @@ func afterRun(c *cobra.Command, then func(cmd *cobra.Command, args []string, err
 // extendContexts keeps the record of a context in step with the verbs that change what it leads to.
 func extendContexts(root *cobra.Command, d daemon.Client, docker command.Cli) {
 	child(root, "context").AddCommand(acceptCommand(d, docker))
+	afterRun(descendant(root, "context create"), func(_ *cobra.Command, args []string, err error) error {
+		if err != nil {
+			return err
+		}
+		return daemon.UpdateContext(docker, args[0], func(c *daemon.Context) { c.CreatedBySkein = true })
+	})
 	afterRun(descendant(root, "context update"), func(cmd *cobra.Command, args []string, err error) error {
 		if err != nil || !cmd.Flags().Changed("docker") {
 			return err

@@ -61,6 +61,10 @@ func TestDockerContextVariable(t *testing.T) {
 			setUp("--context " + name + " secret ls")
 		}
 	}
+	setUp("context create unused --docker host=" + hosts["staging"])
+	setUp("context create twin --docker host=" + hosts["prod"])
+	setUp("context create moved --docker host=" + hosts["prod"])
+	setUp("context update moved --docker host=" + hosts["staging"])
 	setUp("context use prod")
 	staging.requests.Store(0)
 
@@ -81,6 +85,9 @@ func TestDockerContextVariable(t *testing.T) {
 		{name: "completion", named: "staging", args: "__complete secret rm x"},
 		{name: "read", named: "staging", args: "secret ls", typed: "n", warnings: 1},
 		{name: "script", named: "staging", args: change, warnings: 1, writes: 1},
+		{name: "never used", named: "unused", args: change, warnings: 1, writes: 1},
+		{name: "never used, same host", named: "twin", args: change, writes: 1},
+		{name: "never used, updated", named: "moved", args: change, warnings: 1, writes: 1},
 		{name: "agreed", named: "staging", args: "pause a b", typed: "y", warnings: 1, questions: 1, writes: 2},
 		{name: "declined", named: "staging", args: "pause a b", typed: "n", warnings: 1, questions: 1, code: 1},
 		{name: "own route", named: "staging", args: "image policy rm", typed: "n", warnings: 1, questions: 1, code: 1},

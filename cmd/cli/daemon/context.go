@@ -54,10 +54,20 @@ func loadSkeinContext(docker command.Cli, name string) (_ Context, isSkein bool)
 		return Context{}, false
 	}
 
+	return record, record.leadsToSkein()
+}
+
+func (c Context) leadsToSkein() bool {
+	madeWithMachine := c.EndpointFollows
+	reachedSkeinManager := c.Cluster.Recovered != ""
+	namesSkeinSocket := strings.HasSuffix(c.Host, "/skein.sock")
+	if madeWithMachine || reachedSkeinManager || namesSkeinSocket {
+		return true
+	}
+
 	// A cluster's id is no proof: a Docker swarm that skein was once pointed at has left one too.
-	madeBySkein := record.EndpointFollows
-	reachedSkeinManager := record.Cluster.Recovered != ""
-	return record, madeBySkein || reachedSkeinManager
+	reachedSomethingElse := c.Cluster.ID != ""
+	return c.CreatedBySkein && !reachedSomethingElse
 }
 
 // ContextAmongSeveral returns the name of the context in use if the user has another one of Skein, and else "".

@@ -30,6 +30,8 @@ type Context struct {
 	Endpoint string
 	// EndpointFollows lets Endpoint move to a living manager. It is off in contexts made by hand, which may mean one particular node.
 	EndpointFollows bool `json:",omitempty"`
+	// CreatedBySkein is set by "skein context create". Releases before 0.14.0 did not write it.
+	CreatedBySkein bool `json:",omitempty"`
 
 	formerCluster string // the cluster's id before somebody gave the context another host
 }
@@ -215,7 +217,7 @@ func (c *Context) repoint(host string) {
 		c.Logins = nil
 	}
 	*c = Context{
-		Name: c.Name, Host: host, Endpoint: host, EndpointFollows: c.EndpointFollows, Logins: c.Logins,
+		Name: c.Name, Host: host, Endpoint: host, EndpointFollows: c.EndpointFollows, Logins: c.Logins, CreatedBySkein: c.CreatedBySkein,
 		formerCluster: cmp.Or(c.Cluster.ID, c.formerCluster),
 	}
 }
