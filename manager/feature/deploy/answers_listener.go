@@ -11,6 +11,8 @@ type listener struct {
 	*answers.Site
 	turn    chan struct{} // admits one pass at a time
 	holders int           // guarded by the mutex of listeners
+
+	stops map[string]orderedStop // by the id of the task; guarded by turn
 }
 
 // listeners lets the request that starts a deploy share a listener with the goroutine that drives it. Either may make the first pass.
@@ -26,7 +28,7 @@ func (all *listeners) hold(deployID string) (_ *listener, release func()) {
 	defer all.mu.Unlock()
 	l := all.byDeploy[deployID]
 	if l == nil {
-		l = &listener{Site: answers.NewSite(all.source), turn: make(chan struct{}, 1)}
+		l = &listener{Site: answers.NewSite(all.source), turn: make(chan struct{}, 1), stops: map[string]orderedStop{}}
 		all.byDeploy[deployID] = l
 	}
 	l.holders++

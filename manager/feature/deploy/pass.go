@@ -67,6 +67,7 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], heard 
 	case !p.Sending.IsZero() && refusals == nil:
 		p.closeSending()
 	default:
+		p.noteStops()
 		p.openSite()
 		p.run(refusals)
 		p.pauseRegressed()
@@ -141,6 +142,7 @@ func (p *pass) run(refusals []error) {
 			p.log("%s", note)
 		}
 		p.Warnings = append(p.Warnings, p.heard.Warnings...)
+		p.warnOfKilledTasks()
 		p.completeFinishedUpdates()
 		p.end(p.tx, project.Succeeded, nil)
 	}
