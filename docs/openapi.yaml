@@ -923,6 +923,13 @@ components:
         Backlog:
           description: connections that it has not accepted
           type: integer
+        Busy:
+          description: servers that had a call open for most of its clients, twice and a second apart
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         FailedConnects:
           description: attempts that were refused, or given up
           type: integer
@@ -2235,6 +2242,9 @@ components:
         Completed:
           description: LimitedArrivals came by routes with max-concurrency. Completed ones got a response from a task, and Unplaced ones reached none.
           type: number
+        Demand:
+          description: Demand is the work that those routes were asked for, as a multiple of the work that was completed. It includes the rest of the pages whose visitors were refused.
+          type: number
         LimitedArrivals:
           description: LimitedArrivals came by routes with max-concurrency. Completed ones got a response from a task, and Unplaced ones reached none.
           type: number
@@ -2446,6 +2456,9 @@ components:
     load.Scaling:
       description: Scaling is the state of an autoscaled service.
       properties:
+        Ceiling:
+          description: Ceiling is the number beyond which replicas have lately brought no more responses; 0 if none is known.
+          type: integer
         Changed:
           format: date-time
           type: string
@@ -3980,6 +3993,9 @@ components:
     requestspb.Request:
       description: Request is one request to a route.
       properties:
+        BrokeOff:
+          description: BrokeOff is set if the task sent only a part of the body.
+          type: boolean
         Client:
           description: Client is a network, or an address if the route has an access log.
           type: string
@@ -4056,7 +4072,7 @@ components:
             - array
             - "null"
         Sums:
-          description: Sums are in order of total time, the largest first. The one without a key is last.
+          description: Sums are in order of their time at tasks, the largest first. The one without a key is last.
           items:
             $ref: '#/components/schemas/requestspb.Sum'
           type:
@@ -4070,7 +4086,7 @@ components:
       description: Sum counts the requests for one path, or of one client.
       properties:
         Errors:
-          description: Errors got a 5xx, or their client gave up. They do not include Shed.
+          description: Errors got a 5xx or a part of a body, or their client gave up. They do not include Shed.
           type: integer
         Key:
           description: Key is the host with the path, or the client. It is empty for the requests that are in no other sum.
@@ -4081,11 +4097,19 @@ components:
         Mean:
           format: nanoseconds
           type: integer
+        MeanAtTask:
+          description: MeanAtTask is the mean of that time among the requests that reached a task.
+          format: nanoseconds
+          type: integer
         Requests:
           type: integer
         Shed:
           type: integer
         Total:
+          format: nanoseconds
+          type: integer
+        TotalAtTask:
+          description: TotalAtTask is the part of Total that was spent at tasks, without the wait in the queue. An older node counts with its Total, and an older leader leaves the field out.
           format: nanoseconds
           type: integer
       type: object
@@ -4191,7 +4215,7 @@ components:
           description: Completed requests had a place and got a response, even if their clients had left. TaskMicros is the sum of their times at the task.
           type: integer
         Errors:
-          description: status 500 or above, a gRPC status that blames the server, or no answer
+          description: status 500 or above, a gRPC status that blames the server, no answer, or a body that the task broke off
           type: integer
         FrontMissing:
           description: The front page is the route's own path. These count its answers with a status below 300, and with 404.
@@ -4202,6 +4226,13 @@ components:
         GaveUp:
           description: clients that waited and left without an answer
           type: integer
+        Lanes:
+          description: 'Lanes are only in Traffic.Total too: the site''s own requests, navigations, and the rest. Nodes below feature level 13 count none.'
+          items:
+            $ref: '#/components/schemas/route.LaneCounters'
+          type:
+            - array
+            - "null"
         Latency:
           description: until the header of the response, without the wait for a task
           items:
@@ -4238,6 +4269,19 @@ components:
           type: string
         Task:
           type: string
+      type: object
+    route.LaneCounters:
+      description: LaneCounters count the requests of one lane, as the fields of Counters do for all.
+      properties:
+        Arrivals:
+          type: integer
+        Completed:
+          type: integer
+        TaskMicros:
+          type: integer
+        Unplaced:
+          description: shed, or left the queue
+          type: integer
       type: object
     route.Split:
       description: Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task gets nothing. 0 and 100 overrule sticky sessions.
@@ -4427,6 +4471,9 @@ components:
           type: integer
         Occupied:
           description: have one
+          type: integer
+        OpenBodies:
+          description: have none, while their task sends a body of unknown length that is not endless
           type: integer
         Queued:
           description: wait for a place
