@@ -72,7 +72,7 @@ func (n Node) Build(r record.Container, parts Parts) (runtime.Config, error) {
 		p.OOMScoreAdj = &hc.OomScoreAdj
 	}
 	p.Rlimits = rlimits(hc.Ulimits)
-	setNetDefaults(spec, hc)
+	setNetDefaults(spec, r)
 	if err := addMounts(spec, r, parts); err != nil {
 		return runtime.Config{}, err
 	}

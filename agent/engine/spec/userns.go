@@ -78,16 +78,3 @@ func (n Node) setUserns(spec *specs.Spec, hc *container.HostConfig, nodes map[st
 	spec.Linux.Devices = nil
 	return nil
 }
-
-// setNetDefaults lets every user of a container's own network listen on low ports and ping, as docker does.
-func setNetDefaults(spec *specs.Spec, hc *container.HostConfig) {
-	if hc.NetworkMode.IsHost() || hc.NetworkMode.IsContainer() {
-		return
-	}
-	s := map[string]string{"net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647"}
-	for k, v := range spec.Linux.Sysctl {
-		delete(s, strings.ReplaceAll(k, "/", "."))
-		s[k] = v
-	}
-	spec.Linux.Sysctl = s
-}
