@@ -85,6 +85,8 @@ type Service struct {
 	Ports      []dns.Port // with names, for SRV queries
 	// SingleReplica lets its names lead to its task before that is ready.
 	SingleReplica bool
+	// VIPOnly keeps its tasks' addresses out of the answers for its names, even if one of those is their host name.
+	VIPOnly bool
 	// Stack is the stack whose names its tasks resolve first. It is empty for a service outside any stack.
 	Stack string
 	// DelayedPorts are TCP ports of its VIPs at which new connections wait: see delayed.go.

@@ -79,9 +79,21 @@ func (d *directory) readyZone(nw *Network) *dns.Zone {
 	return d.zone(nw, func(name string) (dns.Record, bool) { return d.lookupReady(name, anyStack) }, d.reverse)
 }
 
-func (d *directory) lookupReady(name, stack string) (record dns.Record, found bool) {
+func (d *directory) lookupReady(name, stack string) (dns.Record, bool) {
+	named := slices.DeleteFunc(d.endpointsNamed(name, stack), func(e *Endpoint) bool { return d.isBehindVIP(e, name) })
+	return d.readyRecord(name, stack, named)
+}
+
+// isBehindVIP reports whether a task leaves a name to the VIP of its service. A client that resolves only once, such as nginx, would keep
+// the task's address, which a task of another service gets after the next deploy.
+func (d *directory) isBehindVIP(task *Endpoint, name string) bool {
+	return slices.ContainsFunc(d.servicesByName[name], func(s *Service) bool { return s.ID == task.ServiceID && s.VIPOnly })
+}
+
+// readyRecord joins the services that have a name with the ready ones among the given endpoints of that name.
+func (d *directory) readyRecord(name, stack string, named []*Endpoint) (record dns.Record, found bool) {
 	var tasks []*Endpoint // whose own addresses are in the answer
-	for _, e := range d.endpointsNamed(name, stack) {
+	for _, e := range named {
 		if e.State == Ready {
 			tasks = append(tasks, e)
 		}

@@ -47,6 +47,16 @@ func (d *directory) lookupPeers(name string, service *Service, client *Endpoint)
 	return record, true
 }
 
+// lookupOwnHostname lets a task find its own address under a host name for which others get only the VIP.
+func (d *directory) lookupOwnHostname(name string, client *Endpoint) (dns.Record, bool) {
+	if !d.isBehindVIP(client, name) || !slices.Contains(d.endpointsByName[name], client) {
+		return dns.Record{}, false
+	}
+
+	stack := d.stackOf(client)
+	return d.readyRecord(name, stack, d.endpointsNamed(name, stack))
+}
+
 // askedBy binds a lookup to the endpoint of this node that has an address at the time of the query. Without one it finds nothing.
 func (d *directory) askedBy(a netip.Addr, lookup func(name string, client *Endpoint) (dns.Record, bool)) func(string) (dns.Record, bool) {
 	return func(name string) (dns.Record, bool) {

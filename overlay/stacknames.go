@@ -16,6 +16,7 @@ func (r *resolver) preferredZones(s Sandbox) []*dns.Zone {
 		}
 		client := leg.Addr4.Addr()
 		ready = append(ready, d.zone(nw, d.askedBy(client, d.lookupOwn), nil))
+		ready = append(ready, d.zone(nw, d.askedBy(client, d.lookupOwnHostname), nil))
 		ready = append(ready, d.zone(nw, d.askedBy(client, d.lookupReadyInStack), d.reverse))
 		unready = append(unready, d.zone(nw, d.askedBy(client, d.lookupUnreadyInStack), nil))
 	}

@@ -2709,6 +2709,7 @@ type ServiceEndpoint struct {
 	Stack         string                 `protobuf:"bytes,13,opt,name=stack,proto3" json:"stack,omitempty"`                                       // network tables only: its tasks resolve the names of this stack first
 	Hold          *PortHold              `protobuf:"bytes,14,opt,name=hold,proto3" json:"hold,omitempty"`
 	LingerMillis  uint32                 `protobuf:"varint,15,opt,name=linger_millis,json=lingerMillis,proto3" json:"linger_millis,omitempty"` // how long its last endpoints stay in rotation on a node that falls silent while nobody leads
+	VipOnly       bool                   `protobuf:"varint,16,opt,name=vip_only,json=vipOnly,proto3" json:"vip_only,omitempty"`                // network tables only: its names resolve to the VIP alone, even if one is the host name of its tasks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2832,6 +2833,13 @@ func (x *ServiceEndpoint) GetLingerMillis() uint32 {
 		return x.LingerMillis
 	}
 	return 0
+}
+
+func (x *ServiceEndpoint) GetVipOnly() bool {
+	if x != nil {
+		return x.VipOnly
+	}
+	return false
 }
 
 // PortHold makes new TCP connections to a service wait while its only replica is replaced. A node ends it by itself after MaxPortHold.
@@ -3325,7 +3333,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\vinside_port\x18\n" +
 	" \x01(\rR\n" +
 	"insidePort\x12\x19\n" +
-	"\brpc_addr\x18\v \x01(\tR\arpcAddrJ\x04\b\a\x10\b\"\xb5\x03\n" +
+	"\brpc_addr\x18\v \x01(\tR\arpcAddrJ\x04\b\a\x10\b\"\xd0\x03\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -3342,7 +3350,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x0esingle_replica\x18\f \x01(\bR\rsingleReplica\x12\x14\n" +
 	"\x05stack\x18\r \x01(\tR\x05stack\x12*\n" +
 	"\x04hold\x18\x0e \x01(\v2\x16.skein.api.v1.PortHoldR\x04hold\x12#\n" +
-	"\rlinger_millis\x18\x0f \x01(\rR\flingerMillis\"9\n" +
+	"\rlinger_millis\x18\x0f \x01(\rR\flingerMillis\x12\x19\n" +
+	"\bvip_only\x18\x10 \x01(\bR\avipOnly\"9\n" +
 	"\bPortHold\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05ports\x18\x02 \x03(\rR\x05ports\"O\n" +

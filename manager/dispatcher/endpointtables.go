@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/hostname"
+	"skein/manager/api/memberset"
 	"skein/manager/api/site"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -245,8 +246,10 @@ func serviceRecords(svc *store.Service, routes []byte) map[string]*api.ServiceEn
 			e.SingleReplica = true
 		}
 	}
+	isMember := svc.Spec.Labels[memberset.Label] != "" // Members may compare a peer's address with its name.
 	for _, e := range out {
 		e.Stack = svc.Spec.Labels[api.StackLabel]
+		e.VipOnly = !dnsrr && !isMember
 	}
 	if len(svc.Ports)+len(routes) > 0 {
 		open, bound := servicePorts(svc)

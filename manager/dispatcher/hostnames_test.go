@@ -66,6 +66,29 @@ func TestStableHostnameResolves(t *testing.T) {
 	}
 }
 
+func TestWhichServicesResolveToTheirVIPAlone(t *testing.T) {
+	for _, test := range []struct {
+		name, spec string
+		want       bool
+	}{
+		{"a service with a VIP", `{}`, true},
+		{"a member of a set", `{"Labels":{"skein.member-of":"db"}}`, false},
+		{"dnsrr", `{"EndpointSpec":{"Mode":"dnsrr"}}`, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			svc := &store.Service{ServiceRecord: &api.ServiceRecord{Name: "db"}}
+			if err := json.Unmarshal([]byte(test.spec), &svc.Spec); err != nil {
+				t.Fatal(err)
+			}
+			svc.Spec.TaskTemplate.Networks = []swarm.NetworkAttachmentConfig{{Target: "back"}}
+
+			if got := serviceRecords(svc, nil)["back"].VipOnly; got != test.want {
+				t.Errorf("got %v, want %v", got, test.want)
+			}
+		})
+	}
+}
+
 func markedSpec() *swarm.ServiceSpec {
 	return &swarm.ServiceSpec{
 		Annotations:  swarm.Annotations{Name: "shop_db", Labels: map[string]string{hostname.Label: hostname.BySlot}},

@@ -96,7 +96,7 @@ func service(id string, s *api.ServiceEndpoint) *overlay.Service {
 	}
 	return &overlay.Service{
 		ID: id, Names: append([]string{s.Name}, s.Aliases...), VIP4: Addr(s.Vip4), VIP6: Addr(s.Vip6), DNSRR: s.Dnsrr,
-		Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, Stack: s.Stack, DelayedPorts: delayed,
+		Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, VIPOnly: s.VipOnly, Stack: s.Stack, DelayedPorts: delayed,
 	}
 }
 
