@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/containerd/errdefs"
 )
 
 // Line is one record.
@@ -32,6 +34,9 @@ type Options struct {
 	Watcher *Watcher
 	// Done, when following, ends it once everything that was written by then is read: close it when the container has ended.
 	Done <-chan struct{}
+	// Contiguous is for readers that count lines. Since only finds the first line, so that a clock that steps back hides none.
+	// Following fails if rotation may have deleted unread lines, which cannot be told of a log that keeps a single file.
+	Contiguous bool
 }
 
 // maxRotated bounds the search for rotated files.
@@ -68,7 +73,10 @@ func Read(ctx context.Context, path string, o Options, each func(Line) error) er
 	return err
 }
 
-var errEnough = errors.New("enough")
+var (
+	errEnough    = errors.New("enough")
+	errOvertaken = fmt.Errorf("the log is rotated faster than it is read: %w", errdefs.ErrUnavailable)
+)
 
 type reader struct {
 	path string
@@ -175,6 +183,9 @@ func (r *reader) drain(ctx context.Context, s *source) error {
 		if !r.opts.Until.IsZero() && l.Time.After(r.opts.Until) {
 			return errEnough
 		}
+		if r.opts.Contiguous {
+			r.opts.Since = time.Time{}
+		}
 		return r.each(l)
 	})
 }
@@ -231,6 +242,7 @@ func (r *reader) more(ctx context.Context) error {
 // next is the file that follows the one being read, nil when that is still the newest. Several rotations may lie in between.
 func (r *reader) next() (*source, error) {
 	var newer *source
+	hasRotated := false
 	for i, gap := 0, 0; i < maxRotated && gap <= maxGap; i++ {
 		f, err := openSource(r.path, i)
 		if err != nil {
@@ -252,6 +264,11 @@ func (r *reader) next() (*source, error) {
 			newer.close()
 		}
 		newer = f
+		hasRotated = i > 0
+	}
+	if r.opts.Contiguous && r.cur != nil && hasRotated {
+		newer.close()
+		return nil, errOvertaken
 	}
 	return newer, nil // the one being read is gone: the oldest kept is next
 }

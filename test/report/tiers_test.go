@@ -47,12 +47,12 @@ func TestBatchesAndNeeds(t *testing.T) {
 		needs: "base",
 	}, {
 		tier: tier.CI,
-		calls: "[skein/test/e2e skein/test/anywhere -skip=^TestFirstLight$|^TestRemovedManagersReturn$|^TestUpdatesOfEveryShape$|^TestSwitch$]" +
+		calls: "[skein/test/e2e skein/test/anywhere -skip=^TestFirstLight$|^TestRemovedManagersReturn$|^TestLogsAreFollowed$|^TestUpdatesOfEveryShape$|^TestSwitch$]" +
 			"[skein/agent/proxy -run=^TestBehindHAProxy$|^TestTransparent$]",
 		needs: "base balancers plugins",
 	}, {
 		tier:  tier.Release,
-		calls: "[skein/test/e2e skein/test/anywhere -run=^TestRemovedManagersReturn$|^TestUpdatesOfEveryShape$|^TestSwitch$]",
+		calls: "[skein/test/e2e skein/test/anywhere -run=^TestRemovedManagersReturn$|^TestLogsAreFollowed$|^TestUpdatesOfEveryShape$|^TestSwitch$]",
 		needs: "base 02e4915f",
 	}, {
 		tier:  tier.All,

@@ -49,6 +49,7 @@ var Suites = []Suite{
 	{Folder: "test/report", Tier: Quick},
 
 	{Folder: "test/e2e", Test: "TestRemovedManagersReturn", Tier: Release},
+	{Folder: "test/e2e", Test: "TestLogsAreFollowed", Tier: Release},
 	{Folder: "test/e2e", Test: "TestUpdatesOfEveryShape", Tier: Release},
 	{Folder: "test/e2e", Tier: CI, Needs: "plugins"},
 	{Folder: "test/data", Tier: CI, Needs: "postgresql last-release plugins"},

@@ -75,6 +75,8 @@ type LogOptions struct {
 	Follow         bool
 	Since, Until   time.Time
 	Tail           int64
+	// Resumes says that the reader keeps a position, and reads again after an error.
+	Resumes bool
 }
 
 // LogLine is one line, newline included unless the process wrote none.

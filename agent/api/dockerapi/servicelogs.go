@@ -10,16 +10,23 @@ import (
 
 	"skein/agent/api/dockerapi/tasklogs"
 	"skein/manager/api"
+	"skein/manager/api/logfollow"
 )
 
-// logsRelist is how often a follower looks for new tasks.
-const logsRelist = 2 * time.Second
+func taskDetails(t tasklogs.Task) string {
+	return detailsOf(map[string]string{
+		"com.docker.swarm.node.id": t.NodeID, "com.docker.swarm.service.id": t.ServiceID, "com.docker.swarm.task.id": t.ID,
+	})
+}
+
+// taskNotice writes a message as a line of the task's stderr. Docker's client would end at a system error, or at a line without a task.
+func (l *logWriter) taskNotice(t tasklogs.Task, text string) error {
+	return l.line(time.Now(), true, taskDetails(t)+","+logfollow.NoticeDetail, []byte("skein: "+text+"\n"))
+}
 
 // taskWriter returns the function that writes the lines of one task.
 func (l *logWriter) taskWriter(t tasklogs.Task) func(*api.LogChunk) error {
-	details := detailsOf(map[string]string{
-		"com.docker.swarm.node.id": t.NodeID, "com.docker.swarm.service.id": t.ServiceID, "com.docker.swarm.task.id": t.ID,
-	})
+	details := taskDetails(t)
 	return func(c *api.LogChunk) error {
 		line := c.GetLine()
 		if n := len(line); n == 0 || line[n-1] != '\n' {
@@ -38,15 +45,25 @@ func (h *handlers) taskLogs(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	obj, err := ctl.GetTask(r.Context(), &api.GetRequest{Ref: ref})
+	t, err := getLogTask(r.Context(), ctl, ref)
 	if err != nil {
 		return err
 	}
-	var t tasklogs.Task
-	if err := decodeObject(obj.GetJson(), &t, "task "+ref); err != nil {
-		return err
+	list := func(ctx context.Context) ([]tasklogs.Task, error) {
+		current, err := getLogTask(ctx, ctl, t.ID)
+		return []tasklogs.Task{current}, err
 	}
-	return h.streamTaskLogs(w, r, q, t.TTY(), func(context.Context) ([]tasklogs.Task, error) { return []tasklogs.Task{t}, nil }, false)
+	return h.streamTaskLogs(w, r, q, t.TTY(), tasklogs.Subject{Tasks: []tasklogs.Task{t}, List: list, IsTask: true})
+}
+
+func getLogTask(ctx context.Context, ctl api.ControlClient, ref string) (tasklogs.Task, error) {
+	var t tasklogs.Task
+	obj, err := ctl.GetTask(ctx, &api.GetRequest{Ref: ref})
+	if err != nil {
+		return t, err
+	}
+	err = decodeObject(obj.GetJson(), &t, "task "+ref)
+	return t, err
 }
 
 func (h *handlers) serviceLogs(w http.ResponseWriter, r *http.Request) error {
@@ -76,40 +93,35 @@ func (h *handlers) serviceLogs(w http.ResponseWriter, r *http.Request) error {
 		req := listRequest(Filters{"service": {svc.ID}}, false)
 		return listAll[tasklogs.Task](ctx, req, lists(ctl.ListTasks), "a task of service "+ref)
 	}
-	return h.streamTaskLogs(w, r, q, cs != nil && cs.TTY, list, q.Follow)
-}
-
-// streamTaskLogs merges the logs of tasks, wherever they run. With watch it picks up tasks that start later. Nodes that cannot be asked are
-// named at the end, after all that could be read.
-func (h *handlers) streamTaskLogs(w http.ResponseWriter, r *http.Request, q logQuery, tty bool, list func(context.Context) ([]tasklogs.Task, error), watch bool) error {
 	tasks, err := list(r.Context())
 	if err != nil {
 		return err
 	}
+	return h.streamTaskLogs(w, r, q, cs != nil && cs.TTY, tasklogs.Subject{Tasks: tasks, List: list})
+}
+
+// streamTaskLogs merges the logs of tasks, wherever they run. A stream that ends names at its end what could not be read.
+func (h *handlers) streamTaskLogs(w http.ResponseWriter, r *http.Request, q logQuery, tty bool, subject tasklogs.Subject) error {
 	lw, f, err := beginLogs(w, r, q, tty)
 	if err != nil {
 		return err
 	}
 	defer f.close()
-	m := tasklogs.New(r.Context(), tasklogs.Config{
-		Stdout: q.Stdout, Stderr: q.Stderr, Follow: q.Follow, Since: q.Since, Until: q.Until, Tail: q.Tail, Agent: h.Swarm.Agent, Writer: lw.taskWriter,
-	})
+
+	cfg := tasklogs.Config{
+		Stdout: q.Stdout, Stderr: q.Stderr, Since: q.Since, Until: q.Until, Tail: q.Tail,
+		Agent: h.Swarm.Agent, Writer: lw.taskWriter, Notice: lw.taskNotice,
+	}
+	var errs []string
 	if q.Follow {
-		m.Follow(tasks)
+		errs = tasklogs.Follow(r.Context(), cfg, subject)
 	} else {
-		m.InOrder(tasks)
+		m := tasklogs.New(r.Context(), cfg)
+		m.InOrder(subject.Tasks)
+		errs = m.Wait()
 	}
-	for watch {
-		select {
-		case <-m.Done():
-			watch = false
-		case <-time.After(logsRelist):
-			if tasks, err := list(r.Context()); err == nil { // a manager that is away comes back
-				m.Follow(tasks)
-			}
-		}
-	}
-	if errs := m.Wait(); len(errs) > 0 {
+
+	if len(errs) > 0 {
 		_, _ = io.WriteString(lw.sys, "warning: incomplete log stream. some logs could not be retrieved for the following reasons: "+strings.Join(errs, "; ")+"\n")
 	}
 	return nil

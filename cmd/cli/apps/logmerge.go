@@ -5,19 +5,24 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"skein/manager/api/logfollow"
 )
 
-const (
-	// linesAhead is how many lines of a service wait for their turn.
-	linesAhead = 64
-	// resumeOverlap is read again when following begins, because a task's clock may be behind that of the newest line.
-	resumeOverlap = time.Minute
-)
+// linesAhead is how many lines of a service wait for their turn.
+const linesAhead = 64
+
+// logFlags are the user's flags that the merge depends on.
+type logFlags struct {
+	follow bool
+	tail   int // negative for all lines
+}
 
 // logQuery is how a read differs from what the user's flags say.
 type logQuery struct {
-	follow bool
-	resume time.Time // if set, all lines from this time on
+	follow   bool      // without regard to --tail
+	resume   time.Time // if set, it replaces --since
+	lastLine bool      // only that of each task
 }
 
 // logReader reads the log of one service. Unless it follows, the lines come in order of time.
@@ -25,29 +30,41 @@ type logReader func(ctx context.Context, q logQuery, emit func(logLine) error) e
 
 // serviceLog is a service's place in the merged log.
 type serviceLog struct {
-	read  logReader
-	lines chan logLine
-	next  *logLine
-	err   error
+	read   logReader
+	isTail bool
+	lines  chan logLine
+	next   *logLine
+	err    error
 
 	// These describe the past lines that were printed.
 	oldest, newest time.Time
-	newestByTask   map[string]time.Time
+
+	positions map[string]*logfollow.Position // by task
 }
 
 // mergeLogs prints the past lines of all services in order of time. With follow it then prints new ones as they arrive.
 // A service whose log cannot be read hides no other.
-func mergeLogs(ctx context.Context, readers []logReader, follow bool, emit func(logLine) error) error {
+func mergeLogs(ctx context.Context, readers []logReader, flags logFlags, emit func(logLine) error) error {
 	var logs []*serviceLog
 	for _, read := range readers {
-		logs = append(logs, &serviceLog{read: read, lines: make(chan logLine, linesAhead), newestByTask: map[string]time.Time{}})
+		logs = append(logs, &serviceLog{read: read, lines: make(chan logLine, linesAhead), isTail: flags.tail >= 0, positions: map[string]*logfollow.Position{}})
 	}
-	if err := printPast(ctx, logs, emit); err != nil {
+
+	// To follow from the end, each task's last line is read but not printed. It says where the end is, by the node's own clock.
+	past := logQuery{lastLine: flags.follow && flags.tail == 0}
+	emitPast := emit
+	if past.lastLine {
+		emitPast = func(logLine) error { return nil }
+	}
+
+	began := time.Now()
+	if err := printPast(ctx, logs, past, emitPast); err != nil {
 		return err
 	}
-	if follow {
-		printNew(ctx, logs, emit)
+	if flags.follow {
+		printNew(ctx, logs, began, emit)
 	}
+
 	if ctx.Err() != nil {
 		return ctx.Err() // Ctrl-C is no failure of each service.
 	}
@@ -58,13 +75,13 @@ func mergeLogs(ctx context.Context, readers []logReader, follow bool, emit func(
 	return errors.Join(errs...)
 }
 
-func printPast(ctx context.Context, logs []*serviceLog, emit func(logLine) error) error {
+func printPast(ctx context.Context, logs []*serviceLog, q logQuery, emit func(logLine) error) error {
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for _, log := range logs {
-		reading.Go(func() { log.readPast(ctx) })
+		reading.Go(func() { log.readPast(ctx, q) })
 	}
 	for {
 		var first *serviceLog
@@ -82,9 +99,9 @@ func printPast(ctx context.Context, logs []*serviceLog, emit func(logLine) error
 	}
 }
 
-func (s *serviceLog) readPast(ctx context.Context) {
+func (s *serviceLog) readPast(ctx context.Context, q logQuery) {
 	defer close(s.lines)
-	s.err = s.read(ctx, logQuery{}, func(l logLine) error {
+	s.err = s.read(ctx, q, func(l logLine) error {
 		select {
 		case s.lines <- l:
 			return nil
@@ -111,32 +128,18 @@ func (s *serviceLog) take() logLine {
 		s.oldest = l.time
 	}
 	s.newest = l.time
-	s.newestByTask[l.task] = l.time
+
+	position := s.positionOf(l.task)
+	if s.isTail && position.Time().IsZero() {
+		*position = logfollow.After(l.time)
+	}
+	position.Accept(l.time)
 	return l
 }
 
-// resumeAt is never before the oldest line, which is within the user's --since. It is zero for a service without past lines.
-func (s *serviceLog) resumeAt() time.Time {
-	if overlap := s.newest.Add(-resumeOverlap); overlap.After(s.oldest) {
-		return overlap
+func (s *serviceLog) positionOf(task string) *logfollow.Position {
+	if s.positions[task] == nil {
+		s.positions[task] = &logfollow.Position{}
 	}
-	return s.oldest
-}
-
-func printNew(ctx context.Context, logs []*serviceLog, emit func(logLine) error) {
-	var output sync.Mutex
-	var reading sync.WaitGroup
-	for _, log := range logs {
-		reading.Go(func() {
-			log.err = log.read(ctx, logQuery{follow: true, resume: log.resumeAt()}, func(l logLine) error {
-				if !l.time.After(log.newestByTask[l.task]) {
-					return nil
-				}
-				output.Lock()
-				defer output.Unlock()
-				return emit(l)
-			})
-		})
-	}
-	reading.Wait()
+	return s.positions[task]
 }

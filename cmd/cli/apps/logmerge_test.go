@@ -39,7 +39,7 @@ func TestMergeLogs(t *testing.T) {
 		for follow, want := range map[bool]int{false: past, true: all} {
 			var times []time.Time
 			distinct := map[string]bool{}
-			err := mergeLogs(t.Context(), readers, follow, func(l logLine) error {
+			err := mergeLogs(t.Context(), readers, logFlags{follow: follow, tail: -1}, func(l logLine) error {
 				times = append(times, l.time)
 				distinct[string(l.text)] = true
 				return nil

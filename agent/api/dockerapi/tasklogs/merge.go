@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -21,11 +22,16 @@ const (
 	openGrace = 5 * time.Second // for a node to answer at all
 )
 
+var errNodeRemoved = errkind.NotFound("the node was removed from the cluster, and the logs with it")
+
 // Task is what log streams need of a task.
 type Task struct {
 	ID, ServiceID, NodeID string
-	Status                struct{ State swarm.TaskState }
-	Spec                  struct{ ContainerSpec *struct{ TTY bool } }
+	Status                struct {
+		State           swarm.TaskState
+		ContainerStatus struct{ ContainerID string }
+	}
+	Spec struct{ ContainerSpec *struct{ TTY bool } }
 }
 
 // TTY reports whether the task writes to a terminal.
@@ -40,16 +46,29 @@ func (t Task) started() bool {
 	return false
 }
 
+// ended reports whether the task writes no more.
+func (t Task) ended() bool {
+	switch t.Status.State {
+	case swarm.TaskStateComplete, swarm.TaskStateShutdown, swarm.TaskStateFailed, swarm.TaskStateRejected, swarm.TaskStateOrphaned:
+		return true
+	}
+	return false
+}
+
 // Config says which lines are read, from where, and where they go.
 type Config struct {
-	Stdout, Stderr, Follow bool
-	Since, Until           time.Time
-	Tail                   int64
+	Stdout, Stderr bool
+	Since, Until   time.Time
+	Tail           int64
 
 	Agent func(ctx context.Context, nodeID string) (api.AgentClient, error)
 	// Writer returns the function that takes a task's lines. No two such functions run at once.
 	Writer func(Task) func(*api.LogChunk) error
+	// Notice writes a message among the lines of a followed task. It never runs at the same time as a writer.
+	Notice func(t Task, text string) error
 }
+
+func (c *Config) isAfterUntil(t time.Time) bool { return !c.Until.IsZero() && t.After(c.Until) }
 
 // Merge reads several tasks' logs into one writer. Its goroutines end with Wait.
 type Merge struct {
@@ -69,17 +88,6 @@ func New(ctx context.Context, cfg Config) *Merge {
 	m := &Merge{cfg: cfg, seen: map[string]bool{}}
 	m.ctx, m.cancel = context.WithCancel(ctx)
 	return m
-}
-
-// Done is closed when nothing more will be written.
-func (m *Merge) Done() <-chan struct{} { return m.ctx.Done() }
-
-// Follow starts reading the tasks that are not read yet; lines are written as they come.
-func (m *Merge) Follow(tasks []Task) {
-	for _, t := range tasks {
-		out := m.cfg.Writer(t)
-		m.start(t, func(c *api.LogChunk) error { return m.write(c, out) }, func() {})
-	}
 }
 
 // mergeAhead is how many lines of a task wait for their turn.
@@ -159,7 +167,7 @@ func (m *Merge) read(t Task, emit func(*api.LogChunk) error) error {
 	ag, err := m.cfg.Agent(m.ctx, t.NodeID)
 	if errdefs.IsNotFound(err) {
 		m.mu.Lock()
-		m.gone = append(m.gone, "task "+t.ID+" on node "+t.NodeID+": the node was removed from the cluster, and the logs with it")
+		m.gone = append(m.gone, "task "+t.ID+" on node "+t.NodeID+": "+errNodeRemoved.Error())
 		m.mu.Unlock()
 		return nil
 	}
@@ -169,14 +177,26 @@ func (m *Merge) read(t Task, emit func(*api.LogChunk) error) error {
 	if err := ping(m.ctx, ag); err != nil {
 		return err
 	}
-	req := &api.TaskLogsRequest{TaskId: t.ID, Stdout: m.cfg.Stdout, Stderr: m.cfg.Stderr, Follow: m.cfg.Follow, Tail: m.cfg.Tail}
-	if !m.cfg.Since.IsZero() {
-		req.Since = m.cfg.Since.UnixNano()
+	req := &api.TaskLogsRequest{
+		TaskId: t.ID, Stdout: m.cfg.Stdout, Stderr: m.cfg.Stderr, Since: nanos(m.cfg.Since), Until: nanos(m.cfg.Until), Tail: m.cfg.Tail,
 	}
-	if !m.cfg.Until.IsZero() {
-		req.Until = m.cfg.Until.UnixNano()
+	return receive(m.ctx, ag, req, emit)
+}
+
+// nanos is a time as a request has it.
+func nanos(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
 	}
-	stream, err := ag.TaskLogs(m.ctx, req)
+	return t.UnixNano()
+}
+
+// receive passes the lines of one request to emit, until that fails.
+func receive(ctx context.Context, ag api.AgentClient, req *api.TaskLogsRequest, emit func(*api.LogChunk) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	stream, err := ag.TaskLogs(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -189,7 +209,6 @@ func (m *Merge) read(t Task, emit func(*api.LogChunk) error) error {
 			return err
 		}
 		if err := emit(c); err != nil {
-			m.cancel() // the client is gone
 			return err
 		}
 	}

@@ -1,0 +1,131 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"skein/manager/api/logfollow"
+)
+
+const (
+	// resumeOverlap is read again when following begins, because a task's clock may be behind that of the newest line.
+	resumeOverlap  = time.Minute
+	reconnectEvery = time.Second
+)
+
+// A logReader that follows returns one of these if it should be called again.
+var (
+	errLogInterrupted = errors.New("the connection to the daemon was lost")
+	errDaemonAway     = errors.New("the daemon does not serve logs")
+)
+
+// printNew follows all services. Their past lines were requested at the time began.
+func printNew(ctx context.Context, logs []*serviceLog, began time.Time, emit func(logLine) error) {
+	output := &followOutput{emit: emit}
+	var reading sync.WaitGroup
+	for _, log := range logs {
+		reading.Go(func() { log.err = log.follow(ctx, log.resumeAt(began), output) })
+	}
+	reading.Wait()
+}
+
+// resumeAt is the time from which the service is followed. Zero stands for the user's --since.
+func (s *serviceLog) resumeAt(began time.Time) time.Time {
+	if s.err != nil && !s.isTail {
+		return time.Time{} // Some past lines are still to come.
+	}
+	if s.err != nil && s.oldest.IsZero() {
+		return began
+	}
+
+	// The oldest line is within the user's --since.
+	if overlap := s.newest.Add(-resumeOverlap - time.Since(began)); overlap.After(s.oldest) {
+		return overlap
+	}
+	return s.oldest
+}
+
+// follow prints new lines through any number of connections. Each reads from the same time, since a task that has shown no line yet may
+// have some from any moment after it.
+func (s *serviceLog) follow(ctx context.Context, since time.Time, output *followOutput) error {
+	for connection := 1; ; {
+		for _, position := range s.positions {
+			position.Resume(since)
+		}
+
+		var printErr error
+		err := s.read(ctx, logQuery{follow: true, resume: since}, func(l logLine) error {
+			printErr = s.printIfNew(l, output)
+			return printErr
+		})
+		if printErr != nil {
+			return printErr
+		}
+		if !errors.Is(err, errLogInterrupted) && !errors.Is(err, errDaemonAway) {
+			return err
+		}
+
+		if errors.Is(err, errLogInterrupted) || connection == 1 {
+			if err := output.reportLoss(connection); err != nil {
+				return err
+			}
+			connection++
+		}
+
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(reconnectEvery):
+		}
+	}
+}
+
+func (s *serviceLog) printIfNew(l logLine, output *followOutput) error {
+	if l.isNotice {
+		return output.print(l)
+	}
+
+	isNew, gap := s.positionOf(l.task).Accept(l.time)
+	if !isNew {
+		return nil
+	}
+	if gap {
+		if err := output.print(noticeLine("task " + l.task + ": " + logfollow.GapNotice)); err != nil {
+			return err
+		}
+	}
+	return output.print(l)
+}
+
+func noticeLine(text string) logLine {
+	stamp := time.Now().UTC().Format(time.RFC3339Nano)
+	return logLine{isNotice: true, stderr: true, text: fmt.Appendf(nil, "%s skein: %s\n", stamp, text)}
+}
+
+// followOutput is where the lines of all services meet.
+type followOutput struct {
+	mu     sync.Mutex
+	emit   func(logLine) error
+	losses int
+}
+
+func (o *followOutput) print(l logLine) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.emit(l)
+}
+
+// reportLoss reports the end of a service's nth connection, unless another service has done so for its own.
+func (o *followOutput) reportLoss(nth int) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if nth <= o.losses {
+		return nil
+	}
+
+	o.losses = nth
+	return o.emit(noticeLine(errLogInterrupted.Error() + ": the logs continue when it is back"))
+}
