@@ -15,6 +15,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/store"
@@ -177,7 +178,7 @@ func OfService(tx store.ReadTx, intent Intent, have *store.Service, want Wanted)
 		return change
 	}
 	for _, other := range tx.Services() {
-		if other.Name != want.Spec.Name && other.Spec.Labels[api.StackLabel] == change.Stack {
+		if other.Name != want.Spec.Name && other.Spec.Labels[api.StackLabel] == change.Stack && !oneoff.Is(other.Spec) {
 			change.InForce = append(change.InForce, other)
 		}
 	}

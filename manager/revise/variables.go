@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 	"skein/manager/api/variables"
@@ -165,7 +166,7 @@ func (r *revision) holders(set appvars.Set) map[string][]string {
 		Services:   map[string]*swarm.ServiceSpec{},
 	}
 	for _, svc := range r.tx.Services() { // InForce may be empty while a version is being chosen.
-		if svc.Spec.Labels[api.StackLabel] == r.Stack && svc.Spec.TaskTemplate.ContainerSpec != nil {
+		if svc.Spec.Labels[api.StackLabel] == r.Stack && !oneoff.Is(svc.Spec) && svc.Spec.TaskTemplate.ContainerSpec != nil {
 			running.Services[svc.Name] = svc.Spec
 		}
 	}

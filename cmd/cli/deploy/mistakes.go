@@ -13,6 +13,7 @@ import (
 	"skein/cmd/cli/stack"
 	"skein/cmd/cli/verbs"
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
 )
 
@@ -79,5 +80,5 @@ func (r *run) servicesOf(stack string) ([]swarm.Service, error) {
 		return nil, err
 	}
 	list, err := docker.Client().ServiceList(r.cmd.Context(), client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+stack)})
-	return list.Items, err
+	return slices.DeleteFunc(list.Items, func(s swarm.Service) bool { return oneoff.Is(&s.Spec) }), err
 }

@@ -18,6 +18,7 @@ import (
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
 	"skein/manager/api/runflags"
@@ -48,7 +49,7 @@ func (c *cluster) deployed(stack string) map[string]swarm.Service {
 func (c *cluster) stored(stack string) map[string]swarm.Service {
 	services := map[string]swarm.Service{}
 	for _, s := range c.services {
-		if s.Spec.Labels[convert.LabelNamespace] == stack {
+		if s.Spec.Labels[convert.LabelNamespace] == stack && !oneoff.Is(&s.Spec) {
 			services[s.Spec.Name] = s
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
 	"skein/manager/api/metric"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
 	"skein/manager/api/recoverypb"
 	"skein/manager/api/route"
@@ -177,7 +178,7 @@ func (j *Judge) judgeTasks(f *findings) (services []*store.Service) {
 	defer j.tallies.mu.Unlock()
 	var unfit map[string]*store.Node
 	j.Store.View(func(tx store.ReadTx) {
-		services = tx.Services()
+		services = judgedServices(tx)
 		unfit = unfitNodes(tx)
 		j.tallies.dropOutdated(tx)
 	})
@@ -196,6 +197,11 @@ func (j *Judge) judgeTasks(f *findings) (services []*store.Service) {
 		})
 	}
 	return services
+}
+
+// judgedServices leaves out one-off commands. Whoever runs one gets its result.
+func judgedServices(tx store.ReadTx) []*store.Service {
+	return slices.DeleteFunc(slices.Clone(tx.Services()), func(svc *store.Service) bool { return oneoff.Is(svc.Spec) })
 }
 
 // appKey tells a stack from a service of the same name that belongs to none.

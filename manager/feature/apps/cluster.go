@@ -55,7 +55,7 @@ func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID st
 	f.try(func() {
 		f.latestDeploys = deploy.Latest(tx)
 		f.stuckDeploys = deploy.Stuck(tx, f.latestDeploys, f.now)
-		f.deploys(f.latestDeploys, tx.Services())
+		f.deploys(f.latestDeploys, judgedServices(tx))
 	}, health.FailedDeploy)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/route"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
@@ -110,7 +111,7 @@ func surroundingsOf(tx store.ReadTx, svc *store.Service) surroundings {
 	}
 
 	for _, other := range tx.Services() {
-		if other.Spec.Labels[api.StackLabel] != svc.Spec.Labels[api.StackLabel] {
+		if other.Spec.Labels[api.StackLabel] != svc.Spec.Labels[api.StackLabel] || oneoff.Is(other.Spec) {
 			continue
 		}
 		found.revisions[other.Id] = other.Revision

@@ -62,7 +62,7 @@ func unstoredUpdates(tx store.ReadTx, name string) (entries []entry) {
 	if !last.Sending.IsZero() && !last.State.Done() {
 		return nil // The writes of docker stack deploy cannot be told from others yet.
 	}
-	deployed := entry{last, revisions.Get(tx, last.ID).Value}
+	deployed := entry{last, revisions.Get(tx, last.ID).Value.withoutOneOffs()}
 	content := capture(tx, name)
 	var updates []handUpdate
 	for _, service := range keys(content.Services) {

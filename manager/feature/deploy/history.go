@@ -135,7 +135,7 @@ func adopt(tx store.WriteTx, name string, current revision, now time.Time) []uin
 func loadRevision(tx store.ReadTx, name string, n uint64) (revision, error) {
 	doc := revisions.Get(tx, project.ID(name, n))
 	if doc.Version != 0 {
-		return doc.Value, nil
+		return doc.Value.withoutOneOffs(), nil
 	}
 	if update := unstoredUpdate(tx, project.ID(name, n)); update.record != nil {
 		return update.content, nil

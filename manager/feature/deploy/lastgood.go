@@ -32,7 +32,7 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	entries := unstoredUpdates(tx, name)
 	newestDeploy := len(entries)
 	for _, rec := range history(tx, name) {
-		entries = append(entries, entry{rec, revisions.Get(tx, rec.ID).Value})
+		entries = append(entries, entry{rec, revisions.Get(tx, rec.ID).Value.withoutOneOffs()})
 	}
 	// The loop walks back in time. It starts with the settings in force, and undoes only what each revision has changed itself. So what
 	// people have scaled or rotated by hand stays in every point.

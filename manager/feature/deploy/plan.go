@@ -165,7 +165,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.aboutData(p.checkDatabaseServers), p.aboutData(p.warnOfBoundFolders),
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
-		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.listCouldStartFirst, p.describeRollout,
+		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

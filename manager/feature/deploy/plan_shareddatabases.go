@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/volume"
 	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/placement"
@@ -54,7 +55,7 @@ func (p *planner) refuseSecondDatabase() (refusal error) {
 // runs the database already: refusing its deploys would stop neither server.
 func (p *planner) rivalServer(tx store.ReadTx, spec *swarm.ServiceSpec, database boundDatabase) (rival *store.Service) {
 	for _, svc := range tx.Services() {
-		if its, _ := boundDatabaseOf(svc.Spec); its != database {
+		if its, _ := boundDatabaseOf(svc.Spec); its != database || oneoff.Is(svc.Spec) {
 			continue
 		}
 		if svc.Spec.Labels[api.StackLabel] == p.stack {

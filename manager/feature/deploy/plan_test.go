@@ -82,7 +82,7 @@ func (c *cluster) observe() observation {
 		for _, d := range tx.Dependencies(store.KindSecret) {
 			o.objects["secret "+d.Name] = string(d.Data)
 		}
-		for _, svc := range tx.Services() {
+		for _, svc := range servicesOf(tx, "shop") {
 			o.objects["service "+svc.Name], o.specs["service "+svc.Name] = fmt.Sprint(svc.Id, svc.Revision), capture(tx, "shop").byNames(svc.Name)
 			for _, t := range tx.TasksByService(svc.Id) {
 				if slot := fmt.Sprint(t.Slot); t.State == api.TaskRunning && t.Desired == api.TaskRunning {
@@ -137,6 +137,7 @@ func TestPlanIsWhatHappens(t *testing.T) {
 	for seed := range seeds {
 		inCluster(t, func(c *cluster) {
 			r, p := rand.New(rand.NewPCG(seed, 0)), shop()
+			var job *store.Service
 			for n := range 25 {
 				for i := range 1 + r.IntN(4) {
 					mutate(r, &p, 4*n+i)
@@ -161,6 +162,13 @@ func TestPlanIsWhatHappens(t *testing.T) {
 					c.Fatalf("seed %d, change %d:\nplanned  %v\nhappened %v", seed, n, said, got)
 				}
 				c.is(p)
+
+				// This draws no number, so each seed keeps its changes.
+				if job != nil {
+					c.wantUntouched(job)
+				} else if n == 12 {
+					job = c.runOneOff(app("web", "v1").Spec)
+				}
 			}
 		})
 	}

@@ -40,7 +40,7 @@ func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 		return nil // Everything that is in no stack would match.
 	}
 	var list []endpoint.StackObject
-	for _, svc := range servicesOf(tx, r.Stack) {
+	for _, svc := range servicesAndOneOffs(tx, r.Stack) {
 		list = append(list, endpoint.StackObject{Kind: kindService, Name: svc.Name, ID: svc.Id})
 	}
 	slices.SortFunc(list, func(a, b endpoint.StackObject) int { return cmp.Compare(a.Name, b.Name) })

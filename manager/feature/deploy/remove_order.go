@@ -31,7 +31,7 @@ func (r Removal) nextRound(tx store.ReadTx, ordered bool) removalRound {
 	}
 	var services []*store.Service
 	if r.Stack != "" { // Otherwise everything that is in no stack would match.
-		services = servicesOf(tx, r.Stack)
+		services = servicesAndOneOffs(tx, r.Stack)
 	}
 	needed := graph.NeededBy(services)
 	round := removalRound{last: true}

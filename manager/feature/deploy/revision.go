@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/placeholder"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -51,8 +52,8 @@ type data struct {
 // capture returns a stack as it is.
 func capture(tx store.ReadTx, name string) revision {
 	r := revision{Services: map[string]service{}, Networks: map[string]network.CreateRequest{}, Data: map[string]data{}}
-	for _, svc := range tx.Services() {
-		if svc.Spec.Labels[api.StackLabel] == name && !placeholder.Is(svc.Spec) {
+	for _, svc := range servicesOf(tx, name) {
+		if !placeholder.Is(svc.Spec) {
 			r.add(tx, service{ID: svc.Id, Spec: svc.Spec, Auth: svc.RegistryAuth(svc.Revision)})
 		}
 	}
@@ -149,7 +150,12 @@ func (s service) asked() map[string]string {
 	return s.Spec.Labels
 }
 
+// servicesOf returns the services and placeholders of a stack.
 func servicesOf(tx store.ReadTx, stack string) []*store.Service {
+	return slices.DeleteFunc(servicesAndOneOffs(tx, stack), func(svc *store.Service) bool { return oneoff.Is(svc.Spec) })
+}
+
+func servicesAndOneOffs(tx store.ReadTx, stack string) []*store.Service {
 	return slices.DeleteFunc(slices.Clone(tx.Services()), func(svc *store.Service) bool { return svc.Spec.Labels[api.StackLabel] != stack })
 }
 

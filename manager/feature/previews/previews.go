@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/preview"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
@@ -65,6 +66,9 @@ func (s Previews) Feature() feature.Feature {
 func servicesByStack(tx store.ReadTx) map[string][]*store.Service {
 	byStack := map[string][]*store.Service{}
 	for _, svc := range tx.Services() {
+		if oneoff.Is(svc.Spec) {
+			continue
+		}
 		stack := svc.Spec.Labels[api.StackLabel]
 		byStack[stack] = append(byStack[stack], svc)
 	}

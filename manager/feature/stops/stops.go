@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy"
@@ -120,6 +121,7 @@ func (s *server) start(ctx context.Context, r feature.Request) (project.StopProg
 			}
 		}
 
+		removeOneOffs(tx, rec)
 		rec.Stopped = nil
 		rec.Started = time.Now().UTC()
 		return nil
@@ -133,6 +135,16 @@ func (s *server) start(ctx context.Context, r feature.Request) (project.StopProg
 		progress.Warnings = append(progress.Warnings, "warning: "+pair.Warning())
 	}
 	return progress, err
+}
+
+// removeOneOffs removes the one-off commands that the stop has ended. Like any unfinished job, they would run again from their beginning.
+func removeOneOffs(tx store.WriteTx, rec *stopstate.Record) {
+	for _, id := range rec.Stopped {
+		if svc := tx.Service(id); svc != nil && oneoff.Is(svc.Spec) {
+			tx.Add(&api.Change{Kind: &api.Change_DeleteService{DeleteService: id}})
+		}
+	}
+	rec.Held = slices.DeleteFunc(rec.Held, func(id string) bool { return tx.Service(id) == nil || oneoff.Is(tx.Service(id).Spec) })
 }
 
 // change writes what edit makes of a stack's record, and tries again if another write has come first.
@@ -151,7 +163,8 @@ func (s *server) change(ctx context.Context, stack string, edit func(store.Write
 			}
 			return refused
 		})
-		if refused != nil || !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) {
+		wasOvertaken := errdefs.IsConflict(err) || errdefs.IsAlreadyExists(err) || errdefs.IsNotFound(err)
+		if refused != nil || !wasOvertaken {
 			break
 		}
 	}

@@ -263,3 +263,17 @@ func TestARotationWaitsForTheStart(t *testing.T) {
 		})
 	})
 }
+
+func TestStartDoesNotRepeatAOneOffCommand(t *testing.T) {
+	inCluster(t, file{app("web", "")}, func(c *cluster) {
+		job := app("run", `"Labels":{"io.skein.run-like":"shop_web"},"Mode":{"ReplicatedJob":{}}`)
+		_, err := c.control.CreateService(c.Context(), &api.CreateRequest{SpecJson: c.encode(job.Spec)})
+		c.must(err)
+
+		c.play("stop 9s start 1m")
+		if got := strings.Join(c.events, " "); strings.Contains(got, "+run") || c.service("run") != nil {
+			c.Errorf("the command has outlasted the stop: %s", got)
+		}
+		c.wantTasks("web.1")
+	})
+}

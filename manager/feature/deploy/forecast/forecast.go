@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/manager/feature/data/csi"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
@@ -176,7 +177,7 @@ func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop
 		}
 		switch svc := tx.Service(t.ServiceID()); {
 		case svc == nil:
-		case state == api.TaskRunning && svc.Job():
+		case state == api.TaskRunning && svc.Job() && !oneoff.Is(svc.Spec): // No deploy waits for a one-off command to free its room.
 			state = api.TaskComplete
 		case t.Version() > n.Base && tx.TaskExtra(t.ID()).GetReason() != "":
 			n.Preempted[svc.Name]++

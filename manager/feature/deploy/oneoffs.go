@@ -1,0 +1,34 @@
+package deploy
+
+import (
+	"context"
+	"maps"
+
+	"skein/manager/api/oneoff"
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// noteOneOffs names the one-off commands that run: old code may meet a migration, and no deploy clears a forgotten console.
+// It leaves out their arguments, which may hold a password.
+func (p *planner) noteOneOffs(context.Context) error {
+	if p.single {
+		return nil
+	}
+
+	p.view(func(tx store.ReadTx) {
+		for _, svc := range servicesAndOneOffs(tx, p.stack) {
+			if oneoff.Is(svc.Spec) && LiveTasks(tx, svc) > 0 {
+				p.notice(project.Informs, `a one-off command keeps running with the version that it started with; "skein service rm %s" ends it`, svc.Name)
+			}
+		}
+	})
+	return nil
+}
+
+// withoutOneOffs drops the one-off commands that releases up to 0.13.0 have stored in a revision.
+func (r revision) withoutOneOffs() revision {
+	r.Services = maps.Clone(r.Services)
+	maps.DeleteFunc(r.Services, func(_ string, svc service) bool { return oneoff.Is(svc.Spec) })
+	return r
+}
