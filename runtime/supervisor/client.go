@@ -461,6 +461,7 @@ func forward(ctx context.Context, w *wire, after uint64, out chan<- runtime.Even
 // Attach copies both ways until the outputs ended, the connection broke, or ctx is done. It returns nil only if all output has arrived.
 func (c *client) Attach(ctx context.Context, id, execID string, s runtime.Streams) error {
 	r := &request{Op: "attach", ID: id, ExecID: execID, Stdin: s.Stdin != nil, Stdout: s.Stdout != nil, Stderr: s.Stderr != nil, CloseStdin: s.CloseStdin}
+	r.MayPause = s.MayPause
 	w, stop, err := c.open(ctx, r)
 	if err != nil {
 		return err

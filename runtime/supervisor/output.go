@@ -19,6 +19,8 @@ const (
 	queuedChunks = 16
 	// stallLimit is how long a container's first process waits for a client before that client is dropped. An exec waits without a limit.
 	stallLimit = 30 * time.Second
+	// pauseLimit takes its place for a client that may pause, as a dump does that is piped into a database which builds an index.
+	pauseLimit = 10 * time.Minute
 	// restLimit bounds the bytes that are kept for a slow client after the process has ended. It is twice what two pipes of the largest
 	// usual size hold, so only a background process that goes on writing reaches it.
 	restLimit = 4 << 20
@@ -33,6 +35,7 @@ type chunk struct {
 // subscriber is one attached client.
 type subscriber struct {
 	stdout, stderr bool
+	patience       time.Duration // stallLimit or pauseLimit
 	chunks         chan chunk
 	late           []chunk       // while the reading is interrupted: what comes after chunks
 	gone           chan struct{} // closed by the client's side
@@ -309,7 +312,7 @@ func (o *output) send(s *subscriber, c chunk) bool {
 	}
 	var stalled <-chan time.Time
 	if !o.patient {
-		stalled = time.After(stallLimit)
+		stalled = time.After(s.patience)
 	}
 	select {
 	case s.chunks <- c:
@@ -384,8 +387,12 @@ func (o *output) droppedStarter() bool {
 }
 
 // subscribe adds a client; its channel is closed at the end of the output.
-func (o *output) subscribe(stdout, stderr bool, cut func()) *subscriber {
-	s := &subscriber{stdout: stdout, stderr: stderr, cut: cut, chunks: make(chan chunk, queuedChunks), gone: make(chan struct{})}
+func (o *output) subscribe(r *request, cut func()) *subscriber {
+	s := &subscriber{stdout: r.Stdout, stderr: r.Stderr, patience: stallLimit, cut: cut, chunks: make(chan chunk, queuedChunks), gone: make(chan struct{})}
+	if r.MayPause {
+		s.patience = pauseLimit
+	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s.missedStart = o.awaited && o.missed

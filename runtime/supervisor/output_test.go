@@ -26,7 +26,7 @@ func TestWhoWaitsForASlowClient(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			o := newServer(Config{}).newOutput(c.execID, false)
 			cut := make(chan struct{})
-			client := o.subscribe(true, true, func() { close(cut) })
+			client := o.subscribe(&request{Stdout: true, Stderr: true}, func() { close(cut) })
 			o.markStart()
 			if c.ended {
 				close(o.hurry)
@@ -48,6 +48,33 @@ func TestWhoWaitsForASlowClient(t *testing.T) {
 	}
 }
 
+func TestHowLongAContainerWaitsForItsReader(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		mayPause bool
+		want     time.Duration
+	}{
+		{name: "docker run", want: 30 * time.Second},
+		{name: "a one-off command", mayPause: true, want: 10 * time.Minute},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newServer(Config{}).newOutput("", false)
+				began := time.Now()
+				var waited time.Duration
+				o.subscribe(&request{Stdout: true, MayPause: tt.mayPause}, func() { waited = time.Since(began) })
+
+				for range queuedChunks + 1 {
+					o.broadcast(frameStdout, []byte("row"))
+				}
+				if waited != tt.want {
+					t.Errorf("dropped after %v, want %v", waited, tt.want)
+				}
+			})
+		})
+	}
+}
+
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
@@ -63,7 +90,7 @@ func TestLateClientLearnsOfLostOutput(t *testing.T) {
 		if late {
 			o.broadcast(frameStdout, []byte("unheard"))
 		}
-		x := &session{sub: o.subscribe(true, true, nil)}
+		x := &session{sub: o.subscribe(&request{Stdout: true, Stderr: true}, nil)}
 		if got := string(x.lastFrames()); strings.Contains(got, `"error"`) != late {
 			t.Errorf("late: %v: got %q", late, got)
 		}

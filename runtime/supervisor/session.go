@@ -42,7 +42,7 @@ func (c *container) attach(w *wire, r *request, free func()) error {
 		return c.errf(errdefs.ErrResourceExhausted, "attach: %d clients are attached to this node's containers", n)
 	}
 	x := &session{srv: c.srv, p: p, w: w, req: r}
-	x.sub = p.out.subscribe(r.Stdout, r.Stderr, w.close)
+	x.sub = p.out.subscribe(r, w.close)
 	if err := w.writeJSON(frameResponse, response{}); err != nil {
 		p.out.unsubscribe(x.sub)
 		return nil
@@ -256,7 +256,7 @@ func (s *server) resumeSession(p *process, st sessionState) (*session, error) {
 	if x.req.Stdin && p.stdin == nil {
 		x.req.Stdin = false
 	}
-	x.sub = p.out.subscribe(x.req.Stdout, x.req.Stderr, x.w.close)
+	x.sub = p.out.subscribe(x.req, x.w.close)
 	x.begin()
 	return x, nil
 }

@@ -63,6 +63,7 @@ type request struct {
 	Stdout     bool                  `json:"stdout,omitempty"`
 	Stderr     bool                  `json:"stderr,omitempty"`
 	CloseStdin bool                  `json:"closeStdin,omitempty"`
+	MayPause   bool                  `json:"mayPause,omitempty"`
 }
 
 // response answers a request; Kind and Error are set on failure.

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/api/dockerapi/conns"
+	"skein/manager/api/console"
 	"skein/runtime/errkind"
 )
 
@@ -30,7 +31,8 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	tty := c.Config != nil && c.Config.Tty
+	wantsReceipt := boolQuery(r.URL.Query(), console.ReceiptQuery)
+	tty := c.Config != nil && c.Config.Tty && !wantsReceipt
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	lc := &lazyConn{ready: make(chan struct{}), open: func() (*hijacked, error) {
@@ -40,9 +42,15 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 			return nil, err
 		}
 		go conns.WatchHangup(ctx, conn.conn, o.Stdin, conn.ended, cancel)
+		// A reader that stalls must not hold up a daemon that shuts down.
+		context.AfterFunc(ctx, func() { _ = conn.conn.SetWriteDeadline(time.Now().Add(lastWordsWait)) })
 		return conn, nil
 	}}
 	o.Attached = func() { _, _ = lc.get() }
+	if wantsReceipt {
+		frames := frameWriter{new(sync.Mutex), lc, console.ReceiptStream}
+		o.Receipt = func(receipt console.Receipt) { _, _ = frames.Write([]byte{byte(receipt)}) } // The client notices if it is missing.
+	}
 	err = h.Containers.ContainerAttach(ctx, c.ID, o, streams(lc, lc, tty, o.Stdin, o.Stdout, o.Stderr))
 	if err != nil && lc.refuse(err) {
 		return err
@@ -55,6 +63,7 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 	if err != nil && !errors.Is(err, context.Canceled) {
 		h.Logger.Debug("attach ended", "container", c.ID, "err", err)
 	}
+	conns.AwaitSent(ctx, conn.conn)
 	return nil
 }
 
@@ -183,7 +192,7 @@ func (h *handlers) execStart(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// lastWordsWait is how long an exec that is cancelled may still write to its client.
+// lastWordsWait is how long an attach or exec that is cancelled may still write to its client.
 const lastWordsWait = time.Second
 
 // writeExecError tells the client why an exec has failed. The exit code is in the exec's record.

@@ -19,6 +19,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/manager/api"
+	"skein/manager/api/console"
 )
 
 // Errors of every backend carry kinds of containerd/errdefs and docker's texts ("No such container: x"); the router maps kinds to status
@@ -97,6 +98,8 @@ type AttachOptions struct {
 	// Attached, when set, is to be called as soon as nothing that the container says from then on can be lost: the streams are joined, or
 	// the next start will wait for them. Only then is the client told to go on; docker run starts the container right after.
 	Attached func()
+	// Receipt, when set, is called after the last output, unless the stream has broken off. Such a client may pause for minutes.
+	Receipt func(console.Receipt)
 }
 
 // Streams of a hijacked connection. Stdin's end of file is passed on to the process.

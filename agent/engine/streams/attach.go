@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -12,6 +13,7 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/containers"
+	"skein/manager/api/console"
 	"skein/runtime"
 	"skein/runtime/errkind"
 )
@@ -48,7 +50,7 @@ func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.
 	if !o.Stream {
 		return nil
 	}
-	st := runtime.Streams{CloseStdin: r.Config.StdinOnce}
+	st := runtime.Streams{CloseStdin: r.Config.StdinOnce, MayPause: o.Receipt != nil}
 	if o.Stdin && r.Config.OpenStdin {
 		st.Stdin = s.Stdin
 	}
@@ -63,12 +65,20 @@ func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.
 			o.Attached()
 		}
 	}
+	client := &attacher{created: make(chan struct{}), attached: make(chan struct{})}
 	running := r.State.Active()
+	if o.Receipt != nil && !running && !r.State.StartedAt.IsZero() { // A task has no next start to wait for.
+		o.Receipt(console.Missed)
+		return nil
+	}
 	if running {
 		st.Attached = registered
 	} else { // docker run attaches before it starts
 		var ok bool
-		if ok, err = ss.awaitCreated(ctx, c, &st, registered); !ok {
+		if ok, err = ss.awaitCreated(ctx, c, client, &st, registered); !ok {
+			if err == nil && o.Receipt != nil {
+				o.Receipt(console.Missed)
+			}
 			return err
 		}
 	}
@@ -86,7 +96,34 @@ func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.
 	if !detached {
 		awaitEnd(ctx, c, attempts)
 	}
+
+	switch {
+	case o.Receipt == nil:
+	case detached:
+		o.Receipt(console.Detached)
+	case err == nil && hasStarted(ctx, c, attempts) && client.inTime.Load():
+		o.Receipt(console.Whole)
+	case ctx.Err() == nil:
+		o.Receipt(console.Missed)
+	}
 	return nil
+}
+
+// hasStarted waits for the outcome of a container's first start. One that fails ends the streams too, and may be tried again without them.
+func hasStarted(ctx context.Context, c *containers.Entry, attempts int) bool {
+	for {
+		_, _, removed, changed := c.Watch()
+		isOver := removed || c.Attempts() > attempts
+		if started := !c.Record().State.StartedAt.IsZero(); started || isOver {
+			return started
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // endWait bounds awaitEnd, because streams can end while the process goes on.
@@ -111,8 +148,7 @@ func awaitEnd(ctx context.Context, c *containers.Entry, attempts int) {
 
 // awaitCreated waits until the next run's process exists but has not executed yet; start goes on once st.Attached was called. registered
 // is called as soon as the next start will wait.
-func (ss *Service) awaitCreated(ctx context.Context, c *containers.Entry, st *runtime.Streams, registered func()) (bool, error) {
-	a := &attacher{created: make(chan struct{}), attached: make(chan struct{})}
+func (ss *Service) awaitCreated(ctx context.Context, c *containers.Entry, a *attacher, st *runtime.Streams, registered func()) (bool, error) {
 	st.Attached = sync.OnceFunc(func() { close(a.attached) })
 	_, _, removed, _ := c.Watch()
 	before := c.Attempts()
@@ -157,6 +193,7 @@ func (ss *Service) awaitCreated(ctx context.Context, c *containers.Entry, st *ru
 // attacher waits for a container to be created, and start waits for it to be attached.
 type attacher struct {
 	created, attached chan struct{}
+	inTime            atomic.Bool // the start has waited until it was attached
 }
 
 // AwaitAttach returns when a client waits for the container's next start.
@@ -197,6 +234,7 @@ func (ss *Service) AwaitClients(ctx context.Context, c *containers.Entry) {
 	for _, a := range list {
 		select {
 		case <-a.attached:
+			a.inTime.Store(true)
 		case <-limit.C:
 			return
 		case <-ctx.Done():

@@ -55,6 +55,9 @@ func (t *controller) request() (container.CreateRequest, error) {
 		cfg.StdinOnce = true
 		hc.ConsoleSize = console.Size(size)
 	}
+	if t.clientPatience() > 0 {
+		cfg.Labels[console.ReceiptLabel] = "true"
+	}
 	hc.Ulimits = cs.Ulimits
 	for _, m := range cs.Mounts {
 		m.Source = x.expand(m.Source)

@@ -3,7 +3,6 @@ package verbs
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os/signal"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	dockercli "github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/opts"
-	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
@@ -25,16 +23,16 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
+	"skein/manager/api/oneoff"
 	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
 
 const (
-	likeLabel     = "io.skein.run-like"    // marks the job, with the name of the service that it is like
 	taskPoll      = 200 * time.Millisecond // Docker's API has no events of tasks
 	orphanAge     = 10 * time.Minute       // of an ended job whose client did not remove it
 	removeTimeout = 30 * time.Second
-	notRun        = 125 // docker run's exit code when the command did not run
+	notRun        = 125 // docker run's exit code when the fault is not the command's
 )
 
 // AddRunLike adds run --like, which runs a command as a job of one task.
@@ -82,9 +80,7 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 	removeOrphanedJobs(ctx, docker)
 	spec := jobLike(model.Service.Spec, command)
 	override(spec.TaskTemplate.ContainerSpec, cmd.Flags())
-	if console.wanted() {
-		console.prepare(&spec.TaskTemplate)
-	}
+	console.prepare(&spec.TaskTemplate)
 	job, err := docker.ServiceCreate(context.WithoutCancel(ctx), client.ServiceCreateOptions{Spec: spec}) // only its answer says what to remove
 	if err != nil {
 		return 0, err
@@ -92,27 +88,33 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 		defer cancel()
-		if _, err := docker.ServiceRemove(ctx, job.ID, client.ServiceRemoveOptions{}); err != nil {
+		if _, err := docker.ServiceRemove(ctx, job.ID, client.ServiceRemoveOptions{}); err != nil && !errdefs.IsNotFound(err) {
 			fmt.Fprintf(cli.Err(), "WARNING: remove the job with \"skein service rm %s\": %v\n", spec.Name, err)
 		}
 	}()
-	if console.wanted() {
-		err = console.attach(job.ID)
-	} else {
-		err = showOutput(d, cmd, cli, job.ID)
-	}
-	if err != nil {
+
+	if err := console.connect(job.ID); err != nil {
 		return 0, err
 	}
 	task, err := awaitTask(ctx, cli, job.ID, taskEnded)
-	if err != nil || task.Status.State == swarm.TaskStateComplete {
+	if err != nil {
 		return 0, err
+	}
+
+	lost := console.lostOutput()
+	if task.Status.State == swarm.TaskStateComplete {
+		if lost != nil {
+			return 0, fmt.Errorf("the command has succeeded, but its output may be incomplete: %w", lost)
+		}
+		return 0, nil
 	}
 	if s := task.Status.ContainerStatus; s != nil && s.ExitCode > 0 {
 		ended := api.Task{Task: task}
 		_ = d.Get(cmd, "/tasks/"+task.ID, &ended) // for its reason, which Docker's client drops
 		if code := ended.Why().Code; code != reason.Exited && code != reason.OutOfMemory {
-			fmt.Fprintln(cli.Err(), task.Status.Err)
+			fmt.Fprintln(cli.Err(), cmp.Or(task.Status.Err, "the command was stopped"))
+		} else if lost != nil {
+			fmt.Fprintln(cli.Err(), "WARNING: the output may be incomplete:", lost)
 		}
 		return s.ExitCode, nil
 	}
@@ -123,7 +125,7 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 // labels), and none of the volumes that the service's tasks have open.
 func jobLike(model swarm.ServiceSpec, command []string) swarm.ServiceSpec {
 	task, cs := model.TaskTemplate, *model.TaskTemplate.ContainerSpec
-	labels := map[string]string{likeLabel: model.Name}
+	labels := map[string]string{oneoff.Label: model.Name}
 	if stack, ok := model.Labels[api.StackLabel]; ok {
 		labels[api.StackLabel] = stack
 	}
@@ -135,7 +137,6 @@ func jobLike(model swarm.ServiceSpec, command []string) swarm.ServiceSpec {
 		task.Networks = append(task.Networks, swarm.NetworkAttachmentConfig{Target: n.Target})
 	}
 	task.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
-	task.LogDriver = &swarm.Driver{Name: "json-file"}
 	return swarm.ServiceSpec{
 		Annotations:  swarm.Annotations{Name: fmt.Sprintf("%.50s-run-%.8s", model.Name, api.NewID()), Labels: labels},
 		TaskTemplate: task,
@@ -194,6 +195,8 @@ func awaitTask(ctx context.Context, cli command.Cli, job string, reached func(sw
 			return swarm.Task{}, ctx.Err()
 		case errdefs.IsUnavailable(err) || client.IsErrConnectionFailed(err):
 			why = err.Error()
+		case errdefs.IsNotFound(err):
+			return swarm.Task{}, fmt.Errorf("the command's job or its stack was removed: %w", err)
 		case err != nil:
 			return swarm.Task{}, err
 		case len(tasks) > 0 && tasks[0].DesiredState == swarm.TaskStateShutdown:
@@ -211,35 +214,9 @@ func awaitTask(ctx context.Context, cli command.Cli, job string, reached func(sw
 	}
 }
 
-// showOutput prints the log of a job that has no input.
-func showOutput(d daemon.Client, cmd *cobra.Command, cli command.Cli, job string) error {
-	task, err := awaitTask(cmd.Context(), cli, job, taskStarted)
-	if s := task.Status.ContainerStatus; err != nil || s == nil || s.ContainerID == "" {
-		return err
-	}
-	if err := followJob(d, cmd, cli, job); err != nil && cmd.Context().Err() == nil { // no reason to stop a migration half way
-		fmt.Fprintf(cli.Err(), "WARNING: the output is incomplete: %v\n", err)
-	}
-	return nil
-}
-
-// followJob prints the output of a job's container until it ends. It asks by name: the id may not have reached this manager yet.
-func followJob(d daemon.Client, cmd *cobra.Command, cli command.Cli, job string) error {
-	list, err := taskContainers(d, cmd, job, true)
-	if len(list) == 0 {
-		return cmp.Or(err, errors.New("the job's container is gone"))
-	}
-	logs, err := cli.Client().ContainerLogs(cmd.Context(), list[0].Name, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Follow: true})
-	if err != nil {
-		return err
-	}
-	_, err = stdcopy.StdCopy(cli.Out(), cli.Err(), logs)
-	return errors.Join(err, logs.Close())
-}
-
 // removeOrphanedJobs removes the ended jobs of clients that were killed. What fails is left to the next run.
 func removeOrphanedJobs(ctx context.Context, docker client.APIClient) {
-	jobs, _ := docker.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", likeLabel)})
+	jobs, _ := docker.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", oneoff.Label)})
 	inUse := func(t swarm.Task) bool { return !taskEnded(t) || time.Since(t.UpdatedAt) < orphanAge }
 	for _, job := range jobs.Items {
 		if tasks, _ := tasksOf(ctx, docker, job.ID); len(tasks) > 0 && !slices.ContainsFunc(tasks, inUse) {

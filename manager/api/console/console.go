@@ -1,4 +1,5 @@
-// Package console has the label by which "skein run --like -it" asks a node to start a task as docker run starts a container.
+// Package console has what "skein run --like" and a node agree on: the labels that make a task wait for its client, and the receipt for
+// its output.
 package console
 
 import (
@@ -12,6 +13,13 @@ const Label = "io.skein.console"
 
 // Patience is how long such a task waits for its client. Then it fails, and its command has not run.
 const Patience = 2 * time.Minute
+
+// ReaderLabel takes the place of Label for a command without input or terminal. Its task waits for ReaderPatience, and then runs without
+// a client. Older nodes ignore the label.
+const ReaderLabel = "io.skein.console.reader"
+
+// ReaderPatience outlasts an election, during which a client cannot find its task.
+const ReaderPatience = 15 * time.Second
 
 // Value returns the label's value for a terminal. Without one both numbers are 0.
 func Value(rows, columns uint) string { return fmt.Sprintf("%dx%d", rows, columns) }
