@@ -110,6 +110,7 @@ var Suites = []Suite{
 	{Folder: "test/data", Test: "TestFolderBecomesAVolume", Tier: Release},
 	{Folder: "test/data", Test: "TestSnapshotOfManager", Tier: Release},
 	{Folder: "test/data", Test: "TestStopAndStart", Tier: Release},
+	{Folder: "test/data", Test: "TestLostClients", Tier: Release, Needs: "postgresql"},
 	{Folder: "test/data", Test: "TestOneOffCommands.*", Tier: Release, Needs: "postgresql 30129a2a"},
 	{Folder: "test/data", Test: "TestOnlyManagerOnAFullDisk", Tier: Release},
 	{Folder: "test/data", Test: "TestFromFeatureLevel9", Tier: Release, Needs: "postgresql cf4e8699 plugins"},
