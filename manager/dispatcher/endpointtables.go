@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/hostname"
 	"skein/manager/api/memberset"
+	"skein/manager/api/oneoff"
 	"skein/manager/api/site"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -356,6 +357,11 @@ func taskNames(t *store.Task, svc *store.Service, node *store.Node) []string {
 		names = append(names, id[:12])
 	}
 	if svc == nil || svc.Revs[t.Revision] == nil {
+		return names
+	}
+
+	// A one-off command has the host name of its model, whose clients must not reach it.
+	if oneoff.Is(svc.Spec) {
 		return names
 	}
 
