@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -29,6 +30,11 @@ func ExtendLogs(d daemon.Client, logs *cobra.Command, serviceLogs func(command.C
 		names := listLogNames(d, cmd, docker.Client(), t.services)
 		var readers []logReader
 		for _, s := range t.services {
+			if cs := s.Spec.TaskTemplate.ContainerSpec; cs != nil && cs.TTY {
+				readers = append(readers, refuseTerminalLog(s.Spec.Name))
+				continue
+			}
+
 			tap := &logTap{Cli: docker, client: &logClient{APIClient: names}}
 			one := serviceLogs(tap)
 			if err := copyFlags(cmd, one); err != nil {
@@ -47,6 +53,18 @@ func ExtendLogs(d daemon.Client, logs *cobra.Command, serviceLogs func(command.C
 		}
 		return show(cmd, t)
 	})
+}
+
+// refuseTerminalLog stands in for a log that Docker's formatter cannot read. A follower would see an error only at its end.
+func refuseTerminalLog(service string) logReader {
+	refusal := fmt.Errorf(`service %s has a terminal, so its log cannot be merged: read it with "skein service logs --raw %[1]s"`, service)
+
+	return func(_ context.Context, q logQuery, emit func(logLine) error) error {
+		if q.follow {
+			return errors.Join(refusal, emit(noticeLine(refusal.Error())))
+		}
+		return refusal
+	}
 }
 
 func logFlagsOf(cmd *cobra.Command) logFlags {
