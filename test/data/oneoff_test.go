@@ -35,7 +35,7 @@ run() { skein run --like shop_web "$@"; }
 sql() { skein exec shop_db -- psql -XAtc "$@"; }
 await() { for _ in $(seq 600); do "$@" && return; sleep 0.2; done; return 1; }
 exits() { local want=$1 got=0; shift; "$@" || got=$?; [ "$got" = "$want" ]; }
-trap 'echo "failed: $BASH_COMMAND"; tail -c 500 out' ERR
+set -E; trap 'echo "failed: $BASH_COMMAND" >&2' ERR
 noise='head -c $0 /dev/urandom >/tmp/noise; md5sum </tmp/noise >&2; cat /tmp/noise'
 : >out
 `
@@ -47,7 +47,7 @@ var oneOffsOfAnyRelease = []oneOffCase{
 	{name: "input", script: `seq 99999 | run -i -- cat | cmp - <(seq 99999)`},
 	{name: "terminal", script: `run -t -- tty`, want: "/dev/pts/0\r\n"},
 	{name: "exit code", script: `exits 3 run -- sh -c 'exit 3' 2>out; [ ! -s out ]`},
-	{name: "unknown program", script: `exits 127 skein run --like shop_db -- nothing 2>out; exits 1 grep incomplete out`},
+	{name: "unknown program", script: `exits 125 skein run --like shop_db -- nothing 2>out; exits 1 grep incomplete out; cat out`, want: "not found"},
 	{name: "closed output", script: `run -- sh -c 'exec >&- 2>&-; sleep 3'`},
 	{name: "head", script: `exits 141 run -- seq 999999 | head -1`},
 	{name: "full disk", script: `exits 125 run -- echo row >/dev/full`, want: "no space left"},
@@ -83,7 +83,7 @@ func TestOneOffCommands(t *testing.T) {
 				{ rows; until psql -c "table go" >/dev/null 2>&1; do sleep 1; done; rows; } | psql -c "copy imported from stdin csv"' >out &
 			await grep -q begun out
 			VERSION=2 skein deploy --strict shop 2>&1 | grep 'one-off command keeps running'
-			skein stack rollback --yes shop
+			skein stack rollback shop
 			echo other | skein secret update shop_key -
 			skein stack deploy --prune --detach=false -c compose.yaml shop
 			skein restart shop_web
