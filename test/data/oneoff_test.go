@@ -149,6 +149,9 @@ func (s *site) restartDuringOneOff(t *testing.T) {
 	s.playOneOffs(t, oneOffCase{name: "after a restart", want: "the command has succeeded, but", script: `
 		await sql 'create table back ()'
 		await grep -q 'exit code 125' cut
+		job=$(sed -n 's/.*skein service logs --raw //p' cut)
+		skein service logs --raw "$job" 2>&1 | grep '0 rows'
+		skein service rm "$job"
 		cat cut`})
 }
 

@@ -54,6 +54,11 @@ func (c *jobConsole) keepsLog() bool { return !c.interactive && !c.tty }
 // lostOutput returns nil if the user has got all output, or has detached.
 func (c *jobConsole) lostOutput() error { return cmp.Or(c.stdout.err, c.stderr.err, c.lost) }
 
+// hasUnreadLog reports whether the job's log may have output that never reached this client. A late client has printed the log.
+func (c *jobConsole) hasUnreadLog() bool {
+	return c.keepsLog() && c.lost != nil && !errors.Is(c.lost, errMissedStart)
+}
+
 func (c *jobConsole) prepare(task *swarm.TaskSpec) {
 	cs := task.ContainerSpec
 	cs.TTY = c.tty

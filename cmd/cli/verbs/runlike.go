@@ -85,7 +85,14 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 	if err != nil {
 		return 0, err
 	}
+
+	keepsJob := false
 	defer func() {
+		if keepsJob {
+			fmt.Fprintf(cli.Err(), "Read its log within %.0f minutes: skein service logs --raw %s\n", orphanAge.Minutes(), spec.Name)
+			return
+		}
+
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 		defer cancel()
 		if _, err := docker.ServiceRemove(ctx, job.ID, client.ServiceRemoveOptions{}); err != nil && !errdefs.IsNotFound(err) {
@@ -104,6 +111,7 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 	lost := console.lostOutput()
 	if task.Status.State == swarm.TaskStateComplete {
 		if lost != nil {
+			keepsJob = console.hasUnreadLog()
 			return 0, fmt.Errorf("the command has succeeded, but its output may be incomplete: %w", lost)
 		}
 		return 0, nil
@@ -114,6 +122,7 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 		if code := ended.Why().Code; code != reason.Exited && code != reason.OutOfMemory {
 			fmt.Fprintln(cli.Err(), cmp.Or(task.Status.Err, "the command was stopped"))
 		} else if lost != nil {
+			keepsJob = console.hasUnreadLog()
 			fmt.Fprintln(cli.Err(), "WARNING: the output may be incomplete:", lost)
 		}
 		return s.ExitCode, nil
