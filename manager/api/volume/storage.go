@@ -101,20 +101,34 @@ func storageOfVolume(m mount.Mount) Storage {
 // IsLocalVolume reports whether the data is in its node's state directory.
 func (s Storage) IsLocalVolume() bool { return s.Kind == StorageNamed || s.Kind == StorageAnonymous }
 
-// systemPaths are parts of a machine that services bind to look at it or to talk to it. Every node has its own, and none holds an app's data.
+// systemPaths are parts of a machine that services bind to look at it or to talk to it. Every node has its own, so none pins a task.
 var systemPaths = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr/bin", "/usr/lib", "/usr/sbin", "/usr/share",
 	"/var/lib/docker", "/var/lib/skein/engine", "/var/lock", "/var/log", "/var/run"}
 
 // DataPath returns the Path if a task may write data there, and otherwise "".
 func (s Storage) DataPath() string {
-	below := func(dir string) bool { return s.Path == dir || strings.HasPrefix(s.Path, dir+"/") }
 	switch {
 	case s.ReadOnly, !path.IsAbs(s.Path):
 	case s.Path == "/", s.Path == "/tmp", strings.HasSuffix(s.Path, ".sock"):
-	case below("/run/media"), !slices.ContainsFunc(systemPaths, below):
+	case !s.isSystemPath():
 		return s.Path
 	}
 	return ""
+}
+
+// WritesSystemPath reports whether a task may keep files below a system path, as certbot does in /etc/letsencrypt. Sockets and
+// /etc/localtime do not count: they are often bound without :ro, and keep nothing.
+func (s Storage) WritesSystemPath() bool {
+	isSocket := strings.HasSuffix(s.Path, ".sock") || strings.HasSuffix(s.Path, "socket")
+	if s.ReadOnly || isSocket || s.Path == "/etc/localtime" {
+		return false
+	}
+	return s.isSystemPath()
+}
+
+func (s Storage) isSystemPath() bool {
+	below := func(dir string) bool { return s.Path == dir || strings.HasPrefix(s.Path, dir+"/") }
+	return slices.ContainsFunc(systemPaths, below) && !below("/run/media")
 }
 
 // CopyName returns the name under which the cluster records the data on a node: that of a named volume, or the DataPath. It is "" for

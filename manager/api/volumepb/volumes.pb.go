@@ -505,6 +505,7 @@ type MissingFolder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	CreateOn      string                 `protobuf:"bytes,2,opt,name=create_on,json=createOn,proto3" json:"create_on,omitempty"` // a host name
+	Advice        string                 `protobuf:"bytes,3,opt,name=advice,proto3" json:"advice,omitempty"`                     // what to do instead of creating it, if other nodes have its data
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -549,6 +550,13 @@ func (x *MissingFolder) GetPath() string {
 func (x *MissingFolder) GetCreateOn() string {
 	if x != nil {
 		return x.CreateOn
+	}
+	return ""
+}
+
+func (x *MissingFolder) GetAdvice() string {
+	if x != nil {
+		return x.Advice
 	}
 	return ""
 }
@@ -1134,10 +1142,11 @@ const file_volumes_proto_rawDesc = "" +
 	"\bswitches\x18\x06 \x03(\v2\x18.skein.volumes.v1.SwitchR\bswitches\x12'\n" +
 	"\x0fproject_folders\x18\a \x03(\tR\x0eprojectFolders\x12#\n" +
 	"\rbound_folders\x18\b \x03(\tR\fboundFolders\x12F\n" +
-	"\x0emissing_folder\x18\t \x01(\v2\x1f.skein.volumes.v1.MissingFolderR\rmissingFolder\"@\n" +
+	"\x0emissing_folder\x18\t \x01(\v2\x1f.skein.volumes.v1.MissingFolderR\rmissingFolder\"X\n" +
 	"\rMissingFolder\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1b\n" +
-	"\tcreate_on\x18\x02 \x01(\tR\bcreateOn\"\xbe\x02\n" +
+	"\tcreate_on\x18\x02 \x01(\tR\bcreateOn\x12\x16\n" +
+	"\x06advice\x18\x03 \x01(\tR\x06advice\"\xbe\x02\n" +
 	"\x06Switch\x12-\n" +
 	"\x05stamp\x18\x01 \x01(\v2\x17.skein.volumes.v1.StampR\x05stamp\x12\x14\n" +
 	"\x05spare\x18\x02 \x01(\tR\x05spare\x12\x14\n" +
