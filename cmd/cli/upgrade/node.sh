@@ -57,7 +57,8 @@ exec 3>&2 >"$dir/log" 2>&1
 trap '[ $? = 0 ] || tail -n 15 "$dir/log" >&3 || true; rm -rf "$dir"' EXIT
 case $format in
 deb) install_deb ;;
-rpm) rpm -U --oldpackage --replacepkgs "$file" ;;
+# The package has no signature, which RPM 6 demands. Its checksum was checked above.
+rpm) rpm -U --nosignature --oldpackage --replacepkgs "$file" ;;
 binary)
 	chmod 755 "$file"
 	if ! "$file" --version; then
