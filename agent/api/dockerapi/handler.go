@@ -25,6 +25,8 @@ import (
 const (
 	maxMinor = 56 // what moby/api v1.56 describes
 	minMinor = 40 // the oldest that current clients still speak
+	// minReadingMinor is for programs that only read, and never negotiate. Traefik before 3.6.1 is one.
+	minReadingMinor = 24
 
 	// MaxAPIVersion is the newest API version served; clients negotiate down to their own.
 	MaxAPIVersion = "1.56"
@@ -151,6 +153,13 @@ func stripVersion(r *http.Request) (*http.Request, error) {
 	major, _ := strconv.Atoi(m[1])
 	minor, _ := strconv.Atoi(m[2])
 	asked := m[1] + "." + m[2]
+
+	// Newer responses mostly have more fields. An older request body could be misread, so changes stay refused.
+	isReading := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if isReading && minor >= minReadingMinor {
+		minor = max(minor, minMinor)
+	}
+
 	switch {
 	case major > 1 || major == 1 && minor > maxMinor:
 		return r, errkind.Invalid("client version %s is too new. Maximum supported API version is %s", asked, MaxAPIVersion)
