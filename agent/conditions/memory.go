@@ -37,10 +37,17 @@ type memoryCheck struct {
 
 // memoryPool is memory that all containers of the node share, in bytes. The zero value stands for an unknown or unlimited one.
 type memoryPool struct {
-	owner     string
+	group     string // "" for the machine
 	total     int64
 	available int64
 	freeSwap  int64 // only of the machine
+}
+
+func (p memoryPool) owner() string {
+	if p.group == "" {
+		return "the machine"
+	}
+	return "cgroup " + p.group
 }
 
 func (p memoryPool) low() bool { return p.available < min(leastAvailableMemory, p.total/10) }
@@ -57,7 +64,7 @@ func (m *memoryCheck) run(context.Context) *api.NodeCondition {
 	if time.Since(m.lowSince) < memoryLowAfter {
 		return nil
 	}
-	detail := fmt.Sprintf("%s is low on memory (%d of %d MiB available)", pool.owner, max(pool.available, 0)>>20, pool.total>>20)
+	detail := fmt.Sprintf("%s is low on memory (%d of %d MiB available)", pool.owner(), max(pool.available, 0)>>20, pool.total>>20)
 	return &api.NodeCondition{Kind: api.NodeCondition_MEMORY_LOW, Detail: detail}
 }
 
@@ -85,6 +92,14 @@ func (m *memoryCheck) swapsCalmly(pool memoryPool) bool {
 
 // AvailableMemory returns the bytes that containers below cgroupParent can still get, and of how many. Both are 0 if that is unknown.
 func AvailableMemory(cgroupParent string) (available, total int64) {
+	pool := tightestPool(cgroupParent)
+	return max(pool.available, 0), pool.total
+}
+
+// MemoryGroup returns the cgroup whose limit AvailableMemory goes by, or "" if it goes by the machine.
+func MemoryGroup(cgroupParent string) string { return tightestPool(cgroupParent).group }
+
+func tightestPool(cgroupParent string) memoryPool {
 	check := &memoryCheck{root: os.DirFS("/"), cgroupParent: cgroupParent}
 	var tightest memoryPool
 	for _, pool := range check.pools() {
@@ -92,7 +107,7 @@ func AvailableMemory(cgroupParent string) (available, total int64) {
 			tightest = pool
 		}
 	}
-	return max(tightest.available, 0), tightest.total
+	return tightest
 }
 
 func (m *memoryCheck) pools() []memoryPool {
@@ -109,7 +124,6 @@ func (m *memoryCheck) pools() []memoryPool {
 func (m *memoryCheck) machinePool() memoryPool {
 	kibibytes := m.readTable("proc/meminfo")
 	return memoryPool{
-		owner:     "the machine",
 		total:     kibibytes["MemTotal:"] << 10,
 		available: kibibytes["MemAvailable:"] << 10,
 		freeSwap:  kibibytes["SwapFree:"] << 10,
@@ -127,13 +141,13 @@ func (m *memoryCheck) cgroupPool(group string) memoryPool {
 		}
 		reclaimable := stat["active_file"] + stat["inactive_file"] + stat["slab_reclaimable"]
 		used := m.readNumber(v2+"/memory.current") - reclaimable
-		return memoryPool{owner: "cgroup " + group, total: limit, available: limit - used}
+		return memoryPool{group: group, total: limit, available: limit - used}
 	}
 	if limit := m.readNumber(v1 + "/memory.limit_in_bytes"); limit > 0 && limit < unlimitedV1 {
 		// Version 1 does not tell which part of the kernel's memory is cache, so none of it counts as used.
 		stat := m.readTable(v1 + "/memory.stat")
 		used := stat["total_active_anon"] + stat["total_inactive_anon"] + stat["total_unevictable"]
-		return memoryPool{owner: "cgroup " + group, total: limit, available: limit - used}
+		return memoryPool{group: group, total: limit, available: limit - used}
 	}
 	return memoryPool{}
 }

@@ -54,7 +54,7 @@ type Network interface {
 	Sandboxes() ([]string, error)
 }
 
-// Config of an engine. All members are required but Labels, Generic, CDIDirs, PluginDirs, MountPoints and TotalMemory.
+// Config of an engine. All members are required but Labels, Generic, CDIDirs, PluginDirs, MountPoints, TotalMemory and MemoryGroup.
 type Config struct {
 	StateDir   string             // containers, networks; 0700
 	Secrets    *secretfiles.Store // of tasks
@@ -76,8 +76,9 @@ type Config struct {
 	MountPoints string
 	// Reserve is the free space in bytes that restoring or receiving a volume leaves alone.
 	Reserve int64
-	// TotalMemory is that of oom.Config.
+	// TotalMemory and MemoryGroup are those of oom.Config.
 	TotalMemory func() int64
+	MemoryGroup func() string
 }
 
 // Engine is a node's engine. Methods are safe for concurrent use.

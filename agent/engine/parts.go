@@ -33,7 +33,8 @@ func (e *Engine) wire() {
 	e.execs = execs.New(execs.Config{Containers: e.containers, Events: e.Bus, Images: e.cfg.Images, Streams: e.streams, Supervisor: e.cfg.Supervisor})
 	e.inspector = inspect.New(inspect.Config{Containers: e.containers, Execs: e.execs, Images: e.cfg.Images, Networks: e.Networks, VolumeStore: e.volumes, Logger: e.log})
 	e.Memory = oom.New(oom.Config{
-		Containers: e.containers, Supervisor: e.cfg.Supervisor, MountPoints: e.inspector.MountPoints, TotalMemory: e.cfg.TotalMemory, Logger: e.log,
+		Containers: e.containers, Supervisor: e.cfg.Supervisor, MountPoints: e.inspector.MountPoints, Logger: e.log,
+		TotalMemory: e.cfg.TotalMemory, MemoryGroup: e.cfg.MemoryGroup,
 	})
 	e.Archives = archives.New(archives.Config{
 		Containers: e.containers, Images: e.cfg.Images, Inspector: e.inspector, Supervisor: e.cfg.Supervisor, VolumeStore: e.volumes,

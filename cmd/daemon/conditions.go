@@ -15,3 +15,5 @@ func (d *daemon) totalMemory() int64 {
 	_, total := conditions.AvailableMemory(d.cfg.CgroupParent)
 	return total
 }
+
+func (d *daemon) memoryGroup() string { return conditions.MemoryGroup(d.cfg.CgroupParent) }

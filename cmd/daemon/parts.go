@@ -174,7 +174,8 @@ func (d *daemon) newEngine(secrets *secretfiles.Store) (*engine.Engine, error) {
 	return engine.New(engine.Config{
 		StateDir: filepath.Join(d.cfg.StateDir, "engine"), MountPoints: filepath.Join(d.cfg.imagesDir(), "mountpoints"),
 		Hostname: d.cfg.Hostname, Version: d.version, Insecure: d.cfg.Insecure, Labels: d.cfg.Labels, Generic: d.cfg.generic,
-		Log: d.cfg.logs(), CDIDirs: d.cfg.CDIDirs, PluginDirs: d.cfg.PluginDirs, UserNS: remap, Reserve: d.cfg.reserve, TotalMemory: d.totalMemory,
+		Log: d.cfg.logs(), CDIDirs: d.cfg.CDIDirs, PluginDirs: d.cfg.PluginDirs, UserNS: remap, Reserve: d.cfg.reserve,
+		TotalMemory: d.totalMemory, MemoryGroup: d.memoryGroup,
 		Secrets: secrets, Images: d.store, Supervisor: d.supervisor, Network: d.network.Driver, Logger: d.log.With("component", "engine"),
 	})
 }

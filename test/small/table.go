@@ -76,6 +76,7 @@ var Table = []Case{
 
 	scaleBeside(Case{Name: "scale-large-database", databaseMB: 640}),
 	scaleBeside(Case{Name: "scale-large-only-replica", prepare: []act{addOnlyReplica(manager, 400)}}),
+	scaleBeside(Case{Name: "scale-large-outside-process", act: besideOutsideProcess(450, scaleUntilKill)}),
 
 	typicalShop(Case{Name: "build", Fits: true, MayThrash: true, replicas: 3, prepare: []act{leaveAvailable(manager, nearlyFullMB)}, act: build}),
 	typicalShop(Case{Name: "file-copy", Fits: true, MayThrash: true, replicas: 3, prepare: []act{writeFile, leaveAvailable(manager, nearlyFullMB)}, act: copyFile}),
@@ -122,7 +123,9 @@ func scaleBeside(c Case) Case {
 	c.CulpritDies = true
 	c.replicas = 1
 	c.variables = []string{"WORKER_MB=45"}
-	c.act = scaleUntilKill
+	if c.act == nil {
+		c.act = scaleUntilKill
+	}
 	c.isCulprit = isAddedReplica
 	return typicalShop(c)
 }

@@ -17,13 +17,15 @@ import (
 	"skein/runtime/aligned"
 )
 
-// Config of a Service. All members are required but TotalMemory.
+// Config of a Service. All members are required but TotalMemory and MemoryGroup.
 type Config struct {
 	Containers  *containers.Table
 	Supervisor  runtime.Supervisor
 	MountPoints func(record.Container) []container.MountPoint
 	// TotalMemory returns the bytes that the node's containers share, or 0 if that is unknown.
 	TotalMemory func() int64
+	// MemoryGroup returns the cgroup whose limit that is, or "" if it is the machine's memory.
+	MemoryGroup func() string
 	Logger      *slog.Logger
 }
 
@@ -47,6 +49,9 @@ type Service struct {
 func New(cfg Config) *Service {
 	if cfg.TotalMemory == nil {
 		cfg.TotalMemory = func() int64 { return 0 }
+	}
+	if cfg.MemoryGroup == nil {
+		cfg.MemoryGroup = func() string { return "" }
 	}
 
 	return &Service{

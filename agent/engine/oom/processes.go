@@ -97,8 +97,10 @@ func firstProcessLast(r record.Container) []int {
 
 func scoreFile(pid int) string { return "/proc/" + strconv.Itoa(pid) + "/oom_score_adj" }
 
-func readScore(pid int) (score int, runs bool) {
-	text, err := os.ReadFile(scoreFile(pid))
+func readScore(pid int) (score int, runs bool) { return readScoreFile(scoreFile(pid)) }
+
+func readScoreFile(name string) (score int, runs bool) {
+	text, err := os.ReadFile(name)
 	if err != nil {
 		return 0, false
 	}

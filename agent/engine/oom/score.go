@@ -53,7 +53,7 @@ type measurement struct {
 	at         time.Time
 	containers int // that ran
 
-	// In bytes. Global services and standalone containers count as only replicas.
+	// In bytes. Global services, standalone containers and processes outside Skein count as only replicas.
 	largestDatabase, largestOnlyReplica int64
 }
 
@@ -92,6 +92,10 @@ func (s *Service) adjustExtraScore() measurement {
 
 func (s *Service) measure(withOnlyReplicas bool) measurement {
 	m := measurement{at: time.Now()}
+	if withOnlyReplicas {
+		m.largestOnlyReplica = s.outsiders().largest()
+	}
+
 	for _, c := range s.cfg.Containers.All() {
 		r := c.Record()
 		if !r.State.Active() {
