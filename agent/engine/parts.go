@@ -23,7 +23,7 @@ func (e *Engine) wire() {
 	e.Leases = lease.NewKeeper(leased{e.containers, e.cfg.Supervisor}, lease.Path(filepath.Join(e.cfg.StateDir, "leases.json")), e.log)
 	e.Volumes = volumeservice.New(volumeservice.Config{Containers: e.containers, Events: e.Bus, Lifecycle: e, Node: e.node, Logger: e.log, Store: e.volumes,
 		Binds: binds.Open(filepath.Join(e.cfg.StateDir, "binds.json"), e.log), Leases: e.Leases, Reserve: e.cfg.Reserve, Hostname: e.cfg.Hostname,
-		BaselineDir: filepath.Join(e.cfg.StateDir, "unwritten")})
+		BaselineDir: filepath.Join(e.cfg.StateDir, "unwritten"), Images: e.cfg.Images})
 	e.Attachments = clusternet.New(clusternet.Config{Containers: e.containers, Local: e.nets, Logger: e.log})
 	e.Networks = networking.New(networking.Config{Attachments: e.Attachments, Containers: e.containers, Driver: e.cfg.Network, Events: e.Bus, Logger: e.log, Local: e.nets, Clean: e.clean})
 	e.streams = streams.New(streams.Config{Containers: e.containers, Events: e.Bus, Supervisor: e.cfg.Supervisor, Watcher: e.logWatcher})

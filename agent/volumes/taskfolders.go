@@ -6,27 +6,18 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"skein/runtime/atomicfile"
 )
 
-// This file keeps a volume in which each task mounts a folder of its own, and inherits that of its predecessor with the same image.
+// This file keeps a volume in which each task mounts a folder of its own, and may inherit that of its predecessor.
 // The folder's name is the only record, so it moves with the data. A folder gets and loses its name by a rename, so after a crash no task
 // inherits half of one.
 
-// TaskFolder names the folder of a task.
-func TaskFolder(imageID, taskID string) string { return imageID + "." + taskID }
-
-func imageOfFolder(folder string) string {
-	imageID, _, _ := strings.Cut(folder, ".")
-	return imageID
-}
-
 // TakeOverFolder makes a TaskFolder present, and deletes all others that are not mounted. If there is none to inherit, the folder is a copy
 // of the directory src, or empty if that is nil.
-func (s *Store) TakeOverFolder(name, folder string, mounted []string, src *os.File) error {
+func (s *Store) TakeOverFolder(name, folder string, mounted []string, src *os.File, inherits func(TaskFolder) bool) error {
 	root, err := os.OpenRoot(s.Path(name))
 	if err != nil {
 		return err
@@ -38,7 +29,7 @@ func (s *Store) TakeOverFolder(name, folder string, mounted []string, src *os.Fi
 		return err
 	}
 	idle := slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return slices.Contains(mounted, e.Name()) })
-	inherited, err := newestOfImage(idle, imageOfFolder(folder))
+	inherited, err := newestInheritable(idle, inherits)
 	if err != nil {
 		return err
 	}
@@ -65,11 +56,11 @@ func (s *Store) TakeOverFolder(name, folder string, mounted []string, src *os.Fi
 	return atomicfile.SyncDir(root.Name())
 }
 
-// newestOfImage returns "" if an image has no folder. It has several only if tasks that ran side by side have ended together.
-func newestOfImage(folders []fs.DirEntry, imageID string) (newest string, _ error) {
+// newestInheritable returns "" if there is none. There are several only if tasks that ran side by side have ended together.
+func newestInheritable(folders []fs.DirEntry, inherits func(TaskFolder) bool) (newest string, _ error) {
 	var changed time.Time
 	for _, folder := range folders {
-		if imageOfFolder(folder.Name()) != imageID {
+		if parsed, ok := ParseTaskFolder(folder.Name()); !ok || !inherits(parsed) {
 			continue
 		}
 
@@ -83,6 +74,14 @@ func newestOfImage(folders []fs.DirEntry, imageID string) (newest string, _ erro
 		}
 	}
 	return newest, nil
+}
+
+// ShipsFiles reports whether a directory of an image, which may be nil, has any entry.
+func ShipsFiles(dir *os.File) (bool, error) {
+	if dir == nil {
+		return false, nil
+	}
+	return hasEntries(dir)
 }
 
 func createFolder(root *os.Root, folder string, src *os.File) error {

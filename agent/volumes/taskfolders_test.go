@@ -4,11 +4,15 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
 
 func TestTakeOverFolder(t *testing.T) {
+	withIDs := strings.NewReplacer("old.", strings.Repeat("a", 64)+".", "new.", strings.Repeat("b", 64)+".").Replace
+	inherits := func(idle TaskFolder) bool { return idle.ImageID != strings.Repeat("a", 64) }
+
 	for _, test := range []struct {
 		name             string
 		folders, mounted []string // the oldest first
@@ -20,6 +24,7 @@ func TestTakeOverFolder(t *testing.T) {
 		{name: "beside a running task", folders: []string{"new.1"}, mounted: []string{"new.1"}, want: "image"},
 		{name: "a second attempt", folders: []string{"new.9"}, want: "new.9"},
 		{name: "killed while copying or deleting", folders: []string{mark + "new", mark + "removed-x"}, want: "image"},
+		{name: "not the folder of a task", folders: []string{"dump.bak"}, want: "image"},
 		{name: "tasks that have ended together", folders: []string{"new.3", "new.1", "new.2", "old.4"}, want: "new.2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -40,7 +45,7 @@ func TestTakeOverFolder(t *testing.T) {
 			_, _, err = store.Create(Volume{Name: "cache"})
 			check(err)
 			for i, folder := range test.folders {
-				makeFolder(filepath.Join(store.Path("cache"), folder), i)
+				makeFolder(filepath.Join(store.Path("cache"), withIDs(folder)), i)
 			}
 
 			image := filepath.Join(t.TempDir(), "image")
@@ -49,10 +54,14 @@ func TestTakeOverFolder(t *testing.T) {
 			check(err)
 			defer src.Close()
 
-			own := TaskFolder("new", "9")
-			check(store.TakeOverFolder("cache", own, test.mounted, src))
+			var mounted []string
+			for _, folder := range test.mounted {
+				mounted = append(mounted, withIDs(folder))
+			}
+			own := withIDs("new.9")
+			check(store.TakeOverFolder("cache", own, mounted, src, inherits))
 
-			if got, err := os.ReadFile(filepath.Join(store.Path("cache"), own, "file")); string(got) != test.want {
+			if got, err := os.ReadFile(filepath.Join(store.Path("cache"), own, "file")); string(got) != withIDs(test.want) {
 				t.Errorf("the file is from %q (%v), want %q", got, err, test.want)
 			}
 			if left, err := os.ReadDir(store.Path("cache")); len(left) != 1+len(test.mounted) {

@@ -106,13 +106,20 @@ func (t *controller) withSlotVolumes(hc *container.HostConfig, img image.Image) 
 
 // undeclaredCache returns the mount of this task's folder in its slot's cache. The folder is made when the container starts.
 func (t *controller) undeclaredCache(img image.Image, stack string) mount.Mount {
+	folder := volumes.TaskFolder{
+		ImageID:      img.ID.Encoded(),
+		Tag:          volumes.TagOf(t.spec.ContainerSpec.Image),
+		ImageCreated: img.Created,
+		TaskID:       t.a.TaskId,
+	}
+
 	return mount.Mount{
 		Type:   mount.TypeVolume,
 		Source: volume.UndeclaredCacheName(t.a.ServiceName, t.a.Slot),
 		Target: volume.CacheDirectory,
 		VolumeOptions: &mount.VolumeOptions{
 			Labels:  map[string]string{volume.LabelUnnamed: volume.CacheDirectory, api.StackLabel: stack},
-			Subpath: volumes.TaskFolder(img.ID.Encoded(), t.a.TaskId),
+			Subpath: folder.Name(),
 			NoCopy:  true, // A new folder has the image's files already.
 		},
 	}

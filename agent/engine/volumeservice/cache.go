@@ -1,9 +1,11 @@
 package volumeservice
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -13,6 +15,8 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/files"
 	"skein/agent/engine/record"
+	"skein/agent/volumes"
+	"skein/manager/api/redisargs"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/runtime"
@@ -23,7 +27,8 @@ import (
 // cacheOf returns the mount of a task's own folder in such a volume. A person may mount the volume in other ways, which change nothing.
 func cacheOf(r record.Container) (_ record.Volume, found bool) {
 	for _, v := range r.Volumes {
-		isOwnFolder := r.Task != "" && strings.HasSuffix(v.Subpath, r.Task)
+		folder, ok := volumes.ParseTaskFolder(v.Subpath)
+		isOwnFolder := ok && r.Task != "" && folder.TaskID == r.Task
 		if isOwnFolder && volume.IsUndeclaredCache(v.Name) {
 			return v, true
 		}
@@ -32,8 +37,9 @@ func cacheOf(r record.Container) (_ record.Volume, found bool) {
 }
 
 // TakeOverCache gives a container that is about to start its folder. It is no part of Prepare, which "docker cp" calls for ended tasks too.
-func (vs *Service) TakeOverCache(c *containers.Entry, rootfs []runtime.Mount) error {
-	cache, found := cacheOf(c.Record())
+func (vs *Service) TakeOverCache(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount) error {
+	r := c.Record()
+	cache, found := cacheOf(r)
 	if !found {
 		return nil
 	}
@@ -51,12 +57,64 @@ func (vs *Service) TakeOverCache(c *containers.Entry, rootfs []runtime.Mount) er
 		return fmt.Errorf("volume %s: open %s of the image: %w", cache.Name, cache.Target, err)
 	}
 
+	shipsFiles, err := volumes.ShipsFiles(shipped)
+	if err != nil {
+		return fmt.Errorf("volume %s: read %s of the image: %w", cache.Name, cache.Target, err)
+	}
+
+	// The decision is final, so a start that is cancelled meanwhile must not make an image look unknown.
+	ctx = context.WithoutCancel(ctx)
+	own, _ := volumes.ParseTaskFolder(cache.Subpath) // cacheOf has read it.
+	successor := volumes.Successor{
+		TaskFolder:   vs.completeFolder(ctx, own, r.Config.Image), // It may have been prepared before an upgrade.
+		SavesNothing: redisargs.SavesNothing(slices.Concat(r.Config.Entrypoint, r.Config.Cmd), r.Config.Env),
+		ShipsFiles:   shipsFiles,
+	}
+	inherits := func(idle volumes.TaskFolder) bool {
+		return successor.Inherits(vs.completeFolder(ctx, idle, r.Config.Image))
+	}
+
 	defer vs.filling.lock(named(cache.Name))()
-	if err := vs.cfg.Store.TakeOverFolder(cache.Name, cache.Subpath, vs.foldersOfOthers(c, cache.Name), shipped); err != nil {
+	if err := vs.cfg.Store.TakeOverFolder(cache.Name, cache.Subpath, vs.foldersOfOthers(c, cache.Name), shipped, inherits); err != nil {
 		return fmt.Errorf("volume %s: %w", cache.Name, err)
 	}
 	c.SetMounting(true)
 	return nil
+}
+
+// completeFolder adds the tag and the date that 0.13.0 left out of a folder's name, as far as the node still knows them.
+func (vs *Service) completeFolder(ctx context.Context, folder volumes.TaskFolder, nextImage string) volumes.TaskFolder {
+	if folder.Tag != volumes.UnknownTag {
+		return folder
+	}
+
+	if img, err := vs.cfg.Images.Get(ctx, "sha256:"+folder.ImageID); err == nil {
+		folder.ImageCreated = img.Created
+
+		// A tag that has moved is gone from its old image. So the remaining names only tell Redis from Valkey.
+		if isOtherProduct(slices.Concat(img.Tags, img.Digests), nextImage) {
+			folder.Tag = volumes.NoTag
+		}
+	}
+
+	for _, c := range vs.cfg.Containers.All() {
+		if r := c.Record(); r.Task == folder.TaskID && r.Damage == "" {
+			folder.Tag = volumes.TagOf(r.Config.Image)
+		}
+	}
+	return folder
+}
+
+// isOtherProduct reports whether the names of an image say Redis where nextImage says Valkey, or the reverse.
+func isOtherProduct(names []string, nextImage string) bool {
+	productOf := func(image string) string {
+		image, _, _ = strings.Cut(image, "@")
+		product, _, _ := strings.Cut(path.Base(image), ":")
+		return product
+	}
+	isSameProduct := func(name string) bool { return productOf(name) == productOf(nextImage) }
+
+	return slices.ContainsFunc(names, volume.IsCacheImage) && !slices.ContainsFunc(names, isSameProduct)
 }
 
 // dropOutlivedCache deletes the folder of an ended task beside which another one runs, as in a start-first update. The next task must

@@ -22,6 +22,7 @@ import (
 	"skein/agent/volumes/lease"
 	"skein/agent/volumes/unwritten"
 	"skein/agent/volumes/volumesync"
+	"skein/runtime/image"
 )
 
 // Lifecycle pauses containers during a backup.
@@ -33,6 +34,7 @@ type Lifecycle interface {
 type Config struct {
 	Containers *containers.Table
 	Events     *eventbus.Bus
+	Images     image.Store
 	Lifecycle  Lifecycle
 	Node       func() spec.Node
 	Hostname   string
