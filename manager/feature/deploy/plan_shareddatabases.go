@@ -32,7 +32,7 @@ func (p *planner) refuseSecondDatabase() (refusal error) {
 
 	for _, s := range p.Services {
 		database, found := boundDatabaseOf(&s.Spec)
-		if !found {
+		if !found || dbservers.SavesNothing(s.Spec.TaskTemplate.ContainerSpec) {
 			continue
 		}
 		isInProject := slices.Contains(p.writableFolders(), database.folder)
@@ -61,7 +61,7 @@ func (p *planner) rivalServer(tx store.ReadTx, spec *swarm.ServiceSpec, database
 		if svc.Spec.Labels[api.StackLabel] == p.stack {
 			return nil
 		}
-		if mayRunBeside(tx, spec, svc, database.folder) {
+		if !dbservers.SavesNothing(svc.Spec.TaskTemplate.ContainerSpec) && mayRunBeside(tx, spec, svc, database.folder) {
 			rival = svc
 		}
 	}
@@ -109,8 +109,8 @@ func (p *planner) checkDatabaseServers(context.Context) error {
 	p.view(func(tx store.ReadTx) { after = dbservers.Running(tx) })
 
 	for _, pair := range dbservers.Pairs(p.stack, p.serversBefore, after) {
-		// Bind mounts have passed refuseSecondDatabase, whose exemptions hold.
-		isExempt := p.single || p.earlier != nil || pair.BothBind()
+		// Project folders have passed refuseSecondDatabase, whose exemptions hold.
+		isExempt := p.single || p.earlier != nil || pair.BindsProjectFolder()
 		if pair.Refused && !isExempt {
 			return pair.Refusal()
 		}

@@ -92,7 +92,7 @@ func (c *cluster) verdictOnDatabases(stack string, file project.Project) string 
 	}
 
 	isWarning := func(n project.PlanNotice) bool {
-		return strings.Contains(n.Text, "share the files of PostgreSQL") && !n.NeedsConsent
+		return strings.Contains(n.Text, "share the files of") && !n.NeedsConsent
 	}
 	if slices.ContainsFunc(ask[project.Plan](c, post+"plan", stack, file).Notices, isWarning) {
 		return "warned"
@@ -137,6 +137,41 @@ func TestASecondDatabaseInAVolume(t *testing.T) {
 				db.Spec.Name = "staging_db"
 				db.Spec.Labels[api.StackLabel] = "staging"
 				if got := c.verdictOnDatabases("staging", shop(db)); got != test.want {
+					t.Errorf("got %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
+}
+
+func TestASecondRedis(t *testing.T) {
+	type options = []option
+	unsaved := with(`"TaskTemplate":{"ContainerSpec":{"Args":["--save",""]}}`)
+	appends := with(`"TaskTemplate":{"ContainerSpec":{"Args":["--save","","--appendonly","yes"]}}`)
+	path := binds("/srv/redis:/data")
+	folder := binds("/app/pg:/data")
+	volume := databaseVolume(`,"Target":"/data"`)
+
+	for _, test := range []struct {
+		name          string
+		first, second options
+		want          string
+	}{
+		{name: "a path of the node", first: options{path}, second: options{path}, want: "refused"},
+		{name: "that path of another node", first: options{path}, second: options{path, on("n2")}},
+		{name: "that path of a node that is to join", first: options{path}, second: options{path, on("later")}},
+		{name: "the first saves nothing", first: options{path, unsaved}, second: options{path}, want: "warned"},
+		{name: "the second saves nothing", first: options{path}, second: options{path, unsaved}, want: "warned"},
+		{name: "a copy that saves nothing, on a volume", first: options{volume, unsaved}, second: options{volume, unsaved}, want: "warned"},
+		{name: "the same in a project folder", first: options{folder, unsaved}, second: options{folder, unsaved}, want: "warned"},
+		{name: "an append-only file", first: options{path, appends}, second: options{path, appends}, want: "refused"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				common := options{on("n1")}
+				c.deploy(bound(app("db", "redis:8", slices.Concat(common, test.first)...), found("/app/pg")), project.Succeeded)
+
+				if got := c.verdictOnDatabases("staging", stagingDatabase("redis:8", slices.Concat(common, test.second)...)); got != test.want {
 					t.Errorf("got %q, want %q", got, test.want)
 				}
 			})

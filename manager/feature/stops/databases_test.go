@@ -2,6 +2,7 @@ package stops
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/containerd/errdefs"
@@ -47,6 +48,49 @@ func TestStartBesideAnotherDatabase(t *testing.T) {
 				staysStopped := c.progress().Stopped != nil
 				if errdefs.IsFailedPrecondition(err) != tt.refused || staysStopped != tt.refused {
 					c.Errorf("got %v, and stopped: %v; want a refusal: %v", err, staysStopped, tt.refused)
+				}
+			})
+		})
+	}
+}
+
+func TestStartOfAPairThatRan(t *testing.T) {
+	database := func(program string) project.Service {
+		return app("postgres", fmt.Sprintf(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==n1"]},
+			"ContainerSpec":{"Args":[%q],"Mounts":[{"Type":"bind","Source":"/srv/pg","Target":"/var/lib/postgresql/data"}]}}`, program))
+	}
+
+	// A step is a stack with a verb, or with the program that it deploys. A script is not refused, so it lets a pair begin.
+	for _, tt := range []struct {
+		name, steps string
+		refused     bool
+	}{
+		{name: "one was stopped", steps: "other:/script other:/postgres shop:stop"},
+		{name: "both were stopped", steps: "other:/script other:/postgres shop:stop other:stop other:start"},
+		{name: "a hand-over", steps: "shop:stop other:/postgres", refused: true},
+		{name: "they took turns", steps: "shop:stop other:/postgres other:stop shop:start shop:stop other:start", refused: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inCluster(t, file{database("postgres")}, func(c *cluster) {
+				for step := range strings.FieldsSeq(tt.steps) {
+					stack, verb, _ := strings.Cut(step, ":")
+					var body any = struct{}{}
+					if strings.HasPrefix(verb, "/") {
+						other := database(verb)
+						other.Spec.Name = stack + "_postgres"
+						other.Spec.Labels[api.StackLabel] = stack
+						verb = "apply"
+						body = project.Project{Services: file{other}}
+					}
+
+					_, err := c.call("POST /skein/stacks/{id}/"+verb, stack, body)
+					c.must(err)
+					c.play("1m")
+				}
+
+				err := c.post("start", struct{}{})
+				if tt.refused && !errdefs.IsFailedPrecondition(err) || !tt.refused && err != nil {
+					c.Errorf("got %v, want a refusal: %v", err, tt.refused)
 				}
 			})
 		})

@@ -4,6 +4,11 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/redisargs"
+	"skein/manager/api/volume"
 )
 
 // role is what a command does with the image of a database.
@@ -56,4 +61,9 @@ func mayRelocate(arg string) bool {
 	option, _, _ := strings.Cut(arg, "=")
 	isConfigFile := path.Ext(arg) == ".conf" || path.Ext(arg) == ".cnf"
 	return isConfigFile || slices.Contains(relocatingOptions, option)
+}
+
+// SavesNothing reports whether a container is a Redis that cannot overwrite the files of another.
+func SavesNothing(container *swarm.ContainerSpec) bool {
+	return volume.IsCacheImage(container.Image) && redisargs.SavesNothing(slices.Concat(container.Command, container.Args), container.Env)
 }

@@ -33,8 +33,8 @@ func Pairs(stack string, before, after []Server) (pairs []Pair) {
 
 			pair := Pair{own: own, other: other}
 			startsSecond := !runsAlready(own) && runsAlready(other)
-			isOwnersBusiness := pair.BothBind() && !own.isInProject
-			pair.Refused = startsSecond && !isOwnersBusiness && pair.bothServe(after)
+			ranTogether := slices.Contains(own.ranBeside, other.service)
+			pair.Refused = startsSecond && !ranTogether && pair.bothSave() && pair.bothServe(after)
 
 			if pair.Refused || !slices.ContainsFunc(pairs, pair.hasServicesOf) {
 				pairs = append(pairs, pair)
@@ -43,6 +43,8 @@ func Pairs(stack string, before, after []Server) (pairs []Pair) {
 	}
 	return pairs
 }
+
+func (p Pair) bothSave() bool { return !p.own.savesNothing && !p.other.savesNothing }
 
 // bothServe reports whether it is clear that both sides are servers.
 func (p Pair) bothServe(all []Server) bool {
@@ -61,9 +63,9 @@ func (p Pair) hasServicesOf(q Pair) bool {
 	return slices.Contains(services, q.own.service) && slices.Contains(services, q.other.service)
 }
 
-// BothBind reports whether both sides reach the files by a bind mount, and neither by a volume.
-func (p Pair) BothBind() bool {
-	return p.own.storage.Kind == volume.StorageHostPath && p.other.storage.Kind == volume.StorageHostPath
+// BindsProjectFolder reports whether the files are in a project folder, which both sides reach by a bind mount and neither by a volume.
+func (p Pair) BindsProjectFolder() bool {
+	return p.own.isInProject && p.own.storage.Kind == volume.StorageHostPath && p.other.storage.Kind == volume.StorageHostPath
 }
 
 // Refusal is the error for a pair that is Refused.
@@ -74,6 +76,11 @@ func (p Pair) Refusal() error {
 
 // Warning is the text for any other pair.
 func (p Pair) Warning() string {
+	if !p.bothSave() {
+		return fmt.Sprintf("services %s and %s share the files of %s in %s, and a server that saves nothing still loads a dump that it finds there. %s",
+			p.own.service, p.other.service, p.own.product, p.place(), p.fix())
+	}
+
 	return fmt.Sprintf("services %s and %s share the files of %s in %s, and lose data if both run a server. %s, or mount it read-only in the one that runs none",
 		p.own.service, p.other.service, p.own.product, p.place(), p.fix())
 }

@@ -64,6 +64,9 @@ type Server struct {
 	isInProject    bool
 	command        []string
 	role           role
+	savesNothing   bool
+	// ranBeside names the services that ran on its database together with its last task. Only a stopped server has any.
+	ranBeside []string
 }
 
 // Running returns the servers that are meant to run now. One that is between two tasks, or waits for its node, counts.
@@ -80,14 +83,45 @@ func AfterStart(tx store.ReadTx, stack string) (servers []Server) {
 		isStarted := svc.Spec.Labels[api.StackLabel] == stack || !stopstate.IsStopped(tx, svc)
 		resumes := isStarted && stopstate.IsHeld(tx, svc)
 		for _, t := range tasksOf(tx, svc, resumes) {
-			if s, found := serverOf(tx, catalog, svc, t); found {
-				servers = append(servers, s)
+			s, found := serverOf(tx, catalog, svc, t)
+			if !found {
+				continue
 			}
+
+			if !isWanted(t) {
+				s.ranBeside = servicesBeside(tx, catalog, t, s.database)
+			}
+			servers = append(servers, s)
 		}
 	}
 
 	slices.SortStableFunc(servers, func(a, b Server) int { return cmp.Compare(a.service, b.service) })
 	return servers
+}
+
+// servicesBeside returns the services that ran on a database at the same time as a task, as far as the history of tasks tells.
+func servicesBeside(tx store.ReadTx, catalog *volumes.Catalog, last *store.Task, db database) (names []string) {
+	for _, svc := range tx.Services() {
+		if _, found := FilesOf(svc.Spec.TaskTemplate.ContainerSpec); !found {
+			continue
+		}
+
+		ranBeside := func(t *store.Task) bool {
+			if t.NodeID != last.NodeID || !startedBeforeEnd(t, last) || !startedBeforeEnd(last, t) {
+				return false
+			}
+			s, found := serverOf(tx, catalog, svc, t)
+			return found && s.database == db
+		}
+		if slices.ContainsFunc(tx.TasksByService(svc.Id), ranBeside) {
+			names = append(names, svc.Name)
+		}
+	}
+	return names
+}
+
+func startedBeforeEnd(t, other *store.Task) bool {
+	return t.Started != 0 && (!other.State.Terminal() || t.Started < other.Updated)
 }
 
 func isWanted(t *store.Task) bool { return t.Desired <= api.TaskRunning && !t.State.Terminal() }
@@ -146,14 +180,15 @@ func serverOf(tx store.ReadTx, catalog *volumes.Catalog, svc *store.Service, t *
 
 	command := slices.Concat(container.Command, container.Args)
 	s := Server{
-		database:    database{product: files.Product, nodeID: nodeID, directory: path.Join(source, files.Subpath)},
-		service:     svc.Name,
-		stack:       svc.Spec.Labels[api.StackLabel],
-		hostname:    tx.Node(nodeID).GetHostname(),
-		storage:     storage,
-		isInProject: storage.Path != "" && catalog.IsFolder(storage.Path),
-		command:     command,
-		role:        roleOf(command),
+		database:     database{product: files.Product, nodeID: nodeID, directory: path.Join(source, files.Subpath)},
+		service:      svc.Name,
+		stack:        svc.Spec.Labels[api.StackLabel],
+		hostname:     tx.Node(nodeID).GetHostname(),
+		storage:      storage,
+		isInProject:  storage.Path != "" && catalog.IsFolder(storage.Path),
+		command:      command,
+		role:         roleOf(command),
+		savesNothing: SavesNothing(container),
 	}
 	return s, nodeID != "" && s.role != client
 }
