@@ -11,6 +11,7 @@ import (
 const (
 	PostgreSQL = "SKEIN_POSTGRESQL" // the server and its clients
 	Postfix    = "SKEIN_POSTFIX"
+	Redis      = "SKEIN_REDIS"
 	Registry   = "SKEIN_DOCKER_REGISTRY"
 	Balancers  = "SKEIN_BALANCERS" // HAProxy and keepalived
 	SSHD       = "SKEIN_SSHD"      // OpenSSH's server and sudo
