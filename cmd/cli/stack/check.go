@@ -68,7 +68,7 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 		return unanswered{err}
 	}
 	c.checkServices(s)
-	c.checkPorts(s)
+	portAdvice := c.checkPorts(s)
 	for key, n := range s.Networks {
 		err := c.checkNetwork(ctx, n)
 		if isOutage(err) {
@@ -97,7 +97,7 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 		}
 	}
 	if len(s.Refused) > 0 {
-		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)))
+		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)) + portAdvice)
 	}
 	return nil
 }
@@ -176,7 +176,8 @@ func (c *cluster) checkServices(s *Stack) {
 	}
 }
 
-func (c *cluster) checkPorts(s *Stack) {
+// checkPorts refuses the ports that are taken. For 80 and 443 it returns advice, which follows all refusals.
+func (c *cluster) checkPorts(s *Stack) (advice string) {
 	publisher := map[string]string{}
 	for _, other := range c.services {
 		if other.Spec.Labels[convert.LabelNamespace] != s.Name { // the stack's own may give their ports up
@@ -189,10 +190,14 @@ func (c *cluster) checkPorts(s *Stack) {
 		for _, port := range ingressPorts(spec.EndpointSpec.Ports) {
 			if other, taken := publisher[port]; taken {
 				s.refuse("port "+port+" is published by service "+other+": choose another", "services", key, "ports")
+				if port == "80/tcp" || port == "443/tcp" {
+					advice = c.adviseRoutes(s)
+				}
 			}
 			publisher[port] = spec.Name
 		}
 	}
+	return advice
 }
 
 func ingressPorts(ports []swarm.PortConfig) (names []string) {

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/api/webports"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
@@ -45,16 +46,15 @@ func checkPublished(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 
 // adviceOnProxyPort names only the steps that a service still lacks.
 func adviceOnProxyPort(spec *swarm.ServiceSpec) string {
-	unpublish := "do not publish the port"
-	if spec.Labels[api.StackLabel] != "" {
-		// An override file adds to the list of ports, so leaving the port out there is not enough.
-		unpublish = `remove the port from "ports" (in an override file, "ports: !reset []" removes all)`
+	advice := "give the service a route and do not publish the port, or publish another port"
+	if len(route.Of(spec.Labels)) > 0 {
+		advice = "the service has a route, so do not publish the port"
 	}
 
-	if len(route.Of(spec.Labels)) > 0 {
-		return "the service has a route, so " + unpublish
+	if spec.Labels[api.StackLabel] != "" {
+		advice += "\n" + webports.Override(spec)
 	}
-	return "give the service a route and " + unpublish + ", or publish another port"
+	return advice
 }
 
 // takenPorts names who keeps the proxies from their ports.

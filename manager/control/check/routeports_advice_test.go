@@ -22,6 +22,7 @@ func TestAdviceOnProxyPort(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: test.labels}}
+			spec.EndpointSpec = &swarm.EndpointSpec{Ports: []swarm.PortConfig{{PublishedPort: 80, TargetPort: 8080}}}
 			if got := adviceOnProxyPort(spec); !strings.Contains(got, test.want) {
 				t.Errorf("got %q, want %q in it", got, test.want)
 			}
