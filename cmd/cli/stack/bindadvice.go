@@ -29,7 +29,7 @@ func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
 
 	relative := b
 	relative.Relative = true
-	isFolder, _ := lookAt(b.Source, skipNothing)
+	isFolder, lacks := lookAt(b.Source, skipNothing)
 	if !b.Relative && !isFolder && s.wouldUpload(relative, all) {
 		advice := "If the node lacks the file, write " + b.Path + " to upload it"
 		if len(s.bound[b.Source].writable) == 0 {
@@ -41,10 +41,20 @@ func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
 
 	decided := b
 	decided.Decided = project.BindFiles
-	if s.wouldUpload(decided, all) {
-		return `To upload it read-only, set it to "files" under x-skein.binds`
+	isUploadable := s.wouldUpload(decided, all)
+	if s.isTextOutsideGit(b.Source, all) {
+		return s.adviceOutsideGit(b.Source, isUploadable)
 	}
-	return ""
+
+	var cures []string
+	if isUploadable {
+		cures = append(cures, `To upload it read-only, set it to "files" under x-skein.binds`)
+	}
+	isNewFile := !isFolder && lacks == "" && len(s.deployedMounts(b.Source)) == 0
+	if isNewFile { // The leader goes on to advise "node", and cannot tell that this is a file.
+		cures = append(cures, `For "node", copy the file to the node first`)
+	}
+	return strings.Join(cures, ". ")
 }
 
 // wouldUpload reports whether a changed bind would be uploaded beside the others.

@@ -27,6 +27,8 @@ type boundPath struct {
 	relative bool      // as the files spell it
 	writable []string  // the targets without :ro
 	uses     []bindUse // by the services that are deployed
+
+	outsideGit bool // it has no seeds, because it is in no checkout
 }
 
 // bindUse is one bind of a path.

@@ -57,6 +57,7 @@ func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	tracked, err := gitFiles(ctx, b.Source, "--cached")
 	if err != nil && !inCheckout(b.Source) {
 		b.Why = "it has no :ro, and without a git checkout its files cannot be told from data"
+		s.bound[b.Source].outsideGit = true
 		return
 	}
 	if err != nil {

@@ -17,6 +17,9 @@ import (
 	"skein/runtime/errkind"
 )
 
+// copyFileFirst ends the advice to leave a bind to the nodes, which would make a folder in the place of a missing file.
+const copyFileFirst = ". Copy a file to the same absolute path on the node first, or it becomes a folder"
+
 // planBinds decides for each bound path of the project whether its files take the place of the bind. It changes the services of the request.
 func (p *planner) planBinds(ctx context.Context) error {
 	if p.single || p.earlier != nil { // stored specs are past that
@@ -85,7 +88,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	switch {
 	case len(b.Files) > 0 && !taken:
 		if b.Decided == "" && mayWrite(p.Services, b) {
-			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`)
+			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`+copyFileFirst)
 		}
 		return p.carry(ctx, b)
 	case len(b.Files) > 0 && b.Decided == project.BindFiles:

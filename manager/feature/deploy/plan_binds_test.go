@@ -158,6 +158,14 @@ func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
 	}
 }
 
+func TestAdviceOnAWritableFile(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		p := bound(app("web", "web", binds("/p/.env:/app/.env")), found("/p/.env", "", "A=1"))
+		p.StrictBinds = true
+		c.deploy(p, project.Succeeded, "on the node first")
+	})
+}
+
 func TestBindsInDoubt(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		p := bound(app("web", "web", binds("/p/www:/www", "/p/data:/data")), project.Bind{Path: "./www", Source: "/p/www", Why: "it may be data"}, found("/p/data"))
