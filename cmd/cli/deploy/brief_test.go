@@ -130,3 +130,23 @@ func TestABriefPlanEndsWithItsTotals(t *testing.T) {
 		})
 	}
 }
+
+func TestOtherFilesComeFirstIfServicesAreRemoved(t *testing.T) {
+	for _, c := range []struct{ name, action, otherFiles, begins string }{
+		{"a removal", project.Remove, "OTHER", "warning: this plan removes services, and OTHER\n"},
+		{"the same files", project.Remove, "", "- service"},
+		{"no removal", project.Create, "OTHER", "+ service"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var out strings.Builder
+			r := newRun(daemon.Client{}, &cobra.Command{})
+			r.cmd.SetErr(&out)
+			r.otherFiles = c.otherFiles
+
+			r.printPlan(&out, project.Plan{Changes: []project.Change{{Kind: "service", Action: c.action}}})
+			if !strings.HasPrefix(out.String(), c.begins) {
+				t.Errorf("got\n%s", &out)
+			}
+		})
+	}
+}

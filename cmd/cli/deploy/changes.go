@@ -18,6 +18,10 @@ func (r *run) printPlan(w io.Writer, p project.Plan) {
 	w = wrapped{w}
 	p.Notices = slices.Concat(p.Notices, r.unsaved)
 
+	if r.otherFiles != "" && removesServices(p) {
+		r.warn([]string{"warning: this plan removes services, and " + printable.Line(r.otherFiles)})
+	}
+
 	if !r.verbose {
 		r.printBriefPlan(w, p)
 		return

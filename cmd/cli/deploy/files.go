@@ -5,14 +5,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
 
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/stack"
 	"skein/manager/api"
-	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
 )
@@ -27,6 +25,8 @@ type files struct {
 	in      stack.Input
 	noBuild bool
 	preview previewFlags
+
+	warnings loaderWarnings
 }
 
 func readerFlags(cmd *cobra.Command) *files {
@@ -51,7 +51,7 @@ func fileFlags(cmd *cobra.Command) *files {
 }
 
 func (f *files) input(cmd *cobra.Command) stack.Input {
-	logrus.SetFormatter(loaderWarnings{})
+	logrus.SetFormatter(&f.warnings)
 	f.in.Stdin, f.in.Env = cmd.InOrStdin(), os.Environ()
 	return f.in
 }
@@ -104,11 +104,13 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	f.Brief = !r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
 	r.connect(&f.Options)
+	f.AfterReading = f.warnings.joinUnset(wrapped{r.cmd.ErrOrStderr()})
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
 	if err != nil {
 		return p, err
 	}
 	r.noticesOfFiles = d.Notices()
+	r.otherFiles = d.OtherFiles()
 	p, err = d.Project(r.cmd.Context())
 	if err != nil {
 		return p, err
@@ -134,15 +136,4 @@ func (r *run) build(o builder.Options, progress string) error {
 // probe fails if the managers do not carry out deploys.
 func (r *run) probe(stack string) error {
 	return r.read(http.MethodGet, deploysPath+"?stack="+url.QueryEscape(stack), nil, nil)
-}
-
-// loaderWarnings prints what the loaders log as plain lines, each once.
-type loaderWarnings map[string]bool
-
-func (seen loaderWarnings) Format(e *logrus.Entry) ([]byte, error) {
-	if seen[e.Message] || strings.Contains(e.Message, "`version` is obsolete") { // docker stack deploy still reads it
-		return nil, nil
-	}
-	seen[e.Message] = true
-	return fmt.Appendln(nil, "warning:", printable.Text(e.Message)), nil
 }

@@ -53,6 +53,7 @@ type run struct {
 	noticesOfFiles []project.PlanNotice   // see stack.Deployment.Notices
 	unsaved        []project.PlanNotice   // see unsavedDatabases; shown with the plan, but no part of its JSON
 	unchecked      []imagecheck.Unchecked // see stack.Deployment.UncheckedImages
+	otherFiles     string                 // see stack.Deployment.OtherFiles
 	deployment     *stack.Deployment      // remembers its lookups of images
 
 	started func() // if set, is called when the managers have accepted the deploy

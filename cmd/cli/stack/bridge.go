@@ -28,7 +28,7 @@ func (s *Stack) dropBridgeOptions(key string, o *client.NetworkCreateOptions) {
 		case option == "bridge.enable_ip_masquerade" && !on && !o.Internal:
 			s.refuse(`the network is an overlay, whose tasks would reach the internet: set "internal: true" instead`, at...)
 		case strings.HasPrefix(option, "bridge.") || option == "container_iface_prefix":
-			s.ignore("it is an option of a bridge; the network is an overlay", at...)
+			s.ignoreHarmless("driver_opts of a bridge", "it is an option of a bridge; the network is an overlay", at...)
 		default:
 			continue
 		}

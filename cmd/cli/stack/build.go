@@ -43,6 +43,8 @@ type build struct {
 	env     map[string]string // that Secrets refer to
 	secrets []string          // keys in the files
 	named   bool              // the service has the key image
+
+	pullPolicy string // as the files have it
 }
 
 func (c *converter) addBuild() {
@@ -56,6 +58,7 @@ func (c *converter) addBuild() {
 		Network: cmp.Or(from.Network, "default"), Hosts: slices.Sorted(slices.Values(from.ExtraHosts.AsList("="))), CacheFrom: from.CacheFrom, CacheTo: from.CacheTo,
 		Attestations: map[string]string{},
 	}}
+	b.pullPolicy = c.PullPolicy
 	if filepath.IsAbs(b.Context) && !filepath.IsAbs(b.Dockerfile) { // other contexts are URLs
 		b.Dockerfile = filepath.Join(b.Context, b.Dockerfile)
 	}

@@ -138,7 +138,7 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 				continue
 			}
 		}
-		stack.ignore(k.advice, k.path...)
+		stack.ignoreKey(k)
 	}
 	return stack, nil
 }

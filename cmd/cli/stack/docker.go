@@ -80,7 +80,7 @@ func (s *Source) ReadDocker(name string) (*Stack, error) {
 			}
 		}
 		for _, k := range append(findKeys(f.Config, table), strayExtensions(f.Config)...) {
-			stack.ignore(k.advice, k.path...)
+			stack.ignoreKey(k)
 		}
 	}
 	for _, service := range config.Services {

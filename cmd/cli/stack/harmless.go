@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/client"
 
@@ -12,29 +13,38 @@ import (
 // harmlessKey is an ignored key without which an app works the same, so that its user has nothing to decide.
 type harmlessKey struct {
 	note    stackfile.Note
+	name    string // in the line that such keys share
 	section string // services or networks
 	owner   string // the key of the service or network
 }
 
-var harmlessKeys = map[string][]string{
-	"services": {"attach", "container_name", "develop"},
-	"networks": {"driver", "driver_opts"},
+// ignoreHarmless is ignore for a key of a service or network that needs no action.
+func (s *Stack) ignoreHarmless(name, why string, path ...string) {
+	s.ignore(why, path...)
+	s.harmless = append(s.harmless, harmlessKey{note: s.Ignored[len(s.Ignored)-1], name: name, section: path[0], owner: path[1]})
 }
 
-func isHarmless(path []string) bool {
-	return len(path) > 2 && slices.Contains(harmlessKeys[path[0]], path[2])
-}
-
-// ignoredToShow returns the notes on ignored keys that a deploy prints. --strict refuses all of them, so it names all.
-func (d *Deployment) ignoredToShow(ctx context.Context) []stackfile.Note {
+// describeIgnored returns the lines on ignored keys that a deploy prints. --strict refuses all of them, so it says where each is.
+func (d *Deployment) describeIgnored(ctx context.Context) string {
 	if !d.Brief || d.Strict {
-		return d.stack.Ignored
+		return stackfile.Format(d.stack.Ignored)
 	}
-	known := map[stackfile.Note]bool{}
+
+	isHarmless := map[stackfile.Note]bool{}
+	var names []string
 	for _, key := range d.stack.harmless {
-		known[key.note] = d.ownerExists(ctx, key)
+		isHarmless[key.note] = true
+		if !slices.Contains(names, key.name) && !d.ownerExists(ctx, key) {
+			names = append(names, key.name)
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(d.stack.Ignored), func(note stackfile.Note) bool { return known[note] })
+	slices.Sort(names)
+
+	lines := stackfile.Format(slices.DeleteFunc(slices.Clone(d.stack.Ignored), func(note stackfile.Note) bool { return isHarmless[note] }))
+	if len(names) > 0 {
+		lines += "note: ignored, no action needed: " + strings.Join(names, ", ") + "\n"
+	}
+	return lines
 }
 
 func (d *Deployment) ownerExists(ctx context.Context, key harmlessKey) bool {

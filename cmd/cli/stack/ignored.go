@@ -50,19 +50,39 @@ var ignored = map[string]string{
 	"networks.*.priority":                           noOrder,
 	"networks.*.use_service_name_alias":             "a service has its name on each of its networks",
 	"ports.app_protocol":                            "published ports carry any protocol",
-	"volumes.bind.selinux":                          "label the path on the nodes",
+	"volumes.bind.selinux":                          "containers get no SELinux label",
+}
+
+// harmlessNames has the keys of ignored that need no action, as a plan names them.
+var harmlessNames = map[string]string{
+	"attach":               "attach",
+	"build.isolation":      "build.isolation",
+	"container_name":       "container_name",
+	"depends_on.*.restart": "depends_on.restart",
+	"develop":              "develop",
+	"ports.app_protocol":   "app_protocol",
+	"volumes.bind.selinux": ":z and :Z",
 }
 
 type ignoredKey struct {
-	path   []string
-	advice string
+	path         []string
+	advice       string
+	harmlessName string // empty if the key may need action
+}
+
+func (s *Stack) ignoreKey(k ignoredKey) {
+	if k.harmlessName != "" {
+		s.ignoreHarmless(k.harmlessName, k.advice, k.path...)
+	} else {
+		s.ignore(k.advice, k.path...)
+	}
 }
 
 // findKeys lists where the services of a file have keys of the table.
 func findKeys(tree map[string]any, table map[string]string) (found []ignoredKey) {
 	for pattern, advice := range table {
 		for _, path := range match(tree, strings.Split("services.*."+pattern, "."), nil) {
-			found = append(found, ignoredKey{path, advice})
+			found = append(found, ignoredKey{path: path, advice: advice, harmlessName: harmlessNames[pattern]})
 		}
 	}
 	return found
@@ -71,7 +91,7 @@ func findKeys(tree map[string]any, table map[string]string) (found []ignoredKey)
 // ignoredJobs lists the entries of a file's section "jobs".
 func ignoredJobs(tree map[string]any) (found []ignoredKey) {
 	for _, path := range match(tree, []string{"jobs", "*"}, nil) {
-		found = append(found, ignoredKey{path, `the job is left out; make it a service with "x-skein: {cron: ...}" or "deploy: {mode: replicated-job}"`})
+		found = append(found, ignoredKey{path: path, advice: `the job is left out; make it a service with "x-skein: {cron: ...}" or "deploy: {mode: replicated-job}"`})
 	}
 	return found
 }

@@ -35,7 +35,8 @@ func (d *Deployment) imageLookups() Lookups {
 		built := d.built[tagged(image)]
 		changed := deployed[spec.Name].Spec.Labels[convert.LabelImage] != image
 		resolves := built != "" || d.ResolveImage == "always" || d.ResolveImage == "changed" && changed
-		if _, isKept := d.stack.keptImages[key]; isKept || !resolves {
+		_, isKnown := d.lookedUp[cmp.Or(built, tagged(image))]
+		if _, isKept := d.stack.keptImages[key]; isKept || isKnown || !resolves {
 			continue
 		}
 

@@ -24,11 +24,11 @@ func strayExtensions(value any, path ...string) (found []ignoredKey) {
 		below := append(slices.Clip(path), key)
 		switch {
 		case key == extension && len(path) > 0 && !belowServiceOrVolume:
-			found = append(found, ignoredKey{below, "it belongs directly under a service or a volume, or at the top of the file"})
+			found = append(found, ignoredKey{path: below, advice: "it belongs directly under a service or a volume, or at the top of the file"})
 		case !strings.HasPrefix(key, "x-"):
 			found = append(found, strayExtensions(member, below...)...)
 		case misspellsExtension(key, member):
-			found = append(found, ignoredKey{below, fmt.Sprintf("unknown key (did you mean %q?)", extension)})
+			found = append(found, ignoredKey{path: below, advice: fmt.Sprintf("unknown key (did you mean %q?)", extension)})
 		}
 	}
 	return found

@@ -65,7 +65,7 @@ func (s *Stack) addNetwork(key string, from types.NetworkConfig) Network {
 		EnableIPv4: from.EnableIPv4, EnableIPv6: from.EnableIPv6,
 	}
 	if o.Driver == network.NetworkBridge {
-		s.ignore("a bridge ends at its node; the network is an overlay", "networks", key, "driver")
+		s.ignoreHarmless("driver: bridge", "a bridge ends at its node; the network is an overlay", "networks", key, "driver")
 		o.Driver = ""
 	}
 	if o.Driver == "" && !from.External {

@@ -29,7 +29,7 @@ type Options struct {
 	Build                              BuildMode
 	// RunFlags: the cluster takes options of docker run in a service. Managed: its managers carry out deploys.
 	RunFlags, Managed bool
-	// Brief names an ignored key that needs no decision only while its service or network is new.
+	// Brief names the ignored keys that need no action in one line, and only while their service or network is new.
 	Brief bool
 	// ComposeFirst: a new stack is never read as by docker stack deploy unasked.
 	ComposeFirst bool
@@ -55,6 +55,8 @@ type Options struct {
 	LookUpImage func(image, auth string) (client.DistributionInspectResult, error)
 	// LookUpAhead may fetch together what is about to be inspected. It may be nil.
 	LookUpAhead func(Lookups)
+	// AfterReading is called when the loaders have logged all their warnings. It may be nil.
+	AfterReading func()
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }
@@ -69,6 +71,8 @@ type Deployment struct {
 
 	unchecked []imagecheck.Unchecked
 	lookedUp  map[string]imageLookup // by image
+
+	otherFiles string // see OtherFiles
 }
 
 // Prepare reads and checks a stack, lists what it ignores, and builds its images.
@@ -111,12 +115,16 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		return err
 	}
 	notices := hidingWriter{d, source}
-	if d.stack, err = d.read(ctx, source, d.Name, notices); err == nil {
-		err = cmp.Or(d.addBinds(ctx), d.checkAddresses())
+	d.stack, err = d.read(ctx, source, d.Name, notices)
+	if d.AfterReading != nil {
+		d.AfterReading()
+	}
+	if err == nil {
+		err = cmp.Or(d.pullWithoutDockerfile(ctx, source.app.Record), d.addBinds(ctx), d.checkAddresses())
 		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
 	}
 	if d.stack != nil {
-		fmt.Fprint(notices, stackfile.Format(d.ignoredToShow(ctx)))
+		fmt.Fprint(notices, d.describeIgnored(ctx))
 	}
 	switch {
 	case err != nil:
@@ -138,6 +146,8 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 			fmt.Fprint(notices, stackfile.Format(notes))
 		}
 	}
+	d.otherFiles = source.compareFileNames()
+	d.warnOfUnexpectedBuilds()
 	builds := d.stack.orderBuilds()
 	fmt.Fprint(notices, stackfile.Format(d.stack.warnings))
 	for _, b := range builds {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -189,7 +188,7 @@ func (s *Source) describe(stack *Stack) project.Source {
 		Basis: s.app.Version, Profiles: s.reading.profiles, Values: map[string]string{},
 	}
 	for _, f := range s.files {
-		source.Files = append(source.Files, project.SourceFile{Name: filepath.Base(f.Name), Text: string(f.Text)})
+		source.Files = append(source.Files, project.SourceFile{Name: s.recordedName(f), Text: string(f.Text)})
 	}
 	for _, use := range s.reading.uses {
 		use, _ = stack.recordedUse(use)

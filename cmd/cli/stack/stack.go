@@ -85,11 +85,7 @@ func (s *Source) newStack(name string) *Stack {
 }
 
 func (s *Stack) ignore(advice string, path ...string) {
-	note := stackfile.At(s.files, "ignored: "+advice, path...)
-	s.Ignored = append(s.Ignored, note)
-	if isHarmless(path) {
-		s.harmless = append(s.harmless, harmlessKey{note: note, section: path[0], owner: path[1]})
-	}
+	s.Ignored = append(s.Ignored, stackfile.At(s.files, "ignored: "+advice, path...))
 }
 
 func (s *Stack) warn(text string, path ...string) {

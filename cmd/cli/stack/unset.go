@@ -177,10 +177,11 @@ func (s *Source) findValuesOfIncludes(ctx context.Context, stack string) {
 // keepDeployedValues corrects the places where the kept values do not give what is deployed, and warns of each variable once.
 func (s *Source) keepDeployedValues(stack *Stack) {
 	values, warned := s.values(), map[string]bool{}
-	warn := func(use fileUse, name, result string) {
+	var unset []unsetVariable
+	warn := func(use fileUse, name string, result unsetResult) {
 		if !warned[name] && !s.isText() {
 			warned[name] = true
-			stack.warn(name+" is not set here, so "+result, use.path...)
+			unset = append(unset, unsetVariable{name: name, path: use.path, result: result})
 		}
 	}
 	for _, use := range s.reading.uses {
@@ -189,19 +190,20 @@ func (s *Source) keepDeployedValues(stack *Stack) {
 			spec = stack.Services[use.path[1]]
 		}
 		if spec != nil && len(s.missing(use.Use)) > 0 && s.keepPlace(spec, use.Use, values) {
-			warn(use, s.missing(use.Use)[0], "this key keeps its deployed value")
+			warn(use, s.missing(use.Use)[0], keyIsKept)
 		}
 		for _, r := range variables.References(use.Text...) {
 			_, hasValue := values[r.Name]
 			if s.reading.kept[r.Name] != "" {
-				warn(use, r.Name, "it keeps its deployed value")
+				warn(use, r.Name, valueIsKept)
 			} else if !hasValue && s.app.wasForOneDeploy(r.Name) {
-				warn(use, r.Name, `it is unset: a value from the shell that only hooks or jobs use lasts for one deploy. "skein env set" stores one for all`)
+				warn(use, r.Name, valueHasExpired)
 			} else if !hasValue && r.HasDefault() && s.app.deployedFrom.Values[r.Name] != "" && len(s.app.services) > 0 {
-				warn(use, r.Name, "the file's default replaces its deployed value")
+				warn(use, r.Name, defaultIsTaken)
 			}
 		}
 	}
+	stack.warnOfUnset(unset)
 }
 
 // keepPlace is for a place that was updated by hand, or whose variables cannot be told apart. It reports whether it has changed the spec.

@@ -1,0 +1,36 @@
+package deploy
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/sirupsen/logrus"
+)
+
+// The test uses the real library, so that it fails if that rewords its message.
+func TestUnsetVariablesShareALine(t *testing.T) {
+	defer logrus.SetOutput(logrus.StandardLogger().Out)
+	defer logrus.SetFormatter(logrus.StandardLogger().Formatter)
+
+	for _, c := range []struct{ name, text, want string }{
+		{"none", "${A:-1}", ""},
+		{"one", "$A $A", "warning: The \"A\" variable is not set. Defaulting to a blank string.\n"},
+		{"several", "$B ${D:-$C} $A $B", "warning: 3 variables are not set, so they are blank: A, B, C\n"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var out strings.Builder
+			warnings := &loaderWarnings{}
+			logrus.SetOutput(&out)
+			logrus.SetFormatter(warnings)
+
+			flush := warnings.joinUnset(&out)
+			_, err := template.Substitute(c.text, func(string) (string, bool) { return "", false })
+			flush()
+
+			if err != nil || out.String() != c.want {
+				t.Errorf("got %q, %v, want %q", &out, err, c.want)
+			}
+		})
+	}
+}

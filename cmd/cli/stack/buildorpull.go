@@ -1,0 +1,129 @@
+// This file decides about services with both image and build. Vendors publish such files, often without the source code.
+
+package stack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/client"
+
+	"skein/manager/api/imagecheck"
+	"skein/manager/api/printable"
+	"skein/manager/api/project"
+)
+
+// pullWithoutDockerfile drops the builds that have no Dockerfile, if a registry has their image. Otherwise it fails before any build starts.
+func (d *Deployment) pullWithoutDockerfile(ctx context.Context, record project.Record) error {
+	if d.Build == BuildMissing || d.Build == BuildNone {
+		return nil // These build no service that has an image.
+	}
+
+	for key, b := range sorted(d.stack.builds) {
+		missing := b.missingDockerfile()
+		if missing == nil || !b.named {
+			continue
+		}
+
+		if err := d.checkPull(ctx, b, record); err != nil {
+			return fmt.Errorf("%s%w: add it, or skip all builds with \"skein deploy --no-build\". The image is not pulled instead: %w",
+				d.stack.place("services", key, "build"), missing, err)
+		}
+
+		delete(d.stack.builds, key)
+		d.stack.warn(d.stack.projectPath(b.Dockerfile)+" does not exist, so "+b.Tags[0]+" is pulled instead of built", "services", key, "build")
+	}
+	return nil
+}
+
+// missingDockerfile returns an error only if the build needs a Dockerfile of this machine that does not exist. The builder reports all else.
+func (b build) missingDockerfile() error {
+	isRemote := !filepath.IsAbs(b.Context)
+	if b.inline != "" || isRemote {
+		return nil
+	}
+
+	_, err := os.Stat(b.Dockerfile)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if _, err := os.Stat(b.Context); err != nil {
+		return fmt.Errorf("build context: %w", err)
+	}
+	return fmt.Errorf("find the Dockerfile: %w", err)
+}
+
+func (b build) forbidsPull() bool {
+	return b.pullPolicy == types.PullPolicyBuild || b.pullPolicy == types.PullPolicyNever
+}
+
+// checkPull says why a registry's image cannot replace a build. A Dockerfile may also be missing because of a typo or an empty submodule.
+func (d *Deployment) checkPull(ctx context.Context, b build, record project.Record) error {
+	image := tagged(b.Tags[0])
+	switch {
+	case d.Preview != nil:
+		return errors.New("a preview runs the code of its branch")
+	case !d.ComposeFirst: // "stack deploy" gets here only with that flag.
+		return errors.New("--build asks for a build")
+	case b.forbidsPull():
+		return errors.New("its pull_policy is " + b.pullPolicy)
+	case !strings.Contains(b.Tags[0], "/"):
+		return errors.New(b.Tags[0] + " has no slash, so a public image of that name may be another program")
+	case !record.TakesOrigins: // That came with the same release as project.AnnotationClusterImage.
+		return errors.New("the managers are too old to say whether it is a build of this cluster")
+	}
+
+	for key, other := range sorted(d.stack.builds) {
+		hasTag := slices.ContainsFunc(other.Tags, func(tag string) bool { return tagged(tag) == image })
+		if hasTag && other.missingDockerfile() == nil {
+			return fmt.Errorf("service %s builds %s. To share that image, remove this key", key, image)
+		}
+	}
+	return d.checkInRegistry(ctx, image)
+}
+
+// checkInRegistry fails unless a name stands for its registry's image. The deploy pins the digest of this same lookup.
+func (d *Deployment) checkInRegistry(ctx context.Context, image string) (err error) {
+	var options client.DistributionInspectOptions
+	if d.RegistryAuth {
+		options.EncodedRegistryAuth, err = command.RetrieveAuthTokenFromImage(d.cli.ConfigFile(), image)
+		if err != nil {
+			return err
+		}
+	}
+
+	found, err := d.DistributionInspect(ctx, image, options)
+	switch annotations := found.Descriptor.Annotations; {
+	case err != nil:
+		return err
+	case annotations[project.AnnotationClusterImage] != "": // Staging would get production's build.
+		return fmt.Errorf("this cluster has its own %s, which hides the registry's", image)
+	case annotations[imagecheck.AnnotationCause] != "":
+		return errors.New(printable.Line(annotations[imagecheck.AnnotationError]))
+	}
+	return nil
+}
+
+// warnOfUnexpectedBuilds is for new services whose images docker compose would pull. To compile a vendor's product can take an hour.
+func (d *Deployment) warnOfUnexpectedBuilds() {
+	if !d.ComposeFirst || d.Preview != nil {
+		return
+	}
+
+	deployed := d.Before()
+	for key, b := range d.stack.builds {
+		_, isDeployed := deployed[d.Name+"_"+key]
+		asksForPull := b.named && b.pullPolicy != "" && !b.forbidsPull()
+		if asksForPull && !isDeployed {
+			d.stack.warn(b.Tags[0]+" is built, since the service has the key build: pass --no-build to pull it", "services", key, "pull_policy")
+		}
+	}
+}

@@ -1,0 +1,15 @@
+package stack
+
+import (
+	"testing"
+
+	"skein/cmd/cli/stackfile"
+)
+
+func TestUnsetVariablesShareALineByResult(t *testing.T) {
+	path := []string{"services", "web", "image"}
+	s := &Stack{}
+	s.warnOfUnset([]unsetVariable{{"A", path, valueIsKept}, {"B", path, defaultIsTaken}, {"C", path, valueIsKept}})
+
+	contains(t, stackfile.Format(s.warnings), "services: warning: A, C are not set here, so they keep", "web.image: warning: B is not set here", "!C is")
+}
