@@ -31,7 +31,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 // virtual clock. Commands:
 //
 //	node NAME [ready|down|active|pause|drain|arch=arm64|cpu=2|mem=1G|level=4|unfit=DISK_FULL|label.zone=x|remove]...
-//	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|arch=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|addlabel=|priority=]...  create or change
+//	service NAME [image=|secret=|volume=|bind=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|arch=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|addlabel=|priority=]...  create or change
 //	lineage              note later changes of services, as control does
 //	rollback NAME        as control does it by hand
 //	remove NAME
@@ -278,6 +278,9 @@ func setSpec(t testing.TB, spec *swarm.ServiceSpec, arg string) {
 		}
 	case "volume":
 		tt.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: value, Target: "/data"}}
+	case "bind":
+		source, readOnly := strings.CutSuffix(value, ":ro")
+		tt.ContainerSpec.Mounts = append(tt.ContainerSpec.Mounts, mount.Mount{Type: mount.TypeBind, Source: source, Target: source, ReadOnly: readOnly})
 	case "replicas":
 		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: &n}
 	case "global":

@@ -3,6 +3,7 @@ package placement
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"skein/manager/api"
 	"skein/manager/store"
@@ -18,6 +19,7 @@ import (
 type separation struct {
 	p       *Placement
 	view    store.ReadTx
+	now     time.Time
 	stacks  map[string][]*store.Service // nil until it is needed
 	decided map[slotID]string           // the nodes of this pass, which the view does not show
 	data    dataByNode                  // nil until it is needed
@@ -26,8 +28,8 @@ type separation struct {
 	arrivals arrivals // of this pass, or of the whole forecast
 }
 
-func (p *Placement) newSeparation(view store.ReadTx, groups []*group) *separation {
-	s := &separation{p: p, view: view, decided: map[slotID]string{}, room: p.scarceRoom(), arrivals: p.arrivals}
+func (p *Placement) newSeparation(view store.ReadTx, groups []*group, now time.Time) *separation {
+	s := &separation{p: p, view: view, now: now, decided: map[slotID]string{}, room: p.scarceRoom(), arrivals: p.arrivals}
 	if s.arrivals == nil {
 		s.arrivals = arrivals{}
 	}
@@ -66,20 +68,24 @@ func (s *separation) note(g *group, nodes []string) {
 	}
 }
 
-// narrow keeps a group off the nodes of its peers and those that lack room, and new data near that of its stack.
+// narrow keeps a group off the nodes of its peers and those that lack room, a single replica with its system paths, and new data near that of its stack.
 func (s *separation) narrow(g *group) {
 	svc := s.view.Service(g.Service)
 	if svc == nil || g.Node != "" || g.err != nil {
 		return
 	}
 	g.err = store.Try(func() {
-		switch {
-		case memberstate.IsMember(svc):
+		isMember := memberstate.IsMember(svc)
+		if isMember {
 			s.separateMember(g, svc)
-			s.preferRoom(g, svc)
-		case g.Strategy == scheduler.Spread && s.createsData(g, svc):
+		}
+		if s.preferLastNode(g, svc) {
+			return
+		}
+
+		if !isMember && g.Strategy == scheduler.Spread && s.createsData(g, svc) {
 			s.narrowForNewData(g, svc)
-		default:
+		} else {
 			s.preferRoom(g, svc)
 		}
 	})

@@ -88,6 +88,8 @@ type requirements struct {
 	need   string // equal for revisions whose tasks find room in the same situations
 	err    error
 	hasRun bool // a task of the revision was seen running
+
+	prefersLastNode bool // if it has one replica
 }
 
 // New returns a controller that knows nothing yet.
@@ -338,6 +340,7 @@ func (p *Placement) requirements(view store.ReadTx, t *store.Task) *requirements
 	if r.need = r.NeedKey(); r.MaxPerNode > 0 {
 		r.need += t.ServiceID
 	}
+	r.prefersLastNode = prefersLastNode(svc.Revs[t.Revision])
 	p.reqs[key] = r
 	return r
 }
@@ -367,6 +370,7 @@ type group struct {
 	bound    binding
 	memberOf string // the set that keeps it off the avoided nodes
 	avoided  []string
+	lastNode string // to which preferLastNode has narrowed it
 	priority int
 	err      error
 }
@@ -379,7 +383,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	blocked := map[string]explanation{} // need → why nothing of it found room
 	room := preemption{now: now, frozen: map[string]bool{}, p: p, view: view, w: &w}
 	homes := groupHomes{view: view, catalog: catalog}
-	apart := p.newSeparation(view, groups)
+	apart := p.newSeparation(view, groups, now)
 	for _, g := range groups {
 		homes.pin(g)
 		apart.narrow(g)
@@ -433,25 +437,32 @@ type failure struct {
 	revision uint64
 }
 
+func (f failure) isRecent(now time.Time) bool { return now.UnixNano()-f.at <= int64(failureWindow) }
+
 // rankFailures tells the scheduler how often the container of a task has lately failed on each node. The crashes of another version say
 // nothing about the node, and would crowd a rollback or a fix onto the other nodes.
 func (p *Placement) rankFailures(view store.ReadTx, t *store.Task, now time.Time) {
 	svc := view.Service(t.ServiceID)
 	nodes := p.failures[t.ServiceID]
 	for node, failures := range nodes {
-		failures = slices.DeleteFunc(failures, func(f failure) bool { return now.UnixNano()-f.at > int64(failureWindow) })
-		count := 0
-		for _, f := range failures {
-			if f.revision == t.Revision || sameContainer(svc, f.revision, t.Revision) {
-				count++
-			}
-		}
-		p.sched.SetFailures(t.ServiceID, node, count)
+		failures = slices.DeleteFunc(failures, func(f failure) bool { return !f.isRecent(now) })
+		p.sched.SetFailures(t.ServiceID, node, countFailures(svc, t, failures, now))
 		nodes[node] = failures
 		if len(failures) == 0 {
 			delete(nodes, node)
 		}
 	}
+}
+
+// countFailures counts those of some failures that a task's own container has had lately.
+func countFailures(svc *store.Service, t *store.Task, failures []failure, now time.Time) (count int) {
+	for _, f := range failures {
+		isOwn := f.revision == t.Revision || sameContainer(svc, f.revision, t.Revision)
+		if isOwn && f.isRecent(now) {
+			count++
+		}
+	}
+	return count
 }
 
 // sameContainer reports whether two revisions are known to run the same container, as they do before and after scaling.

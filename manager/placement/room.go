@@ -2,6 +2,7 @@ package placement
 
 import (
 	"slices"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -222,7 +223,7 @@ func Destinations(view store.ReadTx, room Room, serviceID string, added int) map
 	g.Count = adjusted.Replicas(view, svc) + added
 	homes := groupHomes{view: view, catalog: catalog}
 	homes.pin(g)
-	p.newSeparation(view, nil).narrow(g)
+	p.newSeparation(view, nil, time.Time{}).narrow(g) // The time matters only for a slot that has run.
 	if g.err != nil {
 		return nil
 	}

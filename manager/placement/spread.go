@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -49,6 +50,10 @@ func (p *Placement) place(view store.ReadTx, g *group) []string {
 		switch {
 		case c.waits:
 			g.waiting = append(g.waiting, c)
+		case c.node == "" && g.lastNode != "":
+			// Only its own slot is in its way. It is decided on again when that changes, even if others have taken the room by then.
+			g.waiting = append(g.waiting, c)
+			p.forData = true
 		case c.node == "":
 			unplaced = append(unplaced, c.task)
 		default:
@@ -222,14 +227,20 @@ func (p *Placement) mayWait(view store.ReadTx, c *choice) bool {
 
 // explainWaiting tells the tasks of g.waiting what their old node lacks. The orchestrator then stops the old task in its turn.
 func (p *Placement) explainWaiting(w *writer, g *group) {
+	purpose := "to keep the replicas spread"
+	if g.lastNode != "" {
+		purpose = "to stay with its files"
+	}
+
 	byNode := map[string]explanation{}
 	for _, c := range g.waiting {
-		why, known := byNode[c.old.NodeID]
+		node := cmp.Or(g.lastNode, c.oldHeld.Node)
+		why, known := byNode[node]
 		if !known {
 			own := g.Group
-			own.Node = c.old.NodeID
+			own.Node = node
 			why = g.bound.explain(&own, p.sched.Refusals(&own))
-			why.text += "; it waits for the room of the task that it replaces, to keep the replicas spread"
+			why.text += "; it waits for the room of the task that it replaces, " + purpose
 			byNode[own.Node] = why
 		}
 		w.refuse(c.task, why)
