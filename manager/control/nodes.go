@@ -212,10 +212,12 @@ func validateLabels(a at, labels map[string]string) error {
 // RemoveNode removes a node that is gone. A member of the Raft group, and a node that has data, go only with force.
 func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Empty, error) {
 	var n *store.Node
-	var stranded string
+	var stranded, advice string
 	err := s.read(ctx, func(tx store.ReadTx) (err error) {
 		if n, err = tx.FindNode(r.Ref); err == nil {
-			stranded = volumes.Open(tx, nil).Stranded(n.Id)
+			catalog := volumes.Open(tx, nil)
+			stranded = catalog.Stranded(n.Id)
+			advice = catalog.AdviceOnOutsidePath(n.Id)
 		}
 		return err
 	})
@@ -233,7 +235,7 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Emp
 	case up && !r.Force:
 		return nil, errkind.Precondition("node %s is not down and can't be removed: let it leave the swarm first, or use --force", n.Hostname)
 	case stranded != "" && !r.Force:
-		return nil, errkind.Precondition("node %s has data that would be out of reach: %s. Move it first (skein volume mv), or use --force: tasks that need it then wait until you restore it", n.Hostname, stranded)
+		return nil, errkind.Precondition("node %s has data that would be out of reach: %s. Move it first (skein volume mv), or use --force: tasks that need it then wait until you restore it%s", n.Hostname, stranded, advice)
 	}
 	if member {
 		if err := s.cfg.Managers.RemoveManager(ctx, n.Id); err != nil {

@@ -52,8 +52,11 @@ func (s *service) startFailure(t api.Task) Finding {
 	why, spec, host := t.Why(), orZero(t.Spec.ContainerSpec), s.hostOf(t.NodeID)
 	switch why.Code {
 	case reason.BindSource:
+		if f, found := s.dataElsewhere(t, why.Name); found {
+			return f
+		}
 		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return why.Node != "" && volume.BoundFolder(m) == why.Name }) {
-			fix := run("mkdir -p -- {}", why.Name).On(why.Node).WithNote("Create it on that node only. If it is on a disk that is not mounted, mount that instead.")
+			fix := run("mkdir -p -- {}", why.Name).On(why.Node).WithNote("Create it on that node only, and only if no other node has its data. If it is on a disk that is not mounted, mount that instead.")
 			return problem("bind-source", fix, "the folder %s, which a volume binds, does not exist on node %s", why.Name, why.Node)
 		}
 		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return m.Source == why.Name }) {

@@ -94,7 +94,8 @@ func switchOn(host string) Fix {
 func (c *cluster) unavailable(n swarm.Node) Finding {
 	host := hostname(n)
 	if n.Status.State == swarm.NodeStateReady {
-		return advice("node-availability", run("skein node update --availability active {}", c.ref(n)), "node %s is %s and takes no new tasks", host, nodeState(n))
+		fix := c.withUnpinning(run("skein node update --availability active {}", c.ref(n)), n)
+		return advice("node-availability", fix, "node %s is %s and takes no new tasks", host, nodeState(n))
 	}
 	f, r := problem("node-down", restart(host), "node %s is %s (%s)", host, n.Status.State, n.Status.Message), c.report(n.ID)
 	switch why := reason.Of(r.err).Code; {
@@ -120,6 +121,7 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 	}
 	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s.", shellquote.Word(c.ref(n)))
 	f.Fix = c.withRestores(f.Fix, n.ID)
+	f.Fix = c.withUnpinning(f.Fix, n)
 	return f.With(r.err.Error())
 }
 

@@ -31,6 +31,9 @@ func (c *cluster) checkVolumes() (found []Finding) {
 		}
 		if v.Split {
 			fix := run("skein volume adopt {} {}", v.Name, need("NODE")).WithNote("All replicas then use that node's copy; the others are kept as spares. If a copy on each node is meant, set the label skein.volume.home=on.")
+			if isOutsidePath(v) {
+				fix = fix.WithNote("That is reported even if nothing was written. %s.", volume.AdviceToUnpin)
+			}
 			found = append(found, about("volume "+v.Name, advice("volume-split", fix, "its data is split: each of %d nodes has a copy of its own", len(nodes)).With(nodes...))...)
 		}
 	}

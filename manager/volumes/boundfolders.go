@@ -1,9 +1,11 @@
 package volumes
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
@@ -26,6 +28,12 @@ func KeepsBoundFolders(tx store.ReadTx) bool {
 
 func countsAsBind(tx store.ReadTx, svc *store.Service, folder string) bool {
 	return KeepsBoundFolders(tx) && !slices.Contains(freeServices.Get(tx, svc.Id).Value.Folders, folder)
+}
+
+// hasBoundFolder reports whether one of some specs, which may be nil, has a path as a bound folder.
+func hasBoundFolder(specs []*swarm.ServiceSpec, path string) bool {
+	binds := func(m mount.Mount) bool { return volume.BoundFolder(m) == path }
+	return slices.ContainsFunc(specs, func(spec *swarm.ServiceSpec) bool { return slices.ContainsFunc(containerOf(spec).Mounts, binds) })
 }
 
 // boundFoldersOf returns those of a task that count as binds.
@@ -149,13 +157,29 @@ func (c *Catalog) serviceAndTask(taskID string) (*store.Service, *store.Task) {
 }
 
 // missingFolder returns one of a task's bound folders that its node lacks, nil if it has them all.
-func (c *Catalog) missingFolder(t *store.Task, boundFolders []string, found []*volumepb.Found) *volumepb.MissingFolder {
-	for _, f := range found {
-		if f.Absent && slices.Contains(boundFolders, f.Name) {
-			return &volumepb.MissingFolder{Path: f.Name, CreateOn: c.tx.Node(t.NodeID).GetHostname()}
-		}
+func (c *Catalog) missingFolder(svc *store.Service, t *store.Task, boundFolders []string, found []*volumepb.Found) *volumepb.MissingFolder {
+	i := slices.IndexFunc(found, func(f *volumepb.Found) bool { return f.Absent && slices.Contains(boundFolders, f.Name) })
+	if i < 0 {
+		return nil
 	}
-	return nil
+	path := found[i].Name
+	host := c.tx.Node(t.NodeID).GetHostname()
+
+	elsewhere := slices.DeleteFunc(c.Data(path), func(cp *Copy) bool { return cp.Node == t.NodeID })
+	if len(elsewhere) == 0 || KeepsOwnCopies(svc.Spec) {
+		return &volumepb.MissingFolder{Path: path, CreateOn: host}
+	}
+
+	// A volume group would wait until a person has chosen one of several copies.
+	setting := "the constraint node.hostname!=" + host
+	if len(elsewhere) == 1 {
+		setting = "the label " + store.LabelVolumeGroup + "=" + svc.Name
+	}
+	return &volumepb.MissingFolder{
+		Path:     path,
+		CreateOn: elsewhere[0].Hostname, // Older nodes ignore the advice, and must not name a second node.
+		Advice:   fmt.Sprintf("its data is on %s. To keep the replicas there, give the service %s", c.hosts(elsewhere), setting),
+	}
 }
 
 // MayBeginOn reports whether a task could as well use a bound folder on another node: the folder has data nowhere, and nothing else

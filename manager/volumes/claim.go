@@ -46,7 +46,7 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 	if answer.Wait != "" || !r.Start {
 		return answer
 	}
-	answer.MissingFolder = c.missingFolder(t, answer.BoundFolders, r.Found)
+	answer.MissingFolder = c.missingFolder(svc, t, answer.BoundFolders, r.Found)
 	if answer.MissingFolder != nil {
 		return answer
 	}

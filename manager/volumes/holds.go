@@ -15,7 +15,7 @@ import (
 	"skein/manager/store"
 )
 
-// The rule: a task waits for what it has written, and for its named volumes. It waits for nothing else.
+// The rule: a task waits for what it has written, for its named volumes, and for writable paths outside its project. It waits for nothing else.
 
 // holds reports whether the task of a service runs only on the node of a copy, and so waits for that node.
 func (c *Catalog) holds(svc *store.Service, cp *Copy) bool {

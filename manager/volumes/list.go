@@ -156,7 +156,7 @@ const maxNamed = 20
 
 // Stranded names the data that would be out of reach without a node, with sizes and users; "" if there is none.
 func (c *Catalog) Stranded(node string) string {
-	list := slices.DeleteFunc(c.OfNode(node), func(cp *Copy) bool { return !cp.counts() || cp.State == volume.New || c.IsUnwritten(cp) }) // a missing one may be on a disk that is not mounted
+	list := slices.DeleteFunc(c.OfNode(node), func(cp *Copy) bool { return !c.isStranded(cp) })
 	var parts []string
 	for _, cp := range list[:min(len(list), maxNamed)] {
 		var facts []string
@@ -176,4 +176,9 @@ func (c *Catalog) Stranded(node string) string {
 		parts = append(parts, fmt.Sprintf("and %d more", len(list)-maxNamed))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// isStranded reports whether a copy may have data that is lost with its node. A missing one may be on a disk that is not mounted.
+func (c *Catalog) isStranded(cp *Copy) bool {
+	return cp.counts() && cp.State != volume.New && !c.IsUnwritten(cp)
 }

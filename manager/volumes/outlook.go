@@ -36,6 +36,7 @@ type prospect struct {
 	holds      bool   // it is anonymous, and its task waits for it once it is written
 	image      string // of that task
 	formerName string // under which it has its data so far
+	unbound    *Copy  // a copy of a bound folder that this plan leaves unused
 }
 
 // Outlook returns one that is empty.
@@ -156,6 +157,9 @@ func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
 		p := o.of(cp.Name, cp.Kind)
 		if kept, anywhere := p.nodes[volume.Kept]; p.wait == "" && !slices.Contains(kept, cp.Hostname) && (!anywhere || len(kept) > 0) {
 			p.add(volume.LeftUnused, cp.Hostname)
+			if hasBoundFolder(former, cp.Name) {
+				p.unbound = cp
+			}
 		}
 	}
 }
@@ -171,6 +175,8 @@ func (o *Outlook) Planned() (list []volume.Planned) {
 			case effect == volume.LeftUnused:
 				if o.createsData() {
 					v.Note = "the data is still there, and is not copied to a new volume. To go back to it, mount it as before and deploy again"
+				} else if p.unbound != nil {
+					v.Note = o.c.adviceToForget(p.unbound)
 				}
 			case effect == volume.Unavailable:
 				v.Note = p.wait
@@ -211,10 +217,13 @@ func (p *prospect) note(c *Catalog, name string) (_ string, always bool) {
 		return volume.NoteOnAnonymous(p.image, p.holds), false
 	case len(sharing) == 0 || !p.writes:
 	case len(slices.Compact(nodes)) > 1:
-		return fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, shellquote.Word(name), store.LabelVolumeHome), true
+		note := fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, shellquote.Word(name), store.LabelVolumeHome)
+		return note + c.adviceToUnpin(name), true
 	case len(c.tx.Nodes()) <= 1:
 	case p.kind == volume.Bind && !slices.ContainsFunc(p.users, hasRealData):
 		return volume.NoteOnScratchFolder, false
+	case c.isOutsideProject(name):
+		return "each replica stays on the node where it first starts, even if it writes nothing, unless this path is on a network file system" + c.adviceToUnpin(name), false
 	case p.kind == volume.Bind:
 		return "each replica stays on the node where it first writes to this path, unless that is a network file system", false
 	case hasGroupLabel(sharing[0]) && (len(sharing) > 1 || several(sharing[0])):

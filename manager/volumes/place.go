@@ -320,9 +320,9 @@ func (c *Catalog) Why(cp *Copy) string {
 func (c *Catalog) WaysOut(name string, nodeDown bool) string {
 	switch {
 	case nodeDown:
-		return c.adviceWhileAway(name)
+		return c.adviceWhileAway(name) + c.adviceToUnpin(name)
 	case c.isLeftToOwner(name):
-		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, shellquote.Word(name))
+		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, shellquote.Word(name)) + c.adviceToUnpin(name)
 	}
 	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, shellquote.Word(name))
 }

@@ -37,6 +37,9 @@ func (s *Syncer) foldersToClaim(ctx context.Context, id string, names []string) 
 
 // missingFolderError fails a task. The folder is not created, because it may be on a disk that is not mounted.
 func missingFolderError(missing *volumepb.MissingFolder) error {
-	err := fmt.Errorf("a volume binds the folder %s, which does not exist: create it on node %s, or mount its disk", missing.Path, missing.CreateOn)
+	err := fmt.Errorf("a volume binds the folder %s, which does not exist: create it on node %s, or mount its disk, unless its data is on another node", missing.Path, missing.CreateOn)
+	if missing.Advice != "" {
+		err = fmt.Errorf("a volume binds the folder %s, which this node lacks: %s", missing.Path, missing.Advice)
+	}
 	return reason.Reason{Code: reason.BindSource, Name: missing.Path, Node: missing.CreateOn}.Mark(err)
 }

@@ -71,11 +71,22 @@ func (r *removal) checkData(ctx context.Context) (warnings []string, _ error) {
 			refusals = append(refusals, errors.New(problem))
 		case r.force:
 			warnings = append(warnings, problem)
+		case volumes.IsOutsideProject(v):
+			refusals = append(refusals, fmt.Errorf("%s. To go on without it, add --force. %s", problem, r.adviceOnOutsidePath(v)))
 		default:
 			refusals = append(refusals, fmt.Errorf("%s. To go on without it, add --force", problem))
 		}
 	}
 	return warnings, errors.Join(refusals...)
+}
+
+// adviceOnOutsidePath names the ways to remove the machine without --force, which would override its other checks too.
+func (r *removal) adviceOnOutsidePath(v volume.Volume) string {
+	advice := "It counts even if nothing was written. "
+	if volumes.HoldsTask(v) {
+		advice += volume.AdviceToUnpin + ". "
+	}
+	return advice + printable.Line(volume.AdviceToForget(v.Name, nameOf(r.leaving), false))
 }
 
 // obstacleTo returns why a volume cannot move, "" if no reason is known.

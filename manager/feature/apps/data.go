@@ -55,7 +55,7 @@ func (f *findings) copies(tx store.ReadTx) map[string][]string {
 		}
 		if v.Split {
 			c := condition(health.VolumeSplit, "volume", api.TaskID(v.Name, 0, "", 0), v.Name, v.Stack)
-			c = f.raise(c, "the data of volume %s is split: tasks on different nodes write to copies of their own. See: skein doctor", v.Name)
+			c = f.raise(c, "the data of volume %s is split: tasks on different nodes use copies of their own. See: skein doctor", v.Name)
 			f.affect(users[v.Name], health.Volume, c)
 		}
 	}
