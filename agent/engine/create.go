@@ -75,6 +75,7 @@ func (e *Engine) create(name string, req container.CreateRequest, img image.Imag
 	}
 	if given != nil {
 		rec.Task, rec.Sandbox, rec.Networks, rec.Files, rec.HostPorts = given.Task, given.Sandbox, given.Networks, given.Files, given.HostPorts
+		rec.FirstStartPeriod = given.FirstStartPeriod
 		rec.Sandbox.ID = id
 	} else if rec.Networks, err = e.Networks.CheckEndpoints(rec.HostConfig, req.NetworkingConfig); err != nil {
 		return nil, nil, err

@@ -20,6 +20,7 @@ import (
 	"skein/agent/engine/execs"
 	"skein/agent/engine/files"
 	"skein/agent/engine/health"
+	"skein/agent/engine/kernel"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/task"
@@ -465,7 +466,20 @@ func (e *Engine) startHealth(c *containers.Entry) {
 			_ = c.Update(func(*record.Container) {}) // wakes the watchers
 		},
 		StreakChanged: func() { c.Note(func(*record.Container) {}) },
+		ListensItself: func() bool { return listensItself(r) },
+		FirstStartEnded: func() {
+			// If the write fails, a new daemon at worst grants the rest of the period.
+			_ = c.Update(func(r *record.Container) { r.FirstStartPeriod = 0 })
+		},
 	})
 	c.SetHealth(m)
 	e.work.Go(run)
+}
+
+// listensItself reports whether a process of the container has a TCP port open beyond loopback.
+func listensItself(r record.Container) bool {
+	if r.HostConfig.NetworkMode.IsHost() {
+		return diag.HoldsListener(r.State.Pid, kernel.ContainerProcesses(r.ID, r.State.Pid))
+	}
+	return diag.Listens(r.State.Pid)
 }

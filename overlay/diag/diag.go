@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
@@ -40,6 +41,7 @@ type Socket struct {
 	SegmentsOut   uint32        // segments with data that have gone out; wraps around
 	Unread        uint32        // bytes that came in and were not read; of a listener, connections not accepted yet
 	Unsent        uint32        // bytes written that the peer has not confirmed, its end included
+	Inode         uint32
 }
 
 // Namespace asks one namespace. Safe for concurrent use.
@@ -147,6 +149,7 @@ func parse(b []byte) (Socket, error) {
 		return Socket{}, fmt.Errorf("sock_diag: message of %d bytes, want %d", len(b), answerLen)
 	}
 	s := Socket{State: b[1], Unread: binary.NativeEndian.Uint32(b[56:]), Unsent: binary.NativeEndian.Uint32(b[60:])}
+	s.Inode = binary.NativeEndian.Uint32(b[68:])
 	addr := func(a []byte, port []byte) netip.AddrPort {
 		var ip netip.Addr
 		if b[0] == unix.AF_INET {
@@ -175,12 +178,33 @@ func parse(b []byte) (Socket, error) {
 }
 
 // Listens reports whether the namespace of a process is known to have a TCP port open beyond its loopback.
-func Listens(pid int) bool {
+func Listens(pid int) bool { return len(reachableListeners(pid)) > 0 }
+
+// HoldsListener is Listens for a shared namespace. Only the sockets count that one of the holders, which are pids, has open.
+func HoldsListener(pid int, holders []int) bool {
+	listeners := map[string]bool{}
+	for _, s := range reachableListeners(pid) {
+		listeners[fmt.Sprintf("socket:[%d]", s.Inode)] = true
+	}
+
+	for _, holder := range holders {
+		dir := fmt.Sprintf("/proc/%d/fd/", holder)
+		files, _ := os.ReadDir(dir) // The process may have ended.
+		for _, file := range files {
+			if target, err := os.Readlink(dir + file.Name()); err == nil && listeners[target] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func reachableListeners(pid int) []Socket {
 	ns, err := Of(pid)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer ns.Close()
 	list, _ := ns.TCP(Listen)
-	return slices.ContainsFunc(list, func(s Socket) bool { return !s.Local.Addr().IsLoopback() })
+	return slices.DeleteFunc(list, func(s Socket) bool { return s.Local.Addr().IsLoopback() })
 }

@@ -130,6 +130,31 @@ func TestProc(t *testing.T) {
 	}
 }
 
+func TestHoldsListener(t *testing.T) {
+	skip.WithoutPrivileges(t, "make namespaces")
+	for _, tt := range []struct {
+		name, address string
+		holders       []int
+		want          bool
+	}{
+		{name: "its own", address: ":0", holders: []int{os.Getpid()}, want: true},
+		{name: "on loopback", address: "127.0.0.1:0", holders: []int{os.Getpid()}},
+		{name: "of another process", address: ":0"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			listener, err := net.Listen("tcp", tt.address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer listener.Close()
+
+			if got := HoldsListener(os.Getpid(), tt.holders); got != tt.want {
+				t.Errorf("got %v, want %v", got, tt.want)
+			}
+		})
+	}
+}
+
 func TestReadProc(t *testing.T) {
 	const text = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100007F:1F90 0200000A:C350 01 0000000A:00000005 00:00000000 00000000     0        0 1
@@ -139,8 +164,8 @@ func TestReadProc(t *testing.T) {
 `
 	got, err := readProc(strings.NewReader(text))
 	want := []Socket{
-		{Local: netip.MustParseAddrPort("127.0.0.1:8080"), Remote: netip.MustParseAddrPort("10.0.0.2:50000"), State: Established, Unsent: 10, Unread: 5},
-		{Local: netip.MustParseAddrPort("[::1]:80"), Remote: netip.MustParseAddrPort("[::]:0"), State: Listen},
+		{Local: netip.MustParseAddrPort("127.0.0.1:8080"), Remote: netip.MustParseAddrPort("10.0.0.2:50000"), State: Established, Unsent: 10, Unread: 5, Inode: 1},
+		{Local: netip.MustParseAddrPort("[::1]:80"), Remote: netip.MustParseAddrPort("[::]:0"), State: Listen, Inode: 2},
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)

@@ -63,6 +63,10 @@ func readProc(r io.Reader) ([]Socket, error) {
 		if n, err := strconv.ParseUint(rx, 16, 32); err == nil {
 			s.Unread = uint32(n)
 		}
+		if len(f) > 9 {
+			inode, _ := strconv.ParseUint(f[9], 10, 32)
+			s.Inode = uint32(inode)
+		}
 		out = append(out, s)
 	}
 	return out, sc.Err()

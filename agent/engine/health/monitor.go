@@ -33,13 +33,23 @@ type Config struct {
 	Listens   func() bool // on a port that others can reach
 	Changed   func(container.HealthStatus)
 	// StreakChanged is called at the first failed probe and at the first that passes again, if the status stays the same.
+	// It is also called at each failure that the first start excuses.
 	StreakChanged func()
+
+	// ListensItself is Listens without the sockets of other programs on the host's network.
+	ListensItself func() bool
+	// FirstStartEnded is called once for a container that was in its first start.
+	FirstStartEnded func()
 }
 
 // Monitor checks one run of a container.
 type Monitor struct {
 	cfg  Config
 	stop context.CancelFunc
+
+	// Only run uses these.
+	inFirstStart bool
+	hasProgram   bool // the shell has found the program of the check
 
 	mu     sync.Mutex
 	report container.Health
@@ -48,7 +58,7 @@ type Monitor struct {
 // New returns a monitor in status "starting", and a function that probes until ctx is done or Stop is called.
 func New(ctx context.Context, cfg Config) (h *Monitor, run func()) {
 	ctx, stop := context.WithCancel(ctx)
-	h = &Monitor{cfg: cfg, stop: stop, report: container.Health{Status: container.Starting}}
+	h = &Monitor{cfg: cfg, stop: stop, inFirstStart: cfg.Container.InFirstStart(), report: container.Health{Status: container.Starting}}
 	return h, func() { h.run(ctx) }
 }
 
@@ -71,6 +81,8 @@ func (h *Monitor) run(ctx context.Context) {
 	retries := cmp.Or(cfg.Retries, defaultProbeRetries)
 	begun, early := time.Now(), probedEarly(r)
 	for {
+		h.endFirstStartIfDue()
+
 		wait := interval
 		if inStart := time.Since(begun) < cfg.StartPeriod; inStart && h.status() == container.Starting {
 			wait = min(wait, cmp.Or(cfg.StartInterval, 5*time.Second))
@@ -86,14 +98,18 @@ func (h *Monitor) run(ctx context.Context) {
 		if h.cfg.Paused() {
 			continue // a frozen container cannot answer, and is not to blame
 		}
+
+		// This comes before the probe, because one that began while the port was closed must not count.
+		h.endFirstStartIfDue()
 		res := h.cfg.Prober.Probe(ctx, r, command(r, cfg), timeout)
+		excused := h.firstStartExcuses(ctx, res)
 		if ctx.Err() != nil {
 			return
 		}
 		wasFailing := h.failing()
-		if h.record(res, retries, time.Since(begun) < cfg.StartPeriod) {
+		if h.record(res, retries, excused || time.Since(begun) < cfg.StartPeriod) {
 			h.cfg.Changed(h.status())
-		} else if h.failing() != wasFailing {
+		} else if excused || h.failing() != wasFailing {
 			h.cfg.StreakChanged()
 		}
 	}
@@ -122,7 +138,9 @@ func (h *Monitor) record(res *container.HealthcheckResult, retries int, inStart 
 	}
 	if res.ExitCode == 0 {
 		h.report.FailingStreak, h.report.Status = 0, container.Healthy
-	} else if !inStart || old != container.Starting {
+	} else if inStart && old == container.Starting {
+		h.report.FailingStreak = 0 // Probes that could not be run may have counted.
+	} else {
 		h.report.FailingStreak++
 		if h.report.FailingStreak >= retries {
 			h.report.Status = container.Unhealthy

@@ -37,6 +37,9 @@ type Container struct {
 	Manifest        *ocispec.Descriptor `json:",omitempty"` // of the image
 	DefaultRotation bool                `json:",omitempty"` // nobody set max-size and max-file of the log
 
+	// FirstStartPeriod is that of the task's assignment, until the health monitor has seen the end of the first start.
+	FirstStartPeriod time.Duration `json:",omitempty"`
+
 	Damage string `json:"-"` // why this is not the whole record; it is not written then
 }
 
@@ -67,6 +70,11 @@ type State struct {
 // Slot names the replica that a task's container belongs to: SERVICE.SLOT, or SERVICE.NODE for a global service.
 func (r Container) Slot() string {
 	return strings.TrimSuffix(r.Config.Labels["com.docker.swarm.task.name"], "."+r.Task)
+}
+
+// InFirstStart reports whether the start period of the container's health check is prolonged.
+func (r Container) InFirstStart() bool {
+	return r.HealthCheck() != nil && r.FirstStartPeriod > r.HealthCheck().StartPeriod
 }
 
 // Published lists the ports that are reached by addresses of this node.

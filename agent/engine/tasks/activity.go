@@ -5,8 +5,15 @@ import (
 	"path"
 	"strings"
 
+	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/engine/record"
+	"skein/manager/api/printable"
 	"skein/runtime/image"
+	"skein/runtime/reason"
 )
+
+const awaitingCheck = "waiting for its health check"
 
 // Activity implements task.Controller.
 func (t *controller) Activity() string {
@@ -28,4 +35,26 @@ func describePull(ref, hostname string, progress image.Progress) string {
 		return "unpacking " + what
 	}
 	return fmt.Sprintf("pulling %s: %d of %d MB", what, progress.Fetched/megabyte, progress.Size/megabyte)
+}
+
+// describeCheck returns the activity of a task that is not healthy yet, given the one shown so far.
+func describeCheck(r record.Container, h *container.Health, shown string) string {
+	isExcused := r.InFirstStart() && len(h.Log) > 0 && h.FailingStreak == 0
+	if !isExcused {
+		return awaitingCheck
+	}
+	if shown != awaitingCheck {
+		return shown // Output with a time in it would add a line to the deploy's log at each probe.
+	}
+
+	probe := h.Log[len(h.Log)-1]
+	how := fmt.Sprint("exit code ", probe.ExitCode)
+	if sickness(r, h) == reason.ProbeTimeout {
+		how = "timeout"
+	}
+
+	output := strings.TrimSpace(probe.Output)
+	lastLine := output[strings.LastIndexAny(output, "\r\n")+1:]
+	text := fmt.Sprintf("health check fails (%s), waiting up to %s: %s", how, printable.Duration(r.FirstStartPeriod), lastLine)
+	return strings.TrimSuffix(text, ": ")
 }

@@ -97,7 +97,10 @@ func (t *controller) Prepare(ctx context.Context) error {
 	files, err := t.Secrets.Write(t.a.TaskId, t.files())
 	if err == nil {
 		err = t.throttle.do(ctx, func() error {
-			return t.Engine.CreateTask(t.name(), req, img, Given{Task: t.a.TaskId, Sandbox: sb, Networks: nets, HostPorts: t.shownPorts(), Files: files})
+			return t.Engine.CreateTask(t.name(), req, img, Given{
+				Task: t.a.TaskId, Sandbox: sb, Networks: nets, HostPorts: t.shownPorts(), Files: files,
+				FirstStartPeriod: time.Duration(t.a.FirstStartPeriod),
+			})
 		})
 	}
 	if err != nil {

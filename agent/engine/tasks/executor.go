@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
@@ -64,6 +65,8 @@ type Given struct {
 	Networks  map[string]*network.EndpointSettings
 	HostPorts []overlay.HostPort
 	Files     []record.File
+
+	FirstStartPeriod time.Duration
 }
 
 // Config of an Executor. All members are required but Auth, Data, ClusterVolumes, Memory and KeepLog.

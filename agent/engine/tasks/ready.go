@@ -49,7 +49,7 @@ func (t *controller) awaitCheckAndRoutes(ctx context.Context, c Container) error
 }
 
 func (t *controller) awaitHealthy(ctx context.Context, c Container) error {
-	t.activity.Store("waiting for its health check")
+	t.activity.Store(awaitingCheck)
 	defer t.activity.Store("")
 
 	for {
@@ -64,6 +64,7 @@ func (t *controller) awaitHealthy(ctx context.Context, c Container) error {
 			case container.Unhealthy:
 				return sickness(r, h).Mark(fmt.Errorf("task: unhealthy container: %s", lastProbe(h)))
 			}
+			t.activity.Store(describeCheck(r, h, t.Activity()))
 		}
 		select {
 		case <-changed:
@@ -78,13 +79,7 @@ func sickness(r record.Container, h *container.Health) reason.Code {
 	if len(h.Log) == 0 {
 		return reason.Unhealthy
 	}
-	switch last := h.Log[len(h.Log)-1]; {
-	case last.ExitCode < 0 && last.End.Sub(last.Start) >= health.Timeout(r.HealthCheck()):
-		return reason.ProbeTimeout
-	case last.ExitCode < 0, last.ExitCode == 126, last.ExitCode == 127:
-		return reason.ProbeNotRun
-	}
-	return reason.Unhealthy
+	return health.FailureOf(r.HealthCheck(), h.Log[len(h.Log)-1])
 }
 
 func lastProbe(h *container.Health) string {
