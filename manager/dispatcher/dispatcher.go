@@ -121,6 +121,7 @@ type Dispatcher struct {
 		version  uint64
 		services map[string]bool
 	}
+	firstStarts  firstStartPeriods
 	ends         *orchestrator.EndRules // as of endsAt
 	endsStale    bool
 	endsAt       time.Time

@@ -61,6 +61,13 @@ func soft(r *api.TaskReport) bool {
 func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 	hidden := map[string]*redact.Values{} // by the id of the service
 	d.cfg.Store.View(func(tx store.ReadTx) {
+		withoutCredentials := func(serviceID, text string) string {
+			if hidden[serviceID] == nil {
+				hidden[serviceID] = appvars.ConfidentialOf(tx, tx.Service(serviceID))
+			}
+			return hidden[serviceID].Text(clip(text))
+		}
+
 		for _, r := range reports {
 			t := tx.Task(r.TaskId)
 			state := api.TaskState(r.State)
@@ -74,6 +81,9 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 				continue
 			}
 
+			if state == api.TaskStarting && r.Message != state.String() { // It may quote the output of a health check.
+				r.Message = withoutCredentials(t.ServiceID, r.Message)
+			}
 			r.NodeId, r.Message = n.id, clip(printable.Line(r.Message))
 			r.Reason = cleanReason(r.Reason)
 			r.Ran = max(r.Ran, t.Status.GetRan(), pending.GetRan()) // a node that lost power may have forgotten what it has confirmed
@@ -81,10 +91,7 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 				r.Ran = 0 // older managers would apply the report differently
 			}
 			if r.Err != "" { // it may quote the spec or the task's output, and goes to terminals, alerts and webhooks as it is stored
-				if hidden[t.ServiceID] == nil {
-					hidden[t.ServiceID] = appvars.ConfidentialOf(tx, tx.Service(t.ServiceID))
-				}
-				r.Err = clip(printable.Line(hidden[t.ServiceID].Text(clip(r.Err))))
+				r.Err = clip(printable.Line(withoutCredentials(t.ServiceID, r.Err)))
 			}
 			switch {
 			case soft(r):

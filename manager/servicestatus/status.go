@@ -55,6 +55,8 @@ type Status struct {
 	Failure *project.Cause
 	// Returned is why the current spec is one that the service was rolled back to; nil if it is not, or was on request.
 	Returned *project.Cause
+	// KilledAtStart is the first crash that counts, if that was a health check which ended a starting task. Its slot may yet recover.
+	KilledAtStart *project.Cause
 }
 
 // reading is one look at a service.
@@ -103,6 +105,9 @@ func (r *reading) readAll() Status {
 		if nodes == nil || nodes[tasks[0].NodeID] {
 			r.readSlot(tasks)
 		}
+	}
+	if r.firstFailed != nil && mayStartSlowly(r.firstFailed) {
+		r.KilledAtStart = r.cause(r.firstFailed)
 	}
 	updating := r.readUpdate()
 	if updating || r.Failure != nil {
@@ -492,5 +497,14 @@ func (r *reading) cause(t *store.Task) *project.Cause {
 		why = strings.TrimPrefix(why, "wait until ready: ")
 	}
 	c.Message = fmt.Sprintf("service %s %s on node %s: %.500s", c.Service, failed, c.Node, strings.TrimPrefix(why, "task: "))
+	if mayStartSlowly(t) {
+		c.Message += "; if it only starts slowly, raise the check's start_period"
+	}
 	return c
+}
+
+// mayStartSlowly reports whether a task was ended by a health check that could be run, and had never passed.
+func mayStartSlowly(t *store.Task) bool {
+	why := t.Status.Why().Code
+	return t.Started == 0 && (why == reason.Unhealthy || why == reason.ProbeTimeout)
 }

@@ -405,6 +405,9 @@ func (p *pass) overdue() *failure {
 	}
 
 	cause := causef("%s: %s", missed, late.describeWait())
+	if killed := p.status[late.Name].KilledAtStart; killed != nil {
+		cause.Message += "; before that, " + killed.Message
+	}
 	cause.Service = late.Name
 	if starting := p.status[late.Name].Assigned; len(starting) > 0 {
 		t := p.tx.Task(starting[0])
@@ -470,7 +473,12 @@ func (p *pass) longestPause(steps []*step) (longest time.Duration, limited bool)
 		if st.Patient {
 			return 0, false
 		}
-		longest = max(longest, allowedPause(p.service(st.Name)))
+		svc := p.service(st.Name)
+		pause := allowedPause(svc)
+		if st.Action == project.Create {
+			pause += firstStartPause(p.tx, svc)
+		}
+		longest = max(longest, pause)
 	}
 	return longest, true
 }
