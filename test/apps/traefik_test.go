@@ -46,7 +46,7 @@ func TestOldTraefik(t *testing.T) {
 		skip.NeedsSetup(t, "needs SKEIN_OLD_TRAEFIK, which test/run sets on a machine that has micromamba")
 	}
 
-	l := lab.New(t, "traefik", 1, 2)
+	l := lab.New(t, "trfk", 1, 2)
 	manager := l.Nodes[0]
 
 	file := filepath.Join(t.TempDir(), "compose.yaml")
