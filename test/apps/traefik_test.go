@@ -18,7 +18,11 @@ const traefikStack = `services:
     entrypoint: [/traefik]
     command: [--providers.swarm, --providers.docker, "--entrypoints.swarm.address=:8081", "--entrypoints.docker.address=:8082"]
     ports: ["8081:8081", "8082:8082"]
-    volumes: ["%[2]s:/traefik:ro", "%[3]s:/var/run/docker.sock"]
+    volumes:
+      - %[2]s:/traefik:ro
+      - %[3]s:/var/run/docker.sock
+      - /lib:/lib:ro # The binary needs the machine's loader.
+      - /lib64:/lib64:ro
     deploy: {placement: {constraints: [node.role == manager]}}
   by-service:
     image: %[1]s
