@@ -18,7 +18,7 @@ func TestVendorsComposeFile(t *testing.T) {
 		"PATH=" + filepath.Dir(l.Binary) + ":" + os.Getenv("PATH"),
 		"IMAGE=" + l.Image("v1"),
 	}}
-	u.write("compose.yaml", `services: {web: {image: $IMAGE, build: ., ports: ["80:80"]}}`)
+	u.write("compose.yaml", `services: {web: {image: $IMAGE, build: ., ports: ["80:8080"]}}`)
 
 	t.Log("Without a Dockerfile, only a registry's image is deployed.")
 	u.run("IMAGE=$IMAGE-absent skein deploy blog", 1, "find the Dockerfile", "--no-build", "v1-absent", "nothing was changed")
