@@ -11,8 +11,8 @@ func TestFirstStartOutlastsATightCheck(t *testing.T) {
 	const file = `services:
   web:
     image: "${APP}:${TAG:-v1}"
-    environment: {START_SECONDS: 20, LISTEN: ":%[1]d"}
-    healthcheck: {test: [CMD, /app, get, "http://127.0.0.1:%[1]d/"], interval: 1s, retries: 5}
+    environment: {START_SECONDS: 20}
+    healthcheck: {test: [CMD, /app, get, "http://127.0.0.1:8080/"], interval: 1s, retries: 5}
     %s
 `
 	for _, tt := range []struct{ name, line string }{
@@ -21,9 +21,8 @@ func TestFirstStartOutlastsATightCheck(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			u := newUser(t)
-			port := u.port()
-			name := fmt.Sprint("first", port)
-			u.write("compose.yaml", fmt.Sprintf(file, port, tt.line))
+			name := fmt.Sprint("first", u.port())
+			u.write("compose.yaml", fmt.Sprintf(file, tt.line))
 
 			out := u.run("skein deploy --timeout 4m "+name, 0, "waiting up to 2m", "connection refused")
 			if strings.Count(out, "health check fails") != 1 {
