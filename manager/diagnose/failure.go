@@ -2,10 +2,13 @@ package diagnose
 
 import (
 	"cmp"
+	"context"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
@@ -124,7 +127,11 @@ func missingInterpreter(name string) Finding {
 
 // Cause says in a sentence why a task has failed on its node, as Why would if it had no logs.
 func Cause(svc swarm.Service, t api.Task, node swarm.Node) string {
-	s := &service{cluster: &cluster{byID: map[string]swarm.Node{node.ID: node}}, Service: svc}
+	// This runs in the leader's loops, which can ask for nothing more. To a rule that does ask, each list is empty.
+	nothing := func(context.Context, string) (io.ReadCloser, error) { return nil, errdefs.ErrNotFound }
+	s := &service{cluster: newCluster(context.Background(), nothing), Service: svc}
+	s.byID[node.ID] = node
+
 	switch {
 	case t.Why().Code == reason.RouteUnreachable:
 		return s.unreachable(t).Cause
