@@ -103,6 +103,7 @@ func TestRedisWithoutAVolume(t *testing.T) {
 	deploy("shop", true)
 	swap("shop", "before the upgrade", "second")
 	publish("redis:8", "third")
+	s.do(manager, "would start it empty", "plan", "--strict", "shop")
 	deploy("shop", true)
 	deploy("shop", false)
 	swap("shop", "second", "third")

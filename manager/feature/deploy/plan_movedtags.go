@@ -9,6 +9,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/images"
 	"skein/manager/lineage"
 	"skein/manager/store"
@@ -32,7 +34,9 @@ func (p *planner) warnOfMovedTags(context.Context) error {
 			}
 			image := after.TaskTemplate.ContainerSpec.Image
 			tag, digest, _ := strings.Cut(image, "@")
-			if images.IsBuild(tx, digest) || !volumes.Open(tx, nil).WritesData(after) {
+			catalog := volumes.Open(tx, nil)
+			writesData := catalog.WritesData(after)
+			if images.IsBuild(tx, digest) || !writesData && !savesWithoutVolume(catalog, after) {
 				continue
 			}
 			toKeep := `set "pull_policy: missing"`
@@ -40,13 +44,23 @@ func (p *planner) warnOfMovedTags(context.Context) error {
 				// That key only holds back a registry's tags, and Docker's reader does not know it.
 				toKeep = "use --resolve-image changed"
 			}
-			text := fmt.Sprintf("service %s restarts only because the tag %s now points to another image. "+
-				"A new version may convert the data in its volume, and a rollback does not undo that. To keep the deployed image, %s", name, tag, toKeep)
-			notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: true})
+
+			risk := "A new version may convert the data in its volume, and a rollback does not undo that"
+			if !writesData {
+				risk = "It has no volume, so a rollback to the older image would start it empty"
+			}
+			text := fmt.Sprintf("service %s restarts only because the tag %s now points to another image. %s. To keep the deployed image, %s", name, tag, risk, toKeep)
+			notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: writesData})
 		}
 	})
 	p.plan.Notices = slices.Concat(notices, p.plan.Notices)
 	return nil
+}
+
+// savesWithoutVolume reports whether a service is a Redis whose files pass only to newer images.
+func savesWithoutVolume(catalog *volumes.Catalog, spec *swarm.ServiceSpec) bool {
+	isUndeclared := func(cp *volumes.Copy) bool { return volume.IsUndeclaredCache(cp.Name) }
+	return slices.ContainsFunc(catalog.Unnamed(spec), isUndeclared) && !dbservers.SavesNothing(spec.TaskTemplate.ContainerSpec)
 }
 
 // restartsOnlyForMovedTag reports whether a service's tasks would stay if the tag of its image still had its former digest.
