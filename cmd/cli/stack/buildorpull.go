@@ -34,7 +34,7 @@ func (d *Deployment) pullWithoutDockerfile(ctx context.Context, record project.R
 		}
 
 		if err := d.checkPull(ctx, b, record); err != nil {
-			return fmt.Errorf("%s%w: add it, or skip all builds with \"skein deploy --no-build\". The image is not pulled instead: %w",
+			return fmt.Errorf("%s%w. The image is not pulled instead: %w. Add the Dockerfile, or pass --no-build if the right image exists already",
 				d.stack.place("services", key, "build"), missing, err)
 		}
 
