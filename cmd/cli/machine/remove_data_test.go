@@ -47,6 +47,19 @@ func TestSpareOfAFolderDoesNotStopARemoval(t *testing.T) {
 	})
 }
 
+func TestRefusalForAnOutsidePathNamesTheWaysOut(t *testing.T) {
+	onThreeMachines(t, "in use", 1, func(t *testing.T, h *history) {
+		h.nodeOf("b").volumes = []string{outsidePath}
+
+		err := h.run(t.Context(), &removeVerb{name: "b"}, h)
+		for _, want := range []string{":ro", "skein.volume.home=off", "skein volume rm --node b /mnt/media"} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q in it", err, want)
+			}
+		}
+	})
+}
+
 func TestWaysBack(t *testing.T) {
 	p := &planner{}
 	p.nodes = []swarm.Node{{ID: "up", Status: swarm.NodeStatus{State: swarm.NodeStateReady}}, {ID: "down"}}

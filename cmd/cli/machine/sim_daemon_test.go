@@ -307,6 +307,7 @@ func (d simDaemon) runningTasks(ctx context.Context, id string) (int, error) {
 const (
 	refusedVolume    = "refused"    // The managers know that it cannot move.
 	unreadableVolume = "unreadable" // Only its move shows that.
+	outsidePath      = "/mnt/media"
 	folderSpare      = "/srv/uploads.before-20260101-000000"
 )
 
@@ -315,6 +316,10 @@ func (d simDaemon) volumes(ctx context.Context, id string) ([]volume.Volume, err
 		if n := c.node(id); n != nil && d.defect != overlooksVolumes {
 			for _, name := range n.volumes {
 				v := volume.Volume{Name: name, Kind: volume.Named, Copies: []volume.Copy{{NodeID: id}}}
+				if name == outsidePath {
+					v.Kind = volume.Bind
+					v.Copies[0] = volume.Copy{NodeID: id, State: volume.Ready, Users: []string{"web"}, Bound: true}
+				}
 				if name == folderSpare {
 					v.Kind = volume.Bind
 					v.Copies[0].State = volume.Spare
