@@ -2,6 +2,7 @@ package data
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 
@@ -28,7 +29,7 @@ services:
     <<: *app
     volumes: ["/run/dns:/data"]
     ports: [{target: 53, published: 5353, mode: host}]
-    healthcheck: {test: [CMD, "true"], interval: 1s}
+    healthcheck: {test: [CMD, ls], interval: 1s}
   bound: {<<: *app, volumes: ["bound:/data"]}
   overlapping:
     <<: *app
@@ -87,8 +88,11 @@ func TestSystemPaths(t *testing.T) {
 func (s *site) deploySystemPathsOnWorker() {
 	s.importBusybox("plain:1")
 	s.writeFiles(s.dir, map[string]string{"compose.yaml": systemPathsStack})
-	s.do(manager, "", "service", "create", "--name", "mkdir", "--mode", "global-job", "--mount", "type=bind,src=/run,dst=/host", "plain:1",
-		"mkdir", "/host/certs", "/host/dns", "/host/bound", "/host/overlapping")
+	for _, node := range s.Nodes {
+		for _, folder := range []string{"certs", "dns", "bound", "overlapping"} {
+			s.must(os.Mkdir(fmt.Sprintf("/proc/%d/root/run/%s", node.PID, folder), 0o755))
+		}
+	}
 
 	setOthers := func(availability string) {
 		for _, node := range []int{manager, 2} {
