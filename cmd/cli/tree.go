@@ -124,6 +124,7 @@ func extendImages(image *cobra.Command, d daemon.Client) {
 
 func extendSwarm(swarm *cobra.Command, d daemon.Client) {
 	child(swarm, "join-token").AddCommand(verbs.JoinTokenCommands(d)...)
+	verbs.WarnOfLimitedTokens(d, child(swarm, "join-token"))
 	swarm.AddCommand(verbs.BackupCommands(d)...)
 	swarm.AddCommand(verbs.SwarmUpgradeCommand(d))
 }

@@ -3,12 +3,14 @@ package verbs
 import (
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
 )
 
 // JoinTokensPath lists the join tokens that are limited.
@@ -52,4 +54,43 @@ var joinTokenTable = output.Table[endpoint.JoinToken]{
 		}
 		return []string{t.ID, t.Role, used, expiry(t.ExpiresAt), t.State, t.Description}
 	},
+}
+
+// joinTokenGood is the API's State of a token that is not expired, used up or revoked.
+const joinTokenGood = "good"
+
+// WarnOfLimitedTokens has "swarm join-token --rotate" list the tokens that it leaves valid. It revokes none: machines may still need them.
+func WarnOfLimitedTokens(d daemon.Client, joinToken *cobra.Command) {
+	run := joinToken.RunE
+	joinToken.RunE = func(cmd *cobra.Command, args []string) error {
+		rotate, _ := cmd.Flags().GetBool("rotate")
+		if err := run(cmd, args); err != nil || !rotate {
+			return err
+		}
+
+		var tokens []endpoint.JoinToken
+		if err := d.Get(cmd, JoinTokensPath, &tokens); err != nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: cannot list the limited join tokens, which stay valid: %v. See \"skein swarm join-token ls\".\n", err)
+			return nil
+		}
+		fmt.Fprint(cmd.ErrOrStderr(), validTokensWarning(tokens))
+		return nil
+	}
+}
+
+// validTokensWarning is empty if no machine can join with any of the tokens.
+func validTokensWarning(tokens []endpoint.JoinToken) string {
+	var rows, ids string
+	for _, token := range tokens {
+		if token.State == joinTokenGood {
+			row := fmt.Sprintf("%s  %-7s  %s", token.ID, token.Role, printable.Line(token.Description))
+			rows += "  " + strings.TrimSpace(row) + "\n"
+			ids += " " + token.ID
+		}
+	}
+
+	if ids == "" {
+		return ""
+	}
+	return "WARNING: these limited join tokens stay valid:\n" + rows + "To revoke them: skein swarm join-token rm" + ids + "\n"
 }
