@@ -39,7 +39,7 @@ func (c *cluster) checkBackups() (found []Finding) {
 		}
 	}
 	targets := list[backup.Target](c, endpoint.ListBackupTargets.Path+"?check=true")
-	return slices.Concat(found, c.checkUnprotected(), checkSameDisk(targets), checkVersioning(targets), c.checkRestic(targets))
+	return slices.Concat(found, c.checkUnprotected(), checkSameDisk(targets), checkVersioning(targets), c.checkRestic(targets), c.checkSharedRestic(targets))
 }
 
 // checkUnprotected finds data in use that nothing backs up.
