@@ -30,7 +30,7 @@ var failures = []failure{{
 	always:    []string{"TestStorageStories/disaster-within-pair"},
 	sometimes: []string{"TestStorageHistories"},
 }, {
-	limit:  "a recovery can go back to the copy from before a naming",
+	limit:  "a recovery can start a task on an old copy of a formerly anonymous volume",
 	rule:   "naming a volume keeps its content",
 	always: []string{"TestStorageHistories/seed=91300000585"},
 }, {
