@@ -60,6 +60,9 @@ func (s *service) startFailure(t api.Task) Finding {
 		}
 		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return why.Node != "" && volume.BoundFolder(m) == why.Name }) {
 			fix := run("mkdir -p -- {}", why.Name).On(why.Node).WithNote("Create it on that node only, and only if no other node has its data. If it is on a disk that is not mounted, mount that instead.")
+			if why.Node != host { // That node may well have the folder.
+				return problem("bind-source", fix, "the folder %s, which a volume binds, does not exist on node %s, and belongs on node %s", why.Name, host, why.Node)
+			}
 			return problem("bind-source", fix, "the folder %s, which a volume binds, does not exist on node %s", why.Name, why.Node)
 		}
 		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return m.Source == why.Name }) {
