@@ -83,6 +83,9 @@ func (s *schemas) of(t reflect.Type) object {
 		return s.ofStruct(t)
 	}
 	name := nameOf(t)
+	if released, hasMoved := releasedNames[name]; hasMoved {
+		name = released
+	}
 	switch s.types[name] {
 	case t:
 	case nil:
@@ -170,3 +173,6 @@ func comments(t *testing.T, dir string) map[string]string {
 	}
 	return found
 }
+
+// releasedNames keeps the names of types that have moved to another package, since generated clients use them.
+var releasedNames = map[string]string{"backup.Account": "destination.Account"}

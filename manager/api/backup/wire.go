@@ -3,7 +3,6 @@ package backup
 import (
 	"time"
 
-	"skein/manager/api/backup/destination"
 	"skein/manager/api/volume"
 )
 
@@ -22,8 +21,8 @@ type Target struct {
 	Schedule, Keep string
 
 	// Account and Env, that of restic, are never shown.
-	Account destination.Account `json:",omitzero"`
-	Env     []string            `json:",omitempty"`
+	Account Account  `json:",omitzero"`
+	Env     []string `json:",omitempty"`
 
 	// Held is only shown: the cluster was restored, and nobody has confirmed that the original is gone.
 	Held bool `json:",omitempty"`
@@ -125,4 +124,12 @@ type Outcome struct {
 	Failed   bool `json:",omitempty"`
 	// Undo has the commands that bring back the data which a restore has replaced.
 	Undo []string `json:",omitempty"`
+}
+
+// Account is an S3 service and the key for it.
+type Account struct {
+	Endpoint, Region     string `json:",omitempty"`
+	AccessKey, SecretKey string `json:",omitempty"`
+	SessionToken         string `json:",omitempty"`
+	CA                   string `json:",omitempty"` // certificates in PEM that are trusted beside the system's
 }

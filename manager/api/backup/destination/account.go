@@ -16,6 +16,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
+
+	"skein/manager/api/backup"
 )
 
 const amazon = "https://s3.amazonaws.com"
@@ -32,23 +34,15 @@ type client struct {
 	endpoint, key string
 }
 
-// Account is an S3 service and the key for it.
-type Account struct {
-	Endpoint, Region     string `json:",omitempty"`
-	AccessKey, SecretKey string `json:",omitempty"`
-	SessionToken         string `json:",omitempty"`
-	CA                   string `json:",omitempty"` // certificates in PEM that are trusted beside the system's
-}
-
 // FindAccount finds service, region and key where AWS's tools do: in the environment, else in the profile. A machine's role is not asked for.
-func FindAccount() (a Account, _ error) {
+func FindAccount() (a backup.Account, _ error) {
 	findHome()
 	profile, err := readProfile()
 	if err != nil {
 		return a, err
 	}
 	a.Endpoint = cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), profile["endpoint_url"], amazon)
-	u, err := a.address()
+	u, err := addressOf(a)
 	if err != nil {
 		return a, err
 	}
@@ -73,7 +67,7 @@ func FindAccount() (a Account, _ error) {
 	return a, nil
 }
 
-func (a Account) address() (*url.URL, error) {
+func addressOf(a backup.Account) (*url.URL, error) {
 	u, err := url.Parse(a.Endpoint)
 	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("the endpoint %q is not the address of an S3 service: set AWS_ENDPOINT_URL to one such as https://s3.example.com", a.Endpoint)
@@ -85,13 +79,13 @@ func (a Account) address() (*url.URL, error) {
 // makes one backup after the other.
 func (b Bucket) connect() (*client, error) {
 	a := b.account
-	if a == (Account{}) {
+	if a == (backup.Account{}) {
 		var err error
 		if a, err = FindAccount(); err != nil {
 			return nil, err
 		}
 	}
-	u, err := a.address()
+	u, err := addressOf(a)
 	if err != nil {
 		return nil, err
 	}

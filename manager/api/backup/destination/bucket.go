@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"skein/manager/api/backup"
 )
 
 // Scheme begins the names of buckets' objects.
@@ -19,12 +21,12 @@ var partSize int64 = 64 << 20
 // Bucket is the objects of a bucket whose keys begin with a prefix.
 type Bucket struct {
 	bucket, prefix string
-	account        Account
+	account        backup.Account
 	meter          func(io.Reader) io.Reader
 }
 
 // With returns the bucket with an account of its own, in place of that of the environment.
-func (b Bucket) With(a Account) Bucket {
+func (b Bucket) With(a backup.Account) Bucket {
 	b.account = a
 	return b
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
+
+	"skein/manager/api/backup"
 )
 
 // VersioningWarning returns why deleting objects may free no space, and the fix; "" if it does, or if the bucket does not tell.
@@ -85,7 +87,7 @@ func (r *Restic) Bucket() (Bucket, bool) {
 		name, value, _ := strings.Cut(variable, "=")
 		env[name] = value
 	}
-	return bucket.With(Account{
+	return bucket.With(backup.Account{
 		Endpoint:  u.Scheme + "://" + u.Host,
 		Region:    env["AWS_DEFAULT_REGION"],
 		AccessKey: env["AWS_ACCESS_KEY_ID"],

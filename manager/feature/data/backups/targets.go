@@ -73,7 +73,7 @@ func (b *Backups) listTargets(ctx context.Context, r feature.Request) ([]backup.
 	err := b.Store.View(func(tx store.ReadTx) {
 		for _, doc := range targets.List(tx, "") {
 			t := doc.Value.Target
-			t.Account, t.Env, t.Held = destination.Account{}, nil, doc.Value.held(tx)
+			t.Account, t.Env, t.Held = backup.Account{}, nil, doc.Value.held(tx)
 			if warning, checked := warnings[t.Name]; checked {
 				t.Warning = warning
 			}
@@ -108,7 +108,7 @@ func checkTarget(t *backup.Target) (err error) {
 		return fmt.Errorf("%.200q: want s3://BUCKET/PREFIX/, an absolute path, or restic:REPOSITORY", t.URL)
 	case path.IsAbs(t.URL) != (len(t.Nodes) > 0):
 		return fmt.Errorf("a directory needs --node, and other targets do not accept it")
-	case isBucket != (t.Account != destination.Account{}):
+	case isBucket != (t.Account != backup.Account{}):
 		return fmt.Errorf("an S3 bucket needs credentials, and other targets do not accept them")
 	case t.Account.SessionToken != "":
 		return fmt.Errorf("these credentials have a session token and would expire: use a long-lived access key")

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"skein/manager/api/backup"
-	"skein/manager/api/backup/destination"
 	"skein/manager/api/backup/destination/s3test"
 )
 
@@ -48,7 +47,7 @@ func TestTransfer(t *testing.T) {
 }
 
 func bucketTarget(s *s3test.Server) backup.Target {
-	account := destination.Account{Endpoint: s.URL, AccessKey: s3test.KeyID, SecretKey: s3test.Secret}
+	account := backup.Account{Endpoint: s.URL, AccessKey: s3test.KeyID, SecretKey: s3test.Secret}
 	return backup.Target{URL: "s3://" + s3test.Name + "/shop/", Account: account}
 }
 
