@@ -20,7 +20,7 @@ type Env struct {
 	Control api.ControlClient
 	// Linearize returns when the store has all that was committed, and an error if this manager does not lead.
 	Linearize func(context.Context) error
-	// DialNode connects to a node's RpcAddr. The caller closes the connection.
+	// DialNode connects to a node's RpcAddr, and refuses any other node there. The caller closes the connection.
 	DialNode func(id, addr string) (*grpc.ClientConn, error)
 	// Headroom measures what the nodes have left. May be nil.
 	Headroom *headroom.Meter

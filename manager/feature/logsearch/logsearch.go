@@ -3,21 +3,16 @@ package logsearch
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/peer"
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/logspb"
-	"skein/manager/auth/authz"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
@@ -96,24 +91,13 @@ func (s *search) merge(n *store.Node, found *logspb.Found) {
 	s.found.Trim(s.query.Limit)
 }
 
-func ask(ctx context.Context, env feature.Env, n *store.Node, q *logspb.Query) (*logspb.Found, error) {
-	if n.Status.GetState() == "down" {
-		return nil, errors.New("it is down")
-	}
-	conn, err := env.DialNode(n.Id, n.RpcAddr)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
-	defer cancel()
-	var from peer.Peer
-	found, err := logspb.NewLogsClient(conn).Search(ctx, q, grpc.Peer(&from))
-	switch {
-	case errdefs.IsNotImplemented(api.FromGRPC(err)):
-		return nil, errors.New("it runs an older version of skein: upgrade it")
-	case err == nil && !authz.IsNode(from, n.Id):
-		return nil, fmt.Errorf("another node answers at %s", n.RpcAddr)
-	}
-	return found, api.FromGRPC(err)
+func ask(ctx context.Context, env feature.Env, n *store.Node, q *logspb.Query) (found *logspb.Found, err error) {
+	const anyLevel = 0
+
+	nodes := feature.NodesOf(env, logspb.NewLogsClient)
+	err = nodes.Ask(ctx, n, anyLevel, nodeTimeout, func(ctx context.Context, c logspb.LogsClient) (err error) {
+		found, err = c.Search(ctx, q)
+		return err
+	})
+	return found, err
 }

@@ -9,15 +9,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/peer"
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/requestspb"
-	"skein/manager/auth/authz"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
@@ -29,12 +26,7 @@ const (
 	maxReplyBytes = 1 << 20
 )
 
-var (
-	errDown  = errors.New("it is down")
-	errSlow  = errors.New("it did not respond in time")
-	errOlder = errors.New("it runs an older version of skein: upgrade it")
-	errFull  = errors.New("it has no room for the requests of so many services")
-)
+var errFull = errors.New("it has no room for the requests of so many services")
 
 // New returns the feature.
 func New(env feature.Env) feature.Feature {
@@ -86,34 +78,12 @@ func gather(ctx context.Context, q *query, nodes []*store.Node, ask askFunc) req
 	return m.finish()
 }
 
-func (s server) askNode(ctx context.Context, n *store.Node, q *requestspb.Query) (*requestspb.Reply, error) {
-	if n.Status.GetState() == "down" {
-		return nil, errDown
-	}
-	if n.FeatureLevel < api.LevelQueues {
-		return nil, errOlder
-	}
-
-	conn, err := s.DialNode(n.Id, n.RpcAddr)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
-	defer cancel()
-
-	var from peer.Peer
-	reply, err := requestspb.NewRequestsClient(conn).Recent(ctx, q, grpc.Peer(&from), grpc.MaxCallRecvMsgSize(maxReplyBytes))
-	err = api.FromGRPC(err)
-	switch {
-	case errdefs.IsNotImplemented(err):
-		return nil, errOlder
-	case err != nil && ctx.Err() != nil:
-		return nil, errSlow
-	case err == nil && !authz.IsNode(from, n.Id):
-		return nil, fmt.Errorf("another node answers at %s", n.RpcAddr)
-	}
+func (s server) askNode(ctx context.Context, n *store.Node, q *requestspb.Query) (reply *requestspb.Reply, err error) {
+	nodes := feature.NodesOf(s.Env, requestspb.NewRequestsClient)
+	err = nodes.Ask(ctx, n, api.LevelQueues, nodeTimeout, func(ctx context.Context, c requestspb.RequestsClient) (err error) {
+		reply, err = c.Recent(ctx, q, grpc.MaxCallRecvMsgSize(maxReplyBytes))
+		return err
+	})
 	return reply, err
 }
 

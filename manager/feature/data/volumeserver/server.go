@@ -40,13 +40,7 @@ type Server struct {
 
 // New returns the server of a manager.
 func New(env feature.Env) *Server {
-	return &Server{env: env, turn: make(chan struct{}, 1), Node: func(n *store.Node) (volumepb.NodeVolumesClient, func(), error) {
-		conn, err := env.DialNode(n.Id, n.RpcAddr)
-		if err != nil {
-			return nil, nil, err
-		}
-		return volumepb.NewNodeVolumesClient(conn), func() { _ = conn.Close() }, nil
-	}}
+	return &Server{env: env, turn: make(chan struct{}, 1), Node: feature.NodesOf(env, volumepb.NewNodeVolumesClient).Connect}
 }
 
 // Feature is how the server joins a manager.
