@@ -3,11 +3,11 @@ package orchestrator
 import (
 	"slices"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -90,8 +90,7 @@ func holdsData(view store.ReadTx, t *store.Task) bool {
 	if t.Slot == 0 || svc == nil || svc.Revs[t.Revision] == nil {
 		return false
 	}
-	writable := func(m mount.Mount) bool { return !m.ReadOnly && m.Type != mount.TypeTmpfs && m.Type != mount.TypeImage }
-	if container := svc.Revs[t.Revision].TaskTemplate.ContainerSpec; container != nil && slices.ContainsFunc(container.Mounts, writable) {
+	if container := svc.Revs[t.Revision].TaskTemplate.ContainerSpec; container != nil && slices.ContainsFunc(container.Mounts, volume.MayKeepWrites) {
 		return true
 	}
 	catalog := volumes.Open(view, nil)

@@ -88,6 +88,7 @@ func (p *pass) tasksWithDataOf(at place, old, later *swarm.ServiceSpec) (_ []*st
 		return p.view.TasksByService(p.svc.Id), true
 	}
 
+	// An undeclared cache is not handed back to an older image.
 	passesBetweenImages := func(cp *volumes.Copy) bool { return !volume.IsUndeclaredCache(cp.Name) }
 	if ofSlot || slices.ContainsFunc(volumes.Open(p.view, nil).Unnamed(old), passesBetweenImages) {
 		return p.view.TasksBySlot(p.svc.Id, at.slot, at.node), false
@@ -119,10 +120,9 @@ func commonVolumes(old, current *swarm.ServiceSpec) (shared, ofSlot bool) {
 		return false, false
 	}
 	for _, m := range current.TaskTemplate.ContainerSpec.Mounts {
-		hasData := m.Type == mount.TypeVolume || m.Type == mount.TypeCluster || m.Type == mount.TypeBind && !m.ReadOnly
 		inBoth := slices.ContainsFunc(old.TaskTemplate.ContainerSpec.Mounts, func(o mount.Mount) bool { return o.Source == m.Source })
 		switch {
-		case !hasData || !inBoth || m.Source == "":
+		case !volume.MayShareData(m) || !inBoth:
 		case strings.Contains(m.Source, ".Task."):
 			ofSlot = true
 		default:

@@ -3,7 +3,6 @@ package volumes
 import (
 	"slices"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/volume"
@@ -12,11 +11,8 @@ import (
 // WritesData reports whether a service has data that outlives its tasks: a writable named volume of any driver, a writable folder, or an
 // anonymous volume that it has written to and that is no cache.
 func (c *Catalog) WritesData(spec *swarm.ServiceSpec) bool {
-	for _, m := range containerOf(spec).Mounts {
-		isNamed := m.Source != "" && (m.Type == mount.TypeVolume || m.Type == mount.TypeCluster)
-		if isNamed && !m.ReadOnly || volume.DataBind(m) != "" {
-			return true
-		}
+	if slices.ContainsFunc(containerOf(spec).Mounts, volume.WritesLastingData) {
+		return true
 	}
 	return slices.ContainsFunc(c.Unnamed(spec), func(cp *Copy) bool {
 		return !c.IsUnwritten(cp) && !isCache(spec, cp) && !isCovered(spec, cp.Name)

@@ -10,6 +10,7 @@ import (
 
 	"skein/agent/engine/stats"
 	"skein/manager/api"
+	"skein/manager/api/volume"
 )
 
 // This file chooses the score of extra replicas. The kernel kills the process with the highest sum of its score and its memory, in
@@ -129,7 +130,9 @@ func isDatabase(statefulness api.Statefulness, mounts []container.MountPoint) bo
 	if statefulness != api.Statefulness_STATEFUL_IF_MOUNTED {
 		return statefulness == api.Statefulness_STATEFUL_ALWAYS
 	}
-	return slices.ContainsFunc(mounts, func(m container.MountPoint) bool { return m.RW && m.Type != mount.TypeTmpfs })
+	return slices.ContainsFunc(mounts, func(m container.MountPoint) bool {
+		return volume.MayHoldData(mount.Mount{Type: m.Type, ReadOnly: !m.RW})
+	})
 }
 
 func (s *Service) statefulnessOf(taskID string) api.Statefulness {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
@@ -25,6 +24,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
 	"skein/manager/api/spelling"
+	"skein/manager/api/volume"
 	"skein/runtime/reason"
 )
 
@@ -184,8 +184,7 @@ func isJob(spec swarm.ServiceSpec) bool {
 }
 
 func webTier(spec swarm.ServiceSpec) bool {
-	writes := func(m mount.Mount) bool { return !m.ReadOnly && m.Type != mount.TypeTmpfs }
-	return len(route.LenientOfSpec(&spec)) > 0 && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes)
+	return len(route.LenientOfSpec(&spec)) > 0 && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, volume.MayHoldData)
 }
 
 // RollbackCommand is "rollback".
