@@ -98,6 +98,7 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 		return advice("node-availability", fix, "node %s is %s and takes no new tasks", host, nodeState(n))
 	}
 	f, r := problem("node-down", restart(host), "node %s is %s (%s)", host, n.Status.State, n.Status.Message), c.report(n.ID)
+	f.DownNode = n.ID
 	switch why := reason.Of(r.err).Code; {
 	case c.report("").hasLostAddress():
 		f.Fix = Fix{}.WithNote("This manager has lost its own address: mend that first.")

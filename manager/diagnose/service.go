@@ -237,6 +237,7 @@ func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
 		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), state, t.Status.Err), ": "))
 		if u := orZero(s.UpdateStatus); u.State == swarm.UpdateStatePaused && s.PreviousSpec != nil && (len(f.Fix.Needs) > 0 || f.Fix.Command == "" && f.Severity == checkup.Problem) {
 			f.Cause += "; the update is paused"
+			f.DownNode = "" // The node's fix does not resume the update.
 			forward := f.Fix.Command
 			if f.Fix = run("skein service rollback {}", s.Spec.Name); forward != "" {
 				f.Fix = f.Fix.WithNote("Or fix the new version: %s", forward)

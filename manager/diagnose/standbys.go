@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 	"skein/runtime/shellquote"
@@ -94,12 +96,19 @@ func howToUse(spares []volume.Volume) Fix {
 // hasStandby reports whether a volume can fail over.
 func hasStandby(v volume.Volume) bool { return v.Standby != nil && v.Standby.Node != "" }
 
+// hasLiveStandby reports whether a volume has a standby copy on a node that is not known to be down.
+func (c *cluster) hasLiveStandby(v volume.Volume) bool {
+	return hasStandby(v) && !slices.ContainsFunc(c.nodes, func(n swarm.Node) bool {
+		return hostname(n) == v.Standby.Node && n.Status.State == swarm.NodeStateDown
+	})
+}
+
 // volumesToFailOver returns one volume of each set that services use on a node, and that has a standby copy.
 func (c *cluster) volumesToFailOver(nodeID string) (names []string) {
 	var covered []string
 	for _, v := range c.volumes() {
 		isUsedThere := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID == nodeID && len(cp.Users) > 0 })
-		if hasStandby(v) && isUsedThere && v.Kind == volume.Named && !slices.Contains(covered, v.Name) {
+		if c.hasLiveStandby(v) && isUsedThere && v.Kind == volume.Named && !slices.Contains(covered, v.Name) {
 			names = append(names, v.Name)
 			covered = append(covered, v.Standby.With...)
 		}

@@ -71,7 +71,7 @@ func (c *cluster) withRestores(fix Fix, nodeID string) Fix {
 	for _, v := range c.volumes() {
 		holdsTask := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID == nodeID && cp.Bound })
 		switch {
-		case !holdsTask || hasStandby(v):
+		case !holdsTask || c.hasLiveStandby(v):
 		case c.hasBackup(v.Name):
 			saved = append(saved, shellquote.Word(v.Name))
 		default:
@@ -103,7 +103,9 @@ func (s *service) checkData() (found []Finding) {
 		case broken || !there:
 			found = append(found, problem("volume", s.replaceVolume(v), "%s", v.Waiting))
 		case s.health().Stopped:
-			found = append(found, problem("volume", Fix{}, "%s", v.Waiting)) // The text names the ways out.
+			f := problem("volume", Fix{}, "%s", v.Waiting) // The text names the ways out.
+			f.DownNode = s.downNodeOf(v)
+			found = append(found, f)
 		}
 	}
 	return found

@@ -57,6 +57,7 @@ func Why(ctx context.Context, src Source, dial Dial, name string) (checkup.Answe
 		if err == nil {
 			a.Kind, a.Findings = k.kind, problemsFirst(append(a.Findings, c.unread...))
 			c.hideInLogs(a.Findings)
+			a.DownNodes = c.summarizeDownNodes(a.Findings)
 			return a, ctx.Err()
 		}
 		if !errdefs.IsNotFound(err) {

@@ -17,6 +17,8 @@ type Answer struct {
 	Findings  []Finding      // problems first
 	Decisions []api.Decision `json:",omitempty"` // the last that the cluster took about a service
 	Checked   []string       `json:",omitempty"` // what was looked at
+	// DownNodes has a summary for each node that several of Findings name as their DownNode. It can be shown in their place.
+	DownNodes []Finding `json:",omitempty"`
 }
 
 // Examination is what "skein doctor" has found.
@@ -43,6 +45,8 @@ type Finding struct {
 	Fix      Fix      `json:",omitzero"`
 	// Conditions are the codes of GET /skein/conditions that it explains. Without any, it comes from a test that only this question ran.
 	Conditions []string `json:",omitempty"`
+	// DownNode is the id of a node that is down, if that is the whole cause and the node's fix is all there is to do.
+	DownNode string `json:",omitempty"`
 }
 
 // Fix is what to do about a finding.
