@@ -34,7 +34,7 @@ func readCauses(d daemon.Client, cmd *cobra.Command) (causes, error) {
 	}
 
 	var volumes []volume.Volume
-	if slices.ContainsFunc(conditions, func(c health.Condition) bool { return c.ObjectType == "volume" }) {
+	if slices.ContainsFunc(conditions, func(c health.Condition) bool { return c.ObjectType == "volume" || c.Code == health.NodeDown }) {
 		_ = d.Get(cmd, endpoint.ListVolumes.Path, &volumes) // Without them, the report is only longer.
 	}
 	return newCauses(conditions, volumes), err
@@ -80,6 +80,23 @@ func deadHostOf(v volume.Volume) string {
 		}
 	}
 	return ""
+}
+
+// dataOn returns the volumes and folders that a dead node has, and those whose standby copy it has. The conditions do not tell: a task
+// that needs several volumes waits for only one of them, and no task waits for a volume that is not in use.
+func (all causes) dataOn(node string) (volumes, standbys []string) {
+	for name, v := range all.volumes {
+		for _, cp := range v.Copies {
+			hasData := !cp.Empty && !cp.Unwritten || cp.Bound
+			if cp.State == volume.Away && hasData && all.downNode(cp.Node) == node {
+				volumes = append(volumes, name)
+			}
+		}
+		if v.Standby != nil && all.downNode(v.Standby.Node) == node {
+			standbys = append(standbys, name)
+		}
+	}
+	return volumes, standbys
 }
 
 func (all causes) downNode(host string) string {

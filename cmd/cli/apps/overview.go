@@ -71,7 +71,7 @@ func warnOfMachines(w io.Writer, all causes) {
 }
 
 func printEffects(w io.Writer, node string, all causes) {
-	var apps, volumes, standbys, backups []string
+	var apps, backups []string
 	for _, c := range all.conditions {
 		if all.nodeBehind(c) != node {
 			continue
@@ -82,12 +82,9 @@ func printEffects(w io.Writer, node string, all causes) {
 			apps = append(apps, cmp.Or(c.Stack, c.Object))
 		case c.Code == health.Backup: // It may have failed before the node did, so it is not left unsaid.
 			backups = append(backups, c.Object)
-		case all.downNode(deadHostOf(all.volumes[c.Object])) == node:
-			volumes = append(volumes, c.Object)
-		default:
-			standbys = append(standbys, c.Object)
 		}
 	}
+	volumes, standbys := all.dataOn(node)
 
 	printNames(w, "  Affected apps: ", apps)
 	printNames(w, "  Data on it: ", volumes)

@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 )
 
 // recording has the responses of managers of 0.12.0, with five apps and one dead machine of three.
@@ -91,6 +92,18 @@ func TestStatusWithDeadMachine(t *testing.T) {
 		}},
 		{name: "a user who sees no nodes", first: down, once: []string{"n3"}, change: func(r *recording) {
 			r.Conditions = slices.DeleteFunc(r.Conditions, func(c health.Condition) bool { return c.Stack == "" })
+		}},
+		{name: "data that no task waits for", first: down, mayBeLong: true, once: []string{"Data on it: /srv/site, unused, uploads\n"}, change: func(r *recording) {
+			r.Conditions = slices.DeleteFunc(r.Conditions, func(c health.Condition) bool { return c.ObjectType == "volume" })
+			away := volume.Copy{Node: "n3", State: volume.Away, Users: []string{"shop_web"}}
+			elsewhere := volume.Copy{Node: "n2", State: volume.Away, Users: []string{"shop_web"}}
+			r.byPath[endpoint.ListVolumes.Path] = []volume.Volume{
+				{Name: "uploads", Copies: []volume.Copy{away}},
+				{Name: "/srv/site", Copies: []volume.Copy{elsewhere, away}},
+				{Name: "unused", Copies: []volume.Copy{{Node: "n3", State: volume.Away}}},
+				{Name: "unwritten", Copies: []volume.Copy{{Node: "n3", State: volume.Away, Unwritten: true}}},
+				{Name: "elsewhere", Copies: []volume.Copy{elsewhere}},
+			}
 		}},
 		{name: "no list of volumes", first: down, mayBeLong: true, once: []string{"has its data (shop_data)"}, change: func(r *recording) {
 			delete(r.byPath, endpoint.ListVolumes.Path)
