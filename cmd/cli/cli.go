@@ -137,7 +137,7 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writ
 	}
 	if text := err.Error(); text != "" {
 		text = printable.Text(ourWords(hideQuotedValues(text)))
-		fmt.Fprintln(stderr, output.Wrap(text, output.Width(stderr)))
+		fmt.Fprintln(output.Wrapped(stderr), text)
 	}
 	var st dockercli.StatusError
 	if errors.As(err, &st) && st.StatusCode != 0 {

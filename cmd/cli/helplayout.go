@@ -102,37 +102,11 @@ func helpFlags(flags *pflag.FlagSet) string {
 	return strings.Join(rows, "\n")
 }
 
-// shellArgument matches a word of the shell with its quotes. A long flag stays with the word after it.
-var shellArgument = regexp.MustCompile(`(--[a-z-]+ )?("[^"]*"|'[^']*'|\S)+`)
-
-// helpExamples continues long commands with a backslash, outside of quotes, so that they can be pasted.
+// helpExamples indents commands, and wraps them so that they can be pasted.
 func helpExamples(commands string) string {
 	var lines []string
 	for command := range strings.SplitSeq(commands, "\n") {
-		line := " "
-		for _, argument := range exampleArguments(command) {
-			if len(line+" "+argument+output.Continuation) > helpWidth {
-				lines = append(lines, line+output.Continuation)
-				line = "   "
-			}
-			line += " " + argument
-		}
-		lines = append(lines, line)
+		lines = append(lines, "  "+strings.TrimSpace(command))
 	}
-	return strings.Join(lines, "\n")
-}
-
-// exampleArguments splits a command where its line may break.
-func exampleArguments(command string) (arguments []string) {
-	const room = helpWidth - len(`     \`)
-
-	for _, match := range shellArgument.FindAllStringSubmatch(command, -1) {
-		argument, flag := match[0], match[1]
-		if flag != "" && len(argument) > room {
-			arguments = append(arguments, strings.TrimSpace(flag))
-			argument = argument[len(flag):]
-		}
-		arguments = append(arguments, argument)
-	}
-	return arguments
+	return output.WrapCommands(strings.Join(lines, "\n"), helpWidth)
 }

@@ -179,7 +179,7 @@ func (s *show) do(name string, f func() (string, error)) error {
 
 // say prints a line, wrapped for the terminal.
 func (s *show) say(format string, args ...any) {
-	fmt.Fprintln(s.out, output.Wrap(fmt.Sprintf(format, args...), output.Width(s.out)))
+	fmt.Fprintf(output.Wrapped(s.out), format+"\n", args...)
 }
 
 func (s *show) hints() {

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
+	"skein/cmd/cli/output"
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/endpoint"
@@ -105,7 +106,7 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, f
 	}
 
 	w.Flush()
-	fmt.Fprint(wrapped{to}, table.String())
+	fmt.Fprint(output.Wrapped(to), table.String())
 }
 
 // serviceAddress is a URL or a port of a service, or what stands in its place.

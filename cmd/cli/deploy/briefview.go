@@ -29,8 +29,8 @@ func newBriefView(out io.Writer, warn func([]string)) *briefView {
 func (v *briefView) show(d project.Deploy) {
 	v.warn(d.Warnings)
 	for ; v.seenEvents < len(d.Events); v.seenEvents++ {
-		if event := d.Events[v.seenEvents]; !event.Routine {
-			fmt.Fprintln(v.out, printable.Line(withoutCause(event.Message, d.Cause)))
+		if event := d.Events[v.seenEvents]; !event.Routine && !quotesCause(event, d.Cause) {
+			fmt.Fprintln(v.out, printable.Line(event.Message))
 		}
 	}
 	isSlow := !d.State.Done() && time.Since(v.printedAt) >= slowAfter
@@ -56,10 +56,23 @@ func hasOwnDetail(p project.Progress, cause *project.Cause) bool {
 	return p.Detail != "" && (cause == nil || !strings.Contains(cause.Message, p.Detail))
 }
 
-// withoutCause shortens an event that quotes the cause of a failure, which the verdict gives.
-func withoutCause(event string, cause *project.Cause) string {
-	if cause == nil {
-		return event
+// quotesCause reports whether an event gives the cause of a failure, as the start of a rollback does. The verdict tells of both.
+func quotesCause(event project.Event, cause *project.Cause) bool {
+	return cause != nil && strings.HasSuffix(event.Message, ": "+cause.Message)
+}
+
+// briefCause returns the message about a failed task without its service, node and exit code, which the verdict lists below it.
+// Only the values of those fields are taken out, so a message of another form stays whole.
+func briefCause(c project.Cause) string {
+	rest, namesService := strings.CutPrefix(c.Message, "service "+c.Service+" ")
+	failed, why, namesNode := strings.Cut(rest, " on node "+c.Node+": ")
+	isOneClause := !strings.Contains(failed, ":")
+	if c.Task == "" || !namesService || !namesNode || !isOneClause {
+		return c.Message
 	}
-	return strings.Replace(event, ": "+cause.Message, ".", 1)
+
+	if c.ExitCode != nil {
+		why = strings.Replace(why, fmt.Sprintf("exit (%d)", *c.ExitCode), "exit", 1)
+	}
+	return "a task " + failed + ": " + why
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/volumes"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
@@ -15,7 +16,7 @@ import (
 )
 
 func (r *run) printPlan(w io.Writer, p project.Plan) {
-	w = wrapped{w}
+	w = output.Wrapped(w)
 	p.Notices = slices.Concat(p.Notices, r.unsaved)
 
 	if r.otherFiles != "" && removesServices(p) {

@@ -84,7 +84,7 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 		options.Plan = plan.Digest
 	}
 	fmt.Fprintln(r.log())
-	r.breakages = output.Wrap(breakages(plan), output.Width(r.cmd.ErrOrStderr()))
+	r.breakages = breakages(plan)
 	p.Options = options
 	return p, nil
 }

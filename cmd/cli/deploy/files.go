@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -104,7 +105,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	f.Brief = !r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
 	r.connect(&f.Options)
-	f.AfterReading = f.warnings.joinUnset(wrapped{r.cmd.ErrOrStderr()})
+	f.AfterReading = f.warnings.joinUnset(output.Wrapped(r.cmd.ErrOrStderr()))
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
 	if err != nil {
 		return p, err

@@ -90,7 +90,7 @@ func diffCommand(c daemon.Client) *cobra.Command {
 		if err := c.Get(cmd, r.shown(stackPath(args[0], "diff?"+query.Encode())), &changes); err != nil {
 			return err
 		}
-		if printChanges(wrapped{r.log()}, changes); len(changes) == 0 {
+		if printChanges(output.Wrapped(r.log()), changes); len(changes) == 0 {
 			fmt.Fprintln(r.log(), "No changes.")
 		}
 		return r.result(append([]project.Change{}, changes...), "")

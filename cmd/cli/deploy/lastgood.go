@@ -54,7 +54,7 @@ func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.
 
 // confirmUndoOfAdjustment announces that scaling or a rotation is the only change left to roll back.
 func (c *lastGoodClient) confirmUndoOfAdjustment(service string) error {
-	fmt.Fprintf(wrapped{c.cmd.ErrOrStderr()}, "warning: service %s has no earlier good version, so this undoes its last scaling or secret rotation\n", service)
+	fmt.Fprintf(output.Wrapped(c.cmd.ErrOrStderr()), "warning: service %s has no earlier good version, so this undoes its last scaling or secret rotation\n", service)
 	if !c.ask {
 		return nil
 	}

@@ -78,11 +78,10 @@ func (t *liveTable) show(d project.Deploy) {
 	t.deploy = d
 	t.warn(d.Warnings)
 	for ; t.seenEvents < len(d.Events); t.seenEvents++ {
-		if event := d.Events[t.seenEvents]; !event.Routine {
-			if t.brief {
-				event.Message = withoutCause(event.Message, d.Cause)
-			}
-			fmt.Fprintln(aboveTable{t, t.out}, output.Wrap(printable.Line(event.Message), output.Width(t.out)))
+		event := d.Events[t.seenEvents]
+		isLeftToVerdict := t.brief && quotesCause(event, d.Cause)
+		if !event.Routine && !isLeftToVerdict {
+			fmt.Fprintln(output.Wrapped(aboveTable{t, t.out}), printable.Line(event.Message))
 		}
 	}
 	// The cursor cannot return to a line that has wrapped or scrolled away, so the last column and the last row stay free.

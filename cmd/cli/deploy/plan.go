@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
 	"skein/manager/api/project"
 )
@@ -43,7 +44,7 @@ func planCommand(c daemon.Client) *cobra.Command {
 		if err := r.showPlan(plan); err != nil || len(plan.Changes) == 0 {
 			return err
 		}
-		fmt.Fprintf(wrapped{r.log()}, "To apply exactly this plan, run %q with the same arguments.\n", next)
+		fmt.Fprintf(output.Wrapped(r.log()), "To apply exactly this plan, run %q with the same arguments.\n", next)
 		return nil
 	}
 	return cmd

@@ -136,7 +136,7 @@ func (r *run) warn(warnings []string) {
 	for _, text := range warnings {
 		if !r.warned[text] {
 			r.warned[text] = true
-			fmt.Fprintln(wrapped{r.cmd.ErrOrStderr()}, printable.Text(text))
+			fmt.Fprintln(output.Wrapped(r.cmd.ErrOrStderr()), printable.Text(text))
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (r *run) repeatBreakages(verdict error) error {
 		failed.Status = strings.TrimSuffix(failed.Status+"\n"+r.breakages, "\n")
 		return failed
 	}
-	fmt.Fprint(r.cmd.ErrOrStderr(), r.breakages)
+	fmt.Fprint(output.Wrapped(r.cmd.ErrOrStderr()), r.breakages)
 	return verdict
 }
 
@@ -110,7 +110,7 @@ func (r *run) follow(d project.Deploy, v display, enough func(project.Deploy) bo
 
 func goesOn(w io.Writer, d project.Deploy) {
 	text := fmt.Sprintf("Deploy %s is still in progress. To wait for it: skein deploy attach %[1]s", printable.Line(d.ID))
-	fmt.Fprintln(w, output.Wrap(text, output.Width(w)))
+	fmt.Fprintln(output.Wrapped(w), text)
 }
 
 func (r *run) conclude(w io.Writer, d project.Deploy) error {
@@ -121,7 +121,7 @@ func (r *run) conclude(w io.Writer, d project.Deploy) error {
 	if d.State != project.Succeeded {
 		return r.failure(headline, d.Verdict)
 	}
-	fmt.Fprintln(w, output.Wrap(headline+".", output.Width(w)))
+	fmt.Fprintln(output.Wrapped(w), headline+".")
 	r.printUnchecked(w)
 	return nil
 }
@@ -129,11 +129,15 @@ func (r *run) conclude(w io.Writer, d project.Deploy) error {
 // failure has the verdict's exit code, and its cause as the text.
 func (r *run) failure(headline string, v project.Verdict) error {
 	if v.Cause != nil {
-		headline += ": " + printable.Line(v.Cause.Message)
+		message := v.Cause.Message
+		if !r.verbose {
+			message = briefCause(*v.Cause)
+		}
+		headline += ": " + printable.Line(message)
 	}
 
 	var b strings.Builder
-	b.WriteString(output.Wrap(headline, output.Width(r.cmd.ErrOrStderr())))
+	b.WriteString(headline)
 	if c := v.Cause; c != nil {
 		var code string
 		if c.ExitCode != nil {

@@ -53,11 +53,11 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 			fmt.Fprintf(w, "  %s: %s\n", printable.Time(d.Time), printable.Line(d.Reason))
 		}
 		fmt.Fprintln(w)
-		if err = printFindings(w, a.Findings); isAllClear(a.Findings) && a.Kind != "node" {
+		if err = printFindings(w, foldDownNodes(a)); isAllClear(a.Findings) && a.Kind != "node" {
 			for _, what := range a.Checked {
 				fmt.Fprintln(w, "  checked:", printable.Line(what))
 			}
-			fmt.Fprintln(w, output.Wrap(`If requests still fail, run "skein doctor" to check the nodes and the network between them.`, output.Width(w)))
+			fmt.Fprintln(output.Wrapped(w), `If requests still fail, run "skein doctor" to check the nodes and the network between them.`)
 		}
 		return verdict(a.Findings, err)
 	}

@@ -44,27 +44,41 @@ func terminalWidth(fd uintptr) int {
 	return width
 }
 
-// Both match with the spaces before them. A command ends with its quote or its clause.
+// Both match with the spaces before them.
 var (
+	// A command ends with its quote or its clause.
 	commandOrWord = regexp.MustCompile(` *(?:"skein [^"]*"[^ ]*|skein(?: \S*[^\s.,;])+[^ ]*|[^ ]+)`)
-	argument      = regexp.MustCompile(` *(?:'[^']*'|[^ ])+`)
+	// An argument is a word of the shell with its quotes, and the long flag before it. A quote around the whole command is not the shell's.
+	argument = regexp.MustCompile(`^ *"skein\b|(?:( *--[a-z-]+) )? *(?:"[^"]*"|'[^']*'|[^ ])+`)
 )
 
 // Wrap breaks each line of a text at spaces, and continues it on indented lines. A command stays on one line where it fits, so that it
 // can be copied. A width of 0 leaves the text alone. Wrap escapes nothing.
 func Wrap(text string, width int) string {
+	return wrapLines(text, width, unbreakablePieces)
+}
+
+// WrapCommands is Wrap for a text in which each line is a shell command, of whichever program.
+func WrapCommands(commands string, width int) string {
+	return wrapLines(commands, width, argumentPieces)
+}
+
+// A splitter cuts a line where it may break, into pieces of at most the given width if it can.
+type splitter func(line string, width int) []piece
+
+func wrapLines(text string, width int, split splitter) string {
 	if width <= 0 {
 		return text
 	}
 
 	var lines []string
 	for line := range strings.SplitSeq(text, "\n") {
-		lines = append(lines, wrapLine(line, width)...)
+		lines = append(lines, wrapLine(line, width, split)...)
 	}
 	return strings.Join(lines, "\n")
 }
 
-func wrapLine(text string, width int) (lines []string) {
+func wrapLine(text string, width int, split splitter) (lines []string) {
 	if utf8.RuneCountInString(text) <= width {
 		return []string{text}
 	}
@@ -75,7 +89,7 @@ func wrapLine(text string, width int) (lines []string) {
 	}
 
 	var line string
-	for _, next := range unbreakablePieces(text, width-len(indent)) {
+	for _, next := range split(text, width-len(indent)) {
 		room := width
 		if next.mayNeedContinuation {
 			room -= len(Continuation)
@@ -104,15 +118,33 @@ type piece struct {
 // unbreakablePieces keeps commands of at most the given width whole.
 func unbreakablePieces(line string, width int) (pieces []piece) {
 	for _, text := range commandOrWord.FindAllString(line, -1) {
-		if utf8.RuneCountInString(strings.TrimLeft(text, " ")) <= width {
+		if fits(text, width) {
 			pieces = append(pieces, piece{text: text})
-			continue
-		}
-
-		arguments := argument.FindAllString(text, -1)
-		for i, text := range arguments {
-			pieces = append(pieces, piece{text: text, continuesCommand: i > 0, mayNeedContinuation: i < len(arguments)-1})
+		} else {
+			pieces = append(pieces, argumentPieces(text, width)...)
 		}
 	}
 	return pieces
+}
+
+// argumentPieces splits a command outside of its quotes. A long flag stays with the word after it, if both fit on a line.
+func argumentPieces(command string, width int) (pieces []piece) {
+	var arguments []string
+	for _, match := range argument.FindAllStringSubmatch(command, -1) {
+		text, flag := match[0], match[1]
+		if flag != "" && !fits(text+Continuation, width) {
+			arguments = append(arguments, flag)
+			text = text[len(flag):]
+		}
+		arguments = append(arguments, text)
+	}
+
+	for i, text := range arguments {
+		pieces = append(pieces, piece{text: text, continuesCommand: i > 0, mayNeedContinuation: i < len(arguments)-1})
+	}
+	return pieces
+}
+
+func fits(text string, width int) bool {
+	return utf8.RuneCountInString(strings.TrimLeft(text, " ")) <= width
 }

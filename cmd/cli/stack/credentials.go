@@ -43,8 +43,7 @@ func (w hidingWriter) Write(text []byte) (int, error) {
 	hidden := w.deployment.confidential(w.source).Message(string(text))
 
 	// Wrapping comes second: a value that is broken over two lines would not be found.
-	to := w.deployment.cli.Err()
-	if _, err := io.WriteString(to, output.Wrap(hidden, output.Width(to))); err != nil {
+	if _, err := io.WriteString(output.Wrapped(w.deployment.cli.Err()), hidden); err != nil {
 		return 0, err
 	}
 	return len(text), nil

@@ -36,7 +36,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 	}
 	keptTags := map[string]bool{} // the services whose digest is not what the registry says now
 	var notes []stackfile.Note
-	defer func() { fmt.Fprint(d.cli.Err(), output.Wrap(stackfile.Format(notes), output.Width(d.cli.Err()))) }()
+	defer func() { fmt.Fprint(output.Wrapped(d.cli.Err()), stackfile.Format(notes)) }()
 	for key, spec := range sorted(s.Services) {
 		service := project.Service{Spec: *spec, DependsOn: map[string]string{}}
 		for other, condition := range s.dependsOn[key] {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 	"skein/runtime/shellquote"
@@ -114,7 +115,7 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	defer answer.Close()
 	var done struct{ Aside string }
 	if json.NewDecoder(answer).Decode(&done) == nil { // else nothing was in the way
-		fmt.Fprintln(cmd.ErrOrStderr(), printable.Line("The former data is kept as volume "+done.Aside+"."))
+		fmt.Fprintln(output.Wrapped(cmd.ErrOrStderr()), printable.Line("The former data is kept as volume "+done.Aside+"."))
 	}
 	var out volume.Outcome
 	if to.Replaces {
@@ -125,7 +126,7 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 		}
 	}
 	if out.Replaces || len(out.Users) > 0 { // not if the former copy has come back meanwhile
-		fmt.Fprintln(cmd.ErrOrStderr(), outcome(name, "is restored", out))
+		fmt.Fprintln(output.Wrapped(cmd.ErrOrStderr()), outcome(name, "is restored", out))
 	} else if to.NodeID != "" {
 		r.noteUnused(cmd, to)
 	}
@@ -148,7 +149,7 @@ func (r *restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
 	}
 	note := fmt.Sprintf("This is a second copy, on %s. Service %s keeps using the one on %s. To switch to the restored copy: skein volume adopt %s %s",
 		nodeName(restored, both), used.Users[0], nodeName(used, both), shellquote.Word(v.Name), shellquote.Word(argument))
-	fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(note))
+	fmt.Fprintln(output.Wrapped(cmd.ErrOrStderr()), printable.Line(note))
 }
 
 // target asks a manager where the volume goes. Any other node restores it where it is.

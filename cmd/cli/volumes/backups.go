@@ -149,9 +149,9 @@ func act(d daemon.Client, cmd *cobra.Command, path string, request any) error {
 		if o.Failed {
 			w = cmd.ErrOrStderr()
 		}
-		fmt.Fprintln(w, printable.Line(strings.Join(o.Subjects, ", ")+": "+o.Message))
+		fmt.Fprintln(output.Wrapped(w), printable.Line(strings.Join(o.Subjects, ", ")+": "+o.Message))
 		if len(o.Undo) > 0 {
-			fmt.Fprintln(cmd.ErrOrStderr(), printable.Line("To undo: "+strings.Join(o.Undo, " && ")))
+			fmt.Fprintln(output.Wrapped(cmd.ErrOrStderr()), printable.Line("To undo: "+strings.Join(o.Undo, " && ")))
 		}
 	}
 	if slices.ContainsFunc(outcomes, func(o backup.Outcome) bool { return o.Failed }) {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 )
@@ -62,7 +63,7 @@ func decide(c daemon.Client, cmd *cobra.Command, verb string, r volume.Request, 
 	if err := c.Ask(cmd, http.MethodPost, volume.Path+"/"+verb, r, &out); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), outcome(r.Name, what, out))
+	_, err := fmt.Fprintln(output.Wrapped(cmd.OutOrStdout()), outcome(r.Name, what, out))
 	return err
 }
 

@@ -115,6 +115,8 @@ func printPlan(w io.Writer, plan volume.Plan) {
 	if plan.Source != "" {
 		subject = strings.Join(plan.Point.Names(), ", ") + " into " + subject
 	}
+
+	w = output.Wrapped(w)
 	fmt.Fprintln(w, printable.Line(fmt.Sprintf("%s %s (%s):", planVerbs[plan.Action], plan.Point, subject)))
 	for _, line := range lines {
 		fmt.Fprintln(w, "  "+printable.Line(line))

@@ -95,7 +95,7 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 			printTargetWarning(d, cmd, args[0])
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), args[0])
 			if isNew {
-				fmt.Fprintf(cmd.ErrOrStderr(), "Added the backup target %q. To back up an app there, add this at the top of its Compose file:\n"+
+				fmt.Fprintf(output.Wrapped(cmd.ErrOrStderr()), "Added the backup target %q. To back up an app there, add this at the top of its Compose file:\n"+
 					"  x-skein: {backup: {to: %[1]s}}\n", args[0])
 			}
 			return err
@@ -142,7 +142,7 @@ func printTargetWarning(d daemon.Client, cmd *cobra.Command, name string) {
 	}
 	for _, t := range targets {
 		if t.Name == name && t.Warning != "" {
-			fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line(t.Warning))
+			fmt.Fprintln(output.Wrapped(cmd.ErrOrStderr()), "WARNING:", printable.Line(t.Warning))
 		}
 	}
 }
