@@ -26,7 +26,7 @@ import (
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", balancersPage, "guides/previews", "guides/standby", "guides/volumes", databasesPage, uploadsPage}
+var slow = []string{"start/from-docker", "start/one-machine", "guides/backups", "guides/canary", "guides/cluster-volumes", balancersPage, "guides/previews", "guides/standby", "guides/volumes", databasesPage, uploadsPage, compromisePage}
 
 // databasesPage needs images that only "test/run -long" makes, and restarts its cluster several times.
 const databasesPage = "guides/replicated-databases"
@@ -45,6 +45,9 @@ const transcriptsPage = "guides/deploy-output"
 
 // uploadsPage runs Django and an S3 server, and waits for the failover of each of three machines.
 const uploadsPage = "guides/uploads"
+
+// compromisePage is followed on three clusters in turn.
+const compromisePage = "operate/compromise"
 
 // pageEnv names the page in the process that runs it.
 const pageEnv = "MANUAL_PAGE"
@@ -124,7 +127,7 @@ func runApart(t *testing.T, name, tools string) {
 		}
 		limit *= 3
 	}
-	if name == uploadsPage {
+	if name == uploadsPage || name == compromisePage {
 		limit *= 3
 	}
 	path := tools + ":" + os.Getenv("PATH")
