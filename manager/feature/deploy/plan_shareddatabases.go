@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/placement"
+	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -115,6 +116,16 @@ func (p *planner) checkDatabaseServers(context.Context) error {
 			return pair.Refusal()
 		}
 		p.warn(pair.Warning())
+	}
+
+	for _, name := range keys(p.target.Services) {
+		spec := p.target.Services[name].Spec
+		if spec.Mode.Replicated == nil || !revise.ScaledToZero(spec) {
+			continue
+		}
+		if warning := dbservers.HandOverWarning(spec, after); warning != "" {
+			p.warn(warning)
+		}
 	}
 	return nil
 }

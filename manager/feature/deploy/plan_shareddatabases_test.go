@@ -206,3 +206,29 @@ func TestASecondDatabaseInOneStack(t *testing.T) {
 		})
 	}
 }
+
+func TestAStoppedDatabaseWhoseFilesWereHandedOver(t *testing.T) {
+	for _, test := range []struct {
+		name  string
+		mount option
+		warns bool
+	}{
+		{name: "the same volume", mount: databaseVolume(""), warns: true},
+		{name: "another volume", mount: databaseVolume(`,"Source":"other"`)},
+		{name: "read-only", mount: databaseVolume(`,"ReadOnly":true`)},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				file := shop(app("new", "postgres:17", databaseVolume("")), app("old", "postgres:17", test.mount, replicas(0)))
+
+				notices := c.plan(file).Notices
+				isWarning := func(n project.PlanNotice) bool {
+					return strings.Contains(n.Text, "do not start service shop_old while shop_new runs") && !n.NeedsConsent
+				}
+				if slices.ContainsFunc(notices, isWarning) != test.warns {
+					t.Errorf("notices: %v", notices)
+				}
+			})
+		})
+	}
+}

@@ -71,29 +71,29 @@ func (p Pair) BindsProjectFolder() bool {
 // Refusal is the error for a pair that is Refused.
 func (p Pair) Refusal() error {
 	return errkind.Precondition("service %s would start a second %s on %s, where %s runs one, and two servers on the same files lose data. "+
-		`%s. To hand the data over instead, first run "skein service scale %[4]s=0"`, p.own.service, p.own.product, p.place(), p.other.service, p.fix())
+		`%s. To hand the data over instead, first run "skein service scale %[4]s=0"`, p.own.service, p.own.product, p.own.place(), p.other.service, p.fix())
 }
 
 // Warning is the text for any other pair.
 func (p Pair) Warning() string {
 	if !p.bothSave() {
 		return fmt.Sprintf("services %s and %s share the files of %s in %s, and a server that saves nothing still loads a dump that it finds there. %s",
-			p.own.service, p.other.service, p.own.product, p.place(), p.fix())
+			p.own.service, p.other.service, p.own.product, p.own.place(), p.fix())
 	}
 
 	return fmt.Sprintf("services %s and %s share the files of %s in %s, and lose data if both run a server. %s, or mount it read-only in the one that runs none",
-		p.own.service, p.other.service, p.own.product, p.place(), p.fix())
+		p.own.service, p.other.service, p.own.product, p.own.place(), p.fix())
 }
 
-func (p Pair) place() string {
-	storage := p.own.storage
+func (s Server) place() string {
+	storage := s.storage
 	switch storage.Kind {
 	case volume.StorageHostPath:
-		return fmt.Sprintf("%s of node %s", storage.Path, p.own.hostname)
+		return fmt.Sprintf("%s of node %s", storage.Path, s.hostname)
 	case volume.StorageBoundFolder:
-		return fmt.Sprintf("volume %s (%s) of node %s", storage.Name, storage.Path, p.own.hostname)
+		return fmt.Sprintf("volume %s (%s) of node %s", storage.Name, storage.Path, s.hostname)
 	}
-	return fmt.Sprintf("volume %s of node %s", storage.Name, p.own.hostname)
+	return fmt.Sprintf("volume %s of node %s", storage.Name, s.hostname)
 }
 
 func (p Pair) fix() string {
