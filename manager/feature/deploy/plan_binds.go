@@ -18,7 +18,7 @@ import (
 )
 
 // copyFileFirst ends the advice to leave a bind to the nodes, which would make a folder in the place of a missing file.
-const copyFileFirst = ". Before you set that for a file, copy it to the same absolute path on the node"
+const copyFileFirst = ". If you set that for a file, copy it to the same absolute path on the node first"
 
 // planBinds decides for each bound path of the project whether its files take the place of the bind. It changes the services of the request.
 func (p *planner) planBinds(ctx context.Context) error {
