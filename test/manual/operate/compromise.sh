@@ -4,6 +4,7 @@
 address() { echo "${NODE_ADDRESS%.*}.${1#n}"; }
 at() { (on "$1" && skein "${@:2}"); }
 join_with() { at "$1" swarm join --advertise-addr "$(address "$1")" --token "$2" "$NODE_ADDRESS:2377"; }
+create_limited_token() { skein swarm join-token create --role worker --ttl 1h --uses 5 | grep -o 'SWMTKN[^ ]*'; }
 state_of() { at "$1" info -f '{{.Swarm.LocalNodeState}}'; }
 
 promote() {
@@ -89,7 +90,7 @@ keep_credentials() {
 	worker_token=$(skein swarm join-token -q worker)
 	join_with n4 "$worker_token"
 	dismiss n4
-	limited_token=$(skein swarm join-token create --role worker --ttl 1h --uses 5 | grep -o 'SWMTKN[^ ]*')
+	limited_token=$(create_limited_token)
 	join_with n4 "$limited_token"
 
 	skein user create ann --role deploy:shop
@@ -140,6 +141,13 @@ cannot_join() {
 	for token in "$worker_token" "$manager_token" "$limited_token"; do refused "$2" join_with "$1" "$token"; done
 }
 
+# The owner has overlooked n4, which is down and holds up the rotation.
+remove_awaited_node() {
+	trap 'skein node rm --force "$CLUSTER-n4"' EXIT # also after a failed check, so that the rotation ends
+	await "$CLUSTER-n4" cat ~/said
+	await "$CLUSTER-n4 .* is down" sh -c "skein doctor | grep -A3 'CA rotation'"
+}
+
 follow_page() {
 	dev kill n2
 	on "$healthy"
@@ -168,13 +176,17 @@ follow_page() {
 	said 'planted +admin'
 	@run target ls
 	said "RecoveryKey.*$(age-keygen -y recovery.key)"
-	skein node rm --force "$CLUSTER-n4"
+	limited_token=$(create_limited_token) # as the planted admin could have meanwhile
 	skein service rm planted
 	skein user rm planted
 	revoke_tokens
 
-	if [ "$stolen" != worker ]; then
+	if [ "$stolen" = worker ]; then
+		skein node rm --force "$CLUSTER-n4"
+	else
+		remove_awaited_node &
 		@run ca --rotate
+		wait $!
 		@run unlock-key
 	fi
 	@run --cert-dir ann
