@@ -225,7 +225,7 @@ check_credentials() {
 	prints '^42$' skein backup get shop_data orders
 
 	# An image is backed up only once, so it keeps the old key.
-	refused 'shop-web.*does not open' skein backup restore --all
+	refused 'shop-web.*does not open.*--recovery-key' skein backup restore --all
 	prints 'shop-web.*: restored' skein backup restore --all --recovery-key recovery.key
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/klauspost/compress/zstd"
 
 	"skein/manager/api/backup"
@@ -171,6 +172,9 @@ func (s openTarget) get(ctx context.Context, n backup.Name, key string, read fun
 		return errkind.Invalid("the cluster keeps no key for target %s: add --recovery-key", s.Name)
 	}
 	content, err := backup.Open(watched, key+"\n"+s.ClusterKey)
+	if key == "" && errdefs.IsInvalidArgument(err) {
+		return fmt.Errorf("%w. If the target's cluster key was replaced since, add --recovery-key", err)
+	}
 	if err != nil {
 		return err
 	}
