@@ -877,6 +877,13 @@ components:
           type:
             - array
             - "null"
+        DownNodes:
+          description: DownNodes has a summary for each node that several of Findings name as their DownNode. It can be shown in their place.
+          items:
+            $ref: '#/components/schemas/checkup.Finding'
+          type:
+            - array
+            - "null"
         Findings:
           description: problems first
           items:
@@ -1013,6 +1020,9 @@ components:
           type:
             - array
             - "null"
+        DownNode:
+          description: DownNode is the id of a node that is down, if that is the whole cause and the node's fix is all there is to do.
+          type: string
         Fix:
           $ref: '#/components/schemas/checkup.Fix'
         Logs:
