@@ -1,6 +1,7 @@
 package servicestatus
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,8 +9,10 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/revisionnote"
 )
 
 // This file has the rules by which "service create", "update", "rollback" and "scale" end.
@@ -76,7 +79,7 @@ func (r *reading) judgeRollback(kind project.ServiceChange) {
 		r.Returned = nil
 		r.Done = r.Done || r.OnlyUnhealthy // The version is back, and what else ails it may last.
 	case kind == project.ServiceUpdate && r.Returned == nil:
-		r.Returned = r.requestedRollback()
+		r.Returned = cmp.Or(r.requestedRollback(), r.rollbackInHistory())
 	}
 }
 
@@ -89,6 +92,37 @@ func (r *reading) requestedRollback() *project.Cause {
 		return nil
 	}
 	return &project.Cause{Service: r.svc.Name, Message: `somebody asked for a rollback: see "skein service history ` + r.svc.Name + `"`}
+}
+
+// rollbackInHistory returns a cause if the service was rolled back since the change, and has not got the undone version again.
+// The update status does not show that once a later write, such as a scale, has cleared it.
+func (r *reading) rollbackInHistory() *project.Cause {
+	// Without the time of the change, a rollback may be that of any earlier one.
+	if r.svc.Job() || r.recent(r.svc.Meta.GetCreated()) {
+		return nil
+	}
+
+	var rollback *api.Revision
+	var undone *swarm.ServiceSpec
+	r.tx.Revisions(r.svc.Id, func(revision *api.Revision) bool {
+		if rollback != nil {
+			undone = lineage.DecodeSpec(revision.SpecJson)
+			return false
+		}
+		if revisionnote.CauseOf(revision).Kind == revisionnote.Rollback {
+			rollback = revision
+		}
+		return r.recent(revision.Created)
+	})
+	if undone == nil {
+		return nil
+	}
+
+	isBack := lineage.SameVersion(undone, r.svc.Spec) && !lineage.ReplacesTasks(undone, r.svc.Spec)
+	if isBack {
+		return nil
+	}
+	return &project.Cause{Service: r.svc.Name, Message: "service " + r.svc.Name + ": " + rollback.Note}
 }
 
 // readScaling judges a replicated service only by the slots that were added to a former count.

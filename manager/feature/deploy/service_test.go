@@ -18,6 +18,7 @@ func TestVerdictByKindOfChange(t *testing.T) {
 		global     = with(`"Mode":{"Global":{}}`)
 		job        = with(`"Mode":{"ReplicatedJob":{}}`)
 		once       = with(`"TaskTemplate":{"RestartPolicy":{"Condition":"none"}}`)
+		rollsBack  = with(`"UpdateConfig":{"FailureAction":"rollback"}`)
 		onePerNode = with(`"TaskTemplate":{"Placement":{"MaxReplicas":1}}`)
 		nowhere    = with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==none"]}}`)
 		onlyN0     = with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==n0"]}}`)
@@ -39,6 +40,7 @@ func TestVerdictByKindOfChange(t *testing.T) {
 		storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: "n0", State: "unknown"}}})
 	}
 	later := func(*cluster) { time.Sleep(time.Second) }
+	muchLater := func(*cluster) { time.Sleep(time.Minute) }
 	// With a slow orchestrator, the verdict is first read from the tasks before the write.
 	slowOrchestrator := func(c *cluster) { c.resign() }
 	undecidedUntilItActs := func(c *cluster) {
@@ -68,6 +70,11 @@ func TestVerdictByKindOfChange(t *testing.T) {
 		{"update pauses", update, steps{web("v1")}, steps{web("crash")}, project.Failed, `"Retryable":true`},
 		{"update waits for a node", update, steps{web("v1")}, steps{web("v1", nowhere)}, project.Running, "no suitable node"},
 		{"update is rolled back by somebody", update, steps{web("v1")}, steps{web("v2"), later, rollBack}, project.RolledBack, "somebody"},
+		{"update rolls back, and is scaled", update, steps{web("v1")},
+			steps{web("crash", rollsBack), muchLater, web("v1", replicas(2))}, project.RolledBack, "exit (3)"},
+		{"update is rolled back, and replaced", update, steps{web("v1")}, steps{web("v2"), later, rollBack, web("v3")}, project.RolledBack, "rollback to"},
+		{"update is rolled back, and repeated", update, steps{web("v1")}, steps{web("v2"), later, rollBack, web("v2")}, project.Succeeded, ""},
+		{"update after a rollback", update, steps{web("v1"), web("v2"), rollBack}, steps{web("v3")}, project.Succeeded, ""},
 		{"unchanged after a rollback", update, steps{web("v1"), web("v2"), rollBack}, steps{web("v1")}, project.Succeeded, ""},
 		{"retry", update, steps{web("v1", once), web("client", once), startDatabase},
 			steps{slowOrchestrator, web("client", once), undecidedUntilItActs}, project.Succeeded, ""},
