@@ -27,7 +27,8 @@ func (p *pass) decide() policy.Decision {
 		Proven: p.sum.proven, Watched: p.sum.watched, Passed: p.sum.passed,
 		Serving: p.sum.serving, ServingOld: p.sum.servingOld, ServingNew: p.sum.servingNew,
 		NeedRoom: p.sum.needsRoom, Stranded: p.sum.stranded,
-		Broken: p.sum.broken, OnTrial: p.sum.onTrial, Absent: p.sum.absent, Present: p.sum.present,
+		Broken: p.sum.broken, OnTrial: p.sum.onTrial, PassedEarlier: p.sum.passedEarlier,
+		Absent: p.sum.absent, Present: p.sum.present,
 	}
 	return policy.Decide(p.describeUpdate(), p.rules(), slots)
 }

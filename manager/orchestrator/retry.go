@@ -54,6 +54,22 @@ func (p *pass) needsRetry(s *slot) bool {
 	return !slices.ContainsFunc(s.wanted, isTrying) && !slices.ContainsFunc(s.leave, isTrying)
 }
 
+// hasPassedEarlier reports whether a task of an earlier attempt serves in a slot, and has passed its whole monitor time. That lets the
+// fallback go, which may hold the only place for the one task that this update has left to make.
+func (p *pass) hasPassedEarlier(s *slot) bool {
+	return slices.ContainsFunc(s.tasks, func(t *store.Task) bool {
+		if !p.ofEarlierAttempt(t) || !p.serves(t) {
+			return false
+		}
+
+		passed, lookAgain := PassedMonitor(p.view, t, p.monitor, p.now)
+		if lookAgain != 0 {
+			s.wakeAt(lookAgain)
+		}
+		return passed
+	})
+}
+
 // isOnTrial reports whether a slot that an earlier attempt has reached has yet to show that the version works. Where it has failed,
 // that takes the whole monitor time, since the failure may come as late as before.
 func (p *pass) isOnTrial(s *slot) bool {

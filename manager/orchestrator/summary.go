@@ -54,6 +54,8 @@ type share struct {
 	onTrial bool // see isOnTrial
 	absent  bool // of a global service: its node is down or silent
 	present bool // a task has run there, and the update can reach it
+
+	passedEarlier bool // see hasPassedEarlier
 }
 
 type sums struct {
@@ -61,7 +63,7 @@ type sums struct {
 	serving, servingOld, servingGood                        int
 	inFlight, watched, passed, stranded                     int
 	servingNew, proven, needsRoom                           int
-	broken, onTrial, absent, present                        int
+	broken, onTrial, passedEarlier, absent, present         int
 
 	failedTask string // one that failed
 }
@@ -114,6 +116,7 @@ func (m *summary) count(s *share, by int) {
 		{s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
 		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
 		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial}, {s.absent, &m.absent}, {s.present, &m.present},
+		{s.passedEarlier, &m.passedEarlier},
 	} {
 		if c.on {
 			*c.n += by

@@ -199,6 +199,7 @@ func (p *pass) shareOf(s *slot) share {
 	}
 	isDecided := sh.passed || sh.failed != ""
 	sh.onTrial = !sh.dirty && !isDecided && p.isOnTrial(s)
+	sh.passedEarlier = p.hasPassedEarlier(s)
 	p.noteServing(s, &sh)
 	if sh.servingOld && sh.failed == "" && p.awaitsAnotherTry(s, fresh) {
 		sh.coming = true

@@ -70,8 +70,9 @@ type Slots struct {
 	NeedRoom int // the new task fits on no node
 	Stranded int // they have no node, through no fault of the update
 
-	Broken  int // Outdated, and nothing is lost by beginning them, so they go first
-	OnTrial int // an earlier attempt at this version has reached them, and they have yet to show that it works
+	Broken        int // Outdated, and nothing is lost by beginning them, so they go first
+	OnTrial       int // an earlier attempt at this version has reached them, and they have yet to show that it works
+	PassedEarlier int // a task of such an attempt serves, and has passed its whole monitor time
 
 	Absent  int // of a global service: their node is down or silent
 	Present int // a task has run there, and the update can reach them
@@ -141,7 +142,7 @@ func (s situation) waitForProof() Wait {
 }
 
 func (s situation) keep() Keep {
-	hasPassed := s.slots.Passed > 0 && s.rules.Hold == updatestate.NoHold
+	hasPassed := s.slots.Passed+s.slots.PassedEarlier > 0 && s.rules.Hold == updatestate.NoHold
 
 	return Keep{
 		// A new task that fits nowhere may need the room of an old one.

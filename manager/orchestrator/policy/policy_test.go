@@ -46,6 +46,8 @@ func TestDecide(t *testing.T) {
 		{"a rollback", Update{Phase: RollingBack, Parallelism: 1}, recallOf(2), firstOfTwo, begins},
 		{"a tolerated failure", stopFirst, rules{}, Slots{Outdated: 2, Begun: 1, Failed: 1, ServingOld: 2}, begins},
 		{"a long monitor time", startFirst, rules{KeepsFallback: true}, proven, Decision{MayBegin: true, Keep: Keep{Last: true}}},
+		{"an earlier attempt has passed", startFirst, rules{KeepsFallback: true},
+			Slots{Begun: 1, Coming: 1, NeedRoom: 1, ServingOld: 1, PassedEarlier: 1}, Decision{Wait: ForStart}},
 		{"a retry holds even all at once", Update{Phase: Updating}, rules{}, Slots{Outdated: 2, Proven: 1, OnTrial: 1}, Decision{Wait: ForProof}},
 		{"a retry holds no broken slot", stopFirst, rules{}, Slots{Outdated: 2, Broken: 1, OnTrial: 1}, begins},
 		{"a retry whose failure is ignored", Update{Phase: Updating, IgnoresFailures: true}, rules{}, Slots{Outdated: 2, OnTrial: 1}, begins},
@@ -80,7 +82,7 @@ func TestAHoldNeverLetsAnUpdateGoFurther(t *testing.T) {
 	for range 10_000 {
 		update := Update{Updating, 1, uint64(n()), n() > 0, n() > 0, n() == 0, n() > 0}
 		rules := updatestate.Rules{KeepsFallback: n() > 0, Pace: updatestate.Pace{LeftToSkein: true, LargestBatch: uint64(2 * n())}}
-		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
+		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
 
 		free := Decide(update, rules, slots)
 		rules.Hold = updatestate.Hold(n())
