@@ -5,25 +5,26 @@ var failures = []failure{{
 	rule:   "no more slots are down than the parallelism allows",
 	always: []string{"TestParallelismWithScarcePlaces"},
 }, {
-	limit:  "an unchanged deploy can succeed during an unproven update",
-	rule:   "4 success needs evidence",
-	always: []string{"TestShapeHistories/seed=106694"},
+	limit:     "an unchanged deploy can succeed during an unproven update",
+	rule:      "4 success needs evidence",
+	always:    []string{"TestShapeHistories/seed=106694"},
+	sometimes: []string{"TestShapeHistories/seed=66404000192"},
 }, {
 	limit:     "a scale-down can worsen the spread beside a crashing replica",
 	rule:      "5 the spread gets no worse",
 	sometimes: []string{"TestShapeHistories/seed=108665"},
 }, {
-	limit:  "a deploy during an update can wait until its timeout",
-	rule:   "every service runs in the end",
-	always: []string{"TestShapeHistories/seed=111148"},
+	limit:     "an app can count as healthy while a replica cannot leave a blocked node",
+	rule:      "7 status, why and the verdict agree",
+	sometimes: []string{"TestRollouts/seed=66404000487"},
 }, {
-	limit:  "an update that follows a waiting one can end too early",
-	rule:   "what has succeeded runs wherever it is wanted",
-	always: []string{"TestShapeHistories/seed=111712"},
+	limit:     "a deploy can fail for errors of a service that it has not changed",
+	rule:      "3 judged for what it caused",
+	sometimes: []string{"TestRollouts/seed=66404000183"},
 }, {
-	limit:  "such an update can succeed without proof",
-	rule:   "4 success needs evidence",
-	always: []string{"TestShapeHistories/seed=111712"},
+	limit:     "such a deploy stays in place",
+	rule:      "2 back to the last good version",
+	sometimes: []string{"TestRollouts/seed=66404000183"},
 }, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
