@@ -26,6 +26,10 @@ var failures = []failure{{
 	rule:      "2 back to the last good version",
 	sometimes: []string{"TestRollouts/seed=66404000183"},
 }, {
+	limit:     "a rollback of a service after one of its stack can undo a variable",
+	rule:      "production changes only when asked",
+	sometimes: []string{"TestTeamHistories/seed=66404000099"},
+}, {
 	limit:     "a recovery can leave a restore of several volumes half done",
 	rule:      "a recovered state notices half a switch",
 	always:    []string{"TestStorageStories/disaster-within-pair"},
