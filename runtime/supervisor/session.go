@@ -24,6 +24,8 @@ type session struct {
 	out, stdin []byte
 	stdinEnd   bool
 	final      bool // out ends with the last frame
+
+	over chan struct{} // closed when run has ended
 }
 
 // attach connects a client to a process until its output has ended or the client is gone; free says that the session has begun.
@@ -56,6 +58,7 @@ func (c *container) attach(w *wire, r *request, free func()) error {
 
 // begin makes the session known to who interrupts it.
 func (x *session) begin() {
+	x.over = make(chan struct{})
 	x.srv.sessions.Join()
 	x.srv.mu.Lock()
 	x.srv.attached[x] = true
@@ -65,6 +68,7 @@ func (x *session) begin() {
 // run serves the session that has begun until it is over.
 func (x *session) run() {
 	defer x.srv.sessions.Leave()
+	defer close(x.over)
 	defer func() {
 		x.p.out.unsubscribe(x.sub)
 		x.w.close()

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -27,6 +28,8 @@ const (
 	quietLimit = 20 * time.Second
 	// checkLimit bounds a new program's look at the state.
 	checkLimit = 15 * time.Second
+	// lastOutputLimit bounds the wait for clients of ended processes. Meanwhile the output of all containers waits.
+	lastOutputLimit = 2 * time.Second
 )
 
 // Main is the supervisor's process: `skein supervisor` with args behind it. It must come before all else in the program.
@@ -111,6 +114,7 @@ func (s *server) interrupted(do func() error) error {
 	if !s.pumps.Stop(deadline, s.wakePumps) {
 		return fmt.Errorf("output or a log has been blocked for %v: %w", quietLimit, errdefs.ErrUnavailable)
 	}
+	s.awaitLastOutput()
 	defer s.sessions.Resume()
 	if !s.sessions.Stop(deadline, s.wakeSessions) {
 		return fmt.Errorf("attached clients have been busy for %v: %w", quietLimit, errdefs.ErrUnavailable)
@@ -119,6 +123,29 @@ func (s *server) interrupted(do func() error) error {
 		return err
 	}
 	return do()
+}
+
+// awaitLastOutput lets the clients of ended processes receive the rest of their output. Such a process is not handed over, and so neither
+// are they. One that does not read must not prevent the upgrade: it is cut off, and gets an error.
+func (s *server) awaitLastOutput() {
+	s.mu.Lock()
+	sessions := slices.Collect(maps.Keys(s.attached))
+	s.mu.Unlock()
+
+	limit := time.After(lastOutputLimit)
+	for _, x := range sessions {
+		select {
+		case <-x.p.out.done:
+		default:
+			continue
+		}
+
+		select {
+		case <-x.over:
+		case <-limit:
+			return
+		}
+	}
 }
 
 func (s *server) wakePumps() {
