@@ -39,24 +39,29 @@ type partReader struct {
 	stream
 	last *volumepb.Part
 	data []byte
+	// failure is final. Decoders read again after an error, but the Recv that next gave up may still run, and takes a part with it.
+	failure error
 }
 
-func (r *partReader) Read(p []byte) (n int, err error) {
+func (r *partReader) Read(p []byte) (int, error) {
 	for len(r.data) == 0 {
+		if r.failure != nil {
+			return 0, r.failure
+		}
 		if r.last.GetEnd() {
 			return 0, io.EOF
 		}
-		if r.last, err = next(r.ctx, r.stream); err != nil {
-			return 0, err
-		}
-		r.data = r.last.Data
+
+		r.last, r.failure = next(r.ctx, r.stream)
+		r.data = r.last.GetData()
 	}
-	n = copy(p, r.data)
+
+	n := copy(p, r.data)
 	r.data = r.data[n:]
 	return n, nil
 }
 
-// next returns the next part. A peer that stalls does not hold it past the end of ctx.
+// next returns the next part. A peer that stalls does not hold it past the end of ctx. After an error, the stream must not be read again.
 func next(ctx context.Context, from stream) (*volumepb.Part, error) {
 	var part *volumepb.Part
 	got := make(chan error, 1)
