@@ -123,6 +123,7 @@ func TestOneOffCommands(t *testing.T) {
 	}...)
 
 	s.restartDuringOneOff(t)
+	s.playOneOffs(t, oneOffCase{name: "the restart was announced", script: `cat cut`, want: "for the command to end"})
 
 	s.playOneOffs(t, oneOffCase{name: "stop and removal", script: `
 		run -- sh -c 'echo begun; sleep 999' >out 2>&1 &

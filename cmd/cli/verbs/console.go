@@ -132,9 +132,16 @@ func (c *jobConsole) attach(ctx context.Context, job, name string) error {
 	return nil
 }
 
+// noteDetached explains why no more output comes from a command that may still run.
 func (c *jobConsole) noteDetached(ctx context.Context, name string) {
-	if now, err := c.cli.Client().ContainerInspect(ctx, name, client.ContainerInspectOptions{}); err == nil && now.Container.State.Running {
+	now, err := c.cli.Client().ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+	isUnreachable := err != nil && ctx.Err() == nil && !errdefs.IsNotFound(err)
+
+	switch {
+	case err == nil && now.Container.State.Running:
 		fmt.Fprintf(c.cli.Err(), "\nDetached, and waiting for the command to end. Ctrl-C stops it; \"skein attach %s\" connects again.\n", name)
+	case isUnreachable && c.lost != nil:
+		fmt.Fprintln(c.cli.Err(), "\nThe command's node cannot be reached. Waiting for the command to end, without its output. Ctrl-C stops it.")
 	}
 }
 

@@ -209,7 +209,7 @@ func awaitTask(ctx context.Context, cli command.Cli, job string, reached func(sw
 		case err != nil:
 			return swarm.Task{}, err
 		case len(tasks) > 0 && tasks[0].DesiredState == swarm.TaskStateShutdown:
-			why = "the task was told to stop: its node is down or drained"
+			why = "the task was told to stop, and its node has not reported the end yet. If that node is lost, press Ctrl-C"
 		case len(tasks) > 0:
 			why = tasks[0].Status.Err
 		}
