@@ -34,14 +34,21 @@ func (d *Deployment) pullWithoutDockerfile(ctx context.Context, record project.R
 		}
 
 		if err := d.checkPull(ctx, b, record); err != nil {
-			return fmt.Errorf("%s%w. The image is not pulled instead: %w. Add the Dockerfile, or pass --no-build if the right image exists already",
-				d.stack.place("services", key, "build"), missing, err)
+			return fmt.Errorf("%s%w. The image is not pulled instead: %w. Add the Dockerfile, or %s if the right image exists already",
+				d.stack.place("services", key, "build"), missing, err, d.howToSkipBuilds())
 		}
 
 		delete(d.stack.builds, key)
 		d.stack.warn(d.stack.projectPath(b.Dockerfile)+" does not exist, so "+b.Tags[0]+" is pulled instead of built", "services", key, "build")
 	}
 	return nil
+}
+
+func (d *Deployment) howToSkipBuilds() string {
+	if d.ComposeFirst {
+		return "pass --no-build"
+	}
+	return `leave out --build ("skein deploy" has --no-build)`
 }
 
 // missingDockerfile returns an error only if the build needs a Dockerfile of this machine that does not exist. The builder reports all else.

@@ -49,7 +49,7 @@ func TestBuildOrPull(t *testing.T) {
 		{name: "no slash", services: "web: {image: app, build: .}", want: refused("no slash")},
 		{name: "never", services: "web: {image: acme/app, build: ., pull_policy: never}", want: refused("pull_policy is never")},
 		{name: "build", services: "web: {image: acme/app, build: ., pull_policy: build}", want: refused("pull_policy is build")},
-		{name: "--build", flag: true, want: refused("--build asks")},
+		{name: "--build", flag: true, want: append(refused("--build asks"), "leave out --build")},
 		{name: "a preview", preview: &preview.Preview{}, want: refused("preview")},
 		{name: "a sibling builds it", services: vendor + ", b: {image: 'acme/app:latest', build: {dockerfile: Own}}", want: refused("service b builds")},
 		{name: "built in the cluster", annotations: map[string]string{project.AnnotationClusterImage: "build"}, want: refused("its own")},

@@ -12,14 +12,18 @@ import (
 // This file warns of commands that compose-go cuts off at a shell operator. Docker's loader passes operators on as arguments.
 
 // cutCommand is a command or entrypoint of which only the beginning runs.
-type cutCommand struct{ service, key string }
+type cutCommand struct {
+	service, key    string
+	afterEntrypoint bool // it is the command of a service whose file sets an entrypoint
+}
 
 // findCutCommands takes the merged files, with their variables replaced.
 func findCutCommands(tree map[string]any) (found []cutCommand) {
 	for name, service := range sorted(object(tree["services"])) {
 		for _, key := range []string{"entrypoint", "command"} {
 			if text, isText := object(service)[key].(string); isText && leavesRest(text) {
-				found = append(found, cutCommand{name, key})
+				afterEntrypoint := key == "command" && object(service)["entrypoint"] != nil
+				found = append(found, cutCommand{service: name, key: key, afterEntrypoint: afterEntrypoint})
 			}
 		}
 	}
@@ -45,7 +49,11 @@ func (s *Source) warnOfCutCommands(ctx context.Context, stack *Stack) {
 		}
 
 		written, _ := object(services[cut.service])[cut.key].(string)
-		stack.warn("no shell runs this, so everything from the first unquoted & | ; < or > is dropped: "+adviseOnCut(written), "services", cut.service, cut.key)
+		advice := adviseOnCut(written)
+		if cut.afterEntrypoint {
+			advice += ". If the entrypoint does not run its arguments, put both into one such line as the entrypoint"
+		}
+		stack.warn("no shell runs this, so everything from the first unquoted & | ; < or > is dropped: "+advice, "services", cut.service, cut.key)
 	}
 }
 

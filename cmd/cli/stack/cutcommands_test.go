@@ -14,6 +14,7 @@ func TestWarningOfCutCommands(t *testing.T) {
 		{name: "and", keys: "command: a && b", want: `dropped: write [sh, -c, "a && b"]`},
 		{name: "pipe", keys: "command: a | b", want: "a.yml:4: services.web.command: warning"},
 		{name: "entrypoint", keys: "entrypoint: a; b", want: "a.yml:4: services.web.entrypoint: warning"},
+		{name: "after an entrypoint", keys: "entrypoint: [httpd]\n    command: -f >log", want: "put both into one such line"},
 		{name: "hook", keys: "command: a 2>log\n    x-skein: {hook: before}", want: `"a 2>log"`},
 		{name: "quotes", keys: `command: a "b" 'c\n' $$D >>log`, want: `[sh, -c, "a \"b\" 'c\\n' $$D >>log"]`},
 		{name: "variable", keys: "command: a $WORD && b", want: `dropped: write [sh, -c, "a $WORD && b"]`},
