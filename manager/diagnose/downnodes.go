@@ -51,10 +51,10 @@ func (c *cluster) summarizeDownNodes(found []Finding) (summaries []Finding) {
 			continue
 		}
 
-		summary := c.unavailable(n)
+		services := c.waitingServices(effects)
+		summary := c.unavailable(n, services...)
 		summary.Object = "node " + hostname(n)
 
-		services := c.waitingServices(effects)
 		if len(services) > 0 {
 			summary = summary.With("Services that wait for it: " + strings.Join(services, ", "))
 		}

@@ -59,9 +59,10 @@ func (s *service) startFailure(t api.Task) Finding {
 			return f
 		}
 		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return why.Node != "" && volume.BoundFolder(m) == why.Name }) {
-			fix := run("mkdir -p -- {}", why.Name).On(why.Node).WithNote("Create it on that node only, and only if no other node has its data. If it is on a disk that is not mounted, mount that instead.")
+			fix := run("mkdir -p -- {}", why.Name).On(why.Node).WithNote("Create it on that node only. If it is on a disk that is not mounted, mount that instead.")
+			fix = fix.WithNote("If another node has its data, create nothing, and give the service the constraint node.hostname==THAT-NODE.")
 			if why.Node != host { // That node may well have the folder.
-				return problem("bind-source", fix, "the folder %s, which a volume binds, does not exist on node %s, and belongs on node %s", why.Name, host, why.Node)
+				return problem("bind-source", fix, "the folder %s, which a volume binds, does not exist on node %s, and is expected on node %s", why.Name, host, why.Node)
 			}
 			return problem("bind-source", fix, "the folder %s, which a volume binds, does not exist on node %s", why.Name, why.Node)
 		}

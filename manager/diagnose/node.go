@@ -90,11 +90,11 @@ func switchOn(host string) Fix {
 	return Fix{}.WithNote("Switch %s on, or check its network and firewall.", host)
 }
 
-// unavailable explains a node that takes no tasks.
-func (c *cluster) unavailable(n swarm.Node) Finding {
+// unavailable explains a node that takes no tasks. services are those that the question is about, if any.
+func (c *cluster) unavailable(n swarm.Node, services ...string) Finding {
 	host := hostname(n)
 	if n.Status.State == swarm.NodeStateReady {
-		fix := c.withUnpinning(run("skein node update --availability active {}", c.ref(n)), n)
+		fix := c.withUnpinning(run("skein node update --availability active {}", c.ref(n)), n, services)
 		return advice("node-availability", fix, "node %s is %s and takes no new tasks", host, nodeState(n))
 	}
 	f, r := problem("node-down", restart(host), "node %s is %s (%s)", host, n.Status.State, n.Status.Message), c.report(n.ID)
@@ -122,7 +122,7 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 	}
 	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s.", shellquote.Word(c.ref(n)))
 	f.Fix = c.withRestores(f.Fix, n.ID)
-	f.Fix = c.withUnpinning(f.Fix, n)
+	f.Fix = c.withUnpinning(f.Fix, n, services)
 	return f.With(r.err.Error())
 }
 

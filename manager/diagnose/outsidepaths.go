@@ -22,8 +22,14 @@ const (
 func isOutsidePath(v volume.Volume) bool { return v.Kind == volume.Bind && !v.Folder }
 
 // withUnpinning adds to the fix for a node that takes no tasks the ways out of the first such path that holds one there.
-func (c *cluster) withUnpinning(fix Fix, n swarm.Node) Fix {
-	holdsTask := func(cp volume.Copy) bool { return cp.NodeID == n.ID && cp.Bound }
+// If services are named, only their paths count: the command would otherwise part another app from its data.
+func (c *cluster) withUnpinning(fix Fix, n swarm.Node, services []string) Fix {
+	isNamed := func(user string) bool { return slices.Contains(services, user) }
+	holdsTask := func(cp volume.Copy) bool {
+		isRelevant := len(services) == 0 || slices.ContainsFunc(cp.Users, isNamed)
+		return cp.NodeID == n.ID && cp.Bound && isRelevant
+	}
+
 	for _, v := range c.volumes() {
 		if isOutsidePath(v) && slices.ContainsFunc(v.Copies, holdsTask) {
 			forget := volume.AdviceToForget(v.Name, c.ref(n), n.Status.State != swarm.NodeStateReady)

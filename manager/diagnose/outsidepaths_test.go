@@ -45,3 +45,30 @@ func TestMissingPathWithDataElsewhere(t *testing.T) {
 		})
 	}
 }
+
+func TestUnpinningNamesOnlyOwnPaths(t *testing.T) {
+	node := swarm.Node{ID: "a"}
+	pathOf := func(user string) volume.Volume {
+		copies := []volume.Copy{{NodeID: node.ID, Bound: true, Users: []string{user}}}
+		return volume.Volume{Name: "/srv/" + user, Kind: volume.Bind, Copies: copies}
+	}
+	c := &cluster{volumes: func() []volume.Volume { return []volume.Volume{pathOf("blog"), pathOf("shop")} }}
+
+	for _, test := range []struct {
+		name     string
+		services []string
+		want     string // the first word of the note
+	}{
+		{name: "the whole node", want: "/srv/blog"},
+		{name: "one service", services: []string{"shop"}, want: "/srv/shop"},
+		{name: "a service without a path", services: []string{"wiki"}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			note := c.withUnpinning(Fix{}, node, test.services).Note
+
+			if path, _, _ := strings.Cut(note, " "); path != test.want {
+				t.Errorf("got %q, want advice on %q", note, test.want)
+			}
+		})
+	}
+}

@@ -103,7 +103,7 @@ func (s *service) noNode(eligible []swarm.Node) Finding {
 		eligible = s.nodes
 	}
 	if away := where(eligible, func(n swarm.Node) bool { return !available(n) }); len(away) > 0 {
-		f := s.unavailable(away[0])
+		f := s.unavailable(away[0], s.Spec.Name)
 		f.Severity, f.Cause = checkup.Problem, "no other node can take the task, and "+f.Cause
 		return f
 	}

@@ -259,7 +259,7 @@ func (s *service) explain(t api.Task, count int) Finding {
 		fix := run("skein unpause {}", orZero(t.Status.ContainerStatus).ContainerID).WithNote("A pause for a backup ends by itself; ending it early fails the backup.")
 		return problem("paused", fix.On(s.hostOf(t.NodeID)), "%s is paused, so it answers nothing", s.taskName(t))
 	case t.Status.State == swarm.TaskStateRunning:
-		return s.unavailable(s.byID[t.NodeID])
+		return s.unavailable(s.byID[t.NodeID], s.Spec.Name)
 	case why == reason.RouteUnreachable:
 		return s.unreachable(t)
 	case interrupted(t):
