@@ -47,7 +47,7 @@ func (p *planner) warnOfMovedTags(context.Context) error {
 
 			risk := "A new version may convert the data in its volume, and a rollback does not undo that"
 			if !writesData {
-				risk = "It has no volume, so a rollback to the older image would start it empty"
+				risk = "It has no volume, so an older image would start it empty, in this deploy or in a rollback"
 			}
 			text := fmt.Sprintf("service %s restarts only because the tag %s now points to another image. %s. To keep the deployed image, %s", name, tag, risk, toKeep)
 			notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: writesData})
