@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/moby/api/types/network"
@@ -23,6 +24,9 @@ const (
 	watchPause   = time.Second      // between looks at a young task
 	watchYoung   = 10 * time.Second // after that the pause is a third of the task's age
 	watchAtLeast = 5 * time.Minute  // the first look after this age is the last
+
+	// pausePerWatchedTask bounds what workers cost, which never listen: together, a node's older tasks get four looks a second.
+	pausePerWatchedTask = 250 * time.Millisecond
 )
 
 // listenerIndex has the findings for all tasks of this node. Its zero value is ready.
@@ -30,6 +34,8 @@ type listenerIndex struct {
 	mu      sync.Mutex
 	tasks   task.Listeners
 	changed broadcast
+
+	watched atomic.Int64 // tasks in pollListeners
 }
 
 // Listeners implements task.ListenerSource.
@@ -158,6 +164,9 @@ func (t *controller) watchListeners(ctx context.Context, c Container) (stop func
 }
 
 func (t *controller) pollListeners(ctx context.Context, c Container, declared map[uint32]bool) {
+	t.listeners.watched.Add(1)
+	defer t.listeners.watched.Add(-1)
+
 	for {
 		r, removed, _ := c.Watch()
 		if removed || !r.State.Active() {
@@ -176,14 +185,23 @@ func (t *controller) pollListeners(ctx context.Context, c Container, declared ma
 		}
 
 		isMissing := func(port uint32) bool { return declared[port] && !slices.Contains(open, port) }
-		pause := watchPause
+		pause := pauseBetweenLooks(age, len(declared) > 0, t.listeners.watched.Load())
 		if age < api.MaxPortHold && slices.ContainsFunc(t.a.ServiceListens, isMissing) {
 			pause = readyPollMax // connections may be waiting for this
-		} else if age >= watchYoung {
-			pause = age / 3
 		}
 		if backoff.Sleep(ctx, pause) != nil {
 			return
 		}
 	}
+}
+
+// pauseBetweenLooks takes the number of tasks that the node watches. Only tasks that declare no port make way for those.
+func pauseBetweenLooks(age time.Duration, declaresPorts bool, watched int64) time.Duration {
+	switch {
+	case age < watchYoung:
+		return watchPause
+	case declaresPorts:
+		return age / 3
+	}
+	return max(age/3, time.Duration(watched)*pausePerWatchedTask)
 }
