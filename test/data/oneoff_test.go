@@ -140,6 +140,9 @@ func TestOneOffCommands(t *testing.T) {
 
 // restartDuringOneOff cuts a command's stream by a restart of its node's daemon.
 func (s *site) restartDuringOneOff(t *testing.T) {
+	// A test's cluster has no grace period, so a restart of four seconds would count as a lost node and stop the command.
+	s.do(manager, "", "cluster", "set", "node.down-grace=5m")
+
 	s.playOneOffs(t, oneOffCase{name: "before a restart", script: `
 		{ run -- sh -c 'echo begun; until psql -c "table back"; do sleep 1; done' || echo "exit code $?"; } >cut 2>&1 &
 		await grep -q begun cut`})
