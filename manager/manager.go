@@ -49,6 +49,9 @@ import (
 
 // Config of a Manager. All but Join, Disconnect and Logger are required.
 type Config struct {
+	// FollowedGeneration returns the generation of the cluster that this node's agent follows. It may be nil.
+	FollowedGeneration func() uint64
+
 	// NodeID and ClusterID are those of this node's certificate.
 	NodeID, ClusterID string
 	// StateDir holds the Raft log and snapshots, in its directory "raft".
@@ -251,6 +254,9 @@ func (m *Manager) open() (*consensus.Node, error) {
 	}
 	if m.cfg.Keys != nil {
 		conf.Cipher = m.cfg.Keys
+	}
+	if m.cfg.FollowedGeneration != nil {
+		conf.FirstTerm = m.cfg.FollowedGeneration() // A recovered group's terms begin there.
 	}
 	node, err := consensus.Open(conf)
 	if err != nil {

@@ -197,6 +197,9 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 		Conditions: m.node.Conditions,
 		Fatal:      m.endManager,
 		Logger:     n.log,
+
+		// The agent is built after the manager, but before that opens its log.
+		FollowedGeneration: func() uint64 { return n.agent.Generation() },
 	}
 }
 
