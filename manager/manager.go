@@ -49,9 +49,6 @@ import (
 
 // Config of a Manager. All but Join, Disconnect and Logger are required.
 type Config struct {
-	// FollowedGeneration returns the generation of the cluster that this node's agent follows. It may be nil.
-	FollowedGeneration func() uint64
-
 	// NodeID and ClusterID are those of this node's certificate.
 	NodeID, ClusterID string
 	// StateDir holds the Raft log and snapshots, in its directory "raft".
@@ -72,6 +69,8 @@ type Config struct {
 	Join []string
 	// Known returns further addresses of managers, as heard lately; may be nil.
 	Known func() []string
+	// FollowedGeneration returns the generation of the cluster that this node's agent follows; may be nil.
+	FollowedGeneration func() uint64
 	// Keys encrypts what is on disk, and is locked and unlocked as the cluster says; nil: everything is plain.
 	Keys *keyring.Keyring
 	// Reserve is the free space in bytes below which no writes are taken; 0: the default.

@@ -245,7 +245,7 @@ func (n *Node) setFirstTerm() error {
 	if err != nil || hasState {
 		return err
 	}
-	return n.logs.SetUint64([]byte("CurrentTerm"), n.cfg.FirstTerm)
+	return n.logs.SetUint64([]byte(currentTermKey), n.cfg.FirstTerm)
 }
 
 // Close leaves the group for now: the node stays a member. It waits for everything it started.
