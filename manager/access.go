@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"skein/manager/api"
@@ -102,10 +103,26 @@ func (m *Manager) admitRaft(id api.NodeIdentity, incoming bool) error {
 	leader, _, _ := m.Leader()
 	s := m.standing(id.NodeID)
 	former := s.former || s.returns && !m.isMember(id.NodeID) && (leader != "" && leader != id.NodeID || len(m.Managers()) == 1)
+	if s.blank {
+		former = m.isOutsideRecoveredCluster(id.NodeID)
+	}
 	if former && incoming {
 		return errkind.Denied("raft stream of node %q: its log is of the time before the cluster was recovered: it must come back as a worker first", id.NodeID)
 	}
 	return m.mayStream(id, !former && leader != "" && leader != id.NodeID && !m.isMember(id.NodeID))
+}
+
+// isOutsideRecoveredCluster asks this node's agent what an empty store cannot say. A manager that returns after a recovery starts with an
+// empty log, at the address where the former leader still calls it. That leader's entries would outlast the recovered group's snapshot,
+// and keep this manager from ever catching up. A newer manager that the agent has not heard of yet is let in at a later try.
+func (m *Manager) isOutsideRecoveredCluster(nodeID string) bool {
+	if m.cfg.Followed == nil {
+		return false
+	}
+
+	generation, managers := m.cfg.Followed()
+	isListed := slices.ContainsFunc(managers, func(p *api.ManagerPeer) bool { return p.NodeId == nodeID })
+	return generation > 0 && !isListed
 }
 
 // mayStream decides. outsider says that this manager hears from a leader, another node, and the node is not in the group.

@@ -69,6 +69,38 @@ func TestRaftStreamsFollowTheStore(t *testing.T) {
 	check("in the group", id("gone", api.RoleManager, "cluster"), false)
 }
 
+func TestEmptyStoreAdmitsNoFormerManager(t *testing.T) {
+	tests := []struct {
+		name       string
+		generation uint64
+		listed     []*api.ManagerPeer
+		hasState   bool
+		want       bool
+	}{
+		{name: "never recovered, and the agent knows nobody yet", want: true},
+		{name: "never recovered, and the agent knows another manager", listed: []*api.ManagerPeer{{NodeId: "other"}}, want: true},
+		{name: "a manager of the recovered cluster", generation: 7, listed: []*api.ManagerPeer{{NodeId: "other"}, {NodeId: "caller"}}, want: true},
+		{name: "the former leader", generation: 7, listed: []*api.ManagerPeer{{NodeId: "other"}}, want: false},
+		{name: "recovered, and the agent knows nobody yet", generation: 7, want: false},
+		{name: "a store with state outranks the agent", generation: 7, listed: []*api.ManagerPeer{{NodeId: "other"}}, hasState: true, want: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			st, _ := storetest.New()
+			if test.hasState {
+				put(t, st, cluster(), node("caller", api.RoleManager))
+			}
+			followed := func() (uint64, []*api.ManagerPeer) { return test.generation, test.listed }
+			m := &Manager{cfg: Config{ClusterID: "cluster", Followed: followed}, store: st}
+
+			err := m.admitRaft(as("caller", api.RoleManager), true)
+			if admitted := err == nil; admitted != test.want {
+				t.Errorf("admitted: %v, want %v (%v)", admitted, test.want, err)
+			}
+		})
+	}
+}
+
 func as(id, role string) api.NodeIdentity {
 	return api.NodeIdentity{NodeID: id, Role: role, ClusterID: "cluster"}
 }

@@ -69,8 +69,8 @@ type Config struct {
 	Join []string
 	// Known returns further addresses of managers, as heard lately; may be nil.
 	Known func() []string
-	// FollowedGeneration returns the generation of the cluster that this node's agent follows; may be nil.
-	FollowedGeneration func() uint64
+	// Followed returns the generation and the managers of the cluster that this node's agent follows; may be nil.
+	Followed func() (generation uint64, managers []*api.ManagerPeer)
 	// Keys encrypts what is on disk, and is locked and unlocked as the cluster says; nil: everything is plain.
 	Keys *keyring.Keyring
 	// Reserve is the free space in bytes below which no writes are taken; 0: the default.
@@ -253,9 +253,6 @@ func (m *Manager) open() (*consensus.Node, error) {
 	}
 	if m.cfg.Keys != nil {
 		conf.Cipher = m.cfg.Keys
-	}
-	if m.cfg.FollowedGeneration != nil {
-		conf.FirstTerm = m.cfg.FollowedGeneration() // A recovered group's terms begin there.
 	}
 	node, err := consensus.Open(conf)
 	if err != nil {

@@ -108,7 +108,7 @@ func (a AtRest) replay(st *store.Store, e *Extent) error {
 	if err != nil {
 		return fmt.Errorf("read raft log %s: %w", path, err)
 	}
-	if term, err := logs.GetUint64([]byte(currentTermKey)); err == nil {
+	if term, err := logs.GetUint64([]byte("CurrentTerm")); err == nil {
 		e.Term = max(e.Term, term)
 	}
 	for i := e.Last + 1; i <= last; i++ {
@@ -172,7 +172,7 @@ func (a AtRest) Found(st *store.Store, index, term uint64, nodeID, advertise str
 	if err != nil {
 		return err
 	}
-	err = logs.SetUint64([]byte(currentTermKey), term)
+	err = logs.SetUint64([]byte("CurrentTerm"), term)
 	if err = errors.Join(err, logs.Close()); err != nil {
 		return err
 	}

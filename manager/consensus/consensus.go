@@ -53,10 +53,6 @@ type Config struct {
 	// Cipher encrypts entries and snapshots on the disk; nil: they are plain. What is there is read in either case.
 	Cipher Cipher
 
-	// FirstTerm is the term of a new log. It makes Raft refuse the leader of the group that a recovery has replaced, whose entries
-	// would outlast the recovered group's snapshot, and keep this manager from ever catching up.
-	FirstTerm uint64
-
 	// Conditions are those of this node; nil: it never has any.
 	Conditions Conditions
 	// AskLogHealth returns the LogHealth of another manager; nil: this one never steps down for its disk.
@@ -193,9 +189,6 @@ func (n *Node) start() error {
 		return fmt.Errorf("open raft snapshots in %s: %w", n.cfg.Dir, err)
 	}
 	n.snaps = &snapshots{files: files, cipher: n.cfg.Cipher, writer: n.snapshotFiles}
-	if err := n.setFirstTerm(); err != nil {
-		return fmt.Errorf("open raft log: %w", err)
-	}
 	cache, err := raft.NewLogCache(512, n.logs)
 	if err != nil {
 		return fmt.Errorf("open raft log: %w", err)
@@ -233,19 +226,6 @@ func (n *Node) start() error {
 	n.endReviews = cancel
 	n.wg.Go(func() { n.stepDownLoop(ctx) })
 	return nil
-}
-
-// setFirstTerm leaves a log alone that has ever had a term or a snapshot.
-func (n *Node) setFirstTerm() error {
-	if n.cfg.FirstTerm == 0 {
-		return nil
-	}
-
-	hasState, err := raft.HasExistingState(n.logs, n.logs, n.snaps)
-	if err != nil || hasState {
-		return err
-	}
-	return n.logs.SetUint64([]byte(currentTermKey), n.cfg.FirstTerm)
 }
 
 // Close leaves the group for now: the node stays a member. It waits for everything it started.

@@ -94,7 +94,7 @@ type gatedTerms struct {
 
 // SetUint64 implements raft.StableStore.
 func (s gatedTerms) SetUint64(key []byte, value uint64) error {
-	if string(key) == currentTermKey {
+	if string(key) == "CurrentTerm" {
 		s.gate.enterTerm(value)
 	}
 	return s.StableStore.SetUint64(key, value)

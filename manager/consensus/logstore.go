@@ -18,9 +18,6 @@ import (
 // damageAdvice is what to do about a log that cannot be read.
 const damageAdvice = "on another manager demote or remove this node (docker node rm --force), then leave and join again here: a manager that comes back under its name with an empty log could undo what it had agreed to"
 
-// currentTermKey is where Raft keeps its term in the vote store. The library does not export it.
-const currentTermKey = "CurrentTerm"
-
 // logStore is raft's log and vote store on one file. What it adds to the library's: every entry is sealed with a checksum, and a write
 // that failed, or an entry that does not read back, ends the process: raft itself would only log it and go on.
 type logStore struct {

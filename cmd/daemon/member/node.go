@@ -195,12 +195,15 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 		Reserve: m.cfg.Reserve, ResticDir: m.cfg.ResticDir, Keys: m.keys, Certificate: n.id.Certificate, ACME: acme,
 		Events:     m.cfg.Events,
 		Conditions: m.node.Conditions,
+		Followed:   n.followedCluster,
 		Fatal:      m.endManager,
 		Logger:     n.log,
-
-		// The agent is built after the manager, but before that opens its log.
-		FollowedGeneration: func() uint64 { return n.agent.Generation() },
 	}
+}
+
+// followedCluster needs the agent, which is built after the manager but before that runs.
+func (n *clusterNode) followedCluster() (generation uint64, managers []*api.ManagerPeer) {
+	return n.agent.Generation(), n.agent.Managers()
 }
 
 func (n *clusterNode) dialManager(addr string) (*grpc.ClientConn, error) {
