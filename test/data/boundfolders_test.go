@@ -58,6 +58,7 @@ func TestBoundFoldersFromFeatureLevel11(t *testing.T) {
 
 func upgradeBoundFolders(s *site) {
 	t := s.t
+	s.allowSlowRestarts()
 	s.deployBoundFoldersOnWorker()
 
 	s.Binary = lab.Binary(t)

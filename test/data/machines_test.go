@@ -70,6 +70,13 @@ func (s *site) install(binary string, nodes ...*dev.Node) {
 	s.awaitNodes()
 }
 
+// allowSlowRestarts stands in for the grace period of "skein upgrade". A test's cluster has none, so a daemon that takes three seconds to
+// restart would lose its tasks. The period is short enough for a test to wait for a failover afterwards.
+func (s *site) allowSlowRestarts() {
+	s.t.Helper()
+	s.do(manager, "", "cluster", "set", "node.down-grace=20s")
+}
+
 // writeExecutable keeps other tests from forking meanwhile. Their child would inherit the open file, and running that would fail with
 // "text file busy".
 func writeExecutable(path string, content []byte) error {

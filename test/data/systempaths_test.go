@@ -46,6 +46,7 @@ var stayingServices = []string{"certs", "dns", "bound"}
 func TestSystemPaths(t *testing.T) {
 	t.Parallel()
 	s := newSiteOfBinary(t, releaseOfLevel12.binary(t), "sp", 2)
+	s.allowSlowRestarts()
 	s.deploySystemPathsOnWorker()
 	first := s.nodeOfReplica("dns")
 
