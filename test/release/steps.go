@@ -91,7 +91,7 @@ func releaseSteps(o options) []step {
 	prepare := step{
 		name:    "prepare",
 		about:   "installs the tests' tools and builds the former releases, so that no later step compiles beside a cluster",
-		command: ". test/setup base kernel machines netplan swarm postgresql apps real-apps python plugins registry balancers replicated uploads browser vite docker-peer places last-release " + strings.Join(formerReleases(), " "),
+		command: ". test/setup base kernel machines netplan swarm postgresql apps real-apps python plugins registry balancers replicated uploads redis traefik browser vite docker-peer places last-release " + strings.Join(formerReleases(), " "),
 	}
 	suites := step{
 		name:    "suites",
