@@ -247,13 +247,15 @@ func clusterSteps(o options) []step {
 		isSeeded: true,
 	}
 
-	steps := []step{{
+	// This runs alone too. A manager gets two seconds to list tens of thousands of configs, and ten to rejoin.
+	power := step{
 		name:     "power",
 		about:    "power cuts of all managers, and damaged files",
 		command:  soakSeeds(seeds.Power, o, powerCommand),
 		isSeeded: true,
-	}}
+	}
 
+	var steps []step
 	var binaries []string
 	for _, commit := range formerReleases() {
 		binaries = append(binaries, formerBinary(commit))
@@ -299,7 +301,7 @@ func clusterSteps(o options) []step {
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestZeroDowntime$' -all-scenarios",
 		evidence: goTests("TestZeroDowntime"),
 	})
-	return append([]step{chaos}, inLane(laneClusters, steps)...)
+	return append([]step{chaos, power}, inLane(laneClusters, steps)...)
 }
 
 // packagingInputs decide what a machine gets beside the binary. The .deb's own checksum will not do: it changes with each page of the manual.
