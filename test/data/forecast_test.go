@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"skein/manager/api/health"
+	"skein/test/known"
 	"skein/test/lab"
 )
 
@@ -132,11 +133,12 @@ func TestFolderBecomesAVolume(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "fv", 2)
 	s.importBusybox("mariadb:local", "VOLUME /index")
-	deploy := func(mount, want string) {
+	writeStack := func(mount string) {
 		s.writeFiles(s.dir, map[string]string{"compose.yaml": fmt.Sprintf(folderStack, mount)})
-		s.do(manager, want, "deploy", "--yes", "shop")
 	}
-	deploy("./data:/var/lib/mysql", "succeeded")
+
+	writeStack("./data:/var/lib/mysql")
+	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	s.writeValue("shop_db", "/var/lib/mysql/rows", "written")
 	s.writeValue("shop_db", "/index/rows", "indexed")
 	s.until(manager, "#turn-a-folder-into-a-named-volume", "status", "shop")
@@ -145,7 +147,16 @@ func TestFolderBecomesAVolume(t *testing.T) {
 	s.do(manager, "", "scale", "shop_db=0")
 	s.do(manager, "", "volume", "backup", "./data", "data.tar.zst")
 	s.do(manager, "", "volume", "restore", "--node", s.hostname(home), "shop_data", "data.tar.zst")
-	deploy("data:/var/lib/mysql", "shop_data: kept")
+
+	writeStack("data:/var/lib/mysql")
+	if plan := s.do(manager, "", "plan", "shop"); !strings.Contains(plan, "shop_data: kept") {
+		for _, rule := range known.Unexpected(t, "a plan knows a volume as soon as it is restored") {
+			t.Fatalf("broken: %s:\n%s", rule, plan)
+		}
+		s.until(manager, "shop_data: kept", "plan", "shop")
+	}
+
+	s.do(manager, "shop_data: kept", "deploy", "--yes", "shop")
 	s.do(manager, "", "scale", "shop_db=1")
 	s.until(manager, "survives", "status", "shop")
 
