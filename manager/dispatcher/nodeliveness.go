@@ -126,10 +126,7 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 		}
 		n.acked[a.Table] = a
 	}
-	s.holds = make(map[string]uint64, len(h.Tables))
-	for _, t := range h.Tables {
-		s.holds[t.Table] = t.Digest
-	}
+	s.holds = heldTables(h)
 	d.writer.node(n.id, h)
 	n.fitness.reported = ownConditions(h.Conditions)
 	if d.statusIsOutdated(n) {

@@ -422,13 +422,28 @@ func (d *Dispatcher) greet(tx store.ReadTx, n *node) {
 	}
 	o.send(false)
 	d.subscribe(n)
-	for id := range n.acked {
-		if !s.tables[id] { // needed before, when another leader sent it
+
+	// Nobody updates a table that the node no longer needs. It would go on naming old keys and addresses of other nodes.
+	for id := range s.holds {
+		if !s.tables[id] {
 			s.push(tableMessage(&api.TableUpdate{Table: id, Gone: true}), 0)
 			delete(n.acked, id)
 		}
 	}
 	s.holds = nil
+}
+
+// heldTables returns the tables that a node has, with their digests, or 0 where it names none. Acknowledgements alone would not do: a
+// node that has just booted holds tables which its kernel does not have yet.
+func heldTables(h *api.Hello) map[string]uint64 {
+	held := make(map[string]uint64, len(h.Tables))
+	for _, ack := range h.Acks {
+		held[ack.Table] = 0
+	}
+	for _, t := range h.Tables {
+		held[t.Table] = t.Digest
+	}
+	return held
 }
 
 // sayWelcome tells an agent who its node is.

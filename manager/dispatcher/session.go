@@ -48,7 +48,7 @@ type session struct {
 	templates map[*template]int // what the agent holds, and of how many tasks sent
 	deps      map[string]int    // secrets and configs that the agent holds: how many of the templates need each
 	tables    map[string]bool   // tables this agent holds in their newest version
-	holds     map[string]uint64 // digests of the tables that it held at its beginning
+	holds     map[string]uint64 // the tables that it held at its beginning: see heldTables
 
 	reportsListeners bool // older agents do not
 }
@@ -187,9 +187,10 @@ func (d *Dispatcher) receive(ctx context.Context, stream sessionStream, s *sessi
 	if hello == nil {
 		return errkind.Invalid("node %s: the first message of a session must be a hello", s.node)
 	}
-	if len(hello.DescriptionJson) > api.MaxSpecBytes || len(hello.Acks) > maxHelloAcks {
-		return errkind.Invalid("node %s: hello is too large: description %d bytes (at most %d), %d acks (at most %d)",
-			s.node, len(hello.DescriptionJson), api.MaxSpecBytes, len(hello.Acks), maxHelloAcks)
+	tables := max(len(hello.Acks), len(hello.Tables))
+	if len(hello.DescriptionJson) > api.MaxSpecBytes || tables > maxHelloAcks {
+		return errkind.Invalid("node %s: hello is too large: description %d bytes (at most %d), %d tables (at most %d)",
+			s.node, len(hello.DescriptionJson), api.MaxSpecBytes, tables, maxHelloAcks)
 	}
 	if err := d.takeBack(ctx, s, hello); err != nil {
 		return err

@@ -62,6 +62,7 @@ type testAgent struct {
 	done   chan struct{}
 	conns  []net.Conn
 	addrs  func() []string
+	crypt  *api.NodeCrypt // may change only while the daemon is halted
 	cut    bool
 }
 
@@ -209,7 +210,8 @@ func (a *testAgent) boot() {
 	a.a, err = agent.New(agent.Config{
 		NodeID: a.id, Hostname: strings.TrimLeft(a.id, "0"), RPCAddr: strings.TrimLeft(a.id, "0"), UnderlayAddr: "192.0.2.1", StateDir: a.dir,
 		Seeds: []string{"m1", "m2", "m3"}, Executor: a.exec, Network: a.net, Addrs: a.addrs,
-		Dial: func(ctx context.Context, addr string) (*grpc.ClientConn, error) { return a.c.dial(addr, a) },
+		Crypt: func() *api.NodeCrypt { return a.crypt },
+		Dial:  func(ctx context.Context, addr string) (*grpc.ClientConn, error) { return a.c.dial(addr, a) },
 	})
 	if err != nil {
 		a.c.t.Fatal(err)
