@@ -98,6 +98,14 @@ func (a *Agent) Generation() uint64 {
 	return a.known.welcome.GetGeneration()
 }
 
+// Followed returns the generation that this node follows, and its managers. A recovered cluster's welcome comes before its list of
+// managers, and in between there are none.
+func (a *Agent) Followed() (generation uint64, managers []*api.ManagerPeer) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.known.followed()
+}
+
 // checkCaller refuses the call of a stranger, or of a manager of the past.
 func (a *Agent) checkCaller(generation uint64, proof []byte) error {
 	if !a.proves(generation, proof) {

@@ -15,6 +15,7 @@ import (
 type knowledge struct {
 	welcome     *api.Welcome
 	managers    []*api.ManagerPeer
+	listedIn    uint64 // the generation whose leader sent managers
 	sequence    uint64
 	assignments map[string]*api.Assignment // each complete
 	networks    map[string]*api.NetworkRecord
@@ -69,6 +70,7 @@ func (k *knowledge) merge(m *api.ManagerMessage) error {
 		k.welcome = x.Welcome
 	case *api.ManagerMessage_Managers:
 		k.managers = x.Managers.Managers
+		k.listedIn = k.welcome.GetGeneration()
 	case *api.ManagerMessage_Assignments:
 		return k.mergeAssignments(x.Assignments)
 	case *api.ManagerMessage_Dependencies:
@@ -321,6 +323,14 @@ func (k *knowledge) withSelf(t Table) Table {
 	return t
 }
 
+func (k *knowledge) followed() (generation uint64, managers []*api.ManagerPeer) {
+	generation = k.welcome.GetGeneration()
+	if k.listedIn != generation {
+		return generation, nil
+	}
+	return generation, k.managers
+}
+
 func (k *knowledge) assigned() ([]*api.Assignment, []*api.NetworkRecord) {
 	return slices.Collect(maps.Values(k.assignments)), slices.Collect(maps.Values(k.networks))
 }
@@ -334,6 +344,9 @@ func (k *knowledge) frames() []frame {
 	}
 	if len(k.managers) > 0 {
 		say(&api.ManagerMessage{Kind: &api.ManagerMessage_Managers{Managers: &api.ManagerList{Managers: k.managers}}})
+	}
+	if len(k.managers) > 0 && k.listedIn != k.welcome.GetGeneration() {
+		slices.Reverse(out) // A list that follows the welcome counts as one of its generation.
 	}
 	set, networks := k.assigned()
 	full := &api.AssignmentUpdate{Sequence: k.sequence, Full: true, Networks: networks}

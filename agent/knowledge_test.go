@@ -241,3 +241,46 @@ func TestRemovedNetworksAreForgotten(t *testing.T) {
 		t.Errorf("the node knows the networks %v", networks)
 	}
 }
+
+func TestManagersAreFollowedOnlyInTheirGeneration(t *testing.T) {
+	welcome := func(generation uint64) *api.ManagerMessage {
+		return &api.ManagerMessage{Kind: &api.ManagerMessage_Welcome{Welcome: &api.Welcome{Generation: generation}}}
+	}
+	list := &api.ManagerMessage{Kind: &api.ManagerMessage_Managers{Managers: &api.ManagerList{Managers: []*api.ManagerPeer{{NodeId: "m"}}}}}
+
+	tests := []struct {
+		name     string
+		heard    []*api.ManagerMessage
+		managers int
+	}{
+		{name: "never recovered", heard: []*api.ManagerMessage{welcome(0), list}, managers: 1},
+		{name: "another session of the same generation", heard: []*api.ManagerMessage{welcome(7), list, welcome(7)}, managers: 1},
+		{name: "welcomed by a recovered cluster", heard: []*api.ManagerMessage{welcome(0), list, welcome(7)}},
+		{name: "welcomed after a second recovery", heard: []*api.ManagerMessage{welcome(7), list, welcome(8)}},
+		{name: "the recovered cluster's list", heard: []*api.ManagerMessage{welcome(0), list, welcome(7), list}, managers: 1},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			live, restarted := newKnowledge(), newKnowledge()
+			for _, m := range test.heard {
+				if err := live.merge(m); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, f := range live.frames() {
+				if err := restarted.merge(f.msg.(*api.ManagerMessage)); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			for when, k := range map[string]*knowledge{"live": live, "from a compacted journal": restarted} {
+				if _, managers := k.followed(); len(managers) != test.managers {
+					t.Errorf("%s: it follows %v, want %d managers", when, managers, test.managers)
+				}
+				if len(k.managers) != 1 {
+					t.Errorf("%s: it has lost the addresses to call", when)
+				}
+			}
+		})
+	}
+}

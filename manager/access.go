@@ -91,38 +91,61 @@ func (m *Manager) roleNow(id api.NodeIdentity) (role string, certain bool, err e
 	return "", false, reason.NoLeader.Mark(err)
 }
 
-// admitRaft decides whether a node may exchange Raft streams with us. Its certificate must say manager, and the store must not say
-// otherwise; one that was demoted takes part until the leader has taken it out of the group. Only a manager that hears from a leader can say
-// so: one that does not, because it was away, may know an old role of the very leader that would bring it up to date. A manager of which the store says nothing is let in unless it was removed: we may lag behind the entry that added it, and it
-// may be the very leader that would send us that entry.
+// admitRaft decides whether a node may exchange Raft streams with us. Its certificate must say manager, and it must not have been removed.
 //
-// A manager of an earlier generation is never let in, leader or not: it would bring back what the recovered cluster does not have.
-// One that the recovered state does not know is of that time, too, where the group can say so: it hears
-// from a leader, or has one member.
+// Beyond that, the store's word counts last. A manager that has just started has only its last snapshot, until a leader brings it up to
+// date, and that snapshot may have an old role of this very leader. So whoever is known to be in the group is let in, candidates too:
+// after a power cut nobody leads.
+//
+// Of the others, a manager of an earlier generation is never let in: it would bring back what the recovered cluster does not have.
+// A worker is refused only by a manager that hears from a leader.
 func (m *Manager) admitRaft(id api.NodeIdentity, incoming bool) error {
-	leader, _, _ := m.Leader()
-	s := m.standing(id.NodeID)
-	former := s.former || s.returns && !m.isMember(id.NodeID) && (leader != "" && leader != id.NodeID || len(m.Managers()) == 1)
-	if s.blank {
-		former = m.isOutsideRecoveredCluster(id.NodeID)
+	if m.isMember(id.NodeID) || m.isListedByAgent(id.NodeID) {
+		return m.mayStream(id, false)
 	}
-	if former && incoming {
+
+	leader, _, _ := m.Leader()
+	isLedByAnother := leader != "" && leader != id.NodeID
+	isFormer := m.isOfEarlierGeneration(id.NodeID, isLedByAnother)
+	if isFormer && incoming {
 		return errkind.Denied("raft stream of node %q: its log is of the time before the cluster was recovered: it must come back as a worker first", id.NodeID)
 	}
-	return m.mayStream(id, !former && leader != "" && leader != id.NodeID && !m.isMember(id.NodeID))
+	return m.mayStream(id, isLedByAnother && !isFormer)
 }
 
-// isOutsideRecoveredCluster asks this node's agent what an empty store cannot say. A manager that returns after a recovery starts with an
-// empty log, at the address where the former leader still calls it. That leader's entries would outlast the recovered group's snapshot,
-// and keep this manager from ever catching up. A newer manager that the agent has not heard of yet is let in at a later try.
-func (m *Manager) isOutsideRecoveredCluster(nodeID string) bool {
-	if m.cfg.Followed == nil {
+// isListedByAgent reports whether this node's agent has heard of a manager from a leader. That may be newer than this manager's log.
+// A list of another generation than the store's says nothing about this group.
+func (m *Manager) isListedByAgent(nodeID string) bool {
+	generation, managers := m.followed()
+	if !m.standing(nodeID).blank && generation != m.Generation() {
 		return false
 	}
+	return slices.ContainsFunc(managers, func(p *api.ManagerPeer) bool { return p.NodeId == nodeID })
+}
 
-	generation, managers := m.cfg.Followed()
-	isListed := slices.ContainsFunc(managers, func(p *api.ManagerPeer) bool { return p.NodeId == nodeID })
-	return generation > 0 && !isListed
+// isOfEarlierGeneration judges a node that is not known to be in the group.
+func (m *Manager) isOfEarlierGeneration(nodeID string, isLedByAnother bool) bool {
+	switch s := m.standing(nodeID); {
+	case s.blank:
+		// A manager that returns after a recovery starts with an empty log, at the address where the former leader still calls it. That
+		// leader's entries would outlast the recovered group's snapshot, and keep this manager from ever catching up. A newer manager
+		// that the agent has not heard of yet is let in at a later try.
+		generation, _ := m.followed()
+		return generation > 0
+	case s.returns:
+		// The recovered state does not know it. It may also have joined a moment ago, unless this manager's view of the group is current.
+		return isLedByAnother || len(m.Managers()) == 1
+	default:
+		return s.former
+	}
+}
+
+// followed is Config.Followed.
+func (m *Manager) followed() (generation uint64, managers []*api.ManagerPeer) {
+	if m.cfg.Followed == nil {
+		return 0, nil
+	}
+	return m.cfg.Followed()
 }
 
 // mayStream decides. outsider says that this manager hears from a leader, another node, and the node is not in the group.

@@ -101,6 +101,48 @@ func TestEmptyStoreAdmitsNoFormerManager(t *testing.T) {
 	}
 }
 
+// A manager that has just started has the recovery's snapshot, in which the managers that returned later are still former ones.
+// Members of the Raft group are in TestReturnedManagersSurviveRestarts, which has a real log.
+func TestOldSnapshotAdmitsTheManagersThatTheAgentLists(t *testing.T) {
+	const recovered = 7
+	caller := []*api.ManagerPeer{{NodeId: "caller"}}
+
+	tests := []struct {
+		name       string
+		generation uint64
+		listed     []*api.ManagerPeer
+		removed    []string
+		want       bool
+	}{
+		{name: "listed for the store's generation", generation: recovered, listed: caller, want: true},
+		{name: "not listed", generation: recovered, listed: []*api.ManagerPeer{{NodeId: "other"}}},
+		{name: "listed before the recovery", generation: 0, listed: caller},
+		{name: "listed after a later recovery", generation: recovered + 1, listed: caller},
+		{name: "listed, but removed", generation: recovered, listed: caller, removed: []string{"caller"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			st, _ := storetest.New()
+			state := cluster(test.removed...)
+			state.GetPutCluster().Generation = recovered
+			put(t, st, state)
+			if test.removed == nil {
+				former := node("caller", api.RoleWorker)
+				former.GetPutNode().WasManager = true
+				put(t, st, former)
+			}
+
+			followed := func() (uint64, []*api.ManagerPeer) { return test.generation, test.listed }
+			m := &Manager{cfg: Config{ClusterID: "cluster", Followed: followed}, store: st}
+
+			err := m.admitRaft(as("caller", api.RoleManager), true)
+			if admitted := err == nil; admitted != test.want {
+				t.Errorf("admitted: %v, want %v (%v)", admitted, test.want, err)
+			}
+		})
+	}
+}
+
 func as(id, role string) api.NodeIdentity {
 	return api.NodeIdentity{NodeID: id, Role: role, ClusterID: "cluster"}
 }

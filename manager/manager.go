@@ -69,7 +69,7 @@ type Config struct {
 	Join []string
 	// Known returns further addresses of managers, as heard lately; may be nil.
 	Known func() []string
-	// Followed returns the generation and the managers of the cluster that this node's agent follows; may be nil.
+	// Followed returns the generation of the cluster that this node's agent follows, and the managers of that generation; may be nil.
 	Followed func() (generation uint64, managers []*api.ManagerPeer)
 	// Keys encrypts what is on disk, and is locked and unlocked as the cluster says; nil: everything is plain.
 	Keys *keyring.Keyring

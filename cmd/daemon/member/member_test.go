@@ -375,6 +375,8 @@ func TestRecover(t *testing.T) {
 	}
 	m.record(worker)
 	m.wantFiles(map[string]bool{"cluster/raft.before-*": true})
+
+	m.survivesRestarts(worker)
 }
 
 func TestBackupAndRestore(t *testing.T) {
@@ -400,6 +402,27 @@ func TestBackupAndRestore(t *testing.T) {
 	m.ok(restore())
 	if got := m.swarm().ID; got != cluster {
 		t.Errorf("its cluster is %s, want %s", got, cluster)
+	}
+
+	m.survivesRestarts()
+}
+
+// survivesRestarts ends each test of a recovery: the only manager restarts alone, and then together with its workers.
+func (m *machine) survivesRestarts(workers ...*machine) {
+	m.t.Helper()
+	m.restart()
+	m.awaitRole(api.RoleManager)
+	m.setRole(m, swarm.NodeRoleManager) // a write
+
+	m.Close()
+	for _, worker := range workers {
+		worker.restart()
+	}
+	m.boot()
+	m.awaitRole(api.RoleManager)
+	m.setRole(m, swarm.NodeRoleManager)
+	for _, worker := range workers {
+		worker.awaitRole(api.RoleWorker)
 	}
 }
 

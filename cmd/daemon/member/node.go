@@ -203,7 +203,7 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 
 // followedCluster needs the agent, which is built after the manager but before that runs.
 func (n *clusterNode) followedCluster() (generation uint64, managers []*api.ManagerPeer) {
-	return n.agent.Generation(), n.agent.Managers()
+	return n.agent.Followed()
 }
 
 func (n *clusterNode) dialManager(addr string) (*grpc.ClientConn, error) {

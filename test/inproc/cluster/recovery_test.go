@@ -3,6 +3,10 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -81,6 +85,71 @@ func TestMajorityLost(t *testing.T) {
 			}
 		}
 	})
+
+	b.stop()
+	c.stop()
+	survivesRestarts(t, a)
+}
+
+// TestReturnedManagersSurviveRestarts: each manager starts from the recovery's snapshot, in which the two that returned are former ones.
+func TestReturnedManagersSurviveRestarts(t *testing.T) {
+	t.Parallel()
+	lost := three(t)
+	lost[0].mustCreate(t, "kept")
+	for _, n := range lost {
+		n.stop()
+	}
+
+	ns := []*node{lost[0].recovered(t)}
+	for _, n := range lost[1:] {
+		ns = append(ns, n.returnTo(t, ns[0]))
+		eventually(t, patience, "one more manager", func() bool { return len(leaderOf(ns).mgr.Managers()) == len(ns) })
+	}
+	survivesRestarts(t, ns...)
+}
+
+// returnTo takes a stopped manager through the steps of its daemon: it becomes a worker of the recovered cluster, and then a manager.
+func (n *node) returnTo(t *testing.T, leader *node) *node {
+	t.Helper()
+	if err := errors.Join(n.renew(t, leader), os.RemoveAll(filepath.Join(n.dir, "raft"))); err != nil {
+		t.Fatal(err)
+	}
+
+	open(t, leader, n.id, &api.Hello{Hostname: "returned", RpcAddr: n.addr, Role: api.RoleWorker, FeatureLevel: api.FeatureLevel})
+	eventually(t, patience, "it has its role back", func() bool { return n.renew(t, leader) == nil && n.id.Role() == api.RoleManager })
+	return start(t, n.dir, n.addr, leader.addr)
+}
+
+// survivesRestarts ends each test of a recovery: it restarts the managers one at a time, and then all at once.
+func survivesRestarts(t *testing.T, ns ...*node) {
+	t.Helper()
+	written := leaderOf(ns).services(t)
+	eachTakesAWrite := func() {
+		t.Helper()
+		for _, n := range ns {
+			name := fmt.Sprint("written-", len(written))
+			n.mustCreate(t, name)
+			written = append(written, name)
+		}
+	}
+
+	for i, n := range ns {
+		ns[i] = n.restart(t)
+		eachTakesAWrite()
+	}
+
+	for _, n := range ns {
+		n.stop()
+	}
+	for i, n := range ns {
+		ns[i] = start(t, n.dir, n.addr)
+	}
+	eachTakesAWrite()
+
+	slices.Sort(written)
+	if got := leaderOf(ns).services(t); !slices.Equal(got, written) {
+		t.Errorf("services after the restarts: %v, want %v", got, written)
+	}
 }
 
 // greeting begins a session as a node's agent does, and returns the manager's first word. headers are what it tells of the cluster's generation.
@@ -149,6 +218,8 @@ func TestNewsOfTheRecovery(t *testing.T) {
 	if err := b.create(t, "too-late"); !strings.Contains(text(err), "before the cluster was recovered") {
 		t.Errorf("a write to a manager that stood down: %v", err)
 	}
+
+	survivesRestarts(t, start(t, a.dir, a.addr))
 }
 
 // TestRestoreAtFormerAddresses: three managers are lost, and their replacements get the same addresses.
@@ -190,6 +261,8 @@ func TestRestoreAtFormerAddresses(t *testing.T) {
 	if got := ns[1].services(t); !slices.Equal(got, []string{"kept", "new"}) {
 		t.Errorf("services: %v", got)
 	}
+
+	survivesRestarts(t, ns...)
 }
 
 // TestCopyServesOnlyItsFollowers: a node of the living cluster meets the copy, in which it was removed. It must not hear that: it would leave.
@@ -214,6 +287,8 @@ func TestCopyServesOnlyItsFollowers(t *testing.T) {
 	if !errdefs.IsPermissionDenied(api.FromGRPC(err)) {
 		t.Errorf("a node that follows: %v", err)
 	}
+
+	survivesRestarts(t, a)
 }
 
 func text(err error) string {
