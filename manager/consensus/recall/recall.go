@@ -13,10 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
-	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/recoverypb"
 	"skein/manager/auth/authz"
@@ -185,43 +183,5 @@ func (r *Recall) beginTakeOver(context.Context, feature.Request) (recoverypb.Sta
 	case r.wake <- struct{}{}:
 	default:
 	}
-	return s, nil
-}
-
-// accept sends all nodes of this cluster to its rival, the managers last: nodes take this word only from their own.
-func (r *Recall) accept(ctx context.Context, req feature.Request) (recoverypb.Status, error) {
-	s := r.Status()
-	r.mu.Lock()
-	c := r.claim()
-	r.mu.Unlock()
-	if c == nil {
-		return recoverypb.Status{}, errkind.Conflict("no recovered cluster asks for the nodes of this one: accept on a manager of the cluster that is to give way")
-	}
-	err := call(ctx, r.dialer(whoever), c.Manager, func(ctx context.Context, conn *grpc.ClientConn) error {
-		_, err := api.NewAgentClient(conn).Ping(ctx, &api.Empty{})
-		return err
-	})
-	if err != nil && !errdefs.IsPermissionDenied(err) { // it does not take this node for a manager
-		return recoverypb.Status{}, errkind.Conflict("the manager of the recovered cluster does not answer at %s: %v. "+
-			"Open its firewall to this cluster's machines, or run \"skein swarm leave --force\" on each one that it has removed", c.Manager, err)
-	}
-	r.cfg.Log.Warn("this cluster gives way to a recovered one", "manager", c.Manager, "by", req.Author.String())
-	ctx = context.WithoutCancel(ctx) // half of the nodes are no cluster
-	var mu sync.Mutex
-	for _, role := range []string{api.RoleWorker, api.RoleManager} {
-		forEach(r.nodes(func(n *store.Node) bool { return n.Role == role }), func(n *store.Node) {
-			err := call(ctx, r.dialer(n.Id), n.RpcAddr, func(ctx context.Context, conn *grpc.ClientConn) error {
-				_, err := recoverypb.NewNodeClient(conn).GiveWay(ctx, c)
-				return err
-			})
-			if err != nil {
-				r.cfg.Log.Warn("tell a node that this cluster gives way", "peer", n.Id, "err", err)
-				mu.Lock()
-				defer mu.Unlock()
-				s.Unreached = append(s.Unreached, n.Hostname)
-			}
-		})
-	}
-	slices.Sort(s.Unreached)
 	return s, nil
 }
