@@ -3,7 +3,9 @@ package control
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/network"
@@ -186,7 +188,7 @@ func swarmNetwork(n *store.Network) swarm.Network {
 	return o
 }
 
-func (s *Server) nodeObject(c *store.Cluster, n *store.Node) swarm.Node {
+func (s *Server) nodeObject(tx store.ReadTx, n *store.Node) swarm.Node {
 	o := swarm.Node{ID: n.Id, Meta: meta(n.Meta)}
 	o.Spec.Name, o.Spec.Labels = n.Name, n.Labels
 	if o.Spec.Labels == nil {
@@ -194,7 +196,7 @@ func (s *Server) nodeObject(c *store.Cluster, n *store.Node) swarm.Node {
 	}
 	o.Spec.Role, o.Spec.Availability = swarm.NodeRole(n.Role), swarm.NodeAvailability(n.Availability)
 	o.Description = description(n)
-	o.Description.TLSInfo = nodeTLS(c, n.Tls)
+	o.Description.TLSInfo = nodeTLS(tx.Cluster(), n.Tls)
 	o.Status = swarm.NodeStatus{State: swarm.NodeState(n.Status.GetState()), Message: statusMessage(n)}
 	if o.Status.State == "" {
 		o.Status.State = swarm.NodeStateUnknown
@@ -210,8 +212,24 @@ func (s *Server) nodeObject(c *store.Cluster, n *store.Node) swarm.Node {
 		if reachable {
 			o.ManagerStatus.Reachability = swarm.ReachabilityReachable
 		}
+	} else if obstacle := s.obstacleToVote(tx, n); obstacle != "" {
+		o.Status.Message = strings.TrimPrefix(o.Status.Message+"; "+obstacle, "; ")
 	}
 	return o
+}
+
+// obstacleToVote says why a manager cannot enter the Raft group, which takes each address once. It is empty if nothing is in the way.
+func (s *Server) obstacleToVote(tx store.ReadTx, n *store.Node) string {
+	for _, old := range tx.Nodes() {
+		if old.Id == n.Id || old.RpcAddr != n.RpcAddr {
+			continue
+		}
+		if member, _, _ := s.cfg.Managers.ManagerStatus(old.Id); member {
+			return fmt.Sprintf(`it is not a working manager yet, because the former manager %[1]s (node %[2]s) still has its address. `+
+				`Run "skein node demote %[2]s", and then "skein node rm %[2]s"`, old.Hostname, old.Id)
+		}
+	}
+	return ""
 }
 
 // statusMessage puts a node's conditions where Docker's clients show them.

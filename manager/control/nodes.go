@@ -36,7 +36,7 @@ func (s *Server) GetNode(ctx context.Context, r *api.GetRequest) (*api.Object, e
 		if err != nil {
 			return nil, err
 		}
-		return s.nodeObject(tx.Cluster(), n), nil
+		return s.nodeObject(tx, n), nil
 	})
 }
 
@@ -54,7 +54,7 @@ func (s *Server) ListNodes(ctx context.Context, r *api.ListRequest) (*api.Object
 	}
 	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) error {
 		for _, n := range behind(tx.Nodes(), r.After, func(n *store.Node) string { return n.Id }) {
-			o := s.nodeObject(tx.Cluster(), n)
+			o := s.nodeObject(tx, n)
 			names := []string{o.Description.Hostname}
 			if n.Name != "" {
 				names = append(names, n.Name)
