@@ -296,6 +296,11 @@ func clusterSteps(o options) []step {
 		command:  "test/run ./test/anywhere -v -count=1 -timeout 0 -run '^TestPauses$' -all-pauses",
 		evidence: goTests("TestPauses"),
 	}, step{
+		name:     "tunnels",
+		about:    "the tunnels of an encrypted cluster work again after each of 100 power cuts, and after changes of roles beside pauses",
+		command:  "test/run ./test/anywhere -v -count=1 -timeout 0 -run '^TestPowerCuts$' -power-cuts 100 -role-changes 20",
+		evidence: goTests("TestPowerCuts"),
+	}, step{
 		name:     "zero-downtime",
 		about:    "a busy web app with default settings: good releases lose no request, and bad ones are stopped",
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestZeroDowntime$' -all-scenarios",
