@@ -75,6 +75,9 @@ func TestBackups(t *testing.T) {
 		step(s)
 	}
 	s.check()
+
+	s.RestartManagersAndCutPower()
+	s.check()
 }
 
 func (s *shop) saveTo(want, policy, notes string) {

@@ -174,6 +174,7 @@ func recoverFiveServices(s *shop) {
 	s.shell("", `"$1" -H "$2" backup get --at "$3" shop_dumped | "$1" -H "$2" exec -i shop_dumped -- tee /data/value`, s.Binary, "unix://"+s.Nodes[s.entry].Socket, at[1])
 
 	s.do(s.entry, "left as it is", "backup", "restore", "--all")
+	s.RestartManagersAndCutPower()
 	s.until(s.entry, "second", psql("table orders")...)
 	for _, v := range append(values, [3]string{"shop_files", "/data/since", "newer"}) {
 		s.until(s.entry, v[2], "exec", v[0], "--", "cat", v[1])

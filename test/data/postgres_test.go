@@ -46,6 +46,7 @@ func TestPostgreSQL(t *testing.T) {
 		{"a drill on a spare machine", drill, true},
 		{"an old backup of the cluster", restoreCluster, false},
 		{"a dead machine", loseMachine, false},
+		{"restarts after the restore", func(s *shop, _ int) { s.RestartManagersAndCutPower() }, false},
 	} {
 		t.Logf("=== %s", step.name)
 		step.do(s, node)

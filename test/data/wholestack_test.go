@@ -87,4 +87,9 @@ func TestOneLineProtectsAllData(t *testing.T) {
 	}
 	s.do(s.entry, "", "exec", "shop_db", "--", "/pg/pg_amcheck", "-h", "/tmp", "-U", "postgres", "--install-missing", "--heapallindexed", "postgres")
 	s.shell("sunset", `cat "$1/postgres/pg/PG_VERSION" "$1/uploads/photo"`, s.projectOn(s.entry))
+
+	s.RestartManagersAndCutPower()
+	for _, d := range data {
+		s.until(s.entry, "", "exec", d.service, "--", "sh", "-c", d.check)
+	}
 }

@@ -104,6 +104,9 @@ func TestQuorumLost(t *testing.T) {
 		out, err := skein(t, l, survivor, "net", "check")
 		return err == nil, out
 	})
+
+	l.RestartManagersAndCutPower()
+	answers(t, l, l.Nodes[worker].Address, 4, lab.Patience)
 }
 
 // TestRemovedManagersReturn: the two dead managers are removed before they come back. Both clusters raise the alert, and the two leave
@@ -147,6 +150,8 @@ func TestRemovedManagersReturn(t *testing.T) {
 	if nodes := l.Must(survivor, "node", "ls", "--format", "{{.Hostname}}"); nodes != "ev-n3" {
 		t.Errorf("the recovered cluster has the nodes %q", nodes)
 	}
+
+	l.RestartManagersAndCutPower()
 }
 
 // says waits until one of our commands prints a text.
@@ -162,7 +167,17 @@ func says(t *testing.T, l *lab.Lab, node int, want string, args ...string) {
 func giveWay(t *testing.T, l *lab.Lab, node int) {
 	t.Helper()
 	says(t, l, node, "a copy of this cluster", "alert", "ls")
-	says(t, l, node, "follow the recovered cluster", "swarm", "recovery", "accept")
+
+	// Only the leader knows of the copy, and an election makes it forget. Once accepted, the command cannot be repeated.
+	var said string
+	var err error
+	l.Eventually(lab.Patience, "the cluster gives way", func() (bool, string) {
+		said, err = skein(t, l, node, "swarm", "recovery", "accept")
+		return strings.Contains(said, "follow the recovered cluster"), said
+	})
+	if err != nil {
+		t.Errorf("swarm recovery accept: %v\n%s", err, said)
+	}
 }
 
 // returned starts the daemons of dead nodes at the same time.
@@ -259,6 +274,9 @@ func TestBackup(t *testing.T) {
 	if logs, _ := filepath.Glob(filepath.Join(l.Nodes[0].StateDir, "cluster", "raft.before-*", "raft.db")); len(logs) != 1 {
 		t.Errorf("logs that the former manager has put aside: %v", logs)
 	}
+
+	l.RestartManagersAndCutPower()
+	answers(t, l, l.Nodes[worker].Address, 3, lab.Patience)
 }
 
 // TestDamagedLog: a power loss has damaged the log of the only manager. The node says so, and what can be read makes a cluster again.
@@ -284,4 +302,7 @@ func TestDamagedLog(t *testing.T) {
 	l.Must(0, "swarm", "init", "--force-new-cluster")
 	running(t, l, 0, "web", 2, lab.Patience)
 	kept(t, l, before, "after the damage")
+
+	l.RestartManagersAndCutPower()
+	answers(t, l, l.Nodes[1].Address, 2, lab.Patience)
 }

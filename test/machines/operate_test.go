@@ -230,6 +230,8 @@ func recoveryPage(t *testing.T) {
 	if now := d.must(findDatabase); now != database {
 		t.Errorf("the survivor had the container %s, and has %s", database, now)
 	}
+	r.restartManagerAndCutPower(d)
+	requireShop("wool", d)
 
 	orderAndBackUp("needles")
 	page.onLaptop("--check")
@@ -248,4 +250,7 @@ func recoveryPage(t *testing.T) {
 	page.onLaptop("machine restore", "restore --all", "backup resume", "swarm recovery")
 	requireShop("needles", a)
 	orderAndBackUp("thread")
+
+	r.restartManagerAndCutPower(a)
+	requireShop("thread", a)
 }

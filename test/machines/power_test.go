@@ -109,6 +109,22 @@ func (m *machine) powerOff() {
 	m.power = nil
 }
 
+// restartManagerAndCutPower ends each test of a recovery. It reboots the only manager, and then all machines at once.
+func (r *rig) restartManagerAndCutPower(manager *machine, workers ...*machine) {
+	all := append([]*machine{manager}, workers...)
+	for _, rebooted := range [][]*machine{{manager}, all} {
+		for _, m := range rebooted {
+			m.powerOff()
+		}
+		for _, m := range rebooted {
+			m.powerOn()
+		}
+
+		r.annAwaits("echo x | skein config create written-$$ - && skein config rm written-$$")
+		r.annAwaits(fmt.Sprintf("skein node ls --format '{{.Status}}' | grep -c Ready | grep -x %d", len(all)))
+	}
+}
+
 // reinstall gives the machine a clean system and a new host key. Ann then forgets the former key, as ssh would tell her to.
 func (m *machine) reinstall() {
 	m.powerOff()

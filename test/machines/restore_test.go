@@ -61,4 +61,7 @@ func restoreFromLaptop(t *testing.T) {
 	if said := r.ann(restore, true); strings.Contains(said, "orders") {
 		t.Error("a restored volume is said to need restoring")
 	}
+
+	r.restartManagerAndCutPower(d, b)
+	r.annAwaits("skein exec db -- cat /v/n | grep -x 42")
 }

@@ -99,6 +99,21 @@ cluster() {
 	skein cluster set node.down-grace=1h >/dev/null # a busy machine can silence a node
 }
 
+# restart_manager_and_cut_power MANAGER [WORKER]... ends each test of a recovery. With autolock, $UNLOCK_KEY has the key.
+restart_manager_and_cut_power() {
+	local nodes n
+	for nodes in "$1" "$*"; do
+		for n in $nodes; do dev kill "$n"; done
+		for n in $nodes; do dev start "$n"; done
+		[ -z "${UNLOCK_KEY:-}" ] || skein swarm unlock <<<"$UNLOCK_KEY"
+
+		await . sh -c 'echo x | skein config create written-$$ - && skein config rm written-$$'
+		for n; do await ready skein node inspect -f '{{.Status.State}}' "$(node_id "$n")"; done
+	done
+}
+
+node_id() { (on "$1" && skein info -f '{{.Swarm.NodeID}}'); }
+
 image() {
 	local root
 	root=$(mktemp -d)

@@ -47,17 +47,17 @@ func TestBatchesAndNeeds(t *testing.T) {
 		needs: "base",
 	}, {
 		tier: tier.CI,
-		calls: "[skein/test/e2e skein/test/anywhere -skip=^TestFirstLight$|^TestRemovedManagersReturn$|^TestLogsAreFollowed$|^TestUpdatesOfEveryShape$|^TestSwitch$]" +
+		calls: "[skein/test/e2e skein/test/anywhere -skip=^TestFirstLight$|^TestRemovedManagersReturn$|^TestLogsAreFollowed$|^TestUpdatesOfEveryShape$|^TestUpgradeAfterRecovery$|^TestSwitch$]" +
 			"[skein/agent/proxy -run=^TestBehindHAProxy$|^TestTransparent$]",
 		needs: "base balancers plugins",
 	}, {
 		tier:  tier.Release,
-		calls: "[skein/test/e2e skein/test/anywhere -run=^TestRemovedManagersReturn$|^TestLogsAreFollowed$|^TestUpdatesOfEveryShape$|^TestSwitch$]",
-		needs: "base 02e4915f",
+		calls: "[skein/test/e2e skein/test/anywhere -run=^TestRemovedManagersReturn$|^TestLogsAreFollowed$|^TestUpdatesOfEveryShape$|^TestUpgradeAfterRecovery$|^TestSwitch$]",
+		needs: "base 02e4915f b6e72e8f",
 	}, {
 		tier:  tier.All,
 		calls: "[skein/overlay/dns skein/test/e2e skein/test/anywhere skein/agent/proxy skein/agent]",
-		needs: "base 02e4915f balancers plugins",
+		needs: "base 02e4915f b6e72e8f balancers plugins",
 	}}
 	for _, test := range tests {
 		t.Run(string(test.tier), func(t *testing.T) {

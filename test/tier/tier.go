@@ -51,6 +51,7 @@ var Suites = []Suite{
 	{Folder: "test/e2e", Test: "TestRemovedManagersReturn", Tier: Release},
 	{Folder: "test/e2e", Test: "TestLogsAreFollowed", Tier: Release},
 	{Folder: "test/e2e", Test: "TestUpdatesOfEveryShape", Tier: Release},
+	{Folder: "test/e2e", Test: "TestUpgradeAfterRecovery", Tier: Release, Needs: "b6e72e8f"},
 	{Folder: "test/e2e", Tier: CI, Needs: "plugins"},
 	{Folder: "test/data", Tier: CI, Needs: "postgresql last-release plugins"},
 	{Folder: "test/browser", Tier: CI, Needs: "browser"},

@@ -100,5 +100,8 @@ said '^42$'
 @run restic
 said volume-shop_pg@
 
+restart_manager_and_cut_power n1
+restored
+
 @skip backup run shop_pg # a major upgrade needs two versions of PostgreSQL, and the tests have one
 @skip backup run shop_pg17 # the second half of that upgrade

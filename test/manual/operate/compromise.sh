@@ -280,5 +280,9 @@ for stolen in worker manager only-manager; do
 	echo "[${SECONDS}s] $stolen: all $(wc -l <responses) requests were served"
 
 	[ "$stolen" = worker ] || check_unlock_key
+	if [ "$stolen" = only-manager ]; then
+		UNLOCK_KEY=$(skein swarm unlock-key -q) restart_manager_and_cut_power "$healthy" n1
+		await '^42$' skein exec shop_db -- cat /data/orders
+	fi
 	dev down
 done

@@ -94,7 +94,39 @@ func (d disaster) run(ctx context.Context, o options) (broken int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return 0, w.overcome(ctx, d.name, dead, rescue)
+	if err := w.overcome(ctx, d.name, dead, rescue); err != nil {
+		return 0, err
+	}
+	return 0, w.restartAfterRecovery(ctx, d.name)
+}
+
+// restartAfterRecovery reboots each manager, and then all nodes at once. Managers start from the snapshot that the recovery has left.
+func (w *world) restartAfterRecovery(ctx context.Context, name string) error {
+	var rounds [][]*dev.Node
+	for _, manager := range w.managers() {
+		rounds = append(rounds, []*dev.Node{manager})
+	}
+	rounds = append(rounds, w.living())
+
+	for _, nodes := range rounds {
+		for _, n := range nodes {
+			w.say("  %s loses power", n.Name)
+			if err := w.Kill(n); err != nil {
+				return err
+			}
+		}
+		for _, n := range nodes {
+			if err := w.start(ctx, n); err != nil {
+				return err
+			}
+		}
+
+		if err := w.firstWriteAfterRestart(ctx); err != nil {
+			w.violate("%s: no write after a restart: %v", name, err)
+		}
+		w.check(ctx, name+", then a restart", true)
+	}
+	return nil
 }
 
 // loseQuorum leaves one of the managers.

@@ -1,0 +1,55 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"skein/test/lab"
+	"skein/test/skip"
+)
+
+// TestUpgradeAfterRecovery: 0.14.0 has recovered a cluster, and the lost managers have returned. Its managers would stay out at their
+// next start, which is what an upgrade brings.
+func TestUpgradeAfterRecovery(t *testing.T) {
+	t.Parallel() // it mostly waits
+	release := os.Getenv("SKEIN_RELEASE_b6e72e8f")
+	if release == "" {
+		skip.NeedsSetup(t, "needs the binary of release 0.14.0")
+	}
+
+	const survivor = 2
+	l := lab.NewOfRelease(t, filepath.Join(release, "skein"), "eu14", 3, 0)
+	l.Must(0, "service", "create", outlastDaemon, "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
+	running(t, l, survivor, "web", 3, lab.Patience)
+
+	noError(t, l.Kill(l.Nodes[0]))
+	noError(t, l.Kill(l.Nodes[1]))
+	says(t, l, survivor, "Swarm initialized", "swarm", "init", "--force-new-cluster")
+	returned(t, l, 0, 1)
+	says(t, l, 0, "follow the recovered cluster", "swarm", "recovery", "accept")
+	awaitManagers(l, survivor, 3)
+	running(t, l, survivor, "web", 3, lab.Patience)
+	before := map[int]string{0: pids(t, l, 0), 1: pids(t, l, 1), survivor: pids(t, l, survivor)}
+
+	// The leader goes first, so that each manager starts under one that has returned.
+	l.Cluster.Binary = lab.Binary(t)
+	for _, node := range []int{survivor, 0, 1} {
+		killDaemon(t, l, node)
+		start(t, l, node)
+		awaitManagers(l, node, 3)
+	}
+	kept(t, l, before, "after the upgrade")
+
+	l.RestartManagersAndCutPower()
+	answers(t, l, l.Nodes[survivor].Address, 3, lab.Patience)
+}
+
+// awaitManagers waits until a node sees so many managers take part. It can ask the leader only if it is one of them.
+func awaitManagers(l *lab.Lab, node, count int) {
+	l.Eventually(lab.Patience, "all managers take part", func() (bool, string) {
+		out, e, _ := l.Docker(node, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
+		return strings.Count(out, "Ready Leader")+strings.Count(out, "Ready Reachable") == count, out + e
+	})
+}
