@@ -10,7 +10,9 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/ephemeral"
 	"skein/manager/api/memberset"
+	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // listenerSurvey is how the tasks of a service listened when its update began. It is kept until the update ends, because the old tasks
@@ -18,6 +20,11 @@ import (
 type listenerSurvey struct {
 	revision  uint64
 	allListen bool
+
+	// endedFor is the first revision of the update in which a task has waited in vain. A rollback is another update, and waits again.
+	endedFor uint64
+	// searchedAt is the version of the store that was last searched for such a task, so that a large batch costs one search.
+	searchedAt uint64
 }
 
 // listenerWait is what a new task was told about listening on some port.
@@ -89,6 +96,33 @@ func (d *Dispatcher) shareFixedPort(tx store.ReadTx, serviceID string) (share, k
 	return running > 1 && len(common) > 0, known
 }
 
+// hasWaitedInVain reports whether a task of the service's update was let run without the port that it had waited for. The version has
+// then most likely closed that port, and each further batch would cost the same wait.
+func (d *Dispatcher) hasWaitedInVain(tx store.ReadTx, svc *store.Service) bool {
+	update := lineage.UpdateRevision(svc)
+	survey := d.listeners.surveys[svc.Id]
+	if survey.endedFor == update || survey.searchedAt == tx.Version() {
+		return survey.endedFor == update
+	}
+
+	// The node gives the reason in the very report that makes the task run. So the view that places the next task has it, and so has a
+	// new leader. Reports of listeners come separately, and a missing one proves nothing.
+	// The reason may also be about a declared port. Tasks of that version go by that port, whatever they are told here.
+	found := false
+	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
+		runsInUpdate := t.Revision() >= update && t.State() == api.TaskRunning
+		found = runsInUpdate && t.Complaint().Why().Code == reason.NotListening
+		return !found
+	})
+
+	survey.searchedAt = tx.Version()
+	if found {
+		survey.endedFor = update
+	}
+	d.listeners.surveys[svc.Id] = survey
+	return found
+}
+
 // listenerWaitOf decides for a task that was just placed. Its node reads only the first assignment, so the answer is never revised.
 func (d *Dispatcher) listenerWaitOf(tx store.ReadTx, t *store.Task, e *taskEntry) listenerWait {
 	mayWait := t.State < api.TaskRunning && !e.routed && e.node.rec.FeatureLevel >= api.LevelTargets
@@ -98,7 +132,7 @@ func (d *Dispatcher) listenerWaitOf(tx store.ReadTx, t *store.Task, e *taskEntry
 
 	svc := tx.Service(t.ServiceID)
 	switch {
-	case namesHealthCheck(svc.Revs[t.Revision]):
+	case namesHealthCheck(svc.Revs[t.Revision]), d.hasWaitedInVain(tx, svc):
 		return noListenerWait
 	case len(d.listeners.portsOf(t.ServiceID)) > 0:
 		return listenerWaitIfNeeded

@@ -10,12 +10,14 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/memberset"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // rollout is a service whose replicas run on node w1.
 type rollout struct {
 	*replacement
-	tasks []string
+	tasks    []string
+	withNext *api.TaskReport // is stored in the commit that creates the next task
 }
 
 func newRollout(l *lab, replicas int, nodeLevel uint32) *rollout {
@@ -44,8 +46,33 @@ func (r *rollout) revision() (number uint64) {
 func (r *rollout) create(revision uint64) {
 	change := r.creation()
 	change.GetCreateTasks().Revision = revision
-	r.l.apply(change)
+	changes := []*api.Change{change}
+	if r.withNext != nil {
+		changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: r.withNext}})
+	}
+	r.l.apply(changes...)
 	r.passSecond()
+}
+
+func (r *rollout) reportOfNext(state api.TaskState, why reason.Code) *api.TaskReport {
+	return &api.TaskReport{TaskId: r.next, NodeId: id("w1"), State: uint32(state), Reason: reason.Reason{Code: why}.Encode()}
+}
+
+// scaleWithinUpdate writes a revision that continues the update.
+func (r *rollout) scaleWithinUpdate() { r.writeRevision(swarm.UpdateStateUpdating, r.revision()) }
+
+func (r *rollout) rollBack() { r.writeRevision(swarm.UpdateStateRollbackStarted, r.revision()+1) }
+
+// writeRevision stores a revision together with the state of its update, and the revision with which that has begun.
+func (r *rollout) writeRevision(state swarm.UpdateState, updateRevision uint64) {
+	var svc *store.Service
+	r.l.store.View(func(tx store.ReadTx) { svc = tx.Service(id("web")) })
+
+	r.l.apply(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{
+		Id: svc.Id, Name: svc.Name, SpecJson: svc.SpecJson, ForceUpdate: svc.ForceUpdate + 1,
+		UpdateStatus: &api.UpdateStatus{ServiceId: svc.Id, State: string(state)},
+		Lineage:      &api.Lineage{Revision: svc.Revision + 1, UpdateRevision: updateRevision},
+	}}})
 }
 
 func (r *rollout) publish(port swarm.PortConfig) {
@@ -163,6 +190,17 @@ func TestWhoAwaitsAnyListener(t *testing.T) {
 	all := listen(9000, 9000, 9000)
 	update := state(swarm.UpdateStateUpdating)
 
+	newVersion := spec(func(s *swarm.ServiceSpec) { s.TaskTemplate.ForceUpdate++ })
+	place := func(r *rollout) { r.create(r.revision()) }
+	becomes := func(state api.TaskState, why reason.Code) step {
+		return func(r *rollout) { r.report(r.reportOfNext(state, why)) }
+	}
+	givesUp := becomes(api.TaskRunning, reason.NotListening)
+	crashes := becomes(api.TaskFailed, reason.Exited)
+	firstBatch := func(rest ...step) []step { return append([]step{all, newVersion, update, place}, rest...) }
+	givesUpAtLastMoment := func(r *rollout) { r.withNext = r.reportOfNext(api.TaskRunning, reason.NotListening) }
+	listensLate := func(r *rollout) { r.tell(&api.TaskListeners{TaskId: r.next, UndeclaredPorts: []uint32{9000}}) }
+
 	for _, tt := range []struct {
 		name  string
 		steps []step
@@ -184,6 +222,24 @@ func TestWhoAwaitsAnyListener(t *testing.T) {
 		{name: "a member set", steps: []step{member, all, update}},
 		{name: "no VIP", steps: []step{dnsrr, all, update}},
 		{name: "one replica", steps: []step{single, all, update}},
+
+		{name: "a task has waited in vain", steps: firstBatch(givesUp)},
+		{name: "the same as the next is placed", steps: firstBatch(givesUpAtLastMoment)},
+		{name: "the same, and it listens later", steps: firstBatch(givesUp, listensLate)},
+		{name: "the same, and it has ended since", steps: firstBatch(givesUp, func(r *rollout) {
+			first := r.next
+			place(r)
+			r.report(&api.TaskReport{TaskId: first, State: uint32(api.TaskFailed)})
+		})},
+		{name: "the same, and the service is scaled", steps: firstBatch(givesUp, (*rollout).scaleWithinUpdate)},
+		{name: "the same under the leader before", steps: []step{newVersion, update, place, givesUp, listensLate, all}},
+		{name: "the rollback of that update", steps: firstBatch(givesUp, place, (*rollout).rollBack), want: true},
+		{name: "a task of an earlier update has waited in vain", steps: []step{place, givesUp, listensLate, all, newVersion, update}, want: true},
+		{name: "a task still waits", steps: firstBatch(), want: true},
+		{name: "a task has crashed", steps: firstBatch(crashes), want: true},
+		{name: "a task has failed for a port on loopback", steps: firstBatch(becomes(api.TaskFailed, reason.NotListening)), want: true},
+		{name: "a task runs, and its ports are yet to be reported", steps: firstBatch(becomes(api.TaskRunning, "")), want: true},
+		{name: "a task runs with another complaint", steps: firstBatch(becomes(api.TaskRunning, reason.OldSecrets)), want: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble(t, func(l *lab) {

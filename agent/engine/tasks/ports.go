@@ -121,6 +121,15 @@ func (p awaitedPort) String() string {
 	return fmt.Sprintf("port %d/%s", p.number, p.protocol)
 }
 
+// adviceIfClosed is for a served port. Only the owner knows whether the new version is slow, or has closed the port on purpose.
+func (p awaitedPort) adviceIfClosed() string {
+	const ifSlow = "if the server needs longer to start, give it a health check that connects to it"
+	if p.anyFixed {
+		return "earlier tasks listened on one; if this version has closed it on purpose, there is nothing to do; " + ifSlow
+	}
+	return "earlier tasks listened there; if this version has closed it on purpose, remove it from ports, expose and EXPOSE; " + ifSlow
+}
+
 func (p awaitedPort) matches(s diag.Socket) bool {
 	if p.anyFixed {
 		return isFixedListener(s)
@@ -188,7 +197,7 @@ func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, wait
 
 		onLoopback := slices.IndexFunc(tcp, p.matches)
 		if onLoopback < 0 {
-			cause = "earlier tasks listened there; if the server needs longer to start, give it a health check that connects to it"
+			cause = p.adviceIfClosed()
 			continue
 		}
 		cause = fmt.Sprintf("the task listens on %s only: have the server listen on 0.0.0.0:%d", tcp[onLoopback].Local, p.number)

@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,6 +74,7 @@ func TestReadyAwaitsPorts(t *testing.T) {
 		anyListener       bool
 		want              string
 		seconds           int
+		advice            string
 	}{
 		{name: "a worker", want: ready},
 		{name: "the first task of a service", server: slow, want: ready},
@@ -85,7 +87,7 @@ func TestReadyAwaitsPorts(t *testing.T) {
 			served: ports{80}, want: ready, seconds: 8},
 		{name: "a port that is no longer declared", served: ports{3000}, want: ready},
 		{name: "a standby", served: ports{80}, published: ports{80}, updating: true, want: warns, seconds: 60},
-		{name: "another port", server: server{later: "0.0.0.0:3000"}, served: ports{80}, want: warns, seconds: 30},
+		{name: "another port", server: server{later: "0.0.0.0:3000"}, served: ports{80}, want: warns, seconds: 30, advice: "on purpose, remove it"},
 		{name: "another published port", server: server{later: "0.0.0.0:3000"}, served: ports{80}, published: ports{3000}, want: ready},
 		{name: "another routed port", server: server{later: "0.0.0.0:3000"}, served: ports{80}, routed: true, want: ready},
 		{name: "a healthy task closes its debug port", server: server{health: container.Healthy, later: "0.0.0.0:3000"},
@@ -102,7 +104,7 @@ func TestReadyAwaitsPorts(t *testing.T) {
 		{name: "an undeclared port", server: undeclared(""), anyListener: true, want: ready, seconds: 20},
 		{name: "an undeclared port outside an update", server: undeclared(""), want: ready},
 		{name: "loopback and ephemeral ports come first", server: undeclared("127.0.0.1:9000 0.0.0.0:40000"), anyListener: true, want: ready, seconds: 20},
-		{name: "an undeclared port is dropped", anyListener: true, want: warns, seconds: 60},
+		{name: "an undeclared port is dropped", anyListener: true, want: warns, seconds: 60, advice: "on purpose, there is nothing to do"},
 		{name: "a health check goes before any port", server: loopback, anyListener: true, want: ready},
 		{name: "a declared port goes before any port", server: server{first: "0.0.0.0:9000", later: "0.0.0.0:80", opens: 5 * time.Second},
 			served: ports{80}, anyListener: true, want: ready, seconds: 5},
@@ -132,6 +134,9 @@ func TestReadyAwaitsPorts(t *testing.T) {
 				}
 				if seconds := int(time.Since(tt.server.started).Seconds()); got != tt.want || seconds != tt.seconds {
 					t.Errorf("%s after %d s, want %s after %d s", got, seconds, tt.want, tt.seconds)
+				}
+				if !strings.Contains(note, tt.advice) {
+					t.Errorf("the warning is %q, want %q in it", note, tt.advice)
 				}
 			})
 		})
