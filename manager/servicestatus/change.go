@@ -127,6 +127,8 @@ func (r *reading) rollbackInHistory() *project.Cause {
 
 // readScaling judges a replicated service only by the slots that were added to a former count.
 func (r *reading) readScaling(former int) {
+	ofCurrentSpec := *r
+
 	// While an update is paused or has a canary, added replicas rightly get an earlier version.
 	r.upToDate = func(*store.Task) bool { return true }
 
@@ -149,7 +151,12 @@ func (r *reading) readScaling(former int) {
 			earlier.readSlot(tasks)
 			continue
 		}
+
 		added++
+		if failed := ofCurrentSpec.failureInPause(tasks); failed != nil {
+			r.broken = append(r.broken, failed)
+			continue
+		}
 		r.readSlot(tasks)
 	}
 	r.Ready += earlier.Ready
@@ -167,6 +174,21 @@ func (r *reading) readScaling(former int) {
 	default:
 		r.Failure = r.cause(r.abandoned)
 	}
+}
+
+// failureInPause returns the task with which a slot has failed on the version of a paused update or rollback, or nil. That version is
+// known to be bad, so its restarts are not worth waiting for.
+func (r *reading) failureInPause(tasks []*store.Task) *store.Task {
+	if !IsPaused(r.svc) || r.failuresInARow(tasks) == 0 || slices.ContainsFunc(tasks, r.staysUp) {
+		return nil
+	}
+
+	for _, t := range slices.Backward(tasks) {
+		if r.failed(t) {
+			return t
+		}
+	}
+	return tasks[len(tasks)-1] // The cluster keeps no ended tasks.
 }
 
 func (r *reading) hasUnfinishedUpdate() bool {

@@ -21,6 +21,7 @@ func TestVerdictByKindOfChange(t *testing.T) {
 		rollsBack  = with(`"UpdateConfig":{"FailureAction":"rollback"}`)
 		onePerNode = with(`"TaskTemplate":{"Placement":{"MaxReplicas":1}}`)
 		nowhere    = with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==none"]}}`)
+		shared     = mounts("data")
 		onlyN0     = with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==n0"]}}`)
 	)
 	web := func(image string, options ...option) func(*cluster) {
@@ -98,6 +99,16 @@ func TestVerdictByKindOfChange(t *testing.T) {
 		{"scale beside a failed replica", scale, steps{web("missing", once), push},
 			steps{web("missing", once, replicas(2))}, project.Succeeded, "shop_web.1 does not run"},
 		{"scale in a pause", scale, steps{web("v1", replicas(2)), web("crash", replicas(2))}, steps{web("crash", replicas(4))}, project.Succeeded, ""},
+		{"scale in a pause, with a shared volume", scale, steps{web("v1", replicas(2), shared), web("crash", replicas(2), shared)},
+			steps{web("crash", replicas(3), shared)}, project.Failed, "exit (3)"},
+		{"scale in a pause whose cause is gone", scale, steps{web("v1", replicas(2), shared), web("client", replicas(2), shared), startDatabase},
+			steps{web("client", replicas(3), shared)}, project.Succeeded, ""},
+		{"scale in an update that pauses later", scale, steps{web("v1", replicas(2)), slowOrchestrator, web("crash", replicas(2))},
+			steps{web("crash", replicas(3)), (*cluster).elect}, project.Failed, "exit (3)"},
+		{"scale in a paused rollback", scale, steps{web("crash"), web("v1"), rollBack}, steps{web("crash", replicas(2))}, project.Failed, "exit (3)"},
+		{"scale outwaits crashes of a good version", scale, steps{web("client", replicas(0))},
+			steps{web("client"), muchLater, startDatabase}, project.Succeeded, ""},
+		{"the same count in a pause, without a write", scale, steps{web("v1", replicas(2)), web("crash", replicas(2))}, nil, project.Succeeded, "shop_web."},
 		{"scale in an update", scale, steps{web("v1"), web("v1", nowhere)}, steps{web("v1", nowhere, replicas(2))}, project.Succeeded, `"Ready":2`},
 		{"scale waits while restarts remain", scale, steps{web("crash", replicas(0))}, steps{web("crash")}, project.Running, ""},
 		{"scale without restarts", scale, steps{web("crash", once, replicas(0))}, steps{web("crash", once)}, project.Failed, "exit (3)"},

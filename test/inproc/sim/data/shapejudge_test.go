@@ -221,6 +221,7 @@ func (h *shaped) judge() {
 		verdict, at := h.verdictOf(a)
 		h.inspect(func(tx store.ReadTx) { h.judgeVerdict(tx, a, verdict, at) })
 	}
+	h.judgeScaling()
 
 	if h.variant != replicated {
 		return

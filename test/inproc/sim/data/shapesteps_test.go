@@ -26,6 +26,7 @@ type shaped struct {
 	brokenImages map[seat]string // the image that keeps crashing in a slot
 	isMended     bool
 	awaited      *attempt // the newest change, until its verdict is judged
+	scaling      *scaleUp // likewise the newest command that has added replicas
 	disturbedAt  map[*machine]time.Time
 	seenState    swarm.UpdateState // after the last entry of the log
 }
@@ -129,7 +130,7 @@ func (h *shaped) perform(s step) error {
 		if !h.isScalable() {
 			return errNothing
 		}
-		return h.rollouts.perform(s)
+		return h.scale(s)
 	case "service-rollback":
 		h.awaited = nil
 		return h.updateService(web, func(_ *swarm.ServiceSpec, request *api.UpdateRequest) { request.Rollback = "previous" })
