@@ -116,6 +116,8 @@ const steps = {
   async 'scale with the keyboard'() {
     await page.getByRole('button', {name: 'Scale'}).press('Enter');
     await page.locator('[name=replicas]:focus').waitFor();
+    await page.keyboard.press('Enter');
+    await see('has that number of replicas already', 'dialog');
     for (const key of ['ArrowUp', 'ArrowUp', 'Enter']) await page.keyboard.press(key);
     await see(/Create \d tasks? on/);
     await page.locator('dialog').getByRole('button', {name: 'Scale'}).press('Enter');

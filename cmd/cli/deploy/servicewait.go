@@ -61,7 +61,8 @@ func (r *run) awaitService(docker command.Cli, write serviceWrite, ref string) e
 		return w.followOlderManager(bars)
 	}
 
-	if w.verdict.State == project.Succeeded && w.verdict.Unconfirmed == 0 {
+	hasConverged := w.verdict.State == project.Succeeded && w.verdict.Unconfirmed == 0 && !write.isSkipped
+	if hasConverged {
 		bars.showSuccess(w.verdict, write.isJob)
 	}
 	bars.close()

@@ -64,12 +64,14 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 		kind      project.ServiceChange
 		bars      tasklessService
 		quiet     bool
+		skipped   bool
 		verdicts  []any
 		code      int
 		want, not string
 	}{
 		{name: "bars that never end", kind: scale, bars: endless, verdicts: []any{says(scale, project.Succeeded)}, want: converged},
 		{name: "bars that fail", kind: scale, bars: paused, verdicts: []any{says(scale, project.Succeeded)}, want: converged},
+		{name: "the same number in a pause", kind: scale, bars: paused, skipped: true, verdicts: []any{says(scale, project.Succeeded)}, not: converged},
 		{name: "quiet", kind: scale, quiet: true, verdicts: []any{says(scale, project.Succeeded)}, not: "web"},
 		{name: "bars that converge during an outage", kind: update, code: 2, want: "rolled back", not: converged,
 			verdicts: []any{says(update, project.Running), errdefs.ErrUnavailable, says(update, project.RolledBack)}},
@@ -101,7 +103,7 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 			var drawn strings.Builder
 			docker := redirectedCli{Cli: cliOfService{service: test.bars}, out: streams.NewOut(&drawn)}
 
-			err := r.awaitService(docker, serviceWrite{kind: test.kind, id: "id", name: "web"}, "web")
+			err := r.awaitService(docker, serviceWrite{kind: test.kind, id: "id", name: "web", isSkipped: test.skipped}, "web")
 
 			out := drawn.String() + printed.String()
 			var status dockercli.StatusError

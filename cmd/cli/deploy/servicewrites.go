@@ -23,14 +23,21 @@ type serviceWrite struct {
 	isJob    bool
 	since    time.Time
 	replicas uint64
+
+	updateState swarm.UpdateState
+	isSkipped   bool // it was not sent: see wouldOnlyRetry
 }
 
 func writeOf(kind project.ServiceChange, before swarm.Service) serviceWrite {
 	mode := before.Spec.Mode
-	return serviceWrite{
+	write := serviceWrite{
 		kind: kind, id: before.ID, name: before.Spec.Name, since: before.UpdatedAt,
 		isJob: mode.ReplicatedJob != nil || mode.GlobalJob != nil, replicas: replicasOfMode(mode),
 	}
+	if before.UpdateStatus != nil {
+		write.updateState = before.UpdateStatus.State
+	}
+	return write
 }
 
 func replicasOfMode(mode swarm.ServiceMode) uint64 {
@@ -85,6 +92,12 @@ func (c *writeRecorder) ServiceInspect(ctx context.Context, ref string, o client
 }
 
 func (c *writeRecorder) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (client.ServiceUpdateResult, error) {
+	if c.next.wouldOnlyRetry(&o.Spec) {
+		c.next.isSkipped = true
+		c.writes = append(c.writes, c.next)
+		return client.ServiceUpdateResult{Warnings: c.next.warningsOfSkip(&o.Spec)}, nil
+	}
+
 	result, err := c.APIClient.ServiceUpdate(ctx, id, o)
 	if err == nil {
 		c.writes = append(c.writes, c.next)

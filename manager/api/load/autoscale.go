@@ -173,6 +173,11 @@ func Bounds(spec *swarm.ServiceSpec) (least, most int) {
 	return setting.AutoscaleMin.Get(spec.Labels), setting.AutoscaleMax.Get(spec.Labels)
 }
 
+// IgnoredReplicasWarning is for somebody who has asked for a number of replicas of an autoscaled service.
+func IgnoredReplicasWarning(service string, asked uint64) string {
+	return fmt.Sprintf("service %s is autoscaled, so replicas=%d has no effect: change the labels %s.min and %[3]s.max", service, asked, LabelAutoscale)
+}
+
 // KeepReplicas gives a new spec the replicas of the old one if both are autoscaled: the number only says how the service began.
 func KeepReplicas(spec, old *swarm.ServiceSpec) {
 	if Autoscaled(spec) && Autoscaled(old) {

@@ -3,7 +3,6 @@
 package adjusted
 
 import (
-	"fmt"
 	"reflect"
 	"time"
 
@@ -84,7 +83,7 @@ func Warnings(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec) []st
 		return nil // every deploy of the file sends them
 	}
 	if asked := spec.Mode.Replicated.Replicas; asked != nil && *asked != uint64(Replicas(tx, svc)) {
-		return []string{fmt.Sprintf("service %s is autoscaled, so replicas=%d has no effect: change the labels %s.min and %[3]s.max", svc.Name, *asked, load.LabelAutoscale)}
+		return []string{load.IgnoredReplicasWarning(svc.Name, *asked)}
 	}
 	return nil
 }

@@ -68,7 +68,13 @@ const withTemplate = (spec, change) => ({...spec, TaskTemplate: {...spec.TaskTem
 export const scale = service => open('Scale', service, s => ({
   body: field('Replicas', 'replicas', {type: 'number', min: 0, required: true, value: s.Spec.Mode.Replicated.Replicas}),
   verb: 'Show plan',
-  submit: ({replicas}) => propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale', {warnings: undone(s)}),
+  submit({replicas}) {
+    // Neither of these would change the spec, and the managers take an unchanged one for the retry of a paused update.
+    if (s.Spec.Labels?.['skein.autoscale.max']) throw new Error(`${s.Spec.Name} is autoscaled: change its labels skein.autoscale.min and skein.autoscale.max`);
+    if (replicas.valueAsNumber === s.Spec.Mode.Replicated.Replicas) throw new Error(`${s.Spec.Name} has that number of replicas already`);
+
+    return propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale', {warnings: undone(s)});
+  },
 }));
 
 /** @param {docker.Service} service */
