@@ -54,6 +54,11 @@ func TestHostnameThatIsAServiceName(t *testing.T) {
 				t.Errorf("%s resolves to %v, want %v", test.hostname, got, test.want)
 			}
 
+			// A program that admits its peer by name needs the address from which that peer connects.
+			if peers, _ := view.Lookup("tasks.api"); !slices.Equal(peers.Addrs, []netip.Addr{addr(task)}) {
+				t.Errorf("tasks.api resolves to %v, want %s", peers.Addrs, task)
+			}
+
 			reverse, found := view.Answer("11.0.0.10.in-addr.arpa", mdns.TypePTR)
 			if !found || answers(reverse) != "shop_api.1.t1.back." {
 				t.Errorf("the reverse lookup of the task gives %v", reverse)
