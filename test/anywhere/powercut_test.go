@@ -5,6 +5,8 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -30,6 +32,9 @@ func TestPowerCuts(t *testing.T) {
 	r := &rig{lab.New(t, "ac", 3, 1), t}
 	random := rand.New(rand.NewPCG(*powerSeed, 0))
 	r.deployForPowerCuts()
+
+	r.bootWithUnneededTable(workerNode)
+	r.pathsAre(all("direct"))
 
 	var slowest time.Duration
 	for cut := range *powerCuts {
@@ -65,6 +70,30 @@ func (r *rig) deployForPowerCuts() {
 
 	r.says("skein service ps --format '{{.CurrentState}}' app0 app1 app2 app3 | grep -c Running", "8")
 	r.pathsAre(all("direct"))
+}
+
+// bootWithUnneededTable loses the end of a node's journal in a power cut: that a network, on which all nodes had a task, is gone.
+// The node starts last, so that it finds a leader before its kernel has any table.
+func (r *rig) bootWithUnneededTable(node int) {
+	r.run(0, `skein network create -d overlay gone
+		skein service create -q --name gone --mode global --network gone --update-monitor 1s app /webapp`)
+	journal := filepath.Join(r.Nodes[node].StateDir, "cluster", "agent", "agent.journal")
+	synced, err := os.ReadFile(journal)
+	r.must(err)
+	r.run(0, "skein service rm gone; until skein network rm gone; do sleep 0.2; done")
+
+	for _, n := range r.Nodes {
+		r.must(r.Kill(n))
+	}
+	r.must(os.WriteFile(journal, synced, 0o600))
+
+	for i, n := range r.Nodes {
+		if i != node {
+			r.must(r.Start(r.t.Context(), n))
+		}
+	}
+	r.says("skein node ls --format '{{.ManagerStatus}}'", "Leader")
+	r.must(r.Start(r.t.Context(), r.Nodes[node]))
 }
 
 // cutPower switches all nodes off, and starts each at a random moment. It returns the last of those.
