@@ -94,6 +94,7 @@ var Suites = []Suite{
 	{Folder: "manager/feature/deploy", Test: "TestPlanIsWhatHappens", Tier: CI, Sampled: true},
 	{Folder: "manager/feature/deploy", Test: "TestReleases", Tier: CI, Sampled: true},
 	{Folder: "manager/feature/deploy", Test: "TestLimitedReleases", Tier: CI, Sampled: true},
+	{Folder: "manager/feature/autoscale", Test: "TestSiteWith.*", Tier: CI, Sampled: true},
 	{Folder: "manager/placement", Test: "TestWhoWaitsFitsNowhere", Tier: CI, Sampled: true},
 	{Folder: "manager/store/tasktable", Test: "TestTableMatchesModel", Tier: CI, Sampled: true},
 	{Folder: "cmd/cli/daemon", Test: "TestFailoverRulesInRandomHistories", Tier: CI, Sampled: true},

@@ -26,9 +26,10 @@ const (
 
 // ceiling is the most replicas that limited routes may ask for.
 type ceiling struct {
-	replicas     int
-	since        time.Time
-	reason       string
+	replicas     int // once it is confirmed
+	stage        stage
+	since        time.Time // in this stage
+	reason       string    // once it is confirmed
 	surroundings surroundings
 
 	tried               int // the replicas of withMore
@@ -41,8 +42,9 @@ func (c *ceiling) limit(o *observation, signals []signal, have, want int, reason
 		return want, reason
 	}
 
+	allowed, why := c.inForce(have, o.now)
+
 	// The trial says nothing about other targets, or about routes without a limit.
-	allowed := c.replicas
 	for _, sig := range signals {
 		if sig.isOfRoutes {
 			allowed = max(allowed, roundUp(sig.unlimited))
@@ -59,9 +61,21 @@ func (c *ceiling) limit(o *observation, signals []signal, have, want int, reason
 	if want <= allowed {
 		return want, reason
 	}
+	return allowed, why + "; " + reason
+}
 
-	left := c.since.Add(ceilingTime).Sub(o.now).Round(time.Second)
-	return allowed, fmt.Sprintf("%s; next try in %v; %s", c.reason, left, reason)
+// inForce returns the replicas that the present stage allows, and why.
+func (c *ceiling) inForce(have int, now time.Time) (int, string) {
+	switch c.stage {
+	case measuring:
+		return have, "measuring whether the added replicas help"
+	case probing:
+		const text = "testing whether fewer replicas do as well as %d, which gave %.1f responses/s"
+		return c.probeReplicas(), fmt.Sprintf(text, c.tried, c.withMore.perSecond())
+	default:
+		left := c.since.Add(ceilingTime).Sub(now).Round(time.Second)
+		return c.replicas, fmt.Sprintf("%s; next try in %v", c.reason, left)
+	}
 }
 
 // corrected checks a ceiling against what the service completes under it. It returns nil if the ceiling has proved wrong.
@@ -74,11 +88,7 @@ func (c *ceiling) corrected(readings []reading) *ceiling {
 	}
 
 	current := between(first, last)
-	exceeds := func(earlier throughput) bool {
-		then := compare(current, earlier)
-		return -then.gain > math.Log(recoveryFactor)+2*then.noise
-	}
-	if exceeds(c.withFewer) && exceeds(c.withMore) {
+	if c.hasRecovered(current) {
 		return nil
 	}
 
@@ -93,9 +103,20 @@ func (c *ceiling) corrected(readings []reading) *ceiling {
 	return c
 }
 
-func (c *ceiling) hasEnded(tx store.ReadTx, o *observation) bool {
-	return o.now.Sub(c.since) >= ceilingTime || surroundingsOf(tx, o.svc).differFrom(c.surroundings)
+// hasRecovered reports whether the bottleneck has gone.
+func (c *ceiling) hasRecovered(current throughput) bool {
+	exceeds := func(earlier throughput) bool {
+		then := compare(current, earlier)
+		return -then.gain > math.Log(recoveryFactor)+2*then.noise
+	}
+	return exceeds(c.withFewer) && exceeds(c.withMore)
 }
+
+func (c *ceiling) hasEnded(tx store.ReadTx, o *observation) bool {
+	return c.hasExpired(o.now) || surroundingsOf(tx, o.svc).differFrom(c.surroundings)
+}
+
+func (c *ceiling) hasExpired(now time.Time) bool { return now.Sub(c.since) >= ceilingTime }
 
 // surroundings are what may remove a bottleneck by changing. The maps are by id.
 type surroundings struct {

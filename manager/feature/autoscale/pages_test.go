@@ -71,6 +71,16 @@ func (s *pageSite) visit(workers float64, d time.Duration) float64 {
 	return float64(s.whole) * float64(s.pageWork) / float64(d)
 }
 
+// slowDown sends visitors at a steady rate, while the time of a page grows evenly. It calls eachSecond after every second.
+func (s *pageSite) slowDown(perSecond float64, to, d time.Duration, eachSecond func()) {
+	step := (to - s.pageWork) / (d / second)
+	for range d / second {
+		s.pageWork += step
+		s.visit(perSecond*s.pageWork.Seconds(), second)
+		eachSecond()
+	}
+}
+
 func (s *pageSite) send(visit *pageVisit, lane route.Lane, requests int, work time.Duration) {
 	if s.htmlOnly {
 		work = s.pageWork

@@ -103,7 +103,8 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 	least, most, open := s.BoundsAt(o.now)
 	want, reason := s.choose(o, signals, have, doc.Value.Time)
 
-	s.followTrial(tx, o, have)
+	verdict := s.followTrial(tx, o, have)
+	reason = joinReasons(verdict, reason)
 	want, reason = s.trial.ceiling.limit(o, signals, have, want, reason)
 
 	if bounded := max(least, min(want, most)); bounded != want {
@@ -127,7 +128,7 @@ func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.
 
 	s.chosen = want
 	status := &load.Scaling{Replicas: want, Running: len(o.running), Min: least, Max: most, Reason: s.withShortage(reason), Changed: doc.Value.Time}
-	if s.trial.ceiling != nil {
+	if s.trial.ceiling.isConfirmed() {
 		status.Ceiling = s.trial.ceiling.replicas
 	}
 	for _, sig := range signals {

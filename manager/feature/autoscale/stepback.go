@@ -26,6 +26,10 @@ type trial struct {
 	readings  []reading  // of the last trialTime, without a gap in the data
 	baselines []baseline // the fewest replicas first
 	ceiling   *ceiling   // nil: there is none
+
+	pausedAt  time.Time     // when a probe last ended in vain
+	pause     time.Duration // for how long after that no ceiling begins
+	retryEnds time.Time     // until then, a new ceiling needs no probe
 }
 
 // baseline is what a service completed before a step up.
@@ -41,42 +45,66 @@ func (t *trial) stepUpFrom(replicas int, now time.Time) {
 	t.baselines = append(t.baselines, baseline{replicas: replicas, at: now})
 }
 
-// followTrial takes the reading of a round, and sets, corrects or ends the ceiling.
-func (s *scaler) followTrial(tx store.ReadTx, o *observation, have int) {
+// followTrial takes the reading of a round, and sets, tests, corrects or ends the ceiling. It returns the verdict of a failed probe.
+func (s *scaler) followTrial(tx store.ReadTx, o *observation, have int) (verdict string) {
 	t := &s.trial
 	t.baselines = slices.DeleteFunc(t.baselines, func(b baseline) bool {
 		return b.replicas >= have || o.now.Sub(b.at) > s.Warmup+baselineLife
 	})
+	if len(t.baselines) == 0 {
+		t.pause = 0
+	}
+
 	if t.ceiling != nil && t.ceiling.hasEnded(tx, o) {
-		t.ceiling = nil
+		// The overload that a probe has explained still lasts. To probe each try again would only overload the app for longer.
+		if t.ceiling.hasExpired(o.now) && mostlyQueued(t.readings) {
+			t.retryEnds = o.now.Add(s.Warmup + retryTime)
+		}
+		t.endCeiling(o.now)
 	}
-	if !s.traffic.Complete || s.traffic.Total.LimitedArrivals == 0 {
+
+	if s.traffic.Complete && s.traffic.Total.LimitedArrivals > 0 {
+		t.add(s.readings[len(s.readings)-1])
+	} else {
 		t.readings = nil
-		return
 	}
 
-	t.add(s.readings[len(s.readings)-1])
-	if o.frozen || o.updating || o.now.Sub(t.readings[0].at) < trialTime {
-		return
+	hasReadings := len(t.readings) > 0 && o.now.Sub(t.readings[0].at) >= trialTime
+	if !hasReadings || o.frozen || o.updating {
+		// A probe compares two spans in a row, so it cannot be resumed later.
+		if t.ceiling != nil && !t.ceiling.isConfirmed() {
+			t.endCeiling(o.now)
+		}
+		return ""
 	}
 
-	if t.ceiling != nil {
+	if t.ceiling == nil && o.now.Sub(t.pausedAt) >= t.pause {
+		t.ceiling = t.judge(s.provenReplicas(o))
+		if t.ceiling != nil {
+			t.ceiling.surroundings = surroundingsOf(tx, o.svc)
+		}
+	}
+
+	switch {
+	case t.ceiling == nil:
+	case t.ceiling.isConfirmed():
 		t.ceiling = t.ceiling.corrected(t.readings)
-		return
+	case o.now.Before(t.retryEnds):
+		t.confirmCeiling(o.now)
+	default:
+		return t.followProbe(o)
 	}
+	return ""
+}
 
-	proven := 0
+// provenReplicas counts the tasks that have served for trialTime after their warm-up.
+func (s *scaler) provenReplicas(o *observation) (proven int) {
 	for _, task := range o.running {
 		if task.age >= s.Warmup+trialTime {
 			proven++
 		}
 	}
-
-	t.ceiling = t.judge(proven)
-	if t.ceiling != nil {
-		t.ceiling.surroundings = surroundingsOf(tx, o.svc)
-		t.baselines = nil // The next try is judged by its own.
-	}
+	return proven
 }
 
 func (t *trial) add(latest reading) {

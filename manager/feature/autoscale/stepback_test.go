@@ -132,7 +132,7 @@ func TestWhatOverridesAStepBack(t *testing.T) {
 					c.before(s)
 				}
 
-				s.visit(30, minute)
+				s.visit(30, minute+probeTime)
 				if c.after != nil {
 					c.after(s)
 				}
