@@ -53,6 +53,16 @@ var commandCases = []commandCase{
 		"skein service scale $S=3", 0, "replica ended.2 has exited with 0"},
 	{"scale-in-pause", "create --constraint node.role==manager; skein service update -d --env-add 'RUN=exit 3' $S; await_state paused",
 		"skein service scale $S=2; skein service update --replicas 3 $S", 0, "converged"},
+	{"same-in-pause", "create --replicas 2 --constraint node.role==manager; skein service update -d --env-add 'RUN=exit 3' $S; await_state paused",
+		`status() { skein service inspect -f '{{json .UpdateStatus}}' $S; }; before=$(status)
+		out=$(skein scale $S=2; skein service scale $S=2; skein service scale -d $S=2)
+		[ "$(status)" = "$before" ]; [ "${out%converged*}" = "$out" ]`, 0, "the update of same-in-pause is still paused"},
+	{"scale-before-pause", "create --replicas 2 --constraint node.role==manager",
+		`skein service update -d --update-monitor 1h --env-add 'RUN=until [ -e /go ]; do /busybox sleep 0.1; done; exit 3' $S; await_state updating
+		crash() { docker ps -q -f name=$S | xargs -I{} docker exec {} /busybox touch /go || true; }
+		(until docker ps -q -f "name=$S.3" | grep -q .; do sleep 0.2; done; while sleep 0.2; do crash; done) &
+		trap "kill $!" EXIT
+		skein service scale $S=3`, 1, "the update is paused"},
 	{"several", "create --replicas 0; S=bad; create --replicas 0 --restart-condition none -e 'RUN=exit 3'",
 		"skein service scale bad=1 $S=1", 1, "verify: Service several converged"},
 	{"removed-on-dead-node", "create --constraint node.hostname==$DOOMED", "skein service scale $S=0", 0, "may still run on nodes that are down"},

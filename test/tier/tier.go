@@ -122,6 +122,7 @@ var Suites = []Suite{
 	{Folder: "test/data", Test: "TestBoundFoldersFromFeatureLevel11", Tier: Release, Needs: "postgresql 0fe49299 plugins"},
 	{Folder: "test/data", Test: "TestHookKeepsItsPasswordThroughAnUpgrade", Tier: Release, Needs: "postgresql cf4e8699"},
 	{Folder: "test/deploy", Test: "TestVendorsComposeFile", Tier: Release},
+	{Folder: "test/deploy", Test: "TestClosingAnUndeclaredPortCostsOneWait", Tier: Release},
 	{Folder: "test/deploy", Test: "TestFirstStartOutlastsATightCheck", Tier: Release, Needs: "plugins"},
 	{Folder: "test/machines", Test: "TestMachines", Tier: Release, Needs: "machines postgresql apps python plugins", LongNeeds: "swarm last-release netplan"},
 	{Folder: "test/machines", Test: "TestRealApps", Tier: Release, Needs: "machines apps real-apps plugins"},
