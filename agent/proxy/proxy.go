@@ -18,6 +18,7 @@ import (
 	"skein/agent"
 	"skein/agent/proxy/password"
 	"skein/agent/proxy/recent"
+	"skein/agent/proxy/unread"
 	"skein/manager/api"
 )
 
@@ -42,7 +43,9 @@ type Config struct {
 
 	UploadDir   string // for the bodies of routes with buffer-uploads
 	DiskReserve int64  // the daemon's, in bytes
-	Memory      int64  // the node's, in bytes; 0: unknown
+
+	// Memory reads that of the node. It may be nil.
+	Memory unread.Memory
 }
 
 // Proxy is a node's reverse proxy. It lives as long as the daemon, whatever the node's role.

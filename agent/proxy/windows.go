@@ -18,7 +18,7 @@ const (
 	// maxFrameBytes is small because each connection keeps a buffer for its largest frame, outside the budget.
 	maxFrameBytes = 64 << 10
 
-	// Unread bodies get one part in unreadShare of the node's memory.
+	// Unread bodies get at most one part in unreadShare of the node's memory.
 	unreadShare   = 4
 	assumedMemory = 1 << 30
 )
@@ -32,8 +32,17 @@ func http2Config() *http.HTTP2Config {
 }
 
 func newUnreadBudget(cfg Config) *unread.Budget {
-	return unread.NewBudget(cmp.Or(cfg.Memory, assumedMemory) / unreadShare)
+	memory := cfg.Memory
+	if memory == nil {
+		memory = unknownMemory
+	}
+
+	_, total := memory()
+	share := cmp.Or(total, assumedMemory) / unreadShare
+	return unread.NewBudget(max(share, unread.MinLimit), memory)
 }
+
+func unknownMemory() (available, total int64) { return 0, 0 }
 
 // chargeBody returns a request that is canceled if the budget drops its body. The handler calls release at its end.
 func (p *Proxy) chargeBody(c *gatheringConn, r *http.Request) (charged *http.Request, release func()) {
@@ -55,6 +64,6 @@ func (p *Proxy) warnOfDroppedBody() {
 	last := p.dropLogged.Load()
 	isDue := last == nil || time.Since(*last) >= uploadWarningEvery
 	if isDue && p.dropLogged.CompareAndSwap(last, new(time.Now())) {
-		p.cfg.Logger.Warn("uploads are refused, because those that wait for an app fill a quarter of this node's memory: set buffer-uploads on their route, or add replicas")
+		p.cfg.Logger.Warn("uploads are refused, because this node has no more memory for those that wait for an app: set buffer-uploads on their route, or add replicas")
 	}
 }

@@ -48,9 +48,38 @@ func TestAdvertisedWindows(t *testing.T) {
 	}
 }
 
+func TestBudgetIsAQuarterOfTheMemory(t *testing.T) {
+	const mib = 1 << 20
+	tests := []struct {
+		name             string
+		available, total int64
+		fit              int // bodies of 1 MiB
+	}{
+		{"a quarter", 400 * mib, 400 * mib, 100},
+		{"unknown memory", 0, 0, 256},
+		{"a tiny node", 60 * mib, 64 * mib, 32},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			budget := newUnreadBudget(Config{Memory: func() (available, total int64) { return test.available, test.total }})
+
+			const sent = 300
+			dropped := 0
+			for range sent {
+				conn := &unread.Conn{Budget: budget}
+				conn.Open(http.NoBody, mib, func() { dropped++ })
+				conn.Receive(mib)
+			}
+			if fit := sent - dropped; fit != test.fit {
+				t.Errorf("%d bodies fit, want %d", fit, test.fit)
+			}
+		})
+	}
+}
+
 func TestWaitingUploadAboveTheBudgetIsRefused(t *testing.T) {
 	r := newRig(t)
-	r.ports.unread = unread.NewBudget(5 * unread.StreamWindow / 2)
+	r.ports.unread = unread.NewBudget(5*unread.StreamWindow/2, unknownMemory)
 	r.service("web", "a.test:80 max-concurrency=1 queue-timeout=50s", nil)
 
 	busy := make(chan struct{})

@@ -10,6 +10,10 @@ func (d *daemon) newConditions() *conditions.Monitor {
 	)
 }
 
+func (d *daemon) availableMemory() (available, total int64) {
+	return conditions.AvailableMemory(d.cfg.CgroupParent)
+}
+
 // totalMemory is the machine's, or the limit of the node's cgroup.
 func (d *daemon) totalMemory() int64 {
 	_, total := conditions.AvailableMemory(d.cfg.CgroupParent)

@@ -112,7 +112,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	d.proxy = proxy.New(proxy.Config{
 		Network: d.engine.Networks, Store: d.supervisor, HostInfo: d.network.Facts, DialPage: d.cluster.DialPage, Logger: d.log.With("component", "proxy"),
 		Silent: d.network.Silent, Conditions: d.conditions.Current,
-		UploadDir: filepath.Join(d.cfg.StateDir, "upload-buffer"), DiskReserve: d.cfg.reserve, Memory: d.totalMemory(),
+		UploadDir: filepath.Join(d.cfg.StateDir, "upload-buffer"), DiskReserve: d.cfg.reserve, Memory: d.availableMemory,
 	})
 	d.monitor = d.newMonitor()
 	d.registry.Share(d.monitor)

@@ -6,6 +6,7 @@ package unread
 
 import (
 	"runtime"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 )
@@ -15,8 +16,10 @@ const StreamWindow = 1 << 20
 
 // Budget is shared by all connections of a node.
 type Budget struct {
-	limit int64
-	held  atomic.Int64
+	maxLimit int64
+	limit    atomic.Int64 // is lower while memory is short
+	held     atomic.Int64
+	memory   sampler
 
 	garbage atomic.Int64 // of the bodies that were dropped since the last collection
 
@@ -24,9 +27,15 @@ type Budget struct {
 	conns map[*Conn]int // with the number of their open bodies
 }
 
-// NewBudget takes a limit in bytes.
-func NewBudget(limit int64) *Budget {
-	return &Budget{limit: limit, conns: map[*Conn]int{}}
+// NewBudget takes the limit in bytes that holds while memory is not short. It reads memory only while bodies hold more than MinLimit.
+func NewBudget(maxLimit int64, memory Memory) *Budget {
+	b := &Budget{
+		maxLimit: maxLimit,
+		memory:   sampler{gauge: gauge{read: memory, ownSize: runtimeSize}, releaseHeap: debug.FreeOSMemory},
+		conns:    map[*Conn]int{},
+	}
+	b.limit.Store(maxLimit)
+	return b
 }
 
 func (b *Budget) countBodies(c *Conn, change int) {
@@ -41,7 +50,9 @@ func (b *Budget) countBodies(c *Conn, change int) {
 
 // enforce drops bodies until the rest fits. Its caller holds no lock.
 func (b *Budget) enforce() {
-	for b.held.Load() > b.limit {
+	b.adjustLimit()
+
+	for b.held.Load() > b.limit.Load() {
 		body := b.takeExcess()
 		if body == nil {
 			return
@@ -56,7 +67,7 @@ func (b *Budget) enforce() {
 // collectGarbage makes the memory of dropped bodies usable again. By itself, Go would first let the heap double.
 func (b *Budget) collectGarbage() {
 	garbage := b.garbage.Load()
-	if garbage > b.limit/4 && b.garbage.CompareAndSwap(garbage, 0) {
+	if garbage > b.limit.Load()/4 && b.garbage.CompareAndSwap(garbage, 0) {
 		go runtime.GC()
 	}
 }
@@ -73,7 +84,7 @@ func (b *Budget) takeExcess() *Body {
 		}
 	}
 
-	if largest == nil || b.held.Load() <= b.limit {
+	if largest == nil || b.held.Load() <= b.limit.Load() {
 		return nil
 	}
 	return largest.takeLargest()

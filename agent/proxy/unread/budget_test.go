@@ -15,6 +15,8 @@ import (
 
 const unknownLength = -1
 
+func unknownMemory() (available, total int64) { return 0, 0 }
+
 // open returns a body that can yield so many bytes.
 func open(c *Conn, length int64, yields int) *Body {
 	return c.Open(io.NopCloser(bytes.NewReader(make([]byte, yields))), length, func() {})
@@ -108,7 +110,7 @@ func TestCharge(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				budget := NewBudget(1 << 30)
+				budget := NewBudget(1<<30, unknownMemory)
 				test.play(t, &Conn{Budget: budget})
 				if got := budget.held.Load(); got != test.want {
 					t.Errorf("charged %d bytes, want %d", got, test.want)
@@ -139,7 +141,7 @@ func TestAnEmptyReadWaitsForData(t *testing.T) {
 }
 
 func TestTheLargestHolderLosesItsNewestBody(t *testing.T) {
-	budget := NewBudget(4 * StreamWindow)
+	budget := NewBudget(4*StreamWindow, unknownMemory)
 	heavy := &Conn{Budget: budget}
 	light := &Conn{Budget: budget}
 

@@ -29,6 +29,7 @@ type Conn struct {
 // Receive counts bytes that were read from the socket.
 func (c *Conn) Receive(bytes int) {
 	n := int64(bytes)
+	c.Budget.countReceived(n)
 	c.update(func() {
 		c.received += n
 		c.balance += n
