@@ -106,6 +106,7 @@ var Suites = []Suite{
 	{Folder: "test/bench", Tier: Release},
 	{Folder: "test/anywhere", Test: "TestSwitch", Tier: Release, Needs: "02e4915f"},
 	{Folder: "test/apps", Test: "TestSmallMachines", Tier: Release, Needs: "apps"},
+	{Folder: "test/apps", Test: "TestUploadsBesideADatabase", Tier: Release, Needs: "apps"},
 	{Folder: "test/apps", Test: "TestOldTraefik", Tier: Release, Needs: "traefik"},
 	{Folder: "test/apps", Test: "TestTargetsOutlastTheLeader", Tier: Release, Needs: "apps"},
 	{Folder: "test/browser", Test: "TestViteAppLoadsDuringDeploy", Tier: Release, Needs: "browser apps vite"},
