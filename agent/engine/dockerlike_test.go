@@ -118,7 +118,7 @@ func TestExitCodeIsKnownWhenAnAttachEnds(t *testing.T) {
 	id := b.run("", container.HostConfig{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // ends before the attach gives up on a busy machine
 	defer cancel()
-	ss := streams.New(streams.Config{Containers: b.e.containers, Events: b.e.Bus, Supervisor: exitOnAttach{b.sup}})
+	ss := streams.New(streams.Config{Containers: b.e.containers, Events: b.e.Bus, Supervisor: exitOnAttach{b.sup}, AfterRun: b.e.Volumes.ReportFirstFiles})
 	err := ss.ContainerAttach(ctx, id, dockerapi.AttachOptions{Stream: true}, dockerapi.Streams{})
 	end, _ := ctx.Deadline()
 	if code := b.record(id).State.ExitCode; err != nil || code != 3 && time.Now().Before(end) {

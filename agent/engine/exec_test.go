@@ -33,7 +33,7 @@ func (s scriptedExecs) Attach(ctx context.Context, _, execID string, _ runtime.S
 
 func (b *bench) runner(s *scriptedExecs) *execs.Runner {
 	s.Supervisor = b.sup
-	attacher := streams.New(streams.Config{Containers: b.e.containers, Events: b.e.Bus, Supervisor: s})
+	attacher := streams.New(streams.Config{Containers: b.e.containers, Events: b.e.Bus, Supervisor: s, AfterRun: b.e.Volumes.ReportFirstFiles})
 	return execs.New(execs.Config{Containers: b.e.containers, Events: b.e.Bus, Images: b.e.cfg.Images, Streams: attacher, Supervisor: s})
 }
 

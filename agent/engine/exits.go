@@ -273,6 +273,7 @@ func (e *Engine) ContainerWait(ctx context.Context, ref string, condition contai
 				if end.OutputLost && end.ExitCode == 0 && awaitsOwnRun(condition) {
 					resp.Error = &container.WaitExitError{Message: outputLostMessage}
 				}
+				e.Volumes.ReportFirstFiles(ctx, r)
 				out <- resp
 				return
 			}

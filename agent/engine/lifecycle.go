@@ -237,6 +237,7 @@ func (e *Engine) ContainerStop(ctx context.Context, ref string, o dockerapi.Stop
 	if err != nil {
 		return err
 	}
+	defer e.Volumes.ReportFirstFiles(ctx, c.Record()) // after the unlock
 	defer c.Op.Unlock()
 	ctx, done := e.untilShutdown(ctx)
 	defer done()
@@ -338,6 +339,7 @@ func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.S
 	if err != nil {
 		return err
 	}
+	defer e.Volumes.ReportFirstFiles(ctx, c.Record()) // after the unlock
 	defer c.Op.Unlock()
 	ctx, done := e.untilShutdown(ctx)
 	defer done()
@@ -399,9 +401,14 @@ func (e *Engine) ContainerKill(ctx context.Context, ref, signal string) error {
 		}
 	}
 	e.Bus.EmitContainer(r, events.ActionKill, map[string]string{"signal": strconv.Itoa(int(n))})
-	if n == unix.SIGKILL && !c.AwaitEnd(ctx, killWait) {
+	if n != unix.SIGKILL {
+		return nil
+	}
+
+	if !c.AwaitEnd(ctx, killWait) {
 		return fmt.Errorf("container %s did not end within %v of SIGKILL", r.Name, killWait)
 	}
+	e.Volumes.ReportFirstFiles(ctx, r)
 	return nil
 }
 

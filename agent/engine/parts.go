@@ -26,7 +26,9 @@ func (e *Engine) wire() {
 		BaselineDir: filepath.Join(e.cfg.StateDir, "unwritten"), Images: e.cfg.Images})
 	e.Attachments = clusternet.New(clusternet.Config{Containers: e.containers, Local: e.nets, Logger: e.log})
 	e.Networks = networking.New(networking.Config{Attachments: e.Attachments, Containers: e.containers, Driver: e.cfg.Network, Events: e.Bus, Logger: e.log, Local: e.nets, Clean: e.clean})
-	e.streams = streams.New(streams.Config{Containers: e.containers, Events: e.Bus, Supervisor: e.cfg.Supervisor, Watcher: e.logWatcher})
+	e.streams = streams.New(streams.Config{
+		Containers: e.containers, Events: e.Bus, Supervisor: e.cfg.Supervisor, Watcher: e.logWatcher, AfterRun: e.Volumes.ReportFirstFiles,
+	})
 	e.logShipper = logship.New(logship.Config{
 		Dir: e.containers.Dir, Hostname: e.cfg.Hostname, SyslogSocket: logship.SyslogSocket, JournalSocket: logship.JournalSocket, Watcher: e.logWatcher, Logger: e.log, Go: e.work.Go,
 	})

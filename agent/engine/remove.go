@@ -32,6 +32,7 @@ func (e *Engine) ContainerRemove(ctx context.Context, ref string, force, volumes
 	if err := c.Acquire(); err != nil {
 		return err
 	}
+	defer e.Volumes.ReportFirstFiles(ctx, c.Record()) // after the unlock
 	defer c.Op.Unlock()
 	return e.remove(ctx, c, removal{force: force, volumes: volumes})
 }

@@ -12,9 +12,12 @@ import (
 	"github.com/containerd/errdefs"
 )
 
+// Tracked reports whether the cluster keeps track of a volume. It has no record of anonymous ones, nor of those on other storage.
+func (v Volume) Tracked() bool { return !v.Anonymous && !v.Mounted() }
+
 // identified gives a volume that the cluster keeps track of an identity, if it has none.
 func (v Volume) identified() Volume {
-	if v.ID == "" && !v.Anonymous && !v.Mounted() {
+	if v.ID == "" && v.Tracked() {
 		v.ID, v.Generation = rand.Text(), 1
 	}
 	return v

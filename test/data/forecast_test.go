@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"skein/manager/api/health"
-	"skein/test/known"
 	"skein/test/lab"
 )
 
@@ -149,13 +148,7 @@ func TestFolderBecomesAVolume(t *testing.T) {
 	s.do(manager, "", "volume", "restore", "--node", s.hostname(home), "shop_data", "data.tar.zst")
 
 	writeStack("data:/var/lib/mysql")
-	if plan := s.do(manager, "", "plan", "shop"); !strings.Contains(plan, "shop_data: kept") {
-		for _, rule := range known.Unexpected(t, "a plan knows a volume as soon as it is restored") {
-			t.Fatalf("broken: %s:\n%s", rule, plan)
-		}
-		s.until(manager, "shop_data: kept", "plan", "shop")
-	}
-
+	s.do(manager, "shop_data: kept", "plan", "shop")
 	s.do(manager, "shop_data: kept", "deploy", "--yes", "shop")
 	s.do(manager, "", "scale", "shop_db=1")
 	s.until(manager, "survives", "status", "shop")

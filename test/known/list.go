@@ -44,11 +44,6 @@ var failures = []failure{{
 	always:    []string{"TestStorageStories/outage-after-unfinished-move"},
 	sometimes: []string{"TestStorageHistories"},
 }, {
-	limit: "a deploy can miss a volume that was restored an instant before",
-	rule:  "a plan knows a volume as soon as it is restored",
-	// The restore does not wait for the node's next report to the leader, which races with the next command.
-	sometimes: []string{"TestFolderBecomesAVolume"},
-}, {
 	limit: "a release that leaks can cost a good replica on a nearly full node",
 	rule:  "a shortage costs no innocent extra replica",
 	// The kernel chooses among six workers of nearly the same size, of which two are the bad release's.

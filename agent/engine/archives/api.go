@@ -44,7 +44,9 @@ func (ar *Service) ArchiveGet(ctx context.Context, ref, name string, begin func(
 
 // ArchivePut extracts a tar stream into a directory of a container.
 func (ar *Service) ArchivePut(ctx context.Context, ref, name string, o dockerapi.ArchiveOptions, r io.Reader) error {
-	return ar.withRoot(ctx, ref, name, func(root *os.File, rec record.Container) error {
+	var target record.Container
+	err := ar.withRoot(ctx, ref, name, func(root *os.File, rec record.Container) error {
+		target = rec
 		if rec.HostConfig.ReadonlyRootfs {
 			if _, onMount := ar.mountOver(rec, name); !onMount {
 				return errkind.Denied("container rootfs is marked read-only")
@@ -56,6 +58,9 @@ func (ar *Service) ArchivePut(ctx context.Context, ref, name string, o dockerapi
 		}
 		return files.Unpack(ctx, root, name, opts, r)
 	})
+
+	ar.cfg.Volumes.ReportFirstFiles(ctx, target) // A copy that has failed may have left files too.
+	return err
 }
 
 // owner is the container's user, to whom copied files are given when that is asked for.

@@ -36,7 +36,7 @@ func (s *Server) load(ctx context.Context, r *backuppb.RestoreRequest, content i
 
 	box := newSandbox()
 	defer func() { err = errors.Join(err, s.removeSandbox(ctx, box)) }()
-	if err := s.addEmptyVolumes(box, r.Volumes); err != nil {
+	if err := s.addEmptyVolumes(ctx, box, r.Volumes); err != nil {
 		return nil, err
 	}
 	if err := s.start(ctx, box, r.Rehearsal); err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 // addEmptyVolumes gives a sandbox the volumes on which its service sets itself up.
-func (s *Server) addEmptyVolumes(box *sandbox, wanted []*backuppb.RestoredVolume) error {
+func (s *Server) addEmptyVolumes(ctx context.Context, box *sandbox, wanted []*backuppb.RestoredVolume) error {
 	var list []volumeservice.Restoring
 	for _, v := range wanted {
 		livePath := v.Name
@@ -36,7 +36,7 @@ func (s *Server) addEmptyVolumes(box *sandbox, wanted []*backuppb.RestoredVolume
 		unpack := func(dir string) error { return makeDirLike(volumes.DataIn(dir), live) }
 		list = append(list, volumeservice.Restoring{Volume: box.addVolume(v.Name), Unpack: unpack})
 	}
-	return s.Volumes.Restore(list...)
+	return s.Volumes.Restore(ctx, list...)
 }
 
 // makeDirLike makes a directory with the owner and mode of another, which may be nil. A service that is not root could not write to it otherwise.
@@ -125,7 +125,7 @@ func (s *Server) keepLoaded(ctx context.Context, box *sandbox, wanted []*backupp
 	if total == 0 {
 		return nil, errkind.Precondition("volume %s is still empty after the load: check that it is mounted where the app keeps its data", wanted[0].Name)
 	}
-	return kept, s.Volumes.Restore(list...) // This syncs the files.
+	return kept, s.Volumes.Restore(ctx, list...) // This syncs the files.
 }
 
 // moveData puts the data directory of a volume into dir. It is copied if dir is on another disk, or has a size limit of its own.

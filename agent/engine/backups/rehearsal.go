@@ -78,7 +78,7 @@ func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r
 		}
 		list[i].Volume = box.addVolume(v.Volume.Name)
 	}
-	if err := s.Volumes.Restore(list...); err != nil {
+	if err := s.Volumes.Restore(ctx, list...); err != nil {
 		return "", err
 	}
 	if restored == 0 { // A database would set itself up anew, and pass every check.

@@ -57,7 +57,7 @@ func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backupp
 	} else if r.GetReplace() { // Only a leader of an older version asks for this.
 		answer.Aside, err = s.Volumes.Replace(ctx, list...)
 	} else {
-		err = s.Volumes.Restore(list...)
+		err = s.Volumes.Restore(ctx, list...)
 	}
 	if err != nil {
 		return api.ToGRPC(err)

@@ -95,6 +95,7 @@ func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.
 	}
 	if !detached {
 		awaitEnd(ctx, c, attempts)
+		ss.cfg.AfterRun(ctx, r)
 	}
 
 	switch {

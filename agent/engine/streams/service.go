@@ -2,10 +2,12 @@
 package streams
 
 import (
+	"context"
 	"sync"
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/eventbus"
+	"skein/agent/engine/record"
 	"skein/runtime"
 	"skein/runtime/logs"
 )
@@ -16,6 +18,8 @@ type Config struct {
 	Events     *eventbus.Bus
 	Supervisor runtime.Supervisor
 	Watcher    *logs.Watcher
+	// AfterRun does what an attached client may rely on once the streams of a run have ended.
+	AfterRun func(context.Context, record.Container)
 }
 
 // Service serves the streams of this node's containers.

@@ -48,21 +48,29 @@ func (vs *Service) VolumeCreate(ctx context.Context, req volume.CreateRequest) (
 	if anonymous {
 		req.Name = record.NewID()
 	}
-	defer vs.naming.lock([]record.Volume{{Name: req.Name}})()
 	want := volumes.Volume{Name: req.Name, Labels: req.Labels, Anonymous: anonymous, Options: req.DriverOpts}
-	var err error
-	if want.Driver, err = vs.provide(ctx, want, req.Driver); err != nil {
-		return volume.Volume{}, err
-	}
-	v, created, err := vs.cfg.Store.Create(want)
+	v, created, err := vs.create(ctx, want, req.Driver)
 	if err != nil {
 		return volume.Volume{}, err
 	}
-	if created {
-		vs.cfg.Events.EmitVolume(v.Name, v.DriverName(), events.ActionCreate)
-		vs.Sync.Changed()
+
+	if created && v.Tracked() {
+		vs.Sync.ReportNow(ctx, v.Name)
 	}
 	return vs.describe(ctx, v), nil
+}
+
+func (vs *Service) create(ctx context.Context, want volumes.Volume, driver string) (v volumes.Volume, created bool, err error) {
+	defer vs.naming.lock(named(want.Name))()
+	if want.Driver, err = vs.provide(ctx, want, driver); err != nil {
+		return v, false, err
+	}
+
+	v, created, err = vs.cfg.Store.Create(want)
+	if err == nil && created {
+		vs.cfg.Events.EmitVolume(v.Name, v.DriverName(), events.ActionCreate)
+	}
+	return v, created, err
 }
 
 // VolumeInspect describes one volume.
@@ -118,6 +126,20 @@ func volumeMatches(v volume.Volume, used bool, f dockerapi.Filters) (bool, error
 
 // VolumeRemove deletes a volume that no container has. force forgives one that is not there.
 func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) error {
+	v, err := vs.cfg.Store.Get(name)
+	wasTracked := err == nil && v.Tracked()
+	if err := vs.remove(ctx, name, force); err != nil {
+		return err
+	}
+
+	if wasTracked {
+		vs.Sync.ReportNow(ctx, name)
+	}
+	return nil
+}
+
+// remove is VolumeRemove without the wait for the managers.
+func (vs *Service) remove(ctx context.Context, name string, force bool) error {
 	if v, _ := vs.find(ctx, name); v.Driver != "" {
 		return vs.removeFromPlugin(ctx, v, force)
 	}
@@ -211,6 +233,7 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 			used[name]++
 		}
 	}
+	var tracked []string // of the deleted ones
 	for _, v := range vs.cfg.Store.List() {
 		if used[v.Name] > 0 || v.Driver != "" || isRecoveryPoint(v) {
 			continue
@@ -221,14 +244,21 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 		}
 		size := vs.cfg.Store.Size(v.Name)
 		if !dryRun {
-			if err := vs.VolumeRemove(ctx, v.Name, true); cerrdefs.IsConflict(err) {
+			if err := vs.remove(ctx, v.Name, true); cerrdefs.IsConflict(err) {
 				continue
 			} else if err != nil {
 				return rep, err
 			}
+			if v.Tracked() {
+				tracked = append(tracked, v.Name)
+			}
 		}
 		rep.VolumesDeleted = append(rep.VolumesDeleted, v.Name)
 		rep.SpaceReclaimed += uint64(max(size, 0))
+	}
+
+	if len(tracked) > 0 {
+		vs.Sync.ReportNow(ctx, tracked...)
 	}
 	return rep, nil
 }

@@ -171,7 +171,7 @@ func (d *disk) Stamp(s *volumepb.Stamp) error {
 
 func (d *disk) Remove(ctx context.Context, name string) error {
 	if !path.IsAbs(name) {
-		return d.vs.VolumeRemove(ctx, name, false)
+		return d.vs.remove(ctx, name, false)
 	}
 	for task, runs := range d.Holders(name) {
 		if runs {

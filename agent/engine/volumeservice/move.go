@@ -127,5 +127,5 @@ func (vs *Service) RemoveVolume(ctx context.Context, name string) error {
 	if isFolder(name) {
 		return nil // It has arrived as a spare, and stays one.
 	}
-	return vs.VolumeRemove(ctx, name, false)
+	return vs.remove(ctx, name, false)
 }

@@ -28,7 +28,7 @@ func (vs *Service) RestoreVolume(ctx context.Context, name string, o endpoint.Re
 	}
 	restoring := Restoring{Volume: volumes.Volume{Name: name, Labels: LabelsOfRestored(name, o.Stack), Restored: true}, Unpack: unpack}
 	if !o.Replace {
-		return "", vs.Restore(restoring)
+		return "", vs.Restore(ctx, restoring)
 	}
 	kept, err := vs.Replace(ctx, restoring)
 	if len(kept) > 0 {
@@ -44,7 +44,25 @@ type Restoring struct {
 }
 
 // Restore makes volumes, of which none appears before all are whole. It replaces no data: only Switch does that.
-func (vs *Service) Restore(list ...Restoring) error {
+func (vs *Service) Restore(ctx context.Context, list ...Restoring) error {
+	if err := vs.restore(list); err != nil {
+		return err
+	}
+
+	var tracked []string
+	for _, r := range list {
+		if r.Volume.Tracked() {
+			tracked = append(tracked, r.Volume.Name)
+		}
+	}
+	if len(tracked) > 0 {
+		vs.Sync.ReportNow(ctx, tracked...)
+	}
+	return nil
+}
+
+// restore is Restore without the wait for the managers.
+func (vs *Service) restore(list []Restoring) error {
 	defer vs.Sync.Changed()
 	var names []string
 	for _, r := range list {
@@ -130,11 +148,14 @@ func (vs *Service) Replace(ctx context.Context, list ...Restoring) (aside []stri
 			spares[i].Volume = volumes.Volume{Name: volume.FreeName(volume.RestoredName, r.Volume.Name, now, vs.cfg.Store.Has)}
 		}
 	}
-	if err := vs.Restore(spares...); err != nil {
+	if err := vs.restore(spares); err != nil {
 		return nil, err
 	}
+
+	var names []string
 	for i, r := range list {
 		name, spare := r.Volume.Name, spares[i].Volume.Name
+		names = append(names, name)
 		if spare == name {
 			continue
 		}
@@ -144,5 +165,7 @@ func (vs *Service) Replace(ctx context.Context, list ...Restoring) (aside []stri
 		}
 		aside = append(aside, kept)
 	}
+
+	vs.Sync.ReportNow(ctx, names...) // The leader has had no part in a volume that was new, or that no service uses.
 	return aside, nil
 }

@@ -81,6 +81,7 @@ type Syncer struct {
 	leases  Leases
 	log     *slog.Logger
 	changed chan struct{} // capacity 1
+	urgent  chan struct{} // capacity 1; a command waits, so the next report is not delayed
 	// turn is held from a look at the disk until the answer is stored, so that the leader hears of changes in their order.
 	turn chan struct{}
 	// switchProblems, by volume, go into the next report. turn guards them.
@@ -92,11 +93,17 @@ type Syncer struct {
 	known   *volumepb.ReportRequest // what the leader has; nil: that is not known
 	again   time.Duration           // after which it wants another report; 0: it does not
 	uses    map[use]time.Time       // since when the service has no task on this node; zero: it has one
+	filled  map[filledVolume]bool   // that the leader has confirmed with files; unlike known, it outlasts a session
+	waits   waits
 }
 
 // New returns a Syncer that is in no cluster until Run.
 func New(disk Disk, leases Leases, log *slog.Logger) *Syncer {
-	return &Syncer{disk: disk, leases: leases, log: log, changed: make(chan struct{}, 1), turn: make(chan struct{}, 1), uses: map[use]time.Time{}}
+	return &Syncer{
+		disk: disk, leases: leases, log: log,
+		changed: make(chan struct{}, 1), urgent: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		uses: map[use]time.Time{}, waits: waits{progress: make(chan struct{})},
+	}
 }
 
 // Changed says that the disk may have something else. It does not block.
@@ -133,12 +140,15 @@ func (s *Syncer) Run(ctx context.Context, c Cluster) error {
 	defer func() {
 		s.mu.Lock()
 		s.cluster = nil
+		s.filled = nil
+		s.waits.inVain = false
+		s.waits.wake()
 		s.mu.Unlock()
 	}()
 	for {
 		var again <-chan time.Time
 		gap := time.After(reportGap)
-		if _, err := s.report(ctx, false); err != nil && !errors.Is(err, errNoLeader) { // the next session is news, and urgent
+		if err := s.reportForWaits(ctx); err != nil && !errors.Is(err, errNoLeader) { // the next session is news, and urgent
 			s.log.Debug("report volumes", "err", err)
 			gap = time.After(retryGap)
 		}
@@ -153,9 +163,12 @@ func (s *Syncer) Run(ctx context.Context, c Cluster) error {
 		case <-again:
 			s.Connected()
 		case <-s.changed:
+		case <-s.urgent:
+			continue
 		}
 		select {
 		case <-ctx.Done():
+		case <-s.urgent:
 		case <-gap:
 		}
 	}
@@ -217,6 +230,8 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 		s.mu.Unlock()
 		found := s.disk.List(always || known == nil, false)
 		s.refreshUses(found)
+		filled := filledAmong(found)
+		s.forgetEmptied(filled)
 		r := &volumepb.ReportRequest{NodeId: node, Found: found[:min(len(found), volumepb.MaxFound)], Removed: removed, Anonymous: s.disk.Anonymous()}
 		r.Cleared = s.disk.Cleared()
 		r.SwitchProblems = s.switchProblems
@@ -233,6 +248,7 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 		if s.known == pending {
 			s.known = r
 		}
+		s.filled = filled
 		s.mu.Unlock()
 		for _, id := range answer.KeepUnnamed {
 			if err := s.disk.KeepUnnamed(id); err != nil {

@@ -34,6 +34,7 @@ type world struct {
 
 	generation uint64
 	absent     bool
+	empty      bool
 	holders    map[string]bool // The task "stopping" was told to stop, and "forgotten" is not assigned.
 	switched   int
 	diskErr    error
@@ -43,13 +44,14 @@ type world struct {
 	running     []string // the tasks that a report lists
 
 	// stamp and order are repeated until the node reports their generation.
-	stamp     *volumepb.Stamp
-	order     *volumepb.Switch
-	wait      string
-	unused    bool
-	onClaim   func()
-	leaderErr error
-	reports   []*volumepb.ReportRequest
+	stamp      *volumepb.Stamp
+	order      *volumepb.Switch
+	wait       string
+	unused     bool
+	onClaim    func()
+	leaderErr  error
+	sessionErr error
+	reports    []*volumepb.ReportRequest
 }
 
 // inWorld runs a test on a fake clock, after the node's first report.
@@ -59,8 +61,11 @@ func inWorld(t *testing.T, name string, test func(*testing.T, *world)) {
 			w := &world{generation: 1, onClaim: func() {}}
 			w.syncer = New(w, w, slog.New(slog.DiscardHandler))
 			cluster := Cluster{
-				NodeID:   "a",
-				Leader:   func() (volumepb.VolumesClient, func(), error) { return w, func() {}, nil },
+				NodeID: "a",
+				Leader: func() (volumepb.VolumesClient, func(), error) {
+					defer w.lock()()
+					return w, func() {}, w.sessionErr
+				},
 				Stopping: func(id string) (bool, bool) { return id == "stopping", id != "forgotten" },
 				Assignments: func() []*api.Assignment {
 					defer w.lock()()
@@ -94,7 +99,7 @@ func (w *world) lastReport() *volumepb.ReportRequest { return w.reports[len(w.re
 
 func (w *world) found() *volumepb.Found {
 	defer w.lock()()
-	return &volumepb.Found{Name: "db", Generation: w.generation, Absent: w.absent, Tasks: w.running}
+	return &volumepb.Found{Name: "db", Generation: w.generation, Absent: w.absent, Empty: w.empty, Tasks: w.running}
 }
 
 func (w *world) List(_, _ bool) []*volumepb.Found     { return []*volumepb.Found{w.found()} }
