@@ -21,7 +21,7 @@ import (
 
 // ownCommands are the verbs below the root that docker does not have.
 func ownCommands(d daemon.Client) []*cobra.Command {
-	backups := volumes.BackupsCommand(d)
+	backups := volumes.BackupsCommand(d, deploy.AwaitRestarted)
 	volumes.AcceptRelativeFolders(d, backups)
 	return slices.Concat(verbs.ClusterCommands(d), deploy.Commands(d), []*cobra.Command{
 		verbs.AlertCommand(d),
@@ -132,7 +132,7 @@ func extendSwarm(swarm *cobra.Command, d daemon.Client) {
 // extendVolumes lets docker's verbs know the volumes of all nodes.
 func extendVolumes(root *cobra.Command, d daemon.Client) {
 	group := child(root, "volume")
-	group.AddCommand(volumes.Commands(d)...)
+	group.AddCommand(volumes.Commands(d, deploy.AwaitRestarted)...)
 	volumes.ExtendList(d, child(group, "ls"))
 	volumes.ExtendInspect(d, child(group, "inspect"))
 	volumes.ExtendRemove(d, child(group, "rm"))

@@ -107,7 +107,7 @@ func TestDumps(t *testing.T) {
 	s.do(manager, "staging_pg: restored", "backup", "restore", "--into", "staging_pg", "shop_pg")
 	sql("staging", totals, "(100,1000)")
 	s.shell("", `"$1" -H "$2" backup get shop_uploads | "$1" -H "$2" volume restore --replace staging_uploads -`, s.Binary, "unix://"+s.Nodes[manager].Socket)
-	s.until(manager, "logo\n7:8 750", "exec", "staging_web", "--", "sh", "-c", "cat /uploads/logo; stat -c '%u:%g %a' /uploads")
+	s.do(manager, "logo\n7:8 750", "exec", "staging_web", "--", "sh", "-c", "cat /uploads/logo; stat -c '%u:%g %a' /uploads")
 
 	// The rows of this dump violate its own constraint.
 	sql("shop", `create function valid(int) returns bool return true; alter table ledger add check (valid(amount));

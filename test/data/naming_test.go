@@ -31,7 +31,7 @@ func TestBackupsFollowAName(t *testing.T) {
 	}
 	restore := func(name, want string) {
 		s.do(manager, "restored", "backup", "restore", "--yes", name)
-		s.until(manager, want, "exec", "shop_wiki", "--", "cat", "/pages/home")
+		s.do(manager, want, "exec", "shop_wiki", "--", "cat", "/pages/home")
 	}
 
 	deploy("")

@@ -105,7 +105,7 @@ func restoreTwoVolumes(s *shop) {
 	s.fails("--together", "backup", "restore", "shop_pg")
 	s.do(manager, "second", psql("table orders")...)
 	out := s.do(manager, "restored on node", "backup", "restore", "--together", "shop_pg")
-	s.until(manager, "first", psql("table orders")...)
+	s.do(manager, "first", psql("table orders")...)
 
 	// The manual of release 0.9.0 undid a restore with this pipe, which must keep working.
 	suffixes := regexp.MustCompile(`(shop_\w+)(\.before-[\d-]+)`).FindAllStringSubmatch(out, -1)
@@ -134,7 +134,7 @@ func recreateByMistake(s *shop) {
 		s.t.Errorf("doctor does not list the backups of the former data:\n%s", out)
 	}
 	s.do(manager, "restored on node", "backup", "restore", "--together", "--at", strings.Trim(lastGood, `"`), "shop_pg")
-	s.until(manager, "second", psql("table orders")...)
+	s.do(manager, "second", psql("table orders")...)
 	identities := strings.Fields(s.do(manager, "", "volume", "history", "--format", "{{(index .Members 0).Identity}}", "shop_pg"))
 	if live, former := identities[0], identities[len(identities)-1]; live != former {
 		s.t.Errorf("the restored data has the identity %s, and its backup %s", live, former)

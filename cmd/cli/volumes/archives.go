@@ -90,6 +90,7 @@ func prefer(copies []volume.Copy, has func(volume.Copy) bool) []volume.Copy {
 type restorer struct {
 	daemon.Client
 	request volume.Request
+	await   AwaitService
 }
 
 // restoreFlags gives a command the flags that say where a volume is restored.
@@ -130,8 +131,14 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	} else if to.NodeID != "" {
 		r.noteUnused(cmd, to)
 	}
-	_, err = fmt.Fprintln(cmd.OutOrStdout(), name)
-	return err
+	if _, err := fmt.Fprintln(cmd.OutOrStdout(), name); err != nil {
+		return err
+	}
+
+	if to.Replaces {
+		r.await.forUsers(r.Client, cmd, append(out.Together, name), out.Users)
+	}
+	return nil
 }
 
 // noteUnused keeps a person from taking a second copy for a service's restored data.

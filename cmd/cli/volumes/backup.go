@@ -67,7 +67,7 @@ func backupCommand(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-func restoreCommand(d daemon.Client) *cobra.Command {
+func restoreCommand(d daemon.Client, await AwaitService) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Restore a volume from a tar archive, and start its service on it", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: completeVolume(d, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
@@ -75,6 +75,7 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 			"On a manager, the restored volume replaces one that is missing or whose node is gone, and the waiting tasks start.\n" + destination.BucketHelp,
 	}
 	r := restoreFlags(d, cmd)
+	r.await = await
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if args[1] == "-" {
 			return r.Restore(cmd, args[0], cmd.InOrStdin())

@@ -25,7 +25,7 @@ import (
 )
 
 // BackupsCommand is "skein backup": the backups that the cluster makes by itself.
-func BackupsCommand(d daemon.Client) *cobra.Command {
+func BackupsCommand(d daemon.Client, await AwaitService) *cobra.Command {
 	resume := &cobra.Command{
 		Use: "resume", Short: "Resume backups and failover after disaster recovery, once the original cluster is gone", Args: cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -34,7 +34,7 @@ func BackupsCommand(d daemon.Client) *cobra.Command {
 		},
 	}
 	cmd := &cobra.Command{Use: "backup", Short: "Manage scheduled backups and restore from them"}
-	cmd.AddCommand(targetCommand(d), backupStatus(d), listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d), getBackup(d), resume)
+	cmd.AddCommand(targetCommand(d), backupStatus(d), listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d, await), getBackup(d), resume)
 	return cmd
 }
 
@@ -144,6 +144,11 @@ func act(d daemon.Client, cmd *cobra.Command, path string, request any) error {
 	if err := d.Ask(cmd, http.MethodPost, path, request, &outcomes); err != nil {
 		return err
 	}
+	return printOutcomes(cmd, outcomes)
+}
+
+// printOutcomes fails if any of them has.
+func printOutcomes(cmd *cobra.Command, outcomes []backup.Outcome) error {
 	for _, o := range outcomes {
 		w := cmd.OutOrStdout()
 		if o.Failed {
@@ -200,7 +205,7 @@ func verifyBackups(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-func restoreBackups(d daemon.Client) *cobra.Command {
+func restoreBackups(d daemon.Client, await AwaitService) *cobra.Command {
 	var s selector
 	var r backup.Restore
 	cmd := &cobra.Command{
@@ -222,12 +227,33 @@ func restoreBackups(d daemon.Client) *cobra.Command {
 		if cmd.Flags().Changed("into") && r.Into == "" { // A variable that is not set must not restore production.
 			return errors.New("--into is empty: name the volume to replace")
 		}
-		if r.Confirmed, err = reviewRestore(d, cmd, r, *yes); err != nil {
+		var plans []volume.Plan
+		if plans, r.Confirmed, err = reviewRestore(d, cmd, r, *yes); err != nil {
 			return err
 		}
-		return act(d, cmd, endpoint.RestoreBackups.Path, r)
+
+		var outcomes []backup.Outcome
+		if err := d.Ask(cmd, http.MethodPost, endpoint.RestoreBackups.Path, r, &outcomes); err != nil {
+			return err
+		}
+		err = printOutcomes(cmd, outcomes)
+		if r.As == "" {
+			await.forUsers(d, cmd, replacedVolumes(plans, outcomes), nil)
+		}
+		return err
 	}
 	return cmd
+}
+
+// replacedVolumes returns those that a restore has put in place. Only its plans tell which ones it has left as they are.
+func replacedVolumes(plans []volume.Plan, outcomes []backup.Outcome) (names []string) {
+	for _, o := range outcomes {
+		isSkipped := func(p volume.Plan) bool { return p.Skipped != "" && slices.Equal(p.Volumes, o.Subjects) }
+		if !o.Failed && !slices.ContainsFunc(plans, isSkipped) {
+			names = append(names, o.Subjects...)
+		}
+	}
+	return names
 }
 
 func getBackup(d daemon.Client) *cobra.Command {

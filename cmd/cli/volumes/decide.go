@@ -14,7 +14,7 @@ import (
 )
 
 // Commands returns backup, restore, mv, failover, grow, adopt and reset.
-func Commands(c daemon.Client) []*cobra.Command {
+func Commands(c daemon.Client, await AwaitService) []*cobra.Command {
 	complete := func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return completeNodes(c)(cmd, args, typed)
@@ -37,7 +37,11 @@ that volume instead, as when you undo a restore. Their tasks restart. The former
 			if len(args) > 1 {
 				r.Node = args[1]
 			}
-			return decide(c, cmd, "adopt", r, "is")
+			out, err := decide(c, cmd, "adopt", r, "is")
+			if err == nil {
+				await.forUsers(c, cmd, append(out.Together, r.Name), out.Users)
+			}
+			return err
 		},
 	}
 	reset := &cobra.Command{
@@ -45,7 +49,8 @@ that volume instead, as when you undo a restore. Their tasks restart. The former
 		Long: "Give up a volume that no task runs on, and let its tasks start with an empty one. What a node still has of it is kept as a spare; nothing is deleted.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]
-			return decide(c, cmd, "reset", r, "starts empty")
+			_, err := decide(c, cmd, "reset", r, "starts empty")
+			return err
 		},
 	}
 	adopt.Flags().StringVar(&r.Spare, "spare", "", "Volume to switch in, such as the VOLUME.before-TIME that a restore has kept")
@@ -53,18 +58,17 @@ that volume instead, as when you undo a restore. Their tasks restart. The former
 	for _, cmd := range []*cobra.Command{adopt, reset} {
 		cmd.Flags().StringVar(&r.From, "from", "", fromUsage)
 	}
-	return []*cobra.Command{backupCommand(c), restoreCommand(c), moveCommand(c), failoverCommand(c), historyCommand(c), growCommand(c), adopt, reset}
+	return []*cobra.Command{backupCommand(c), restoreCommand(c, await), moveCommand(c), failoverCommand(c), historyCommand(c), growCommand(c), adopt, reset}
 }
 
 const fromUsage = "Node of the copy that is replaced, where there are several"
 
-func decide(c daemon.Client, cmd *cobra.Command, verb string, r volume.Request, what string) error {
-	var out volume.Outcome
+func decide(c daemon.Client, cmd *cobra.Command, verb string, r volume.Request, what string) (out volume.Outcome, _ error) {
 	if err := c.Ask(cmd, http.MethodPost, volume.Path+"/"+verb, r, &out); err != nil {
-		return err
+		return out, err
 	}
 	_, err := fmt.Fprintln(output.Wrapped(cmd.OutOrStdout()), outcome(r.Name, what, out))
-	return err
+	return out, err
 }
 
 func outcome(name, what string, out volume.Outcome) string {

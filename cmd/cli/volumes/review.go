@@ -35,18 +35,18 @@ func review(d daemon.Client, cmd *cobra.Command, request volume.PlanRequest, dec
 	return err
 }
 
-// reviewRestore prints what a restore would do, and asks on a terminal. It returns the files of the backups that a person has agreed to.
-func reviewRestore(d daemon.Client, cmd *cobra.Command, request backup.Restore, decided bool) (confirmed []string, _ error) {
-	var plans []volume.Plan
+// reviewRestore prints what a restore would do, and asks on a terminal. It returns the plans, and the files of the backups that a person has
+// agreed to.
+func reviewRestore(d daemon.Client, cmd *cobra.Command, request backup.Restore, decided bool) (plans []volume.Plan, confirmed []string, _ error) {
 	err := d.Ask(cmd, http.MethodPost, endpoint.PlanRestore.Path, request, &plans)
 	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) { // The daemon is older, or the restore will say what is not there.
 		if request.Together {
-			return nil, fmt.Errorf("plan the restore: %w", err)
+			return nil, nil, fmt.Errorf("plan the restore: %w", err)
 		}
-		return nil, nil
+		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, plan := range plans {
 		printPlan(cmd.ErrOrStderr(), plan)
@@ -55,12 +55,12 @@ func reviewRestore(d daemon.Client, cmd *cobra.Command, request backup.Restore, 
 		}
 	}
 	if decided || !slices.ContainsFunc(plans, volume.Plan.Risky) {
-		return nil, nil
+		return plans, nil, nil
 	}
 	if asked, err := askOnTerminal(d, cmd); !asked || err != nil {
-		return nil, err
+		return plans, nil, err
 	}
-	return confirmed, nil
+	return plans, confirmed, nil
 }
 
 // askOnTerminal fails if a person says no. A script is not asked.
