@@ -141,6 +141,7 @@ func (s *site) restoreOn(ctx context.Context, to *machine, sub subject) error {
 	if err != nil {
 		return err
 	}
+	to.reportNow(ctx, spares...)
 	atOnce := len(requests)
 	if s.defect == piecemeal {
 		atOnce = 1
@@ -176,10 +177,14 @@ func (s *site) restoreOnNode(sub subject) error {
 		if name == outerFolder {
 			with[innerMount] = restored[innerMount]
 		}
-		return s.replacing(sub, with, func() error {
+		err = s.replacing(sub, with, func() error {
 			_, err := syncer.Replace(ctx, name, spare)
 			return errors.Join(err, life.Err())
 		})
+		if err == nil {
+			syncer.ReportNow(ctx, name)
+		}
+		return err
 	})
 }
 

@@ -427,6 +427,15 @@ func (m *machine) remove(name string) error {
 	return nil
 }
 
+// reportNow is the wait for the managers with which a command on this node ends. The caller does not have the lock.
+func (m *machine) reportNow(ctx context.Context, volumes ...string) {
+	var d *daemon
+	m.w.locked(func() { d = m.daemon })
+	if d != nil {
+		d.syncer.ReportNow(ctx, volumes...)
+	}
+}
+
 func (m *machine) holds(name string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(m.containers)), func(c *container) bool { return !c.ended && slices.Contains(c.names, name) })
 }

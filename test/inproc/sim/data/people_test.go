@@ -514,6 +514,7 @@ func (p *people) restoreVolume(r volume.Request) error {
 	if m == nil {
 		return errAway
 	}
+	m.reportNow(p.ctx, restored)
 	r.Node = to.NodeID
 	return p.decide("adopt", r, m)
 }
@@ -567,6 +568,7 @@ func (p *people) prune() error {
 	}
 	still := p.mounts()
 	maps.DeleteFunc(mounts, func(key string, _ bool) bool { return !still[key] })
+	var deleted []string
 	p.locked(func() {
 		for _, name := range candidates {
 			if slices.Contains(inUse, name) || name == bindPath || m.holds(name) {
@@ -576,8 +578,12 @@ func (p *people) prune() error {
 				p.violate(onlyPerson, "prune on %s deletes the data of %s", m.host, user)
 			}
 			_ = m.remove(name) // it is there, and free
+			deleted = append(deleted, name)
 		}
 	})
+	if len(deleted) > 0 {
+		syncer.ReportNow(p.ctx, deleted...)
+	}
 	return nil
 }
 
