@@ -89,6 +89,7 @@ func (b *Body) Close() error {
 
 	b.conn.update(func() { b.conn.remove(b) })
 	b.conn.Budget.countBodies(b.conn, -1)
+	b.conn.Budget.releaseAfterBurst()
 	return b.stream.Close()
 }
 

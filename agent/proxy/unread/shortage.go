@@ -24,13 +24,17 @@ const (
 	// A share of the limit would not do: on a large node, that is more than what is available.
 	releaseEvery   = time.Second
 	releaseGarbage = 16 << 20
+
+	// A burst begins when bodies hold more than this, and ends at MinLimit. The gap keeps a steady load from ending one all the time.
+	burstBytes = 2 * MinLimit
 )
 
 // sampler decides when the node's memory is read.
 type sampler struct {
 	releaseHeap func()
 
-	received atomic.Int64 // since the last sample
+	received  atomic.Int64 // since the last sample
+	isInBurst atomic.Bool
 
 	mu       sync.Mutex // no other lock is taken with it
 	gauge    gauge
@@ -60,6 +64,10 @@ func (b *Budget) adjustLimit() {
 		return
 	}
 
+	if b.held.Load() > burstBytes {
+		b.memory.isInBurst.Store(true)
+	}
+
 	limit := b.maxLimit
 	if b.isShortAfterRelease() {
 		// The limit follows the held bytes down. Other processes may need what bodies have freed, and a later burst must not
@@ -87,6 +95,15 @@ func (b *Budget) isShortAfterRelease() bool {
 	b.memory.releaseHeap()
 	b.memory.released = time.Now()
 	return b.memory.isShort()
+}
+
+// releaseAfterBurst gives the heap of a burst back once that has ended. Go would keep it for minutes, and the next burst would
+// add to it before the first sample.
+func (b *Budget) releaseAfterBurst() {
+	hasEnded := b.memory.isInBurst.Load() && b.held.Load() <= MinLimit
+	if hasEnded && b.memory.isInBurst.CompareAndSwap(true, false) {
+		go b.memory.releaseHeap()
+	}
 }
 
 func (s *sampler) isShort() bool {

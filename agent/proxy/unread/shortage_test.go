@@ -64,6 +64,7 @@ func (n *node) finishUntil(heldMiB int64) {
 	for _, body := range n.bodies {
 		if n.budget.held.Load() > heldMiB*mib {
 			body.Close()
+			synctest.Wait()
 		}
 	}
 }
@@ -168,13 +169,37 @@ func TestUnusedHeapRefusesNoUpload(t *testing.T) {
 		n := newNode(1000, 550)
 		for range 5 {
 			n.upload(200)
-			n.finishUntil(0)
+			n.finishUntil(40) // The burst goes on.
 			time.Sleep(releaseEvery)
 		}
 		if n.dropped > 0 || n.releases == 0 {
 			t.Errorf("%d bodies were dropped with %d releases of the heap, want none dropped and some releases", n.dropped, n.releases)
 		}
 	})
+}
+
+func TestHeapIsReleasedAfterABurst(t *testing.T) {
+	tests := []struct {
+		name       string
+		peak, left int // in MiB
+		releases   int
+	}{
+		{"a burst that has ended", 200, 0, 1},
+		{"a burst that goes on", 200, 40, 0},
+		{"a few uploads", 60, 0, 0},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNode(1000, 100)
+				n.upload(test.peak)
+				n.finishUntil(int64(test.left))
+				if n.releases != test.releases {
+					t.Errorf("%d releases, want %d", n.releases, test.releases)
+				}
+			})
+		})
+	}
 }
 
 func TestGarbageOfAFloodLeavesMemory(t *testing.T) {
