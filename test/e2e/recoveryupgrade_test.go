@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,16 @@ func TestUpgradeAfterRecovery(t *testing.T) {
 	running(t, l, survivor, "web", 3, lab.Patience)
 	before := map[int]string{0: pids(t, l, 0), 1: pids(t, l, 1), survivor: pids(t, l, survivor)}
 
-	// The leader goes first, so that each manager starts under one that has returned.
+	// One manager is out already: it has restarted under a leader that has returned.
+	killDaemon(t, l, survivor)
+	awaitManagers(l, 0, 2)
+	start(t, l, survivor)
+	l.Eventually(lab.Patience, "0.14.0 refuses its leader", func() (bool, string) {
+		log, err := os.ReadFile(filepath.Join(filepath.Dir(l.Nodes[survivor].StateDir), "daemon.log"))
+		sinceStart := string(log[max(0, strings.LastIndex(string(log), "msg=ready")):])
+		return strings.Contains(sinceStart, "its log is of the time before"), fmt.Sprint(err)
+	})
+
 	l.Cluster.Binary = lab.Binary(t)
 	for _, node := range []int{survivor, 0, 1} {
 		killDaemon(t, l, node)
