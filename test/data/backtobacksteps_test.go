@@ -213,8 +213,14 @@ func (s *script) startOwnImage() {
 	s.startService(spec)
 }
 
+// wantDataInNewService asks the managers first: without their knowledge, a task may still land on its data by chance.
 func (s *script) wantDataInNewService() {
 	s.t.Helper()
+	list := s.listedVolume()
+	if len(list) != 1 || !slices.ContainsFunc(list[0].Copies, func(cp volumeapi.Copy) bool { return !cp.Empty }) {
+		s.t.Fatalf("the managers know of no files: %+v", list)
+	}
+
 	s.startService(s.specWithVolume())
 	s.exec("kept", "cat", "/vol/row")
 }
