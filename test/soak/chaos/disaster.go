@@ -102,11 +102,13 @@ func (d disaster) run(ctx context.Context, o options) (broken int, err error) {
 
 // restartAfterRecovery reboots each manager, and then all nodes at once. Managers start from the snapshot that the recovery has left.
 func (w *world) restartAfterRecovery(ctx context.Context, name string) error {
+	w.Nodes = w.living() // The dead ones have been removed from the cluster.
+
 	var rounds [][]*dev.Node
 	for _, manager := range w.managers() {
 		rounds = append(rounds, []*dev.Node{manager})
 	}
-	rounds = append(rounds, w.living())
+	rounds = append(rounds, w.Nodes)
 
 	for _, nodes := range rounds {
 		for _, n := range nodes {
