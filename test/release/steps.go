@@ -301,6 +301,11 @@ func clusterSteps(o options) []step {
 		command:  "test/run ./test/anywhere -v -count=1 -timeout 0 -run '^TestPowerCuts$' -power-cuts 100 -role-changes 20",
 		evidence: goTests("TestPowerCuts"),
 	}, step{
+		name:     "back-to-back",
+		about:    "commands that scripts run back to back find each other's effects, ten times through each kind of node",
+		command:  "test/run ./test/data -v -count=1 -timeout 0 -run '^TestBackToBackCommands$' -repeats 10",
+		evidence: goTests("TestBackToBackCommands"),
+	}, step{
 		name:     "zero-downtime",
 		about:    "a busy web app with default settings: good releases lose no request, and bad ones are stopped",
 		command:  "test/run ./test/apps -v -count=1 -timeout 0 -run '^TestZeroDowntime$' -all-scenarios",
