@@ -63,16 +63,14 @@ func (r *Recall) accept(ctx context.Context, req feature.Request) (recoverypb.St
 func (r *Recall) sendToRival(ctx context.Context, c *recoverypb.Claim, n *store.Node) error {
 	return call(ctx, r.dialer(n.Id), n.RpcAddr, func(ctx context.Context, conn *grpc.ClientConn) error {
 		node := recoverypb.NewNodeClient(conn)
-		_, err := node.GiveWay(ctx, c)
-		if !errdefs.IsPermissionDenied(api.FromGRPC(err)) {
-			return err
-		}
 
-		// A node that has changed sides takes no orders from this manager, but says whom it follows.
-		answer, askErr := node.Announce(ctx, c)
-		if askErr == nil && answer.State == recoverypb.Answer_FOLLOWS {
+		// A node that has changed sides takes no orders from this manager. If it is a manager itself, it would take seconds to refuse.
+		answer, err := node.Announce(ctx, c)
+		if err == nil && answer.State == recoverypb.Answer_FOLLOWS {
 			return nil
 		}
+
+		_, err = node.GiveWay(ctx, c)
 		return err
 	})
 }

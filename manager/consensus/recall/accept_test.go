@@ -48,11 +48,12 @@ func TestAcceptNamesOnlyNodesThatDoNotFollow(t *testing.T) {
 		node      *askedNode
 		unreached bool
 	}{
-		{name: "it gives way", addr: "node", node: &askedNode{}},
+		{name: "it gives way", addr: "node", node: &askedNode{answer: recoverypb.Answer_HAS_LEADER}},
 		{name: "it has followed already", addr: "node", node: &askedNode{refusal: denied, answer: recoverypb.Answer_FOLLOWS}},
-		{name: "the recovered manager has its address", addr: "rival", node: &askedNode{refusal: unavailable}},
+		{name: "it is a manager there, and slow to refuse", addr: "node", node: &askedNode{refusal: context.DeadlineExceeded, answer: recoverypb.Answer_FOLLOWS}},
+		{name: "the recovered manager has its address", addr: "rival", node: &askedNode{refusal: unavailable, answer: recoverypb.Answer_WAITS}},
 		{name: "it refuses, and does not follow", addr: "node", node: &askedNode{refusal: denied, answer: recoverypb.Answer_REFUSES}, unreached: true},
-		{name: "it is out of reach", addr: "node", node: &askedNode{refusal: unavailable}, unreached: true},
+		{name: "it is out of reach", addr: "node", node: &askedNode{refusal: unavailable, answer: recoverypb.Answer_WAITS}, unreached: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
