@@ -129,6 +129,12 @@ func (c *ceiling) responsesFell(current throughput, running float64) bool {
 		return true
 	}
 
+	// Visitors who leave while the app works on their page request none of its assets, so responses fall although the app is as busy as
+	// before. That is the collapse which a step back ends, and more replicas would serve nobody either.
+	if 2*current.GaveUp > current.Completed {
+		return false
+	}
+
 	lossIfUseful := math.Log(float64(c.tried) / running)
 	return compare(current, c.withMore).gain > toleratedLoss*lossIfUseful
 }

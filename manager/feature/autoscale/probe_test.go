@@ -89,6 +89,7 @@ func TestSiteWithABottleneckServesItsCapacity(t *testing.T) {
 	}{
 		{name: "a saturated database", backend: 16, pageWork: second},
 		{name: "nginx before php-fpm", backend: 5, pageWork: second},
+		{name: "so few workers that visitors give up", backend: 3, pageWork: second},
 		{name: "nginx without assets", backend: 5, pageWork: second, htmlOnly: true},
 		{name: "nginx with slow pages", backend: 5, pageWork: 2 * second},
 	} {
