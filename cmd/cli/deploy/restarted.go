@@ -100,7 +100,7 @@ func (w *serviceWait) explainTimeout() error {
 		return fmt.Errorf("its state cannot be read: %w", err)
 	}
 	if failure := latestFailure(tasks); failure != "" {
-		return errors.New("its last task has failed: " + failure)
+		return errors.New(failure)
 	}
 
 	var verdict project.ServiceVerdict
@@ -116,7 +116,7 @@ func (w *serviceWait) explainTimeout() error {
 	return errors.New(cmp.Or(verdict.Waiting, fmt.Sprintf("%d of %d replicas are ready", verdict.Ready, verdict.Wanted)))
 }
 
-// latestFailure returns the error of the task that has ended last, if that has failed. The tasks that a restart ends have not.
+// latestFailure describes the task that has ended last, if that has failed. The tasks that a restart ends have not.
 func latestFailure(tasks []swarm.Task) string {
 	var last swarm.TaskStatus
 	for _, t := range tasks {
@@ -128,7 +128,11 @@ func latestFailure(tasks []swarm.Task) string {
 	if !hasFailed(last) {
 		return ""
 	}
-	return cmp.Or(last.Err, last.Message)
+
+	if container := last.ContainerStatus; container != nil && container.ExitCode > 0 {
+		return fmt.Sprintf("its last task has failed (exit code %d)", container.ExitCode)
+	}
+	return "its last task has failed: " + cmp.Or(last.Err, last.Message)
 }
 
 func hasFailed(status swarm.TaskStatus) bool {

@@ -54,6 +54,9 @@ func TestWhenARestartedServiceIsBack(t *testing.T) {
 			verdicts: []any{starting, givenUp}, want: "no restart"},
 		{name: "during a paused update", service: db, verdicts: []any{notReady, notReady, givenUp}, want: "no restart"},
 		{name: "unhealthy", service: db, verdicts: []any{unhealthy}, timesOut: true, want: "db.1 is not ready"},
+		{name: "a crash with an exit code", service: db, verdicts: []any{notReady}, timesOut: true, want: "(exit code 7)", tasks: []swarm.Task{{
+			Status: swarm.TaskStatus{State: swarm.TaskStateFailed, Timestamp: time.Unix(1, 0), ContainerStatus: &swarm.ContainerStatus{ExitCode: 7}},
+		}}},
 		{name: "a crash loop", service: db, verdicts: []any{notReady}, timesOut: true, want: "exit (3)",
 			tasks: []swarm.Task{ended(swarm.TaskStateFailed, 2), ended(swarm.TaskStateShutdown, 1)}},
 		{name: "a crash before the restart", service: db, verdicts: []any{notReady}, timesOut: true, want: "0 of 1",
