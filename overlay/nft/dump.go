@@ -164,20 +164,41 @@ func (s *Syncer) dumpSets(t *Table) error {
 	})
 }
 
-func (s *Syncer) dumpElements(t *Table, set *Set) (map[string]string, error) {
-	out := map[string]string{}
+// elementDumpTries bounds how often a set is read. One that packets keep changing may never be read in one piece.
+const elementDumpTries = 10
+
+// dumpElements reads a set again if the kernel has reordered it meanwhile.
+//
+// After a large change, the kernel resizes a set's hash table in the background. A dump of several messages resumes by position, so it then
+// misses some elements and has others twice, without being marked as interrupted.
+func (s *Syncer) dumpElements(t *Table, set *Set) (elements map[string]string, err error) {
+	for range elementDumpTries {
+		var listed int
+		elements, listed, err = s.listElements(t, set)
+		if err != nil || listed == len(elements) {
+			break
+		}
+	}
+	return elements, err
+}
+
+// listElements also returns how many elements the kernel has listed, counting repeats.
+func (s *Syncer) listElements(t *Table, set *Set) (elements map[string]string, listed int, err error) {
+	elements = map[string]string{}
 	req := message(unix.NFT_MSG_GETSETELEM, 0, t.Family, func(a *link.Attrs) {
 		a.Str(unix.NFTA_SET_ELEM_LIST_TABLE, t.Name)
 		a.Str(unix.NFTA_SET_ELEM_LIST_SET, set.Name)
 	})
-	err := s.sock.Dump(req, func(_ uint16, b []byte) error {
+
+	err = s.sock.Dump(req, func(_ uint16, b []byte) error {
 		for _, e := range link.Parse(link.Attribute(b[4:], unix.NFTA_SET_ELEM_LIST_ELEMENTS)) {
 			k, val := parseElement(e)
-			out[k] = val
+			elements[k] = val
+			listed++
 		}
 		return nil
 	})
-	return out, err
+	return elements, listed, err
 }
 
 func parseElement(b []byte) (key, value string) {
