@@ -8,14 +8,15 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // A story begins with the service web, of the image v1, on the nodes a and b. It is played in both update orders.
 type story struct {
 	name     string
 	service  string
-	commands string // of TestScripts, and "crashes WHAT", "mended" and "wait"
-	want     string // the images that stay up, and the state of the update
+	commands string // of TestScripts, and "crashes WHAT", "unhealthy SLOT", "mended" and "wait"
+	want     string // the images that stay up and healthy, and the state of the update
 }
 
 func TestUpdateBeginsWithBrokenSlots(t *testing.T) {
@@ -25,6 +26,7 @@ func TestUpdateBeginsWithBrokenSlots(t *testing.T) {
 		{"up for a moment", "replicas=2", "status web.2 failed; advance 7s agents; crashes web.2;" + bad, "v1 paused"},
 		{"rejected", "replicas=2", "status web.2 failed; status web.2 rejected; crashes web.2;" + bad, "v1 paused"},
 		{"just rolled back", "replicas=2", "status web.2 failed; service web image=v3 u.order=stop-first; agents; service web image=v1; agents; crashes web.2;" + bad, "v1 paused"},
+		{"unhealthy", "replicas=2", "unhealthy 2; crashes v2; service web image=v2 u.order=stop-first; wait", "v1 paused"},
 		{"given up", "replicas=2 restart=none", "status web.2 failed;" + bad, "v1 paused"},
 		{"global", "global", "crashes web.b; wait;" + bad, "v1 paused"},
 		{"its data is on a dead node", "replicas=2 volume=d{{.Task.Slot}}", "node a down; service web image=v2; wait", "v2 updating"},
@@ -45,6 +47,7 @@ func TestRetryCostsNoFurtherReplica(t *testing.T) {
 		{"more replicas than nodes", "replicas=2 hostport=80", paused + "service web label=x; service web replicas=3; wait", "v1 paused"},
 		{"the only replica", "replicas=1", paused + "service web label=x; wait", "paused"},
 		{"only one slot fails", "replicas=4", "service web image=v2 u.order=stop-first; agents; crashes web.2; wait; service web u.parallelism=3; wait", "v1 v1 v2 paused"},
+		{"the failure comes later", "replicas=3 u.monitor=30s", paused + "mended; service web label=x; advance 20s agents; crashes v2; wait", "v1 v1 paused"},
 		{"the cause is gone", "replicas=3", paused + "mended; service web; wait", "v2 v2 v2 completed"},
 		{"its attempts are used up", "replicas=2 attempts=1", paused + "mended; service web; wait", "v2 v2 completed"},
 		{"forced after a retry", "replicas=2", paused + "service web; wait; mended; service web force=1; wait", "v2 v2 completed"},
@@ -137,6 +140,8 @@ func (r *storyRun) step(command string) {
 	switch verb, what, _ := strings.Cut(command, " "); verb {
 	case "crashes":
 		r.crashing = append(r.crashing, what)
+	case "unhealthy":
+		r.reportChecks(what, reason.Reason{Code: reason.CheckFails, Check: reason.CheckUnhealthy})
 	case "mended":
 		r.crashing = nil
 	case "wait":
@@ -182,7 +187,7 @@ func (r *storyRun) image(t *store.Task) (image string) {
 func (r *storyRun) outcome() string {
 	var words []string
 	for _, t := range r.tasks() {
-		if t.State == api.TaskRunning && r.nodes[t.NodeID].Status.State != "down" {
+		if t.State == api.TaskRunning && !Unhealthy(t.Status) && r.nodes[t.NodeID].Status.State != "down" {
 			words = append(words, r.image(t))
 		}
 	}
