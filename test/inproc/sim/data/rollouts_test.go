@@ -27,6 +27,8 @@ var (
 // replays is how often a script is played before it counts as passing, since a seed does not repeat every race.
 const replays = 3
 
+const replayAdvice = "this script fails; save it as testdata/NAME.script, and replay it with -run RolloutScripts/NAME"
+
 func (s script) play(t *testing.T, planted defect, counts map[string]int) (broken []string, trace string) {
 	r := newRollouts(s)
 	if s.variant == teamVariant {
@@ -75,7 +77,7 @@ func judgeScripts(generate func(seed uint64) script, counts map[string]int) func
 			shrunk[rule]++
 			s = s.shrinkFor(t, "", rule)
 		}
-		t.Errorf("this script fails; save it as testdata/NAME.script, and replay it with -run RolloutScripts/NAME\n# %s\n%v", violation, s)
+		t.Errorf("%s\n# %s\n%v", replayAdvice, violation, s)
 		if testing.Verbose() {
 			t.Log(trace)
 		}
