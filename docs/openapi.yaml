@@ -3551,6 +3551,9 @@ components:
         Change:
           description: 'Change is the kind that was judged. Managers up to 0.13.0 know none: they judge every write as an update, and fill in only Verdict.'
           type: string
+        OvertakenBy:
+          description: OvertakenBy is the revision that has given a third value to a field of an update, before its version was out. State then tells how the later rollout stands.
+          type: integer
         Ready:
           description: replicas that run or have completed
           type: integer
@@ -3572,7 +3575,7 @@ components:
           description: replicas
           type: integer
         Warnings:
-          description: what a change that has succeeded leaves missing
+          description: what a change that has succeeded leaves missing, and who has overtaken an update
           items:
             type: string
           type:

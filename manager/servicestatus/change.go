@@ -9,10 +9,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/lineage"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
-	"skein/manager/store/revisionnote"
 )
 
 // This file has the rules by which "service create", "update", "rollback" and "scale" end.
@@ -31,6 +29,14 @@ type Outcome struct {
 	Stopping, Unconfirmed int
 	// Missing says which replicas do not run although the change is done.
 	Missing []string
+	// Overtaken is set if a later write has replaced the version of an update before that was out. Status then is that of the later one.
+	Overtaken *Overtaking
+}
+
+// Overtaking is a write that has given a third value to a field that an update had changed.
+type Overtaking struct {
+	Revision uint64
+	Message  string
 }
 
 // ReadChange returns how a change stands.
@@ -49,11 +55,12 @@ func ReadChange(tx store.ReadTx, svc *store.Service, change Change, now time.Tim
 	r.crashesSince = svc.Meta.GetUpdated() // Since may be long before the write.
 	r.ignoresRoutes = change.Kind != project.ServiceUpdate
 
+	var overtaking *Overtaking
 	if change.Kind == project.ServiceScale && isReplicated(svc) {
 		r.readScaling(change.Replicas)
 	} else {
 		r.readAll()
-		r.judgeRollback(change.Kind)
+		overtaking = r.judgeLaterWrites(change.Kind)
 
 		answersForRoom := svc.Job() || addsReplicas && r.Returned == nil
 		if !answersForRoom && r.untried == 0 {
@@ -61,7 +68,7 @@ func ReadChange(tx store.ReadTx, svc *store.Service, change Change, now time.Tim
 		}
 	}
 
-	outcome := Outcome{Status: r.Status}
+	outcome := Outcome{Status: r.Status, Overtaken: overtaking}
 	outcome.Stopping, outcome.Unconfirmed = r.countRemoved(change)
 	outcome.Done = r.Done && outcome.Stopping == 0
 	if outcome.Done {
@@ -72,15 +79,30 @@ func ReadChange(tx store.ReadTx, svc *store.Service, change Change, now time.Tim
 
 func isReplicated(svc *store.Service) bool { return !svc.Job() && svc.Spec.Mode.Global == nil }
 
-// judgeRollback tells the rollback that a client has asked for from one that has undone its change.
-func (r *reading) judgeRollback(kind project.ServiceChange) {
-	switch {
-	case kind == project.ServiceRollback:
+// judgeLaterWrites tells the rollback that a client has asked for from a write that has undone its change. It returns the write that has
+// overtaken an update, if any.
+func (r *reading) judgeLaterWrites(kind project.ServiceChange) *Overtaking {
+	if kind == project.ServiceRollback {
 		r.Returned = nil
 		r.Done = r.Done || r.OnlyUnhealthy // The version is back, and what else ails it may last.
-	case kind == project.ServiceUpdate && r.Returned == nil:
-		r.Returned = cmp.Or(r.requestedRollback(), r.rollbackInHistory())
 	}
+	if kind != project.ServiceUpdate {
+		return nil
+	}
+
+	// While the update status still tells of a rollback, it has the better cause.
+	r.Returned = cmp.Or(r.Returned, r.requestedRollback())
+	if r.Returned != nil {
+		return nil
+	}
+
+	switch fate := r.readFate(); fate.kind {
+	case rolledBack, undone:
+		r.Returned = &project.Cause{Service: r.svc.Name, Message: fate.describe(r.svc.Name)}
+	case overtaken:
+		return &Overtaking{Revision: fate.by.Number, Message: fate.describe(r.svc.Name)}
+	}
+	return nil
 }
 
 // requestedRollback returns a cause if somebody has asked for a rollback since the change.
@@ -92,37 +114,6 @@ func (r *reading) requestedRollback() *project.Cause {
 		return nil
 	}
 	return &project.Cause{Service: r.svc.Name, Message: `somebody asked for a rollback: see "skein service history ` + r.svc.Name + `"`}
-}
-
-// rollbackInHistory returns a cause if the service was rolled back since the change, and has not got the undone version again.
-// The update status does not show that once a later write, such as a scale, has cleared it.
-func (r *reading) rollbackInHistory() *project.Cause {
-	// Without the time of the change, a rollback may be that of any earlier one.
-	if r.svc.Job() || r.recent(r.svc.Meta.GetCreated()) {
-		return nil
-	}
-
-	var rollback *api.Revision
-	var undone *swarm.ServiceSpec
-	r.tx.Revisions(r.svc.Id, func(revision *api.Revision) bool {
-		if rollback != nil {
-			undone = lineage.DecodeSpec(revision.SpecJson)
-			return false
-		}
-		if revisionnote.CauseOf(revision).Kind == revisionnote.Rollback {
-			rollback = revision
-		}
-		return r.recent(revision.Created)
-	})
-	if undone == nil {
-		return nil
-	}
-
-	isBack := lineage.SameVersion(undone, r.svc.Spec) && !lineage.ReplacesTasks(undone, r.svc.Spec)
-	if isBack {
-		return nil
-	}
-	return &project.Cause{Service: r.svc.Name, Message: "service " + r.svc.Name + ": " + rollback.Note}
 }
 
 // readScaling judges a replicated service only by the slots that were added to a former count.

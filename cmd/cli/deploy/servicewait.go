@@ -61,12 +61,17 @@ func (r *run) awaitService(docker command.Cli, write serviceWrite, ref string) e
 		return w.followOlderManager(bars)
 	}
 
-	hasConverged := w.verdict.State == project.Succeeded && w.verdict.Unconfirmed == 0 && !write.isSkipped
-	if hasConverged {
+	if w.hasConverged() {
 		bars.showSuccess(w.verdict, write.isJob)
 	}
 	bars.close()
 	return w.report()
+}
+
+// hasConverged reports whether the service is known to run as the write has asked. A success alone does not say that.
+func (w *serviceWait) hasConverged() bool {
+	isInForce := !w.write.isSkipped && w.verdict.OvertakenBy == 0
+	return isInForce && w.verdict.State == project.Succeeded && w.verdict.Unconfirmed == 0
 }
 
 func hasNoVerdict(err error) bool { return tooOld(err) || errdefs.IsPermissionDenied(err) }

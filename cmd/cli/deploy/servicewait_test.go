@@ -54,6 +54,7 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 	says := func(kind project.ServiceChange, state project.State) fields {
 		return fields{"Change": kind, "State": state}
 	}
+	overtaken := fields{"Change": update, "State": project.Succeeded, "OvertakenBy": 3, "Warnings": []string{"revision 3 has overtaken it"}}
 	var scaledToZero swarm.Service
 	scaledToZero.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64)}
 	endless := tasklessService{replicas: 1}
@@ -79,6 +80,8 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 			verdicts: []any{fields{"Change": scale, "Stopping": 1}, says(scale, project.Succeeded)}},
 		{name: "removed tasks on a dead node", kind: scale, want: "may still run", not: converged,
 			verdicts: []any{fields{"Change": scale, "State": project.Succeeded, "Unconfirmed": 1}}},
+		{name: "an overtaken update", kind: update, verdicts: []any{overtaken}, want: "warning: revision 3", not: converged},
+		{name: "an overtaken update, quiet", kind: update, quiet: true, verdicts: []any{overtaken}, want: "warning: revision 3"},
 		{name: "a long wait", kind: scale, bars: paused, want: "waiting: no suitable node",
 			verdicts: []any{says(scale, project.Running), fields{"Change": scale, "Waiting": "no suitable node"}, says(scale, project.Succeeded)}},
 		{name: "a pause for failed tasks", kind: update, bars: paused, code: 1, want: "skein service update web",

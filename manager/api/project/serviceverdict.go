@@ -23,6 +23,10 @@ type ServiceVerdict struct {
 	Unconfirmed int `json:",omitempty"` // removed tasks on nodes that are down, which may still run
 
 	Waiting   string   `json:",omitempty"` // what holds up the change, if that is known
-	Warnings  []string `json:",omitempty"` // what a change that has succeeded leaves missing
+	Warnings  []string `json:",omitempty"` // what a change that has succeeded leaves missing, and who has overtaken an update
 	Retryable bool     `json:",omitempty"` // the update is paused, and an unchanged write tries it again
+
+	// OvertakenBy is the revision that has given a third value to a field of an update, before its version was out. State then tells how
+	// the later rollout stands.
+	OvertakenBy uint64 `json:",omitempty"`
 }

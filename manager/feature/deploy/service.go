@@ -113,6 +113,11 @@ func judgeServiceChange(tx store.ReadTx, svc *store.Service, change servicestatu
 	case project.Running, project.RollingBack:
 		v.Waiting = outcome.Detail
 	}
+
+	if later := outcome.Overtaken; later != nil {
+		v.OvertakenBy = later.Revision
+		v.Warnings = append(v.Warnings, later.Message) // Clients of 0.14.0 print it too.
+	}
 	return v, outcome.Wake
 }
 

@@ -1,0 +1,191 @@
+package servicestatus
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skein/manager/api"
+	"skein/manager/lineage"
+	"skein/manager/store/revisionnote"
+)
+
+// This file says what later writes have made of an update. The update status cannot tell: each write clears it.
+
+// maxNamedFields bounds the fields that a message names.
+const maxNamedFields = 3
+
+// fateKind is what has become of an update.
+type fateKind int
+
+const (
+	stands     fateKind = iota // its fields are as it wrote them, or were until its version was out
+	rolledBack                 // by the managers, or by a rollback command
+	undone                     // some of its fields are as before it, and none has a third value
+	overtaken                  // some of its fields have a third value
+)
+
+// fate is what has become of an update, and why.
+type fate struct {
+	kind   fateKind
+	by     *api.Revision // the later write; nil if the update stands
+	fields []string      // those that are undone or overtaken
+}
+
+// updateHistory is the revision before an update, that of the update, and all later ones.
+type updateHistory struct {
+	revisions []*api.Revision // the oldest first
+	lineage   *api.Lineage    // nil if the cluster keeps none
+}
+
+// readFate returns what has become of the update that is judged.
+func (r *reading) readFate() fate {
+	// Without the time of the update, any revision could be its own. Each revision of a job is a run, and nothing says how earlier ones ended.
+	if r.svc.Job() || r.recent(r.svc.Meta.GetCreated()) {
+		return fate{}
+	}
+
+	var history updateHistory
+	r.tx.Revisions(r.svc.Id, func(revision *api.Revision) bool {
+		history.revisions = append(history.revisions, revision)
+		return r.recent(revision.Created)
+	})
+	slices.Reverse(history.revisions)
+
+	if lineage.HasLineage(r.svc) {
+		history.lineage = r.svc.Lineage
+	}
+
+	// A rollback ends an update whatever that has changed, also if it was only a label.
+	if rollback := history.lastingRollback(); rollback != nil {
+		return fate{kind: rolledBack, by: rollback}
+	}
+
+	lacksBeginning := r.recent(history.revisions[0].Created) // The oldest revisions go when a history gets too large.
+	if lacksBeginning {
+		return fate{}
+	}
+	return history.fateOfFields()
+}
+
+// lastingRollback returns the newest rollback, unless the service has got the version again that it undid.
+func (h updateHistory) lastingRollback() *api.Revision {
+	newest := len(h.revisions) - 1
+
+	for i := newest; i > 0; i-- {
+		if revisionnote.CauseOf(h.revisions[i]).Kind != revisionnote.Rollback {
+			continue
+		}
+
+		rejected := lineage.DecodeSpec(h.revisions[i-1].SpecJson)
+		current := lineage.DecodeSpec(h.revisions[newest].SpecJson)
+		isBack := lineage.SameVersion(rejected, current) && !lineage.ReplacesTasks(rejected, current)
+		if isBack {
+			return nil
+		}
+		return h.revisions[i]
+	}
+	return nil
+}
+
+// fateOfFields follows the fields that the update has changed through the later writes.
+func (h updateHistory) fateOfFields() fate {
+	// Only the lineage says whether the update had completed before the next write.
+	hasLaterWrites := len(h.revisions) > 2
+	if !hasLaterWrites || h.lineage == nil {
+		return fate{}
+	}
+
+	// An update that changes nothing makes no revision, so the first one may be somebody else's.
+	before, own, later := h.revisions[0], h.revisions[1], h.revisions[2:]
+	if revisionnote.CauseOf(own).Kind != revisionnote.Client {
+		return fate{}
+	}
+
+	update := newFieldEdit(taskFieldsOf(before.SpecJson), taskFieldsOf(own.SpecJson))
+
+	var result fate
+	for _, revision := range later {
+		wasOut := result.kind == stands && h.followsCompletedUpdate(revision)
+		if wasOut {
+			return fate{}
+		}
+
+		// Writes that leave the fate as it is, such as scaling, do not get the blame.
+		kind, fields := update.fateIn(taskFieldsOf(revision.SpecJson))
+		if kind != result.kind {
+			result = fate{kind: kind, by: revision, fields: fields}
+		}
+	}
+
+	if result.kind == stands {
+		return fate{}
+	}
+	return result
+}
+
+// followsCompletedUpdate reports whether the spec before a revision was out when that was written.
+func (h updateHistory) followsCompletedUpdate(revision *api.Revision) bool {
+	return slices.ContainsFunc(h.lineage.Changes, func(change *api.SpecChange) bool {
+		return change.Revision == revision.Number && change.FromGood
+	})
+}
+
+// fieldEdit is what one write has done to the fields of tasks.
+type fieldEdit struct {
+	before, written taskFields
+	changed         []string
+}
+
+func newFieldEdit(before, written taskFields) fieldEdit {
+	return fieldEdit{before: before, written: written, changed: before.differing(written)}
+}
+
+// fateIn compares the changed fields with those of a later spec. It also returns those that decide.
+func (e fieldEdit) fateIn(later taskFields) (fateKind, []string) {
+	var restored, replaced []string
+	for _, name := range e.changed {
+		switch {
+		case later[name].equals(e.written[name]):
+		case later[name].equals(e.before[name]):
+			restored = append(restored, name)
+		default:
+			replaced = append(replaced, name)
+		}
+	}
+
+	// Whoever writes a third value has moved on, as the next run of a CI does. That is no return to the old version.
+	switch {
+	case len(replaced) > 0:
+		return overtaken, replaced
+	case len(restored) > 0:
+		return undone, restored
+	}
+	return stands, nil
+}
+
+// describe explains a fate other than stands. It names no values, since they may be credentials.
+func (f fate) describe(service string) string {
+	if f.kind == rolledBack {
+		return "service " + service + ": " + f.by.Note
+	}
+
+	writer := fmt.Sprintf("revision %d", f.by.Number)
+	if deploy := revisionnote.CauseOf(f.by).DeployID; deploy != "" {
+		writer = "deploy " + deploy
+	}
+	if f.by.Author != "" {
+		writer += " by " + f.by.Author
+	}
+
+	fields := strings.Join(f.fields[:min(len(f.fields), maxNamedFields)], ", ")
+	if more := len(f.fields) - maxNamedFields; more > 0 {
+		fields += fmt.Sprintf(" and %d more", more)
+	}
+
+	history := fmt.Sprintf(`see "skein service history %s"`, service)
+	if f.kind == undone {
+		return fmt.Sprintf("%s has restored the former %s: %s", writer, fields, history)
+	}
+	return fmt.Sprintf("%s has overtaken this update of %s, and changed %s again: %s", writer, service, fields, history)
+}
