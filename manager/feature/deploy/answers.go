@@ -18,7 +18,7 @@ import (
 // judgesSite reports whether the verdict depends on answers. A rollback's does not, nor that of Docker's own command.
 func (r *record) judgesSite() bool {
 	judged := r.Source == project.FromProject || r.Source == project.FromEnv
-	return judged && slices.ContainsFunc(r.Steps, (*step).changes)
+	return judged && isResponsibleForAny(r.Steps)
 }
 
 // openSite records how the site answers before the first write.
@@ -75,7 +75,7 @@ func (p *pass) change() answers.Change {
 		if want := p.target.Services[st.Name].Spec; want != nil && !rollout.ComparesAnswers(want.Labels) {
 			change.Exempt = append(change.Exempt, st.Name)
 		}
-		if st.changes() && (st.State != project.Waiting || p.isNext(st)) {
+		if st.stake().isResponsible() && (st.State != project.Waiting || p.isNext(st)) {
 			change.Services[st.Name] = p.phaseOf(st)
 		}
 	}
@@ -123,7 +123,7 @@ func (p *pass) judgeSite() *failure {
 		// An answer that is merely on its way is not worth showing for a service that stays as it is.
 		detail, waits := p.heard.Waits[st.Name]
 		hasBegun := st.State == project.Running || st.State == project.Succeeded
-		if waits && hasBegun && (st.changes() || detail != "") {
+		if waits && hasBegun && (st.stake().isResponsible() || detail != "") {
 			st.State = project.Running
 			st.Detail = cmp.Or(detail, st.Detail)
 		}

@@ -66,17 +66,17 @@ func (st *step) wasFailing() bool { return st.Footing != nil && st.Footing.Faili
 func (st *step) failsAsBefore() bool { return st.wasFailing() && st.State == project.Failed }
 
 // failureAsBefore is the failure of a step whose service was failing before the deploy.
-func (st *step) failureAsBefore(cause *project.Cause) *failure {
-	why := st.Name + " was already failing before this deploy"
-	if !st.changes() {
-		why = "the deploy has not changed " + st.Name
+func failureAsBefore(service string, s stake, cause *project.Cause) *failure {
+	why := service + " was already failing before this deploy"
+	if !s.isResponsible() {
+		why = "the deploy has not changed " + service
 	}
-	return &failure{cause: cause, whyNoRollback: why, asBefore: st}
+	return &failure{cause: cause, whyNoRollback: why, asBefore: service}
 }
 
 // returnedByItself reports whether a service's own failure_action has rolled it back. The old version may have failed again since.
 func (st *step) returnedByItself(svc *store.Service, status servicestatus.Status) bool {
-	if st.Action == "" || st.FailureAction != string(swarm.UpdateFailureActionRollback) {
+	if st.stake() != stakeOwn || st.FailureAction != string(swarm.UpdateFailureActionRollback) {
 		return false
 	}
 	return status.Returned != nil || svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackPaused)
@@ -87,14 +87,14 @@ func (p *pass) keepChanges(f failure) {
 	failsAnew := func(st *step) bool { return st.State == project.Failed && !st.wasFailing() }
 	p.Stands = !slices.ContainsFunc(p.Steps, failsAnew)
 	outcome := "nothing was rolled back"
-	if st := f.asBefore; st.returnedByItself(p.service(st.Name), p.status[st.Name]) {
+	if st := p.step(f.asBefore); st.returnedByItself(p.service(st.Name), p.status[st.Name]) {
 		outcome = "only its own failure_action has rolled it back, and the other services keep their changes"
 	}
 	f.cause.Message += ". It was already failing before this deploy, so " + outcome
 
 	var waiting []string
 	for _, st := range p.Steps {
-		if st.State != project.Waiting || !st.changes() {
+		if st.State != project.Waiting || !st.stake().isResponsible() {
 			continue
 		}
 		waiting = append(waiting, st.Name)

@@ -22,7 +22,7 @@ type Ending struct {
 func LastChange(tx store.ReadTx, stack string) Ending {
 	for _, revision := range slices.Backward(stacks.Get(tx, stack).Value.Revisions) {
 		r := load(tx, project.ID(stack, revision))
-		if r == nil || !r.State.Done() || !slices.ContainsFunc(r.Steps, (*step).changes) {
+		if r == nil || !r.State.Done() || !isResponsibleForAny(r.Steps) {
 			continue
 		}
 		ending := Ending{At: r.Ended, Settled: r.State == project.Succeeded || r.State == project.RolledBack}

@@ -89,8 +89,8 @@ type failure struct {
 	cause *project.Cause
 	// whyNoRollback tells the user why the stack is left as it is. It is empty if the failure calls for a rollback.
 	whyNoRollback string
-	// asBefore is the step that has failed, if its service was failing before the deploy.
-	asBefore *step
+	// asBefore names the service that has failed, if it was failing before the deploy.
+	asBefore string
 	// stands says that the site is down through no fault of the deploy: see record.Stands.
 	stands bool
 }
@@ -98,8 +98,8 @@ type failure struct {
 func (f *failure) rollsBack() bool { return f != nil && f.whyNoRollback == "" }
 
 func (f *failure) outweighs(other *failure) bool {
-	if other.asBefore != nil {
-		return f.asBefore == nil
+	if other.asBefore != "" {
+		return f.asBefore == ""
 	}
 	return f.rollsBack() && !other.rollsBack()
 }
@@ -176,8 +176,8 @@ func (p *pass) judge() (worst *failure) {
 	return worst
 }
 
-// changedByOthers is the failure of a step whose service somebody else has changed. A rollback would overwrite their work.
-func changedByOthers(format, service string) *failure {
+// failureByOthers is the failure of a step whose service somebody else has changed. A rollback would overwrite their work.
+func failureByOthers(format, service string) *failure {
 	return &failure{cause: causef(format, service), whyNoRollback: "somebody else has changed the stack"}
 }
 
@@ -194,34 +194,49 @@ func (p *pass) judgeStep(st *step) *failure {
 		return nil
 	}
 	if svc == nil || want == nil {
-		return changedByOthers("service %s was removed during the deploy", st.Name)
+		return failureByOthers("service %s was removed during the deploy", st.Name)
 	}
 
+	facts := st.facts()
 	since := st.Written
-	if st.Action == "" {
+	if facts.stake != stakeOwn {
 		// An unchanged service may have crashed for lack of what the deploy brings, so only crashes since the last progress count.
 		since = p.Progress
 	}
-	status := p.observe(st, svc, since)
-	// A lost edit does no harm, so the rollback does not interrupt a task that is starting, or a job.
-	if status.Failure == nil && status.Ready > 0 {
-		status.Failure = st.LostEdit
-	}
-	st.State = project.Running
-	if status.Done {
-		st.State = project.Succeeded
-	}
-	replaced := st.Action != "" && !hasTemplateOf(svc.Spec, want)
-	if cause := cmp.Or(status.Returned, status.Failure); cause != nil && st.wasFailing() && st.returnedByItself(svc, status) {
-		return st.failureAsBefore(cause)
-	}
 
-	// The deploy has found its version in the middle of an update, which has gone back since.
-	hasReturned := st.Action == "" && status.Returned != nil && p.State == project.Running
-	if hasReturned && (!hasTemplateOf(svc.Spec, want) || !runsTasksOf(svc.Spec, want)) {
-		status.Failure = status.Returned
+	needsProof := judgeFacts(facts).needsProof && !p.givesUpOn(svc)
+	facts.status = p.observe(st, svc, since, needsProof)
+	// A lost edit does no harm, so the rollback does not interrupt a task that is starting, or a job.
+	if facts.status.Failure == nil && facts.status.Ready > 0 {
+		facts.status.Failure = st.LostEdit
 	}
-	return st.failureOf(status, replaced)
+	facts.fate = st.fateOf(svc, want, facts.status)
+
+	verdict := judgeFacts(facts)
+	st.State = verdict.state
+	return verdict.failure
+}
+
+// facts returns those that are in the record.
+func (st *step) facts() stepFacts {
+	return stepFacts{service: st.Name, stake: st.stake(), wasFailing: st.wasFailing(), failureAction: swarm.FailureAction(st.FailureAction)}
+}
+
+// fateOf compares a service with the spec that the deploy wrote or found.
+func (st *step) fateOf(svc *store.Service, want *swarm.ServiceSpec, status servicestatus.Status) fate {
+	sameTemplate := hasTemplateOf(svc.Spec, want)
+
+	// A deploy that has found its version in the middle of an update is not concerned by the rollback of a later one.
+	isOfThisVersion := st.stake() == stakeOwn || !sameTemplate || !runsTasksOf(svc.Spec, want)
+	failsAgain := st.wasFailing() && status.Failure != nil && st.returnedByItself(svc, status)
+
+	switch {
+	case status.Returned != nil && isOfThisVersion, failsAgain:
+		return rolledBackByItself
+	case !sameTemplate:
+		return changedByOthers
+	}
+	return stillInForce
 }
 
 // judgeWaitingStep fails a step that has not begun if its service is no longer the one that the plan was made for.
@@ -232,47 +247,24 @@ func (p *pass) judgeWaitingStep(st *step) *failure {
 	if svc != nil {
 		have = svc.Spec
 	}
-	if st.Footing == nil && st.changes() {
+	if st.Footing == nil && st.stake().isResponsible() {
 		st.Footing = footingOf(p.tx, svc)
 	}
 	st.State = project.Waiting
 	if st.Action != "" && !p.stillAsPlanned(st, have) {
-		return changedByOthers("service %s has changed since the plan was made", st.Name)
+		return failureByOthers("service %s has changed since the plan was made", st.Name)
 	}
 	return nil
 }
 
-// failureOf says what the status of its service means for a step that has begun. replaced says that the service no longer has the
-// task template that the deploy wrote.
-func (st *step) failureOf(status servicestatus.Status, replaced bool) *failure {
-	switch {
-	case status.Returned != nil && st.Action != "":
-		// The service has rolled back by itself, which also replaces its template. The rest of the stack follows it.
-		return &failure{cause: status.Returned}
-	case replaced:
-		return changedByOthers("service %s was changed during the deploy", st.Name)
-	case status.Failure == nil:
-		return nil
-	case st.wasFailing():
-		return st.failureAsBefore(status.Failure)
-	case !st.changes():
-		return &failure{cause: status.Failure, whyNoRollback: "the deploy has not changed " + st.Name}
-	case st.declinesRollback():
-		return &failure{cause: status.Failure, whyNoRollback: st.Name + " has failure_action: " + st.FailureAction}
-	}
-	return &failure{cause: status.Failure}
-}
-
 func (st *step) declinesRollback() bool {
-	return st.FailureAction != "" && st.FailureAction != string(swarm.UpdateFailureActionRollback)
+	return declinesRollback(swarm.FailureAction(st.FailureAction))
 }
 
 // observe reads the status of a step's service, and copies its progress into the step. Crashes before since do not count.
-func (p *pass) observe(st *step, svc *store.Service, since time.Time) servicestatus.Status {
+func (p *pass) observe(st *step, svc *store.Service, since time.Time, needsProof bool) servicestatus.Status {
 	status := servicestatus.Read(p.tx, svc, since, p.now)
 	if p.excusesShortage(st, svc, status) {
-		// A new version has to run somewhere before it counts as good. The version that a rollback returns to has done so before.
-		needsProof := st.changes() && p.State != project.RollingBack && !p.givesUpOn(svc)
 		status.Excuse(needsProof)
 	}
 	p.explainHold(svc, &status)
@@ -353,12 +345,12 @@ func (p *pass) mayStartAfter(st, other *step) bool {
 		return true
 	case other.failsAsBefore():
 		// New tasks that need the other service to work would fail, and take the place of tasks that may still serve.
-		return condition == project.Started || !st.changes()
+		return condition == project.Started || !st.stake().isResponsible()
 	case !observed || other.State == project.Failed:
 		return false
 	case condition == project.Completed:
 		// A service that the deploy changes needs all of that work done. An unchanged one does not wait for a node that is missing.
-		restIsExcused := status.Excused > 0 && status.Done && !st.changes()
+		restIsExcused := status.Excused > 0 && status.Done && !st.stake().isResponsible()
 		return status.Completed >= status.Wanted || restIsExcused
 	}
 
@@ -416,11 +408,11 @@ func (p *pass) overdue() *failure {
 	}
 	switch {
 	case late.wasFailing() && late.State == project.Running:
-		return late.failureAsBefore(cause)
+		return failureAsBefore(late.Name, late.stake(), cause)
 	case p.isStackDeploy() && p.Options.Timeout == 0:
 		// Docker leaves the tasks of a stack deploy pending for as long as it takes.
 		return &failure{cause: cause, whyNoRollback: "the tasks of a stack deploy may wait for their nodes without limit"}
-	case !slices.ContainsFunc(unfinished, (*step).changes):
+	case !isResponsibleForAny(unfinished):
 		return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name}
 	}
 	return &failure{cause: cause}

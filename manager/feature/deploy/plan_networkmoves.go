@@ -56,7 +56,7 @@ func (p *planner) calledBy(tx store.ReadTx, caller *store.Service) []string {
 func (p *planner) finishedChange() answers.Change {
 	change := answers.Change{Stack: p.stack, Services: map[string]answers.Phase{}}
 	for _, st := range p.rec.Steps {
-		if st.changes() {
+		if st.stake().isResponsible() {
 			change.Services[st.Name] = answers.Done
 		}
 	}

@@ -30,7 +30,7 @@ func returnOfCancel(tx store.ReadTx, id string, author api.Author) (back project
 	for _, name := range keys(fallback.Services) {
 		st := rec.step(name)
 		stillSending := !rec.Sending.IsZero() // so any service may be changed yet
-		if stillSending || st != nil && (st.Action != "" || st.Inherited) {
+		if stillSending || st != nil && st.stake().isResponsible() {
 			back.Specs = append(back.Specs, *fallback.Services[name].Spec)
 		}
 	}

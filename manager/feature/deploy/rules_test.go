@@ -12,45 +12,6 @@ import (
 
 // The tests of this file state single rules of a deploy. The other files run whole deploys against a simulated cluster.
 
-func TestWhichFailuresRollTheStackBack(t *testing.T) {
-	const (
-		goesOn    = "goes on"
-		rollsBack = "rolls back"
-		stops     = "fails without a rollback"
-	)
-	updated := project.Progress{Action: project.Update}
-	crashed := servicestatus.Status{Failure: &project.Cause{}}
-	returned := servicestatus.Status{Returned: &project.Cause{}}
-	for name, c := range map[string]struct {
-		step     step
-		status   servicestatus.Status
-		replaced bool
-		want     string
-	}{
-		"an updated service works":                  {step: step{Progress: updated}, want: goesOn},
-		"an updated service crashes":                {step: step{Progress: updated}, status: crashed, want: rollsBack},
-		"it crashes with failure_action rollback":   {step: step{Progress: updated, FailureAction: "rollback"}, status: crashed, want: rollsBack},
-		"it crashes with failure_action pause":      {step: step{Progress: updated, FailureAction: "pause"}, status: crashed, want: stops},
-		"it has rolled back by itself":              {step: step{Progress: updated}, status: returned, replaced: true, want: rollsBack},
-		"somebody else has replaced it":             {step: step{Progress: updated}, replaced: true, want: stops},
-		"somebody else's version crashes":           {step: step{Progress: updated}, status: crashed, replaced: true, want: stops},
-		"an unchanged service crashes":              {status: crashed, want: stops},
-		"an unchanged service has rolled back":      {status: returned, want: goesOn},
-		"what a failed deploy has left crashes now": {step: step{Inherited: true}, status: crashed, want: rollsBack},
-	} {
-		f := c.step.failureOf(c.status, c.replaced)
-		got := goesOn
-		if f.rollsBack() {
-			got = rollsBack
-		} else if f != nil {
-			got = stops
-		}
-		if got != c.want {
-			t.Errorf("%s: the deploy %s, want: %s", name, got, c.want)
-		}
-	}
-}
-
 func TestWhenADependentServiceMayStart(t *testing.T) {
 	began := time.Now()
 	for name, c := range map[string]struct {

@@ -60,12 +60,9 @@ func (f footing) lostNode(tx store.ReadTx, began time.Time) bool {
 	return countUsableNodes(tx) < f.Nodes || slices.ContainsFunc(tx.Nodes(), diedSince)
 }
 
-// changes reports whether the deploy answers for the step's service.
-func (st *step) changes() bool { return st.Action != "" || st.Inherited }
-
 // excusesShortage reports whether the deploy is not to blame for the slots of a service that have no node.
 func (p *pass) excusesShortage(st *step, svc *store.Service, status servicestatus.Status) bool {
-	if !st.changes() {
+	if !st.stake().isResponsible() {
 		return true
 	}
 	if svc.Job() || st.Footing == nil { // a job has to do all its work, and an older leader has noted no footing
@@ -100,7 +97,7 @@ func replicasOfSpec(spec *swarm.ServiceSpec) (int, bool) {
 // awaitedSlots returns how many slots must be ready before a step starts that depends on the service. A service that the deploy changes
 // needs at least one: its new tasks would fail without their database, and the version would be blamed.
 func awaitedSlots(s servicestatus.Status, dependent *step) int {
-	if s.Wanted > 0 && dependent.changes() {
+	if s.Wanted > 0 && dependent.stake().isResponsible() {
 		return max(1, s.Wanted-s.Excused)
 	}
 	return s.Wanted - s.Excused

@@ -23,7 +23,7 @@ import (
 func (p *pass) fail(f failure) {
 	explainEnd(f.cause, p.service(f.cause.Service))
 	p.Stands = f.stands
-	if f.asBefore != nil {
+	if f.asBefore != "" {
 		p.keepChanges(f)
 	}
 	fallback := fallbacks.Get(p.tx, p.Stack).Value
@@ -145,11 +145,19 @@ func (p *pass) returnOf(st *step, was service, data revise.Settings) (_ *swarm.S
 		return nil, false
 	}
 	was.Spec = p.undoneSpec(have, was.Spec, wrote, data)
-	if have == nil || st.Inherited {
+	if have == nil {
 		return was.Spec, true
+	}
+
+	facts := st.facts()
+	if st.Inherited {
+		facts.stake = stakeInherited // That part goes back, whether or not this deploy has written the service.
 	}
 	asWritten := wrote != nil && hasTemplateOf(have.Spec, wrote)
 	if !asWritten && !p.hasReturned(have, was) {
+		facts.fate = changedByOthers
+	}
+	if !judgeFacts(facts).goesBack {
 		p.log("Leaving service %s: somebody else has changed it", st.Name)
 		return nil, false
 	}
@@ -207,7 +215,8 @@ func (p *pass) watchRollback() {
 			st.Detail = ""
 			continue
 		}
-		status := p.observe(st, svc, st.Written)
+		const needsProof = false // The version that a rollback returns to has run before.
+		status := p.observe(st, svc, st.Written, needsProof)
 		switch {
 		case status.Done || status.OnlyUnhealthy:
 			// A rollback cannot cure what the old tasks depend on, and to wait for that would keep out the deploy that does.

@@ -22,7 +22,7 @@ func (p *pass) completeFinishedUpdates() {
 			continue
 		}
 
-		if st.changes() && servicestatus.ExitedInPlaceOfRunning(p.tx.Task(svc.UpdateStatus.Why().Name)) {
+		if st.stake().isResponsible() && servicestatus.ExitedInPlaceOfRunning(p.tx.Task(svc.UpdateStatus.Why().Name)) {
 			const text = `warning: service %s was running, but its new version has exited with 0 and is not restarted. If it should keep running: skein rollback %s`
 			p.Warnings = append(p.Warnings, fmt.Sprintf(text, svc.Name, p.Stack))
 		}

@@ -35,7 +35,7 @@ type orderedStop struct {
 func (p *pass) noteStops() {
 	for _, st := range p.Steps {
 		svc := p.service(st.Name)
-		if svc == nil || !st.changes() || st.Written.IsZero() {
+		if svc == nil || !st.stake().isResponsible() || st.Written.IsZero() {
 			continue
 		}
 
