@@ -48,7 +48,7 @@ func runCanary(p *pass) bool {
 	case !slices.Contains(s.New, c.svc.Revision):
 		s.New = append(c.kept(s.New), c.svc.Revision)
 		c.save()
-	case s.Phase == canarystate.Rolling && (c.updating() || slices.ContainsFunc(c.slots, c.isDirty) && !c.standsStill()):
+	case s.Phase == canarystate.Rolling && (c.updating() || slices.ContainsFunc(c.slots, isOutdated) && !c.standsStill()):
 		return false
 	case s.Phase == canarystate.Rolling:
 		c.out.last = canarystate.Delete(c.svc.Id)
@@ -145,7 +145,7 @@ func (c *canaryPass) endVersion(fresh bool) {
 	for _, s := range c.slots {
 		tasks := slices.Concat(s.wanted, s.leave, s.lost)
 		replaced := slices.ContainsFunc(tasks, func(t *store.Task) bool { return c.isNew(t) && t.State == api.TaskRunning })
-		if !s.skip && (fresh || replaced) {
+		if !s.state.isSetAside() && (fresh || replaced) {
 			c.shutdown(s, slices.DeleteFunc(tasks, func(t *store.Task) bool { return c.isNew(t) != fresh })...)
 			c.out.cut()
 		}

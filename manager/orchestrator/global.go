@@ -40,16 +40,25 @@ func (p *pass) admit(s *slot) {
 		return
 	}
 	req := p.o.facts(p.svc.Spec).req
-	s.suspended = n.node.State == scheduler.Ready && SuspendsGlobalTasks(n.rec.Conditions())
+	isSuspended := n.node.State == scheduler.Ready && SuspendsGlobalTasks(n.rec.Conditions())
 	isSilent := n.node.State == scheduler.Down || n.node.State == scheduler.Unknown
 	s.awaitsNode = isSilent && p.wantsNode(n)
 
 	switch {
-	case req == nil || n.node.State == scheduler.Paused || n.node.State == scheduler.Unknown || s.suspended:
-		if req != nil && !s.suspended && s.pulling && s.newest().State >= api.TaskAssigned {
+	case req == nil || n.node.State == scheduler.Paused || n.node.State == scheduler.Unknown || isSuspended:
+		if req != nil && !isSuspended && s.pulling && s.newest().State >= api.TaskAssigned {
 			return // the node has the next task already, and ends the one before it for that
 		}
-		s.skip, s.paused = true, req != nil
+
+		switch {
+		case req == nil:
+			s.state = slotSkipped
+		case isSuspended:
+			s.state = slotSuspended
+		default:
+			s.state = slotPaused
+		}
+
 		runs := slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State == api.TaskRunning })
 		for _, t := range s.wanted {
 			// What is not there yet would never get there, and what a former update prepared is not to run beside the other.
@@ -60,14 +69,14 @@ func (p *pass) admit(s *slot) {
 		p.out.cut()
 	case n.node.State == scheduler.Down && n.downSince()+int64(p.downGrace(n)) > p.now:
 		s.wakeAt(n.downSince() + int64(p.downGrace(n)))
-		s.skip = true
+		s.state = slotSkipped
 	case n.node.State == scheduler.Drained && p.neededInDrain(s):
 		s.wakeAt(p.now + int64(time.Second))
-		s.skip = true
+		s.state = slotSkipped
 	case n.node.State != scheduler.Ready || !p.wantsNode(n):
 		p.shutdown(s, s.wanted...)
 		p.retireLost(s)
-		s.skip = true
+		s.state = slotSkipped
 		p.out.cut()
 	}
 }

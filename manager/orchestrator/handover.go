@@ -97,15 +97,7 @@ func (p *pass) isKeptForProof(s *slot, old *store.Task) bool {
 // until that has failed.
 func (p *pass) isKeptInFailedRollback(s *slot, old, next *store.Task) bool {
 	isFailedRollback := p.paused && !p.failedUpdate()
-	if !isFailedRollback || !p.servesOld(old) {
-		return false
-	}
-
-	passed, lookAgain := PassedMonitor(p.view, next, p.monitor, p.now)
-	if lookAgain != 0 {
-		s.wakeAt(lookAgain)
-	}
-	return !passed
+	return isFailedRollback && p.servesOld(old) && !p.hasRunFor(s, next, p.monitor)
 }
 
 // isFallback reports whether old is the last task of its version, and has to stay.
@@ -166,7 +158,7 @@ func (p *pass) mayGiveWay(s *slot, old *store.Task) bool {
 // endSurplus leaves one task to each slot that has several side by side, as soon as mayStop agrees.
 func (p *pass) endSurplus() {
 	for _, s := range p.slots {
-		if s.skip || len(s.wanted) < 2 {
+		if s.state.isSetAside() || len(s.wanted) < 2 {
 			continue
 		}
 		keep := p.survivor(s)
@@ -223,7 +215,7 @@ func (p *pass) survivor(s *slot) *store.Task {
 // replace has come back or the spec has moved on. They are removed, since an update would read them in the history as an attempt.
 func (p *pass) withdrawSuccessors() {
 	for _, s := range p.slots {
-		if s.skip && !s.paused || len(s.tasks) < 2 || len(s.wanted) == 0 {
+		if s.state == slotSkipped || len(s.tasks) < 2 || len(s.wanted) == 0 {
 			continue
 		}
 		old, next := s.wanted[0], s.newest()
@@ -242,6 +234,7 @@ func (p *pass) withdrawSuccessors() {
 		s.tasks = slices.DeleteFunc(slices.Clone(s.tasks), isNext)
 		s.wanted = slices.DeleteFunc(slices.Clone(s.wanted), isNext)
 		s.lost = slices.DeleteFunc(slices.Clone(s.lost), isNext)
+		p.renewState(s)
 		p.out.remove = append(p.out.remove, next.ID)
 		p.out.cut()
 	}

@@ -66,13 +66,14 @@ func (p *pass) endExecutions() {
 // shareBusy counts the slots that run, will be tried again, or have a task of an earlier execution that has not ended yet.
 func (p *pass) shareBusy() {
 	for _, s := range p.slots {
-		p.sum.set(s.place, share{busy: len(s.wanted) > 0 || len(s.lost) > 0 || p.leaving(s)})
+		isBusy := len(s.wanted) > 0 || len(s.lost) > 0 || p.leaving(s)
+		p.sum.set(s.place, share{progress: progress{busy: isBusy}})
 	}
 }
 
 // vacant reports whether the slot still has to run in this execution and nothing is under way.
 func (p *pass) vacant(s *slot) bool {
-	if s.skip || s.done || len(s.wanted) > 0 || len(s.lost) > 0 {
+	if s.state.isSetAside() || s.done || len(s.wanted) > 0 || len(s.lost) > 0 {
 		return false
 	}
 	newest := s.newest()
@@ -87,7 +88,7 @@ func (p *pass) fillJob(total, concurrent uint64) {
 		}
 		at := place{service: p.svc.Id, slot: number}
 		p.create(p.at(at), 0, nil)
-		p.sum.set(at, share{busy: true})
+		p.sum.set(at, share{progress: progress{busy: true}})
 		p.out.cut()
 	}
 }

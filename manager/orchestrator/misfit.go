@@ -41,10 +41,10 @@ func (p *pass) onlyLastGoodFits() bool {
 func (p *pass) returnsToMisfit(s *slot) bool {
 	state := swarm.UpdateState(p.svc.UpdateStatus.GetState())
 	isOver := state == "" || state == swarm.UpdateStateCompleted
-	if s.skip || s.node == "" || !isOver {
+	if s.state != slotEmpty || s.node == "" || !isOver {
 		return false
 	}
-	return s.newest() != nil && p.isEmpty(s) && !p.clean(s.newest()) && p.onlyLastGoodFits()
+	return !p.clean(s.newest()) && p.onlyLastGoodFits()
 }
 
 // hasFoundNode reports whether a task of the new version has run, or is about to.
@@ -133,7 +133,7 @@ func (p *pass) holderOf(s *slot) *store.Task {
 
 // needsLastGood reports whether the update has to leave a slot alone until that has an old task again.
 func (p *pass) needsLastGood(s *slot) bool {
-	return !s.skip && p.holderOf(s) == nil && p.fallsBack(s)
+	return !s.state.isSetAside() && p.holderOf(s) == nil && p.fallsBack(s)
 }
 
 // withdrawMisfits removes the pending tasks of such slots. Placement may be giving one a node at this moment, so the slot gets its next
@@ -144,7 +144,7 @@ func (p *pass) withdrawMisfits() {
 	}
 
 	for _, s := range p.slots {
-		if s.skip || p.holderOf(s) != nil || !slices.ContainsFunc(s.wanted, p.waitsInVain) {
+		if s.state.isSetAside() || p.holderOf(s) != nil || !slices.ContainsFunc(s.wanted, p.waitsInVain) {
 			continue
 		}
 		if !p.fallsBack(s) {
@@ -152,7 +152,7 @@ func (p *pass) withdrawMisfits() {
 			continue
 		}
 
-		s.skip = true
+		s.state = slotSkipped
 		if n := len(s.lost); n > 0 && s.lost[n-1].StartAfter > p.now {
 			s.wakeAt(s.lost[n-1].StartAfter) // Until then nothing would take its place.
 			continue

@@ -141,7 +141,7 @@ func (p *pass) mayMove(s *slot) bool {
 
 // move brings one slot on. It reports whether the slot waits for its turn, and whether it is on its way.
 func (p *pass) move(s *slot) (waits, moving bool) {
-	if s.skip {
+	if s.state.isSetAside() {
 		return false, false
 	}
 	p.leaveOne(s)
@@ -159,6 +159,7 @@ func (p *pass) move(s *slot) (waits, moving bool) {
 	if s.pulling && p.standsStill() { // what runs stays, and the next task would wait for nothing
 		p.shutdown(s, next)
 		s.wanted, s.leave = s.leave, nil
+		p.renewState(s)
 		p.out.cut()
 		return false, false
 	}
@@ -215,6 +216,7 @@ func (p *pass) leaveOne(s *slot) {
 		}
 	}
 	s.leave = s.leave[keep : keep+1]
+	p.renewState(s)
 }
 
 // onItsWay reports whether the slot's next task is still worth waiting for.

@@ -51,6 +51,7 @@ type pass struct {
 // slot is the place of one replica, or of a global service's task on one node.
 type slot struct {
 	place
+	state   slotState
 	tasks   []*store.Task // every generation that still exists, oldest first
 	wanted  []*store.Task // shall run or wait to run, and can
 	leave   []*store.Task // run on a node that they shall leave once another runs elsewhere
@@ -58,12 +59,9 @@ type slot struct {
 	ending  map[*store.Task]bool
 	pulling bool // what leaves goes on until the next task of the slot has its node and its image
 	done    bool // of a job: completed in its current execution
-	skip    bool // left as it is in this pass: dealt with already, or its node takes part in nothing
-	paused  bool // its node keeps what it has, also what waits there to run, and gets nothing new
 	wake    int64
 
 	unreachable *store.Task // ran on a node that is down, and may go on if that comes back
-	suspended   bool        // it is paused because its node cannot start tasks, so no update waits for it
 	awaitsNode  bool        // of a global service: its node is down or silent
 	blocked     bool        // it waits for something in other slots, so every pass looks at it
 }
@@ -111,7 +109,7 @@ func (p *pass) loadSlots(at []place) bool {
 	if p.svc.Job() {
 		return true
 	}
-	if !p.updating() && !p.standsStill() && slices.ContainsFunc(p.slots, p.isDirty) {
+	if !p.updating() && !p.standsStill() && slices.ContainsFunc(p.slots, isOutdated) {
 		return false // an update begins
 	}
 	if slices.ContainsFunc(p.slots, p.returnsToMisfit) {
@@ -168,6 +166,7 @@ func (p *pass) classify(at place, tasks []*store.Task) *slot {
 	}
 	p.findUnreachable(s)
 	p.pulls(s)
+	p.renewState(s)
 	return s
 }
 
@@ -372,7 +371,7 @@ func (p *pass) shutdown(s *slot, tasks ...*store.Task) {
 
 // remove ends the slot: all its tasks go, history too.
 func (p *pass) remove(s *slot) {
-	s.skip = true
+	s.state = slotSkipped
 	for _, t := range s.tasks {
 		if t.Desired < api.TaskRemove {
 			p.out.remove = append(p.out.remove, t.ID)
@@ -388,7 +387,7 @@ func (p *pass) remove(s *slot) {
 // promote lets tasks that waited at READY run.
 func (p *pass) promote() {
 	for _, s := range p.slots {
-		if s.skip && !s.paused {
+		if s.state == slotSkipped {
 			continue
 		}
 

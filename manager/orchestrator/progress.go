@@ -5,12 +5,79 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/lineage"
-	"skein/manager/orchestrator/policy"
 	"skein/manager/store"
 	"skein/scheduler"
 )
 
 // This file reads from a slot's tasks what the other slots of a rolling update must know of it.
+
+// shareOf is what a slot contributes to a rolling update.
+func (p *pass) shareOf(s *slot) share {
+	hasRun := func(t *store.Task) bool { return t.Started != 0 || t.State == api.TaskComplete }
+	before := p.sum.shares[s.place]
+	sh := share{
+		leave:   before.leave, // moveSlots keeps these two up
+		moving:  before.moving,
+		absent:  s.awaitsNode,
+		present: !s.state.isSetAside() && slices.ContainsFunc(s.tasks, hasRun),
+	}
+
+	if s.state == slotSkipped || s.newest() == nil {
+		return sh
+	}
+	if p.needsLastGood(s) {
+		s.wakeAt(p.now + int64(roomPoll))
+		sh.coming = true
+		p.noteServing(s, &sh)
+		return sh
+	}
+
+	fresh := p.fresh(s)
+	tried := p.attemptOf(s, fresh)
+	sh.results = tried.results
+	sh.progress = p.progressOf(s, tried)
+
+	isDecided := sh.passed || sh.failed != ""
+	sh.onTrial = !sh.dirty && !isDecided && p.isOnTrial(s)
+	sh.passedEarlier = p.hasPassedEarlier(s)
+
+	p.noteServing(s, &sh)
+	if sh.servingOld && sh.failed == "" && p.awaitsAnotherTry(s, fresh) {
+		sh.coming = true
+	}
+	return sh
+}
+
+// progressOf says what a slot counts as in its state.
+func (p *pass) progressOf(s *slot, tried attempt) progress {
+	asTried := progress{made: tried.isMade, busy: tried.isStarting, coming: tried.isStarting, watched: tried.isWatched}
+	notWaitedFor := progress{made: tried.isMade}
+
+	switch s.state {
+	case slotOutdated, slotOldCrashed, slotFailedEarlier, slotEmptyAfterFailure:
+		// It is neither made nor busy, even if it has had a new task: that one was called off.
+		return progress{dirty: true, turn: p.turnOf(s), coming: tried.isStarting || s.isLost(), watched: tried.isWatched}
+
+	case slotLost, slotEmpty:
+		// It gets its next task in this pass.
+		return progress{made: tried.isMade, busy: tried.isStarting, coming: true, watched: tried.isWatched}
+
+	case slotWithoutNode:
+		if p.isStranded(s) {
+			return progress{made: tried.isMade, stranded: true}
+		}
+
+	case slotPaused:
+		// Only a task that the node has already can come up there.
+		if !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
+			return notWaitedFor
+		}
+
+	case slotSuspended:
+		return notWaitedFor
+	}
+	return asTried
+}
 
 // noteServing fills in who serves in the slot, as it will be after the stops of this pass.
 func (p *pass) noteServing(s *slot, sh *share) {
@@ -32,42 +99,25 @@ func (p *pass) noteServing(s *slot, sh *share) {
 	}
 }
 
-// noteEvidence fills in whether one of the tasks that the update made has passed its monitor time, or is still being watched.
-func (p *pass) noteEvidence(s *slot, fresh []*store.Task, sh *share) {
-	wanted := false
-	for _, t := range fresh {
-		passed, lookAgain := PassedMonitor(p.view, t, p.monitor, p.now)
-		if passed {
-			sh.passed = true
-			return
-		}
-		if lookAgain != 0 {
-			s.wakeAt(lookAgain)
-		}
-		wanted = wanted || t.Desired <= api.TaskRunning
-	}
-	sh.watched = wanted && sh.failed == ""
-}
-
 // awaitsAnotherTry reports whether a new task of the slot was given up, with its node for example, and no other serves yet.
 // That task may still report that it ran, but it has replaced nothing.
 func (p *pass) awaitsAnotherTry(s *slot, fresh []*store.Task) bool {
 	wasGivenUp := func(t *store.Task) bool { return t.Desired > api.TaskRunning && !p.ownEnd(t) }
 	hasTakenOver := func(t *store.Task) bool { return p.clean(t) && p.serves(t) }
-	if s.paused || s.suspended {
+	if s.state.isPaused() {
 		return false // nothing comes up there
 	}
 	return slices.ContainsFunc(fresh, wasGivenUp) && !slices.ContainsFunc(s.tasks, hasTakenOver)
 }
 
-// stranded reports whether a slot has no node through no fault of the update. Such a slot takes no turn from the others.
-func (p *pass) stranded(s *slot) bool {
-	if !p.marksPredecessors || len(s.leave) > 0 || len(s.wanted) != 1 || p.leaving(s) {
+// isStranded reports whether a slot has no node through no fault of the update. Such a slot takes no turn from the others.
+func (p *pass) isStranded(s *slot) bool {
+	if s.state != slotWithoutNode || !p.marksPredecessors || p.leaving(s) {
 		return false
 	}
 	next := s.wanted[0]
 	if !noRoom(next) {
-		return next.Live() && p.clean(next) && !p.reachable(next)
+		return p.clean(next) // Its node is down.
 	}
 	if p.hasJustMadeRoom(s, next) {
 		s.wakeAt(p.now + int64(roomPoll))
@@ -93,23 +143,4 @@ func (p *pass) hasJustMadeRoom(s *slot, next *store.Task) bool {
 	return slices.ContainsFunc(s.tasks, func(t *store.Task) bool {
 		return t.State.Terminal() && t.Updated >= next.Created && p.room().Fits(t)
 	})
-}
-
-// noteProof fills in what the slot's new tasks contribute to the proof of their version.
-func (p *pass) noteProof(s *slot, fresh []*store.Task, sh *share) {
-	sh.needsRoom = slices.ContainsFunc(s.wanted, noRoom)
-
-	// A failure that max_failure_ratio tolerates must leave the turn to another slot, or the update would wait for ever.
-	if sh.failed != "" || sh.busy {
-		return
-	}
-
-	sh.servingNew = slices.ContainsFunc(fresh, p.serves)
-	for _, t := range fresh {
-		passed, lookAgain := PassedMonitor(p.view, t, min(p.monitor, int64(policy.MaxProofTime)), p.now)
-		if lookAgain != 0 {
-			s.wakeAt(lookAgain)
-		}
-		sh.proven = sh.proven || passed
-	}
 }

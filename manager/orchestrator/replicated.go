@@ -4,11 +4,6 @@ import "skein/manager/store/adjusted"
 
 func (p *pass) replicas() int { return adjusted.Replicas(p.view, p.stored) }
 
-// isEmpty reports whether a slot needs a task, and has none to replace, as when the node of a global service has come back.
-func (p *pass) isEmpty(s *slot) bool {
-	return len(s.wanted) == 0 && len(s.leave) == 0 && len(s.lost) == 0 && !p.finished(s)
-}
-
 // fill creates tasks for slots that have none: the lowest free numbers of a replicated service, the nodes of a global one.
 func (p *pass) fill() {
 	if p.svc.Spec.Mode.Global == nil {
@@ -16,7 +11,7 @@ func (p *pass) fill() {
 		return
 	}
 	for _, s := range p.slots {
-		if s.skip || !p.isEmpty(s) {
+		if s.state != slotUnused && !s.state.isEmpty() {
 			continue
 		}
 		if p.full() {
@@ -30,7 +25,7 @@ func (p *pass) fill() {
 func (p *pass) fillNumbers() {
 	for _, s := range p.slots {
 		// A task that was told to end, without a successor: a leader of before may have left it so.
-		if s.skip || s.newest() == nil || !p.isEmpty(s) {
+		if !s.state.isEmpty() {
 			continue
 		}
 		if p.full() {

@@ -18,7 +18,7 @@ import (
 // replaceLost replaces tasks that ended, or whose node is down, drained or unfit, as the restart policy says.
 func (p *pass) replaceLost() {
 	for _, s := range p.slots {
-		if s.skip || len(s.lost) == 0 {
+		if s.state.isSetAside() || len(s.lost) == 0 {
 			continue
 		}
 		last := s.lost[len(s.lost)-1]
@@ -26,6 +26,7 @@ func (p *pass) replaceLost() {
 			// What was about to move ended by itself: that is a failure like any other, and the policy's delay and attempts hold.
 			p.shutdown(s, s.wanted...)
 			s.wanted = nil
+			p.renewState(s)
 		}
 		// The restart delay is for a version that failed. The one that a rollback brings back starts at once.
 		delayed := !p.rollsBack() || p.clean(last)
@@ -141,7 +142,7 @@ func (p *pass) inherit(t *store.Task) *api.Restarts {
 }
 
 func (p *pass) inheritUpdate(r *api.Restarts, t *store.Task) {
-	up, failed := p.outcome(t)
+	up, failed := p.outcome(t, p.monitor)
 	r.Failed = r.Failed || failed
 	r.Up = cmp.Or(r.Up, up)
 }

@@ -36,44 +36,25 @@ func (p *pass) showsFailure(t *store.Task) bool {
 		return false // It may have done work that must not be done twice.
 	}
 
-	_, failed := p.outcome(t)
+	// Slots get their states before rollout has set p.monitor.
+	_, failed := p.outcome(t, int64(p.config().Monitor))
 	return failed || t.Restarts.GetFailed()
 }
 
 func (p *pass) hasFailedBefore(s *slot) bool { return slices.ContainsFunc(s.tasks, p.showsFailure) }
 
-// needsRetry reports whether a slot has failed in an earlier attempt, and is not trying again by itself right now.
-// The update then gives it a new task, without the restart delay and whatever attempts it has used up.
-func (p *pass) needsRetry(s *slot) bool {
-	newest := s.newest()
-	if s.skip || newest == nil || !p.showsFailure(newest) {
-		return false
-	}
-
-	isTrying := func(t *store.Task) bool { return t.Desired == api.TaskRunning && p.clean(t) }
-	return !slices.ContainsFunc(s.wanted, isTrying) && !slices.ContainsFunc(s.leave, isTrying)
-}
-
 // hasPassedEarlier reports whether a task of an earlier attempt serves in a slot, and has passed its whole monitor time. That lets the
 // fallback go, which may hold the only place for the one task that this update has left to make.
 func (p *pass) hasPassedEarlier(s *slot) bool {
 	return slices.ContainsFunc(s.tasks, func(t *store.Task) bool {
-		if !p.ofEarlierAttempt(t) || !p.serves(t) {
-			return false
-		}
-
-		passed, lookAgain := PassedMonitor(p.view, t, p.monitor, p.now)
-		if lookAgain != 0 {
-			s.wakeAt(lookAgain)
-		}
-		return passed
+		return p.ofEarlierAttempt(t) && p.serves(t) && p.hasRunFor(s, t, p.monitor)
 	})
 }
 
 // isOnTrial reports whether a slot that an earlier attempt has reached has yet to show that the version works. Where it has failed,
 // that takes the whole monitor time, since the failure may come as late as before.
 func (p *pass) isOnTrial(s *slot) bool {
-	if s.skip || !slices.ContainsFunc(s.tasks, p.ofEarlierAttempt) || p.stranded(s) {
+	if s.state.isSetAside() || !slices.ContainsFunc(s.tasks, p.ofEarlierAttempt) || p.isStranded(s) {
 		return false
 	}
 
@@ -88,12 +69,8 @@ func (p *pass) isOnTrial(s *slot) bool {
 			continue
 		}
 
-		passed, lookAgain := PassedMonitor(p.view, t, period, p.now)
-		if passed {
+		if p.hasRunFor(s, t, period) {
 			return false
-		}
-		if lookAgain != 0 {
-			s.wakeAt(lookAgain)
 		}
 		onTrial = true
 	}

@@ -76,7 +76,7 @@ func (c *canaryPass) side(svc *store.Service, sees func(*store.Task) bool) *pass
 	p := c.o.newPass(c.view, svc, newSummary(svc, nil), c.now)
 	p.whole, p.stored, p.data = true, c.svc, c.data
 	for _, s := range c.slots {
-		if !s.skip && s.newest() != nil {
+		if !s.state.isSetAside() && s.newest() != nil {
 			p.slots = append(p.slots, p.classify(s.place, slices.DeleteFunc(slices.Clone(s.tasks), func(t *store.Task) bool { return !sees(t) })))
 			p.sum.filled.set(s.slot, true)
 		}

@@ -12,7 +12,7 @@ import (
 // noteVacating keeps track of the nodes that a global service may no longer run on, and where its task has yet to end.
 func (p *pass) noteVacating(s *slot) {
 	n := p.o.node(p.view, s.node)
-	isExcluded := n != nil && n.node.State == scheduler.Ready && s.skip && !s.paused
+	isExcluded := n != nil && n.node.State == scheduler.Ready && s.state == slotSkipped
 	if isExcluded && p.leaving(s) {
 		p.sum.vacating[s.node] = true
 	} else {

@@ -29,33 +29,43 @@ type summary struct {
 
 // share is what one slot contributes to the sums.
 type share struct {
-	made   bool   // the update has dealt with it
-	busy   bool   // of these, not yet up; of a job: runs, or will
-	coming bool   // not yet up, and the update waits for it
-	dirty  bool   // still to be updated
-	leave  bool   // still to be moved
-	moving bool   // being moved, and not up yet
-	failed string // task that ended within the monitor period, or never ran
-	up     int64  // when the updated slot came up
+	progress
+	results
+
+	leave  bool // still to be moved
+	moving bool // being moved, and not up yet
 
 	serving     bool // one of its tasks serves
 	servingOld  bool // one of an earlier version does
 	servingGood bool // one of the last good version does
 	inFlight    bool // one task starts or stops, or two run side by side
-	watched     bool // its new task has yet to pass its monitor time
-	passed      bool // a new task has
-	stranded    bool // it has no node, through no fault of the update
 
-	servingNew bool // its new task is up and serves, and none has failed
-	proven     bool // a new task has run for long enough to let the other slots begin
-	needsRoom  bool // its new task fits on no node
-
-	turn    turn // of a dirty slot
-	onTrial bool // see isOnTrial
 	absent  bool // of a global service: its node is down or silent
 	present bool // a task has run there, and the update can reach it
 
+	onTrial       bool // see isOnTrial
 	passedEarlier bool // see hasPassedEarlier
+}
+
+// progress is the part of a share that follows from the slot's state.
+type progress struct {
+	dirty    bool // still to be updated
+	turn     turn // of a dirty slot
+	made     bool // the update has dealt with it
+	busy     bool // of these, not yet up; of a job: runs, or will
+	coming   bool // not yet up, and the update waits for it
+	watched  bool // its new task has yet to pass its monitor time
+	stranded bool // it has no node, through no fault of the update
+}
+
+// results is the part of a share that says what the slot's new tasks have shown. It holds in any state.
+type results struct {
+	failed     string // task that ended within the monitor period, or never ran
+	up         int64  // when the updated slot came up
+	passed     bool   // a new task has passed its monitor time
+	proven     bool   // a new task has run for long enough to let the other slots begin
+	servingNew bool   // its new task is up and serves, and none has failed
+	needsRoom  bool   // its new task fits on no node
 }
 
 type sums struct {

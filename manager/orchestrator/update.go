@@ -21,7 +21,7 @@ func (p *pass) rollout() bool {
 	st := p.svc.UpdateStatus
 	state := swarm.UpdateState(st.GetState())
 	void := p.superseded(state)
-	if state == swarm.UpdateStateRollbackCompleted && slices.ContainsFunc(p.slots, p.isDirty) {
+	if state == swarm.UpdateStateRollbackCompleted && slices.ContainsFunc(p.slots, isOutdated) {
 		// A node has come back with tasks of the version that was rolled back. To replace them is the rest of that rollback.
 		p.setStatus(st, swarm.UpdateStateRollbackStarted, st.Why(), resumedMessage(st))
 		return true
@@ -71,10 +71,10 @@ func (p *pass) hasWork(isNewSpec bool) bool {
 	if isNewSpec && p.whole {
 		return slices.ContainsFunc(p.slots, func(s *slot) bool {
 			stillWaits := s.slot != 0 && p.followsUnfinished() && slices.ContainsFunc(s.wanted, p.waitsInVain)
-			return stillWaits || p.needsTurn(s) || p.isOnTrial(s) || p.isOutOfReach(s)
+			return stillWaits || s.state.needsTurn() || p.isOnTrial(s) || p.isOutOfReach(s)
 		})
 	}
-	return slices.ContainsFunc(p.slots, p.isDirty)
+	return slices.ContainsFunc(p.slots, isOutdated)
 }
 
 // isOutOfReach reports whether a global slot has an earlier version on a node that is down or silent.
@@ -82,16 +82,6 @@ func (p *pass) isOutOfReach(s *slot) bool {
 	t := s.newest()
 	return s.awaitsNode && t != nil && !p.clean(t)
 }
-
-// needsTurn reports whether an update in progress has yet to begin a slot. An old task that has just crashed would be replaced anyway,
-// but not before the update has stopped one that serves.
-func (p *pass) needsTurn(s *slot) bool {
-	hasCrashed := !s.skip && s.isLost() && p.ownEnd(s.newest())
-	return p.isDirty(s) || p.needsRetry(s) || hasCrashed && !p.clean(s.newest())
-}
-
-// isLost reports whether a slot has lost its task, and has no other yet.
-func (s *slot) isLost() bool { return len(s.lost) > 0 && len(s.wanted) == 0 }
 
 // config returns the settings in force: those of the rollback, if there is one, or else of updates.
 func (p *pass) config() swarm.UpdateConfig {
@@ -137,89 +127,13 @@ func (p *pass) superseded(state swarm.UpdateState) bool {
 	return false
 }
 
-// shareOf is what a slot contributes to a rolling update.
-func (p *pass) shareOf(s *slot) share {
-	sh := share{leave: p.sum.shares[s.place].leave, moving: p.sum.shares[s.place].moving}
-	sh.absent = s.awaitsNode
-	sh.present = !s.skip && slices.ContainsFunc(s.tasks, func(t *store.Task) bool { return t.Started != 0 || t.State == api.TaskComplete })
-	if (s.skip && !s.paused) || s.newest() == nil {
-		return sh
-	}
-	if p.needsLastGood(s) {
-		s.wakeAt(p.now + int64(roomPoll))
-		sh.coming = true
-		p.noteServing(s, &sh)
-		return sh
-	}
-
-	fresh := p.fresh(s)
-	if len(fresh) > 0 && (fresh[0] != s.tasks[0] || fresh[0].Restarts.GetUpdated() || p.judgesAddedSlots()) { // else the slot comes from scaling up
-		sh.made = true
-		for _, t := range fresh {
-			up, failed := p.outcome(t)
-			if r := t.Restarts; r != nil {
-				failed = failed || r.Failed
-				if r.Up != 0 {
-					up = r.Up
-				}
-			}
-			if failed {
-				sh.failed = t.ID
-			}
-			if up != 0 && (sh.up == 0 || up < sh.up) {
-				sh.up = up
-			}
-		}
-		if sh.up == 0 && (p.finished(s) || p.needless(s, fresh)) { // told to end before it ran, or lost with its node, and no other is wanted
-			sh.up = fresh[len(fresh)-1].Updated
-		}
-		sh.busy, sh.coming = sh.up == 0, sh.up == 0
-		p.noteEvidence(s, fresh, &sh)
-		if slices.ContainsFunc(s.wanted, p.uselessSuccessor) { // it may run, but the old version still does the work
-			sh.busy, sh.coming, sh.passed = true, true, false
-		}
-		p.noteProof(s, fresh, &sh)
-	}
-	if s.suspended || s.paused && !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
-		sh.busy, sh.coming = false, false // nothing comes up there
-		sh.watched = false
-	}
-	switch {
-	case s.paused:
-	case p.needsTurn(s):
-		sh.dirty = true
-		sh.turn = p.turnOf(s)
-		sh.coming = sh.coming || s.isLost()
-		sh.made, sh.busy = false, false // an earlier attempt may have been called off
-	case p.stranded(s):
-		sh.stranded = true
-		sh.busy, sh.coming, sh.watched = false, false, false
-	case s.isLost(), p.isEmpty(s):
-		sh.coming = true // replaced in this pass
-	}
-	isDecided := sh.passed || sh.failed != ""
-	sh.onTrial = !sh.dirty && !isDecided && p.isOnTrial(s)
-	sh.passedEarlier = p.hasPassedEarlier(s)
-	p.noteServing(s, &sh)
-	if sh.servingOld && sh.failed == "" && p.awaitsAnotherTry(s, fresh) {
-		sh.coming = true
-	}
-	return sh
-}
-
-// needless reports whether the slot's new tasks were all told to end, because one of an earlier revision that asks for the same runs there
-// again: its node was drained, and then was not.
-func (p *pass) needless(s *slot, fresh []*store.Task) bool {
-	return !slices.ContainsFunc(fresh, func(t *store.Task) bool { return t.Desired <= api.TaskRunning }) && slices.ContainsFunc(s.wanted, p.clean)
-}
-
 // outcome says of a task when it came up, or ended without having, and whether it failed in the eyes of an update.
-func (p *pass) outcome(t *store.Task) (up int64, failed bool) {
+func (p *pass) outcome(t *store.Task, monitor int64) (up int64, failed bool) {
 	if EndCause(t) != reason.ByApp {
 		return t.Started, false
 	}
 
-	failed = FailedWithin(t, p.monitor) && !p.endedAsMeant(t)
+	failed = FailedWithin(t, monitor) && !p.endedAsMeant(t)
 	if failed && p.excused(t) {
 		return 0, false // The slot is still coming up.
 	}
@@ -242,26 +156,6 @@ func (p *pass) fresh(s *slot) (tasks []*store.Task) {
 // ofThisUpdate reports whether a task was made for the current spec. Scaling makes a new revision, and the update goes on through it.
 func (p *pass) ofThisUpdate(t *store.Task) bool {
 	return t.Revision >= lineage.UpdateRevision(p.svc)
-}
-
-// isDirty: no task of the slot is what the spec asks for, and this update has not tried yet. What is lost is replaced anyway.
-func (p *pass) isDirty(s *slot) bool {
-	newest := s.newest()
-	if s.skip || newest == nil {
-		return false
-	}
-	// A new task that was stopped beside the old one, by a drain say, was no attempt.
-	calledOff := newest.Desired > api.TaskRunning && !p.ownEnd(newest) && len(s.wanted) > 0
-	if slices.ContainsFunc(s.wanted, p.clean) || p.ofThisUpdate(newest) && !calledOff {
-		return false
-	}
-	if slices.ContainsFunc(s.leave, p.clean) {
-		return false // it is replaced when it moves
-	}
-	if len(s.wanted) == 0 && len(s.leave) == 0 {
-		return len(s.lost) == 0 && p.finished(s) && !p.clean(newest)
-	}
-	return true
 }
 
 // countDelays counts the slots that are up, and within the delay before the next may begin. It returns when the first delay ends, or 0.
@@ -333,7 +227,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 // beginSlot starts a dirty slot, and counts it as busy.
 func (p *pass) beginSlot(s *slot) {
 	p.startSlot(s, p.order())
-	sh := share{made: true, busy: true, coming: true, onTrial: p.hasFailedBefore(s)}
+	sh := share{progress: progress{made: true, busy: true, coming: true}, onTrial: p.hasFailedBefore(s)}
 	p.noteServing(s, &sh)
 	p.sum.set(s.place, sh)
 }
@@ -371,7 +265,7 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 		s.wanted, s.leave = nil, []*store.Task{keep}
 	}
 	p.createOf(p.svc.Revision, s, 0, inherited)
-	s.skip = true
+	s.state = slotSkipped
 	p.out.cut()
 }
 
