@@ -192,6 +192,9 @@ func (c appController) Ready(ctx context.Context) (string, error) {
 	if err := c.w.takes(ctx, 500*time.Millisecond); err != nil {
 		return "", err
 	}
+	if err := c.awaitPort(ctx); err != nil {
+		return "", err
+	}
 	isKilled := c.killsNewProcesses()
 	c.withProcess(func(p *process) {
 		if !p.running || !p.readyAt.IsZero() {

@@ -3,6 +3,7 @@
 package data
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,12 +15,16 @@ import (
 
 	"skein/agent/task"
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // The changes of a script, beside the behaviours of images.
 const (
 	needsDatabase    = "needs-database" // an image that crashes until the step "mend"
+	closedPort       = "closed-port"    // an image that misses its published port
+	failsForGood     = "fails-for-good" // an image that crashes, and is not restarted
 	otherPort        = "port"
+	hostMode         = "host-mode"
 	otherConstraint  = "constraint"
 	unmetConstraint  = "unmet-constraint" // until a large node joins
 	otherPlatform    = "platform"
@@ -28,6 +33,7 @@ const (
 	badMount         = "bad-mount"
 	onlyLabel        = "label"
 	noChange         = "nothing"
+	firstVersion     = "back" // the image, resources and ports of the first deploy
 )
 
 // What the file may say throughout a history.
@@ -44,9 +50,11 @@ const (
 )
 
 const (
+	firstKey    = "first"
 	missingPath = "/etc/missing"
 	hugeMemory  = 1000 * taskMemory
 	jobTime     = time.Second
+	portWait    = 30 * time.Second // after a passed health check
 
 	onHost    = "node.hostname=="
 	notOnHost = "node.hostname!="
@@ -63,8 +71,10 @@ type release struct {
 // program is the part of a release that a running process cannot take on.
 type program struct {
 	image, bind string
+	variable    string
 	memory      int64
 	targetPort  uint32
+	isHostMode  bool
 }
 
 func releaseOf(spec *swarm.ServiceSpec) (v release) {
@@ -75,10 +85,12 @@ func releaseOf(spec *swarm.ServiceSpec) (v release) {
 	template := spec.TaskTemplate
 	v.image = template.ContainerSpec.Image
 	v.bind = template.ContainerSpec.Mounts[0].Source
+	v.variable = template.ContainerSpec.Env[0]
 	v.memory = template.Resources.Reservations.MemoryBytes
 	v.isForARM = template.Placement.Platforms[0].Architecture == "arm64"
 	if endpoint := spec.EndpointSpec; endpoint != nil && len(endpoint.Ports) > 0 {
 		v.targetPort = endpoint.Ports[0].TargetPort
+		v.isHostMode = endpoint.Ports[0].PublishMode == swarm.PortConfigPublishModeHost
 	}
 
 	for _, constraint := range template.Placement.Constraints {
@@ -137,9 +149,13 @@ func (h *shaped) firstSpec() swarm.ServiceSpec {
 	spec := swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{api.StackLabel: "shop"}},
 		TaskTemplate: swarm.TaskSpec{
-			ContainerSpec: &swarm.ContainerSpec{Image: "good:0", Mounts: []mount.Mount{{Type: mount.TypeBind, Source: "/etc/app", Target: "/conf", ReadOnly: true}}},
-			Resources:     &swarm.ResourceRequirements{Reservations: &swarm.Resources{}},
-			Placement:     &swarm.Placement{Platforms: []swarm.Platform{{OS: "linux", Architecture: "amd64"}}},
+			ContainerSpec: &swarm.ContainerSpec{
+				Image:  "good:0",
+				Env:    []string{apiKey + "=" + firstKey},
+				Mounts: []mount.Mount{{Type: mount.TypeBind, Source: "/etc/app", Target: "/conf", ReadOnly: true}},
+			},
+			Resources: &swarm.ResourceRequirements{Reservations: &swarm.Resources{}},
+			Placement: &swarm.Placement{Platforms: []swarm.Platform{{OS: "linux", Architecture: "amd64"}}},
 		},
 		EndpointSpec:   &swarm.EndpointSpec{Ports: []swarm.PortConfig{{Protocol: "tcp", PublishedPort: 8080, TargetPort: 80}}},
 		UpdateConfig:   new(update),
@@ -197,8 +213,20 @@ func (h *shaped) edit(spec *swarm.ServiceSpec, kind string) {
 		app.Mounts[0].Source = "/etc/app"
 		reserved.MemoryBytes = 0
 		*placement = *h.firstSpec().TaskTemplate.Placement
-	case crashes, crashesLate, needsDatabase:
+		spec.TaskTemplate.RestartPolicy = nil
+	case firstVersion:
+		first := h.firstSpec()
+		app.Image = first.TaskTemplate.ContainerSpec.Image
+		reserved.MemoryBytes = 0
+		spec.EndpointSpec = first.EndpointSpec
+		spec.TaskTemplate.RestartPolicy = nil
+	case crashes, crashesLate, needsDatabase, closedPort:
 		app.Image = fmt.Sprint(kind, ":", h.serial)
+	case failsForGood:
+		app.Image = fmt.Sprint(crashes, ":", h.serial)
+		spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
+	case hostMode:
+		spec.EndpointSpec.Ports[0].PublishMode = swarm.PortConfigPublishModeHost
 	case otherPlatform:
 		app.Image = fmt.Sprint("good:", h.serial)
 		placement.Platforms[0].Architecture = "arm64"
@@ -221,7 +249,7 @@ func (h *shaped) edit(spec *swarm.ServiceSpec, kind string) {
 	case badMount:
 		app.Mounts[0].Source = missingPath
 	case onlyLabel:
-		spec.Labels["note"] = fmt.Sprint(h.serial)
+		spec.Labels[noteLabel] = fmt.Sprint(h.serial)
 	case noChange:
 	default:
 		panic("the script has the unknown change " + kind)
@@ -241,7 +269,27 @@ func (h *shaped) otherConstraints() []string {
 // failsEverywhere reports whether each process of a version that starts now will fail.
 func (h *shaped) failsEverywhere(v release) bool {
 	lacksDatabase := behaviour(v.image) == needsDatabase && !h.isMended
-	return crashAfter[behaviour(v.image)] > 0 || lacksDatabase || v.bind == missingPath
+	neverStarts := behaviour(v.image) == closedPort || v.bind == missingPath
+	return crashAfter[behaviour(v.image)] > 0 || lacksDatabase || neverStarts
+}
+
+// awaitPort fails late, as a node does whose task misses its published port. The rule of which tasks fail so is not modelled: all do.
+func (c appController) awaitPort(ctx context.Context) error {
+	if behaviour(c.spec.TaskTemplate.ContainerSpec.Image) != closedPort {
+		return nil
+	}
+
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(portWait):
+	}
+
+	c.withProcess(func(p *process) {
+		p.doomed = true
+		c.crash(p)
+	})
+	return reason.NotListening.Mark(errors.New("port 80 is published, but the task listens on port 8000"))
 }
 
 // checkMounts fails as a node does that lacks the source of a bind.

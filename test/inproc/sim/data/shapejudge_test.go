@@ -123,6 +123,8 @@ func (h *shaped) judgeEntry(tx store.ReadTx) {
 		return
 	}
 
+	h.judgeWrite(tx, svc)
+
 	for _, p := range h.newlyStopped(tx) {
 		if !p.doomed && !h.isJob() && !h.isStoppedOnRequest(tx, p) {
 			h.counts["stops judged"]++
@@ -221,6 +223,7 @@ func (h *shaped) judge() {
 		verdict, at := h.verdictOf(a)
 		h.inspect(func(tx store.ReadTx) { h.judgeVerdict(tx, a, verdict, at) })
 	}
+	h.judgeOvertaken()
 	h.judgeScaling()
 
 	if h.variant != replicated {
@@ -260,12 +263,6 @@ func (h *shaped) judgeVerdict(tx store.ReadTx, a *attempt, verdict project.Verdi
 	h.note("the change to %v: %s %s", a.release, verdict.State, encode(verdict.Cause))
 	h.counts[string(verdict.State)]++
 	if verdict.State == project.Succeeded {
-		// A deploy does not answer for a service that it leaves as it is, and whose tasks have no node.
-		isLeftAlone := a.deployID != "" && a.release == a.before && a.release == releaseOf(svc.Spec)
-		if isLeftAlone && !slices.ContainsFunc(h.machines, func(m *machine) bool { return h.isSteady(m) && a.fits(m) }) {
-			return
-		}
-
 		h.judgeCompletion(tx, a.release)
 		h.judgeSuccess(tx, a.release, at)
 		return
@@ -352,6 +349,8 @@ func (h *shaped) lackAtEnd(tx store.ReadTx) (rule, lack string) {
 		return "", "" // "service update" waits for a job while restarts remain, and this one has no limit.
 	case h.awaited != nil:
 		return comesBack, fmt.Sprintf("the change to %v gets no verdict", h.awaited.release)
+	case len(h.overtaken) > 0:
+		return comesBack, fmt.Sprintf("the earlier change to %v gets no verdict", h.overtaken[0].release)
 	}
 	return "", ""
 }

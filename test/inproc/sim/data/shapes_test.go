@@ -53,7 +53,11 @@ func (s script) isGlobal() bool {
 
 func (s script) isJob() bool { return s.variant == replicatedJob || s.variant == globalJob }
 
-func (s script) hasHostPort() bool { return s.variant == hostPort || s.variant == globalHostPort }
+// hasHostPort reports whether any version of the history has one.
+func (s script) hasHostPort() bool {
+	movesToHost := slices.ContainsFunc(s.steps, func(next step) bool { return next.value == hostMode })
+	return s.variant == hostPort || s.variant == globalHostPort || movesToHost
+}
 
 func (s script) isOnePerNode() bool {
 	return s.isGlobal() || s.hasHostPort() || s.variant == onePerNode
@@ -63,7 +67,7 @@ func (s script) isScalable() bool { return !s.isGlobal() && !s.isJob() && s.vari
 
 // startsFirst reports whether the new task of a slot is to run beside the old one, and always can.
 func (s script) startsFirst() bool {
-	return s.order != "stop-first" && slices.Contains([]string{replicated, global, singleton}, s.variant)
+	return s.order != "stop-first" && !s.hasHostPort() && slices.Contains([]string{replicated, global, singleton}, s.variant)
 }
 
 func generateShapeScript(seed uint64) script {
@@ -102,7 +106,28 @@ func generateShapeScript(seed uint64) script {
 			s.steps = append(s.steps, s.randomShapeEvent(random))
 		}
 	}
-	return s
+	return s.withLastCommand()
+}
+
+// withLastCommand adds a step to every thirteenth history. The recorded seeds keep their scripts.
+func (s script) withLastCommand() script {
+	if s.seed%13 != 8 {
+		return s
+	}
+
+	random := rand.New(rand.NewPCG(s.seed, 14))
+	next := oneOf(random,
+		step{verb: "service-restart", target: web},
+		step{verb: "stack-rollback"},
+		step{verb: "env-set"},
+		step{verb: "update", target: web, value: firstVersion},
+		step{verb: "update", target: web, value: closedPort},
+	)
+	next.after = time.Duration(random.IntN(100)) * 100 * time.Millisecond
+	if !s.means(next) {
+		return s
+	}
+	return s.followedBy(next)
 }
 
 func (s script) randomShapeEvent(random *rand.Rand) step {

@@ -58,7 +58,7 @@ func (h *shaped) judgeScaling() {
 		return
 	}
 
-	verdict, _ := h.verdictOf(&attempt{query: command.query})
+	verdict := h.serviceVerdict(command.query)
 	h.inspect(func(tx store.ReadTx) {
 		svc := stackService(tx, web)
 		if svc.Revision != command.revision {

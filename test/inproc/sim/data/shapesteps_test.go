@@ -15,6 +15,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
@@ -22,6 +23,7 @@ import (
 // shaped is the state of such a history. Its stack has only the service web, without a route or traffic.
 type shaped struct {
 	*rollouts
+	writers
 
 	brokenImages map[seat]string // the image that keeps crashing in a slot
 	isMended     bool
@@ -40,6 +42,7 @@ type attempt struct {
 	before   release
 	fromRest bool // the version before was good, and fully rolled out
 	mayFail  bool
+	wasOut   bool // an update has completed with its values
 }
 
 // seat is a slot. That of a global service is its node.
@@ -61,11 +64,16 @@ func newShaped(r *rollouts) *shaped {
 	} else if r.isOnePerNode() {
 		r.scaled[web] = min(r.script.replicas, r.script.nodes)
 	}
-	return &shaped{rollouts: r, brokenImages: map[seat]string{}, disturbedAt: map[*machine]time.Time{}}
+	return &shaped{
+		rollouts:     r,
+		writers:      writers{edited: map[string]string{}, rejected: map[string]bool{}},
+		brokenImages: map[seat]string{},
+		disturbedAt:  map[*machine]time.Time{},
+	}
 }
 
 func (h *shaped) run(*people, uint64) {
-	if _, err := h.deploySpec(h.firstSpec()); err != nil {
+	if _, err := h.deploySpec(new(h.firstSpec())); err != nil {
 		panic(err)
 	}
 	time.Sleep(9 * time.Second)
@@ -112,6 +120,9 @@ func (h *shaped) finish() {
 	if lack != "" {
 		h.locked(func() { h.violate(rule, "%s; these serve: %v", lack, h.serving(web)) })
 	}
+	if h.isJob() {
+		h.judgeJob()
+	}
 }
 
 func (h *shaped) perform(s step) error {
@@ -132,8 +143,13 @@ func (h *shaped) perform(s step) error {
 		}
 		return h.scale(s)
 	case "service-rollback":
-		h.awaited = nil
-		return h.updateService(web, func(_ *swarm.ServiceSpec, request *api.UpdateRequest) { request.Rollback = "previous" })
+		return h.undoLastWrite()
+	case "stack-rollback":
+		return h.rollBackStack()
+	case "env-set":
+		return h.setVariable()
+	case "service-restart":
+		return h.forceUpdate(web) // All that was expected of the last change still is.
 	default:
 		return h.rollouts.perform(s)
 	}
@@ -172,13 +188,21 @@ func (h *shaped) kill(s step) error {
 	return err
 }
 
-func (h *shaped) rollOut(s step) (err error) {
-	var svc *store.Service
+// beginAttempt notes how the service stands before a change.
+func (h *shaped) beginAttempt() *attempt {
 	next := &attempt{began: time.Now()}
 	h.inspect(func(tx store.ReadTx) {
-		svc = stackService(tx, web)
-		next.before = releaseOf(svc.Spec)
+		next.before = releaseOf(stackService(tx, web).Spec)
 		next.fromRest = h.awaited == nil && h.isAtRest(tx)
+	})
+	return next
+}
+
+func (h *shaped) rollOut(s step) (err error) {
+	var svc *store.Service
+	next := h.beginAttempt()
+	h.inspect(func(tx store.ReadTx) {
+		svc = stackService(tx, web)
 		next.mayFail = s.value == noChange && updateState(svc) == swarm.UpdateStateRollbackPaused // That needs --force.
 		h.counts[s.value]++
 	})
@@ -188,32 +212,73 @@ func (h *shaped) rollOut(s step) (err error) {
 		return err
 	}
 	h.edit(&spec, s.value)
-	next.release = releaseOf(&spec)
 
 	if s.verb == "deploy" {
-		next.deployID, err = h.deploySpec(spec)
+		next.deployID, err = h.deploySpec(&spec)
 	} else {
 		next.query = verdictQuery(svc)
 		err = h.changeService(svc, func(sent *swarm.ServiceSpec, _ *api.UpdateRequest) { *sent = spec })
 	}
-	if err == nil {
-		h.awaited = next
+	if err != nil {
+		return err
 	}
-	return err
+
+	if s.verb == "deploy" {
+		h.noteDeploy()
+	} else {
+		h.noteEdit(svc.Spec, &spec)
+	}
+	next.release = releaseOf(&spec)
+	delete(h.rejected, next.image)
+	h.await(next)
+	return nil
 }
 
-func (h *shaped) deploySpec(spec swarm.ServiceSpec) (deployID string, _ error) {
+// deploySpec first gives the spec what a deploy takes from the file and from the app's record.
+func (h *shaped) deploySpec(spec *swarm.ServiceSpec) (deployID string, _ error) {
 	spec.UpdateConfig = h.firstSpec().UpdateConfig // The stored one spells out "pause", which would forbid a rollback.
-	service := project.Service{Spec: spec}
+	source := h.readSource()
+	spec.TaskTemplate.ContainerSpec.Env = []string{apiKey + "=" + source.Values[apiKey]}
+
+	service := project.Service{Spec: *spec}
 	service.DefaultOrder = h.order == "default" && !h.isJob()
-	shop := project.Project{Services: []project.Service{service}, Options: project.Options{Supersede: true}}
-	if !slices.ContainsFunc(h.machines, releaseOf(&spec).fits) {
-		shop.Timeout = 20 * time.Second
-	}
+	shop := project.Project{Services: []project.Service{service}, Source: source}
+	shop.Supersede = true
+	shop.Timeout = h.timeoutFor(releaseOf(spec))
 
 	var started project.Deploy
 	err := h.call("POST /skein/stacks/{id}/apply", "shop", shop, &started)
 	return started.ID, err
+}
+
+// readSource returns the files of a deploy, which have one variable. A value that was set wins over that of the folder.
+func (h *shaped) readSource() *project.Source {
+	response, err := h.term.routes["GET /skein/stacks/{id}/record"](h.ctx, feature.Request{Ref: "shop", Query: url.Values{redact.Query: nil}})
+	if err != nil {
+		panic(err)
+	}
+	record := response.(project.Record)
+
+	source := &project.Source{
+		Files:  []project.SourceFile{{Name: "compose.yaml"}},
+		Values: map[string]string{apiKey: firstKey},
+		Uses:   []project.Use{{Kind: project.UseEnv, Object: "shop_web", Key: apiKey, Text: []string{"${" + apiKey + "}"}}},
+		Basis:  record.Version,
+	}
+	for _, v := range record.Variables {
+		if v.Origin != project.OriginFolder {
+			source.Values[v.Name] = v.Value
+		}
+	}
+	return source
+}
+
+// timeoutFor returns the --timeout of a deploy. Without it, one that fits nowhere would take ten minutes.
+func (h *shaped) timeoutFor(v release) time.Duration {
+	if slices.ContainsFunc(h.machines, v.fits) {
+		return 0
+	}
+	return 20 * time.Second
 }
 
 func verdictQuery(before *store.Service) url.Values {
@@ -226,22 +291,25 @@ func verdictQuery(before *store.Service) url.Values {
 
 // verdictOf asks what the command line would, and says when the verdict was given.
 func (h *shaped) verdictOf(a *attempt) (project.Verdict, time.Time) {
-	if a.deployID != "" {
-		var deploy project.Deploy
-		if err := h.call("GET /skein/deploys/{id}", a.deployID, nil, &deploy); err != nil {
-			panic(err)
-		}
-		return deploy.Verdict, deploy.Ended
+	if a.deployID == "" {
+		return h.serviceVerdict(a.query).Verdict, time.Now()
 	}
 
-	request := feature.Request{Ref: "shop_web", Query: a.query}
-	response, err := h.term.routes["GET /skein/updates/{id}"](h.term.ctx, request)
-
-	var verdict project.Verdict
-	if err := cmp.Or(err, json.Unmarshal(encode(response), &verdict)); err != nil {
+	response, err := h.term.routes["GET /skein/deploys/{id}"](h.term.ctx, feature.Request{Ref: a.deployID})
+	if err != nil {
 		panic(err)
 	}
-	return verdict, time.Now()
+	deploy := response.(project.Deploy)
+	return deploy.Verdict, deploy.Ended
+}
+
+// serviceVerdict asks how a service command stands.
+func (h *shaped) serviceVerdict(query url.Values) project.ServiceVerdict {
+	response, err := h.term.routes["GET /skein/updates/{id}"](h.term.ctx, feature.Request{Ref: "shop_web", Query: query})
+	if err != nil {
+		panic(err)
+	}
+	return response.(project.ServiceVerdict)
 }
 
 func (p *people) addMachine(kind string) {

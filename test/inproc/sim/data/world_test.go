@@ -142,6 +142,7 @@ func (p *proposer) Propose(ctx context.Context, txns []*api.Txn) (uint64, []erro
 	}
 	p.w.log.Lock()
 	defer p.w.log.Unlock()
+	p.w.defect.corrupt(txns)
 	entry, err := p.store.EncodeEntry(time.Now().UnixNano(), txns)
 	if err != nil {
 		return 0, nil, err
