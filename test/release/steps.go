@@ -118,6 +118,7 @@ func releaseSteps(o options) []step {
 	return slices.Concat(
 		[]step{build, prepare, checkVulnerabilities()},
 		sourceSteps(o),
+		pairSteps(),
 		[]step{suites, manual, lastReleaseTests, kernelStep()},
 		demoSteps(),
 		smallGuestSteps(),
@@ -168,6 +169,23 @@ func simulation(name, subject, packageAndFlags string, tests ...string) step {
 		evidence: goTests(tests...),
 		isSeeded: true,
 	}
+}
+
+// pairSteps play every short history with two events. That takes an hour or more, and a run that is interrupted repeats only one part.
+func pairSteps() (steps []step) {
+	const parts = 11 // Being prime, it gives each part all kinds of events and delays.
+
+	for part := 1; part <= parts; part++ {
+		steps = append(steps, step{
+			name:  fmt.Sprint("pairs-", part),
+			about: fmt.Sprintf("every rollout with two further events, part %d of %d; from the source", part, parts),
+			command: fmt.Sprintf(
+				"test/run ./test/inproc/sim/data -v -count=1 -timeout 0 -run '^TestEnumeratedHistories$' -events 2 -parts %d -part %d", parts, part),
+			inputs:   []string{"test/inproc/sim/data", "test/known"},
+			evidence: goTests("TestEnumeratedHistories"),
+		})
+	}
+	return steps
 }
 
 func kernelStep() step {
