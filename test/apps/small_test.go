@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
-	"skein/test/known"
 	"skein/test/lab"
 	"skein/test/skip"
 	"skein/test/small"
@@ -65,24 +63,9 @@ func TestSmallMachines(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Logf("%s: %s", played.Name, result)
-			if err := played.Judge(withoutKnownKill(t, result)); err != nil {
+			if err := played.Judge(result); err != nil {
 				t.Errorf("%v\nthe commands printed:\n%s", err, result.Output)
 			}
 		})
 	}
-}
-
-// withoutKnownKill takes the loss of one extra replica out of a result, in a case for which test/known lists that.
-func withoutKnownKill(t *testing.T, result small.Result) small.Result {
-	t.Helper()
-
-	// An update of three replicas protects the third. Its loss, or a second one, is never expected.
-	extraReplicas := []string{"shop_web.1", "shop_web.2"}
-	lostOneExtraReplica := len(result.Innocent) == 1 && slices.Contains(extraReplicas, result.Innocent[0])
-
-	if lostOneExtraReplica && len(known.Unexpected(t, "a shortage costs no innocent extra replica")) == 0 {
-		result.Innocent = nil
-		result.InnocentErrors = nil
-	}
-	return result
 }

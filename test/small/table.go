@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -28,6 +29,8 @@ type Case struct {
 	LosesNoRequest bool
 	// MaxInnocent bounds the tasks that are killed for a shortage that they have not caused.
 	MaxInnocent int
+	// Extras, if set, names the extra replicas. No other innocent task may be killed.
+	Extras []string
 	// CulpritDies is set where nothing else ends the shortage.
 	CulpritDies bool
 	// MayThrash says that the case is about the agent's rule for thrashing, so the node's /proc must show the node's own memory.
@@ -69,7 +72,7 @@ var Table = []Case{
 
 	badRelease("bad-release-stop-first", "ORDER=stop-first", "WORKER_MB=60"),
 	// With a fourth task of this size, the node is full before the leak is larger than a worker.
-	badRelease("bad-release-start-first", "ORDER=start-first", "WORKER_MB=60"),
+	mayCostExtraReplica(badRelease("bad-release-start-first", "ORDER=start-first", "WORKER_MB=60")),
 	badRelease("bad-release-with-room", "ORDER=start-first", "WORKER_MB=45"),
 	leakFix("stop-first"),
 	leakFix("start-first"),
@@ -94,6 +97,9 @@ const (
 	// killsForSmallLeak is the price of the database's margin. The leak fills the node at about 410 MB, and the extra replica weighs 420:
 	// a score of 350, and a worker of 70 MB.
 	killsForSmallLeak = 1
+	// killsForEqualWorkers is the price of a node that is full while the leak is still small. The kernel then chooses among six workers
+	// of nearly the same size, of which two are the bad release's.
+	killsForEqualWorkers = 1
 
 	queueWorkers = "QUEUE_WORKERS=3"
 	// updateDelay keeps both versions running for a while.
@@ -138,6 +144,13 @@ func badRelease(name string, variables ...string) Case {
 	})
 }
 
+// mayCostExtraReplica lets an update of three replicas lose an old one, but never the third, which it protects.
+func mayCostExtraReplica(c Case) Case {
+	c.MaxInnocent = killsForEqualWorkers
+	c.Extras = []string{"shop_web.1", "shop_web.2"}
+	return c
+}
+
 // leakFix updates two replicas whose leak has nearly filled the node, and goes on.
 func leakFix(order string) Case {
 	return typicalShop(Case{
@@ -177,6 +190,11 @@ func (c Case) Judge(r Result) error {
 	}
 	if len(r.Innocent) > c.MaxInnocent {
 		faults = append(faults, fmt.Errorf("more than %d innocent tasks were killed: %v, with the errors %q", c.MaxInnocent, r.Innocent, r.InnocentErrors))
+	}
+	for _, name := range r.Innocent {
+		if c.Extras != nil && !slices.Contains(c.Extras, name) {
+			faults = append(faults, fmt.Errorf("%s was killed, and is no extra replica", name))
+		}
 	}
 	if c.CulpritDies && !r.CulpritKilled {
 		faults = append(faults, errors.New("the culprit was not killed"))

@@ -202,6 +202,9 @@ func (d defect) controller(c loop.Controller) loop.Controller {
 	if c.Name() == "orchestrator" && d.misleadsOrchestrator() {
 		return misledController{c, d}
 	}
+	if c.Name() == "orchestrator" && d == ignoresNodes {
+		return nodeBlindController{c}
+	}
 	if c.Name() == "placement" && d == heedless {
 		return heedlessController{c}
 	}

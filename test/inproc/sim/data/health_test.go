@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -22,6 +23,7 @@ import (
 	"skein/manager/feature/apps"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
+	"skein/test/tier"
 )
 
 const (
@@ -76,15 +78,17 @@ func (r *rollouts) judgeHealth() {
 	if err := r.call("GET /skein/apps", "", nil, &status); err != nil {
 		panic(err)
 	}
+	r.defect.editStatus(status)
 	why, err := diagnose.Why(r.ctx, r.apiWith(status), nil, "stack/shop")
 	if err != nil {
 		panic(err)
 	}
+	r.defect.editWhy(&why)
 	shop := status[0]
 	healthy := shop.State == health.Healthy
 	r.inspect(func(tx store.ReadTx) {
 		r.counts["asked while "+string(shop.State)]++
-		if !agrees(tx, why, shop.State) {
+		if !r.agrees(tx, why, shop.State) {
 			r.violate(viewsAgree, "status says %s, and why %s", shop.State, encode(why))
 		}
 		saidWell := v.State == project.Succeeded || v.State == project.RolledBack
@@ -95,14 +99,32 @@ func (r *rollouts) judgeHealth() {
 	})
 }
 
-// agrees reports whether "why" names the state, and has findings that fit it. Old tasks keep an app healthy beside an update that is stuck.
-func agrees(tx store.ReadTx, why checkup.Answer, state health.State) bool {
+// agrees reports whether "why" names the state, and has findings that fit it. It may report more than "status", but never less: old tasks
+// keep an app healthy beside an update or a move that is stuck.
+func (r *rollouts) agrees(tx store.ReadTx, why checkup.Answer, state health.State) bool {
 	showsIllness := func(f checkup.Finding) bool {
 		svc := tx.ServiceByName(strings.TrimPrefix(f.Object, "service "))
-		onlyOfUpdate := state == health.Healthy && svc != nil && isUpdating(svc)
-		return f.Severity == checkup.Problem && !onlyOfUpdate || f.Check == string(health.Starting)
+		onlyOfHandover := state == health.Healthy && svc != nil && (isUpdating(svc) || r.servesWhileWaiting(tx, svc))
+		return f.Severity == checkup.Problem && !onlyOfHandover || f.Check == string(health.Starting)
 	}
 	return strings.HasPrefix(why.State, string(state)) && slices.ContainsFunc(why.Findings, showsIllness) == (state != health.Healthy)
+}
+
+// servesWhileWaiting reports whether some slots of a service wait for a new task, and all of those still serve. The caller has the lock.
+func (r *rollouts) servesWhileWaiting(tx store.ReadTx, svc *store.Service) (waits bool) {
+	serving := r.serving(strings.TrimPrefix(svc.Name, "shop_"))
+	for _, t := range tx.TasksByService(svc.Id) {
+		if t.Desired > api.TaskRunning || t.State >= api.TaskRunning {
+			continue
+		}
+
+		isPredecessor := func(p *process) bool { return p.slot == t.Slot && believedRunning(tx, p) }
+		if !slices.ContainsFunc(serving, isPredecessor) {
+			return false
+		}
+		waits = true
+	}
+	return waits
 }
 
 // contradictsSuccess leaves out backups, whose target does not exist in these histories.
@@ -155,4 +177,59 @@ func (r *rollouts) judgeHolds(tx store.ReadTx) {
 	if len(activeDeploys.Names(tx, ""))+len(answers.Rotations.Names(tx, "")) == 0 {
 		r.violate(holdsEnd, "no change is under way, and the old tasks of %v are held", held)
 	}
+}
+
+const (
+	flatters    defect = "status calls every app healthy"
+	findsNone   defect = "why finds nothing"
+	seesProblem defect = "why always finds a problem"
+)
+
+func (d defect) editStatus(status []health.App) {
+	if d == flatters {
+		status[0].State = health.Healthy
+	}
+}
+
+func (d defect) editWhy(why *checkup.Answer) {
+	switch d {
+	case findsNone:
+		why.Findings = nil
+	case seesProblem:
+		why.Findings = append(why.Findings, checkup.Finding{Severity: checkup.Problem, Object: "service shop_web"})
+	}
+}
+
+func TestPlantedDefectsOfHealth(t *testing.T) {
+	tier.InCI(t)
+
+	const (
+		allServe = "seed 1 nodes 2 replicas 2 order default variant tight\n+1s deploy worker good\n+8s traffic web 20"
+		// The replica of n1 finds no other node, and does not serve meanwhile.
+		oneIsLost = "seed 1 nodes 2 replicas 2 order default variant tight\n+1s reboot n1 999\n+10s deploy worker good\n+8s traffic web 20"
+	)
+	for _, c := range []struct {
+		planted defect
+		script  string
+	}{
+		{flatters, oneIsLost},
+		{findsNone, oneIsLost},
+		{seesProblem, allServe},
+	} {
+		t.Run(string(c.planted), func(t *testing.T) {
+			s := mustParseScript(t, c.script)
+			if !s.breaks(t, c.planted, viewsAgree) || s.breaks(t, "", viewsAgree) {
+				t.Errorf("want rule %q broken if, and only if, %s", viewsAgree, c.planted)
+			}
+		})
+	}
+}
+
+func mustParseScript(t *testing.T, text string) script {
+	t.Helper()
+	s, err := parseScript(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
 }

@@ -46,6 +46,7 @@ type expectations struct {
 	secret    string         // content that was rolled out, and must stay
 	balance   map[string]balance
 	lastFault time.Time
+	errors    errorSpell // the newest
 	verdict   lastVerdict
 	stopping  bool // the person has asked for the stack to stop
 }
@@ -67,8 +68,9 @@ type change struct {
 
 // balance is the difference between the fullest and the emptiest node or zone, when a service was last at rest.
 type balance struct {
-	skew int
-	at   time.Time
+	skew    int
+	serving []*process
+	at      time.Time
 	// grewInUpdate: replicas were added since, beside an update that had moved others. They were placed for its success, and a rollback
 	// moves no task that serves.
 	grewInUpdate bool
@@ -249,6 +251,7 @@ func (r *rollouts) judge() {
 		if r.usableNodes() < len(r.machines) {
 			r.lastFault = time.Now()
 		}
+		r.followErrors(tx)
 		if r.open != nil {
 			r.followChange(tx, r.open, deploy)
 		}
@@ -333,7 +336,17 @@ func (r *rollouts) judgeSuccess(c *change, at time.Time) {
 func (r *rollouts) judgeFailure(tx store.ReadTx, c *change, verdict project.Verdict) {
 	file := maps.Clone(c.before)
 	file[c.service] = c.image
-	if behaviour(file[web]) == good && behaviour(file[worker]) == good && !c.starved {
+	isBlameless := behaviour(file[web]) == good && behaviour(file[worker]) == good && !c.starved
+
+	// Nobody can tell errors that merely coincide with a deploy from its own. They may fail it, but are no reason to roll it back.
+	if isBlameless && c.deployID != "" && r.errors.makesSiteWorse(c.began, time.Now()) {
+		if got := imagesOf(tx); verdict.State != project.Failed || !maps.Equal(got, file) {
+			r.violate(ownFaults, "%s has caused no errors, and is %s with %v: %s", c.image, verdict.State, got, encode(verdict.Cause))
+		}
+		return
+	}
+
+	if isBlameless {
 		r.violate(ownFaults, "%s is %s: %s", c.image, verdict.State, encode(verdict.Cause))
 	}
 	pauses := c.deployID == "" && r.order == "default"
@@ -370,27 +383,16 @@ func (r *rollouts) judgeSecret() {
 }
 
 func (r *rollouts) judgeSpread(tx store.ReadTx, service string) {
-	domain := func(m *machine) string {
-		if r.variant == "zones" && service == web {
-			return zoneOf(m.host)
-		}
-		return m.host
-	}
-	tasks := map[string]int{}
-	for _, m := range r.machines {
-		tasks[domain(m)] = 0
-	}
-	for _, p := range r.serving(service) {
-		tasks[domain(p.machine)]++
-	}
-	sizes := slices.Collect(maps.Values(tasks))
-	now := balance{skew: slices.Max(sizes) - slices.Min(sizes), at: time.Now()}
+	serving := r.serving(service)
+	tasks := r.countByDomain(service, serving)
+	now := balance{skew: skewOf(tasks), serving: serving, at: time.Now()}
 	before := r.balance[service]
 	r.balance[service] = now
+
 	// A better choice is only certain if every node had room, and was known to be up, all the time.
 	hadChoice := r.variant != "tight" && before.at.After(r.lastFault.Add(silence))
 	outdatedByRollback := before.grewInUpdate && updateState(stackService(tx, service)) == swarm.UpdateStateRollbackCompleted
-	if hadChoice && !outdatedByRollback && now.skew > max(before.skew, 1) {
+	if hadChoice && !outdatedByRollback && now.skew > max(before.skew, r.bestSkewOfHealthy(service, before, now), 1) {
 		r.violate(keepsSpread, "%s runs as %v, and the difference was %d before", service, tasks, before.skew)
 	}
 }

@@ -14,7 +14,6 @@ import (
 const (
 	waitsForWrites = "a task waits for what it has written"
 	waitsForNoMore = "a task waits for nothing else"
-	avoidsLeftover = "the copy of an unfinished move holds no task"
 	namingKeeps    = "naming a volume keeps its content"
 	allOrNothing   = "a command changes nothing or is finished"
 	switchesPair   = "no task starts on half a switch"
@@ -125,6 +124,9 @@ func (m *machine) noteReported(found []*volumepb.Found) {
 
 // noteClaim records what the leader can know when it gets the claim of a task.
 func (m *machine) noteClaim(task string) {
+	if m.w.defect == clearsWay {
+		m.dropLeftovers()
+	}
 	if c := m.containers[task]; c != nil && m.w.ledger != nil {
 		c.claimed = time.Now()
 		c.mayMissWrite = m.w.ledger.accounts[c.service].hasUnreportedWrite()
@@ -144,17 +146,6 @@ func (w *world) hasLeftWrites(a *account) bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool {
 		left := m.disk[a.writer.names[0]]
 		return m != a.on && left != nil && left.files.content != nil
-	})
-}
-
-// hasLeftover reports whether a service is on an unwritten copy, of which a move has left a duplicate on another machine.
-func (w *world) hasLeftover(a *account) bool {
-	if a.disposable || !a.in[0].pristine {
-		return false
-	}
-	return slices.ContainsFunc(w.machines, func(m *machine) bool {
-		left := m.disk[a.writer.names[0]]
-		return left != nil && left.generation == 0 && !left.files.pristine
 	})
 }
 

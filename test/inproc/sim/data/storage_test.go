@@ -203,9 +203,11 @@ func (s *site) outage() error {
 	}
 	var dead *machine
 	var isFree bool
+	var leftovers map[*machine]*files
 	s.locked(func() {
 		dead = a.on
 		isFree = a.holdsNothing(s.running(a.service)[0]) && !s.hasLeftWrites(a)
+		leftovers = s.leftoversOf(a)
 	})
 	s.said(nil, "%s dies under %s", dead.host, a.service)
 	dead.stop(true)
@@ -215,13 +217,15 @@ func (s *site) outage() error {
 		return errNothing // The outage has failed a deploy that began while the service was stopped, and the rollback has stopped it again.
 	}
 	saysWhy := s.awaitedBy(a.service) != ""
+	isHeldUp := s.heldUpBy(a) != nil
 	s.locked(func() {
+		s.judgeLeftovers(a, leftovers)
 		runs := len(s.running(a.service)) == int(a.replicas)
 		switch {
 		case runs:
 			s.counts[a.service+" runs elsewhere"]++
-		case isFree && saysWhy && s.hasLeftover(a):
-			s.violate(avoidsLeftover, "%s waits", a.service)
+		case isFree && saysWhy && isHeldUp:
+			s.counts[a.service+" waits beside moved data"]++
 		case isFree:
 			s.violate(waitsForNoMore, "%s waits for %s", a.service, dead.host)
 		case !saysWhy:
@@ -250,18 +254,17 @@ func (s *site) settle() error {
 			s.judgeAtRest()
 			return nil
 		}
-		if round%4 == 3 && s.mayAsk(restless) {
+		if round%4 != 3 {
+			continue
+		}
+		a := s.ledger.accounts[restless]
+		if s.mayAsk(restless) {
 			s.said(s.rescue(s.subjectOf(restless)), "way out for %s", restless)
+		} else if holder := s.heldUpBy(a); holder != nil {
+			s.said(s.adoptLeftover(a, holder), "adopt what a move has left of %s", restless)
 		}
 	}
-	saysWhy := s.awaitedBy(restless) != ""
-	s.locked(func() {
-		rule := allOrNothing
-		if saysWhy && s.hasLeftover(s.ledger.accounts[restless]) {
-			rule = avoidsLeftover
-		}
-		s.violate(rule, "%s does not come back", restless)
-	})
+	s.locked(func() { s.violate(allOrNothing, "%s does not come back", restless) })
 	return errNothing
 }
 

@@ -31,17 +31,21 @@ func TestStorageStories(t *testing.T) {
 		{"disaster-within-pair", pairKind, disasterWithinPair},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			broken, trace := play(t, 1, "", map[string]int{}, func(p *people, _ uint64) {
-				s := newSite(p, test.kind)
-				s.recovers = true
-				test.story(s, s.subjectOf(test.kind.service))
-				s.said(s.settle(), "the end")
-			})
+			broken, trace := playStorageStory(t, "", test.kind, test.story)
 			if violation := firstUnexpected(t, broken); violation != "" {
 				t.Errorf("%s\n%s", trace, violation)
 			}
 		})
 	}
+}
+
+func playStorageStory(t *testing.T, planted defect, k kind, story func(*site, subject)) (broken []string, trace string) {
+	return play(t, 1, planted, map[string]int{}, func(p *people, _ uint64) {
+		s := newSite(p, k)
+		s.recovers = true
+		story(s, s.subjectOf(k.service))
+		s.said(s.settle(), "the end")
+	})
 }
 
 // succeeds is for a step without which a story would show nothing.
@@ -164,7 +168,7 @@ func moveBesideReports(s *site, sub subject) {
 	}))
 }
 
-// outageAfterUnfinishedMove leaves copies of an unwritten folder on all other nodes.
+// outageAfterUnfinishedMove leaves copies of an unwritten folder on all other nodes. The task waits on one until that is adopted.
 func outageAfterUnfinishedMove(s *site, sub subject) {
 	s.succeeds(s.whileStopped(sub, func() error {
 		for _, to := range s.machines {
@@ -174,7 +178,20 @@ func outageAfterUnfinishedMove(s *site, sub subject) {
 		}
 		return nil
 	}))
+
+	var copies map[*machine]*files
+	s.locked(func() {
+		copies = s.leftoversOf(sub.account)
+		copies[sub.home] = sub.home.disk[sub.names[0]].files
+	})
+
 	s.succeeds(s.outage())
+	if s.heldUpBy(sub.account) == nil {
+		s.locked(func() { s.violate(movedIsWritten, "%s does not wait for a person", sub.account.service) })
+	}
+
+	s.succeeds(s.settle())
+	s.locked(func() { s.judgeKept(copies) })
 }
 
 // disasterWithinPair loses the record of a switch whose node has died after the first of two volumes.
