@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store/decision"
@@ -139,6 +141,44 @@ func TestWhatOverridesAStepBack(t *testing.T) {
 
 				s.visit(30, 26*second)
 				s.after(0, c.want, "")
+			})
+		})
+	}
+}
+
+// Responses during an update come from two versions, so they say nothing about the number of replicas.
+func TestWhenAddedReplicasAreJudged(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		updateDelay time.Duration // after the first replica
+		judged      bool
+	}{
+		{name: "after an update", judged: true},
+		{name: "during an update", updateDelay: time.Hour},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			simulate(t, func(w *world) {
+				s := newPageSite(w, 1, 5)
+				s.htmlOnly = true
+				s.pageWork = second / 4
+				s.put("web", recipe)
+				s.visit(2, 20*second)
+
+				// A new revision makes the leader forget its steps, so the spike has to come after it.
+				s.put("web", recipe, func(spec *swarm.ServiceSpec) {
+					spec.TaskTemplate.ContainerSpec.Image = "app:2"
+					spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: 1, Delay: c.updateDelay}
+				})
+				s.visit(2, 30*second)
+
+				judged := false
+				for i := 0; i < 120 && !judged; i++ {
+					s.visit(30, second)
+					judged = strings.Contains(s.web().Scaling.Reason, "testing whether fewer replicas")
+				}
+				if judged != c.judged || len(s.running("web")) <= 2 {
+					s.t.Errorf("judged: %v, want %v, with %d replicas:\n%s", judged, c.judged, len(s.running("web")), s.decisions())
+				}
 			})
 		})
 	}
