@@ -2196,6 +2196,30 @@ components:
           $ref: '#/components/schemas/project.Stop'
           description: Stopped is set for a stack that is. That does not make it down.
       type: object
+    health.ClosedPorts:
+      description: ClosedPorts says that no task of a service listens on any of its published TCP targets. It has no effect on the service's State.
+      properties:
+        Fix:
+          description: Text explains it, and Fix is the way out.
+          type: string
+        ListensOn:
+          description: 'ListensOn are other TCP ports that its tasks have opened beyond loopback. There may be more: of a task with a health check, with a route or without a network, nodes report only the ports that its file or image exposes.'
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+        Ports:
+          description: Ports are all its published TCP ports.
+          items:
+            $ref: '#/components/schemas/health.PublishedPort'
+          type:
+            - array
+            - "null"
+        Text:
+          description: Text explains it, and Fix is the way out.
+          type: string
+      type: object
     health.Condition:
       description: Condition is a Reason with its object.
       properties:
@@ -2243,6 +2267,18 @@ components:
         Stuck:
           description: Stuck says what a deploy waits for that has stopped making progress.
           type: string
+        StuckService:
+          description: StuckService names the service of which Stuck speaks.
+          type: string
+      type: object
+    health.PublishedPort:
+      description: PublishedPort is a port of the nodes, and the port of the tasks to which it leads.
+      properties:
+        Published:
+          description: '0: each task has another'
+          type: integer
+        Target:
+          type: integer
       type: object
     health.Rates:
       description: Rates are requests a second through all nodes, within the last half minute.
@@ -2306,6 +2342,9 @@ components:
     health.Service:
       description: Service is the judgement of one.
       properties:
+        ClosedPorts:
+          $ref: '#/components/schemas/health.ClosedPorts'
+          description: ClosedPorts is set if none of its published TCP ports leads to a listener.
         ID:
           type: string
         LastBackup:
@@ -2355,6 +2394,9 @@ components:
           type:
             - array
             - "null"
+        Update:
+          $ref: '#/components/schemas/health.Update'
+          description: Update is set while an update or a rollback is unfinished, if the service should have tasks.
         Wanted:
           description: tasks; a job wants none
           type: integer
@@ -2410,6 +2452,28 @@ components:
           type:
             - object
             - "null"
+      type: object
+    health.Update:
+      description: Update is an update or a rollback of a service that has not finished. It has no effect on the service's State.
+      properties:
+        Detail:
+          description: 'Detail says the same in words. It may quote a container: escape it for display.'
+          type: string
+        Paused:
+          description: Paused says that it goes no further until somebody changes the service. It then has no Wait.
+          type: boolean
+        Rollback:
+          description: Rollback says that the service returns to an earlier version.
+          type: boolean
+        UpToDate:
+          description: UpToDate of the Wanted tasks run the version that it leads to.
+          type: integer
+        Wait:
+          description: 'Wait is what it waits for: node, start, proof, delay, responses, monitor or canary. It is empty between two steps.'
+          type: string
+        Wanted:
+          description: UpToDate of the Wanted tasks run the version that it leads to.
+          type: integer
       type: object
     jsondiff.Change:
       description: Change is one field that changed. Old or New is empty where there was, or is, none.

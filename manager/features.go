@@ -60,6 +60,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		MetricError:   autoscaler.MetricError,
 		Log:           logsearch.Tail(env),
 		Disk:          history.Disk,
+		ClosedPorts:   m.front.ClosedPorts,
 		View: func() apps.LeaderView {
 			return apps.LeaderView{Quorum: group{m}.quorum(), Recovery: m.recall.Status(), Clones: m.clones.List()}
 		},

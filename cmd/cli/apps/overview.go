@@ -32,6 +32,8 @@ func printOverview(cmd *cobra.Command, o *output.Options, apps []app, all causes
 		shown = append(shown, a.Services...)
 	}
 	printRemarks(out, apps, shown)
+	printUpdates(out, apps, shown)
+	printClosedPorts(out, shown)
 	printBlamedCrashes(out, shown, all)
 	printReasons(out, withUnexplainedReasons(shown, all))
 	warnOfOtherConditions(errOut, all)

@@ -165,6 +165,8 @@ func printDetails(cmd *cobra.Command, o *output.Options, apps []app, name string
 	}
 
 	printRemarks(cmd.OutOrStdout(), apps, shown)
+	printUpdates(cmd.OutOrStdout(), apps, shown)
+	printClosedPorts(cmd.OutOrStdout(), shown)
 	printReasons(cmd.OutOrStdout(), shown)
 	printSurvival(cmd.OutOrStdout(), shown)
 	return nil

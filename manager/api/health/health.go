@@ -56,6 +56,10 @@ type Service struct {
 	Unsure []Code `json:",omitempty"`
 	// Unserved says, by host and path, why a route does not lead to the service. See NoReplica and PortTaken.
 	Unserved map[string]string `json:",omitempty"`
+	// Update is set while an update or a rollback is unfinished, if the service should have tasks.
+	Update *Update `json:",omitempty"`
+	// ClosedPorts is set if none of its published TCP ports leads to a listener.
+	ClosedPorts *ClosedPorts `json:",omitempty"`
 	// Survival is set only on request, and only for a service that has running tasks and is no job.
 	Survival *Survival `json:",omitempty"`
 }
@@ -89,4 +93,6 @@ type Deploy struct {
 	ClaimedBy string `json:",omitempty"`
 	// Stuck says what a deploy waits for that has stopped making progress.
 	Stuck string `json:",omitempty"`
+	// StuckService names the service of which Stuck speaks.
+	StuckService string `json:",omitempty"`
 }

@@ -18,6 +18,7 @@ import (
 	"skein/manager/api/recoverypb"
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
+	"skein/manager/dispatcher"
 	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
 	"skein/manager/feature/metrics"
@@ -48,6 +49,8 @@ type Judge struct {
 	// Disk returns zeros for a node that was not measured.
 	Disk func(nodeID string) (usedBytes, sizeBytes int64)
 	View func() LeaderView
+	// ClosedPorts returns, by the service's id, the published ports that lead to no listener. It may be nil.
+	ClosedPorts func(ctx context.Context) map[string]dispatcher.ClosedPorts
 
 	tallies  tallies
 	sites    sites
@@ -77,10 +80,17 @@ type Report struct {
 func (j *Judge) Feature() feature.Feature {
 	listApps := func(ctx context.Context, r feature.Request) ([]health.App, error) {
 		report, err := j.Report(ctx, time.Now())
-		if name := r.Query.Get("survival"); name != "" && err == nil {
+		if err != nil {
+			return report.Apps, err
+		}
+
+		// These decide no state, so alerts and metrics do not pay for them.
+		j.addUpdates(report.Apps, time.Now())
+		j.addClosedPorts(ctx, report.Apps)
+		if name := r.Query.Get("survival"); name != "" {
 			j.addSurvival(ctx, report.Apps, name)
 		}
-		return report.Apps, err
+		return report.Apps, nil
 	}
 	listConditions := func(ctx context.Context, _ feature.Request) ([]health.Condition, error) {
 		report, err := j.Report(ctx, time.Now())

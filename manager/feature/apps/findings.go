@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/health"
 	"skein/manager/api/project"
+	"skein/manager/feature/deploy"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 )
@@ -18,7 +19,7 @@ type findings struct {
 	now           time.Time
 	services      map[string]*verdict // by name
 	latestDeploys map[string]project.Deploy
-	stuckDeploys  map[string]string // by stack: what its deploy waits for
+	stuckDeploys  map[string]deploy.Stall // by stack
 
 	raised, unsure []health.Condition // beyond those in the verdicts
 	unchecked      []health.Code
@@ -71,7 +72,9 @@ func (f *findings) try(rule func(), codes ...health.Code) {
 func (f *findings) report() Report {
 	r := Report{Apps: group(f.services, f.latestDeploys), Conditions: []health.Condition{}, Unsure: f.unsure, Unchecked: f.unchecked}
 	for i, app := range r.Apps {
-		r.Apps[i].Deploy.Stuck = f.stuckDeploys[app.Stack]
+		stall := f.stuckDeploys[app.Stack]
+		r.Apps[i].Deploy.Stuck = stall.Text
+		r.Apps[i].Deploy.StuckService = stall.Service
 	}
 	logOf := map[string]string{} // by subject
 	for _, v := range f.services {

@@ -13,16 +13,24 @@ import (
 // health check. Only maxStall or the user's timeout ends the deploy.
 const stuckAfter = 2 * time.Minute
 
+// Stall is what a deploy waits for that has stopped making progress.
+type Stall struct {
+	Service string // the name of the one that holds it up
+	Text    string
+}
+
 // Stuck returns, by stack, what each deploy waits for that has stopped making progress.
-func Stuck(tx store.ReadTx, latest map[string]project.Deploy, now time.Time) map[string]string {
-	stuck := map[string]string{}
+func Stuck(tx store.ReadTx, latest map[string]project.Deploy, now time.Time) map[string]Stall {
+	stuck := map[string]Stall{}
 	for stack, d := range latest {
 		if d.State.Done() {
 			continue
 		}
 		if rec := load(tx, d.ID); rec != nil {
 			p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: now}
-			stuck[stack] = p.whyStuck()
+			if text := p.whyStuck(); text != "" {
+				stuck[stack] = Stall{Service: stepToBlame(p.unfinishedSteps()).Name, Text: text}
+			}
 		}
 	}
 	return stuck

@@ -27,6 +27,22 @@ said crash-loop
 @run silence add
 await '^0$' sh -c 'skein alert ls -q | wc -l'
 
+# The line of a closed port takes 40 seconds, which pass while "top" has no data yet.
+image wiki
+skein network create -d overlay wiki
+skein service create -d --name wiki --network wiki -p 8081:8000 wiki
+image blog:1
+image blog:2
+skein service create -d --name blog --replicas 3 --update-order start-first blog:1
+await 3/3 skein status blog
+skein service update -d --image blog:2 --constraint-add node.labels.gpu==yes blog
+await 'no suitable node' skein status blog
+@run status blog
+said '0 of 3 tasks'
+await 'refuses connections' skein status wiki
+@run status wiki
+said 'listen on 8080, not on 8000'
+
 await shop_web skein top --by service --since 1h
 @run skein top
 

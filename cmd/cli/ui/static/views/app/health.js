@@ -2,7 +2,7 @@
 
 import {h} from '../../dom.js';
 import {count, plain, sentence} from '../../format.js';
-import {badge, card, linkTo, muted, optional, output} from '../../parts.js';
+import {badge, card, linkTo, muted, note, optional, output} from '../../parts.js';
 import {appsPath, shortName} from './model.js';
 
 /** @type {WeakMap<health.App[], Map<string, health.Service>>} */
@@ -45,6 +45,15 @@ function separateCauses(conditions) {
 
 /** @returns {health.Condition[]} those that belong to no app */
 export const clusterConditions = () => optional('/api/skein/conditions').filter(c => !c.Stack && c.ObjectType !== 'service');
+
+/**
+ * Such a service counts as healthy, since its tasks run.
+ * @param {health.Service} [service]
+ */
+export function closedPortsNote(service) {
+  const closed = service?.ClosedPorts;
+  return closed && note('warn', plain(`${service.Name}: ${closed.Text}. ${closed.Fix}`));
+}
 
 /** @param {health.App} app */
 export const healthCard = app => conditionsCard('Health', conditionsOf(app), app.Stack);

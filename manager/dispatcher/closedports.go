@@ -1,0 +1,119 @@
+// This file finds the services whose published ports lead nowhere, from what their nodes have reported already.
+
+package dispatcher
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+// listenPatience is how long a task may run before it is expected to listen. Without a health check it counts as running after ten
+// seconds, whether it listens or not.
+const listenPatience = 30 * time.Second
+
+// ClosedPorts are the published TCP ports of a service whose tasks listen on none of the targets.
+type ClosedPorts struct {
+	Ports []*api.PortConfig
+	// ListensOn are the ports that the nodes have reported instead, ascending. See api.TaskListeners for those that they leave out.
+	ListensOn []uint32
+}
+
+// ClosedPorts returns them by the service's id. It asks no node. A follower knows of none, and neither does a leader that is too busy
+// to answer before ctx ends.
+func (f *Front) ClosedPorts(ctx context.Context) map[string]ClosedPorts {
+	d := f.Current()
+	if d == nil {
+		return nil
+	}
+
+	found := map[string]ClosedPorts{}
+	search := func(tx store.ReadTx) {
+		now := time.Now()
+		for _, svc := range tx.Services() {
+			if closed, areClosed := d.closedPortsOf(tx, svc, now); areClosed {
+				found[svc.Id] = closed
+			}
+		}
+	}
+	if err := d.call(ctx, func() { d.cfg.Store.View(search) }); err != nil {
+		return nil
+	}
+	return found
+}
+
+func (d *Dispatcher) closedPortsOf(tx store.ReadTx, svc *store.Service, now time.Time) (_ ClosedPorts, areClosed bool) {
+	// Nearly all services end here, without a look at their tasks.
+	if svc.Job() || !slices.ContainsFunc(svc.Ports, isTCP) || d.listeners.reachesTarget(svc) {
+		return ClosedPorts{}, false
+	}
+
+	listensOn, known := d.reportedPorts(tx, svc, now)
+	if !known {
+		return ClosedPorts{}, false
+	}
+
+	// Nodes report no UDP sockets. Such a server may well work, beside a TCP port that it does not use.
+	tcp := slices.DeleteFunc(slices.Clone(svc.Ports), func(p *api.PortConfig) bool { return !isTCP(p) })
+	if len(tcp) < len(svc.Ports) && len(listensOn) == 0 {
+		return ClosedPorts{}, false
+	}
+	return ClosedPorts{Ports: tcp, ListensOn: listensOn}, true
+}
+
+func isTCP(p *api.PortConfig) bool { return p.Protocol == "tcp" }
+
+// reachesTarget reports whether some task of a service listens on one of its published TCP targets.
+func (l *listeners) reachesTarget(svc *store.Service) bool {
+	service := l.services[svc.Id]
+	return service != nil && slices.ContainsFunc(svc.Ports, func(p *api.PortConfig) bool {
+		return isTCP(p) && service.tasksByPort[p.Target] > 0
+	})
+}
+
+// reportedPorts returns the ports on which the tasks of a service listen. They are known only if there are tasks, and the report of each
+// is conclusive: any one of them may be the replica that serves, beside standbys.
+func (d *Dispatcher) reportedPorts(tx store.ReadTx, svc *store.Service, now time.Time) (ports []uint32, known bool) {
+	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
+		isOnNode := t.State() >= api.TaskAssigned && t.State() <= api.TaskRunning
+		if !isOnNode || t.Desired() > api.TaskRunning {
+			return true
+		}
+
+		report := d.conclusiveReport(svc, t, now)
+		ports = append(ports, report.GetPorts()...)
+		ports = append(ports, report.GetUndeclaredPorts()...)
+		known = report != nil
+		return known
+	})
+
+	slices.Sort(ports)
+	return slices.Compact(ports), known
+}
+
+// conclusiveReport returns the report of a task if a target that it lacks is really closed, and otherwise nil.
+func (d *Dispatcher) conclusiveReport(svc *store.Service, t store.TaskRef, now time.Time) *api.TaskListeners {
+	if t.State() != api.TaskRunning || now.Sub(time.Unix(0, t.Started())) < listenPatience {
+		return nil
+	}
+
+	// A node without a session cannot say that a port has opened.
+	if n := d.nodes[t.NodeID()]; n == nil || n.session == nil {
+		return nil
+	}
+
+	// The node looks for the targets of the task's own version.
+	if !slices.Equal(askedPorts(svc.Revs[t.Revision()]), askedPorts(svc.Spec)) {
+		return nil
+	}
+
+	// A full report may have had no room for the target.
+	report := d.listeners.reports[t.ID()]
+	if len(report.GetPorts()) >= api.MaxListenerPorts {
+		return nil
+	}
+	return report
+}
