@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/diagnose"
 	"skein/manager/orchestrator"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/runtime/reason"
@@ -59,6 +60,23 @@ func serviceObject(tx store.ReadTx, svc *store.Service) swarm.Service {
 	}
 	if u := svc.UpdateStatus; u.GetState() != "" {
 		o.UpdateStatus = &swarm.UpdateStatus{State: swarm.UpdateState(u.State), StartedAt: instantOrNil(u.Started), CompletedAt: instantOrNil(u.Completed), Message: u.Message}
+	}
+	return o
+}
+
+// shownService is serviceObject for clients.
+//
+// Docker's progress display would wait for ever for a job that has failed, but ends with an error at a paused update. That status is not
+// stored, because alerts and retries would take it for a real one.
+func (s *Server) shownService(tx store.ReadTx, svc *store.Service) swarm.Service {
+	o := serviceObject(tx, svc)
+
+	if failure := servicestatus.JobFailure(tx, svc, s.cfg.Now()); failure != nil {
+		o.UpdateStatus = &swarm.UpdateStatus{
+			State:     swarm.UpdateStatePaused,
+			StartedAt: instantOrNil(svc.RevisionCreated()),
+			Message:   failure.Message + "; the job has no restart left",
+		}
 	}
 	return o
 }

@@ -319,7 +319,7 @@ func (s *Server) GetService(ctx context.Context, r *api.GetRequest) (*api.Object
 		if err != nil {
 			return nil, err
 		}
-		out := serviceObject(tx, svc)
+		out := s.shownService(tx, svc)
 		images.DropStaleTag(tx, &out.Spec)
 		if r.InsertDefaults {
 			err = insertDefaults(&out.Spec)
@@ -343,7 +343,7 @@ func (s *Server) ListServices(ctx context.Context, r *api.ListRequest) (*api.Obj
 			if p.full() {
 				return nil
 			}
-			o := serviceObject(tx, svc)
+			o := s.shownService(tx, svc)
 			if r.Status {
 				o.ServiceStatus = s.serviceStatus(tx, svc)
 				o.Endpoint.Ports = hostaddr.Open(svc.Spec, o.Endpoint.Ports) // for "service ls", which prints "*:" before each

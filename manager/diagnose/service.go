@@ -43,6 +43,12 @@ type service struct {
 
 func (c *cluster) service(svc swarm.Service, tasks []api.Task) *service {
 	s := &service{cluster: c, Service: svc, running: where(tasks, runs)}
+
+	// A job has no updates. One that has failed is shown as paused for Docker's client, and a rollback would run its old version.
+	if s.isJob() {
+		s.UpdateStatus = nil
+	}
+
 	tasks = where(tasks, func(t api.Task) bool { return t.DesiredState != swarm.TaskStateRemove })
 	slices.SortFunc(tasks, func(a, b api.Task) int {
 		return cmp.Or(a.Slot-b.Slot, strings.Compare(s.slotOf(a), s.slotOf(b)), b.CreatedAt.Compare(a.CreatedAt))

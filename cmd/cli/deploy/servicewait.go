@@ -142,6 +142,11 @@ func (w *serviceWait) report() error {
 
 // adviceIfPaused returns the ways out of a paused update, as the last lines of the command's error.
 func (w *serviceWait) adviceIfPaused() error {
+	// A job that has failed is shown as paused too, but its rollback would run the old version: an old migration, for example.
+	if w.write.isJob {
+		return nil
+	}
+
 	now, err := w.docker.Client().ServiceInspect(w.run.cmd.Context(), w.write.id, client.ServiceInspectOptions{})
 	status := now.Service.UpdateStatus
 	if err != nil || status == nil || status.State != swarm.UpdateStatePaused {

@@ -66,6 +66,7 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 		bars      tasklessService
 		quiet     bool
 		skipped   bool
+		isJob     bool
 		verdicts  []any
 		code      int
 		want, not string
@@ -86,6 +87,8 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 			verdicts: []any{says(scale, project.Running), fields{"Change": scale, "Waiting": "no suitable node"}, says(scale, project.Succeeded)}},
 		{name: "a pause for failed tasks", kind: update, bars: paused, code: 1, want: "skein service update web",
 			verdicts: []any{fields{"Change": update, "State": project.Failed, "Retryable": true}}},
+		{name: "a job that has failed", kind: update, isJob: true, bars: paused, code: 1, want: "web failed", not: "rollback",
+			verdicts: []any{says(update, project.Failed)}},
 		{name: "the service is removed", kind: update, verdicts: []any{says(update, project.Running), errdefs.ErrNotFound}, code: 1, not: converged},
 		{name: "forbidden", kind: update, verdicts: []any{errdefs.ErrPermissionDenied}, want: converged},
 		{name: "no such route", kind: update, bars: paused, verdicts: []any{errdefs.ErrNotFound}, code: 1, want: "service update paused"},
@@ -106,7 +109,7 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 			var drawn strings.Builder
 			docker := redirectedCli{Cli: cliOfService{service: test.bars}, out: streams.NewOut(&drawn)}
 
-			err := r.awaitService(docker, serviceWrite{kind: test.kind, id: "id", name: "web", isSkipped: test.skipped}, "web")
+			err := r.awaitService(docker, serviceWrite{kind: test.kind, id: "id", name: "web", isSkipped: test.skipped, isJob: test.isJob}, "web")
 
 			out := drawn.String() + printed.String()
 			var status dockercli.StatusError
