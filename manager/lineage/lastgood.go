@@ -42,8 +42,14 @@ func beforeVariablesChanged(tx store.ReadTx, svc *store.Service) *RollbackTarget
 		return nil
 	}
 
+	// A rollback may have kept later variables, which are in no change any more. They would be lost with the earlier one.
+	changes := Changes(tx, svc)
+	if len(changes) == 0 || !sameApartFromAccess(specAt(tx, svc, changes[len(changes)-1].Revision), svc.Spec) {
+		return nil
+	}
+
 	settings := revise.SettingsOf(svc.Spec)
-	for _, change := range slices.Backward(Changes(tx, svc)) {
+	for _, change := range slices.Backward(changes) {
 		if !writtenByEnvCommand(tx, svc, change) {
 			return nil
 		}
