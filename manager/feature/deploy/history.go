@@ -47,8 +47,16 @@ func trimHistory(tx store.WriteTx, name string) (kept []uint64) {
 	good := slices.IndexFunc(list, (*record).isGood)
 	// Changes of variables and updates by hand go by the files of an earlier deploy.
 	withFiles, _ := appvars.FindSource(tx, name, appvars.AfterAllRevisions)
+
+	// That deploy can outlast a rollback from it, and would then look like a good version again.
+	var abandoning []uint64
+	filesAt := slices.IndexFunc(list, func(rec *record) bool { return rec.ID == withFiles })
+	if filesAt >= keptRevisions-1 && slices.ContainsFunc(list[:filesAt], (*record).isRollbackByHand) {
+		abandoning = revisionsThatAbandon(tx, list[filesAt])
+	}
+
 	for i, rec := range slices.Backward(list) {
-		if i < keptRevisions-1 || i == good || rec.ID == withFiles {
+		if i < keptRevisions-1 || i == good || i == filesAt || slices.Contains(abandoning, rec.Revision) {
 			kept = append(kept, rec.Revision)
 		} else {
 			forget(tx, rec.ID)

@@ -19,6 +19,10 @@ import (
 // returnPoint is a revision as a rollback would bring it back: with the settings that people have adjusted since.
 type returnPoint struct {
 	entry
+	// stored is the content as it was written, with the variables of its time.
+	stored revision
+	// outcome is the content with the passwords and allowlists that a rollback would keep.
+	outcome  revision
 	settings stackSettings
 	// warnings say what the later changes of variables have made of it.
 	warnings         []revise.Warning
@@ -36,7 +40,8 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	}
 	// The loop walks back in time. It starts with the settings in force, and undoes only what each revision has changed itself. So what
 	// people have scaled or rotated by hand stays in every point.
-	settings := capture(tx, name).settings()
+	current := capture(tx, name)
+	settings := current.settings()
 	for service := range settings.Services {
 		settings.Services[service] = lineage.WorkingSettings(tx, tx.ServiceByName(service))
 	}
@@ -62,7 +67,10 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		}
 		content, warnings := e.asItWouldReturn(tx, own)
 		keptSecrets := e.explainKeptSecrets(own, keptFromDeploys)
-		points = append(points, returnPoint{entry{e.record, content}, own, warnings, variablesVersion, keptSecrets})
+		points = append(points, returnPoint{
+			entry: entry{e.record, content}, stored: e.content, outcome: content.withGatesOf(current),
+			settings: own, warnings: warnings, variablesVersion: variablesVersion, keptSecrets: keptSecrets,
+		})
 		if e.Source == project.FromEnv {
 			continue // The secrets that it has rotated stay, as after "secret update".
 		}
@@ -124,7 +132,7 @@ func previousGood(points []returnPoint, current revision) uint64 {
 	var abandoned abandonedVersions
 	leftByRollback := false
 	jobsAreDeployed := false // of the revision in force
-	for _, point := range points {
+	for i, point := range points {
 		if !point.tookEffect() {
 			continue
 		}
@@ -133,7 +141,7 @@ func previousGood(points []returnPoint, current revision) uint64 {
 			jobsAreDeployed = point.writesJobs()
 		}
 		if leftByRollback {
-			abandoned.stacks = append(abandoned.stacks, point.content)
+			abandoned.stacks = append(abandoned.stacks, point.outcome)
 		}
 		// A deploy that has only changed the policies of volumes, or jobs, is a step too. Skipping it would bring back an older version unasked.
 		earlier, now := point.content, *inForce
@@ -141,19 +149,16 @@ func previousGood(points []returnPoint, current revision) uint64 {
 			earlier, now = earlier.withoutJobs(), now.withoutJobs()
 		}
 		differs := !alike(earlier, now) || fields(policyLabels(earlier), policyLabels(now)) != nil
-		if point.isGood() && differs {
-			// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
-			wasAbandoned := abandoned.has(point.content) || abandoned.has(point.content.withGatesOf(current))
-			if !wasAbandoned {
-				return point.Revision
-			}
+		// Returning to a version that somebody has rolled back from would make a second rollback undo the first.
+		if point.isGood() && differs && !abandoned.has(point.outcome) {
+			return point.Revision
 		}
 		leftByRollback = point.Source == project.FromRollback
 		if leftByRollback {
 			// A rollback has the jobs of the newer revision, so its original may not be alike. That is no step back either.
-			abandoned.stacks = append(abandoned.stacks, point.content)
+			abandoned.stacks = append(abandoned.stacks, point.outcome)
 		}
-		abandoned.services = append(abandoned.services, point.Abandons)
+		abandoned.services = append(abandoned.services, point.abandonedServices(points[i+1:])...)
 	}
 	return 0
 }
@@ -165,24 +170,6 @@ func (p *planner) warnOfEmptyRollback(context.Context) error {
 			`to go further back, run "skein rollback %s" after it, or choose a revision with --to`, p.returnsTo.Revision, p.stack)
 	}
 	return nil
-}
-
-// abandonedVersions is what people have rolled back from.
-type abandonedVersions struct {
-	stacks   []revision
-	services []map[string]string // see record.Abandons
-}
-
-func (a abandonedVersions) has(r revision) bool {
-	for _, versions := range a.services {
-		for name, version := range versions {
-			spec := r.Services[name].Spec
-			if spec != nil && lineage.MatchesStoredVersion(specWithoutMaintenance(*spec), version) {
-				return true
-			}
-		}
-	}
-	return slices.ContainsFunc(a.stacks, func(left revision) bool { return alike(left.withoutJobs(), r.withoutJobs()) })
 }
 
 func (r revision) withoutJobs() revision {

@@ -1,0 +1,71 @@
+package deploy
+
+import (
+	"slices"
+
+	"skein/manager/lineage"
+	"skein/manager/store"
+)
+
+// This file says which versions a rollback of a stack skips, because somebody has rolled back from them. Both sides are compared as they
+// would return today, so variables and passwords that were set since cannot make one version look like two.
+
+// abandonedVersions has the outcomes of the revisions that people have rolled back from.
+type abandonedVersions struct {
+	stacks   []revision
+	services []abandonedService
+}
+
+func (a abandonedVersions) has(outcome revision) bool {
+	if slices.ContainsFunc(a.services, func(left abandonedService) bool { return left.isIn(outcome) }) {
+		return true
+	}
+	return slices.ContainsFunc(a.stacks, func(left revision) bool { return alike(left.withoutJobs(), outcome.withoutJobs()) })
+}
+
+// abandonedService is the version that the rollback of one service has left.
+type abandonedService struct {
+	name    string
+	version string // a result of versionInStack
+	foundIn uint64 // the revision of the stack that has it
+}
+
+func (a abandonedService) isIn(r revision) bool {
+	spec := r.Services[a.name].Spec
+	return spec != nil && lineage.MatchesStoredVersion(specWithoutMaintenance(*spec), a.version)
+}
+
+// abandonedServices returns what a revision has left, if it is the rollback of a service. older has the revisions before it.
+func (p returnPoint) abandonedServices(older []returnPoint) (found []abandonedService) {
+	for name, digest := range p.Abandons {
+		// The digest covers the variables and passwords of its time, so it serves only to find the spec.
+		asRecorded := abandonedService{name: name, version: digest}
+		for _, earlier := range older {
+			// An automatic rollback is no revision, so the spec that it wrote may be stored only without the values that it kept.
+			forms := []revision{earlier.stored, earlier.stored.withGatesOf(p.stored), earlier.content, earlier.outcome}
+			if slices.ContainsFunc(forms, asRecorded.isIn) {
+				version := versionInStack(earlier.outcome.Services[name].Spec)
+				found = append(found, abandonedService{name: name, version: version, foundIn: earlier.Revision})
+			}
+		}
+	}
+
+	// A rollback that has only undone a variable leaves nothing to avoid once that variable is set again.
+	return slices.DeleteFunc(found, func(left abandonedService) bool { return left.isIn(p.outcome) })
+}
+
+// revisionsThatAbandon returns the two revisions which tell that somebody has rolled a service back from its version in a deploy: that
+// rollback, and what it has left. The result is empty if nobody has.
+func revisionsThatAbandon(tx store.ReadTx, deployed *record) []uint64 {
+	points := returnPoints(tx, deployed.Stack)
+	position := slices.IndexFunc(points, func(p returnPoint) bool { return p.ID == deployed.ID })
+
+	for i, later := range points[:position] {
+		for _, left := range later.abandonedServices(points[i+1:]) {
+			if left.isIn(points[position].outcome) {
+				return []uint64{later.Revision, left.foundIn}
+			}
+		}
+	}
+	return nil
+}
