@@ -33,7 +33,7 @@ func generateTeamScript(seed uint64) script {
 		}
 	}
 	for range 12 {
-		next := s.randomTeamStep(random)
+		next := s.randomTeamStep(random, teamVerbs)
 		if next.verb == "deploy" && seed%3 == 1 {
 			s.steps = append(s.steps, step{verb: "policy", target: web, value: oneOf(random, noKeys, noKeys, turnedOff, brief, thorough)})
 		}
@@ -53,10 +53,10 @@ var teamVerbs = []string{
 	"preview", "mask", "stack-rm", "leader", "reboot", "cut",
 }
 
-func (s script) randomTeamStep(random *rand.Rand) step {
+func (s script) randomTeamStep(random *rand.Rand, verbs []string) step {
 	next := step{
 		after: oneOf(random, 100*time.Millisecond, 2*time.Second, 6*time.Second, 25*time.Second, 25*time.Second),
-		verb:  oneOf(random, teamVerbs...),
+		verb:  oneOf(random, verbs...),
 	}
 	switch next.verb {
 	case "deploy":
@@ -84,14 +84,38 @@ func (s script) randomTeamStep(random *rand.Rand) step {
 	return next
 }
 
+// generateRollbackScript crowds a history with rollbacks and variables. Among all verbs, only one history in fifty has the rollback of a
+// service, a change of variables and the rollback of the stack, in that order.
+func generateRollbackScript(seed uint64) script {
+	random := rand.New(rand.NewPCG(seed, 7))
+	s := script{seed: seed, nodes: 1, replicas: 1, order: oneOf(random, "default", "start-first", "stop-first"), variant: teamVariant}
+	for range 1 + random.IntN(3) {
+		s.steps = append(s.steps, step{after: 25 * time.Second, verb: "deploy", target: withEnvFile, value: good})
+	}
+
+	changes := []string{"env-set", "env-set", "env-set", "env-set", "env-unset", "rotate", "password", "scale", "update", "deploy"}
+	rollbacks := []string{toLastGood, toLastGood, ofLastWrite, ofStack, ofStack}
+	for range 4 {
+		for range random.IntN(3) {
+			s.steps = append(s.steps, s.randomTeamStep(random, changes))
+		}
+		s.steps = append(s.steps, s.randomTeamStep(random, rollbacks))
+	}
+	return s
+}
+
 func TestTeamHistories(t *testing.T) {
 	histories := tier.Sample(t, *teams)
 	counts := map[string]int{}
 	seeds.Teams.PlaySample(t, *from, *teams, judgeScripts(generateTeamScript, counts))
+	t.Run("rollbacks", func(t *testing.T) {
+		seeds.Teams.PlaySample(t, *from, *teams/2, judgeScripts(generateRollbackScript, counts))
+	})
+
 	t.Logf("took place: %v", counts)
 	for _, name := range []string{
 		"deploy", "docker-deploy", "env-set", "env-unset", "update", "scale", "rotate", "bad-rotation", "password", "maintenance",
-		"stack-rollback", "last-good", "service-rollback", "abort", "preview", "stack-rm", "variable taken back",
+		"stack-rollback", "last-good", "service-rollback", "abort", "preview", "stack-rm", "variable taken back", rollbackAfterVariable,
 	} {
 		if histories >= defaultTeams && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
@@ -109,19 +133,23 @@ const (
 	returnsExactly  defect = "the last good version comes back with the values of its time"
 	endsMaintenance defect = "a file without maintenance ends it"
 	resetsReplicas  defect = "an update sets one replica"
+
+	forgetsRejection defect = "a change of variables makes a rejected version good again"
 )
 
 func TestPlantedDefectsOfTeams(t *testing.T) {
 	tier.InCI(t)
 
-	for _, planted := range []defect{
-		blanksVariables, folderWins, restoresSecret, dropsPassword, masksProduction, sharesVariables, returnsExactly, endsMaintenance, resetsReplicas,
+	for planted, rule := range map[defect]string{
+		blanksVariables: onlyWhenAsked, folderWins: onlyWhenAsked, restoresSecret: onlyWhenAsked, dropsPassword: onlyWhenAsked,
+		masksProduction: onlyWhenAsked, sharesVariables: onlyWhenAsked, returnsExactly: onlyWhenAsked, endsMaintenance: onlyWhenAsked,
+		resetsReplicas: onlyWhenAsked, forgetsRejection: skipsRejected,
 	} {
 		t.Run(string(planted), func(t *testing.T) {
 			const most = 200
 			for seed := range uint64(most) {
 				s := generateTeamScript(seed)
-				if s.breaks(t, planted, onlyWhenAsked) && !s.breaks(t, "", onlyWhenAsked) {
+				if s.breaks(t, planted, rule) && !s.breaks(t, "", rule) {
 					t.Logf("found by seed %d", seed)
 					return
 				}

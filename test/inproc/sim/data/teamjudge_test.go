@@ -139,6 +139,9 @@ func (t *team) judgeWrite(svc *store.Service, settings map[string]string) {
 	if imageOf(before) != imageOf(svc) || !maps.Equal(had, settings) {
 		t.note("revision %d of web has %s and %v", svc.Revision, imageOf(svc), settings)
 	}
+	if imageOf(before) != imageOf(svc) {
+		t.judgeVersion(before, svc)
+	}
 	from, to := t.findWish(secretContent, had[secretContent]), t.findWish(secretContent, settings[secretContent])
 	if to >= from {
 		return

@@ -55,6 +55,8 @@ type team struct {
 	stored        *store.Service     // web after the last entry of the log
 	storedValues  map[string]string
 	lastReplicas  string // the last number other than zero
+	rollingBack   string // the verb of the rollback whose request is under way
+	rejections    []rejection
 	busy, settled bool
 }
 
@@ -118,10 +120,10 @@ func (t *team) perform(s step) error {
 		return t.scaleByHand(s.value)
 	case "maintenance":
 		return t.setMaintenance(s.value)
-	case "last-good":
-		return t.returnToLastGood()
-	case "service-rollback":
-		return t.undoLastWrite()
+	case toLastGood:
+		return t.rollBack(s.verb, t.returnToLastGood)
+	case ofLastWrite:
+		return t.rollBack(s.verb, t.undoLastWrite)
 	case "abort":
 		return t.abortCanary()
 	case "bad-rotation":
@@ -137,8 +139,8 @@ func (t *team) perform(s step) error {
 		return t.rotateTo(value)
 	case "password":
 		return t.setPassword()
-	case "stack-rollback":
-		return t.rollBackStack()
+	case ofStack:
+		return t.rollBack(s.verb, t.rollBackStack)
 	case "preview":
 		return t.deployPreview(value)
 	case "mask":
@@ -271,6 +273,7 @@ func (t *team) changeVariable(name, value string, change project.VariableChange)
 		if outcome.Deploy == nil {
 			return "", err
 		}
+		t.noteChangedVariable()
 		return outcome.Deploy.ID, err
 	})
 }

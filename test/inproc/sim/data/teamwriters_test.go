@@ -153,7 +153,15 @@ func (t *team) rollBackStack() error {
 	for _, earlier := range t.removedCounts {
 		t.override(replicaCount, earlier.value)
 	}
-	return t.call("POST /skein/stacks/{id}/rollback", "shop", project.Rollback{Options: t.options()}, nil)
+
+	request := project.Rollback{Options: t.options()}
+	if image := t.rejectedBeforeVariable(); image != "" {
+		t.locked(func() { t.counts[rollbackAfterVariable]++ })
+		if t.defect == forgetsRejection {
+			request.To = t.deployOf(image)
+		}
+	}
+	return t.call("POST /skein/stacks/{id}/rollback", "shop", request, nil)
 }
 
 // returnToLastGood is "skein rollback SERVICE". It asks for none of the kept values, unless web has only one version.
