@@ -203,7 +203,6 @@ func (h *shaped) rollOut(s step) (err error) {
 	next := h.beginAttempt()
 	h.inspect(func(tx store.ReadTx) {
 		svc = stackService(tx, web)
-		next.mayFail = s.value == noChange && updateState(svc) == swarm.UpdateStateRollbackPaused // That needs --force.
 		h.counts[s.value]++
 	})
 
@@ -229,6 +228,9 @@ func (h *shaped) rollOut(s step) (err error) {
 		h.noteEdit(svc.Spec, &spec)
 	}
 	next.release = releaseOf(&spec)
+
+	isUnchanged := s.value == noChange || s.value == firstVersion && next.release == next.before
+	next.mayFail = isUnchanged && updateState(svc) == swarm.UpdateStateRollbackPaused // That needs --force.
 	delete(h.rejected, next.image)
 	h.await(next)
 	return nil
