@@ -197,7 +197,7 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 
 		down := len(global.Down)
 		r.Wanted = len(nodes)
-		if r.Wanted == 0 && down > 0 && !r.hasCompletedJob() { // it should run, so it does not succeed without a task
+		if r.Wanted == 0 && down > 0 && !HasCompleted(r.tx, r.svc) { // it should run, so it does not succeed without a task
 			r.Wanted = down
 			r.NoNode = down
 			r.Detail = "all nodes that may run it are down or unfit"
@@ -206,10 +206,10 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 	return nodes
 }
 
-// hasCompletedJob reports whether the current execution of a job has completed on any node.
-func (r *reading) hasCompletedJob() bool {
-	hasCompleted := func(t *store.Task) bool { return t.State == api.TaskComplete && t.Revision == r.svc.Revision }
-	return r.svc.Job() && slices.ContainsFunc(r.tx.TasksByService(r.svc.Id), hasCompleted)
+// HasCompleted reports whether a service is a job whose current execution has completed on any node.
+func HasCompleted(tx store.ReadTx, svc *store.Service) bool {
+	hasCompleted := func(t *store.Task) bool { return t.State == api.TaskComplete && t.Revision == svc.Revision }
+	return svc.Job() && slices.ContainsFunc(tx.TasksByService(svc.Id), hasCompleted)
 }
 
 // readSlot counts one slot, given its tasks with the oldest first.

@@ -111,12 +111,15 @@ func (p *pass) keepChanges(f failure) {
 func (r *record) isBaseline() bool { return r.State == project.Succeeded || r.Stands }
 
 // isGood reports whether a rollback by hand may choose the revision. One that stands beside a failing service must have been written
-// whole, and have brought some service a version that works.
+// whole, have brought some service a version that works, and hold no unproven one.
 func (r *record) isGood() bool {
 	if !r.Stands {
 		return r.State == project.Succeeded
 	}
-	leftOut := func(st *step) bool { return st.State == project.Waiting }
+	leftOut := func(st *step) bool {
+		lacksProof := st.State == project.Running && st.stake() == stakeNone && !st.wasFailing()
+		return st.State == project.Waiting || lacksProof
+	}
 	worked := func(st *step) bool {
 		return st.State == project.Succeeded && st.Action != "" && st.Action != project.Run
 	}

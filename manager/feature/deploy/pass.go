@@ -36,6 +36,7 @@ type pass struct {
 	listener *listener
 	heard    answers.Outcome
 
+	unproven []*step   // those that this pass has given stakeUnproven
 	starting []string  // tasks whose start a step waits for
 	wake     time.Time // when the next pass is due, even if the store does not change
 	changed  bool      // the record has to be saved
@@ -198,6 +199,11 @@ func (p *pass) judgeStep(st *step) *failure {
 	}
 
 	facts := st.facts()
+	facts.stake = p.stakeIn(st, svc, want)
+	if facts.stake == stakeUnproven {
+		p.unproven = append(p.unproven, st)
+	}
+
 	since := st.Written
 	if facts.stake != stakeOwn {
 		// An unchanged service may have crashed for lack of what the deploy brings, so only crashes since the last progress count.
@@ -391,7 +397,7 @@ func (p *pass) overdue() *failure {
 		return nil
 	}
 
-	late := stepToBlame(unfinished)
+	late := p.lateStep(unfinished)
 	if status := p.status[late.Name]; p.portWait(status) != "" {
 		late.Detail = status.Detail // The wait has failed, so the advice is due.
 	}
@@ -409,6 +415,8 @@ func (p *pass) overdue() *failure {
 	switch {
 	case late.wasFailing() && late.State == project.Running:
 		return failureAsBefore(late.Name, late.stake(), cause)
+	case slices.Contains(p.unproven, late):
+		return p.failureForLackOfProof(late, cause)
 	case p.isStackDeploy() && p.Options.Timeout == 0:
 		// Docker leaves the tasks of a stack deploy pending for as long as it takes.
 		return &failure{cause: cause, whyNoRollback: "the tasks of a stack deploy may wait for their nodes without limit"}
@@ -416,6 +424,17 @@ func (p *pass) overdue() *failure {
 		return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name}
 	}
 	return &failure{cause: cause}
+}
+
+// lateStep is stepToBlame for the verdict. An unproven service that the deploy has not changed excuses no other.
+func (p *pass) lateStep(unfinished []*step) *step {
+	others := slices.DeleteFunc(slices.Clone(unfinished), func(st *step) bool {
+		return st.State == project.Waiting || st.wasFailing() || slices.Contains(p.unproven, st)
+	})
+	if len(others) > 0 {
+		return stepToBlame(others)
+	}
+	return stepToBlame(unfinished)
 }
 
 // stepToBlame returns the unfinished step that a missed deadline is put down to. One that was failing before excuses no other.

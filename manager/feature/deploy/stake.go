@@ -18,13 +18,15 @@ type stake int
 const (
 	// stakeNone: the deploy leaves the service as it is.
 	stakeNone stake = iota
+	// stakeUnproven: the deploy leaves the service as it is, in a version that has yet to work.
+	stakeUnproven
 	// stakeInherited: the deploy leaves the service as an earlier deploy has left it when that one failed.
 	stakeInherited
 	// stakeOwn: the deploy writes the service.
 	stakeOwn
 )
 
-// stake returns what the record says of the step.
+// stake returns what the record says of the step. That is never stakeUnproven: see pass.stakeIn.
 func (st *step) stake() stake {
 	switch {
 	case st.Action != "":
@@ -78,7 +80,7 @@ type stepVerdict struct {
 func judgeFacts(f stepFacts) stepVerdict {
 	verdict := stepVerdict{
 		state:      project.Failed,
-		needsProof: f.stake.isResponsible(),
+		needsProof: f.stake != stakeNone,
 		goesBack:   f.stake == stakeInherited || f.stake == stakeOwn && f.fate != changedByOthers,
 	}
 

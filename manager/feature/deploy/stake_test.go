@@ -34,6 +34,7 @@ func TestWhatFollowsFromAStake(t *testing.T) {
 		needsProof, goesBack bool
 	}{
 		{"none", stepFacts{stake: stakeNone}, false, false},
+		{"unproven", stepFacts{stake: stakeUnproven}, true, false},
 		{"inherited", stepFacts{stake: stakeInherited}, true, true},
 		{"inherited, changed by others", stepFacts{stake: stakeInherited, fate: changedByOthers}, true, true},
 		{"own", stepFacts{stake: stakeOwn}, true, true},
@@ -87,6 +88,7 @@ func TestWhichFailuresRollTheStackBack(t *testing.T) {
 		{"an unchanged service crashes as before", stepFacts{wasFailing: true, status: crashed}, notChanged},
 
 		{"an unchanged service crashes", stepFacts{status: crashed}, notChanged},
+		{"an unproven version crashes", stepFacts{stake: stakeUnproven, status: crashed}, notChanged},
 		{"an unchanged service has rolled back from the deploy's version", stepFacts{fate: rolledBackByItself, status: returned}, notChanged},
 
 		{"it crashes with failure_action pause", stepFacts{stake: stakeOwn, failureAction: "pause", status: crashed}, "failed, because web has failure_action: pause"},

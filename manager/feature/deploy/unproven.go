@@ -1,0 +1,72 @@
+// This file keeps a deploy from succeeding beside a version that has never run, although the deploy has not brought it. Its success would
+// make that version the target of later rollbacks.
+
+package deploy
+
+import (
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/lineage"
+	"skein/manager/servicestatus"
+	"skein/manager/store"
+)
+
+// stakeIn is step.stake with what only the service can tell. found is its spec in the deploy's target.
+func (p *pass) stakeIn(st *step, svc *store.Service, found *swarm.ServiceSpec) stake {
+	if st.stake() == stakeNone && p.isUnproven(svc, found) {
+		return stakeUnproven
+	}
+	return st.stake()
+}
+
+// isUnproven reports whether the version in which the deploy has found a service has yet to work.
+func (p *pass) isUnproven(svc *store.Service, found *swarm.ServiceSpec) bool {
+	isInForce := hasTemplateOf(svc.Spec, found)
+	if svc.Job() {
+		return isInForce && !servicestatus.HasCompleted(p.tx, svc) && !p.sawCompletion(svc)
+	}
+
+	if isInForce && lineage.Proven(p.tx, svc) {
+		return false
+	}
+	// The state of a later update says nothing about this version. The fallback has it if it was good when the deploy began.
+	if !isInForce && lineage.SameVersion(fallbacks.Get(p.tx, p.Stack).Value.Services[svc.Name].Spec, found) {
+		return false
+	}
+
+	// An unfinished restart or rotation brings no other version.
+	lastGood := lineage.AfterFailure(p.tx, svc)
+	return lastGood == nil || !lineage.SameVersion(lastGood.Spec, found)
+}
+
+// sawCompletion reports whether an earlier deploy has seen the current execution of a global job complete. Its tasks go with their nodes.
+func (p *pass) sawCompletion(job *store.Service) bool {
+	if job.Spec.Mode.GlobalJob == nil {
+		return false
+	}
+
+	return slices.ContainsFunc(history(p.tx, p.Stack), func(rec *record) bool {
+		st := rec.step(job.Name)
+		isOfThisExecution := rec.State.Done() && rec.Ended.UnixNano() >= job.RevisionCreated()
+		return isOfThisExecution && st != nil && st.State == project.Succeeded && st.Ready > 0
+	})
+}
+
+// failureForLackOfProof is the failure of a deploy whose time is up, and that waits only for services that it has not changed.
+func (p *pass) failureForLackOfProof(late *step, cause *project.Cause) *failure {
+	if p.service(late.Name).Job() {
+		cause.Message += ". This job was started before the deploy, and has not completed: let it complete, or take it out of the stack"
+	} else {
+		cause.Message += `. An earlier change has brought this version, and has not finished: remove what it waits for, deploy a version that can run, ` +
+			`or undo that change with "skein rollback ` + late.Name + `"`
+	}
+
+	// Without this, repeating the deploy would inherit all services, and roll them back for the same cause.
+	leavesFailure := func(st *step) bool { return st.State == project.Failed || st.State == project.Waiting && st.Inherited }
+	stands := !slices.ContainsFunc(p.Steps, leavesFailure)
+
+	return &failure{cause: cause, whyNoRollback: "the deploy has not changed " + late.Name, stands: stands}
+}
