@@ -216,7 +216,7 @@ func (p *pass) judgeStep(st *step) *failure {
 	if facts.status.Failure == nil && facts.status.Ready > 0 {
 		facts.status.Failure = st.LostEdit
 	}
-	facts.fate = st.fateOf(svc, want, facts.status)
+	facts.fate = p.fateOf(st, svc, want, facts.status)
 
 	verdict := judgeFacts(facts)
 	st.State = verdict.state
@@ -226,23 +226,6 @@ func (p *pass) judgeStep(st *step) *failure {
 // facts returns those that are in the record.
 func (st *step) facts() stepFacts {
 	return stepFacts{service: st.Name, stake: st.stake(), wasFailing: st.wasFailing(), failureAction: swarm.FailureAction(st.FailureAction)}
-}
-
-// fateOf compares a service with the spec that the deploy wrote or found.
-func (st *step) fateOf(svc *store.Service, want *swarm.ServiceSpec, status servicestatus.Status) fate {
-	sameTemplate := hasTemplateOf(svc.Spec, want)
-
-	// A deploy that has found its version in the middle of an update is not concerned by the rollback of a later one.
-	isOfThisVersion := st.stake() == stakeOwn || !sameTemplate || !runsTasksOf(svc.Spec, want)
-	failsAgain := st.wasFailing() && status.Failure != nil && st.returnedByItself(svc, status)
-
-	switch {
-	case status.Returned != nil && isOfThisVersion, failsAgain:
-		return rolledBackByItself
-	case !sameTemplate:
-		return changedByOthers
-	}
-	return stillInForce
 }
 
 // judgeWaitingStep fails a step that has not begun if its service is no longer the one that the plan was made for.

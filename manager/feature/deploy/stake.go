@@ -47,15 +47,6 @@ func isResponsibleForAny(steps []*step) bool {
 // changes is left for closedports.go. New code asks the stake.
 func (st *step) changes() bool { return st.stake().isResponsible() }
 
-// fate is what has become of the version that a deploy wrote or found.
-type fate int
-
-const (
-	stillInForce fate = iota
-	rolledBackByItself
-	changedByOthers
-)
-
 // stepFacts is all that the verdict on a step depends on.
 type stepFacts struct {
 	service       string
@@ -81,17 +72,17 @@ func judgeFacts(f stepFacts) stepVerdict {
 	verdict := stepVerdict{
 		state:      project.Failed,
 		needsProof: f.stake != stakeNone,
-		goesBack:   f.stake == stakeInherited || f.stake == stakeOwn && f.fate != changedByOthers,
+		goesBack:   f.stake.isResponsible() && f.fate != changedByOthers,
 	}
 
 	cause := f.status.Failure
 	if f.fate == rolledBackByItself {
-		cause = cmp.Or(f.status.Returned, cause)
+		cause = cmp.Or(f.status.Returned, cause, &project.Cause{Service: f.service, Message: "service " + f.service + " has rolled back by itself"})
 	}
 	ownVersionWentBack := f.stake == stakeOwn && f.fate == rolledBackByItself
 
 	switch {
-	case f.fate == changedByOthers && f.stake == stakeOwn:
+	case f.fate == changedByOthers && f.stake != stakeNone:
 		verdict.failure = failureByOthers("service %s was changed during the deploy", f.service)
 	case cause == nil && f.status.Done:
 		verdict.state = project.Succeeded

@@ -36,7 +36,7 @@ func TestWhatFollowsFromAStake(t *testing.T) {
 		{"none", stepFacts{stake: stakeNone}, false, false},
 		{"unproven", stepFacts{stake: stakeUnproven}, true, false},
 		{"inherited", stepFacts{stake: stakeInherited}, true, true},
-		{"inherited, changed by others", stepFacts{stake: stakeInherited, fate: changedByOthers}, true, true},
+		{"inherited, changed by others", stepFacts{stake: stakeInherited, fate: changedByOthers}, true, false},
 		{"own", stepFacts{stake: stakeOwn}, true, true},
 		{"own, rolled back by itself", stepFacts{stake: stakeOwn, fate: rolledBackByItself}, true, true},
 		{"own, changed by others", stepFacts{stake: stakeOwn, fate: changedByOthers}, true, false},
@@ -69,6 +69,8 @@ func TestWhichFailuresRollTheStackBack(t *testing.T) {
 	}{
 		{"somebody else has replaced it", stepFacts{stake: stakeOwn, fate: changedByOthers, status: done}, byOthers},
 		{"somebody else's version crashes", stepFacts{stake: stakeOwn, fate: changedByOthers, status: crashed}, byOthers},
+		{"somebody else has repaired what a failed deploy has left", stepFacts{stake: stakeInherited, fate: changedByOthers, status: done}, byOthers},
+		{"somebody else has replaced an unproven version", stepFacts{stake: stakeUnproven, fate: changedByOthers, status: done}, byOthers},
 		{"somebody else has replaced an unchanged service", stepFacts{fate: changedByOthers, status: done}, succeeds},
 
 		{"an updated service is done", stepFacts{stake: stakeOwn, status: done}, succeeds},
@@ -77,6 +79,7 @@ func TestWhichFailuresRollTheStackBack(t *testing.T) {
 		{"an updated service starts", stepFacts{stake: stakeOwn}, goesOn},
 
 		{"it has rolled back by itself", stepFacts{stake: stakeOwn, fate: rolledBackByItself, status: returned}, rollsBack},
+		{"only its history shows that it has rolled back", stepFacts{stake: stakeOwn, fate: rolledBackByItself, status: done}, rollsBack},
 		{"its canary has gone back despite pause", stepFacts{stake: stakeOwn, failureAction: "pause", fate: rolledBackByItself, status: returned}, rollsBack},
 		{"it was failing, and its canary has gone back", stepFacts{stake: stakeOwn, wasFailing: true, fate: rolledBackByItself, status: returned}, rollsBack},
 

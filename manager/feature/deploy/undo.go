@@ -111,7 +111,8 @@ func (p *pass) returnData(fallback revision) error {
 // undoSteps returns the services that the deploy has changed to what they were.
 func (p *pass) undoSteps(fallback revision) {
 	data := capture(p.tx, p.Stack).settings().undo(fallback.settings(), p.target.settings()).Data
-	var undone []*step
+	var undone []wayBack
+	var edited []string
 	returning := map[string]*swarm.ServiceSpec{}  // nil: the service is removed
 	for _, st := range slices.Backward(p.Steps) { // ports are handed back as they were handed over
 		if p.stopHook(st) {
@@ -122,46 +123,68 @@ func (p *pass) undoSteps(fallback revision) {
 		if !wasWritten && !st.Inherited {
 			continue
 		}
-		if spec, returns := p.returnOf(st, fallback.Services[st.Name], data); returns {
-			returning[st.Name] = spec
-			undone = append(undone, st)
+
+		switch way := p.returnOf(st, fallback.Services[st.Name], data); {
+		case way == nil:
+		case way.isEditedByOthers:
+			edited = append(edited, st.Name)
+		default:
+			returning[st.Name] = way.spec
+			undone = append(undone, *way)
 		}
 	}
+
 	revised := p.reviseUndone(returning)
-	for _, st := range undone {
-		p.undo(st, fallback.Services[st.Name], revised[st.Name])
+	for _, way := range undone {
+		p.undo(way, fallback.Services[way.step.Name], revised[way.step.Name])
+	}
+	for _, name := range edited {
+		p.log("Leaving service %s: somebody else has changed it", name)
+		p.Cause.Message += ". Service " + name + " was not rolled back, because somebody else has changed it"
 	}
 }
 
-// returnOf returns the spec that a service goes back to, nil if it is to be removed. It does not return if it is a job, or if somebody
-// else has changed or removed it.
-func (p *pass) returnOf(st *step, was service, data revise.Settings) (_ *swarm.ServiceSpec, returns bool) {
+// wayBack is what the rollback does with one service.
+type wayBack struct {
+	step             *step
+	isEditedByOthers bool               // so the service stays as it is
+	spec             *swarm.ServiceSpec // nil: the service is removed
+	keepsEdits       bool               // spec has somebody's edits outside the task template
+}
+
+// returnOf returns the way back of a service. It is nil for a job, and for a service that is gone and is to stay so.
+func (p *pass) returnOf(st *step, was service, data revise.Settings) *wayBack {
 	have, wrote := p.service(st.Name), p.target.Services[st.Name].Spec
-	if was.Spec == nil {
-		return nil, have != nil
-	}
-	removedByOthers := have == nil && wrote != nil
-	if removedByOthers || runsWhenWritten(was.Spec) {
-		return nil, false
-	}
-	was.Spec = p.undoneSpec(have, was.Spec, wrote, data)
-	if have == nil {
-		return was.Spec, true
+	staysGone := have == nil && (was.Spec == nil || wrote != nil)
+	if staysGone || was.Spec != nil && runsWhenWritten(was.Spec) {
+		return nil
 	}
 
+	if was.Spec != nil {
+		was.Spec = p.undoneSpec(have, was.Spec, wrote, data)
+	}
+	way := &wayBack{step: st, spec: was.Spec}
+	if have == nil {
+		return way
+	}
+
+	left := p.specAsLeft(st, have)
 	facts := st.facts()
-	if st.Inherited {
-		facts.stake = stakeInherited // That part goes back, whether or not this deploy has written the service.
-	}
-	asWritten := wrote != nil && hasTemplateOf(have.Spec, wrote)
-	if !asWritten && !p.hasReturned(have, was) {
-		facts.fate = changedByOthers
-	}
+	facts.fate = p.fateOf(st, have, left, p.status[st.Name])
 	if !judgeFacts(facts).goesBack {
-		p.log("Leaving service %s: somebody else has changed it", st.Name)
-		return nil, false
+		// Whoever has rolled the service back by hand has only been quicker.
+		way.isEditedByOthers = was.Spec == nil || !p.hasReturned(have, was)
+		return way
 	}
-	return was.Spec, true
+
+	if was.Spec != nil {
+		edits, _ := editsSince(p.tx, have, left)
+		for _, e := range edits {
+			way.spec = e.repeatOn(way.spec)
+		}
+		way.keepsEdits = !lineage.SameVersion(way.spec, was.Spec)
+	}
+	return way
 }
 
 // hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes and the gates and
@@ -176,9 +199,17 @@ func (p *pass) hasReturned(have *store.Service, was service) bool {
 }
 
 // undo writes what one service was.
-func (p *pass) undo(st *step, was service, revised revise.Revised) {
-	was.Spec = revised.Spec()
+func (p *pass) undo(way wayBack, was service, revised revise.Revised) {
+	st := way.step
 	have := p.service(st.Name)
+
+	var returnsTo uint64 // 0: the lineage finds the revision by its spec
+	if way.keepsEdits {
+		returnsTo = newestRevisionLike(p.tx, have, was.Spec)
+		p.log("Keeping somebody else's edit of service %s: see \"skein service history %[1]s\"", st.Name)
+	}
+
+	was.Spec = revised.Spec()
 	switch {
 	case was.Spec == nil:
 		remove(p.tx, have)
@@ -192,13 +223,24 @@ func (p *pass) undo(st *step, was service, revised revise.Revised) {
 		rec.Note = revisionnote.DeployRollbackPrefix + p.ID
 		rec.ForgetPrevious = true
 		if have != nil {
-			lineage.NoteRollback(p.tx, have, rec, 0)
+			lineage.NoteRollback(p.tx, have, rec, returnsTo)
 		}
 		p.logRoutine("Rolling back service %s", st.Name)
 	}
 	st.State = project.RollingBack
 	st.Written = p.now
 	st.Most = 0
+}
+
+// newestRevisionLike returns the number of the newest revision of a service that has the version of a spec; 0 if none is kept.
+func newestRevisionLike(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec) (number uint64) {
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		if lineage.SameVersion(lineage.DecodeSpec(r.SpecJson), spec) {
+			number = r.Number
+		}
+		return number == 0
+	})
+	return number
 }
 
 // watchRollback ends the deploy when the services are back. A rollback is never rolled back.
