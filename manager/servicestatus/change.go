@@ -98,9 +98,9 @@ func (r *reading) judgeLaterWrites(kind project.ServiceChange) *Overtaking {
 
 	switch fate := r.readFate(); fate.kind {
 	case rolledBack, undone:
-		r.Returned = &project.Cause{Service: r.svc.Name, Message: fate.describe(r.svc.Name)}
+		r.Returned = &project.Cause{Service: r.svc.Name, Message: r.describeFate(fate)}
 	case overtaken:
-		return &Overtaking{Revision: fate.by.Number, Message: fate.describe(r.svc.Name)}
+		return &Overtaking{Revision: fate.by.Number, Message: r.describeFate(fate)}
 	}
 	return nil
 }

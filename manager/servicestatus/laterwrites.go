@@ -164,20 +164,14 @@ func (e fieldEdit) fateIn(later taskFields) (fateKind, []string) {
 	return stands, nil
 }
 
-// describe explains a fate other than stands. It names no values, since they may be credentials.
-func (f fate) describe(service string) string {
+// describeFate explains a fate other than stands. It names no values, since they may be credentials.
+func (r *reading) describeFate(f fate) string {
+	service := r.svc.Name
 	if f.kind == rolledBack {
 		return "service " + service + ": " + f.by.Note
 	}
 
-	writer := fmt.Sprintf("revision %d", f.by.Number)
-	if deploy := revisionnote.CauseOf(f.by).DeployID; deploy != "" {
-		writer = "deploy " + deploy
-	}
-	if f.by.Author != "" {
-		writer += " by " + f.by.Author
-	}
-
+	writer := r.describeWrite(f.by)
 	fields := strings.Join(f.fields[:min(len(f.fields), maxNamedFields)], ", ")
 	if more := len(f.fields) - maxNamedFields; more > 0 {
 		fields += fmt.Sprintf(" and %d more", more)
@@ -188,4 +182,23 @@ func (f fate) describe(service string) string {
 		return fmt.Sprintf("%s has restored the former %s: %s", writer, fields, history)
 	}
 	return fmt.Sprintf("%s has overtaken this update of %s, and changed %s again: %s", writer, service, fields, history)
+}
+
+// describeWrite returns a text such as "deploy shop.7 by user ann".
+func (r *reading) describeWrite(revision *api.Revision) string {
+	write := fmt.Sprintf("revision %d", revision.Number)
+	if deploy := revisionnote.CauseOf(revision).DeployID; deploy != "" {
+		write = "deploy " + deploy
+	}
+
+	// A write through a node's socket has the id of that node as its author.
+	author := revision.Author
+	if _, id, found := strings.Cut(author, "node "); found && r.tx.Node(id) != nil {
+		author = strings.TrimSuffix(author, id) + r.tx.Node(id).Hostname
+	}
+
+	if author == "" {
+		return write
+	}
+	return write + " by " + author
 }
