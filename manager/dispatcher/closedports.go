@@ -11,9 +11,13 @@ import (
 	"skein/manager/store"
 )
 
-// listenPatience is how long a task may run before it is expected to listen. Without a health check it counts as running after ten
-// seconds, whether it listens or not.
-const listenPatience = 30 * time.Second
+const (
+	// listenPatience is how long a task may run before it is expected to listen. Without a health check it counts as running after ten
+	// seconds, whether it listens or not.
+	listenPatience = 30 * time.Second
+	// listenerWatch is for how long a node looks for the listeners of a task.
+	listenerWatch = 5 * time.Minute
+)
 
 // ClosedPorts are the published TCP ports of a service whose tasks listen on none of the targets.
 type ClosedPorts struct {
@@ -96,7 +100,8 @@ func (d *Dispatcher) reportedPorts(tx store.ReadTx, svc *store.Service, now time
 
 // conclusiveReport returns the report of a task if a target that it lacks is really closed, and otherwise nil.
 func (d *Dispatcher) conclusiveReport(svc *store.Service, t store.TaskRef, now time.Time) *api.TaskListeners {
-	if t.State() != api.TaskRunning || now.Sub(time.Unix(0, t.Started())) < listenPatience {
+	age := now.Sub(time.Unix(0, t.Started()))
+	if t.State() != api.TaskRunning || age < listenPatience {
 		return nil
 	}
 
@@ -113,6 +118,12 @@ func (d *Dispatcher) conclusiveReport(svc *store.Service, t store.TaskRef, now t
 	// A full report may have had no room for the target.
 	report := d.listeners.reports[t.ID()]
 	if len(report.GetPorts()) >= api.MaxListenerPorts {
+		return nil
+	}
+
+	// A task without any port may be a standby that has taken over, or a slow server that has started, since its node last looked.
+	hasNoPort := len(report.GetPorts()) == 0 && len(report.GetUndeclaredPorts()) == 0
+	if hasNoPort && age >= listenerWatch {
 		return nil
 	}
 	return report

@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -31,13 +32,14 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 		name      string
 		published []swarm.PortConfig // nil: web
 		reports   reports            // of one task each; nil: its node has sent none
-		young     bool
+		seconds   int                // for which they have run; 0: 30
 		then      func(*rollout)
 
 		closed    ports // the targets
 		listensOn ports
 	}{
 		{name: "a mistyped target", reports: reports{elsewhere, elsewhere}, closed: ports{8000}, listensOn: ports{80}},
+		{name: "mistyped long ago", reports: reports{elsewhere}, seconds: 300, closed: ports{8000}, listensOn: ports{80}},
 		{name: "an exposed port is open", reports: reports{{Ports: ports{80}}}, closed: ports{8000}, listensOn: ports{80}},
 		{name: "no other port is reported", reports: reports{nowhere}, closed: ports{8000}},
 		{name: "both targets are closed", published: []swarm.PortConfig{web, tls}, reports: reports{elsewhere}, closed: ports{8000, 443}, listensOn: ports{80}},
@@ -46,11 +48,12 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 		{name: "it listens", reports: reports{onTarget}},
 		{name: "it listens later", reports: reports{elsewhere}, then: func(r *rollout) { r.tell(&api.TaskListeners{TaskId: r.next, Ports: ports{8000}}) }},
 		{name: "a standby", reports: reports{elsewhere, onTarget}},
+		{name: "a standby may have taken over unseen", reports: reports{nowhere}, seconds: 300},
 		{name: "one unused target", published: []swarm.PortConfig{tls, web}, reports: reports{onTarget}},
 		{name: "UDP", published: []swarm.PortConfig{udp}, reports: reports{elsewhere}},
 		{name: "an unused target beside UDP", published: []swarm.PortConfig{web, udp}, reports: reports{nowhere}},
 		{name: "no task"},
-		{name: "just started", reports: reports{elsewhere}, young: true},
+		{name: "just started", reports: reports{elsewhere}, seconds: 20},
 		{name: "another task is starting", reports: reports{elsewhere}, then: func(r *rollout) { r.create(r.revision()) }},
 		{name: "a new leader, or an older node", reports: reports{nil}},
 		{name: "only the first task is reported", reports: reports{elsewhere, nil}},
@@ -81,11 +84,7 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 					}
 				}
 
-				seconds := 30
-				if tt.young {
-					seconds = 20
-				}
-				for range seconds {
+				for range cmp.Or(tt.seconds, 30) {
 					r.passSecond()
 				}
 				if tt.then != nil {
