@@ -2107,6 +2107,7 @@ type Assignment struct {
 	Statefulness      Statefulness           `protobuf:"varint,40,opt,name=statefulness,proto3,enum=skein.api.v1.Statefulness" json:"statefulness,omitempty"`
 	AwaitsListener    bool                   `protobuf:"varint,41,opt,name=awaits_listener,json=awaitsListener,proto3" json:"awaits_listener,omitempty"`         // until it runs: unless something else says when it is ready, it has to listen on some fixed TCP port
 	FirstStartPeriod  int64                  `protobuf:"varint,42,opt,name=first_start_period,json=firstStartPeriod,proto3" json:"first_start_period,omitempty"` // until it runs: nanoseconds from the start of its container in which failed health checks do not count, unless it listens
+	NeedsTarget       bool                   `protobuf:"varint,43,opt,name=needs_target,json=needsTarget,proto3" json:"needs_target,omitempty"`                  // until it runs: each old task of its update listens on a published TCP target, so it fails if it listens only elsewhere
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2363,6 +2364,13 @@ func (x *Assignment) GetFirstStartPeriod() int64 {
 		return x.FirstStartPeriod
 	}
 	return 0
+}
+
+func (x *Assignment) GetNeedsTarget() bool {
+	if x != nil {
+		return x.NeedsTarget
+	}
+	return false
 }
 
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
@@ -3266,7 +3274,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\x83\t\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xa6\t\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -3304,7 +3312,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\rextra_replica\x18' \x01(\bR\fextraReplica\x12>\n" +
 	"\fstatefulness\x18( \x01(\x0e2\x1a.skein.api.v1.StatefulnessR\fstatefulness\x12'\n" +
 	"\x0fawaits_listener\x18) \x01(\bR\x0eawaitsListener\x12,\n" +
-	"\x12first_start_period\x18* \x01(\x03R\x10firstStartPeriod\"\xc8\x04\n" +
+	"\x12first_start_period\x18* \x01(\x03R\x10firstStartPeriod\x12!\n" +
+	"\fneeds_target\x18+ \x01(\bR\vneedsTarget\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +

@@ -23,6 +23,8 @@ type listeners struct {
 
 	reports map[string]*api.TaskListeners // by live task, also if it listens nowhere
 	surveys map[string]listenerSurvey     // by service
+
+	targetSurveys map[string]*targetSurvey // by service
 }
 
 type taskListeners struct {
@@ -42,6 +44,7 @@ func newListeners() *listeners {
 	return &listeners{
 		tasks: map[string]taskListeners{}, services: map[string]*serviceListeners{}, changed: map[string]bool{},
 		reports: map[string]*api.TaskListeners{}, surveys: map[string]listenerSurvey{},
+		targetSurveys: map[string]*targetSurvey{},
 	}
 }
 

@@ -119,6 +119,7 @@ type taskEntry struct {
 
 	graphChanged bool // what its service depends on has changed since it was sent
 	listenerWait listenerWait
+	needsTarget  bool
 }
 
 // flush is one round: look at what changed, tell tables before the assignments that need them, then greet some of the new sessions.
@@ -198,6 +199,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	d.spread.refreshShared(tx, x)
 	for _, id := range x.keys[store.KindService] {
 		d.refreshSurvey(tx, id)
+		d.refreshTargetSurvey(tx, id)
 		if rerouted := d.spread.setRoutes(tx, id); d.spread.setService(id, tx.Service(id)) || rerouted {
 			for _, t := range tx.TasksByService(id) {
 				x.mark(store.KindTask, t.ID)
@@ -320,6 +322,7 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 	case e == nil:
 		e = &now
 		e.listenerWait = d.listenerWaitOf(tx, t, e)
+		e.needsTarget = d.needsTarget(tx, t)
 		d.tasks[id] = e
 	case e.node != now.node: // never a live one: tasks do not move
 		d.drop(e, id)

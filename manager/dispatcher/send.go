@@ -494,6 +494,7 @@ func (d *Dispatcher) assignment(tx store.ReadTx, t *store.Task, e *taskEntry) *a
 		a.RegistryAuth = svc.RegistryAuth(t.Revision)
 		d.assignListeners(a, svc)
 		a.AwaitsListener = e.listenerWait != noListenerWait
+		a.NeedsTarget = e.needsTarget
 		a.FirstStartPeriod = int64(d.firstStarts.of(tx, svc, t))
 	}
 	a.Attachments = t.Attachments

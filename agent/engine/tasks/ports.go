@@ -29,6 +29,8 @@ type awaitedPort struct {
 	served bool
 	// anyFixed stands in for the number: every fixed port beyond loopback will do, since a new version may have moved it.
 	anyFixed bool
+	// needed says that the task has to open this port or another of its kind: see missedTargets.
+	needed bool
 }
 
 // awaitedPorts returns the served ports that the task's own version still declares, and without a health check all published ones.
@@ -68,7 +70,7 @@ func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, 
 	r, _, _ := c.Watch()
 	declared := t.declaredPorts(r)
 	awaited := t.awaitedPorts(r, declared)
-	if len(awaited) == 0 {
+	if len(awaited) == 0 && len(t.neededTargets()) == 0 {
 		return "", nil
 	}
 	needsUDP := slices.ContainsFunc(awaited, func(p awaitedPort) bool { return p.protocol == "udp" })
@@ -89,14 +91,23 @@ func (t *controller) awaitPorts(ctx context.Context, c Container) (note string, 
 		open := t.noteListeners(r, declared, sockets["tcp"])
 
 		closed := closedPorts(awaited, sockets, t.hasMoved(open) || t.isHealthyAndOpen(r, open))
+		closed = append(closed, t.missedTargets(sockets["tcp"])...)
 		// A declared port is fixed, whatever its number.
 		if len(closed) == 0 || closed[0].anyFixed && len(open) > 0 {
 			return "", nil
 		}
-		if limit := portWait(r, closed, sockets["tcp"]); time.Since(began) >= limit {
+
+		limit := portWait(r, closed, sockets["tcp"])
+		activity := closed[0].activity()
+		if isAstray(closed, sockets["tcp"]) {
+			limit = astrayDeadline(r, began).Sub(began)
+			activity = t.astrayActivity(sockets["tcp"])
+		}
+
+		if time.Since(began) >= limit {
 			return t.giveUpOnPorts(closed, sockets["tcp"], limit)
 		}
-		t.activity.Store(closed[0].activity())
+		t.activity.Store(activity)
 
 		select {
 		case <-time.After(polls.Next()):
@@ -172,7 +183,7 @@ func (t *controller) isHealthyAndOpen(r record.Container, open []uint32) bool {
 func portWait(r record.Container, closed []awaitedPort, tcp []diag.Socket) time.Duration {
 	listensElsewhere := slices.ContainsFunc(tcp, func(s diag.Socket) bool { return !s.Local.Addr().IsLoopback() })
 	switch {
-	case !slices.ContainsFunc(closed, func(p awaitedPort) bool { return p.served }):
+	case !slices.ContainsFunc(closed, func(p awaitedPort) bool { return p.served || p.needed }):
 		return readyWait
 	case r.HealthCheck() != nil: // it has passed, so the task has most likely started
 		return routeWaitListening
@@ -184,7 +195,7 @@ func portWait(r record.Container, closed []awaitedPort, tcp []diag.Socket) time.
 	return servedPortWait
 }
 
-// giveUpOnPorts fails a new version that has moved a published port to loopback, and lets any other task run with a note. It is not
+// giveUpOnPorts fails a new version that has moved a published port to loopback, or is astray. Any other task runs with a note. It is not
 // decided earlier, because the images of databases run a temporary server on loopback while they set up.
 func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, waited time.Duration) (note string, _ error) {
 	var names []string
@@ -204,6 +215,10 @@ func (t *controller) giveUpOnPorts(closed []awaitedPort, tcp []diag.Socket, wait
 		if p.published && t.a.Updating {
 			return "", reason.NotListening.Mark(fmt.Errorf("port %d is published, but %s", p.number, cause))
 		}
+	}
+
+	if isAstray(closed, tcp) {
+		return "", t.astrayError(tcp)
 	}
 
 	slices.Sort(names)
