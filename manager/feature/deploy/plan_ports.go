@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/checkup"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/knownport"
 	"skein/manager/api/project"
@@ -46,6 +48,7 @@ func (p *planner) describeExposure(context.Context) error {
 			}
 		}
 		p.warnOfOpenedPorts(p.before.Services[c.Name].Spec, spec)
+		p.noteMovesToHostMode(p.before.Services[c.Name].Spec, spec)
 		for _, text := range check.WaysAround(spec) {
 			p.notice(project.Exposes, "%s", text)
 		}
@@ -113,4 +116,36 @@ func (p *planner) warnOfOpenedPorts(old, spec *swarm.ServiceSpec) {
 			p.noticeAbout(project.Exposes, subject+" ("+database+")", `anyone who can reach a node can connect. Other services need no published port: remove it, or put "127.0.0.1:" before it`)
 		}
 	}
+}
+
+// noteMovesToHostMode names the ports that leave the routing mesh. That happens on all nodes at once, while a node opens a port in host
+// mode only for a new task. old is nil for a new service.
+func (p *planner) noteMovesToHostMode(old, spec *swarm.ServiceSpec) {
+	type nodePort struct {
+		number   uint32
+		protocol network.IPProtocol
+	}
+	nodePortOf := func(port swarm.PortConfig) nodePort {
+		return nodePort{number: port.PublishedPort, protocol: cmp.Or(port.Protocol, network.TCP)}
+	}
+
+	wasOnMesh := map[nodePort]bool{}
+	for _, port := range publishedPorts(old) {
+		if port.PublishedPort != 0 && port.PublishMode != swarm.PortConfigPublishModeHost {
+			wasOnMesh[nodePortOf(port)] = true
+		}
+	}
+
+	var moved []string
+	for _, port := range publishedPorts(spec) {
+		if port.PublishMode == swarm.PortConfigPublishModeHost && wasOnMesh[nodePortOf(port)] {
+			moved = append(moved, portName(port))
+		}
+	}
+	if len(moved) == 0 {
+		return
+	}
+
+	p.notice(project.Informs, "%s: moving %s to mode: host closes it on each node until a new task runs there",
+		spec.Name, strings.Join(checkup.Few(moved), ", "))
 }
