@@ -29,6 +29,7 @@ func (p *pass) decide() policy.Decision {
 		NeedRoom: p.sum.needsRoom, Stranded: p.sum.stranded,
 		Broken: p.sum.broken, OnTrial: p.sum.onTrial, PassedEarlier: p.sum.passedEarlier,
 		Absent: p.sum.absent, Present: p.sum.present,
+		Wanting: p.sum.wanting, HasRun: p.sum.hasRun,
 	}
 	return policy.Decide(p.describeUpdate(), p.rules(), slots)
 }

@@ -13,13 +13,14 @@ import (
 
 // shareOf is what a slot contributes to a rolling update.
 func (p *pass) shareOf(s *slot) share {
-	hasRun := func(t *store.Task) bool { return t.Started != 0 || t.State == api.TaskComplete }
 	before := p.sum.shares[s.place]
 	sh := share{
 		leave:   before.leave, // moveSlots keeps these two up
 		moving:  before.moving,
 		absent:  s.awaitsNode,
 		present: !s.state.isSetAside() && slices.ContainsFunc(s.tasks, hasRun),
+		wanting: p.wantsTask(s),
+		hasRun:  slices.ContainsFunc(s.tasks, p.showsRun),
 	}
 
 	if s.state == slotSkipped || s.newest() == nil {

@@ -43,6 +43,9 @@ type share struct {
 	absent  bool // of a global service: its node is down or silent
 	present bool // a task has run there, and the update can reach it
 
+	wanting bool // see wantsTask
+	hasRun  bool // a task of the current version has run there
+
 	onTrial       bool // see isOnTrial
 	passedEarlier bool // see hasPassedEarlier
 }
@@ -74,6 +77,7 @@ type sums struct {
 	inFlight, watched, passed, stranded                     int
 	servingNew, proven, needsRoom                           int
 	broken, onTrial, passedEarlier, absent, present         int
+	wanting, hasRun                                         int
 
 	failedTask string // one that failed
 }
@@ -126,7 +130,7 @@ func (m *summary) count(s *share, by int) {
 		{s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
 		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
 		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial}, {s.absent, &m.absent}, {s.present, &m.present},
-		{s.passedEarlier, &m.passedEarlier},
+		{s.passedEarlier, &m.passedEarlier}, {s.wanting, &m.wanting}, {s.hasRun, &m.hasRun},
 	} {
 		if c.on {
 			*c.n += by

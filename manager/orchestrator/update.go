@@ -69,7 +69,7 @@ func (p *pass) hasWork(isNewSpec bool) bool {
 		return true
 	}
 	if isNewSpec && p.whole {
-		return slices.ContainsFunc(p.slots, func(s *slot) bool {
+		return p.inheritsFirstRun() || slices.ContainsFunc(p.slots, func(s *slot) bool {
 			stillWaits := s.slot != 0 && p.followsUnfinished() && slices.ContainsFunc(s.wanted, p.waitsInVain)
 			return stillWaits || s.state.needsTurn() || p.isOnTrial(s) || p.isOutOfReach(s)
 		})

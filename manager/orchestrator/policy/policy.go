@@ -76,6 +76,9 @@ type Slots struct {
 
 	Absent  int // of a global service: their node is down or silent
 	Present int // a task has run there, and the update can reach them
+
+	Wanting int // they have a task, or are going to get one
+	HasRun  int // a task of this version has run there, whichever attempt made it
 }
 
 // Decision is what an update may do now.
@@ -214,6 +217,18 @@ func (s situation) waitToComplete() Wait {
 		return ForNode // Nothing shows that this version runs.
 	case s.slots.Absent > 0 && s.slots.Present == 0 && s.update.Phase == Updating:
 		return ForNode
+	case s.awaitsFirstRun():
+		return ForStart
 	}
 	return NoWait
+}
+
+// awaitsFirstRun reports whether the version has yet to run anywhere. That no slot is busy does not show that it has: the update does not
+// wait for added slots, nor for a task of an earlier attempt on a faulty node. Once complete, the version would be a rollback's target.
+func (s situation) awaitsFirstRun() bool {
+	// A rollback's version has run before. One whose failures are tolerated may never run, and its update must end all the same.
+	if s.update.Phase == RollingBack || s.update.IgnoresFailures || s.slots.Failed > 0 {
+		return false
+	}
+	return s.slots.Wanting > 0 && s.slots.HasRun == 0
 }

@@ -63,6 +63,12 @@ func TestDecide(t *testing.T) {
 		{"completion is held", stopFirst, rules{Hold: updatestate.HoldCompletion}, Slots{Begun: 1, Passed: 1}, Decision{Wait: ForResponses}},
 		{"no slot has a node", stopFirst, rules{}, Slots{Begun: 1, Stranded: 1}, Decision{Wait: ForNode}},
 		{"one has", stopFirst, rules{}, Slots{Begun: 2, Stranded: 1, Passed: 1, Serving: 1}, Decision{Complete: true}},
+		{"the version has not run", stopFirst, rules{}, Slots{Wanting: 1}, Decision{Wait: ForStart}},
+		{"it has in one slot", stopFirst, rules{}, Slots{Wanting: 2, HasRun: 1}, Decision{Complete: true}},
+		{"no slot wants a task", stopFirst, rules{}, Slots{}, Decision{Complete: true}},
+		{"a rollback needs no run", Update{Phase: RollingBack}, rules{}, Slots{Wanting: 1}, Decision{Complete: true}},
+		{"nor an update that ignores failures", Update{Phase: Updating, IgnoresFailures: true}, rules{}, Slots{Wanting: 1}, Decision{Complete: true}},
+		{"nor one that has tolerated a failure", stopFirst, rules{}, Slots{Begun: 1, Failed: 1, Wanting: 1}, Decision{Complete: true}},
 		{"paused at once", Update{Phase: PausedForTasks}, rules{}, firstOfTwo, Decision{Keep: Keep{InPlaceOfNew: true}}},
 		{"paused later", Update{Phase: PausedForTasks}, rules{}, passed, Decision{}},
 		{"paused by the judge", Update{Phase: PausedForResponses}, rules{}, passed, Decision{Keep: Keep{InPlaceOfNew: true}}},
@@ -82,7 +88,7 @@ func TestAHoldNeverLetsAnUpdateGoFurther(t *testing.T) {
 	for range 10_000 {
 		update := Update{Updating, 1, uint64(n()), n() > 0, n() > 0, n() == 0, n() > 0}
 		rules := updatestate.Rules{KeepsFallback: n() > 0, Pace: updatestate.Pace{LeftToSkein: true, LargestBatch: uint64(2 * n())}}
-		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
+		slots := Slots{n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n(), n()}
 
 		free := Decide(update, rules, slots)
 		rules.Hold = updatestate.Hold(n())
