@@ -90,13 +90,16 @@ func (r *reading) judgeLaterWrites(kind project.ServiceChange) *Overtaking {
 		return nil
 	}
 
-	// While the update status still tells of a rollback, it has the better cause.
-	r.Returned = cmp.Or(r.Returned, r.requestedRollback())
+	// While the update status still tells of a rollback, it has the better cause. But a second rollback undoes the first.
+	fate := r.readFate()
+	if fate.kind != reinstated {
+		r.Returned = cmp.Or(r.Returned, r.requestedRollback())
+	}
 	if r.Returned != nil {
 		return nil
 	}
 
-	switch fate := r.readFate(); fate.kind {
+	switch fate.kind {
 	case rolledBack, undone:
 		r.Returned = &project.Cause{Service: r.svc.Name, Message: r.describeFate(fate)}
 	case overtaken:

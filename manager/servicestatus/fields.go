@@ -16,6 +16,9 @@ import (
 
 // This file takes a spec apart into the fields that an update can set independently of each other.
 
+// portField begins the name of each published port's field.
+const portField = "Ports."
+
 // taskFields has what the tasks of a spec are made of, by names such as "Image" and "Env.PORT". A field that is not set has the zero value.
 type taskFields map[string]fieldValue
 
@@ -86,7 +89,7 @@ func (f taskFields) addEndpoint(endpoint swarm.EndpointSpec) {
 		if number == 0 {
 			number = port.TargetPort // The cluster chooses the published one.
 		}
-		f.add(fmt.Sprintf("Ports.%d/%s", number, port.Protocol), port)
+		f.add(fmt.Sprintf("%s%d/%s", portField, number, port.Protocol), port)
 	}
 }
 

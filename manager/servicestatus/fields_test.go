@@ -67,7 +67,8 @@ func TestFateOfChangedFields(t *testing.T) {
 		{"another network", task(""), task(`"Networks":[{"Target":"b"}]`), task(`"Networks":[{"Target":"a"},{"Target":"b"}]`), stands, ""},
 
 		{"another port", ports(), ports(web), ports(metrics, web), stands, ""},
-		{"the port is closed", ports(), ports(web), ports(metrics), undone, "Ports.80/tcp"},
+		{"the port is closed", ports(metrics), ports(metrics, web), ports(metrics), undone, "Ports.80/tcp"},
+		{"another port takes its place", ports(), ports(web), ports(metrics), overtaken, "Ports.80/tcp"},
 		{"the port gets another target", ports(), ports(web), ports(`{"PublishedPort":80,"TargetPort":81}`), overtaken, "Ports.80/tcp"},
 		{"a third zone", constraints(`"zone==a"`), constraints(`"zone==b"`), constraints(`"zone == c"`), overtaken, "Constraints.zone"},
 		{"another excluded zone", constraints(""), constraints(`"zone!=a"`), constraints(`"zone != a","zone!=b"`), stands, ""},

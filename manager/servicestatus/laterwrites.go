@@ -20,6 +20,7 @@ type fateKind int
 
 const (
 	stands     fateKind = iota // its fields are as it wrote them, or were until its version was out
+	reinstated                 // the service has left its version, and has it again
 	rolledBack                 // by the managers, or by a rollback command
 	undone                     // some of its fields are as before it, and none has a third value
 	overtaken                  // some of its fields have a third value
@@ -28,7 +29,7 @@ const (
 // fate is what has become of an update, and why.
 type fate struct {
 	kind   fateKind
-	by     *api.Revision // the later write; nil if the update stands
+	by     *api.Revision // the later write; nil if the update stands or is reinstated
 	fields []string      // those that are undone or overtaken
 }
 
@@ -56,16 +57,35 @@ func (r *reading) readFate() fate {
 		history.lineage = r.svc.Lineage
 	}
 
+	lacksBeginning := r.recent(history.revisions[0].Created) // The oldest revisions go when a history gets too large.
+	if !lacksBeginning && history.isReinstated() {
+		return fate{kind: reinstated}
+	}
+
 	// A rollback ends an update whatever that has changed, also if it was only a label.
 	if rollback := history.lastingRollback(); rollback != nil {
 		return fate{kind: rolledBack, by: rollback}
 	}
 
-	lacksBeginning := r.recent(history.revisions[0].Created) // The oldest revisions go when a history gets too large.
 	if lacksBeginning {
 		return fate{}
 	}
 	return history.fateOfFields()
+}
+
+// isReinstated reports whether the service has had another version since the update, and now has that of the update again.
+func (h updateHistory) isReinstated() bool {
+	if len(h.revisions) < 4 {
+		return false // Leaving and returning take two later writes.
+	}
+
+	own := lineage.DecodeSpec(h.revisions[1].SpecJson)
+	differs := func(revision *api.Revision) bool {
+		return !lineage.SameVersion(own, lineage.DecodeSpec(revision.SpecJson))
+	}
+
+	later := h.revisions[2:]
+	return !differs(later[len(later)-1]) && slices.ContainsFunc(later, differs)
 }
 
 // lastingRollback returns the newest rollback, unless the service has got the version again that it undid.
@@ -147,7 +167,7 @@ func (e fieldEdit) fateIn(later taskFields) (fateKind, []string) {
 	for _, name := range e.changed {
 		switch {
 		case later[name].equals(e.written[name]):
-		case later[name].equals(e.before[name]):
+		case later[name].equals(e.before[name]) && !e.isRenumbered(name, later):
 			restored = append(restored, name)
 		default:
 			replaced = append(replaced, name)
@@ -164,7 +184,15 @@ func (e fieldEdit) fateIn(later taskFields) (fateKind, []string) {
 	return stands, nil
 }
 
-// describeFate explains a fate other than stands. It names no values, since they may be credentials.
+// isRenumbered reports whether a port that the update has changed has given way to a third one. The number is part of the field's name.
+func (e fieldEdit) isRenumbered(name string, later taskFields) bool {
+	isThirdPort := func(other string) bool {
+		return strings.HasPrefix(other, portField) && e.before[other] == fieldValue{} && e.written[other] == fieldValue{}
+	}
+	return strings.HasPrefix(name, portField) && slices.ContainsFunc(e.written.differing(later), isThirdPort)
+}
+
+// describeFate explains a fate that a later write has caused. It names no values, since they may be credentials.
 func (r *reading) describeFate(f fate) string {
 	service := r.svc.Name
 	if f.kind == rolledBack {

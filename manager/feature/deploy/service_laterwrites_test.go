@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 )
 
@@ -22,6 +23,13 @@ func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
 	deploy := func(image string) func(*cluster) {
 		return func(c *cluster) { c.apply(shop(app("web", image))) }
 	}
+	port := func(published string) option {
+		return with(`"EndpointSpec":{"Ports":[{"PublishedPort":` + published + `,"TargetPort":80}]}`)
+	}
+	rollBack := func(c *cluster) {
+		svc := c.service("web")
+		c.must(c.control.UpdateService(c.Context(), &api.UpdateRequest{Ref: svc.Id, Version: svc.Meta.Version, Rollback: "previous"}))
+	}
 	complete := func(*cluster) { time.Sleep(time.Minute) }
 
 	// Revision 1 has the image v1. The first step is the update that is judged, and each step takes a second.
@@ -37,9 +45,13 @@ func TestVerdictOfAnUpdateAfterLaterWrites(t *testing.T) {
 		{"restored, and then scaled", steps{web("v2"), web("v1"), web("v1", replicas(2))}, project.RolledBack, 0, "revision 3"},
 		{"restored, and written again", steps{web("v2"), web("v1"), web("v2")}, project.Succeeded, 0, ""},
 		{"restored after a restart", steps{web("v2"), web("v2", restarted), web("v1", restarted)}, project.RolledBack, 0, "revision 4"},
+		{"rolled back", steps{web("v2"), rollBack}, project.RolledBack, 0, "somebody asked"},
+		{"rolled back twice", steps{web("v2"), rollBack, rollBack}, project.Succeeded, 0, ""},
+		{"its port is removed", steps{web("v1", port("8081")), web("v1")}, project.RolledBack, 0, "Ports.8081"},
 		{"overtaken, and then restored", steps{web("v2"), web("v3"), web("v1")}, project.RolledBack, 0, "revision 4"},
 
 		{"a third image", steps{web("v2"), web("v3")}, project.Succeeded, 3, "has overtaken this update"},
+		{"a third port", steps{web("v1", port("8081")), web("v1", port("8082"))}, project.Succeeded, 3, "Ports.8081"},
 		{"a deploy of a third image", steps{web("v2"), deploy("v3")}, project.Succeeded, 3, "deploy shop.3"},
 		{"a third image that completes before a fourth", steps{web("v2"), web("v3"), complete, web("v4")}, project.Succeeded, 3, ""},
 		{"a third image that pauses", steps{web("v2"), web("crash")}, project.Failed, 3, "exit (3)"},
