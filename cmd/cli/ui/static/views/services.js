@@ -49,7 +49,8 @@ const healthBadge = s => stateBadge({State: health(s), Stopped: judgement(s.ID)?
  * @param {docker.Service} [s]
  */
 export function rolloutBadge(s) {
-  const word = updateWords[s?.UpdateStatus?.State];
+  // A job has no rollout. One that has failed is shown as paused only for Docker's client.
+  const word = s && !isJob(s) && updateWords[s.UpdateStatus?.State];
   return word && [' ', badge(word)];
 }
 
@@ -136,7 +137,7 @@ function reasons(tasks) {
  */
 function rollout(s, tasks, mine) {
   const status = s.UpdateStatus;
-  if (!status?.State || status.State === 'completed') return null;
+  if (isJob(s) || !status?.State || status.State === 'completed') return null;
   const failed = status.State !== 'updating' && cause(/** @type {project.ServiceVerdict} */ (read(url`/api/skein/updates/${s.ID}`).data)?.Cause);
   if (!isRolling(s)) return h('details.note.warn', h('summary', sentence(plain(status.Message ?? status.State)), ' ', time(status.CompletedAt)), failed);
   /** @param {swarm.TaskSpec} spec */
