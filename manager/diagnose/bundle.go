@@ -84,6 +84,7 @@ func redactor(services []swarm.Service, tasks []api.Task) func(string) string {
 	}
 	for _, t := range tasks {
 		values = append(values, private(t.Spec)...)
+		values = append(values, activityOf(t)) // It may quote the output of a health check.
 		if code := t.Why().Code; t.Status.Err != "" && (code.Ran() || code == reason.Leaving || code == reason.CheckFails || code == reason.Template) {
 			codes[t.Status.Err] = code
 		}

@@ -240,7 +240,7 @@ func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
 		if s.isOnDownNode(t) && !ended(t) {
 			state += " when its node last reported"
 		}
-		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), state, t.Status.Err), ": "))
+		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), state, cmp.Or(t.Status.Err, activityOf(t))), ": "))
 		if u := orZero(s.UpdateStatus); u.State == swarm.UpdateStatePaused && s.PreviousSpec != nil && (len(f.Fix.Needs) > 0 || f.Fix.Command == "" && f.Severity == checkup.Problem) {
 			f.Cause += "; the update is paused"
 			f.DownNode = "" // The node's fix does not resume the update.
@@ -256,6 +256,14 @@ func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
 		}
 	}
 	return found
+}
+
+// activityOf returns what a task that is starting waits for, if its node has said so.
+func activityOf(t api.Task) string {
+	if t.Status.State != swarm.TaskStateStarting || t.Status.Message == string(t.Status.State) {
+		return ""
+	}
+	return t.Status.Message
 }
 
 // explain finds the cause for a task that stands for count alike.
@@ -287,7 +295,7 @@ func (s *service) explain(t api.Task, count int) Finding {
 		f.Logs = lastLines(q.log)
 		return f
 	case t.Status.Err == "":
-		return advice("slow-start", Fix{}.WithNote("A task prepares while its image is pulled, and starts until its health check passes."),
+		return advice("slow-start", Fix{}.WithNote("A task prepares while its image is pulled, and starts until its health check passes and its ports are open."),
 			"a task has been %s for %s", t.Status.State, printable.Duration(s.now.Sub(t.Status.Timestamp)))
 	case t.Status.State == swarm.TaskStatePending || t.Status.State == swarm.TaskStateNew:
 		return s.unplaced(t, count)

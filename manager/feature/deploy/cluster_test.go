@@ -57,6 +57,7 @@ type cluster struct {
 	ran  []string // "SERVICE running" and "SERVICE complete"
 
 	lastHold    dispatcher.HeldConnections
+	activity    string          // of each task that is starting
 	reportDelay time.Duration   // of each step of a task; 0: random
 	silent      map[string]bool // nodes whose reports do not arrive
 }
@@ -121,9 +122,13 @@ func (s softStates) LastHold(string) dispatcher.HeldConnections {
 }
 
 func (s softStates) SoftState(id string) (r *api.TaskReport) {
+	s.c.mu.Lock()
+	activity := s.c.activity
+	s.c.mu.Unlock()
+
 	s.c.store.View(func(tx store.ReadTx) {
 		if t := tx.Task(id); t != nil {
-			r = &api.TaskReport{State: uint32(t.State)}
+			r = &api.TaskReport{State: uint32(t.State), Message: activity}
 		}
 	})
 	return r

@@ -77,13 +77,13 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 	sent := 0
 	var refusals []error
 	var logs project.Cause
-	var started map[string]bool
+	var news startNews
 	for range maxAttempts {
 		var p *pass
 		var source logSource
 		heard.Read(s.Store, stack)
 		undecodable := s.Store.View(func(tx store.ReadTx) {
-			if p = decide(tx, id, target, heard, started, refusals); p != nil {
+			if p = decide(tx, id, target, heard, news, refusals); p != nil {
 				err = claimHosts(p.tx)
 				source = logSourceOf(tx, p.Cause)
 			}
@@ -99,8 +99,8 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 			refusals = append(refusals, err)
 			continue
 		}
-		if started == nil && p.starting != nil { // the dispatcher is not asked while the store is locked
-			started = s.started(p.starting)
+		if news.started == nil && p.starting != nil { // the dispatcher is not asked while the store is locked
+			news = s.startNews(p.starting)
 			continue
 		}
 		if !p.changed {
@@ -163,13 +163,20 @@ func (s *server) outdated(changes []*api.Change) (found bool) {
 	return found
 }
 
-// started returns the tasks whose nodes have started their containers. The log learns of that only when a task is healthy.
-func (s *server) started(taskIDs []string) map[string]bool {
-	set := map[string]bool{}
+// startNews is what only the dispatcher knows of tasks that are starting. The log learns of them only when they are ready.
+type startNews struct {
+	started  map[string]bool            // tasks that run, but are not healthy yet
+	lastSaid map[string]*api.TaskReport // by task
+}
+
+func (s *server) startNews(taskIDs []string) startNews {
+	news := startNews{started: map[string]bool{}, lastSaid: map[string]*api.TaskReport{}}
 	if o := s.control.Observer(); o != nil {
 		for _, id := range taskIDs {
-			set[id] = api.TaskState(o.SoftState(id).GetState()) == api.TaskStarting
+			report := o.SoftState(id)
+			news.started[id] = api.TaskState(report.GetState()) == api.TaskStarting
+			news.lastSaid[id] = report
 		}
 	}
-	return set
+	return news
 }

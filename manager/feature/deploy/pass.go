@@ -27,11 +27,11 @@ const (
 // pass is one look at a deploy. It changes the record, and collects what is to be committed with it.
 type pass struct {
 	*record
-	tx      *collector
-	now     time.Time
-	target  revision
-	status  map[string]servicestatus.Status // of the services that were written before this pass
-	started map[string]bool                 // tasks that run, but are not healthy yet
+	tx     *collector
+	now    time.Time
+	target revision
+	status map[string]servicestatus.Status // of the services that were written before this pass
+	startNews
 
 	listener *listener
 	heard    answers.Outcome
@@ -47,7 +47,7 @@ type pass struct {
 //
 // target caches the deploy's revision from pass to pass. refusals are the errors with which the store has rejected the writes of the
 // passes just before this one: see run.
-func decide(tx store.ReadTx, id string, target *store.Document[revision], heard *listener, started map[string]bool, refusals []error) *pass {
+func decide(tx store.ReadTx, id string, target *store.Document[revision], heard *listener, news startNews, refusals []error) *pass {
 	rec := load(tx, id)
 	if rec == nil || rec.State.Done() {
 		return nil
@@ -55,7 +55,7 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], heard 
 	if tx.Document(revisions.ID(id)).GetMeta().GetVersion() != target.Version {
 		*target = revisions.Get(tx, id)
 	}
-	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]servicestatus.Status{}, started: started}
+	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]servicestatus.Status{}, startNews: news}
 	p.listener = heard
 	recordBefore := encode(rec)
 	hadCause := rec.Cause != nil
@@ -381,9 +381,7 @@ func (p *pass) overdue() *failure {
 	}
 
 	late := p.lateStep(unfinished)
-	if status := p.status[late.Name]; p.portWait(status) != "" {
-		late.Detail = status.Detail // The wait has failed, so the advice is due.
-	}
+	late.Detail = p.whyLate(late)
 
 	cause := causef("%s: %s", missed, late.describeWait())
 	if killed := p.status[late.Name].KilledAtStart; killed != nil {

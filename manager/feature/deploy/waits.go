@@ -24,6 +24,26 @@ func (p *pass) portWait(status servicestatus.Status) string {
 	return ""
 }
 
+// whyLate returns the detail of a step whose time is up.
+func (p *pass) whyLate(late *step) string {
+	status := p.status[late.Name]
+	if p.portWait(status) != "" {
+		return status.Detail // The wait has failed, so the advice is due.
+	}
+	if late.Detail != "" {
+		return late.Detail
+	}
+
+	// The pass is repeated with what the dispatcher knows of these tasks.
+	p.starting = append(p.starting, status.Assigned...)
+
+	var reports []*api.TaskReport
+	for _, id := range status.Assigned {
+		reports = append(reports, p.lastSaid[id])
+	}
+	return longestActivity(reports)
+}
+
 // addActivities says what the nodes are doing to start the tasks of a deploy's services. That tells more than the pace of an update.
 func (s *server) addActivities(services []project.Progress) error {
 	if s.control.Observer == nil {

@@ -29,6 +29,25 @@ func TestAdviceOnAPortWaitsForTheTimeout(t *testing.T) {
 	})
 }
 
+func TestATimeoutSaysWhatTheNodeWaitsFor(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		const activity = "waiting for port 8000 (the task listens on 80)"
+		c.mu.Lock()
+		c.activity = activity
+		c.mu.Unlock()
+
+		slow := shop(app("web", "hang"))
+		slow.Options.Timeout = time.Minute
+		id := c.apply(slow).ID
+
+		time.Sleep(2 * time.Minute) // virtual
+		d := ask[project.Deploy](c, "GET /skein/deploys/{id}", id, nil)
+		if d.Cause == nil || !strings.HasSuffix(d.Cause.Message, "tasks ready: "+activity) {
+			c.Errorf("after the timeout: %+v", d.Cause)
+		}
+	})
+}
+
 func TestLongestActivity(t *testing.T) {
 	preparing := func(since int64, message string) *api.TaskReport {
 		return &api.TaskReport{State: uint32(api.TaskPreparing), Time: since, Message: message}
