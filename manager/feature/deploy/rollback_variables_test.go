@@ -28,6 +28,7 @@ func TestAServiceWithOneVersionReturnsFromItsVariables(t *testing.T) {
 		{"an earlier version comes first", "set v-2; update b", "a x1 [URL=pg://v-2@db] v-2", false},
 		{"a variable that a rollback has kept", "update b; set v-2; service-rollback", "", false},
 		{"a later variable that a rollback has kept", "set v-2; update b; set v-3; service-rollback", "", false},
+		{"a change after a rollback", "update b; service-rollback; set v-2", "a x1 [URL=pg://v-1@db] v-1", true},
 		{"a rollback has returned to the change", "set v-2; update b; service-rollback", "a x1 [URL=pg://v-1@db] v-1", true},
 	} {
 		t.Run(test.name, func(t *testing.T) {

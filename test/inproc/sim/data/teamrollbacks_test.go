@@ -45,15 +45,18 @@ func (t *team) judgeVersion(before, svc *store.Service) {
 		verb = notByRollback // The verdict of an earlier change has come during the request.
 	}
 
-	// Docker's rollback undoes the last write, even a rollback. A deploy that fails returns to what it has found.
 	isWritten := func(r rejection) bool { return r.image == imageOf(svc) }
-	choosesVersion := verb == ofStack || verb == toLastGood
-	if choosesVersion && slices.ContainsFunc(t.rejections, isWritten) {
-		t.violate(skipsRejected, "%s brings back %s", verb, imageOf(svc))
-	}
+	wasRejected := slices.ContainsFunc(t.rejections, isWritten)
 	t.rejections = slices.DeleteFunc(t.rejections, isWritten)
 
-	if verb != notByRollback {
+	switch {
+	case verb == notByRollback:
+		// A version may be deployed again, and a deploy that fails returns to what it has found.
+	case verb == ofLastWrite && wasRejected:
+		// Docker's rollback undoes the last write, even a rollback. That says nothing against the version which that one had chosen.
+	case wasRejected:
+		t.violate(skipsRejected, "%s brings back %s", verb, imageOf(svc))
+	default:
 		t.rejections = append(t.rejections, rejection{image: imageOf(before), verb: verb})
 	}
 }
