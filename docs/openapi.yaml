@@ -2203,7 +2203,7 @@ components:
           description: Text explains it, and Fix is the way out.
           type: string
         ListensOn:
-          description: 'ListensOn are other TCP ports that its tasks have opened beyond loopback. There may be more: of a task with a health check, with a route or without a network, nodes report only the ports that its file or image exposes.'
+          description: ListensOn are other TCP ports that its tasks have opened beyond loopback. Ephemeral ones are left out, unless they are exposed.
           items:
             type: integer
           type:

@@ -500,6 +500,7 @@ type TaskListeners struct {
 	TaskId          string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Ports           []uint32               `protobuf:"varint,2,rep,packed,name=ports,proto3" json:"ports,omitempty"`                                            // its published or exposed TCP ports that are open beyond loopback: the lowest MaxListenerPorts
 	UndeclaredPorts []uint32               `protobuf:"varint,3,rep,packed,name=undeclared_ports,json=undeclaredPorts,proto3" json:"undeclared_ports,omitempty"` // likewise its other ports outside the ephemeral range, if it has no health check and no route
+	OtherPorts      []uint32               `protobuf:"varint,4,rep,packed,name=other_ports,json=otherPorts,proto3" json:"other_ports,omitempty"`                // the same for any other task that publishes a port; these are only shown, and no successor waits for them
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -551,6 +552,13 @@ func (x *TaskListeners) GetPorts() []uint32 {
 func (x *TaskListeners) GetUndeclaredPorts() []uint32 {
 	if x != nil {
 		return x.UndeclaredPorts
+	}
+	return nil
+}
+
+func (x *TaskListeners) GetOtherPorts() []uint32 {
+	if x != nil {
+		return x.OtherPorts
 	}
 	return nil
 }
@@ -3144,11 +3152,13 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x0eNodeConditions\x12/\n" +
 	"\x04list\x18\x01 \x03(\v2\x1b.skein.api.v1.NodeConditionR\x04list\"B\n" +
 	"\rListenerBatch\x121\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x1b.skein.api.v1.TaskListenersR\x05tasks\"i\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x1b.skein.api.v1.TaskListenersR\x05tasks\"\x8a\x01\n" +
 	"\rTaskListeners\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05ports\x18\x02 \x03(\rR\x05ports\x12)\n" +
-	"\x10undeclared_ports\x18\x03 \x03(\rR\x0fundeclaredPorts\"\xaf\x03\n" +
+	"\x10undeclared_ports\x18\x03 \x03(\rR\x0fundeclaredPorts\x12\x1f\n" +
+	"\vother_ports\x18\x04 \x03(\rR\n" +
+	"otherPorts\"\xaf\x03\n" +
 	"\tNodeFacts\x12/\n" +
 	"\x06routes\x18\x01 \x03(\v2\x17.skein.api.v1.FactRouteR\x06routes\x12,\n" +
 	"\x05ports\x18\x02 \x03(\v2\x16.skein.api.v1.FactPortR\x05ports\x12!\n" +

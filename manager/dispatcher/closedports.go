@@ -15,14 +15,14 @@ const (
 	// listenPatience is how long a task may run before it is expected to listen. Without a health check it counts as running after ten
 	// seconds, whether it listens or not.
 	listenPatience = 30 * time.Second
-	// listenerWatch is for how long a node looks for the listeners of a task.
+	// listenerWatch is for how long a node looks for the listeners of a task that has none.
 	listenerWatch = 5 * time.Minute
 )
 
 // ClosedPorts are the published TCP ports of a service whose tasks listen on none of the targets.
 type ClosedPorts struct {
 	Ports []*api.PortConfig
-	// ListensOn are the ports that the nodes have reported instead, ascending. See api.TaskListeners for those that they leave out.
+	// ListensOn are the ports that the nodes have reported instead, ascending.
 	ListensOn []uint32
 }
 
@@ -88,8 +88,7 @@ func (d *Dispatcher) reportedPorts(tx store.ReadTx, svc *store.Service, now time
 		}
 
 		report := d.conclusiveReport(svc, t, now)
-		ports = append(ports, report.GetPorts()...)
-		ports = append(ports, report.GetUndeclaredPorts()...)
+		ports = append(ports, allPortsOf(report)...)
 		known = report != nil
 		return known
 	})
@@ -122,9 +121,12 @@ func (d *Dispatcher) conclusiveReport(svc *store.Service, t store.TaskRef, now t
 	}
 
 	// A task without any port may be a standby that has taken over, or a slow server that has started, since its node last looked.
-	hasNoPort := len(report.GetPorts()) == 0 && len(report.GetUndeclaredPorts()) == 0
-	if hasNoPort && age >= listenerWatch {
+	if len(allPortsOf(report)) == 0 && age >= listenerWatch {
 		return nil
 	}
 	return report
+}
+
+func allPortsOf(report *api.TaskListeners) []uint32 {
+	return slices.Concat(report.GetPorts(), report.GetUndeclaredPorts(), report.GetOtherPorts())
 }

@@ -40,6 +40,7 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 	}{
 		{name: "a mistyped target", reports: reports{elsewhere, elsewhere}, closed: ports{8000}, listensOn: ports{80}},
 		{name: "mistyped long ago", reports: reports{elsewhere}, seconds: 300, closed: ports{8000}, listensOn: ports{80}},
+		{name: "with a health check", reports: reports{{OtherPorts: ports{80}}}, seconds: 300, closed: ports{8000}, listensOn: ports{80}},
 		{name: "an exposed port is open", reports: reports{{Ports: ports{80}}}, closed: ports{8000}, listensOn: ports{80}},
 		{name: "no other port is reported", reports: reports{nowhere}, closed: ports{8000}},
 		{name: "both targets are closed", published: []swarm.PortConfig{web, tls}, reports: reports{elsewhere}, closed: ports{8000, 443}, listensOn: ports{80}},
@@ -80,7 +81,7 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 					r.create(r.revision())
 					r.report(running(r.next))
 					if report != nil {
-						r.tell(&api.TaskListeners{TaskId: r.next, Ports: report.Ports, UndeclaredPorts: report.UndeclaredPorts})
+						r.tell(&api.TaskListeners{TaskId: r.next, Ports: report.Ports, UndeclaredPorts: report.UndeclaredPorts, OtherPorts: report.OtherPorts})
 					}
 				}
 

@@ -195,7 +195,9 @@ func checkListeners(node string, batch *api.ListenerBatch) error {
 	areInvalid := func(ports []uint32) bool {
 		return len(ports) > api.MaxListenerPorts || slices.ContainsFunc(ports, isNoPort)
 	}
-	isInvalid := func(t *api.TaskListeners) bool { return areInvalid(t.Ports) || areInvalid(t.UndeclaredPorts) }
+	isInvalid := func(t *api.TaskListeners) bool {
+		return areInvalid(t.Ports) || areInvalid(t.UndeclaredPorts) || areInvalid(t.OtherPorts)
+	}
 	if len(batch.GetTasks()) > api.MaxStatusReports || slices.ContainsFunc(batch.GetTasks(), isInvalid) {
 		return errkind.Invalid("node %s: a report of listening ports may have %d tasks with %d ports each, from 1 to 65535",
 			node, api.MaxStatusReports, api.MaxListenerPorts)

@@ -23,7 +23,8 @@ import (
 const (
 	watchPause   = time.Second      // between looks at a young task
 	watchYoung   = 10 * time.Second // after that the pause is a third of the task's age
-	watchAtLeast = 5 * time.Minute  // the first look after this age is the last
+	watchAtLeast = 5 * time.Minute  // the first look after this age is the last, unless the task listens beside its targets
+	watchLater   = time.Minute      // between further looks at such a task
 
 	// pausePerWatchedTask bounds what workers cost, which never listen: together, a node's older tasks get four looks a second.
 	pausePerWatchedTask = 250 * time.Millisecond
@@ -47,16 +48,19 @@ func (x *Executor) Listeners() (task.Listeners, <-chan struct{}) {
 
 // add records open ports of a task, and returns the declared ones that it has opened so far. None is taken back, because a server that
 // shuts down closes the very ports that its successor has to open.
-func (l *listenerIndex) add(taskID string, declared, undeclared []uint32) []uint32 {
+func (l *listenerIndex) add(taskID string, declared, undeclared, others []uint32) []uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	before := l.tasks.Get(taskID)
 	declared = mergePorts(before.GetPorts(), declared)
 	undeclared = mergePorts(before.GetUndeclaredPorts(), undeclared)
+	others = mergePorts(before.GetOtherPorts(), others)
 
-	if !slices.Equal(declared, before.GetPorts()) || !slices.Equal(undeclared, before.GetUndeclaredPorts()) {
-		l.tasks = l.tasks.With(taskID, &api.TaskListeners{TaskId: taskID, Ports: declared, UndeclaredPorts: undeclared})
+	isKnown := slices.Equal(declared, before.GetPorts()) && slices.Equal(undeclared, before.GetUndeclaredPorts()) &&
+		slices.Equal(others, before.GetOtherPorts())
+	if !isKnown {
+		l.tasks = l.tasks.With(taskID, &api.TaskListeners{TaskId: taskID, Ports: declared, UndeclaredPorts: undeclared, OtherPorts: others})
 		l.changed.wake()
 	}
 	return declared
@@ -124,7 +128,7 @@ func isFixedListener(s diag.Socket) bool {
 
 // noteListeners records the ports that are open beyond loopback, and returns the declared ones that have been so far.
 func (t *controller) noteListeners(r record.Container, declared map[uint32]bool, listeners []diag.Socket) []uint32 {
-	var open, undeclared []uint32
+	var open, undeclared, others []uint32
 	for _, s := range listeners {
 		number := uint32(s.Local.Port())
 		switch {
@@ -132,9 +136,22 @@ func (t *controller) noteListeners(r record.Container, declared map[uint32]bool,
 			open = append(open, number)
 		case isFixedListener(s) && t.goesByAnyListener(r):
 			undeclared = append(undeclared, number)
+		case isFixedListener(s) && len(t.a.Ports) > 0 && !t.onHost():
+			others = append(others, number)
 		}
 	}
-	return t.listeners.add(t.a.TaskId, open, undeclared)
+	return t.listeners.add(t.a.TaskId, open, undeclared, others)
+}
+
+// listensBesideTargets reports whether a task has opened some port, but none of its published TCP targets. "skein status" says so until a
+// look finds one.
+func (t *controller) listensBesideTargets() bool {
+	found := t.listeners.of(t.a.TaskId)
+	isTCP := func(p *api.PortConfig) bool { return p.Protocol == "tcp" }
+	isOpen := func(p *api.PortConfig) bool { return isTCP(p) && slices.Contains(found.GetPorts(), p.Target) }
+
+	listens := len(found.GetPorts())+len(found.GetUndeclaredPorts())+len(found.GetOtherPorts()) > 0
+	return listens && slices.ContainsFunc(t.a.Ports, isTCP) && !slices.ContainsFunc(t.a.Ports, isOpen)
 }
 
 // foundAllListeners reports whether further looks are of no use. One listener is enough to tell a server from a worker.
@@ -180,7 +197,7 @@ func (t *controller) pollListeners(ctx context.Context, c Container, declared ma
 		}
 
 		age := time.Since(r.State.StartedAt)
-		if t.foundAllListeners(r, declared) || age >= watchAtLeast {
+		if t.foundAllListeners(r, declared) || age >= watchAtLeast && !t.listensBesideTargets() {
 			return
 		}
 
@@ -200,6 +217,8 @@ func pauseBetweenLooks(age time.Duration, declaresPorts bool, watched int64) tim
 	switch {
 	case age < watchYoung:
 		return watchPause
+	case declaresPorts && age >= watchAtLeast:
+		return watchLater
 	case declaresPorts:
 		return age / 3
 	}

@@ -178,6 +178,39 @@ func TestWatchListeners(t *testing.T) {
 	}
 }
 
+func TestWatchListenersBesideTargets(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		server     server
+		wantOthers []uint32
+		watchesOn  bool
+	}{
+		{name: "a health check", server: server{later: "0.0.0.0:9000 127.0.0.1:9001", health: container.Healthy}, wantOthers: []uint32{9000}, watchesOn: true},
+		{name: "no health check", server: server{later: "0.0.0.0:9000"}, watchesOn: true},
+		{name: "one target is open", server: server{later: "0.0.0.0:80 0.0.0.0:9000", health: container.Healthy}, wantOthers: []uint32{9000}},
+		{name: "a standby", server: server{health: container.Healthy}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tt.server.exposesNothing = true
+				published := []*api.PortConfig{{Protocol: "tcp", Target: 80}, {Protocol: "tcp", Target: 443}}
+				c := tt.server.start(&api.Assignment{Ports: published, Attachments: []*api.Attachment{{}}})
+				stop := c.watchListeners(t.Context(), &tt.server)
+				defer stop()
+
+				time.Sleep(time.Hour)
+
+				if got := c.listeners.of("t").GetOtherPorts(); !slices.Equal(got, tt.wantOthers) {
+					t.Errorf("the other ports are %v, want %v", got, tt.wantOthers)
+				}
+				if watchesOn := c.listeners.watched.Load() > 0; watchesOn != tt.watchesOn {
+					t.Errorf("still watched after an hour: %t, want %t", watchesOn, tt.watchesOn)
+				}
+			})
+		})
+	}
+}
+
 func TestWatchUndeclaredListeners(t *testing.T) {
 	for _, tt := range []struct {
 		name      string

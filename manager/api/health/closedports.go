@@ -4,8 +4,7 @@ package health
 type ClosedPorts struct {
 	// Ports are all its published TCP ports.
 	Ports []PublishedPort
-	// ListensOn are other TCP ports that its tasks have opened beyond loopback. There may be more: of a task with a health check, with a
-	// route or without a network, nodes report only the ports that its file or image exposes.
+	// ListensOn are other TCP ports that its tasks have opened beyond loopback. Ephemeral ones are left out, unless they are exposed.
 	ListensOn []uint32 `json:",omitempty"`
 	// Text explains it, and Fix is the way out.
 	Text, Fix string
