@@ -5,13 +5,17 @@ package deploy
 
 import (
 	"slices"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/specdefault"
 	"skein/manager/lineage"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
+	"skein/manager/store/revisionnote"
 )
 
 // stakeIn is step.stake with what only the service can tell. found is its spec in the deploy's target.
@@ -30,7 +34,7 @@ func (p *pass) isUnproven(svc *store.Service, found *swarm.ServiceSpec) bool {
 	}
 
 	if isInForce && lineage.Proven(p.tx, svc) {
-		return false
+		return awaitsFirstStart(p.tx, svc)
 	}
 	// The state of a later update says nothing about this version. The fallback has it if it was good when the deploy began.
 	if !isInForce && lineage.SameVersion(fallbacks.Get(p.tx, p.Stack).Value.Services[svc.Name].Spec, found) {
@@ -40,6 +44,41 @@ func (p *pass) isUnproven(svc *store.Service, found *swarm.ServiceSpec) bool {
 	// An unfinished restart or rotation brings no other version.
 	lastGood := lineage.AfterFailure(p.tx, svc)
 	return lastGood == nil || !lineage.SameVersion(lastGood.Spec, found)
+}
+
+// awaitsFirstStart reports whether a change that needed no rolling update has brought a version that cannot have run yet. A global service
+// that moves to other nodes gets no update, since none of its slots has a task to replace.
+func awaitsFirstStart(tx store.ReadTx, svc *store.Service) bool {
+	upToDate := lineage.UpToDate(tx, svc)
+	var newest int64
+	for _, t := range tx.TasksByService(svc.Id) {
+		if !upToDate(t) {
+			continue
+		}
+		if t.Started != 0 || t.State == api.TaskComplete {
+			return false
+		}
+		newest = max(newest, t.Created)
+	}
+	if newest == 0 {
+		return false
+	}
+
+	var change *api.Revision
+	replacesVersion := false
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		replacesVersion = !hasTemplateOf(lineage.DecodeSpec(r.SpecJson), svc.Spec)
+		if !replacesVersion {
+			change = r
+		}
+		return !replacesVersion
+	})
+	if !replacesVersion || revisionnote.CauseOf(change).Kind == revisionnote.Rollback {
+		return false
+	}
+
+	// The cluster may keep no ended tasks. But one that was made so soon follows none that has passed its monitor time.
+	return time.Duration(newest-change.Created) < specdefault.Monitor
 }
 
 // sawCompletion reports whether an earlier deploy has seen the current execution of a global job complete. Its tasks go with their nodes.

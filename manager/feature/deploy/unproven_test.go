@@ -14,6 +14,7 @@ import (
 
 var (
 	onFirstNode = with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==n0"]}}`)
+	asGlobal    = with(`"Mode":{"Global":{}}`)
 	asJob       = with(`"Mode":{"ReplicatedJob":{}}`)
 	asGlobalJob = with(`"Mode":{"GlobalJob":{}}`)
 )
@@ -65,6 +66,19 @@ func TestDeployBesideAServiceWithoutNode(t *testing.T) {
 		removeNode(c)
 	}
 
+	moveWithoutRoom := func(c *cluster) {
+		c.reviveNode("n0")
+		time.Sleep(time.Minute)
+		c.editService("worker", with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==n1"]}}`), memory(1<<20))
+	}
+	updateThenLoseNode := func(c *cluster) {
+		c.reviveNode("n0")
+		update(c)
+		time.Sleep(time.Minute)
+		c.editService("worker", with(`"Labels":{"note":"later"}`))
+		removeNode(c)
+	}
+
 	for _, c := range []struct {
 		name      string
 		options   []option
@@ -77,9 +91,11 @@ func TestDeployBesideAServiceWithoutNode(t *testing.T) {
 		{name: "its restart waits", then: restart},
 		{name: "its update waits", then: update, failsWith: unfinished},
 		{name: "its update waits, and no ended tasks are kept", noHistory: true, then: update, failsWith: unfinished},
+		{name: "its update has run, and no ended tasks are kept", noHistory: true, then: updateThenLoseNode},
+		{name: "a global service has moved to a node without room", options: []option{asGlobal}, then: moveWithoutRoom, failsWith: unfinished},
 		{name: "it has no replicas", options: []option{replicas(0)}, then: update},
 		{name: "a cron job", options: []option{asJob, with(`"Labels":{"skein.cron.schedule":"0 0 1 7 *"}`)}, then: update},
-		{name: "a parked global service", options: []option{with(`"Mode":{"Global":{}}`)}, then: func(c *cluster) { removeNode(c); update(c) }},
+		{name: "a parked global service", options: []option{asGlobal}, then: func(c *cluster) { removeNode(c); update(c) }},
 		{name: "a job that has completed", options: []option{asJob}},
 		{name: "a job whose node was removed", options: []option{asJob}, noHistory: true, then: removeNode},
 		{name: "a global job that has completed", options: []option{asGlobalJob}},
@@ -98,7 +114,8 @@ func TestDeployBesideAServiceWithoutNode(t *testing.T) {
 					time.Sleep(time.Minute)
 				}
 
-				next := file("v2", cl.service("worker").Spec.TaskTemplate.ContainerSpec.Image)
+				next := file("v2", "v1")
+				next.Services[1].Spec = *clone(cl.service("worker").Spec)
 				if c.failsWith == "" {
 					cl.deploy(next, project.Succeeded)
 					return
@@ -106,7 +123,7 @@ func TestDeployBesideAServiceWithoutNode(t *testing.T) {
 				for range 2 {
 					cl.deploy(next, project.Failed, "timed out", c.failsWith, "the deploy has not changed shop_worker")
 					cl.wantImageOf("web", "v2")
-					cl.wantImageOf("worker", "v2")
+					cl.is(next)
 				}
 			})
 		})
