@@ -11,7 +11,7 @@ import (
 
 // warnOfClosedPorts tells the user of a new task that was put into rotation although it had not opened a port in time.
 func (p *pass) warnOfClosedPorts(st *step, svc *store.Service) {
-	if !st.changes() {
+	if !st.stake().isResponsible() {
 		return
 	}
 	p.tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {

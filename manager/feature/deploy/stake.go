@@ -44,9 +44,6 @@ func isResponsibleForAny(steps []*step) bool {
 	return slices.ContainsFunc(steps, func(st *step) bool { return st.stake().isResponsible() })
 }
 
-// changes is left for closedports.go. New code asks the stake.
-func (st *step) changes() bool { return st.stake().isResponsible() }
-
 // stepFacts is all that the verdict on a step depends on.
 type stepFacts struct {
 	service       string
