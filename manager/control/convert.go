@@ -149,16 +149,18 @@ func taskObject(tx store.ReadTx, t *store.Task, soft *api.TaskReport) api.Task {
 // shownDesire is the state that docker shows as wanted: tasks of jobs are wanted to complete, and those of a dead node to shut down.
 // Clients count the tasks that are running and wanted so, and must not count one that is only kept in case its node comes back.
 func shownDesire(tx store.ReadTx, svc *store.Service, t store.TaskRef) api.TaskState {
-	if svc != nil && svc.Job() && t.Desired() == api.TaskRunning {
+	desired := t.Desired()
+	if desired == api.TaskReady && orchestrator.AwaitsNode(tx, t.Task()) {
+		desired = api.TaskRunning
+	}
+
+	if svc != nil && svc.Job() && desired == api.TaskRunning {
 		return api.TaskComplete
 	}
 	if orchestrator.Unreachable(tx, t, time.Now()) {
 		return api.TaskShutdown
 	}
-	if orchestrator.AwaitsNodeAsStandIn(t) {
-		return api.TaskRunning
-	}
-	return t.Desired()
+	return desired
 }
 
 func taskStatus(t *store.Task, soft *api.TaskReport) (swarm.TaskStatus, reason.Reason) {

@@ -241,9 +241,12 @@ func (p *pass) withdrawSuccessors() {
 }
 
 // waitsForStop reports whether the slot's next task must wait because another one is still stopping. Start-first tasks run side by side
-// anyway, so a long request on an old task delays no update and no rollback.
-func (p *pass) waitsForStop(s *slot) bool {
-	if !p.leaving(s) {
+// anyway, so a long request on an old task delays no update and no rollback. node is that of the next task, or "" while it has none.
+func (p *pass) waitsForStop(s *slot, node string) bool {
+	// A dead node is not waited for. But an order to start cannot be taken back, and a task that has no node yet may get that very one when
+	// it returns, with the old task still running there.
+	isStopping := p.leaving(s) || node == "" && slices.ContainsFunc(s.tasks, s.isStopping)
+	if !isStopping {
 		return p.waitsForFormerNode(s)
 	}
 	if p.svc.Job() || p.order() == swarm.UpdateOrderStopFirst {

@@ -244,11 +244,16 @@ func (s *slot) wakeAt(at int64) {
 	}
 }
 
+// isStopping reports whether a task was told to end, by this pass or before, and is not known to have.
+func (s *slot) isStopping(t *store.Task) bool {
+	return t.Live() && (t.Desired > api.TaskRunning || s.ending[t])
+}
+
 // leaving reports whether a task of the slot was told to end and still runs, or may: its successor must not run beside it. What a dead
 // node does is not waited for.
 func (p *pass) leaving(s *slot) bool {
 	for _, t := range s.tasks {
-		if !t.Live() || (t.Desired <= api.TaskRunning && !s.ending[t]) {
+		if !s.isStopping(t) {
 			continue
 		}
 		if n := p.o.node(p.view, t.NodeID); n != nil && n.node.State != scheduler.Down {
@@ -317,7 +322,7 @@ func (p *pass) createOf(revision uint64, s *slot, startAfter int64, inherited *a
 	if n := len(s.tasks); n > 0 {
 		item.Generation = max(item.Generation, s.tasks[n-1].Generation+1)
 	}
-	if startAfter > p.now || s.unreachable != nil || p.waitsForStop(s) || p.mustWait(s) {
+	if startAfter > p.now || s.unreachable != nil || p.waitsForStop(s, s.node) || p.mustWait(s) {
 		item.Desired = uint32(api.TaskReady)
 	}
 	if predecessor := p.predecessorOf(s); predecessor != api.Predecessor_NOT_RUNNING {
@@ -402,7 +407,7 @@ func (p *pass) promote() {
 			case t.Desired >= api.TaskRunning || s.ending[t]:
 			case t.StartAfter > p.now:
 				s.wakeAt(t.StartAfter)
-			case mustWait || p.waitsForStop(s):
+			case mustWait || p.waitsForStop(s, t.NodeID):
 			case s.unreachable == nil || p.takeOver(s, t):
 				p.out.run = append(p.out.run, t.ID)
 				p.out.cut()

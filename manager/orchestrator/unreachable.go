@@ -24,9 +24,22 @@ func isStandIn(t *store.Task) bool {
 	return t.Restarts.GetPredecessor() == api.Predecessor_UNREACHABLE
 }
 
-// AwaitsNodeAsStandIn reports whether a task is a stand-in that is held at READY only until it is prepared on a node.
-func AwaitsNodeAsStandIn(t store.TaskRef) bool {
-	return t.Desired() == api.TaskReady && isStandIn(t.Task())
+// AwaitsNode reports whether a task is held at READY only until it has a node, because the node of its predecessor may come back.
+func AwaitsNode(view store.ReadTx, t *store.Task) bool {
+	if t.Desired != api.TaskReady {
+		return false
+	}
+	if isStandIn(t) {
+		return true
+	}
+	if t.NodeID != "" {
+		return false
+	}
+
+	slot := view.TasksBySlot(t.ServiceID, t.Slot, "")
+	isOnDownNode := func(old *store.Task) bool { return old.Live() && OnDownNode(view, old) }
+	isOnLivingNode := func(old *store.Task) bool { return old.Live() && !OnDownNode(view, old) }
+	return slices.ContainsFunc(slot, isOnDownNode) && !slices.ContainsFunc(slot, isOnLivingNode)
 }
 
 // Unreachable reports whether a task is only still wanted because its node may come back. It does not count as one of its service's.

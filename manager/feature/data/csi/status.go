@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
+	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes/disks"
@@ -60,7 +61,8 @@ func eachWait(tx store.ReadTx, f func(svc *store.Service, name, why string)) {
 			continue
 		}
 		for _, t := range tx.TasksByService(svc.Id) {
-			if t.Desired != api.TaskRunning || t.State >= api.TaskRunning {
+			isDue := t.Desired == api.TaskRunning || orchestrator.AwaitsNode(tx, t)
+			if !isDue || t.State >= api.TaskRunning {
 				continue
 			}
 			var wait disks.Wait
