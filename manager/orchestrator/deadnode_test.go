@@ -41,3 +41,20 @@ func TestSuccessorOfATaskOnADeadNode(t *testing.T) {
 		})
 	}
 }
+
+// The old task is kept for its grace period, but does not serve. The prepared task of the abandoned version must not start beside it.
+func TestRollbackWhileTheOldTaskIsOnADeadNode(t *testing.T) {
+	for _, tt := range []struct{ name, service, back string }{
+		{name: "a rollback", service: "volume=d", back: "rollback web"},
+		{name: "an update to the old version", service: "volume=d", back: "service web image=v1"},
+		{name: "a grace period by label", service: "option=skein.node.down-grace=1m", back: "rollback web"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			sc := playCommands(t, nil, "node a; service web "+tt.service+"; agents; lineage; service web image=v2; node a down;"+tt.back)
+
+			if wanted := sc.count("web", func(task *store.Task) bool { return task.Desired <= api.TaskRunning }); wanted != 1 {
+				t.Errorf("%d tasks are wanted:\n%s", wanted, &sc.out)
+			}
+		})
+	}
+}

@@ -223,9 +223,10 @@ func (p *pass) withdrawSuccessors() {
 			continue
 		}
 
-		// Beside a task that runs and is up to date, endSurplus ends an outdated one.
+		// Beside a task that runs and is up to date, endSurplus ends an outdated one. It does not if that task's node is down.
 		runs := old.State == api.TaskRunning
-		outdated := !p.clean(next) && (!p.clean(old) || !runs)
+		isLeftToEndSurplus := runs && p.clean(old) && p.reachable(old)
+		outdated := !p.clean(next) && !isLeftToEndSurplus
 		hasComeBack := runs && isStandIn(next)
 		if !hasComeBack && !outdated {
 			continue
