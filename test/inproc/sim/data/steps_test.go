@@ -198,8 +198,14 @@ func (r *rollouts) endFaults(dueBy time.Time) {
 			r.said(nil, "%s starts", m.host)
 			m.start()
 		}
-		if at, drained := r.activeAt[m]; drained && !at.After(dueBy) && r.makeAvailable(m, swarm.NodeAvailabilityActive) == nil {
+
+		if at, drained := r.activeAt[m]; !drained || at.After(dueBy) {
+			continue
+		}
+		if r.makeAvailable(m, swarm.NodeAvailabilityActive) == nil {
 			delete(r.activeAt, m)
+		} else {
+			r.activeAt[m] = time.Now() // The node's status has changed meanwhile, so the person tries again.
 		}
 	}
 }
