@@ -34,7 +34,7 @@ func (p *pass) wantsTask(s *slot) bool {
 }
 
 // inheritsFirstRun reports whether the update that the spec has superseded was still waiting for this version to run. The write has ended
-// that update, so a new one must wait in its place, even if no slot needs a turn or can be on trial because their nodes are faulty.
+// that update, so a new one must wait in its place, even if no slot needs a turn or is on trial: they may be new, or on faulty nodes.
 func (p *pass) inheritsFirstRun() bool {
 	if !p.followsUnfinished() || p.config().FailureAction == swarm.UpdateFailureActionContinue {
 		return false
@@ -45,7 +45,7 @@ func (p *pass) inheritsFirstRun() bool {
 		if slices.ContainsFunc(s.tasks, p.showsRun) {
 			return false
 		}
-		if slices.ContainsFunc(s.tasks, p.ofEarlierAttempt) && (s.awaitsNode || p.wantsTask(s)) {
+		if p.wantsTask(s) || s.awaitsNode && slices.ContainsFunc(s.tasks, p.ofEarlierAttempt) {
 			isAwaited = true
 		}
 	}

@@ -21,6 +21,8 @@ func TestUpdateCompletesOnlyAfterItsVersionHasRun(t *testing.T) {
 		{"global, an edit while its node is down", pinned, downThenEdit, "updating"},
 		{"global, that node comes back", pinned, downThenEdit + "node a ready; wait", "v2 completed"},
 		{"global, an edit and its node is paused", pinned, "service web force=1 u.order=stop-first; service web label=x; node a pause", "v1 updating"},
+		{"global, sent to another node", pinned, "service web image=v2 mem=8G; service web constraint=node.id==b; wait", "updating"},
+		{"global, it runs there", pinned, "service web image=v2; service web constraint=node.id==b; wait", "v2 completed"},
 
 		{"it has run, and left no history", pinned,
 			"history 0; service web image=v2 u.order=stop-first; advance 3s agents; status web.a shutdown; service web label=x; node a pause", "completed"},
