@@ -63,7 +63,8 @@ func (p *pass) isOnTrial(s *slot) bool {
 		period = p.monitor
 	}
 
-	onTrial := false
+	// The task that such a slot gets in this pass will be on trial, and no serving slot may begin in between.
+	onTrial := s.state == slotLost || s.state == slotEmpty
 	for _, t := range s.tasks {
 		if t.Desired > api.TaskRunning || !p.clean(t) || p.onFaultyNode(t) {
 			continue

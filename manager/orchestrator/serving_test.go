@@ -48,6 +48,8 @@ func TestRetryCostsNoFurtherReplica(t *testing.T) {
 		{"the only replica", "replicas=1", paused + "service web label=x; wait", "paused"},
 		{"only one slot fails", "replicas=4", "service web image=v2 u.order=stop-first; agents; crashes web.2; wait; service web u.parallelism=3; wait", "v1 v1 v2 paused"},
 		{"the failure comes later", "replicas=3 u.monitor=30s", paused + "mended; service web label=x; advance 20s agents; crashes v2; wait", "v1 v1 paused"},
+		{"the slot on trial loses its node", "replicas=2",
+			"service web image=v2 u.order=stop-first; agents; agents; service web label=x; node a down; status web.2 ready; advance 1m; crashes v2; wait", "v1 paused"},
 		{"the cause is gone", "replicas=3", paused + "mended; service web; wait", "v2 v2 v2 completed"},
 		{"its attempts are used up", "replicas=2 attempts=1", paused + "mended; service web; wait", "v2 v2 completed"},
 		{"forced after a retry", "replicas=2", paused + "service web; wait; mended; service web force=1; wait", "v2 v2 completed"},
