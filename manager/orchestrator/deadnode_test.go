@@ -7,7 +7,7 @@ import (
 	"skein/manager/store"
 )
 
-// In each case the task on the node a is told to stop while that node is down. It has not heard of that when the commands end.
+// In each case the task on the node a is told to stop, and that node goes down. It has not heard of the order when the commands end.
 func TestSuccessorOfATaskOnADeadNode(t *testing.T) {
 	const (
 		pinned  = "constraint=node.id==a"
@@ -23,6 +23,7 @@ func TestSuccessorOfATaskOnADeadNode(t *testing.T) {
 		{name: "another node takes it", commands: "node b;" + drained, desired: api.TaskRunning},
 		{name: "the node comes back", service: pinned, commands: back, desired: api.TaskReady, isShownRunning: true},
 		{name: "with the data", service: "volume=d", commands: "node b;" + back, desired: api.TaskReady},
+		{name: "it has the dead node already", service: "volume=d", commands: "service web force=1; node a down; node a ready", desired: api.TaskReady},
 		{name: "the old task has then ended", service: pinned, commands: back + "; status web.1#1 shutdown", desired: api.TaskRunning},
 		{name: "the node is removed", service: pinned, commands: drained + "; node a remove", desired: api.TaskRunning},
 		{name: "start-first", service: pinned + " u.order=start-first", commands: drained, desired: api.TaskRunning},

@@ -62,8 +62,11 @@ func (p *pass) prepared(t *store.Task) bool {
 }
 
 // reachable reports whether a task has a node that is not marked down.
-func (p *pass) reachable(t *store.Task) bool {
-	n := p.o.node(p.view, t.NodeID)
+func (p *pass) reachable(t *store.Task) bool { return p.isLiving(t.NodeID) }
+
+// isLiving reports whether a node exists and is not marked down.
+func (p *pass) isLiving(node string) bool {
+	n := p.o.node(p.view, node)
 	return n != nil && n.node.State != scheduler.Down
 }
 
@@ -244,9 +247,9 @@ func (p *pass) withdrawSuccessors() {
 // waitsForStop reports whether the slot's next task must wait because another one is still stopping. Start-first tasks run side by side
 // anyway, so a long request on an old task delays no update and no rollback. node is that of the next task, or "" while it has none.
 func (p *pass) waitsForStop(s *slot, node string) bool {
-	// A dead node is not waited for. But an order to start cannot be taken back, and a task that has no node yet may get that very one when
-	// it returns, with the old task still running there.
-	isStopping := p.leaving(s) || node == "" && slices.ContainsFunc(s.tasks, s.isStopping)
+	// A dead node is not waited for. But an order to start cannot be taken back, and a task that has no living node may start on that very one
+	// when it returns, with the old task still running there.
+	isStopping := p.leaving(s) || slices.ContainsFunc(s.tasks, s.isStopping) && !p.isLiving(node)
 	if !isStopping {
 		return p.waitsForFormerNode(s)
 	}
