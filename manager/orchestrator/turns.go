@@ -12,6 +12,7 @@ type turn uint8
 const (
 	turnOfBroken   turn = iota // nothing serves there, or this version has failed there
 	turnOfCrashing             // its task serves, but may be between two crashes
+	turnOfUnproven             // its task serves a version whose update has not finished
 	turnOfServing
 	turnOfStuck // it cannot leave a node that is down or unfit, and would hold up all that come after it
 
@@ -38,6 +39,10 @@ func (p *pass) turnOf(s *slot) turn {
 	if steady := t.Started + int64(ShortLife); hasCrashed && steady > p.now {
 		s.wakeAt(steady)
 		return turnOfCrashing
+	}
+
+	if p.followsUnfinished() && !slices.ContainsFunc(s.tasks, p.servesLastGood) {
+		return turnOfUnproven
 	}
 	return turnOfServing
 }
