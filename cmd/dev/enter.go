@@ -76,7 +76,7 @@ func joinMounts(path string) error {
 
 // newMounts makes a mount namespace whose /run is the node's, and whose /sys shows the node's own network devices.
 func newMounts(runDir string) error {
-	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+	if err := unshareMounts(); err != nil {
 		return fmt.Errorf("new mount namespace: %w", err)
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
