@@ -171,6 +171,10 @@ type startNews struct {
 
 func (s *server) startNews(taskIDs []string) startNews {
 	news := startNews{started: map[string]bool{}, lastSaid: map[string]*api.TaskReport{}}
+	if s.control.Observer == nil {
+		return news
+	}
+
 	if o := s.control.Observer(); o != nil {
 		for _, id := range taskIDs {
 			report := o.SoftState(id)
