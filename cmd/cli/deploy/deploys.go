@@ -56,7 +56,7 @@ func (r *run) history(stack string, withVariables bool) (list []project.Deploy, 
 	return list, err
 }
 
-// find returns the deploy with an id, or the newest of a stack.
+// find returns the deploy with an id, or the running or newest one of a stack.
 func (r *run) find(ref string) (d project.Deploy, err error) {
 	if _, revision := project.ParseID(ref); revision > 0 {
 		if err := r.Get(r.cmd, deployPath(ref), &d); !errdefs.IsNotFound(err) {
@@ -65,9 +65,19 @@ func (r *run) find(ref string) (d project.Deploy, err error) {
 	}
 	list, err := r.history(ref, false)
 	if err == nil {
-		err = r.Get(r.cmd, deployPath(list[0].ID), &d)
+		err = r.Get(r.cmd, deployPath(runningOrNewest(list).ID), &d)
 	}
 	return d, err
+}
+
+// runningOrNewest passes over the updates by hand that were made during a deploy, which a history lists above it.
+func runningOrNewest(history []project.Deploy) project.Deploy {
+	for _, d := range history {
+		if d.Source != project.FromUpdate && !d.State.Done() {
+			return d
+		}
+	}
+	return history[0]
 }
 
 func inspectCommand(c daemon.Client) *cobra.Command {
@@ -88,7 +98,7 @@ func inspectCommand(c daemon.Client) *cobra.Command {
 func attachCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "attach [OPTIONS] DEPLOY|STACK", Short: "Watch a deploy, and wait for its result", Args: cobra.ExactArgs(1), ValidArgsFunction: completeStacks(c),
-		Long: "Watch a deploy, or the newest of a stack, whoever started it." + exitCodes,
+		Long: "Watch a deploy, or the running or newest one of a stack, whoever started it." + exitCodes,
 	}
 	r := newRun(c, cmd).withWatchFlags()
 	cmd.RunE = func(_ *cobra.Command, args []string) error {

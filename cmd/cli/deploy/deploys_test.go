@@ -30,3 +30,25 @@ func TestAuthorFilterMatchesPersonOrNode(t *testing.T) {
 		})
 	}
 }
+
+func TestAStackStandsForItsRunningDeploy(t *testing.T) {
+	entry := func(id string, source string, state project.State) project.Deploy {
+		return project.Deploy{ID: id, Source: source, Verdict: project.Verdict{State: state}}
+	}
+
+	for _, c := range []struct {
+		name    string
+		history []project.Deploy
+		want    string
+	}{
+		{"an edit during a deploy", []project.Deploy{entry("shop.3", project.FromUpdate, project.Running), entry("shop.2", project.FromDocker, project.Running)}, "shop.2"},
+		{"an edit during its rollback", []project.Deploy{entry("shop.3", project.FromUpdate, project.Failed), entry("shop.2", project.FromDocker, project.RollingBack)}, "shop.2"},
+		{"an update after a deploy", []project.Deploy{entry("shop.3", project.FromUpdate, project.Running), entry("shop.2", project.FromDocker, project.Succeeded)}, "shop.3"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if got := runningOrNewest(c.history).ID; got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+		})
+	}
+}
