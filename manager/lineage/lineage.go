@@ -42,7 +42,7 @@ func NoteUpdate(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 		addChange(tx, old, rec, SameVersion(old.Spec, spec))
 		// Closing a site repairs nothing. A new update might find no task to replace, and the failing version would count as good.
 		onlyChangesAccess := sameApartFromAccess(old.Spec, spec) && !ReplacesTasks(old.Spec, spec)
-		if onlyChangesAccess && !Proven(tx, old) || staysPausedForResponses(old, spec) {
+		if onlyChangesAccess && !Proven(tx, old) || staysPausedForResponses(old, spec) || leavesUpdateAlone(tx, old, spec) {
 			continueUpdate(old, rec)
 		}
 		return

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"skein/manager/api"
-	"skein/manager/orchestrator/policy"
 	"skein/manager/store"
 )
 
@@ -51,16 +50,11 @@ func (p *pass) hasPassedEarlier(s *slot) bool {
 	})
 }
 
-// isOnTrial reports whether a slot that an earlier attempt has reached has yet to show that the version works. Where it has failed,
-// that takes the whole monitor time, since the failure may come as late as before.
+// isOnTrial reports whether a slot that an earlier attempt has reached has yet to show that the version works. That takes the whole
+// monitor time, since nothing else in this update watches its task.
 func (p *pass) isOnTrial(s *slot) bool {
 	if s.state.isSetAside() || !slices.ContainsFunc(s.tasks, p.ofEarlierAttempt) || p.isStranded(s) {
 		return false
-	}
-
-	period := min(p.monitor, int64(policy.MaxProofTime))
-	if p.hasFailedBefore(s) {
-		period = p.monitor
 	}
 
 	// The task that such a slot gets in this pass will be on trial, and no serving slot may begin in between.
@@ -70,7 +64,7 @@ func (p *pass) isOnTrial(s *slot) bool {
 			continue
 		}
 
-		if p.hasRunFor(s, t, period) {
+		if p.hasRunFor(s, t, p.monitor) {
 			return false
 		}
 		onTrial = true

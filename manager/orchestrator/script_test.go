@@ -328,6 +328,8 @@ func setSpec(t testing.TB, spec *swarm.ServiceSpec, arg string) {
 		spec.Labels[name] = v
 	case "label":
 		spec.Labels = map[string]string{"l": value}
+	case "route":
+		spec.Labels = map[string]string{route.Label: value}
 	default:
 		if field, ok := strings.CutPrefix(key, "u."); ok {
 			spec.UpdateConfig = setUpdate(t, spec.UpdateConfig, field, value)
