@@ -21,9 +21,10 @@ func (p *pass) decide() policy.Decision {
 		return policy.Decision{} // Most passes are spared the reading of rules and volumes.
 	}
 
+	failed, _ := p.failedSlots()
 	slots := policy.Slots{
 		Outdated: p.sum.dirtySlots, Begun: p.sum.made,
-		Starting: p.sum.busy, Delaying: p.delaying, Coming: p.sum.coming, Failed: p.sum.failed,
+		Starting: p.sum.busy, Delaying: p.delaying, Coming: p.sum.coming, Failed: failed,
 		Proven: p.sum.proven, Watched: p.sum.watched, Passed: p.sum.passed,
 		Serving: p.sum.serving, ServingOld: p.sum.servingOld, ServingNew: p.sum.servingNew,
 		NeedRoom: p.sum.needsRoom, Stranded: p.sum.stranded,

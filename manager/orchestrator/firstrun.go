@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/orchestrator/policy"
 	"skein/manager/store"
 )
 
@@ -18,6 +19,28 @@ func hasRun(t *store.Task) bool { return t.Started != 0 || t.State == api.TaskCo
 func (p *pass) showsRun(t *store.Task) bool {
 	followsRun := t.Restarts.GetUp() != 0 && !t.Restarts.GetFailed() // A failure sets Up too.
 	return (hasRun(t) || followsRun) && p.clean(t)
+}
+
+// failedToStart returns one of the tasks that has failed before it ran; "" if none has.
+func (p *pass) failedToStart(tasks []*store.Task) string {
+	for _, t := range tasks {
+		if _, failed := p.outcome(t, p.monitor); failed && !hasRun(t) {
+			return t.ID
+		}
+	}
+	return ""
+}
+
+// failedSlots counts the slots in which this update has failed. Added slots count only while the update waits for nothing but a first
+// run, which it would otherwise do for ever.
+func (p *pass) failedSlots() (failed, judged int) {
+	judged = p.sum.made + p.sum.dirtySlots
+
+	awaitsOnlyFirstRun := p.phase == policy.Updating && p.sum.hasRun+p.sum.failed+p.sum.dirtySlots+p.sum.coming == 0
+	if awaitsOnlyFirstRun {
+		return p.sum.failedToStart, judged + p.sum.failedToStart
+	}
+	return p.sum.failed, judged
 }
 
 // wantsTask reports whether a task of the current version can be expected in a slot, once it has a node and its turn.

@@ -9,6 +9,7 @@ func TestUpdateCompletesOnlyAfterItsVersionHasRun(t *testing.T) {
 		pinned       = "global constraint=node.id==a"
 		editThenDown = "service web image=v2; service web route=a.test; node a down; wait;"
 		downThenEdit = "service web image=v2; node a down; service web route=a.test; wait;"
+		addedSlot    = "service web image=v2 arch=arm64 constraint=node.id!=b; wait; node c arch=arm64;"
 		backAndBad   = "crashes v2; node a ready; wait"
 	)
 	playStories(t, []story{
@@ -27,6 +28,9 @@ func TestUpdateCompletesOnlyAfterItsVersionHasRun(t *testing.T) {
 
 		{"it has run, and left no history", pinned,
 			"history 0; service web image=v2 u.order=stop-first; advance 3s agents; status web.a shutdown; service web route=a.test; node a pause", "completed"},
+		{"it cannot start in the only slot, which is added", pinned, addedSlot + "status web.c rejected; wait", "v2 paused"},
+		{"that failure is tolerated", pinned + " u.ratio=1", addedSlot + "status web.c rejected", "v1 completed"},
+		{"it starts there", pinned, addedSlot + "wait", "v2 completed"},
 		{"no replica is wanted", onData, editThenDown + "service web replicas=0", "completed"},
 		{"parked", pinned, editThenDown + "service web constraint=node.id==none; wait", ""},
 		{"failures are ignored", onData + " u.action=continue", editThenDown, "completed"},

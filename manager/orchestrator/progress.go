@@ -37,6 +37,7 @@ func (p *pass) shareOf(s *slot) share {
 	tried := p.attemptOf(s, fresh)
 	sh.results = tried.results
 	sh.progress = p.progressOf(s, tried)
+	sh.failedToStart = p.failedToStart(fresh)
 
 	isDecided := sh.passed || sh.failed != ""
 	sh.onTrial = !sh.dirty && !isDecided && p.isOnTrial(s)

@@ -45,6 +45,8 @@ type share struct {
 
 	wanting bool // see wantsTask
 	hasRun  bool // a task of the current version has run there
+	// failedToStart is a task of this update that has failed before it ran, also in a slot that the update does not judge.
+	failedToStart string
 
 	onTrial       bool // see isOnTrial
 	passedEarlier bool // see hasPassedEarlier
@@ -77,7 +79,7 @@ type sums struct {
 	inFlight, watched, passed, stranded                     int
 	servingNew, proven, needsRoom                           int
 	broken, onTrial, passedEarlier, absent, present         int
-	wanting, hasRun                                         int
+	wanting, hasRun, failedToStart                          int
 
 	failedTask string // one that failed
 }
@@ -106,6 +108,8 @@ func (m *summary) set(at place, n share) {
 	}
 	if n.failed != "" {
 		m.failedTask = n.failed
+	} else if n.failedToStart != "" && m.failed == 0 {
+		m.failedTask = n.failedToStart
 	}
 	if n.up != old.up {
 		delete(m.recent, at)
@@ -131,6 +135,7 @@ func (m *summary) count(s *share, by int) {
 		{s.servingNew, &m.servingNew}, {s.proven, &m.proven}, {s.needsRoom, &m.needsRoom},
 		{s.dirty && s.turn == turnOfBroken, &m.broken}, {s.onTrial, &m.onTrial}, {s.absent, &m.absent}, {s.present, &m.present},
 		{s.passedEarlier, &m.passedEarlier}, {s.wanting, &m.wanting}, {s.hasRun, &m.hasRun},
+		{s.failedToStart != "", &m.failedToStart},
 	} {
 		if c.on {
 			*c.n += by

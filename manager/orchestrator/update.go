@@ -178,8 +178,8 @@ func (p *pass) countDelays(delay time.Duration) (next int64) {
 }
 
 func (p *pass) tooManyFailures(cfg *swarm.UpdateConfig) bool {
-	return cfg.FailureAction != swarm.UpdateFailureActionContinue && p.sum.failed > 0 &&
-		float32(p.sum.failed)/float32(p.sum.made+p.sum.dirtySlots) > cfg.MaxFailureRatio
+	failed, judged := p.failedSlots()
+	return cfg.FailureAction != swarm.UpdateFailureActionContinue && failed > 0 && float32(failed)/float32(judged) > cfg.MaxFailureRatio
 }
 
 const (
