@@ -64,7 +64,8 @@ type process struct {
 
 	// Only the histories of shapes set these.
 	release   release
-	doomed    bool // it fails within its monitor time
+	revision  uint64 // of its service; 0 if its task was gone when it started
+	doomed    bool   // it fails within its monitor time
 	completed bool
 }
 
@@ -165,6 +166,9 @@ func (c appController) Prepare(ctx context.Context) error {
 		// A node that is cut off may start a task whose order to stop was given before it ever served.
 		t, exists := tx.TaskRef(p.taskID)
 		p.unwanted = !exists || t.Desired() > api.TaskRunning
+		if exists && c.w.rollouts.shaped != nil {
+			p.revision = t.Revision()
+		}
 		c.containers[p.taskID] = p.container
 		c.w.rollouts.processes = append(c.w.rollouts.processes, p)
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/store"
 )
 
 const failedJobShows = "Docker's client is told of a failed job, and of no other"
@@ -36,8 +37,12 @@ func (h *shaped) judgeJob() {
 	givesUp := policy != nil && policy.Condition == swarm.RestartPolicyConditionNone
 	v := releaseOf(&shown.Spec)
 
+	// Each revision is a run of its own. The last one may still wait for its nodes, although the same version has crashed before.
+	var run uint64
+	h.inspect(func(tx store.ReadTx) { run = stackService(tx, web).Revision })
+
 	h.locked(func() {
-		hasCrashed := slices.ContainsFunc(h.processes, func(p *process) bool { return v.isRunBy(p) && p.crashed })
+		hasCrashed := slices.ContainsFunc(h.processes, func(p *process) bool { return v.isRunBy(p) && p.revision == run && p.crashed })
 		if isPaused && !givesUp || !isPaused && givesUp && hasCrashed {
 			h.violate(failedJobShows, "%v has the restart policy %s, and the update status %s", v, encode(policy), encode(shown.UpdateStatus))
 		}
