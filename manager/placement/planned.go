@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -26,7 +28,12 @@ func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 		return
 	}
 	planned := plannedNodes(view, g.Service)
-	var destinations []string // of slots that change their node
+
+	// A rollback may find the plan of the deploy that it undoes. A slot that has followed that plan is not where it began.
+	svc := view.Service(g.Service)
+	rollsBack := svc != nil && swarm.UpdateState(svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted
+
+	var destinations []string // of slots that change their node, or have
 	for _, c := range choices {
 		one := g.Group
 		one.Node = planned[c.task.Slot]
@@ -40,7 +47,7 @@ func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 			continue
 		}
 		c.node = one.Node
-		if c.old != nil && c.old.NodeID != c.node {
+		if c.old != nil && (c.old.NodeID != c.node || rollsBack) {
 			destinations = append(destinations, c.node)
 		}
 	}
