@@ -39,6 +39,7 @@ type fakeSupervisor struct {
 	started func(id string) // called within Start once the process runs, before Start answers
 	ignore  bool            // processes ignore SIGTERM
 	calls   []string
+	signals []int // all that were sent
 }
 
 func newFakeSupervisor() *fakeSupervisor {
@@ -125,6 +126,7 @@ func (s *fakeSupervisor) Signal(_ context.Context, id string, sig int) error {
 	if err := s.call("signal", id); err != nil {
 		return err
 	}
+	s.signals = append(s.signals, sig)
 	switch st := s.states[id]; {
 	case st.Status == runtime.Stopped || st.Status == runtime.Created:
 		return cerrdefs.ErrFailedPrecondition

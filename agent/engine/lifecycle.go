@@ -215,6 +215,7 @@ func (e *Engine) markStarted(ctx context.Context, c *containers.Entry, pid int, 
 	early, err := c.BeginRun(func(r *record.Container) {
 		r.State.Status, r.State.Pid, r.State.StartedAt = container.StateRunning, pid, begun
 		r.State.FinishedAt, r.State.ExitCode, r.State.OOMKilled, r.State.Error = time.Time{}, 0, false, ""
+		r.State.StopSignaledAt = time.Time{}
 	})
 	if err != nil {
 		return err
@@ -231,8 +232,25 @@ func (e *Engine) markStarted(ctx context.Context, c *containers.Entry, pid int, 
 	return nil
 }
 
+// stopRequest says how to stop a container.
+type stopRequest struct {
+	dockerapi.StopOptions
+	// signalsOnce makes all such requests for a run share one signal and one grace period, also those of a later daemon.
+	signalsOnce bool
+}
+
 // ContainerStop sends the stop signal, waits, and kills.
 func (e *Engine) ContainerStop(ctx context.Context, ref string, o dockerapi.StopOptions) error {
+	return e.stopContainer(ctx, ref, stopRequest{StopOptions: o})
+}
+
+// StopTask is ContainerStop for the node's own stop of a task. If an earlier call has sent the signal, it only waits for the rest of
+// the grace period: many workers take a second signal as the order to drop their job.
+func (e *Engine) StopTask(ctx context.Context, containerID string) error {
+	return e.stopContainer(ctx, containerID, stopRequest{signalsOnce: true})
+}
+
+func (e *Engine) stopContainer(ctx context.Context, ref string, o stopRequest) error {
 	c, err := e.containers.Acquire(ref)
 	if err != nil {
 		return err
@@ -267,7 +285,7 @@ func (e *Engine) untilShutdown(ctx context.Context) (context.Context, context.Ca
 }
 
 // stop ends the container's process. The caller holds c.Op.
-func (e *Engine) stop(ctx context.Context, c *containers.Entry, o dockerapi.StopOptions) error {
+func (e *Engine) stop(ctx context.Context, c *containers.Entry, o stopRequest) error {
 	r := c.Record()
 	n, err := spec.ParseSignal(cmp.Or(o.Signal, r.Config.StopSignal))
 	if err != nil {
@@ -289,10 +307,12 @@ func (e *Engine) stop(ctx context.Context, c *containers.Entry, o dockerapi.Stop
 		}
 	}
 	if timeout != 0 {
-		if err := e.signal(ctx, c, n); err != nil {
+		if err := e.sendStopSignal(ctx, c, n, o.signalsOnce); err != nil {
 			return err
 		}
-		e.Bus.EmitContainer(r, events.ActionKill, map[string]string{"signal": strconv.Itoa(int(n))})
+		if o.signalsOnce {
+			timeout = c.Record().State.GraceLeft(timeout, time.Now())
+		}
 		if c.AwaitEnd(ctx, timeout) {
 			return e.clean(ctx, c)
 		}
@@ -307,6 +327,26 @@ func (e *Engine) stop(ctx context.Context, c *containers.Entry, o dockerapi.Stop
 		return fmt.Errorf("cannot stop container %s: its process %d did not end within %v of SIGKILL: it is stuck in the kernel", r.Name, r.State.Pid, killWait)
 	}
 	return e.clean(ctx, c)
+}
+
+// sendStopSignal sends n. With once it records that, and sends nothing if it is recorded already.
+func (e *Engine) sendStopSignal(ctx context.Context, c *containers.Entry, n syscall.Signal, once bool) error {
+	r := c.Record()
+	if once && !r.State.StopSignaledAt.IsZero() {
+		return nil
+	}
+
+	if err := e.signal(ctx, c, n); err != nil {
+		return err
+	}
+	sent := time.Now() // Its monotonic reading lasts as long as this daemon.
+	e.Bus.EmitContainer(r, events.ActionKill, map[string]string{"signal": strconv.Itoa(int(n))})
+
+	// The record follows the signal. A crash in between then costs a second signal, and not a kill without any.
+	if once {
+		e.updateAnyway(c, func(r *record.Container) { r.State.StopSignaledAt = sent })
+	}
+	return nil
 }
 
 // thaw lets a paused container's processes run, so that signals reach them.
@@ -348,7 +388,7 @@ func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.S
 			return errTaskEnded(r)
 		}
 		e.markStopped(c)
-		return e.stop(ctx, c, o)
+		return e.stop(ctx, c, stopRequest{StopOptions: o})
 	}
 	if before := c.Record().State; before.Active() {
 		// Without a disk that takes writes it could not start again, so it is left running.
@@ -357,7 +397,7 @@ func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.S
 		if err := c.Commit(stopped, undo); err != nil {
 			return err
 		}
-		if err := e.stop(ctx, c, o); err != nil {
+		if err := e.stop(ctx, c, stopRequest{StopOptions: o}); err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) err
 			return errkind.Conflict("cannot remove container %q: container is %s: stop the container before removing or force remove", "/"+r.Name, r.State.Status)
 		}
 		e.markStopped(c)
-		if err := e.stop(ctx, c, dockerapi.StopOptions{Timeout: new(0)}); err != nil {
+		if err := e.stop(ctx, c, stopRequest{StopOptions: dockerapi.StopOptions{Timeout: new(0)}}); err != nil {
 			return err
 		}
 	}

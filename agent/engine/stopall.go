@@ -45,6 +45,7 @@ func end(ctx context.Context, sup runtime.Supervisor, s runtime.State, dir strin
 		return nil
 	}
 	sig, wait := unix.SIGTERM, defaultStopTimeout
+	isSignaled := false
 	if r, _, err := record.Read(dir); err == nil {
 		if n, err := spec.ParseSignal(r.Config.StopSignal); err == nil && n != 0 {
 			sig = n
@@ -52,6 +53,8 @@ func end(ctx context.Context, sup runtime.Supervisor, s runtime.State, dir strin
 		if r.Config.StopTimeout != nil {
 			wait = time.Duration(*r.Config.StopTimeout) * time.Second
 		}
+		isSignaled = !r.State.StopSignaledAt.IsZero()
+		wait = r.State.GraceLeft(wait, time.Now())
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait+killWait)
 	defer cancel()
@@ -59,8 +62,10 @@ func end(ctx context.Context, sup runtime.Supervisor, s runtime.State, dir strin
 	if err != nil {
 		return err
 	}
-	if err := sup.Signal(ctx, s.ID, int(sig)); err != nil {
-		return forgiveEnd(err)
+	if !isSignaled {
+		if err := sup.Signal(ctx, s.ID, int(sig)); err != nil {
+			return forgiveEnd(err)
+		}
 	}
 	if s.Status == runtime.Paused {
 		if err := sup.Resume(ctx, s.ID); err != nil {

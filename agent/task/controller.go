@@ -69,7 +69,7 @@ type Controller interface {
 	// Unless all is set, a connection on which one short request follows the other is not waited for: it would never end. And an open request
 	// of a route gets that route's timeout, if it is longer than a limit above 0. A limit below 0 waits that long, but only for requests that are already open.
 	Quiet(ctx context.Context, limit time.Duration, all bool) error
-	// Shutdown ends the container: stop signal, grace, kill.
+	// Shutdown ends the container: stop signal, grace, kill. A further call sends no second signal, and grants only the rest of the grace period.
 	Shutdown(ctx context.Context) error
 	// Remove deletes container, namespace, legs.
 	Remove(ctx context.Context) error
@@ -83,6 +83,8 @@ type State struct {
 	Running bool
 	Ended   bool
 	Exit    Exit
+	// StopSignaledAt is when Shutdown sent the stop signal. It is zero before.
+	StopSignaledAt time.Time
 }
 
 // Exit is how the container's process ended.

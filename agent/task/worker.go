@@ -100,6 +100,8 @@ func (w *worker) accept(ctx context.Context) stage {
 		return w.fail(err)
 	case found.Ended:
 		return w.ended(found.Exit)
+	case found.Running && !found.StopSignaledAt.IsZero():
+		return w.resumeStop(ctx, found.StopSignaledAt)
 	case found.Running && w.state() >= api.TaskRunning:
 		w.report(api.TaskRunning, "started", nil)
 		return (*worker).observe
@@ -275,17 +277,23 @@ func (w *worker) sick(cause Exit) stage {
 			}
 			cancel()
 		}
-		if !w.retry(ctx, "stop unhealthy container", w.ctl.Shutdown) {
-			return nil
-		}
-		exit := Exit{Code: 1}
-		if st, err := w.ctl.State(ctx); err == nil && st.Ended && st.Exit.Code != 0 {
-			exit = st.Exit
-		}
-		exit.Err, exit.Sick = cause.Err, cause.Sick
-		exit.Cause = "" // the stop above was for the app's own failure
-		return w.ended(exit)
+		return w.stopSick(ctx, cause)
 	}
+}
+
+// stopSick ends a container that was given up, and fails its task whatever the exit code is.
+func (w *worker) stopSick(ctx context.Context, cause Exit) stage {
+	if !w.retry(ctx, "stop unhealthy container", w.ctl.Shutdown) {
+		return nil
+	}
+
+	exit := Exit{Code: 1}
+	if st, err := w.ctl.State(ctx); err == nil && st.Ended && st.Exit.Code != 0 {
+		exit = st.Exit
+	}
+	exit.Err, exit.Sick = cause.Err, cause.Sick
+	exit.Cause = "" // the stop above was for the app's own failure
+	return w.ended(exit)
 }
 
 // stop ends the container, whatever was done of it.

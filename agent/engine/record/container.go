@@ -61,6 +61,8 @@ type State struct {
 	EndedBy reason.Cause `json:",omitempty"`
 	// OOMBelowLimit is that of runtime.Exit. It counts only with OOMKilled.
 	OOMBelowLimit bool `json:",omitempty"`
+	// StopSignaledAt is when the node sent the stop signal to the last run of a task. A client's "stop" or "kill" does not set it.
+	StopSignaledAt time.Time `json:",omitzero"`
 	// LayerFreed spares the clean-up a second look at a writable layer that it has emptied since the last run.
 	LayerFreed bool `json:"-"`
 	// OutputLost is that of runtime.Exit, for the last run. It is not stored: the client's connection ends with the daemon.
@@ -96,6 +98,16 @@ func (s State) PausedByDaemon() bool { return s.Status == container.StatePaused 
 
 // PausedByUser reports whether the container is paused until somebody unpauses it.
 func (s State) PausedByUser() bool { return s.Status == container.StatePaused && !s.Held }
+
+// GraceLeft returns how much of a grace period the run has left. It is never more than the whole, also if the clock was set back.
+// A period below 0 has no end.
+func (s State) GraceLeft(period time.Duration, now time.Time) time.Duration {
+	if s.StopSignaledAt.IsZero() || period < 0 {
+		return period
+	}
+	elapsed := max(0, now.Sub(s.StopSignaledAt))
+	return max(0, period-elapsed)
+}
 
 // Bindings are the ports that a container publishes.
 func (r Container) Bindings() network.PortMap {

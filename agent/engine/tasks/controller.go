@@ -53,7 +53,7 @@ func (t *controller) State(context.Context) (task.State, error) {
 		return task.State{}, nil
 	}
 	r, _, _ := c.Watch()
-	s := task.State{Created: true, Running: r.State.Active()}
+	s := task.State{Created: true, Running: r.State.Active(), StopSignaledAt: r.State.StopSignaledAt}
 	if r.State.Status == container.StateExited {
 		s.Ended, s.Exit = true, t.exitOf(r)
 		t.dropFiles()
@@ -248,7 +248,7 @@ func (t *controller) Shutdown(ctx context.Context) error {
 		return nil
 	}
 	r, _, _ := c.Watch()
-	err := t.Engine.ContainerStop(ctx, r.ID, dockerapi.StopOptions{})
+	err := t.Engine.StopTask(ctx, r.ID)
 	if errors.Is(err, dockerapi.ErrNotModified) {
 		return nil
 	}

@@ -43,9 +43,10 @@ type Engine interface {
 	HostPortsFree(ports []overlay.HostPort) error
 	// AwaitAttach returns when a client waits for the container's start.
 	AwaitAttach(ctx context.Context, id string) error
+	// StopTask ends a task's container. However often it is called, that gets one stop signal and one grace period.
+	StopTask(ctx context.Context, id string) error
 	ContainerStart(ctx context.Context, id string) error
 	ContainerKill(ctx context.Context, id, signal string) error
-	ContainerStop(ctx context.Context, id string, o dockerapi.StopOptions) error
 	ContainerRemove(ctx context.Context, id string, force, volumes bool) error
 	ContainerLogs(ctx context.Context, id string, o dockerapi.LogOptions, emit func(dockerapi.LogLine) error) error
 }

@@ -54,6 +54,8 @@ type Container struct {
 	exit    task.Exit
 	gone    chan struct{} // closed at the end of the process
 	pid     int
+
+	stopSignaledAt time.Time
 }
 
 // NewExecutor returns an empty node.
@@ -224,7 +226,7 @@ func (c *controller) State(context.Context) (task.State, error) {
 		return task.State{}, nil
 	}
 	c.info = task.Info{ContainerID: "c-" + c.id, Pid: x.pid}
-	return task.State{Created: true, Running: x.running, Ended: x.ended, Exit: x.exit}, nil
+	return task.State{Created: true, Running: x.running, Ended: x.ended, Exit: x.exit, StopSignaledAt: x.stopSignaledAt}, nil
 }
 
 func (c *controller) Prepare(ctx context.Context) error {
@@ -330,8 +332,16 @@ func (c *controller) Quiet(ctx context.Context, limit time.Duration, _ bool) err
 func (c *controller) Shutdown(ctx context.Context) error {
 	c.e.mu.Lock()
 	c.e.noteLocked("stop", c.id)
+	left := c.script.ShutdownTime
+	if x := c.e.containers[c.id]; x != nil && x.running {
+		if x.stopSignaledAt.IsZero() {
+			x.stopSignaledAt = time.Now()
+		}
+		left = max(0, left-time.Since(x.stopSignaledAt))
+	}
 	c.e.mu.Unlock()
-	if err := backoff.Sleep(ctx, c.script.ShutdownTime); err != nil {
+
+	if err := backoff.Sleep(ctx, left); err != nil {
 		return err
 	}
 	if len(c.script.ShutdownErrs) > 0 {
