@@ -103,7 +103,7 @@ func TestMissingAssetIsAskedOfTheOtherVersion(t *testing.T) {
 			req, err := http.NewRequest(tc.method, "http://a.test"+cmp.Or(tc.path, "/app.js"), strings.NewReader(tc.body))
 			r.must(err)
 			req.Header.Set("User-Agent", tc.agent)
-			req.AddCookie(&http.Cookie{Name: cookiePrefix + "web", Value: newBackend(backendKey{task: "first"}, nil).cookie})
+			req.AddCookie(&http.Cookie{Name: cookiePrefix + "web", Value: newBackend(backendKey{task: "first"}, nil, &task{}).cookie})
 			resp, err := r.client.Do(req)
 			r.must(err)
 			defer resp.Body.Close()

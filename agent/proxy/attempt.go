@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"skein/agent/proxy/lasting"
 	"skein/agent/proxy/queue"
 )
 
@@ -16,9 +17,10 @@ type attempt struct {
 	task  *backend
 	began time.Time
 
-	isOpen   bool           // it counts in task.open
-	placed   *placedCall    // nil: the route has no max-concurrency
-	response *http.Response // nil until its header has been counted
+	isOpen   bool            // it counts in task.open
+	placed   *placedCall     // nil: the route has no max-concurrency
+	stream   *lasting.Stream // nil: it does not count in task.streams
+	response *http.Response  // nil until its header has been counted
 
 	body       taskBody
 	isOpenBody bool // it counts in traffic.openBodies
@@ -50,6 +52,9 @@ func (x *exchange) beginAttempt(b *backend) *attempt {
 	x.movesTo = nil
 
 	b.open.Add(1)
+	if x.wantsStream {
+		x.attempt.stream = b.streams.Begin()
+	}
 	if !x.isTest() {
 		b.record.useTry()
 	}
@@ -87,6 +92,9 @@ func (a *attempt) countHeader(response *http.Response) {
 func (a *attempt) countFailure(err error, wasHeld bool) {
 	x := a.x
 	x.judgeTask(a.began, err)
+	if errors.Is(err, errConnect) {
+		a.stream.Withdraw() // A task that takes no connections is avoided already, and may only be starting.
+	}
 
 	mayConnectLater := wasHeld || a.task.starting(startGrace) || errors.Is(err, errSlow)
 	switch refusal := x.refusal(err); {
@@ -113,6 +121,7 @@ func (a *attempt) end() {
 		a.placed.end()
 	}
 	a.vacate()
+	a.stream.End()
 	a.x.atTask += time.Since(a.began)
 
 	traffic := a.x.to.service.traffic

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/agent/proxy/lasting"
 )
 
 // States of an endpoint in the mesh table.
@@ -62,16 +64,16 @@ type backend struct {
 
 	wasPublic atomic.Bool // it has been in rotation for clients, so they may have its pages
 
-	// A task's node cannot tell a slow request from a WebSocket, and waits for both. So the proxy ends the streams.
-	streams    context.Context
-	endStreams func()
-	draining   bool // their end is scheduled; only for the goroutine that builds tables
+	// All backends of a task share these.
+	streams *lasting.Tally
+	drain   *lasting.Drain
 }
 
-func newBackend(key backendKey, node *peer) *backend {
+func newBackend(key backendKey, node *peer, of *task) *backend {
 	sum := sha256.Sum256([]byte(key.task))
 	b := &backend{backendKey: key, node: node, host: key.addr.String(), cookie: hex.EncodeToString(sum[:8]), since: time.Now()}
-	b.streams, b.endStreams = context.WithCancel(context.Background())
+	b.streams = &of.streams
+	b.drain = &of.drain
 	b.http1 = &direct{dial: b.dial, timeout: key.timeout}
 	return b
 }

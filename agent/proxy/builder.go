@@ -5,9 +5,9 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"time"
 
 	"skein/agent"
+	"skein/agent/proxy/lasting"
 	"skein/manager/api"
 )
 
@@ -35,6 +35,9 @@ type task struct {
 	backends []*backend        // routes with the same port and timeout share one
 	counted  *api.TaskEndpoint // what the census has of it
 	drains   bool
+
+	streams lasting.Tally
+	drain   lasting.Drain
 }
 
 // departure is a backend that has left rotation, with the state of its task.
@@ -166,7 +169,9 @@ func (u *builder) place(set *taskSet, s *service) (departures []departure) {
 			s.lastDrainingPage.setNow()
 		}
 		if t.drains {
-			t.endStreamsAfter(s.StreamGrace)
+			t.drain.Begin(s.StreamGrace)
+		} else if state == stateReady {
+			t.drain.Cancel()
 		}
 		for i, to := range s.targets {
 			if state == stateReady && len(keys) > 0 {
@@ -208,8 +213,8 @@ func (u *builder) backendsFor(t *task, keys []backendKey) (backends []*backend) 
 		}
 		b := withKey(t.backends, key)
 		if t.endpoint.State == stateReady {
-			if b == nil || b.draining { // a task that returns to rotation must not inherit the end of its streams
-				b = newBackend(key, u.peer(t.endpoint.NodeIndex))
+			if b == nil {
+				b = newBackend(key, u.peer(t.endpoint.NodeIndex), t)
 				b.places = placesAt(key, slices.Concat(t.backends, backends))
 			}
 			b.retired.Store(false)
@@ -258,15 +263,5 @@ func (set *taskSet) setDrains(t *task, drains bool) {
 	t.drains = drains
 	if t.drains {
 		set.draining++
-	}
-}
-
-// endStreamsAfter schedules the end of a draining task's streams, once. Without a grace they last as long as the task.
-func (t *task) endStreamsAfter(grace time.Duration) {
-	for _, b := range t.backends {
-		if grace > 0 && !b.draining {
-			b.draining = true
-			time.AfterFunc(grace, b.endStreams)
-		}
 	}
 }

@@ -48,7 +48,7 @@ func (b *built) describe() string {
 			for _, list := range [][]*backend{ready.rest.backends, ready.rest.near, ready.canary.backends, ready.canary.near} {
 				line += " |"
 				for _, one := range list {
-					line += fmt.Sprintln("", one.task, one.host, one.revision, one.timeout, one.retired.Load(), one.draining)
+					line += fmt.Sprintln("", one.task, one.host, one.revision, one.timeout, one.retired.Load(), one.drain.HasBegun())
 				}
 			}
 			lines = append(lines, line)

@@ -220,7 +220,7 @@ func TestStickyClientLeavesAnEjectedTask(t *testing.T) {
 	r.task("web", "second", 1, nil)
 	amongOthers := func(path string) string {
 		r.client.Jar = nil
-		r.ask("http://shop.test/", nil, "Cookie", cookiePrefix+"web="+newBackend(backendKey{task: "second"}, nil).cookie)
+		r.ask("http://shop.test/", nil, "Cookie", cookiePrefix+"web="+newBackend(backendKey{task: "second"}, nil, &task{}).cookie)
 		r.client.Jar = session
 		return r.ask("http://shop.test"+path, nil)
 	}

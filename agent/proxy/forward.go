@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"skein/agent/proxy/lasting"
 	"skein/agent/proxy/queue"
 	"skein/agent/proxy/spool"
 	"skein/manager/api/checkup"
@@ -72,7 +73,11 @@ type exchange struct {
 	answer   *http.Response // of backend
 	err      error          // why there is none
 	cancel   func()         // ends the request to the task
-	unstream func() bool    // nil: the answer is no stream
+
+	wantsStream bool              // the request asks for a WebSocket or an event stream
+	lasting     *lasting.Response // nil: no drain ends the response
+	isEndless   bool              // the response is a WebSocket, an event stream or of gRPC
+	wasCut      bool              // a drain has ended the response early
 
 	grpcStream  *grpcStream   // nil: the response is none
 	missedAsset bool          // the client's task lacked it, and another version was asked; such a request sets no cookie
@@ -179,6 +184,8 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 
+	x.wantsStream = asksForStream(out) && !x.isTest()
+
 	var tried []*backend
 	var err error
 	wait := hold{x: x}
@@ -216,6 +223,11 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			continue
 		}
 		wait.end()
+
+		if x.wantsStream && b.cookie != session.task {
+			b = to.fewestStreams(b, choice{tried: tried, trial: x.proxy.trialOf(to.service)}, anyTask)
+		}
+
 		var place *queue.Place
 		if to.MaxConcurrency > 0 {
 			ticket := x.newTicket(b, session, tried)
@@ -252,9 +264,13 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 
 // deliver prepares the task's response for the client.
 func (x *exchange) deliver() *http.Response {
+	hasArrivedWhole := false
 	if body, ok := x.answer.Body.(*directBody); ok && x.answer.ContentLength <= int64(body.conn.r.Buffered()) {
 		x.reverse.FlushInterval = 0 // all of it is here, and a timer is costly; one of unknown length is flushed in any case
+		hasArrivedWhole = x.answer.ContentLength >= 0
 	}
+
+	x.isEndless = x.grpc || x.isStream()
 	if x.attempt != nil {
 		x.attempt.followBody(x.answer)
 	}
@@ -263,13 +279,8 @@ func (x *exchange) deliver() *http.Response {
 	if x.to.Compress {
 		compress(x.in, x.answer)
 	}
-	if x.endless() {
-		end := x.cancel
-		if x.awaitsGRPCStatus() {
-			end = x.followGRPCStream()
-		}
-		x.unstream = context.AfterFunc(x.backend.streams, end)
-	}
+
+	x.lasting = x.followForDrain(hasArrivedWhole)
 	return x.answer
 }
 
@@ -313,12 +324,6 @@ func (x *exchange) fitAnswer() {
 		accepts := a.StatusCode < http.StatusMultipleChoices && !x.grpc // there the status ends the call
 		a.Body = &answerBody{ReadCloser: a.Body, upload: x.body, accepts: accepts}
 	}
-}
-
-// endless reports whether the answer is of a kind whose clients connect again when it ends.
-func (x *exchange) endless() bool {
-	a := x.answer
-	return a.StatusCode == http.StatusSwitchingProtocols || x.grpc || x.in.Method == http.MethodGet && strings.HasPrefix(a.Header.Get("Content-Type"), "text/event-stream")
 }
 
 // repeatable reports whether the task saw nothing of the request, or the request changes nothing.
@@ -373,6 +378,7 @@ func (x *exchange) finish() {
 	if x.attempt != nil && x.attempt.isOpen && x.backend.retired.Load() {
 		x.to.service.lastDrainingPage.setNow()
 	}
+	x.wasCut = x.hasEndedByDrain()
 	x.endAttempt()
 	if x.body != nil {
 		x.body.detach()
@@ -380,9 +386,7 @@ func (x *exchange) finish() {
 	if x.buffered != nil {
 		x.buffered.Close()
 	}
-	if x.unstream != nil {
-		x.unstream()
-	}
+	x.lasting.Forget()
 	if x.backend != nil {
 		x.backend.release()
 	}

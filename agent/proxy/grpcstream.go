@@ -32,11 +32,6 @@ func (x *exchange) followGRPCStream() (end func()) {
 	stream := &grpcStream{ReadCloser: x.answer.Body, task: x.backend, upload: x.body, cancel: x.cancel}
 	x.grpcStream = stream
 	x.answer.Body = stream
-
-	// A header that comes after the end of the streams may be that of a slow unary call, whose result is right behind it.
-	if x.backend.streams.Err() != nil {
-		return func() { time.AfterFunc(messageGrace, stream.drain) }
-	}
 	return stream.drain
 }
 

@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -53,7 +54,7 @@ func (r *rig) drainGRPCTask() *backend {
 
 func TestDrainEndsGRPCStreamWithUnavailable(t *testing.T) {
 	const drained = "Unavailable desc = " + drainMessage
-	endStreams := func(r *rig, _ *grpc.Server) { r.drainGRPCTask().endStreams() }
+	endStreams := func(r *rig, _ *grpc.Server) { r.drainGRPCTask().drain.Begin(time.Nanosecond) }
 	stopTask := func(r *rig, server *grpc.Server) {
 		r.drainGRPCTask()
 		server.Stop()
@@ -111,7 +112,7 @@ func TestSlowGRPCCallOutlastsTheStreams(t *testing.T) {
 		return stream.SendMsg(&request)
 	})
 
-	r.drainGRPCTask().endStreams()
+	r.drainGRPCTask().drain.Begin(time.Nanosecond)
 	r.must(stream.SendMsg(wrapperspb.String("result")))
 	r.must(stream.CloseSend())
 

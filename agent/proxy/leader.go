@@ -173,5 +173,6 @@ func (p *Proxy) send(ctx context.Context, leader api.RoutesClient, nodeID string
 		return err
 	}
 	p.advice.Store(&advice{ProxyAdvice: answer, at: time.Now(), knowsCutOff: r.CutOff})
+	p.hurryDrainsOf(answer.AwaitedDrains)
 	return nil
 }

@@ -28,7 +28,7 @@ func (x *exchange) keepRecent(began time.Time) {
 		Client:   x.client.addr,
 		BrokeOff: x.brokeOff,
 		IsShed:   errors.Is(x.err, errOverloaded),
-		IsStream: x.unstream != nil && !x.grpc, // most calls of gRPC are short
+		IsStream: x.isEndless && !x.grpc, // most calls of gRPC are short
 		IsLogged: x.to.Log,
 	}
 	if x.backend != nil {

@@ -99,6 +99,12 @@ func (t *ticket) choose() (room *queue.Task, mayWait bool) {
 	if t.chosen == nil {
 		return nil, false
 	}
+
+	// The counts may have changed while the request has waited.
+	if t.x.wantsStream && !t.isSticky && t.roomAt(t.chosen) != nil {
+		hasRoom := func(b *backend) bool { return t.roomAt(b) != nil }
+		t.chosen = t.to.fewestStreams(t.chosen, t.currentRules(), hasRoom)
+	}
 	return t.roomAt(t.chosen), true
 }
 
@@ -127,10 +133,15 @@ func (t *ticket) roomAt(b *backend) *queue.Task {
 	return nil
 }
 
-// bestTask returns a task with room, else one that is worth waiting for, else nil.
-func (t *ticket) bestTask() *backend {
+func (t *ticket) currentRules() choice {
 	rules := t.rules
 	rules.trial = t.x.proxy.trialOf(t.to.service)
+	return rules
+}
+
+// bestTask returns a task with room, else one that is worth waiting for, else nil.
+func (t *ticket) bestTask() *backend {
+	rules := t.currentRules()
 
 	if own, _ := t.to.rotation.Load().withCookie(t.drawn.cookie); own != nil {
 		if t.isSticky && !t.hangs(own, rules.trial) {

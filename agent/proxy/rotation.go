@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // rotation is the ready tasks of a route at one moment. Its lists do not change, so requests read them without a lock. They are sorted
@@ -12,7 +13,8 @@ import (
 type rotation struct {
 	rest, canary pool // canary: those that the service's split names
 
-	draining []*backend // out of rotation, and only asked for assets
+	draining  []*backend  // out of rotation, and only asked for assets
+	isHurried atomic.Bool // they know that a request waits for their successors
 }
 
 // membership says whether a task is in a rotation from now on.

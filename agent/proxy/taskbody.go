@@ -29,15 +29,16 @@ func isStreamedPage(method string, response *http.Response) bool {
 // followBody is for the response that goes to the client.
 func (a *attempt) followBody(response *http.Response) {
 	x := a.x
-	if x.endless() {
-		a.vacate() // a stream is mostly idle, and says nothing of how busy its task is
-		return
+	a.countStream()
+
+	if !x.grpc && !x.isUpgraded() {
+		a.body = taskBody{ReadCloser: response.Body, attempt: a}
+		response.Body = &a.body
 	}
 
-	a.body = taskBody{ReadCloser: response.Body, attempt: a}
-	response.Body = &a.body
-
 	switch {
+	case x.isEndless:
+		a.vacate() // a stream is mostly idle, and says nothing of how busy its task is
 	case a.placed == nil:
 	case a.placed.isPage:
 		response.Body = &pageBody{ReadCloser: response.Body, call: a.placed, leave: x.cancel, mayBlock: x.proxy.maxBlocked}
@@ -47,31 +48,55 @@ func (a *attempt) followBody(response *http.Response) {
 	}
 }
 
-// taskBody notices when the task breaks a body off.
+// countStream corrects the task's streams, which went by the request until now.
+func (a *attempt) countStream() {
+	if !a.x.isStream() || a.x.isTest() {
+		a.stream.End()
+		return
+	}
+
+	if a.stream == nil {
+		a.stream = a.task.streams.Begin()
+	}
+	a.stream.Accept()
+}
+
+// taskBody notices when a body lacks its end.
 type taskBody struct {
 	io.ReadCloser
 	attempt  *attempt
-	brokeOff bool
+	brokeOff bool // by a fault of the task
+	wasCut   bool // by a drain
 }
 
 // Read implements io.Reader.
 func (b *taskBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if err != nil && err != io.EOF && !b.attempt.mayBreakOff() {
-		b.brokeOff = true
+	if err != nil && err != io.EOF {
+		b.noteMissingEnd()
 	}
 	return n, err
 }
 
-// mayBreakOff reports whether a body that lacks its end at this moment is no fault of the task.
-func (a *attempt) mayBreakOff() bool {
-	x := a.x
+// noteMissingEnd finds out whose doing it is that the body ends at this moment.
+func (b *taskBody) noteMissingEnd() {
+	x := b.attempt.x
+	task := b.attempt.task
+
 	hasVisitorLeft := x.in.Context().Err() != nil
 	// A task that closes a connection with unread bytes resets it.
 	isUploadRefused := x.body != nil && (x.answer.StatusCode >= http.StatusMultipleChoices || !x.body.arrived())
 
-	// Many servers end an event stream by closing, also one that responds to a POST.
-	return hasVisitorLeft || isUploadRefused || a.task.retired.Load() || hasMediaType(x.answer, "text/event-stream")
+	switch {
+	case hasVisitorLeft, isUploadRefused:
+	case task.drain.HasBegun(), x.lasting.WasCut():
+		b.wasCut = true
+	case task.retired.Load():
+	case x.isEndless, hasMediaType(x.answer, "text/event-stream"):
+		// Many servers end an event stream by closing, also one that responds to a POST.
+	default:
+		b.brokeOff = true
+	}
 }
 
 // pageBody is a streamed page with a place. Between two reads, the handler writes to the visitor.

@@ -14,6 +14,7 @@ type traffic struct {
 	inFlight, held atomic.Int64
 	grpc           atomic.Bool // a task has answered gRPC
 	arrivals       atomic.Uint64
+	heldForDrain   atomic.Int64 // those of held that wait for the successor of a draining task
 
 	// Of routes with max-concurrency.
 	queue           queue.Queue
@@ -104,6 +105,7 @@ func (t *traffic) take() (r route.ServiceReport, busy bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.InFlight, r.Held = int(t.inFlight.Load()), int(t.held.Load())
+	r.AwaitsDrain = t.heldForDrain.Load() > 0
 	r.Queued, r.Occupied = t.queue.Len()
 	r.LimitedInFlight = int(t.limitedInFlight.Load())
 	r.OpenBodies = int(t.openBodies.Load())

@@ -187,6 +187,7 @@ type ProxyAdvice struct {
 	OthersServe   bool                   `protobuf:"varint,2,opt,name=others_serve,json=othersServe,proto3" json:"others_serve,omitempty"`                                                       // another node answers routes, and has no reason to fail its own health path
 	Rebooting     bool                   `protobuf:"varint,3,opt,name=rebooting,proto3" json:"rebooting,omitempty"`                                                                              // "skein machine reboot" has drained this node
 	Comparisons   map[string]*Comparison `protobuf:"bytes,4,rep,name=comparisons,proto3" json:"comparisons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the id of the service
+	AwaitedDrains []string               `protobuf:"bytes,5,rep,name=awaited_drains,json=awaitedDrains,proto3" json:"awaited_drains,omitempty"`                                                  // the reported services of which some node holds a request for the successor of a draining task
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +246,13 @@ func (x *ProxyAdvice) GetRebooting() bool {
 func (x *ProxyAdvice) GetComparisons() map[string]*Comparison {
 	if x != nil {
 		return x.Comparisons
+	}
+	return nil
+}
+
+func (x *ProxyAdvice) GetAwaitedDrains() []string {
+	if x != nil {
+		return x.AwaitedDrains
 	}
 	return nil
 }
@@ -310,12 +318,13 @@ const file_routes_proto_rawDesc = "" +
 	"\aremoved\x18\x02 \x03(\tR\aremoved\":\n" +
 	"\vProxyReport\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\x8c\x02\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\xb3\x02\n" +
 	"\vProxyAdvice\x12\x14\n" +
 	"\x05given\x18\x01 \x01(\bR\x05given\x12!\n" +
 	"\fothers_serve\x18\x02 \x01(\bR\vothersServe\x12\x1c\n" +
 	"\trebooting\x18\x03 \x01(\bR\trebooting\x12L\n" +
-	"\vcomparisons\x18\x04 \x03(\v2*.skein.api.v1.ProxyAdvice.ComparisonsEntryR\vcomparisons\x1aX\n" +
+	"\vcomparisons\x18\x04 \x03(\v2*.skein.api.v1.ProxyAdvice.ComparisonsEntryR\vcomparisons\x12%\n" +
+	"\x0eawaited_drains\x18\x05 \x03(\tR\rawaitedDrains\x1aX\n" +
 	"\x10ComparisonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
 	"\x05value\x18\x02 \x01(\v2\x18.skein.api.v1.ComparisonR\x05value:\x028\x01\"1\n" +

@@ -185,6 +185,9 @@ type ServiceReport struct {
 	Ejected        []Ejection `json:",omitempty"`
 	Failures       []Failure  `json:",omitempty"`
 
+	// AwaitsDrain says that a client's request is held for the successor of a draining task.
+	AwaitsDrain bool `json:",omitempty"`
+
 	Arrivals, LimitedArrivals uint64 `json:",omitempty"`
 	Lanes                     Lanes  `json:",omitzero"`
 	QueueState

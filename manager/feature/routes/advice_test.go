@@ -73,3 +73,25 @@ func TestEjectedTaskIsListedOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestAllNodesHearOfAnAwaitedDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, _ := leading(t)
+		for _, step := range []struct {
+			what, node string
+			service    route.ServiceReport
+			want       bool
+		}{
+			{"a socket is open", nodeA, route.ServiceReport{InFlight: 1}, false},
+			{"a test request is held", nodeB, route.ServiceReport{Held: 1}, false},
+			{"a visitor is held", nodeB, route.ServiceReport{Held: 1, AwaitsDrain: true}, true},
+			{"the socket's node hears of it", nodeA, route.ServiceReport{InFlight: 1}, true},
+			{"nobody has repeated it", nodeA, route.ServiceReport{InFlight: 1}, false},
+		} {
+			advice := reportLater(t, p, step.node, route.Report{Services: map[string]route.ServiceReport{serviceID: step.service}})
+			if got := slices.Contains(advice.AwaitedDrains, serviceID); got != step.want {
+				t.Errorf("%s: the drain is named: %v, want %v", step.what, got, step.want)
+			}
+		}
+	})
+}

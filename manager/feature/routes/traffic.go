@@ -50,6 +50,9 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 				t.count(svc, s.Revisions)
 				t.traffic[id].addFailures(s.Failures)
 				t.traffic[id].addArrivals(s, rep.CountsArrivals)
+				if t.traffic[id].noteAwaitedDrain(s, rep.at) {
+					advice.AwaitedDrains = append(advice.AwaitedDrains, id)
+				}
 				open[id] = route.ServiceReport{
 					InFlight: min(max(s.InFlight, 0), maxOpen),
 					Held:     min(max(s.Held, 0), maxOpen),
@@ -85,6 +88,16 @@ type tally struct {
 	mark         map[uint64]route.Counters
 	markTime     time.Time
 	markRequests uint64
+
+	drainAwaited time.Time // when a node last said that it holds a request for the successor of a draining task
+}
+
+// noteAwaitedDrain reports whether this node or another holds such a request. A node that does repeats it in each report.
+func (t *tally) noteAwaitedDrain(s route.ServiceReport, now time.Time) bool {
+	if s.AwaitsDrain {
+		t.drainAwaited = now
+	}
+	return now.Sub(t.drainAwaited) < 2*route.ReportBusy
 }
 
 // moveMark keeps Earlier one to two spans behind. A span has both a least time and a least number of requests.
