@@ -4067,6 +4067,19 @@ components:
             - array
             - "null"
       type: object
+    requestspb.PathCuts:
+      description: PathCuts counts the responses for one path that a drain has cut, by their kind.
+      properties:
+        Key:
+          description: Key is the host with the path. It is empty for all further paths.
+          type: string
+        Responses:
+          type: integer
+        Streams:
+          type: integer
+        WebSockets:
+          type: integer
+      type: object
     requestspb.Request:
       description: Request is one request to a route.
       properties:
@@ -4075,6 +4088,9 @@ components:
           type: boolean
         Client:
           description: Client is a network, or an address if the route has an access log.
+          type: string
+        Cut:
+          description: Cut is set if the response ended early because its task was being stopped. That is no error.
           type: string
         Duration:
           format: nanoseconds
@@ -4109,6 +4125,13 @@ components:
         Cursor:
           description: Cursor, as the parameter "after", asks for the requests that follow these.
           type: string
+        Cuts:
+          description: Cuts are the paths with responses that a drain has cut in the last five minutes, or in the period that was asked for if that is shorter. They cover more than Requests do. A query with a cursor or an HTTP status gets none.
+          items:
+            $ref: '#/components/schemas/requestspb.PathCuts'
+          type:
+            - array
+            - "null"
         Missed:
           description: Missed are the nodes of which requests since the given cursor may be left out.
           items:
@@ -4159,9 +4182,33 @@ components:
           format: date-time
           type: string
       type: object
+    requestspb.Streams:
+      description: Streams says how the open WebSockets and event streams of a service are spread over its tasks.
+      properties:
+        ByTask:
+          additionalProperties:
+            type: integer
+          description: ByTask has the count of each ready task, by its id. It includes those that have none.
+          type:
+            - object
+            - "null"
+        StartsFirst:
+          description: 'StartsFirst is set if a restart would start each new task before it stops the old one: the update order says so, the service''s data allows it, and there is room for an extra task.'
+          type: boolean
+        Uncounted:
+          description: 'Uncounted are the nodes that may pass streams on, and have not said how many: they are slow, or of an older version.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
     requestspb.Sum:
       description: Sum counts the requests for one path, or of one client.
       properties:
+        Cut:
+          description: Cut counts the responses that a drain has cut.
+          type: integer
         Errors:
           description: Errors got a 5xx or a part of a body, or their client gave up. They do not include Shed.
           type: integer
@@ -9184,6 +9231,37 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: deploy; the grants of the stack's services
+  /skein/streams:
+    get:
+      description: Asks all nodes for the open WebSockets and event streams of each ready task of the service with the id `service`. `stack` and `only-stacks` are as for `GET /skein/requests`.
+      operationId: CountStreams
+      parameters:
+        - in: query
+          name: service
+          schema:
+            type: string
+        - in: query
+          name: stack
+          schema:
+            type: string
+        - in: query
+          name: only-stacks
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/requestspb.Streams'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy, for the stacks that are listed
   /skein/tokens:
     get:
       description: Lists the users' tokens.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,5 +72,61 @@ func TestSumsHaveTheTimeAtTheTaskAndBrokenBodies(t *testing.T) {
 	r.must(err)
 	if sum := reply.Groups[0]; sum.Errors != 1 || sum.Shed != 1 || sum.ReachedTask != 1 || sum.AtTask >= sum.Total {
 		t.Errorf("the sum is %v", sum)
+	}
+}
+
+func TestWhatADrainCutsIsKeptAndLogged(t *testing.T) {
+	for _, tc := range []struct {
+		name, request, lines string
+		clientLeaves         bool
+		want                 requestspb.Cut
+		openStreams          uint32
+	}{
+		{name: "a WebSocket", request: "GET /", lines: upgradeLines, want: requestspb.Cut_WEBSOCKET, openStreams: 1},
+		{name: "an event stream", request: "GET /?text/event-stream", lines: eventsLine, want: requestspb.Cut_STREAM, openStreams: 1},
+		{name: "a download", request: "GET /?text/csv", want: requestspb.Cut_RESPONSE},
+		{name: "the stream of a POST", request: "POST /?text/event-stream", want: requestspb.Cut_RESPONSE},
+		{name: "a download whose client leaves", request: "GET /?text/csv", clientLeaves: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := newRig(t)
+			r.service("web", "shop.test log=on", nil)
+			r.setStreamGrace(time.Hour)
+			task := httptest.NewServer(streamingTask("old"))
+			t.Cleanup(task.Close)
+			r.endpoint("web", "old", 1, task.Listener.Addr().(*net.TCPAddr).Port)
+
+			ask := func(q *requestspb.Query) *requestspb.Reply {
+				q.ServiceIds = []string{"web"}
+				reply, err := r.Requests().Recent(t.Context(), q)
+				r.must(err)
+				return reply
+			}
+
+			response := r.openResponse(tc.request, tc.lines)
+			if open := ask(&requestspb.Query{CountStreams: true}).OpenStreams.ByTask["old"]; open != tc.openStreams {
+				t.Errorf("the task has %d open streams, want %d", open, tc.openStreams)
+			}
+
+			r.state("old", stateDraining)
+			switch {
+			case tc.clientLeaves:
+				response.Close()
+			case tc.want == requestspb.Cut_WEBSOCKET:
+				r.hurryDrainsOf([]string{"web"})
+			default:
+				task.CloseClientConnections()
+			}
+
+			r.await("the end of the response", func() bool { return len(ask(&requestspb.Query{Limit: 1}).Records) == 1 })
+			if rec := ask(&requestspb.Query{Limit: 1}).Records[0]; rec.Cut != tc.want || rec.BrokeOff || rec.TaskId != "old" {
+				t.Errorf("kept %v, want the cut %v", rec, tc.want)
+			}
+
+			defer r.lock()()
+			if logged := r.logged.String(); strings.Contains(logged, "cut=drain") == tc.clientLeaves || strings.Contains(logged, "err=") {
+				t.Errorf("logged %q", logged)
+			}
+		})
 	}
 }

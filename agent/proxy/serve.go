@@ -118,6 +118,9 @@ func (x *exchange) log(began time.Time) {
 	if x.backend != nil {
 		attrs = append(attrs, "task", x.backend.task)
 	}
+	if x.wasCut {
+		attrs = append(attrs, "cut", "drain") // It is no error, so a search for "err" must not find it.
+	}
 	if x.brokeOff {
 		attrs = append(attrs, "err", "the task broke off the body of its response")
 	}

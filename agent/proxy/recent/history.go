@@ -9,11 +9,18 @@ import (
 // keptSlices cover the period of sums, the slice that has just begun, and one more for a manager whose clock is behind.
 const keptSlices = int64(requestspb.SumPeriod/requestspb.SumSlice) + 2
 
+// cutKinds are the values of requestspb.Cut other than NOT_CUT.
+const cutKinds = int(requestspb.Cut_RESPONSE)
+
 // history is what a node keeps of one service.
 type history struct {
 	requests ring
 	errors   ring // those that have left requests
 	slices   [keptSlices]timeSlice
+
+	// cuts has copies of the responses that a drain has cut. With a ring for each kind, the thousands of WebSockets that a deploy ends
+	// push out neither an error nor a download.
+	cuts [cutKinds]ring
 }
 
 type timeSlice struct {
@@ -26,6 +33,9 @@ func sliceNumber(unixNanos int64) int64 { return max(unixNanos, 0) / int64(reque
 
 func (h *history) add(rec *record) {
 	h.keep(rec)
+	if rec.wasCut() {
+		h.cuts[rec.cut-1].add(rec)
+	}
 
 	number := sliceNumber(rec.ended)
 	slice := &h.slices[number%keptSlices]
@@ -49,10 +59,9 @@ func (h *history) keep(rec *record) {
 
 // resize gives the history a fraction of the full share. It keeps the newest records, and the totals of all sums.
 func (h *history) resize(divisor int) {
-	oldErrors := h.errors
-	h.errors = ring{size: fullErrors / divisor, lastLeft: oldErrors.lastLeft}
-	for rec := range oldErrors.all() {
-		h.errors.add(rec)
+	h.errors.resize(fullErrors / divisor)
+	for i := range h.cuts {
+		h.cuts[i].resize(fullCuts / divisor)
 	}
 
 	oldRequests := h.requests
@@ -96,6 +105,15 @@ func (r *ring) add(rec *record) {
 	r.lastLeft = leaving.mark
 	*leaving = *rec
 	r.oldest = (r.oldest + 1) % r.size
+}
+
+// resize keeps the newest records.
+func (r *ring) resize(size int) {
+	old := *r
+	*r = ring{size: size, lastLeft: old.lastLeft}
+	for rec := range old.all() {
+		r.add(rec)
+	}
 }
 
 // all yields the oldest record first.

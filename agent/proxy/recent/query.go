@@ -12,11 +12,15 @@ import (
 
 // Recent answers a manager's query.
 func (s *Store) Recent(_ context.Context, q *requestspb.Query) (*requestspb.Reply, error) {
-	reply := &requestspb.Reply{CompleteSince: s.started.UnixNano()}
+	reply := &requestspb.Reply{CompleteSince: s.started.UnixNano(), KnowsCuts: true}
 	if q.Grouping == requestspb.Grouping_NONE {
 		s.list(q, reply)
 	} else {
 		s.sumUp(q, reply)
+	}
+
+	if q.CutsSince != 0 {
+		s.sumUpCuts(q, reply)
 	}
 	return reply, nil
 }
@@ -66,6 +70,18 @@ func (s *Store) sumUp(q *requestspb.Query, reply *requestspb.Reply) {
 	reply.HasTaskTimes = true
 }
 
+func (s *Store) sumUpCuts(q *requestspb.Query, reply *requestspb.Reply) {
+	groups := requestspb.Groups{}
+	s.eachHistory(q, reply, func(_ string, h *history) {
+		for i := range h.slices {
+			if slice := &h.slices[i]; slice.number >= sliceNumber(q.CutsSince) {
+				slice.byPath.addCutsTo(groups)
+			}
+		}
+	})
+	reply.Cuts = groups.MostCut(min(int(q.Limit), requestspb.MaxCutPathsOfANode))
+}
+
 func (s *Store) list(q *requestspb.Query, reply *requestspb.Reply) {
 	// Requests that end during this query are left to the next one. Each earlier one is in its ring once its service's lock is free.
 	reply.Position = &requestspb.Position{Run: s.run, Sequence: s.sequence.Load()}
@@ -98,13 +114,22 @@ type match struct {
 }
 
 func (l *listing) collect(serviceID string, h *history) {
-	if l.query.MinStatus >= http.StatusInternalServerError {
+	var rings []*ring
+	switch {
+	case l.query.OnlyCut:
+		for i := range h.cuts {
+			rings = append(rings, &h.cuts[i])
+			l.noteLeftOut(h.cuts[i].lastLeft)
+		}
+	case l.query.MinStatus >= http.StatusInternalServerError:
+		rings = []*ring{&h.errors, &h.requests}
 		l.noteLeftOut(h.errors.lastLeft)
-	} else {
+	default:
+		rings = []*ring{&h.errors, &h.requests}
 		l.noteLeftOut(h.requests.lastLeft)
 	}
 
-	for _, r := range []*ring{&h.errors, &h.requests} {
+	for _, r := range rings {
 		for rec := range r.all() {
 			if l.wants(rec) {
 				l.matches = append(l.matches, &match{*rec, serviceID})

@@ -23,6 +23,8 @@ type Request struct {
 	Client   netip.Addr
 	TaskID   string
 
+	Cut requestspb.Cut // what the response was, if a drain has ended it
+
 	BrokeOff bool // the task sent only a part of the body
 	IsShed   bool // refused because of overload
 	IsStream bool // open for as long as the client likes, so its duration is no load
@@ -45,6 +47,7 @@ type record struct {
 	method   [12]byte
 	taskID   [26]byte
 	status   uint16
+	cut      uint8 // a requestspb.Cut
 	brokeOff bool
 	isShed   bool
 	isStream bool
@@ -71,6 +74,7 @@ func (rec *record) fill(r *Request) {
 	rec.duration = r.Duration
 	rec.atTask = r.AtTask
 	rec.status = uint16(r.Status)
+	rec.cut = uint8(r.Cut)
 	rec.brokeOff = r.BrokeOff
 	rec.isShed = r.IsShed
 	rec.isStream = r.IsStream
@@ -125,6 +129,8 @@ func (rec *record) hasFailed() bool {
 	return rec.brokeOff || route.Failed(int(rec.status), rec.duration)
 }
 
+func (rec *record) wasCut() bool { return requestspb.Cut(rec.cut) != requestspb.Cut_NOT_CUT }
+
 func (rec *record) encode(serviceID string) *requestspb.Record {
 	return &requestspb.Record{
 		Ended:     rec.ended,
@@ -132,6 +138,7 @@ func (rec *record) encode(serviceID string) *requestspb.Record {
 		Status:    uint32(rec.status),
 		Shed:      rec.isShed,
 		BrokeOff:  rec.brokeOff,
+		Cut:       requestspb.Cut(rec.cut),
 		Method:    textOf(rec.method[:]),
 		Host:      textOf(rec.address.host[:]),
 		Path:      textOf(rec.address.path[:]),

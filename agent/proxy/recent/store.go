@@ -1,6 +1,7 @@
 // Package recent keeps a node's last HTTP requests for "skein requests", in memory and within MaxBytes.
 //
-// Each service has a ring of requests, a ring of errors, and sums by path and by client for the last minutes. Nothing runs between requests.
+// Each service has a ring of requests, a ring of errors, rings of the responses that a drain has cut, and sums by path and by client for
+// the last minutes. Nothing runs between requests.
 package recent
 
 import (
@@ -14,12 +15,13 @@ import (
 )
 
 // MaxBytes bounds what all services keep together. It follows from the shares below, which TestMemoryIsBounded checks.
-const MaxBytes = 20 << 20
+const MaxBytes = 24 << 20
 
 // Up to fullShares services keep this much each. The shares halve whenever the services that have had a request double.
 const (
 	fullRequests = 512
 	fullErrors   = 128
+	fullCuts     = 64 // of one kind
 	fullRows     = 64 // of one table of sums
 
 	fullShares  = 32

@@ -3,6 +3,7 @@ package recent
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"net/url"
 	"runtime"
@@ -232,6 +233,59 @@ func TestWaitingRequestsPushOutNoSlowPath(t *testing.T) {
 	}
 }
 
+func cutRequest(path string, status int, kind requestspb.Cut) *Request {
+	r := request(path, status)
+	r.Cut = kind
+	r.IsStream = kind != requestspb.Cut_RESPONSE
+	r.Duration = 5 * time.Second
+	r.AtTask = r.Duration
+	return r
+}
+
+func TestCutResponsesOutlastADeployOfABusySite(t *testing.T) {
+	s := storeOf(1)
+	s.Add("0", request("/broken", 500))
+	s.Add("0", cutRequest("/download", 200, requestspb.Cut_RESPONSE))
+	s.addMany("0", 3, cutRequest("/events", 200, requestspb.Cut_STREAM))
+	for i := range 1000 {
+		s.Add("0", request(fmt.Sprint("/page/", i), 200))
+	}
+	s.addMany("0", 2000, cutRequest("/socket", 101, requestspb.Cut_WEBSOCKET))
+
+	for _, tc := range []struct {
+		name  string
+		query *requestspb.Query
+		want  map[string]int
+	}{
+		{"errors", &requestspb.Query{MinStatus: 500, MaxStatus: 599}, map[string]int{"/broken NOT_CUT": 1}},
+		{"all", &requestspb.Query{}, map[string]int{"/broken NOT_CUT": 1, "/socket WEBSOCKET": fullRequests}},
+		{"cut", &requestspb.Query{OnlyCut: true}, map[string]int{"/download RESPONSE": 1, "/events STREAM": 3, "/socket WEBSOCKET": fullCuts}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			listed := map[string]int{}
+			for _, rec := range s.ask(tc.query).Records {
+				listed[rec.Path+" "+rec.Cut.String()]++
+			}
+			if !maps.Equal(listed, tc.want) {
+				t.Errorf("listed %v, want %v", listed, tc.want)
+			}
+		})
+	}
+
+	var counted []string
+	for _, g := range s.ask(&requestspb.Query{CutsSince: begin.UnixNano()}).Cuts {
+		counted = append(counted, fmt.Sprintf("%s cut=%d errors=%d", g.Key, g.Cuts(), g.Errors))
+	}
+	want := []string{"shop.test/download cut=1 errors=0", "shop.test/events cut=3 errors=0", "shop.test/socket cut=2000 errors=0"}
+	if !slices.Equal(counted, want) {
+		t.Errorf("counted %q, want %q", counted, want)
+	}
+
+	if later := s.ask(&requestspb.Query{CutsSince: begin.Add(time.Hour).UnixNano()}).Cuts; len(later) > 0 {
+		t.Errorf("a later period has %v", later)
+	}
+}
+
 func TestMemoryIsBounded(t *testing.T) {
 	for _, services := range []int{fullShares, 8 * fullShares, maxServices, 2 * maxServices} {
 		t.Run(fmt.Sprint(services, " services"), func(t *testing.T) {
@@ -239,7 +293,8 @@ func TestMemoryIsBounded(t *testing.T) {
 			s := storeOf(services)
 			r := request("/", 500)
 			for id := range services {
-				for range fullRequests/s.divisor + int(keptSlices) {
+				for i := range fullRequests/s.divisor + int(keptSlices) {
+					r.Cut = requestspb.Cut(1 + i%cutKinds)
 					r.Began = r.Began.Add(requestspb.SumSlice)
 					s.Add(strconv.Itoa(id), r)
 				}

@@ -7,9 +7,13 @@ import (
 	"skein/manager/api/requestspb"
 )
 
+// cutStreamWeight stands in for the time at tasks, of which an event stream has none. Its path would else be the first to lose its row.
+const cutStreamWeight = time.Second
+
 type sum struct {
-	requests, errors, shed, reachedTask uint32
-	total, longest, atTask              time.Duration
+	requests, errors, shed, reachedTask     uint32
+	cutWebSockets, cutStreams, cutResponses uint32
+	total, longest, atTask                  time.Duration
 }
 
 func sumOf(rec *record) sum {
@@ -18,6 +22,15 @@ func sumOf(rec *record) sum {
 		one.shed = 1
 	} else if rec.hasFailed() {
 		one.errors = 1
+	}
+
+	switch requestspb.Cut(rec.cut) {
+	case requestspb.Cut_WEBSOCKET:
+		one.cutWebSockets = 1
+	case requestspb.Cut_STREAM:
+		one.cutStreams = 1
+	case requestspb.Cut_RESPONSE:
+		one.cutResponses = 1
 	}
 
 	if !rec.isStream {
@@ -36,9 +49,22 @@ func (s *sum) add(more sum) {
 	s.errors += more.errors
 	s.shed += more.shed
 	s.reachedTask += more.reachedTask
+	s.cutWebSockets += more.cutWebSockets
+	s.cutStreams += more.cutStreams
+	s.cutResponses += more.cutResponses
 	s.total += more.total
 	s.atTask += more.atTask
 	s.longest = max(s.longest, more.longest)
+}
+
+func (s *sum) hasCuts() bool { return s.cutWebSockets > 0 || s.cutStreams > 0 || s.cutResponses > 0 }
+
+// weight is what keeps a row in a full table.
+func (s *sum) weight() time.Duration {
+	if s.cutStreams > 0 {
+		return s.atTask + cutStreamWeight
+	}
+	return s.atTask
 }
 
 func (s *sum) encode() *requestspb.Group {
@@ -50,6 +76,10 @@ func (s *sum) encode() *requestspb.Group {
 		Total:       int64(s.total),
 		Longest:     int64(s.longest),
 		AtTask:      int64(s.atTask),
+
+		CutWebsockets: uint64(s.cutWebSockets),
+		CutStreams:    uint64(s.cutStreams),
+		CutResponses:  uint64(s.cutResponses),
 	}
 }
 
@@ -71,7 +101,7 @@ type table[K key] struct {
 
 type head struct {
 	hash   uint64
-	weight time.Duration // the time at tasks of all keys that have had the row
+	weight time.Duration // of all keys that have had the row
 }
 
 type row[K key] struct {
@@ -83,7 +113,7 @@ var hashSeed = maphash.MakeSeed()
 
 func (t *table[K]) add(k *K, more sum) {
 	i := t.rowFor(k)
-	t.heads[i].weight += more.atTask
+	t.heads[i].weight += more.weight()
 	t.rows[i].sum.add(more)
 }
 
@@ -134,6 +164,18 @@ func (t *table[K]) resize(size int) {
 	*t = table[K]{size: size, other: t.other}
 	for i := range rows {
 		t.add(&rows[i].key, rows[i].sum)
+	}
+}
+
+// addCutsTo is addTo for the rows with responses that a drain has cut.
+func (t *table[K]) addCutsTo(groups requestspb.Groups) {
+	if t.other.hasCuts() {
+		groups.Add("", t.other.encode())
+	}
+	for i := range t.rows {
+		if row := &t.rows[i]; row.sum.hasCuts() {
+			groups.Add(row.key.String(), row.sum.encode())
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ func RequestsCommand(d daemon.Client) *cobra.Command {
 	follow := f.BoolP("follow", "f", false, "Keep printing new requests")
 	since := f.String("since", "", "Only from this time on, as 2030-01-31T12:00:00Z, 2030-01-31, or 42m ago as 42m")
 	var status statusFlag
-	f.Var(&status, "status", "Only this status or class, such as 404 or 5xx")
+	f.Var(&status, "status", "Only this status or class, such as 404 or 5xx, or cut for the responses that a drain has cut")
 	by := f.String("by", "", "Sum up all requests of the last 5 minutes by path or client")
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"path", "client"}, cobra.ShellCompDirectiveNoFileComp))
 
@@ -114,7 +114,7 @@ func printRequests(cmd *cobra.Command, o *output.Options, search requestSearch, 
 	if search.by == "" {
 		shown, err = printMatches(cmd.OutOrStdout(), requestTable, o, result.Requests)
 	} else {
-		shown, err = printMatches(cmd.OutOrStdout(), requestSumTable(search.by), o, result.Sums)
+		shown, err = printMatches(cmd.OutOrStdout(), requestSumTable(search.by, result.Sums), o, result.Sums)
 	}
 	if err != nil {
 		return err
@@ -124,6 +124,7 @@ func printRequests(cmd *cobra.Command, o *output.Options, search requestSearch, 
 		search.explainEmpty(cmd.ErrOrStderr(), result)
 	}
 	printCoverage(cmd.ErrOrStderr(), result)
+	printCuts(cmd.ErrOrStderr(), result)
 	if len(result.Problems) > 0 {
 		return fmt.Errorf("the requests of some nodes are missing:\n%s", printable.Text(strings.Join(result.Problems, "\n")))
 	}
@@ -149,6 +150,9 @@ var requestTable = output.Table[requestspb.Request]{
 		if r.BrokeOff {
 			status += " broken"
 		}
+		if r.Cut != "" {
+			status += " cut"
+		}
 		return []string{stamp(r.Time), status, requestDuration(r.Duration), r.Method, r.Host + r.Path, r.Client, cmp.Or(r.Task, "-"), r.Host, r.Service, r.Node}
 	},
 	Aliases: func(r requestspb.Request) map[string]string {
@@ -157,14 +161,21 @@ var requestTable = output.Table[requestspb.Request]{
 	ID: func(r requestspb.Request) string { return r.Host + r.Path },
 }
 
-func requestSumTable(by string) output.Table[requestspb.Sum] {
+// requestSumTable prints the column CUT only if a drain has cut something. It comes last, so that the other columns keep their places.
+func requestSumTable(by string, sums []requestspb.Sum) output.Table[requestspb.Sum] {
+	unprinted := 1
+	if slices.ContainsFunc(sums, func(s requestspb.Sum) bool { return s.Cut > 0 }) {
+		unprinted = 0
+	}
+
 	return output.Table[requestspb.Sum]{
-		Header: []string{strings.ToUpper(by), "REQUESTS", "ERRORS", "OVERLOAD", "TOTAL TIME", "MEAN", "LONGEST", "AT TASK", "MEAN AT TASK"},
+		Header:    []string{strings.ToUpper(by), "REQUESTS", "ERRORS", "OVERLOAD", "TOTAL TIME", "MEAN", "LONGEST", "AT TASK", "MEAN AT TASK", "CUT"},
+		Unprinted: unprinted,
 		Row: func(s requestspb.Sum) []string {
 			return []string{
 				cmp.Or(s.Key, "(other)"), fmt.Sprint(s.Requests), fmt.Sprint(s.Errors), fmt.Sprint(s.Shed),
 				requestDuration(s.Total), requestDuration(s.Mean), requestDuration(s.Longest),
-				timeAtTask(s.TotalAtTask), timeAtTask(s.MeanAtTask),
+				timeAtTask(s.TotalAtTask), timeAtTask(s.MeanAtTask), fmt.Sprint(s.Cut),
 			}
 		},
 	}

@@ -282,6 +282,9 @@ var (
 	ListRequests = add[None, requestspb.Result]("GET /skein/requests", Row{By: Leader, Right: MayListRequests,
 		Query: "name stack only-stacks since status by after",
 		Doc:   "Lists the recent requests to the service, stack or host `name`, or sums them up `by` `path` or `client`. `since` is a duration or in RFC 3339. `only-stacks=true` leaves out services that are in no stack."})
+	CountStreams = add[None, requestspb.Streams]("GET /skein/streams", Row{By: Leader, Right: MayListRequests,
+		Query: "service stack only-stacks",
+		Doc:   "Asks all nodes for the open WebSockets and event streams of each ready task of the service with the id `service`. `stack` and `only-stacks` are as for `GET /skein/requests`."})
 	ListApps = add[None, []health.App]("GET /skein/apps", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "survival", Doc: "Tells whether each stack and service is healthy, degraded or down, and why. For the stack or service that `survival` names, it adds what the loss of a machine would do."})
 	ListConditions = add[None, []health.Condition]("GET /skein/conditions", Row{By: Leader, Right: AnyUser, Shows: ByStack,

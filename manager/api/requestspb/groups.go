@@ -12,6 +12,9 @@ const (
 	SumPeriod = 5 * time.Minute
 )
 
+// MaxCutPathsOfANode bounds the named groups of Reply.Cuts.
+const MaxCutPathsOfANode = 32
+
 // Groups adds groups up by their key.
 type Groups map[string]*Group
 
@@ -34,10 +37,29 @@ func (g *Group) add(more *Group) {
 	g.AtTask += more.AtTask
 	g.ReachedTask += more.ReachedTask
 	g.Longest = max(g.Longest, more.Longest)
+	g.CutWebsockets += more.CutWebsockets
+	g.CutStreams += more.CutStreams
+	g.CutResponses += more.CutResponses
 }
+
+// Cuts counts the responses of all kinds that a drain has cut.
+func (g *Group) Cuts() uint64 { return g.CutWebsockets + g.CutStreams + g.CutResponses }
 
 // Heaviest returns up to limit groups by their time at tasks and then their total time, followed by one without a key for all other requests.
 func (groups Groups) Heaviest(limit int) []*Group {
+	return groups.first(limit, func(a, b *Group) int {
+		return cmp.Or(cmp.Compare(b.AtTask, a.AtTask), cmp.Compare(b.Total, a.Total))
+	})
+}
+
+// MostCut is Heaviest by the responses that a drain has cut. WebSockets count last, because their clients lose the least.
+func (groups Groups) MostCut(limit int) []*Group {
+	return groups.first(limit, func(a, b *Group) int {
+		return cmp.Or(cmp.Compare(b.CutResponses, a.CutResponses), cmp.Compare(b.CutStreams, a.CutStreams), cmp.Compare(b.CutWebsockets, a.CutWebsockets))
+	})
+}
+
+func (groups Groups) first(limit int, compare func(a, b *Group) int) []*Group {
 	var list []*Group
 	other := &Group{}
 	for key, g := range groups {
@@ -48,7 +70,7 @@ func (groups Groups) Heaviest(limit int) []*Group {
 		}
 	}
 	slices.SortFunc(list, func(a, b *Group) int {
-		return cmp.Or(cmp.Compare(b.AtTask, a.AtTask), cmp.Compare(b.Total, a.Total), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(compare(a, b), cmp.Compare(a.Key, b.Key))
 	})
 
 	kept := min(limit, len(list))

@@ -23,6 +23,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Cut is the kind of a response that a drain has ended. Each kind ends by other settings.
+type Cut int32
+
+const (
+	Cut_NOT_CUT   Cut = 0
+	Cut_WEBSOCKET Cut = 1 // or another upgraded connection
+	Cut_STREAM    Cut = 2 // an event stream by GET, or a gRPC stream
+	Cut_RESPONSE  Cut = 3 // any other, such as a download or the stream that responds to a POST
+)
+
+// Enum value maps for Cut.
+var (
+	Cut_name = map[int32]string{
+		0: "NOT_CUT",
+		1: "WEBSOCKET",
+		2: "STREAM",
+		3: "RESPONSE",
+	}
+	Cut_value = map[string]int32{
+		"NOT_CUT":   0,
+		"WEBSOCKET": 1,
+		"STREAM":    2,
+		"RESPONSE":  3,
+	}
+)
+
+func (x Cut) Enum() *Cut {
+	p := new(Cut)
+	*p = x
+	return p
+}
+
+func (x Cut) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Cut) Descriptor() protoreflect.EnumDescriptor {
+	return file_requests_proto_enumTypes[0].Descriptor()
+}
+
+func (Cut) Type() protoreflect.EnumType {
+	return &file_requests_proto_enumTypes[0]
+}
+
+func (x Cut) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Cut.Descriptor instead.
+func (Cut) EnumDescriptor() ([]byte, []int) {
+	return file_requests_proto_rawDescGZIP(), []int{0}
+}
+
 type Grouping int32
 
 const (
@@ -56,11 +109,11 @@ func (x Grouping) String() string {
 }
 
 func (Grouping) Descriptor() protoreflect.EnumDescriptor {
-	return file_requests_proto_enumTypes[0].Descriptor()
+	return file_requests_proto_enumTypes[1].Descriptor()
 }
 
 func (Grouping) Type() protoreflect.EnumType {
-	return &file_requests_proto_enumTypes[0]
+	return &file_requests_proto_enumTypes[1]
 }
 
 func (x Grouping) Number() protoreflect.EnumNumber {
@@ -69,7 +122,7 @@ func (x Grouping) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Grouping.Descriptor instead.
 func (Grouping) EnumDescriptor() ([]byte, []int) {
-	return file_requests_proto_rawDescGZIP(), []int{0}
+	return file_requests_proto_rawDescGZIP(), []int{1}
 }
 
 type Query struct {
@@ -83,6 +136,9 @@ type Query struct {
 	MinStatus     uint32    `protobuf:"varint,6,opt,name=min_status,json=minStatus,proto3" json:"min_status,omitempty"`
 	MaxStatus     uint32    `protobuf:"varint,7,opt,name=max_status,json=maxStatus,proto3" json:"max_status,omitempty"` // 0: any status
 	After         *Position `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`
+	OnlyCut       bool      `protobuf:"varint,9,opt,name=only_cut,json=onlyCut,proto3" json:"only_cut,omitempty"`                 // older nodes ignore it
+	CutsSince     int64     `protobuf:"varint,10,opt,name=cuts_since,json=cutsSince,proto3" json:"cuts_since,omitempty"`          // the start of the period of Reply.cuts; 0: they are not wanted
+	CountStreams  bool      `protobuf:"varint,11,opt,name=count_streams,json=countStreams,proto3" json:"count_streams,omitempty"` // asks for Reply.open_streams of service_ids, and for nothing else; older nodes ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,6 +229,27 @@ func (x *Query) GetAfter() *Position {
 	return nil
 }
 
+func (x *Query) GetOnlyCut() bool {
+	if x != nil {
+		return x.OnlyCut
+	}
+	return false
+}
+
+func (x *Query) GetCutsSince() int64 {
+	if x != nil {
+		return x.CutsSince
+	}
+	return 0
+}
+
+func (x *Query) GetCountStreams() bool {
+	if x != nil {
+		return x.CountStreams
+	}
+	return false
+}
+
 // Position is a place in the sequence of a node's requests.
 type Position struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -235,6 +312,9 @@ type Reply struct {
 	Missed        bool                   `protobuf:"varint,5,opt,name=missed,proto3" json:"missed,omitempty"`                                    // requests behind the query's position may be left out
 	Full          bool                   `protobuf:"varint,6,opt,name=full,proto3" json:"full,omitempty"`                                        // the node has had no room for one of the services
 	HasTaskTimes  bool                   `protobuf:"varint,7,opt,name=has_task_times,json=hasTaskTimes,proto3" json:"has_task_times,omitempty"`  // older nodes leave at_task and reached_task of their groups empty
+	Cuts          []*Group               `protobuf:"bytes,8,rep,name=cuts,proto3" json:"cuts,omitempty"`                                         // the paths with responses that a drain has cut
+	KnowsCuts     bool                   `protobuf:"varint,9,opt,name=knows_cuts,json=knowsCuts,proto3" json:"knows_cuts,omitempty"`             // older nodes mark no response as cut
+	OpenStreams   *OpenStreams           `protobuf:"bytes,10,opt,name=open_streams,json=openStreams,proto3" json:"open_streams,omitempty"`       // older nodes send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +398,72 @@ func (x *Reply) GetHasTaskTimes() bool {
 	return false
 }
 
+func (x *Reply) GetCuts() []*Group {
+	if x != nil {
+		return x.Cuts
+	}
+	return nil
+}
+
+func (x *Reply) GetKnowsCuts() bool {
+	if x != nil {
+		return x.KnowsCuts
+	}
+	return false
+}
+
+func (x *Reply) GetOpenStreams() *OpenStreams {
+	if x != nil {
+		return x.OpenStreams
+	}
+	return nil
+}
+
+// OpenStreams counts the WebSockets and event streams that pass through a node.
+type OpenStreams struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ByTask        map[string]uint32      `protobuf:"bytes,1,rep,name=by_task,json=byTask,proto3" json:"by_task,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by the id of a task
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenStreams) Reset() {
+	*x = OpenStreams{}
+	mi := &file_requests_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenStreams) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenStreams) ProtoMessage() {}
+
+func (x *OpenStreams) ProtoReflect() protoreflect.Message {
+	mi := &file_requests_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenStreams.ProtoReflect.Descriptor instead.
+func (*OpenStreams) Descriptor() ([]byte, []int) {
+	return file_requests_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OpenStreams) GetByTask() map[string]uint32 {
+	if x != nil {
+		return x.ByTask
+	}
+	return nil
+}
+
 type Record struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ended         int64                  `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"`
@@ -331,13 +477,14 @@ type Record struct {
 	ServiceId     string                 `protobuf:"bytes,9,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	TaskId        string                 `protobuf:"bytes,10,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	BrokeOff      bool                   `protobuf:"varint,11,opt,name=broke_off,json=brokeOff,proto3" json:"broke_off,omitempty"`
+	Cut           Cut                    `protobuf:"varint,12,opt,name=cut,proto3,enum=skein.requests.v1.Cut" json:"cut,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_requests_proto_msgTypes[3]
+	mi := &file_requests_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +496,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_requests_proto_msgTypes[3]
+	mi := &file_requests_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +509,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_requests_proto_rawDescGZIP(), []int{3}
+	return file_requests_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Record) GetEnded() int64 {
@@ -442,6 +589,13 @@ func (x *Record) GetBrokeOff() bool {
 	return false
 }
 
+func (x *Record) GetCut() Cut {
+	if x != nil {
+		return x.Cut
+	}
+	return Cut_NOT_CUT
+}
+
 type Group struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // empty for the requests that are in no other group
@@ -452,13 +606,16 @@ type Group struct {
 	Longest       int64                  `protobuf:"varint,6,opt,name=longest,proto3" json:"longest,omitempty"`
 	AtTask        int64                  `protobuf:"varint,7,opt,name=at_task,json=atTask,proto3" json:"at_task,omitempty"`                // the part of total that was spent at tasks
 	ReachedTask   uint64                 `protobuf:"varint,8,opt,name=reached_task,json=reachedTask,proto3" json:"reached_task,omitempty"` // the requests that at_task is of
+	CutWebsockets uint64                 `protobuf:"varint,9,opt,name=cut_websockets,json=cutWebsockets,proto3" json:"cut_websockets,omitempty"`
+	CutStreams    uint64                 `protobuf:"varint,10,opt,name=cut_streams,json=cutStreams,proto3" json:"cut_streams,omitempty"`
+	CutResponses  uint64                 `protobuf:"varint,11,opt,name=cut_responses,json=cutResponses,proto3" json:"cut_responses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_requests_proto_msgTypes[4]
+	mi := &file_requests_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +627,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_requests_proto_msgTypes[4]
+	mi := &file_requests_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +640,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_requests_proto_rawDescGZIP(), []int{4}
+	return file_requests_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Group) GetKey() string {
@@ -542,11 +699,32 @@ func (x *Group) GetReachedTask() uint64 {
 	return 0
 }
 
+func (x *Group) GetCutWebsockets() uint64 {
+	if x != nil {
+		return x.CutWebsockets
+	}
+	return 0
+}
+
+func (x *Group) GetCutStreams() uint64 {
+	if x != nil {
+		return x.CutStreams
+	}
+	return 0
+}
+
+func (x *Group) GetCutResponses() uint64 {
+	if x != nil {
+		return x.CutResponses
+	}
+	return 0
+}
+
 var File_requests_proto protoreflect.FileDescriptor
 
 const file_requests_proto_rawDesc = "" +
 	"\n" +
-	"\x0erequests.proto\x12\x11skein.requests.v1\"\xa1\x02\n" +
+	"\x0erequests.proto\x12\x11skein.requests.v1\"\x80\x03\n" +
 	"\x05Query\x12!\n" +
 	"\fall_services\x18\x01 \x01(\bR\vallServices\x12\x1f\n" +
 	"\vservice_ids\x18\x02 \x03(\tR\n" +
@@ -558,10 +736,15 @@ const file_requests_proto_rawDesc = "" +
 	"min_status\x18\x06 \x01(\rR\tminStatus\x12\x1d\n" +
 	"\n" +
 	"max_status\x18\a \x01(\rR\tmaxStatus\x121\n" +
-	"\x05after\x18\b \x01(\v2\x1b.skein.requests.v1.PositionR\x05after\"8\n" +
+	"\x05after\x18\b \x01(\v2\x1b.skein.requests.v1.PositionR\x05after\x12\x19\n" +
+	"\bonly_cut\x18\t \x01(\bR\aonlyCut\x12\x1d\n" +
+	"\n" +
+	"cuts_since\x18\n" +
+	" \x01(\x03R\tcutsSince\x12#\n" +
+	"\rcount_streams\x18\v \x01(\bR\fcountStreams\"8\n" +
 	"\bPosition\x12\x10\n" +
 	"\x03run\x18\x01 \x01(\rR\x03run\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xa0\x02\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xb0\x03\n" +
 	"\x05Reply\x123\n" +
 	"\arecords\x18\x01 \x03(\v2\x19.skein.requests.v1.RecordR\arecords\x120\n" +
 	"\x06groups\x18\x02 \x03(\v2\x18.skein.requests.v1.GroupR\x06groups\x12%\n" +
@@ -569,7 +752,17 @@ const file_requests_proto_rawDesc = "" +
 	"\bposition\x18\x04 \x01(\v2\x1b.skein.requests.v1.PositionR\bposition\x12\x16\n" +
 	"\x06missed\x18\x05 \x01(\bR\x06missed\x12\x12\n" +
 	"\x04full\x18\x06 \x01(\bR\x04full\x12$\n" +
-	"\x0ehas_task_times\x18\a \x01(\bR\fhasTaskTimes\"\x93\x02\n" +
+	"\x0ehas_task_times\x18\a \x01(\bR\fhasTaskTimes\x12,\n" +
+	"\x04cuts\x18\b \x03(\v2\x18.skein.requests.v1.GroupR\x04cuts\x12\x1d\n" +
+	"\n" +
+	"knows_cuts\x18\t \x01(\bR\tknowsCuts\x12A\n" +
+	"\fopen_streams\x18\n" +
+	" \x01(\v2\x1e.skein.requests.v1.OpenStreamsR\vopenStreams\"\x8d\x01\n" +
+	"\vOpenStreams\x12C\n" +
+	"\aby_task\x18\x01 \x03(\v2*.skein.requests.v1.OpenStreams.ByTaskEntryR\x06byTask\x1a9\n" +
+	"\vByTaskEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xbd\x02\n" +
 	"\x06Record\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\x03R\x05ended\x12\x1a\n" +
 	"\bduration\x18\x02 \x01(\x03R\bduration\x12\x16\n" +
@@ -583,7 +776,8 @@ const file_requests_proto_rawDesc = "" +
 	"service_id\x18\t \x01(\tR\tserviceId\x12\x17\n" +
 	"\atask_id\x18\n" +
 	" \x01(\tR\x06taskId\x12\x1b\n" +
-	"\tbroke_off\x18\v \x01(\bR\bbrokeOff\"\xcd\x01\n" +
+	"\tbroke_off\x18\v \x01(\bR\bbrokeOff\x12(\n" +
+	"\x03cut\x18\f \x01(\x0e2\x16.skein.requests.v1.CutR\x03cut\"\xba\x02\n" +
 	"\x05Group\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x16\n" +
@@ -592,7 +786,18 @@ const file_requests_proto_rawDesc = "" +
 	"\x05total\x18\x05 \x01(\x03R\x05total\x12\x18\n" +
 	"\alongest\x18\x06 \x01(\x03R\alongest\x12\x17\n" +
 	"\aat_task\x18\a \x01(\x03R\x06atTask\x12!\n" +
-	"\freached_task\x18\b \x01(\x04R\vreachedTask*0\n" +
+	"\freached_task\x18\b \x01(\x04R\vreachedTask\x12%\n" +
+	"\x0ecut_websockets\x18\t \x01(\x04R\rcutWebsockets\x12\x1f\n" +
+	"\vcut_streams\x18\n" +
+	" \x01(\x04R\n" +
+	"cutStreams\x12#\n" +
+	"\rcut_responses\x18\v \x01(\x04R\fcutResponses*;\n" +
+	"\x03Cut\x12\v\n" +
+	"\aNOT_CUT\x10\x00\x12\r\n" +
+	"\tWEBSOCKET\x10\x01\x12\n" +
+	"\n" +
+	"\x06STREAM\x10\x02\x12\f\n" +
+	"\bRESPONSE\x10\x03*0\n" +
 	"\bGrouping\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aBY_PATH\x10\x01\x12\r\n" +
@@ -612,29 +817,36 @@ func file_requests_proto_rawDescGZIP() []byte {
 	return file_requests_proto_rawDescData
 }
 
-var file_requests_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_requests_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_requests_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_requests_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_requests_proto_goTypes = []any{
-	(Grouping)(0),    // 0: skein.requests.v1.Grouping
-	(*Query)(nil),    // 1: skein.requests.v1.Query
-	(*Position)(nil), // 2: skein.requests.v1.Position
-	(*Reply)(nil),    // 3: skein.requests.v1.Reply
-	(*Record)(nil),   // 4: skein.requests.v1.Record
-	(*Group)(nil),    // 5: skein.requests.v1.Group
+	(Cut)(0),            // 0: skein.requests.v1.Cut
+	(Grouping)(0),       // 1: skein.requests.v1.Grouping
+	(*Query)(nil),       // 2: skein.requests.v1.Query
+	(*Position)(nil),    // 3: skein.requests.v1.Position
+	(*Reply)(nil),       // 4: skein.requests.v1.Reply
+	(*OpenStreams)(nil), // 5: skein.requests.v1.OpenStreams
+	(*Record)(nil),      // 6: skein.requests.v1.Record
+	(*Group)(nil),       // 7: skein.requests.v1.Group
+	nil,                 // 8: skein.requests.v1.OpenStreams.ByTaskEntry
 }
 var file_requests_proto_depIdxs = []int32{
-	0, // 0: skein.requests.v1.Query.grouping:type_name -> skein.requests.v1.Grouping
-	2, // 1: skein.requests.v1.Query.after:type_name -> skein.requests.v1.Position
-	4, // 2: skein.requests.v1.Reply.records:type_name -> skein.requests.v1.Record
-	5, // 3: skein.requests.v1.Reply.groups:type_name -> skein.requests.v1.Group
-	2, // 4: skein.requests.v1.Reply.position:type_name -> skein.requests.v1.Position
-	1, // 5: skein.requests.v1.Requests.Recent:input_type -> skein.requests.v1.Query
-	3, // 6: skein.requests.v1.Requests.Recent:output_type -> skein.requests.v1.Reply
-	6, // [6:7] is the sub-list for method output_type
-	5, // [5:6] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	1,  // 0: skein.requests.v1.Query.grouping:type_name -> skein.requests.v1.Grouping
+	3,  // 1: skein.requests.v1.Query.after:type_name -> skein.requests.v1.Position
+	6,  // 2: skein.requests.v1.Reply.records:type_name -> skein.requests.v1.Record
+	7,  // 3: skein.requests.v1.Reply.groups:type_name -> skein.requests.v1.Group
+	3,  // 4: skein.requests.v1.Reply.position:type_name -> skein.requests.v1.Position
+	7,  // 5: skein.requests.v1.Reply.cuts:type_name -> skein.requests.v1.Group
+	5,  // 6: skein.requests.v1.Reply.open_streams:type_name -> skein.requests.v1.OpenStreams
+	8,  // 7: skein.requests.v1.OpenStreams.by_task:type_name -> skein.requests.v1.OpenStreams.ByTaskEntry
+	0,  // 8: skein.requests.v1.Record.cut:type_name -> skein.requests.v1.Cut
+	2,  // 9: skein.requests.v1.Requests.Recent:input_type -> skein.requests.v1.Query
+	4,  // 10: skein.requests.v1.Requests.Recent:output_type -> skein.requests.v1.Reply
+	10, // [10:11] is the sub-list for method output_type
+	9,  // [9:10] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_requests_proto_init() }
@@ -647,8 +859,8 @@ func file_requests_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_requests_proto_rawDesc), len(file_requests_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   5,
+			NumEnums:      2,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -11,6 +11,9 @@ type Result struct {
 	Requests []Request `json:",omitempty"`
 	// Sums are in order of their time at tasks, the largest first. The one without a key is last.
 	Sums []Sum `json:",omitempty"`
+	// Cuts are the paths with responses that a drain has cut in the last five minutes, or in the period that was asked for if that is
+	// shorter. They cover more than Requests do. A query with a cursor or an HTTP status gets none.
+	Cuts []PathCuts `json:",omitempty"`
 
 	// Since is the start of the period of which no request is left out.
 	Since time.Time
@@ -36,6 +39,8 @@ type Request struct {
 	Status   int
 	// BrokeOff is set if the task sent only a part of the body.
 	BrokeOff bool `json:",omitempty"`
+	// Cut is set if the response ended early because its task was being stopped. That is no error.
+	Cut CutKind `json:",omitempty"`
 	// Shed is set if the queue refused the request because of overload.
 	Shed   bool
 	Method string
@@ -48,6 +53,28 @@ type Request struct {
 	Task string
 	// Node has received the request.
 	Node string
+}
+
+// CutKind is what a drain has cut: "websocket", "stream" or "response".
+type CutKind string
+
+// The kinds. Each ends by other settings.
+const (
+	// CutWebSocket is a WebSocket, or another upgraded connection.
+	CutWebSocket CutKind = "websocket"
+	// CutStream is an event stream by GET, or a gRPC stream.
+	CutStream CutKind = "stream"
+	// CutResponse is any other response, such as a download or the stream that responds to a POST.
+	CutResponse CutKind = "response"
+)
+
+// PathCuts counts the responses for one path that a drain has cut, by their kind.
+type PathCuts struct {
+	// Key is the host with the path. It is empty for all further paths.
+	Key        string
+	WebSockets uint64
+	Streams    uint64
+	Responses  uint64
 }
 
 // Sum counts the requests for one path, or of one client.
@@ -67,4 +94,7 @@ type Sum struct {
 	TotalAtTask *time.Duration `json:",omitempty"`
 	// MeanAtTask is the mean of that time among the requests that reached a task.
 	MeanAtTask *time.Duration `json:",omitempty"`
+
+	// Cut counts the responses that a drain has cut.
+	Cut uint64 `json:",omitempty"`
 }

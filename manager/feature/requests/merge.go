@@ -14,6 +14,12 @@ import (
 // rowsOfAllNodes bounds the replies to one call together. Each of a thousand nodes may send 32 rows.
 const rowsOfAllNodes = 32_000
 
+var cutKinds = map[requestspb.Cut]requestspb.CutKind{
+	requestspb.Cut_WEBSOCKET: requestspb.CutWebSocket,
+	requestspb.Cut_STREAM:    requestspb.CutStream,
+	requestspb.Cut_RESPONSE:  requestspb.CutResponse,
+}
+
 // merger makes one result of the nodes' replies. It trusts neither their size nor their text.
 type merger struct {
 	query       *query
@@ -22,6 +28,7 @@ type merger struct {
 	mu            sync.Mutex
 	result        requestspb.Result
 	groups        requestspb.Groups
+	cuts          requestspb.Groups
 	cursor        cursor
 	completeSince map[string]time.Time // by the name of a node
 }
@@ -32,6 +39,7 @@ func newMerger(q *query, nodes int) *merger {
 		rowsOfANode:   min(q.limit, rowsOfAllNodes/max(nodes, 1)),
 		result:        requestspb.Result{Since: q.since, Until: q.until, Nodes: []string{}},
 		groups:        requestspb.Groups{},
+		cuts:          requestspb.Groups{},
 		cursor:        cursor{},
 		completeSince: map[string]time.Time{},
 	}
@@ -52,6 +60,10 @@ func (m *merger) add(n *store.Node, reply *requestspb.Reply, err error) {
 		m.addProblem(node, err)
 		return
 	}
+	if m.query.onlyCut && !reply.KnowsCuts { // It has listed all its requests.
+		m.addProblem(node, errNoCuts)
+		return
+	}
 
 	m.result.Nodes = append(m.result.Nodes, node)
 	m.completeSince[node] = later(m.completeSince[node], time.Unix(0, reply.CompleteSince))
@@ -65,6 +77,7 @@ func (m *merger) add(n *store.Node, reply *requestspb.Reply, err error) {
 		m.addProblem(node, errFull)
 	}
 
+	m.addCuts(reply.Cuts)
 	if m.query.wantsSums() {
 		m.addGroups(reply)
 	} else {
@@ -88,6 +101,13 @@ func (m *merger) addGroups(reply *requestspb.Reply) {
 	}
 }
 
+func (m *merger) addCuts(groups []*requestspb.Group) {
+	withOther := requestspb.MaxCutPathsOfANode + 1
+	for _, g := range groups[:min(len(groups), withOther)] {
+		m.cuts.Add(safeText(g.Key), g)
+	}
+}
+
 func (m *merger) addRecords(node string, records []*requestspb.Record) {
 	for _, r := range records[:min(len(records), m.rowsOfANode)] {
 		service, isChosen := m.query.serviceNames[r.ServiceId]
@@ -101,6 +121,7 @@ func (m *merger) addRecords(node string, records []*requestspb.Record) {
 			Status:   int(r.Status),
 			Shed:     r.Shed,
 			BrokeOff: r.BrokeOff,
+			Cut:      cutKinds[r.Cut],
 			Method:   safeText(r.Method),
 			Host:     safeText(r.Host),
 			Path:     safeText(r.Path),
@@ -118,6 +139,7 @@ func (m *merger) finish() requestspb.Result {
 	} else {
 		m.finishList()
 	}
+	m.finishCuts()
 
 	r := m.result
 	if len(r.Nodes) == 0 {
@@ -150,6 +172,13 @@ func (m *merger) finishList() {
 	r.Requests = r.Requests[excess:]
 }
 
+func (m *merger) finishCuts() {
+	for _, g := range m.cuts.MostCut(maxCutPaths) {
+		cuts := requestspb.PathCuts{Key: g.Key, WebSockets: g.CutWebsockets, Streams: g.CutStreams, Responses: g.CutResponses}
+		m.result.Cuts = append(m.result.Cuts, cuts)
+	}
+}
+
 func (m *merger) finishSums() {
 	r := &m.result
 	for node, since := range m.completeSince {
@@ -166,6 +195,7 @@ func (m *merger) finishSums() {
 			Requests: g.Requests,
 			Errors:   g.Errors,
 			Shed:     g.Shed,
+			Cut:      g.Cuts(),
 			Total:    total,
 			Mean:     total / time.Duration(max(g.Requests, 1)), // false counts may add up to 0
 			Longest:  time.Duration(g.Longest),

@@ -16,6 +16,11 @@ const (
 	shortList = 100
 	longList  = 1000 // for a client that names a time, or follows
 	maxSums   = 100
+
+	maxCutPaths = 5 // they share one line of the command's output
+
+	// statusCut selects the responses that a drain has cut, whatever their HTTP status.
+	statusCut = "cut"
 )
 
 // query is what a client has asked for.
@@ -26,6 +31,7 @@ type query struct {
 
 	since, until         time.Time
 	minStatus, maxStatus uint32
+	onlyCut              bool
 	grouping             requestspb.Grouping
 	after                cursor
 	limit                int // of requests
@@ -54,26 +60,37 @@ func parseQuery(values url.Values, now time.Time) (_ *query, err error) {
 	if q.since, err = parseSince(values.Get("since"), now); err != nil {
 		return nil, err
 	}
-	if q.minStatus, q.maxStatus, err = parseStatus(values.Get("status")); err != nil {
-		return nil, err
+	q.onlyCut = strings.EqualFold(values.Get("status"), statusCut)
+	if !q.onlyCut {
+		if q.minStatus, q.maxStatus, err = parseStatus(values.Get("status")); err != nil {
+			return nil, err
+		}
 	}
 	if q.after, err = parseCursor(values.Get("after")); err != nil {
 		return nil, err
 	}
 
 	if !q.wantsSums() {
-		if values.Get("since") == "" && len(q.after) == 0 {
+		// The short list of cut responses would often have only WebSockets.
+		if values.Get("since") == "" && len(q.after) == 0 && !q.onlyCut {
 			q.limit = shortList
 		}
 		return q, nil
 	}
 
-	if q.maxStatus != 0 || len(q.after) > 0 {
+	if q.maxStatus != 0 || q.onlyCut || len(q.after) > 0 {
 		return nil, errkind.Invalid("sums cover all requests of their period, so they cannot be filtered by status or followed")
 	}
-	q.since = later(q.since, now.Add(-requestspb.SumPeriod)).Truncate(requestspb.SumSlice)
+	q.since = q.startOfSums()
 	return q, nil
 }
+
+func (q *query) startOfSums() time.Time {
+	return later(q.since, q.until.Add(-requestspb.SumPeriod)).Truncate(requestspb.SumSlice)
+}
+
+// wantsCuts is false for a follower's polls, and for a client that looks for something else.
+func (q *query) wantsCuts() bool { return len(q.after) == 0 && q.maxStatus == 0 }
 
 func (q *query) wantsSums() bool { return q.grouping != requestspb.Grouping_NONE }
 
@@ -108,7 +125,7 @@ func parseStatus(text string) (lowest, highest uint32, _ error) {
 	}
 	text = strings.ToLower(text)
 	if !statusPattern.MatchString(text) {
-		return 0, 0, errkind.Invalid("invalid status %.50q: use a class such as 5xx, or a code such as 404", text)
+		return 0, 0, errkind.Invalid("invalid status %.50q: use a class such as 5xx, a code such as 404, or cut", text)
 	}
 
 	// The pattern leaves only digits.
@@ -125,7 +142,11 @@ func (q *query) forNode(n *store.Node, rows int) *requestspb.Query {
 		Grouping:    q.grouping,
 		MinStatus:   q.minStatus,
 		MaxStatus:   q.maxStatus,
+		OnlyCut:     q.onlyCut,
 		After:       q.after[n.Index],
+	}
+	if q.wantsCuts() {
+		asked.CutsSince = q.startOfSums().UnixNano()
 	}
 
 	// A follower gets all that is new, however long its poll was delayed.

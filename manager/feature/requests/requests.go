@@ -1,4 +1,5 @@
 // Package requests lists the recent HTTP requests of all nodes. Each node filters and sums up its own (agent/proxy/recent).
+// For "skein why", it also counts the WebSockets and event streams that are open.
 //
 // The leader keeps nothing between two calls: a client that follows brings its position on each node along.
 package requests
@@ -26,11 +27,16 @@ const (
 	maxReplyBytes = 1 << 20
 )
 
-var errFull = errors.New("it has no room for the requests of so many services")
+var (
+	errFull   = errors.New("it has no room for the requests of so many services")
+	errNoCuts = errors.New("it runs an older version of skein, which does not record cut responses: upgrade it")
+)
 
 // New returns the feature.
 func New(env feature.Env) feature.Feature {
-	return feature.Feature{Name: "requests", Routes: feature.Routes(endpoint.Bind(endpoint.ListRequests, server{env}.list))}
+	s := server{env}
+	routes := feature.Routes(endpoint.Bind(endpoint.ListRequests, s.list), endpoint.Bind(endpoint.CountStreams, s.countStreams))
+	return feature.Feature{Name: "requests", Routes: routes}
 }
 
 type server struct{ feature.Env }
@@ -64,18 +70,24 @@ func gather(ctx context.Context, q *query, nodes []*store.Node, ask askFunc) req
 	defer cancel()
 
 	m := newMerger(q, len(nodes))
+	eachNode(nodes, func(n *store.Node) {
+		reply, err := ask(ctx, n, q.forNode(n, m.rowsOfANode))
+		m.add(n, reply, err)
+	})
+	return m.finish()
+}
+
+// eachNode visits nodes side by side, and returns when all visits have ended.
+func eachNode(nodes []*store.Node, visit func(*store.Node)) {
 	var calls errgroup.Group
 	calls.SetLimit(nodesAtOnce)
 	for _, n := range nodes {
 		calls.Go(func() error {
-			reply, err := ask(ctx, n, q.forNode(n, m.rowsOfANode))
-			m.add(n, reply, err)
+			visit(n)
 			return nil
 		})
 	}
-
-	_ = calls.Wait() // errors are in the result
-	return m.finish()
+	_ = calls.Wait() // none fails
 }
 
 func (s server) askNode(ctx context.Context, n *store.Node, q *requestspb.Query) (reply *requestspb.Reply, err error) {

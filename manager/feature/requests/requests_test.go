@@ -82,6 +82,7 @@ func TestWhatNodesAreAskedFor(t *testing.T) {
 		{"a URL", "name=https://shop.example.com/api/x", "api"},
 		{"a class", "status=5xx", "all 500-599"},
 		{"a status", "status=404", "all 404-404"},
+		{"cut responses", "status=cut", "all cut"},
 		{"another stack's service", "stack=shop&name=vault", "not found"},
 		{"another stack's host", "stack=shop&name=bank.example.com", "not found"},
 		{"a host outside stacks", "only-stacks=true&name=loose.test", "not found"},
@@ -92,6 +93,7 @@ func TestWhatNodesAreAskedFor(t *testing.T) {
 		{"a wrong cursor", "after=1.2", "invalid"},
 		{"a wrong grouping", "by=task", "invalid"},
 		{"sums of one status", "by=path&status=5xx", "invalid"},
+		{"sums of cut responses", "by=path&status=cut", "invalid"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			q, err := prepare(tc.query)
@@ -110,6 +112,9 @@ func TestWhatNodesAreAskedFor(t *testing.T) {
 			if asked.MaxStatus != 0 {
 				got += fmt.Sprintf(" %d-%d", asked.MinStatus, asked.MaxStatus)
 			}
+			if asked.OnlyCut {
+				got += " cut"
+			}
 			expect(t, "asked for", got, tc.want)
 		})
 	}
@@ -126,6 +131,7 @@ func TestRepliesAreNotTrusted(t *testing.T) {
 				}
 				return &requestspb.Reply{
 					Records: []*requestspb.Record{{ServiceId: "vault"}, {ServiceId: "web", Method: hostile, Host: hostile, Path: hostile, Client: hostile, TaskId: hostile}},
+					Cuts:    []*requestspb.Group{{Key: hostile, Requests: 1, CutStreams: 1}},
 					Groups:  []*requestspb.Group{{Key: hostile, Requests: 1}, {Key: hostile, Requests: math.MaxUint64}},
 				}, nil
 			})
@@ -156,13 +162,13 @@ func TestTheCursorOutlastsAFailure(t *testing.T) {
 func TestSumsOfAllNodes(t *testing.T) {
 	result := resultOf(t, "by=path&since=1h", 2, func(_ context.Context, n *store.Node, _ *requestspb.Query) (*requestspb.Reply, error) {
 		return &requestspb.Reply{CompleteSince: int64(n.Index) * now.UnixNano(), Groups: []*requestspb.Group{
-			{Key: "/frequent", Requests: 10, Shed: 2, Total: 10, Longest: 1},
+			{Key: "/frequent", Requests: 10, Shed: 2, Total: 10, Longest: 1, CutWebsockets: 1, CutStreams: 1, CutResponses: 1},
 			{Key: "/slow", Requests: 1, Errors: 1, Total: 50, Longest: 50},
 			{Requests: 100, Total: 100, Longest: 1},
 		}}, nil
 	})
 
-	expect(t, "sums", result.Sums, "[{/slow 2 2 0 100ns 50ns 50ns 100ns 50ns} {/frequent 20 0 4 20ns 1ns 1ns 20ns 1ns} { 200 0 0 200ns 1ns 1ns 200ns 1ns}]")
+	expect(t, "sums", result.Sums, "[{/slow 2 2 0 100ns 50ns 50ns 100ns 50ns 0} {/frequent 20 0 4 20ns 1ns 1ns 20ns 1ns 6} { 200 0 0 200ns 1ns 1ns 200ns 1ns 0}]")
 	expect(t, "period", result.Until.Sub(result.Since), "5m10s")
 	expect(t, "started later", result.StartedLater, "[n1]")
 }
@@ -179,7 +185,56 @@ func TestSumsRankByTheTimeAtTasks(t *testing.T) {
 		return replies[n.Index], nil
 	})
 
-	expect(t, "sums", result.Sums, "[{/slow 2 0 1 80ns 40ns 0s 50ns 50ns} {/older-node 2 0 0 20ns 10ns 0s 20ns 10ns} {/shed 9 0 9 900ns 100ns 0s 0s 0s}]")
+	expect(t, "sums", result.Sums, "[{/slow 2 0 1 80ns 40ns 0s 50ns 50ns 0} {/older-node 2 0 0 20ns 10ns 0s 20ns 10ns 0} {/shed 9 0 9 900ns 100ns 0s 0s 0s 0}]")
+}
+
+func TestThePeriodOfCuts(t *testing.T) {
+	for _, tc := range []struct{ name, query, want string }{
+		{"the default list", "", "5m10s"},
+		{"sums", "by=client", "5m10s"},
+		{"cut responses", "status=cut", "5m10s"},
+		{"a short time", "since=1m", "1m10s"},
+		{"a long time", "since=1h", "5m10s"},
+		{"errors", "status=5xx", "none"},
+		{"a follower", "after=0.1.1", "none"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			q, err := prepare(tc.query)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			period := "none"
+			if since := q.forNode(nodes(1)[0], 1).CutsSince; since != 0 {
+				period = now.Sub(time.Unix(0, since)).String()
+			}
+			expect(t, "period", period, tc.want)
+		})
+	}
+}
+
+func TestCutsBesideAnOlderNode(t *testing.T) {
+	ask := func(_ context.Context, n *store.Node, _ *requestspb.Query) (*requestspb.Reply, error) {
+		if n.Index == 2 {
+			return &requestspb.Reply{Records: []*requestspb.Record{{ServiceId: "web"}}}, nil
+		}
+		return &requestspb.Reply{
+			KnowsCuts: true,
+			Records:   []*requestspb.Record{{ServiceId: "web", Cut: requestspb.Cut_RESPONSE}},
+			Cuts:      []*requestspb.Group{{Key: "/socket", Requests: 900, CutWebsockets: 900}, {Key: "/download", Requests: 7, CutResponses: 1}},
+		}, nil
+	}
+
+	all := resultOf(t, "", 3, ask)
+	expect(t, "cuts", all.Cuts, "[{/download 0 0 2} {/socket 1800 0 0}]")
+	expect(t, "requests", len(all.Requests), "3")
+	expect(t, "problems", len(all.Problems), "0")
+
+	onlyCut := resultOf(t, "status=cut", 3, ask)
+	expect(t, "cut requests", len(onlyCut.Requests), "2")
+	expect(t, "kind", onlyCut.Requests[0].Cut, "response")
+	expect(t, "nodes that are covered", onlyCut.Nodes, "[n0 n1]")
+	expect(t, "problems", len(onlyCut.Problems), "1")
 }
 
 func TestAThousandBusyNodes(t *testing.T) {

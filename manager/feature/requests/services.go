@@ -73,10 +73,10 @@ func routesOf(services []*store.Service) (routes []route.Status) {
 	return routes
 }
 
-func where(services []*store.Service, matches func(*store.Service) bool) (found []*store.Service) {
-	for _, s := range services {
-		if matches(s) {
-			found = append(found, s)
+func where[T any](items []T, matches func(T) bool) (found []T) {
+	for _, item := range items {
+		if matches(item) {
+			found = append(found, item)
 		}
 	}
 	return found
