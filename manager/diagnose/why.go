@@ -97,6 +97,7 @@ func (c *cluster) whyService(ref string) (checkup.Answer, error) {
 	if err != nil {
 		return checkup.Answer{}, err
 	}
+	awaitStreamCheck := s.beginStreamCheck()
 	a := checkup.Answer{Name: s.Spec.Name, State: s.state(), Findings: s.check()}
 	a.Findings, a.Checked = s.investigate(a.Findings)
 	for _, cert := range c.certificates() {
@@ -109,6 +110,7 @@ func (c *cluster) whyService(ref string) (checkup.Answer, error) {
 		a.Findings = append(a.Findings, s.checkStarting()...)
 	}
 	a.Findings = append(a.Findings, s.checkTargets()...)
+	a.Findings = append(a.Findings, awaitStreamCheck()...)
 	decisions := where(c.decisions(), func(d api.Decision) bool { return d.ServiceID == s.ID })
 	slices.SortStableFunc(decisions, func(a, b api.Decision) int { return b.Time.Compare(a.Time) })
 	a.Decisions = decisions[:min(len(decisions), 3)]
