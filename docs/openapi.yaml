@@ -2365,6 +2365,9 @@ components:
           type: integer
         State:
           type: string
+        StopWait:
+          $ref: '#/components/schemas/health.StopWait'
+          description: StopWait is set while new tasks wait for old ones to stop, except in the first seconds of a stop.
         Stopped:
           description: Stopped says that its stack is.
           type: boolean
@@ -2400,6 +2403,23 @@ components:
         Wanted:
           description: tasks; a job wants none
           type: integer
+      type: object
+    health.StopWait:
+      description: StopWait says that new tasks of a service cannot start before old ones have stopped. It has no effect on the service's State.
+      properties:
+        GraceEnds:
+          description: GraceEnds is when the last stop_grace_period of the old tasks ends, if each got its stop signal when it was told to stop. A task with open connections gets the signal later.
+          format: date-time
+          type: string
+        StartFirstHelps:
+          description: StartFirstHelps says that the update order start-first is allowed, and would end the wait.
+          type: boolean
+        Tasks:
+          description: Tasks is how many new tasks wait.
+          type: integer
+        Text:
+          description: Text explains the wait.
+          type: string
       type: object
     health.Survival:
       description: Survival says what the loss of one machine would do to a service. It is a forecast, and has no effect on the service's State.

@@ -33,6 +33,7 @@ func printOverview(cmd *cobra.Command, o *output.Options, apps []app, all causes
 	}
 	printRemarks(out, apps, shown)
 	printUpdates(out, apps, shown)
+	printStopWaits(out, shown)
 	printClosedPorts(out, shown)
 	printBlamedCrashes(out, shown, all)
 	printReasons(out, withUnexplainedReasons(shown, all))

@@ -41,7 +41,8 @@ func describeUpdate(s health.Service) string {
 	}
 
 	line := fmt.Sprintf("%s: %s: %d of %d tasks have the %s version", s.Name, kind, u.UpToDate, u.Wanted, version)
-	if u.Detail != "" && !reasonExplainsWait(s) {
+	waitsForStop := u.Wait == health.WaitsForStart && s.StopWait != nil // That gets a line of its own.
+	if u.Detail != "" && !waitsForStop && !reasonExplainsWait(s) {
 		line += "; " + u.Detail
 	}
 	return line

@@ -58,6 +58,8 @@ type Service struct {
 	Unserved map[string]string `json:",omitempty"`
 	// Update is set while an update or a rollback is unfinished, if the service should have tasks.
 	Update *Update `json:",omitempty"`
+	// StopWait is set while new tasks wait for old ones to stop, except in the first seconds of a stop.
+	StopWait *StopWait `json:",omitempty"`
 	// ClosedPorts is set if none of its published TCP ports leads to a listener.
 	ClosedPorts *ClosedPorts `json:",omitempty"`
 	// Survival is set only on request, and only for a service that has running tasks and is no job.

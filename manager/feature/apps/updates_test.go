@@ -28,6 +28,8 @@ import (
 type updatingCluster struct {
 	*cluster
 	spec swarm.ServiceSpec
+	// isBusy keeps running tasks from ending when they are told to.
+	isBusy bool
 }
 
 const (
@@ -76,6 +78,9 @@ func (c *updatingCluster) write() {
 		var reports []*api.Change
 		c.store.View(func(tx store.ReadTx) {
 			for _, t := range tx.Tasks() {
+				if c.isBusy && t.State == api.TaskRunning && t.Desired > api.TaskRunning {
+					continue
+				}
 				if report := nextReport(tx, t); report != nil {
 					reports = append(reports, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
 				}

@@ -39,6 +39,21 @@ skein service update -d --image blog:2 --constraint-add node.labels.gpu==yes blo
 await 'no suitable node' skein status blog
 @run status blog
 said '0 of 3 tasks'
+
+image mailer 'exec sleep 3600' # As the first process of its container, it ignores SIGTERM.
+skein service create -d --name mailer --replicas 3 --stop-signal TERM --stop-grace-period 30m mailer
+await 3/3 skein status mailer
+skein service scale -d mailer=1
+await 1/1 skein status mailer
+skein service scale -d mailer=3
+await 'new tasks wait' skein status mailer
+@run status mailer
+said '1/3' '2 new tasks wait'
+@run --update-order
+await 3/3 skein status mailer
+skein service rm mailer
+skein ps -q --filter name=mailer | xargs skein kill
+
 await 'refuses connections' skein status wiki
 @run status wiki
 said 'listen on 8080, not on 8000'

@@ -1,0 +1,191 @@
+// This file finds new tasks that wait for old ones to stop. Both "skein status" and "skein why" show what it finds.
+
+package apps
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/health"
+	"skein/manager/api/printable"
+	"skein/manager/api/route"
+	"skein/manager/api/setting"
+	"skein/manager/feature/metrics"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+	"skein/manager/store/updatestate"
+)
+
+const (
+	// routineStop is how long a task may take to stop before that is worth a remark.
+	routineStop = 5 * time.Second
+	// defaultGracePeriod is what nodes grant a task without a stop_grace_period.
+	defaultGracePeriod = 10 * time.Second
+)
+
+// handover is a new task that is held back, and the task that has to stop first.
+type handover struct{ stopping, waiting store.TaskRef }
+
+// addStopWaits reads only the tasks of services that lack some.
+func (j *Judge) addStopWaits(apps []health.App, now time.Time) {
+	for _, app := range apps {
+		for i, judged := range app.Services {
+			if judged.Running >= judged.Wanted {
+				continue
+			}
+
+			// A view each, because writes wait for views. If a document does not decode, the health is still worth an answer.
+			j.Store.View(func(tx store.ReadTx) {
+				_ = store.Try(func() { app.Services[i].StopWait = stopWaitOf(tx, judged.ID, now) })
+			})
+		}
+	}
+}
+
+// stopWaitOf returns nil if no task waits, or only for stops that have just begun.
+func stopWaitOf(tx store.ReadTx, serviceID string, now time.Time) *health.StopWait {
+	svc := tx.Service(serviceID)
+	if svc == nil {
+		return nil
+	}
+
+	// The order to stop is the last change of a task, unless its node has reported since. Then the times below are too late.
+	handovers := findHandovers(tx, svc, now)
+	takesLong := func(h handover) bool { return now.Sub(time.Unix(0, h.stopping.Updated())) >= routineStop }
+	if !slices.ContainsFunc(handovers, takesLong) {
+		return nil
+	}
+
+	wait := &health.StopWait{Tasks: len(handovers), StartFirstHelps: startFirstHelps(tx, svc, handovers)}
+	var period time.Duration
+	for _, h := range handovers {
+		own := gracePeriodOf(svc.Revs[h.stopping.Revision()])
+		ends := time.Unix(0, h.stopping.Updated()).Add(own).UTC()
+		if ends.After(wait.GraceEnds) {
+			wait.GraceEnds = ends
+			period = own
+		}
+	}
+
+	wait.Text = describeStopWait(wait.Tasks, period, wait.GraceEnds.Sub(now), takesClients(svc.Spec))
+	return wait
+}
+
+// findHandovers goes by what the orchestrator has decided: it keeps a task at READY that must not run beside another.
+func findHandovers(tx store.ReadTx, svc *store.Service, now time.Time) (found []handover) {
+	isHeld := func(t store.TaskRef) bool {
+		return t.Desired() == api.TaskReady && !t.State().Terminal() && t.StartAfter() <= now.UnixNano()
+	}
+	isStopping := func(t store.TaskRef) bool {
+		// On a node that is silent or down, no grace period says how long it takes.
+		return t.Live() && t.Desired() > api.TaskRunning && tx.Node(t.NodeID()).GetStatus().GetState() == "ready"
+	}
+
+	var wanted, stopping []store.TaskRef
+	metrics.EachSlot(tx, svc.Id, func(slot []store.TaskRef) {
+		newest := slot[len(slot)-1]
+		if !stopped(newest) {
+			wanted = append(wanted, newest)
+		}
+
+		i := slices.IndexFunc(slot, isStopping)
+		if i < 0 {
+			return
+		}
+		stopping = append(stopping, slot[i])
+		if isHeld(newest) {
+			found = append(found, handover{stopping: slot[i], waiting: newest})
+		}
+	})
+
+	// A global service that moves from one node to one other waits across two slots.
+	isSingleton := svc.Spec.Mode.Global != nil && len(wanted) == 1 && len(stopping) == 1
+	if isSingleton && isHeld(wanted[0]) {
+		return []handover{{stopping: stopping[0], waiting: wanted[0]}}
+	}
+	return found
+}
+
+// startFirstHelps reports whether that update order is allowed, and would let the waiting tasks start.
+func startFirstHelps(tx store.ReadTx, svc *store.Service, handovers []handover) bool {
+	// Whoever has written stop-first may rely on it.
+	isNamed := updatestate.Read(tx, svc.Id).NamedStopFirst || swarm.UpdateOrder(setting.DrainOrder.Get(svc.Spec.Labels)) == swarm.UpdateOrderStopFirst
+	hasItAlready := orchestrator.UpdateConfigOf(svc.Spec).Order == swarm.UpdateOrderStartFirst
+	if isNamed || hasItAlready || !orchestrator.MayStartFirst(tx, svc) || excludesNeighbours(svc.Spec) {
+		return false
+	}
+
+	// A rollback has an order of its own.
+	if unfinishedStates[updateState(svc)].Rollback {
+		return false
+	}
+
+	for _, h := range handovers {
+		movesSingleton := h.waiting.Slot() == 0 && h.waiting.NodeID() != h.stopping.NodeID()
+		lacksRoom := h.waiting.State() < api.TaskAssigned
+		if movesSingleton || lacksRoom {
+			return false
+		}
+	}
+	return true
+}
+
+// excludesNeighbours reports whether a new task may be unable to run on the node of the old one.
+func excludesNeighbours(spec *swarm.ServiceSpec) bool {
+	if placement := spec.TaskTemplate.Placement; placement != nil && placement.MaxReplicas > 0 {
+		return true
+	}
+
+	isHostPort := func(p swarm.PortConfig) bool {
+		return p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0
+	}
+	if spec.EndpointSpec != nil && slices.ContainsFunc(spec.EndpointSpec.Ports, isHostPort) {
+		return true
+	}
+
+	isHostNetwork := func(n swarm.NetworkAttachmentConfig) bool { return n.Target == store.NetworkHost }
+	return slices.ContainsFunc(spec.TaskTemplate.Networks, isHostNetwork)
+}
+
+func gracePeriodOf(spec *swarm.ServiceSpec) time.Duration {
+	if spec == nil || containerOf(spec).StopGracePeriod == nil {
+		return defaultGracePeriod
+	}
+	return *containerOf(spec).StopGracePeriod
+}
+
+// takesClients reports whether open connections may put a task's stop signal off for long.
+func takesClients(spec *swarm.ServiceSpec) bool {
+	publishes := spec.EndpointSpec != nil && len(spec.EndpointSpec.Ports) > 0
+	return publishes || len(route.OfSpec(spec)) > 0
+}
+
+// describeStopWait can only estimate, because nodes do not report when they send the stop signal.
+func describeStopWait(tasks int, period, left time.Duration, takesClients bool) string {
+	who := "1 new task waits for an old one to stop"
+	if tasks > 1 {
+		who = fmt.Sprintf("%d new tasks wait for old ones to stop", tasks)
+	}
+
+	isOverdue := left < -routineStop
+	if isOverdue {
+		return fmt.Sprintf("%s; the stop_grace_period of %s begins only when open connections have ended", who, shortDuration(period))
+	}
+
+	text := fmt.Sprintf("%s, which may take another %s (stop_grace_period: %s)", who, shortDuration(max(left, time.Second)), shortDuration(period))
+	if takesClients {
+		text += ", plus the wait for open connections"
+	}
+	return text
+}
+
+// shortDuration writes "30m" as a Compose file does, and not "30m0s".
+func shortDuration(d time.Duration) string {
+	text := strings.Replace(printable.Duration(d), "m0s", "m", 1)
+	return strings.Replace(text, "h0m", "h", 1)
+}
