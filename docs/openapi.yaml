@@ -4558,6 +4558,10 @@ components:
         Retries:
           description: further tasks that are tried
           type: integer
+        ScriptQueueTimeout:
+          description: 'for the site''s scripts and styles; 0: QueueTimeout. Only nodes are sent it'
+          format: nanoseconds
+          type: integer
         ServedOn:
           description: 'names nodes; empty: all'
           type: string

@@ -31,6 +31,9 @@ const (
 	maxHeaders   = 16
 )
 
+// scriptTimeoutFactor times the default queue-timeout is how long scripts and styles wait. A page is broken if one of them is shed.
+const scriptTimeoutFactor = 3
+
 // IsLabel reports whether a label belongs to routes.
 func IsLabel(key string) bool { return key == Label || strings.HasPrefix(key, Label+".") }
 
@@ -43,6 +46,12 @@ func Of(labels map[string]string) []Route {
 // OfSpec is Of with a port in each route: its own, else the target of the only port that the service publishes, else 80.
 // A redirect has none.
 func OfSpec(spec *swarm.ServiceSpec) []Route { return withPorts(Of(spec.Labels), spec) }
+
+// ForProxies is OfSpec with ScriptQueueTimeout.
+func ForProxies(spec *swarm.ServiceSpec) []Route {
+	routes, _ := parseForProxies(spec.Labels, refuseUnknown)
+	return withPorts(routes, spec)
+}
 
 func withPorts(routes []Route, spec *swarm.ServiceSpec) []Route {
 	port := uint16(HTTPPort)
@@ -61,7 +70,16 @@ func withPorts(routes []Route, spec *swarm.ServiceSpec) []Route {
 // Parse reads the routes in a service's labels: first those of the list, then the numbered ones. The error names the label.
 func Parse(labels map[string]string) ([]Route, error) { return parse(labels, refuseUnknown) }
 
+// parse leaves out ScriptQueueTimeout. The digest of a version covers its parsed routes, and stored digests were made without it.
 func parse(labels map[string]string, unknown unknownOptions) ([]Route, error) {
+	routes, err := parseForProxies(labels, unknown)
+	for i := range routes {
+		routes[i].ScriptQueueTimeout = 0
+	}
+	return routes, err
+}
+
+func parseForProxies(labels map[string]string, unknown unknownOptions) ([]Route, error) {
 	var keys []string
 	for key := range labels {
 		if IsLabel(key) && key != Label && key != Label+".host" {
@@ -83,7 +101,8 @@ func parse(labels map[string]string, unknown unknownOptions) ([]Route, error) {
 		Hold:    setting.RouteHold.DefaultValue(),
 		Retries: setting.RouteRetries.DefaultValue(),
 
-		QueueTimeout: setting.RouteQueueTimeout.DefaultValue(),
+		QueueTimeout:       setting.RouteQueueTimeout.DefaultValue(),
+		ScriptQueueTimeout: scriptTimeoutFactor * setting.RouteQueueTimeout.DefaultValue(),
 	}
 	numbered := map[int][]string{}
 	for _, key := range keys {
@@ -122,6 +141,7 @@ func parse(labels map[string]string, unknown unknownOptions) ([]Route, error) {
 	for i := range routes {
 		if routes[i].MaxConcurrency == 0 {
 			routes[i].QueueTimeout = 0
+			routes[i].ScriptQueueTimeout = 0
 		}
 	}
 
@@ -257,6 +277,7 @@ func (r *Route) setOption(option setting.Match, v string) (err error) {
 		r.MaxConcurrency, err = setting.RouteMaxConcurrency.Parse(v)
 	case setting.RouteQueueTimeout.Setting:
 		r.QueueTimeout, err = setting.RouteQueueTimeout.Parse(v)
+		r.ScriptQueueTimeout = 0 // an explicit timeout holds for all requests
 	case setting.RouteBufferUploads.Setting:
 		r.BufferUploads, err = setting.RouteBufferUploads.Parse(v)
 	case setting.RouteRetries.Setting:

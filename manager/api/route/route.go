@@ -53,6 +53,8 @@ type Route struct {
 	QueueTimeout   time.Duration `json:",omitempty"` // how long further ones wait; 0 without a limit
 	BufferUploads  bool          `json:",omitempty"`
 
+	ScriptQueueTimeout time.Duration `json:",omitempty"` // for the site's scripts and styles; 0: QueueTimeout. Only nodes are sent it
+
 	ResponseHeaders map[string]string `json:",omitempty"` // by canonical name; an empty value removes the header
 
 	// Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this
