@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"path"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/publicsuffix"
@@ -11,7 +13,10 @@ import (
 	"skein/manager/api/route"
 )
 
-// This file says in which lane of the queue a request waits. A forged header gains nothing but that lane.
+// This file says in which lane of the queue a request waits, and whether it is a script. A forged header gains nothing but that lane, and
+// a longer wait.
+
+var scriptAndStyleExtensions = []string{".js", ".mjs", ".css"}
 
 // laneOf tests for a navigation first. Reloads and links are same-origin too, and would crowd out the assets of the pages that were let in.
 func laneOf(r *http.Request, host string) route.Lane {
@@ -25,6 +30,19 @@ func laneOf(r *http.Request, host string) route.Lane {
 		return route.LaneSite
 	}
 	return route.LaneOther
+}
+
+// isScriptOrStyle goes by the path only if the browser does not say what the response is for.
+func isScriptOrStyle(r *http.Request) bool {
+	if r.Method != http.MethodGet || r.Header.Get("X-Requested-With") == "XMLHttpRequest" {
+		return false
+	}
+	if r.Header["Sec-Fetch-Site"] == nil {
+		return slices.Contains(scriptAndStyleExtensions, strings.ToLower(path.Ext(r.URL.Path)))
+	}
+
+	destination := r.Header.Get("Sec-Fetch-Dest")
+	return destination == "script" || destination == "style"
 }
 
 // isNavigation leaves out the frames of the site's own pages. Browsers send Sec-Fetch-* only over HTTPS.

@@ -1,12 +1,26 @@
 package proxy
 
 import (
+	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/route"
 )
+
+// headerOfFields reads "NAME=VALUE NAME=VALUE".
+func headerOfFields(fields string) http.Header {
+	header := http.Header{}
+	for field := range strings.FieldsSeq(fields) {
+		name, value, _ := strings.Cut(field, "=")
+		header.Set(name, value)
+	}
+	return header
+}
 
 func TestLaneOfARequest(t *testing.T) {
 	const html, ownPage = "Accept=text/html,application/xhtml+xml ", "Referer=http://shop.example.co.uk:8080/cart "
@@ -37,17 +51,74 @@ func TestLaneOfARequest(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			r := &http.Request{Method: test.method, Header: http.Header{}}
-			for field := range strings.FieldsSeq(test.fields) {
-				name, value, _ := strings.Cut(field, "=")
-				r.Header.Set(name, value)
-			}
-
+			r := &http.Request{Method: test.method, Header: headerOfFields(test.fields)}
 			if got := laneOf(r, "shop.example.co.uk"); got != test.want {
 				t.Errorf("got lane %d, want %d", got, test.want)
 			}
 		})
 	}
+}
+
+func TestWhichRequestsHaveOvertime(t *testing.T) {
+	const ownPage, bySite = "Referer=http://shop.test/ ", "Sec-Fetch-Site=same-origin "
+	tests := []struct {
+		name, method, path, fields string
+		want                       bool
+	}{
+		{"a script", "GET", "/bundle", bySite + "Sec-Fetch-Dest=script", true},
+		{"a style", "GET", "/theme", bySite + "Sec-Fetch-Dest=style", true},
+		{"an image", "GET", "/logo.png", bySite + "Sec-Fetch-Dest=image", false},
+		{"an API call that looks like a script", "GET", "/api/chart.js", bySite + "Sec-Fetch-Dest=empty", false},
+		{"a script in another site", "GET", "/app.js", "Sec-Fetch-Site=cross-site Sec-Fetch-Dest=script", false},
+		{"plain HTTP: a script", "GET", "/app.js?v=2", ownPage, true},
+		{"plain HTTP: a module", "GET", "/app.mjs", ownPage, true},
+		{"plain HTTP: a style", "GET", "/APP.CSS", ownPage, true},
+		{"plain HTTP: an API call", "GET", "/api/cart.json?from=app.js", ownPage, false},
+		{"plain HTTP: jQuery calls the API", "GET", "/cart.js", ownPage + "X-Requested-With=XMLHttpRequest", false},
+		{"plain HTTP: a form", "POST", "/cart/add.js", ownPage, false},
+		{"plain HTTP: a page", "GET", "/packages/chart.js", ownPage + "Accept=text/html", false},
+		{"plain HTTP: a crawler", "GET", "/app.js", "", false},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			r := httptest.NewRequest(test.method, test.path, nil)
+			r.Header = headerOfFields(test.fields)
+			x := &exchange{in: r, lane: laneOf(r, "shop.test"), to: &target{}}
+
+			x.to.QueueTimeout = 5 * time.Second
+			if got := x.overtime(); got != 0 {
+				t.Errorf("got %v with an explicit queue-timeout, or under an older leader", got)
+			}
+
+			var want time.Duration
+			if test.want {
+				want = 10 * time.Second
+			}
+			x.to.ScriptQueueTimeout = 15 * time.Second
+			if got := x.overtime(); got != want {
+				t.Errorf("got %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestScriptOutwaitsALaterAPICall(t *testing.T) {
+	r := newBusyRig(t, "")
+	limited := route.Route{Host: "shop.test", Path: "/", MaxConcurrency: 1, Timeout: time.Hour}
+	limited.QueueTimeout = 10 * time.Millisecond
+	limited.ScriptQueueTimeout = time.Hour
+	record, err := json.Marshal(route.Service{Routes: []route.Route{limited}})
+	r.must(err)
+	r.mesh.Services = r.mesh.Services.With("web", &api.ServiceEndpoint{ServiceId: "web", Name: "web", RoutesJson: record})
+	r.apply()
+
+	r.visit("GET /app.js", "Referer: http://shop.test/")
+	r.awaitQueue(1, 1)
+	r.wantResponse(r.visit("GET /api/cart", "Referer: http://shop.test/"), "503")
+	r.awaitQueue(1, 1)
+
+	r.release <- struct{}{}
+	r.want(<-r.arrived, "/app.js")
 }
 
 func TestAssetOvertakesANewVisitor(t *testing.T) {

@@ -48,7 +48,8 @@ func (a *attempt) sendPlaced(out *http.Request, place *queue.Place) (*http.Respo
 	case <-out.Context().Done():
 		call.isAbandoned = true
 		a.task.places.unanswered.CompareAndSwap(nil, new(a.began))
-		if x.queuedFor > x.to.QueueTimeout {
+		neededExtraWait := x.queuedFor > x.to.QueueTimeout+x.overtime()
+		if neededExtraWait {
 			x.to.service.traffic.backlog.giveUp()
 		}
 		return nil, errClientGone

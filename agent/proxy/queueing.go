@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/proxy/queue"
+	"skein/manager/api/route"
 )
 
 // This file has a request's wait for a place, on a route with max-concurrency.
@@ -42,7 +43,14 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, err
 		patience = max(patience, testPatience)
 	}
 
-	request := queue.Request{Choose: t.choose, Kind: t.kind(), Lane: x.lane, Arrived: x.queuedAt, Deadline: now.Add(patience)}
+	request := queue.Request{
+		Choose:   t.choose,
+		Kind:     t.kind(),
+		Lane:     x.lane,
+		Arrived:  x.queuedAt,
+		Deadline: now.Add(patience),
+		Overtime: x.overtime(),
+	}
 	place, err := traffic.queue.Enter(x.in.Context(), request)
 	x.queuedFor += time.Since(now)
 	if errors.Is(err, queue.ErrNoTask) {
@@ -65,6 +73,15 @@ func (x *exchange) awaitPlace(t *ticket, heldSince time.Time) (*queue.Place, err
 	}
 	x.to.totals.shed.Add(1)
 	return nil, errOverloaded
+}
+
+// overtime returns how much longer than the route's queue-timeout the request may wait.
+func (x *exchange) overtime() time.Duration {
+	longer := x.to.ScriptQueueTimeout - x.to.QueueTimeout
+	if longer > 0 && x.lane == route.LaneSite && isScriptOrStyle(x.in) {
+		return longer
+	}
+	return 0
 }
 
 // awaitCrashNotice reports whether the task that has refused a queued request leaves rotation, so that the request can be held.

@@ -22,6 +22,10 @@ type lane struct {
 	waiting  list.List // of *waiter, by Arrived
 	occupied int
 
+	// See overtime.go.
+	overtime list.List // of *waiter, by Arrived
+	passes   int
+
 	used   float64 // seconds
 	usedAt time.Time
 }
@@ -40,13 +44,22 @@ func (l *lane) occupy(places int) {
 	l.occupied += places
 }
 
+// listOf returns the list in which a request of this lane belongs.
+func (l *lane) listOf(w *waiter) *list.List {
+	if w.isInOvertime {
+		return &l.overtime
+	}
+	return &l.waiting
+}
+
 func (l *lane) insert(w *waiter) *list.Element {
-	for e := l.waiting.Back(); e != nil; e = e.Prev() {
+	waiters := l.listOf(w)
+	for e := waiters.Back(); e != nil; e = e.Prev() {
 		if !e.Value.(*waiter).Arrived.After(w.Arrived) {
-			return l.waiting.InsertAfter(w, e)
+			return waiters.InsertAfter(w, e)
 		}
 	}
-	return l.waiting.PushFront(w)
+	return waiters.PushFront(w)
 }
 
 // lanesInTurn begins with the lane that has had the least time for its weight.

@@ -1,4 +1,5 @@
 // Package queue lets requests wait for a place at a task. Lanes share the time of the places, and within a lane the oldest goes first.
+// Some requests may wait beyond their deadline, in overtime, for the places that the others leave.
 //
 // It knows no HTTP. Each request brings a function that chooses among the tasks, and the queue calls that whenever the
 // answer may have changed. A freed place goes straight to a waiting request, so a newcomer cannot take it first.
@@ -42,6 +43,8 @@ type Request struct {
 	// Arrived is the request's rank in its lane, which it keeps if it has to enter again.
 	Arrived  time.Time
 	Deadline time.Time
+	// Overtime is how long it may go on waiting after Deadline, with a lower priority.
+	Overtime time.Duration
 }
 
 // Queue has the waiting requests of one service. The zero value is empty.
@@ -63,6 +66,8 @@ type waiter struct {
 	kind    *kind
 	element *list.Element // nil once it has left the queue
 	given   chan *Place   // capacity 1; nil stands for ErrNoTask
+
+	isInOvertime bool
 }
 
 // Place is the right to have one request open at a task.
@@ -82,18 +87,7 @@ func (q *Queue) Enter(ctx context.Context, r Request) (*Place, error) {
 		return place, err
 	}
 
-	timeout := time.NewTimer(time.Until(r.Deadline))
-	defer timeout.Stop()
-	select {
-	case place = <-w.given:
-		err = ErrNoTask
-	case <-timeout.C:
-		place = q.leave(w)
-		err = ErrTimeout
-	case <-ctx.Done():
-		place = q.leave(w)
-	}
-
+	place, err = q.await(ctx, w)
 	switch {
 	case ctx.Err() != nil:
 		place.Free()
@@ -104,6 +98,27 @@ func (q *Queue) Enter(ctx context.Context, r Request) (*Place, error) {
 
 	place.WasAwaited = true
 	return place, nil
+}
+
+// await returns when the request has left the queue. Its error counts only if there is no place.
+func (q *Queue) await(ctx context.Context, w *waiter) (*Place, error) {
+	timeout := time.NewTimer(time.Until(w.Deadline))
+	defer timeout.Stop()
+
+	for {
+		select {
+		case place := <-w.given:
+			return place, ErrNoTask
+		case <-ctx.Done():
+			return q.leave(w), ctx.Err()
+		case <-timeout.C:
+		}
+
+		if !q.beginOvertime(w) {
+			return q.leave(w), ErrTimeout
+		}
+		timeout.Reset(time.Until(w.Deadline.Add(w.Overtime)))
+	}
 }
 
 // takeOrLineUp sets exactly one of its results.
@@ -148,7 +163,7 @@ func (q *Queue) add(r Request) *waiter {
 }
 
 func (q *Queue) remove(w *waiter) {
-	q.lanes[w.Lane].waiting.Remove(w.element)
+	q.lanes[w.Lane].listOf(w).Remove(w.element)
 	w.element = nil
 
 	w.kind.waiting--
@@ -206,40 +221,65 @@ func (q *Queue) dispatch() {
 	q.round++
 	q.blockedKinds = 0
 	for _, next := range q.lanesInTurn() {
-		q.dispatchLane(&q.lanes[next])
+		l := &q.lanes[next]
+		q.usePasses(l)
+		q.offerToAll(&l.waiting)
+
+		// Overtime may take the turn of a new visitor, but not that of a webhook or an API client.
+		if q.lanes[route.LaneOther].waiting.Len() == 0 {
+			q.offerToAll(&l.overtime)
+		}
+	}
+
+	// Those clients may wait for another task than the one that has room.
+	for i := range q.lanes {
+		q.offerToAll(&q.lanes[i].overtime)
 	}
 }
 
-// dispatchLane passes over the requests that find no room, since later ones may want another task.
-func (q *Queue) dispatchLane(l *lane) {
-	for e := l.waiting.Front(); e != nil && q.blockedKinds < len(q.kinds); {
+// offerToAll passes over the requests that find no room, since later ones may want another task.
+func (q *Queue) offerToAll(waiters *list.List) {
+	for e := waiters.Front(); e != nil && !q.areAllBlocked(); {
 		w := e.Value.(*waiter)
 		e = e.Next()
-		if w.kind.blockedIn == q.round {
-			continue
-		}
-
-		switch task, mayWait := w.Choose(); {
-		case task != nil:
-			q.remove(w)
-			w.given <- q.take(task, l)
-		case !mayWait:
-			q.remove(w)
-			w.given <- nil
-		default:
-			w.kind.blockedIn = q.round
-			q.blockedKinds++
-		}
+		q.offer(w)
 	}
 }
 
-// Len counts the requests that wait, and those that have a place.
+func (q *Queue) areAllBlocked() bool { return q.blockedKinds >= len(q.kinds) }
+
+// offer lets a request choose, and reports whether it got a place.
+func (q *Queue) offer(w *waiter) bool {
+	if w.kind.blockedIn == q.round {
+		return false
+	}
+
+	task, mayWait := w.Choose()
+	switch {
+	case task != nil:
+		l := &q.lanes[w.Lane]
+		if w.isInOvertime {
+			l.passes = min(l.passes+1, maxPasses)
+		}
+		q.remove(w)
+		w.given <- q.take(task, l)
+	case !mayWait:
+		q.remove(w)
+		w.given <- nil
+	default:
+		w.kind.blockedIn = q.round
+		q.blockedKinds++
+	}
+	return task != nil
+}
+
+// Len counts the requests that wait, also in overtime, and those that have a place.
 func (q *Queue) Len() (waiting, occupied int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	for i := range q.lanes {
-		waiting += q.lanes[i].waiting.Len()
+		waiting += q.lanes[i].waiting.Len() + q.lanes[i].overtime.Len()
 		occupied += q.lanes[i].occupied
 	}
 	return waiting, occupied

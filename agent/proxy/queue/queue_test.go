@@ -137,6 +137,9 @@ func (m *model) visit(random *rand.Rand) {
 	var chosen int
 	request := Request{Kind: set, Arrived: time.Now(), Deadline: time.Now().Add(ticks(10))}
 	request.Lane = route.Lane(random.IntN(route.LaneCount))
+	if random.IntN(2) == 0 {
+		request.Overtime = ticks(10)
+	}
 	request.Choose = func() (task *Task, mayWait bool) {
 		chosen, mayWait = m.choose(set)
 		if chosen >= 0 {
