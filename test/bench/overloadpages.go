@@ -86,11 +86,12 @@ func halved(site overload.Site) overload.Site {
 func (b *bench) isSelected(site overload.Site) bool { return b.opts.cases.MatchString(site.Name) }
 
 func (b *bench) overloadPages(ctx context.Context) error {
+	// This also adds the certificate that the other cases need.
+	if err := b.playBesideOld(ctx, scriptCases(ctx), nil); err != nil {
+		return err
+	}
 	if !installed(queueingHAProxy.name) {
 		return nil
-	}
-	if err := b.addCertificate(ctx, overload.SecureHosts); err != nil {
-		return err
 	}
 
 	// All at once would be too much for two cores.
@@ -147,12 +148,7 @@ func playPages(ctx context.Context, site overload.Site, traffic pageTraffic) []f
 		finishOthers := site.StartClients(ctx, traffic.others, overload.Steady(traffic.othersLoad))
 		others = finishOthers(pagesWatched).SentBetween(pagesSettle, pagesEnd)
 	}
-	visits := finish(pagesWatched)
-
-	counted := visits.SentBetween(pagesSettle, pagesEnd)
-	admitted := counted.Count(func(v overload.Visit) bool { return v.IsAdmitted })
-	whole := atLeastPercent(90, counted.Count(overload.Visit.IsServed), admitted, "admitted pages are whole")
-	figures := []figure{shareOfCapacity(site, visits, pagesSettle, pagesEnd, traffic.goal), whole, {text: describeVisits(counted)}}
+	figures := pageFigures(site, finish(pagesWatched), traffic.goal)
 
 	if traffic.othersLoad > 0 {
 		served := atLeastPercent(95, others.Count(overload.Visit.IsServed), len(others), "other requests are served")
@@ -162,6 +158,13 @@ func playPages(ctx context.Context, site overload.Site, traffic pageTraffic) []f
 		figures = append(figures, served)
 	}
 	return figures
+}
+
+func pageFigures(site overload.Site, visits overload.Visits, goal float64) []figure {
+	counted := visits.SentBetween(pagesSettle, pagesEnd)
+	admitted := counted.Count(func(v overload.Visit) bool { return v.IsAdmitted })
+	whole := atLeastPercent(90, counted.Count(overload.Visit.IsServed), admitted, "admitted pages are whole")
+	return []figure{shareOfCapacity(site, visits, pagesSettle, pagesEnd, goal), whole, {text: describeVisits(counted)}}
 }
 
 // overloadBrowser is a step of its own, because Chromium takes most of a core.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +21,7 @@ const (
 	Webhook    Client = iota + 1 // posts to the API
 	Crawler                      // gets the HTML, without a browser's headers
 	PollingTab                   // calls the API from a page that is already open
+	Form                         // is submitted from such a page, and takes as long as an API call
 )
 
 // StartClients is like StartPageVisitors. The load is the share of the workers' time that the clients ask for.
@@ -29,7 +31,12 @@ func (s Site) StartClients(ctx context.Context, client Client, load Load) (finis
 		work = s.RequestTime
 	}
 
-	return startArrivals(ctx, atRandom(2, load, s.capacityFor(work)), func(turn int) Visit {
+	seed := uint64(2)
+	if client == Form { // or each would arrive together with an API call
+		seed = 3
+	}
+
+	return startArrivals(ctx, atRandom(seed, load, s.capacityFor(work)), func(turn int) Visit {
 		ctx, leave := context.WithTimeout(ctx, Patience)
 		defer leave()
 
@@ -39,9 +46,28 @@ func (s Site) StartClients(ctx context.Context, client Client, load Load) (finis
 			return visitOf(t.send(ctx, http.MethodPost, "/api/hook", http.Header{"Content-Type": {"application/json"}}, strings.NewReader("{}")))
 		case Crawler:
 			return visitOf(t.send(ctx, http.MethodGet, "/", http.Header{"Accept": {"*/*"}}, nil))
+		case Form:
+			return visitOf(t.send(ctx, http.MethodPost, "/api/order", s.headerFor(submission), strings.NewReader("item=1")))
 		default:
 			return visitOf(t.get(ctx, "/api/poll", apiCall))
 		}
+	})
+}
+
+// StartSlowScripts has open pages load some scripts at once, each of which takes as long as the HTML. A visit is served if all are.
+func (s Site) StartSlowScripts(ctx context.Context, atOnce int, load Load) (finish func(atLeast time.Duration) Visits) {
+	work := time.Duration(atOnce) * s.RequestTime
+	return startArrivals(ctx, atRandom(4, load, s.capacityFor(work)), func(turn int) Visit {
+		ctx, leave := context.WithTimeout(ctx, pagePatience)
+		defer leave()
+
+		visits := s.openTab(ctx, turn).getAll(ctx, slices.Repeat([]string{"/slow.js"}, atOnce), scriptLoad)
+		for _, visit := range visits {
+			if !visit.IsServed() {
+				return visit
+			}
+		}
+		return visits[0]
 	})
 }
 

@@ -45,14 +45,11 @@ func (s Site) loadPage(ctx context.Context, turn int) Visit {
 	// A browser goes on after a script has failed, so a broken page costs the app work too.
 	var parts Visits
 	for _, kind := range pageParts {
-		matches := kind.pattern.FindAllStringSubmatch(html.body, -1)
-		visits := make(Visits, len(matches))
-		var running sync.WaitGroup
-		for i, match := range matches {
-			running.Go(func() { visits[i] = visitOf(t.get(ctx, match[1], kind.purpose)) })
+		var paths []string
+		for _, match := range kind.pattern.FindAllStringSubmatch(html.body, -1) {
+			paths = append(paths, match[1])
 		}
-		running.Wait()
-		parts = append(parts, visits...)
+		parts = append(parts, t.getAll(ctx, paths, kind.purpose)...)
 	}
 
 	for _, part := range parts {
@@ -62,6 +59,18 @@ func (s Site) loadPage(ctx context.Context, turn int) Visit {
 		}
 	}
 	return html
+}
+
+// getAll requests the paths at once.
+func (t *tab) getAll(ctx context.Context, paths []string, p purpose) Visits {
+	visits := make(Visits, len(paths))
+	var running sync.WaitGroup
+	for i, path := range paths {
+		running.Go(func() { visits[i] = visitOf(t.get(ctx, path, p)) })
+	}
+
+	running.Wait()
+	return visits
 }
 
 func (t *tab) navigate(ctx context.Context) Visit {

@@ -20,6 +20,7 @@ var (
 	navigation  = purpose{"text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8", "document", "navigate", false}
 	scriptLoad  = purpose{"*/*", "script", "no-cors", true}
 	apiCall     = purpose{"*/*", "empty", "cors", true}
+	submission  = purpose{navigation.accept, "document", "navigate", true}
 	eventSource = purpose{"text/event-stream", "empty", "cors", true}
 )
 

@@ -36,7 +36,7 @@ function release() {
 function secondsOfWork(path) {
   const slowdown = process.uptime() < Number(process.env.WARM_UP_SECONDS) ? 4 : 1;
   const seconds = slowdown * Number(process.env.REQUEST_SECONDS);
-  if (path === "/") {
+  if (path === "/" || path === "/slow.js") {
     return seconds;
   }
   return path.startsWith("/api/") ? seconds / 3 : 0;
