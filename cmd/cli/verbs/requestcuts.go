@@ -12,14 +12,18 @@ import (
 
 // printCuts names the paths of which a drain has lately cut responses, and says what would have saved them. On a busy site, those
 // responses have left the list of requests within seconds.
-func printCuts(w io.Writer, result requestspb.Result) {
+func (s requestSearch) printCuts(w io.Writer, result requestspb.Result) {
 	var paths []string
 	for _, cuts := range result.Cuts {
 		path := printable.Line(cmp.Or(cuts.Key, "other paths"))
 		paths = append(paths, fmt.Sprintf("%s (%d)", path, cuts.WebSockets+cuts.Streams+cuts.Responses))
 	}
 	if len(paths) > 0 {
-		fmt.Fprintf(w, "Recently cut by a drain: %s. To list them, use --status cut.\n", strings.Join(paths, ", "))
+		line := fmt.Sprintf("Recently cut by a drain: %s.", strings.Join(paths, ", "))
+		if s.status == "" {
+			line += " To list them, use --status cut."
+		}
+		fmt.Fprintln(w, line)
 	}
 
 	if advice := adviseOnCuts(result); advice != "" {
@@ -49,5 +53,5 @@ func adviseOnCuts(result requestspb.Result) string {
 	if len(cures) == 0 {
 		return ""
 	}
-	return "Cut responses outlasted a task that was being stopped. " + strings.Join(cures, " ") + ` See "What ends when" in docs/guides/streams.md.`
+	return "Cut responses outlasted a task that was being stopped. " + strings.Join(cures, " ") + ` See "What ends when" in docs/guides/streams.md`
 }

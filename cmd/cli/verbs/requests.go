@@ -124,7 +124,7 @@ func printRequests(cmd *cobra.Command, o *output.Options, search requestSearch, 
 		search.explainEmpty(cmd.ErrOrStderr(), result)
 	}
 	printCoverage(cmd.ErrOrStderr(), result)
-	printCuts(cmd.ErrOrStderr(), result)
+	search.printCuts(cmd.ErrOrStderr(), result)
 	if len(result.Problems) > 0 {
 		return fmt.Errorf("the requests of some nodes are missing:\n%s", printable.Text(strings.Join(result.Problems, "\n")))
 	}

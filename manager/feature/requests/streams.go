@@ -32,7 +32,7 @@ func (s server) countStreams(ctx context.Context, r feature.Request) (requestspb
 	census := streamCensus{serviceID: r.Query.Get("service")}
 
 	var isFound, startsFirst bool
-	s.Store.View(func(tx store.ReadTx) {
+	err := s.Store.View(func(tx store.ReadTx) {
 		svc := tx.Service(census.serviceID)
 		isFound = svc != nil && scope.isInScope(svc)
 		if !isFound {
@@ -44,6 +44,9 @@ func (s server) countStreams(ctx context.Context, r feature.Request) (requestspb
 		census.clusterLabels = store.ClusterLabels(tx)
 		startsFirst = restartStartsFirst(tx, svc, census.readyTasks)
 	})
+	if err != nil {
+		return requestspb.Streams{}, err
+	}
 	if !isFound {
 		return requestspb.Streams{}, errkind.NotFound("no service that you may deploy has the id %.200q", census.serviceID)
 	}
