@@ -98,7 +98,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	if svc == nil {
 		return r
 	}
-	record := route.Service{Routes: route.OfSpec(svc.Spec), Created: svc.Meta.GetCreated(), ClusterProxies: shared.proxies}
+	record := route.Service{Routes: route.ForProxies(svc.Spec), Created: svc.Meta.GetCreated(), ClusterProxies: shared.proxies}
 	if len(record.Routes) == 0 {
 		return r
 	}

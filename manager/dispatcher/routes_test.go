@@ -43,6 +43,20 @@ func TestRoutesCarryTheSplitOfARecall(t *testing.T) {
 	}
 }
 
+func TestNodesAreSentTheTimeoutOfScripts(t *testing.T) {
+	s, service := storetest.NewCluster(t, nil), api.NewID()
+	spec := []byte(`{"Name":"web","Labels":{"skein.routes":"a.test","skein.routes.max-concurrency":"4"},"TaskTemplate":{"ContainerSpec":{"Image":"v1"}}}`)
+	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: service, SpecJson: spec}}})
+
+	s.View(func(tx store.ReadTx) {
+		var got route.Service
+		err := json.Unmarshal(routesOf(tx, tx.Service(service), &sharedByRoutes{}).json, &got)
+		if err != nil || got.Routes[0].ScriptQueueTimeout <= got.Routes[0].QueueTimeout {
+			t.Errorf("got %+v and %v", got.Routes, err)
+		}
+	})
+}
+
 func TestRoutePortsFollowTheTemplate(t *testing.T) {
 	s, service := storetest.NewCluster(t, nil), api.NewID()
 	storetest.Commit(t, s, splits.Put(service, route.Split{Percent: 10}))

@@ -60,7 +60,7 @@ var (
 		Help: "How many requests each node may have open at one task. A streamed page counts until it ends. Further requests wait in a queue; 0: no limit."})
 	RouteQueueTimeout = add(routes, "queue-timeout", duration(0, noLimit), Setting{
 		Title: "wait in the queue", Default: "5s", Level: 12,
-		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503; 0: it gets 503 at once."})
+		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503; 0: it gets 503 at once. Unless it is set, the site's own scripts and styles may wait three times as long."})
 	RouteBufferUploads = add(routes, "buffer-uploads", boolean().storingTrueAndFalse(), Setting{
 		Title: "upload buffering", Default: "off", Level: 12,
 		Help: "The node reads the whole body of a request before a task gets it."})
