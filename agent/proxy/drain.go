@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"skein/agent/proxy/lasting"
@@ -50,13 +51,34 @@ func (x *exchange) hasEndedByDrain() bool {
 // hurryDrains is for a request that waits for the successor of a draining task. It does nothing while a task is ready.
 func (to *target) hurryDrains() {
 	tasks := to.rotation.Load()
-	if len(tasks.rest.backends)+len(tasks.canary.backends) > 0 || tasks.isHurried.Swap(true) {
+	if tasks.hasReady() || tasks.isHurried.Swap(true) {
 		return
 	}
 
 	for _, b := range tasks.draining {
 		b.drain.Hurry()
 	}
+}
+
+// mayHoldUpOthers reports whether this node has requests at the last task of a service, which drains, and has heard of none that waits.
+func (t *table) mayHoldUpOthers() bool {
+	for _, s := range t.services {
+		if s.mayHoldUpOthers() {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *service) mayHoldUpOthers() bool {
+	if s.StreamGrace == 0 || !s.drains.Load() || s.traffic.inFlight.Load() == 0 {
+		return false
+	}
+
+	return slices.ContainsFunc(s.targets, func(to *target) bool {
+		tasks := to.rotation.Load()
+		return !tasks.hasReady() && !tasks.isHurried.Load()
+	})
 }
 
 // hurryDrainsOf is for the services of which another node holds requests. A socket seldom enters where the next page does.

@@ -105,10 +105,16 @@ func TestWhatHurriesADrain(t *testing.T) {
 
 			r.state("old", stateDraining)
 			draining := r.table.Load().find("shop.test", "/").rotation.Load()
+			if asksOften := r.table.Load().mayHoldUpOthers(); asksOften == c.hasSibling {
+				t.Errorf("the node asks the leader more often: %v", asksOften)
+			}
 			c.event(r)
 
 			if got := draining.isHurried.Load(); got != c.want {
 				t.Fatalf("the drain is hurried: %v, want %v", got, c.want)
+			}
+			if r.table.Load().mayHoldUpOthers() {
+				t.Error("the node goes on asking the leader more often")
 			}
 			if c.want {
 				socket.awaitEnd()

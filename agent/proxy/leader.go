@@ -20,6 +20,7 @@ const (
 	reportWait  = 3 * time.Second        // a manager that takes longer is given up for another
 	reportGap   = 100 * time.Millisecond // between two reports, whatever clients do
 	adviceDelay = 3 * time.Second        // within it a deploy has named the services that it compares
+	drainPause  = 250 * time.Millisecond // between reports while visitors of other nodes may be waiting for this one's streams
 	redialPause = 500 * time.Millisecond // up to twice as much
 )
 
@@ -141,6 +142,10 @@ func (p *Proxy) awaitNextReport(ctx context.Context, sent time.Time, idlePause t
 	if busy {
 		pause, activity = route.ReportBusy, nil
 	}
+	if p.table.Load().mayHoldUpOthers() {
+		pause, activity = drainPause, nil
+	}
+
 	timer := time.NewTimer(pause - time.Since(sent))
 	defer timer.Stop()
 	for {

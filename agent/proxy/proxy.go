@@ -148,6 +148,9 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	for _, d := range departures {
 		d.backend.disconnect(d.state)
 	}
+	if len(departures) > 0 && t.mayHoldUpOthers() {
+		p.reportSoon()
+	}
 	if servicesChanged {
 		wake(p.activity) // an update may have begun
 	}

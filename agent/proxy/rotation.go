@@ -86,6 +86,8 @@ func (r *rotation) withCookie(cookie string) (*backend, *pool) {
 	return nil, nil
 }
 
+func (r *rotation) hasReady() bool { return len(r.rest.backends)+len(r.canary.backends) > 0 }
+
 func (to *target) isCanary(b *backend) bool {
 	split := to.service.Split
 	return split != nil && slices.Contains(split.Revisions, b.revision)
