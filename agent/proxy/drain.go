@@ -44,6 +44,8 @@ func (x *exchange) hasEndedByDrain() bool {
 		return x.grpcStream.wasCut && x.backend.drain.HasBegun()
 	case x.response.status == http.StatusSwitchingProtocols:
 		return x.lasting.WasCut()
+	case x.err != nil: // The task may have stopped before its header, as in a long upload.
+		return x.backend != nil && x.backend.drain.HasBegun() && x.refusal(x.err) == errNoAnswer
 	}
 	return x.attempt != nil && x.attempt.body.wasCut
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -126,6 +127,38 @@ func TestWhatADrainCutsIsKeptAndLogged(t *testing.T) {
 			defer r.lock()()
 			if logged := r.logged.String(); strings.Contains(logged, "cut=drain") == tc.clientLeaves || strings.Contains(logged, "err=") {
 				t.Errorf("logged %q", logged)
+			}
+		})
+	}
+}
+
+func TestRequestWhoseTaskStopsBeforeTheHeader(t *testing.T) {
+	for state, want := range map[string]requestspb.Cut{stateDraining: requestspb.Cut_RESPONSE, stateReady: requestspb.Cut_NOT_CUT} {
+		t.Run(state, func(t *testing.T) {
+			r := newRig(t)
+			r.service("web", "shop.test", nil)
+			arrived, stops := make(chan struct{}), make(chan struct{})
+			r.task("web", "old", 1, func(http.ResponseWriter, *http.Request) {
+				close(arrived)
+				<-stops
+				panic(http.ErrAbortHandler)
+			})
+
+			upload := r.post("http://shop.test/")
+			<-arrived
+			r.state("old", state)
+			close(stops)
+			r.want(<-upload, "502")
+
+			var records []*requestspb.Record
+			r.await("the record", func() bool {
+				reply, err := r.Requests().Recent(t.Context(), &requestspb.Query{ServiceIds: []string{"web"}, Limit: 1})
+				r.must(err)
+				records = reply.Records
+				return len(records) == 1
+			})
+			if records[0].Cut != want {
+				t.Errorf("kept %v, want the cut %v", records[0], want)
 			}
 		})
 	}

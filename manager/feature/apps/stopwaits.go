@@ -173,15 +173,11 @@ func describeStopWait(tasks int, period, left time.Duration, takesClients bool) 
 	}
 
 	isOverdue := left < -routineStop
-	if isOverdue {
+	if isOverdue || takesClients {
 		return fmt.Sprintf("%s; the stop_grace_period of %s begins only when open connections have ended", who, shortDuration(period))
 	}
 
-	text := fmt.Sprintf("%s, which may take another %s (stop_grace_period: %s)", who, shortDuration(max(left, time.Second)), shortDuration(period))
-	if takesClients {
-		text += ", plus the wait for open connections"
-	}
-	return text
+	return fmt.Sprintf("%s, which may take another %s (stop_grace_period: %s)", who, shortDuration(max(left, time.Second)), shortDuration(period))
 }
 
 // shortDuration writes "30m" as a Compose file does, and not "30m0s".

@@ -197,7 +197,7 @@ func TestHowLongAStopMayTake(t *testing.T) {
 		{name: "a worker", period: time.Hour, left: 29*time.Minute + 20*time.Second, want: "another 29m20s (stop_grace_period: 1h)"},
 		{name: "about to be killed", period: 10 * time.Second, left: -time.Second, want: "another 1s (stop_grace_period: 10s)"},
 		{name: "a server", period: 10 * time.Minute, left: time.Minute, takesClients: true,
-			want: "another 1m (stop_grace_period: 10m), plus the wait for open connections"},
+			want: "of 10m begins only when open connections have ended"},
 		{name: "its signal was put off", period: 10 * time.Second, left: -time.Minute, takesClients: true,
 			want: "of 10s begins only when open connections have ended"},
 	} {
