@@ -19,7 +19,7 @@ func (x *exchange) isStream() bool {
 func (x *exchange) isUpgraded() bool { return x.answer.StatusCode == http.StatusSwitchingProtocols }
 
 // followForDrain returns nil for a response that no drain ends, such as that to a POST: its client could not safely ask again.
-func (x *exchange) followForDrain(hasArrivedWhole bool) *lasting.Response {
+func (x *exchange) followForDrain(conn *directConn, hasArrivedWhole bool) *lasting.Response {
 	drain := x.backend.drain
 
 	switch {
@@ -30,11 +30,24 @@ func (x *exchange) followForDrain(hasArrivedWhole bool) *lasting.Response {
 	case x.isUpgraded():
 		return drain.Follow(lasting.WebSocket, x.cancel)
 	case x.isStream():
-		return drain.Follow(lasting.EventStream, x.cancel)
+		return drain.Follow(lasting.EventStream, x.resetter(conn))
 	case x.in.Method == http.MethodGet && !hasArrivedWhole:
-		return drain.Follow(lasting.Download, x.cancel)
+		return drain.Follow(lasting.Download, x.resetter(conn))
 	}
 	return nil
+}
+
+// resetter returns a function that ends the request with a TCP reset. Many servers notice a plain close only at their next write, and
+// their node would wait for the half-open connection until then.
+func (x *exchange) resetter(conn *directConn) func() {
+	cancel := x.cancel
+
+	return func() {
+		if conn != nil {
+			_ = conn.SetLinger(0) // It fails only if the connection is closed already.
+		}
+		cancel()
+	}
 }
 
 // hasEndedByDrain is for a response that is over. Other bodies show by their reads whether a cut came in time to cost anything.

@@ -2,8 +2,11 @@ package proxy
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
+	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -120,6 +123,28 @@ func TestWhatHurriesADrain(t *testing.T) {
 				socket.awaitEnd()
 			}
 		})
+	}
+}
+
+func TestCutEventStreamLeavesNoHalfOpenConnection(t *testing.T) {
+	r := newRig(t)
+	r.service("web", "shop.test", nil)
+	r.setStreamGrace(time.Nanosecond)
+
+	ended := make(chan error, 1)
+	r.task("web", "old", 1, func(w http.ResponseWriter, _ *http.Request) {
+		c, _, _ := http.NewResponseController(w).Hijack()
+		defer c.Close()
+
+		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n")
+		_, err := c.Read(make([]byte, 1))
+		ended <- err
+	})
+	r.openResponse("GET /", eventsLine)
+
+	r.state("old", stateDraining)
+	if err := <-ended; !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the task's connection has ended with %v, want a reset", err)
 	}
 }
 

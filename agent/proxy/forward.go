@@ -264,8 +264,13 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 
 // deliver prepares the task's response for the client.
 func (x *exchange) deliver() *http.Response {
+	var conn *directConn // nil with HTTP/2, and after an upgrade
+	if body, ok := x.answer.Body.(*directBody); ok {
+		conn = body.conn
+	}
+
 	hasArrivedWhole := false
-	if body, ok := x.answer.Body.(*directBody); ok && x.answer.ContentLength <= int64(body.conn.r.Buffered()) {
+	if conn != nil && x.answer.ContentLength <= int64(conn.r.Buffered()) {
 		x.reverse.FlushInterval = 0 // all of it is here, and a timer is costly; one of unknown length is flushed in any case
 		hasArrivedWhole = x.answer.ContentLength >= 0
 	}
@@ -280,7 +285,7 @@ func (x *exchange) deliver() *http.Response {
 		compress(x.in, x.answer)
 	}
 
-	x.lasting = x.followForDrain(hasArrivedWhole)
+	x.lasting = x.followForDrain(conn, hasArrivedWhole)
 	return x.answer
 }
 
