@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// LastSeconds is what a response gets to finish when it holds up others.
-const LastSeconds = 5 * time.Second
+// timeToFinish is what a response gets to finish when it holds up others.
+const timeToFinish = 5 * time.Second
 
 // Kind decides when a drain ends a response.
 type Kind uint8
@@ -131,7 +131,7 @@ func (d *Drain) deadlineOf(r *Response) time.Time {
 
 	graceEnds := d.began.Add(d.grace)
 	isHurried := !d.hurriedSince.IsZero()
-	hurryEnds := later(d.hurriedSince, r.opened).Add(LastSeconds)
+	hurryEnds := later(d.hurriedSince, r.opened).Add(timeToFinish)
 
 	switch {
 	case r.kind == WebSocket && isHurried:
@@ -143,7 +143,7 @@ func (d *Drain) deadlineOf(r *Response) time.Time {
 		return hurryEnds
 	case r.kind == GRPCStream && r.opened.After(graceEnds):
 		// This may be a slow unary call, whose result is right behind its header.
-		return r.opened.Add(LastSeconds)
+		return r.opened.Add(timeToFinish)
 	case r.kind == EventStream, r.kind == GRPCStream:
 		return graceEnds
 
