@@ -12,6 +12,7 @@ type turn uint8
 const (
 	turnOfBroken   turn = iota // nothing serves there, or this version has failed there
 	turnOfCrashing             // its task serves, but may be between two crashes
+	turnOfCrashed              // its task is young, and follows a crash of another version
 	turnOfUnproven             // its task serves a version whose update has not finished
 	turnOfServing
 	turnOfStuck // it cannot leave a node that is down or unfit, and would hold up all that come after it
@@ -38,13 +39,26 @@ func (p *pass) turnOf(s *slot) turn {
 	hasCrashed := t.Restarts.GetCrashes() > 0 || slices.ContainsFunc(s.tasks, p.ownEnd)
 	if steady := t.Started + int64(ShortLife); hasCrashed && steady > p.now {
 		s.wakeAt(steady)
-		return turnOfCrashing
+		if t.Restarts.GetCrashes() > 0 || p.hasCrashedLike(s, t) {
+			return turnOfCrashing
+		}
+		return turnOfCrashed
 	}
 
 	if p.followsUnfinished() && !slices.ContainsFunc(s.tasks, p.servesLastGood) {
 		return turnOfUnproven
 	}
 	return turnOfServing
+}
+
+// hasCrashedLike reports whether the version of a task has crashed in its slot before.
+func (p *pass) hasCrashedLike(s *slot, t *store.Task) bool {
+	own := p.svc.Revs[t.Revision]
+
+	return slices.ContainsFunc(s.tasks, func(other *store.Task) bool {
+		spec := p.svc.Revs[other.Revision]
+		return p.ownEnd(other) && own != nil && spec != nil && p.o.facts(spec).version.Fingerprint == p.o.facts(own).version.Fingerprint
+	})
 }
 
 // onFaultyNode reports whether a task has a node that is down or unfit.
