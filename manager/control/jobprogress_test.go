@@ -103,3 +103,19 @@ func (f *fixture) attempt(serviceID string, isGlobal bool, generation uint32, st
 		f.put(&api.Change{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{id}, Desired: uint32(api.TaskShutdown)}}})
 	}
 }
+
+func TestAGlobalJobThatWasStoppedWithItsNode(t *testing.T) {
+	for condition, wantPaused := range map[string]bool{"none": true, "on-failure": false} {
+		t.Run(condition, func(t *testing.T) {
+			f := setup(t)
+			f.level(api.FeatureLevel)
+			const spec = `{"Name":"prune","TaskTemplate":{"ContainerSpec":{"Image":"i:1"},"RestartPolicy":{"Condition":%q}},"Mode":{"GlobalJob":{}}}`
+			id := f.create(fmt.Sprintf(spec, condition))
+			f.attempt(id, true, 1, api.TaskShutdown)
+
+			if status := f.service(id).UpdateStatus; (status != nil) != wantPaused {
+				t.Errorf("update status %+v, want paused: %v", status, wantPaused)
+			}
+		})
+	}
+}

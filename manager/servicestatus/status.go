@@ -392,6 +392,13 @@ func (r *reading) givenUp(t *store.Task) bool {
 	if r.svc.Job() && t.Desired > api.TaskRunning && t.Slot != 0 { // also one that was lost with its node
 		return true
 	}
+
+	// A global job's task gets its successor when its node is back, unless the restart policy forbids that.
+	isNeverRestarted := specdefault.RestartPolicyOf(r.svc.Spec).Condition == swarm.RestartPolicyConditionNone
+	if r.svc.Job() && t.Desired > api.TaskRunning && t.State == api.TaskShutdown && isNeverRestarted {
+		return true
+	}
+
 	// A task that was rejected while it was prepared stays the newest for the whole restart delay.
 	awaitsDelay := t.State == api.TaskRejected && t.Desired == api.TaskReady
 	if t.State.Terminal() && !awaitsDelay {
