@@ -29,9 +29,10 @@ func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 	}
 	planned := plannedNodes(view, g.Service)
 
-	// A rollback may find the plan of the deploy that it undoes. A slot that has followed that plan is not where it began.
+	// A rollback or a further update may find the plan of the deploy that it cuts short. A slot that has followed it is not where it began.
 	svc := view.Service(g.Service)
 	rollsBack := svc != nil && swarm.UpdateState(svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted
+	followsUnfinished := rollsBack || svc != nil && svc.Lineage.GetKeepsPrevious()
 
 	var destinations []string // of slots that change their node, or have
 	for _, c := range choices {
@@ -47,7 +48,7 @@ func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 			continue
 		}
 		c.node = one.Node
-		if c.old != nil && (c.old.NodeID != c.node || rollsBack) {
+		if c.old != nil && (c.old.NodeID != c.node || followsUnfinished) {
 			destinations = append(destinations, c.node)
 		}
 	}
