@@ -252,7 +252,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Detail = t.Status.Err
 	case serving.Staying.Task(r.tx, t):
 		r.monitor(t)
-	case r.awaitsStart(t):
+	case r.awaitsStart(t), r.awaitsSuccessorOnItsNode(t):
 	case r.isAbandoned(t):
 		r.Abandoned++
 		r.abandoned = t
@@ -320,6 +320,14 @@ func (r *reading) runs(t *store.Task) bool {
 // awaitsStart reports whether the newest task of a slot has ended with a stop of its stack, and is about to get a successor.
 func (r *reading) awaitsStart(t *store.Task) bool {
 	return t.Desired > api.TaskRunning && orchestrator.EndCause(t) != reason.ByApp && stopstate.Resumes(r.tx, r.svc, t)
+}
+
+// awaitsSuccessorOnItsNode reports whether a global task has ended with its node, as in a reboot, and is about to be replaced. The node
+// is back and reports that end before the orchestrator has made the next task.
+func (r *reading) awaitsSuccessorOnItsNode(t *store.Task) bool {
+	endedWithNode := t.State == api.TaskFailed && orchestrator.EndCause(t) == reason.ByNode
+	mayRestart := specdefault.RestartPolicyOf(r.svc.Spec).Condition != swarm.RestartPolicyConditionNone
+	return t.Slot == 0 && endedWithNode && mayRestart
 }
 
 // isAbandoned reports whether the newest task of a slot was ended by its node or an operator, and gets no successor. A job's task is
