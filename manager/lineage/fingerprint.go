@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
@@ -16,8 +15,6 @@ import (
 	"skein/manager/api/specdefault"
 	"skein/manager/api/stackvolume"
 )
-
-const defaultStopGrace = 10 * time.Second
 
 // fingerprint is equal for specs whose tasks are the same, except for placement constraints. Clients differ in which defaults they spell out,
 // so it fills in all of them.
@@ -44,7 +41,7 @@ func fingerprint(spec *swarm.ServiceSpec) string {
 }
 
 func fillContainer(c *swarm.ContainerSpec) {
-	c.StopGracePeriod = cmp.Or(c.StopGracePeriod, new(defaultStopGrace))
+	c.StopGracePeriod = cmp.Or(c.StopGracePeriod, new(specdefault.StopGracePeriod))
 	c.Isolation = cmp.Or(c.Isolation, container.IsolationDefault)
 	fill(&c.Init)
 	fill(&c.DNSConfig)

@@ -17,6 +17,9 @@ const (
 // Monitor is how long an update watches a new task for failure if the spec sets no time. It is Docker's default.
 const Monitor = 5 * time.Second
 
+// StopGracePeriod is what nodes grant a task that names none.
+const StopGracePeriod = 10 * time.Second
+
 // RestartPolicy is a restart policy with the defaults filled in.
 type RestartPolicy struct {
 	Condition   swarm.RestartPolicyCondition

@@ -15,18 +15,15 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
+	"skein/manager/api/specdefault"
 	"skein/manager/feature/metrics"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
 
-const (
-	// routineStop is how long a task may take to stop before that is worth a remark.
-	routineStop = 5 * time.Second
-	// defaultGracePeriod is what nodes grant a task without a stop_grace_period.
-	defaultGracePeriod = 10 * time.Second
-)
+// routineStop is how long a task may take to stop before that is worth a remark.
+const routineStop = 5 * time.Second
 
 // handover is a new task that is held back, and the task that has to stop first.
 type handover struct{ stopping, waiting store.TaskRef }
@@ -154,7 +151,7 @@ func excludesNeighbours(spec *swarm.ServiceSpec) bool {
 
 func gracePeriodOf(spec *swarm.ServiceSpec) time.Duration {
 	if spec == nil || containerOf(spec).StopGracePeriod == nil {
-		return defaultGracePeriod
+		return specdefault.StopGracePeriod
 	}
 	return *containerOf(spec).StopGracePeriod
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/specdefault"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
@@ -18,10 +19,7 @@ import (
 // This file finds the old tasks that were killed after their grace period. Their status alone does not tell: an image's STOPSIGNAL KILL
 // and a lack of memory during the stop leave the same one. So the leader also notes how long each stop took.
 
-const (
-	exitCodeKilled   = 137
-	defaultStopGrace = 10 * time.Second
-)
+const exitCodeKilled = 137
 
 // orderedStop is the order to stop an old task that was running.
 type orderedStop struct {
@@ -64,7 +62,7 @@ func graceOf(c *swarm.ContainerSpec) time.Duration {
 	if c == nil || slices.Contains([]string{"KILL", "SIGKILL", "9"}, strings.ToUpper(c.StopSignal)) {
 		return 0
 	}
-	return *cmp.Or(c.StopGracePeriod, new(defaultStopGrace))
+	return *cmp.Or(c.StopGracePeriod, new(specdefault.StopGracePeriod))
 }
 
 // endedInKill takes the task as it is now, or nil if it is no longer kept.
