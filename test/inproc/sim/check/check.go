@@ -85,7 +85,7 @@ type serviceSeen struct {
 	changed    time.Time // when its revision changed
 	holds      []string
 	tasks      map[string]*seen
-	// updateRevision is the newest revision that did more than scale.
+	// updateRevision is the newest revision that began an update.
 	updateRevision uint64
 }
 
@@ -251,7 +251,7 @@ func (c *Checker) service(tx store.ReadTx, id string) {
 	if old == nil || old.Revision != rec.Revision {
 		s.changed = c.now
 	}
-	if old == nil || old.Revision != rec.Revision && !onlyScaled(old, rec) {
+	if old == nil || old.Revision != rec.Revision && !onlyScaled(old, rec) && !leavesUpdateAlone(old, rec) {
 		s.updateRevision = rec.Revision
 	}
 	for _, spec := range rec.Revs {

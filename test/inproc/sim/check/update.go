@@ -65,6 +65,17 @@ func onlyScaled(before, after *store.Service) bool {
 	return before.ForceUpdate == after.ForceUpdate && reflect.DeepEqual(&scaled, after.Spec)
 }
 
+// leavesUpdateAlone reports whether a running update goes on through an edit. It does if the edit needs no new task, changes no port,
+// and does not tell the update to ignore failures.
+func leavesUpdateAlone(before, after *store.Service) bool {
+	isRunning := before.UpdateStatus.GetState() == string(swarm.UpdateStateUpdating)
+	sameTasks := before.ForceUpdate == after.ForceUpdate && reflect.DeepEqual(before.Spec.TaskTemplate, after.Spec.TaskTemplate)
+	samePorts := reflect.DeepEqual(before.Spec.EndpointSpec, after.Spec.EndpointSpec)
+	ignoresFailures := after.Spec.UpdateConfig != nil && after.Spec.UpdateConfig.FailureAction == swarm.UpdateFailureActionContinue
+
+	return isRunning && sameTasks && samePorts && !ignoresFailures
+}
+
 // patience is how long the task of a slot goes on beside its prepared successor while others do not come up: it may hold what they need.
 const patience = 30 * time.Second
 
