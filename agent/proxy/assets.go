@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net/http"
 	"path"
@@ -152,7 +151,7 @@ func (x *exchange) serveAssetBeforeHold(out *http.Request) bool {
 	return true
 }
 
-// fetchAsset sends the request to the first of the tasks that takes a connection. The response is nil unless that task has the file.
+// fetchAsset asks the tasks in turn, until one responds. The response is nil unless that task has the file.
 func (x *exchange) fetchAsset(out *http.Request, sources []*backend) (*backend, *http.Response) {
 	ctx, cancel := context.WithCancel(out.Context())
 	timeout := time.AfterFunc(assetTimeout, cancel)
@@ -162,10 +161,6 @@ func (x *exchange) fetchAsset(out *http.Request, sources []*backend) (*backend, 
 		request := out.Clone(ctx)
 		request.URL.Host = b.host
 		response, err := x.transport(request, b).RoundTrip(request)
-		if errors.Is(err, errConnect) && ctx.Err() == nil {
-			continue // The table does not tell a task that stands by from one that has just stopped.
-		}
-
 		if err == nil {
 			succeeded := response.StatusCode < http.StatusMultipleChoices || response.StatusCode == http.StatusNotModified
 			if succeeded && !lacksAsset(response) && timeout.Stop() {
@@ -174,7 +169,12 @@ func (x *exchange) fetchAsset(out *http.Request, sources []*backend) (*backend, 
 			response.Body.Close()
 		}
 		b.release()
-		break
+
+		// The table does not tell a task that stands by from one that stops. That one refuses a connection, or takes it and resets it.
+		hasResponded := err == nil
+		if hasResponded || ctx.Err() != nil {
+			break
+		}
 	}
 	return nil, nil
 }

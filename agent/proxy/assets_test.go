@@ -68,6 +68,13 @@ func TestMissingAssetIsAskedOfTheOtherVersion(t *testing.T) {
 			}
 			drain(r)
 		}},
+		{name: "stands by beside tasks that reset connections as they stop", asked: 1, served: true, then: func(r *rig) {
+			for _, id := range []string{"a", "b", "c"} {
+				r.task("web", id, 1, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+				r.state(id, stateDraining)
+			}
+			drain(r)
+		}},
 		{name: "no task is ready", asked: 1, served: true, then: func(r *rig) {
 			r.state("first", "starting")
 			drain(r)
