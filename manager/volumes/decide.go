@@ -49,6 +49,13 @@ func (c *Catalog) copiesToReplace(r volume.Request, to string) ([]*Copy, error) 
 			old = append(old, cp)
 		}
 	}
+
+	// Its node would still rename such a copy, and a later deploy would find the replaced data under the other name.
+	for _, cp := range old {
+		if err := c.checkKeepsName(cp); err != nil {
+			return nil, err
+		}
+	}
 	return old, nil
 }
 

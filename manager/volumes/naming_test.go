@@ -139,3 +139,37 @@ func TestARestoreThatRacesANaming(t *testing.T) {
 		})
 	}
 }
+
+func TestARestoreElsewhereWaitsForADecidedRenaming(t *testing.T) {
+	anonymous := anonymousAt("/data")
+
+	for _, test := range []struct {
+		name       string
+		nodeIsDown bool
+		refused    bool
+	}{
+		{name: "the node is about to rename the copy", refused: true},
+		{name: "that node is down", nodeIsDown: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			b := newBlog(t)
+			b.put(blogService("db"))
+			b.run("db", "a", anonymous)
+			b.put(blogService("db", namedData))
+			b.claim(b.assign("db", "a"), &volumepb.Found{Name: "data", Absent: true})
+			if test.nodeIsDown {
+				b.play("down a")
+			}
+
+			spare := volume.RestoredName(anonymous.Name, b.now, 1)
+			b.lists("b", &volumepb.Found{Name: spare, Kind: string(volume.Named), Id: spare, Generation: 1})
+
+			b.read(func(_ store.ReadTx, k *volumes.Catalog) {
+				_, err := k.Adopt(volume.Request{Name: anonymous.Name, Spare: spare, Node: "b", Force: true}, b.now)
+				if test.refused && !errdefs.IsConflict(err) || !test.refused && err != nil {
+					t.Errorf("got %v, want a refusal: %v", err, test.refused)
+				}
+			})
+		})
+	}
+}

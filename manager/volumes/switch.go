@@ -172,6 +172,11 @@ func (c *Catalog) CheckNotSwitching(cp *Copy) error {
 	if c.State(cp) == volume.Switching {
 		return errkind.Conflict("%s", c.whySwitching(c.switchOf(cp)))
 	}
+	return c.checkKeepsName(cp)
+}
+
+// checkKeepsName refuses a copy that a switch is about to put in the place of another volume.
+func (c *Catalog) checkKeepsName(cp *Copy) error {
 	next := c.On(cp.SpareFor, cp.Node)
 	if next != nil && c.State(next) == volume.Switching && c.switchOf(next).Switch.Spare == cp.Name {
 		return errkind.Conflict("%s", c.whySwitching(next))
