@@ -143,22 +143,50 @@ func (c *canaryPass) versions() (old, fresh []uint64) {
 // endVersion ends the new tasks, or else the old ones in whose slots a new one runs.
 func (c *canaryPass) endVersion(fresh bool) {
 	for _, s := range c.slots {
-		tasks := slices.Concat(s.wanted, s.leave, s.lost)
-		replaced := slices.ContainsFunc(tasks, func(t *store.Task) bool { return c.isNew(t) && t.State == api.TaskRunning })
-		if !s.state.isSetAside() && (fresh || replaced) {
-			c.shutdown(s, slices.DeleteFunc(tasks, func(t *store.Task) bool { return c.isNew(t) != fresh })...)
-			c.out.cut()
-		}
+		c.endVersionIn(s, fresh)
 	}
 }
 
-// replace deals with a rollback or a third version. The new tasks stay only if they have all requests and the old ones are not wanted back.
+func (c *canaryPass) endVersionIn(s *slot, fresh bool) {
+	tasks := slices.Concat(s.wanted, s.leave, s.lost)
+	replaced := slices.ContainsFunc(tasks, func(t *store.Task) bool { return c.isNew(t) && t.State == api.TaskRunning })
+	if !s.state.isSetAside() && (fresh || replaced) {
+		c.shutdown(s, slices.DeleteFunc(tasks, func(t *store.Task) bool { return c.isNew(t) != fresh })...)
+		c.out.cut()
+	}
+}
+
+// replace deals with a rollback or a third version. Each slot keeps one of its two versions.
 func (c *canaryPass) replace() {
 	if c.state.SideBySide() {
-		c.endVersion(c.state.Percent < 100 || c.asksFor(c.state.Old))
+		for _, s := range c.slots {
+			c.endVersionIn(s, !c.outlastsCanary(s))
+		}
 	}
+
 	c.state.Phase = canarystate.Replaced
 	c.save()
+}
+
+// outlastsCanary reports whether the new task of a slot stays in place of the old one when the canary is replaced.
+func (c *canaryPass) outlastsCanary(s *slot) bool {
+	if c.asksFor(c.state.Old) {
+		return false
+	}
+	if c.state.Percent == 100 {
+		return true
+	}
+
+	// A version that nobody has seen, or that was rolled back from, must not get an ordinary replica's share of the requests.
+	isRollback := swarm.UpdateState(c.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted
+	if c.state.Percent == 0 || isRollback {
+		return false
+	}
+
+	// If the canary is the fix for an old version that crashes, nothing else would serve.
+	newServes := slices.ContainsFunc(s.tasks, func(t *store.Task) bool { return c.isNew(t) && c.serves(t) })
+	oldServes := slices.ContainsFunc(s.tasks, func(t *store.Task) bool { return !c.isNew(t) && c.serves(t) })
+	return newServes && !oldServes
 }
 
 // finish leaves the slots that have no new task to the rolling update.
