@@ -5,6 +5,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/specdefault"
 	"skein/manager/lineage"
 	"skein/manager/revise"
 	"skein/manager/store"
@@ -85,6 +86,11 @@ func (p *pass) undoneSpec(have *store.Service, was, wrote *swarm.ServiceSpec, da
 	settings := maps.Clone(data)
 	if have != nil {
 		own := lineage.WorkingSettings(p.tx, have)
+		// A start from zero has no rolling update that could prove its version, so that may be what has failed, and not a rotation.
+		// To keep the rotation stops nothing here, and the former content may have leaked.
+		if specdefault.Replicas(was) == 0 {
+			own = own.WithRotations(p.tx, revise.SettingsOf(have.Spec))
+		}
 		maps.Copy(settings, own.Undo(revise.SettingsOf(was), revise.SettingsOf(wrote)))
 	}
 	return revise.Earlier(p.tx, was, settings)
