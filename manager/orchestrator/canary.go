@@ -177,9 +177,12 @@ func (c *canaryPass) outlastsCanary(s *slot) bool {
 		return true
 	}
 
-	// A version that nobody has seen, or that was rolled back from, must not get an ordinary replica's share of the requests.
+	// A version that visitors are not to see, or that was rolled back from, must not get an ordinary replica's share of the requests.
+	// A canary whose first share is only waiting for its tasks is meant to be seen, unlike a blue/green version before its switch.
+	hasPartialTarget := c.state.Target > 0 && c.state.Target < 100
+	isHidden := c.state.Percent == 0 && !hasPartialTarget
 	isRollback := swarm.UpdateState(c.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted
-	if c.state.Percent == 0 || isRollback {
+	if isHidden || isRollback || c.state.Phase == canarystate.Aborted {
 		return false
 	}
 

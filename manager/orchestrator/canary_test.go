@@ -260,17 +260,21 @@ func TestCanaryIsNotBlamedForOldTasksThatCrash(t *testing.T) {
 func TestWhichTasksOutlastACanary(t *testing.T) {
 	for _, test := range []struct {
 		name, label, command string
-		oldCrashes           bool
+		oldCrashes, isEarly  bool
 		want                 string
 	}{
 		{name: "a third version", label: "canary=on", command: "service web image=v3", want: "[v1:4] "},
 		{name: "a third version beside a crashed task", label: "canary=on", command: "service web image=v3", oldCrashes: true, want: "[v1:3 v2:1] "},
+		{name: "the same before the first share", label: "canary=on", command: "service web image=v3", oldCrashes: true, isEarly: true, want: "[v1:3 v2:1] "},
 		{name: "a rollback beside a crashed task", label: "canary=on", command: "rollback web", oldCrashes: true, want: "[v1:3] "},
 		{name: "a version that nobody has seen", label: "blue-green.promote=manual", command: "service web image=v3", oldCrashes: true, want: "[v1:3] "},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newSite(t, test.label)
-			s.after(2, "updating", "service web image=v2")
+			s.after(0, "0% updating", "service web image=v2", "agents")
+			if !test.isEarly {
+				s.after(2, "updating")
+			}
 			if test.oldCrashes {
 				s.play("status web.1#1 FAILED")
 			}
