@@ -105,6 +105,12 @@ func New(cfg Config) (*Liveness, error) {
 	return &Liveness{cfg: cfg, keys: ring, peers: peers{addrs: map[string]net.Addr{}}}, nil
 }
 
+// HasOtherMembers reports whether this node watches any other.
+func (l *Liveness) HasOtherMembers() bool {
+	list := l.list.Load()
+	return list != nil && list.NumMembers() > 1
+}
+
 const keyBytes = 32
 
 // SetKeys replaces the keys; packets on their way under a key that goes are lost, which gossip is made for.

@@ -70,6 +70,8 @@ type Announcer struct {
 	Reports func() []*api.TaskReport
 	// Tell calls Guard.TasksEnded on another node.
 	Tell func(ctx context.Context, to *api.NodeEndpoint, tasks []string) error
+	// InGossip reports whether gossip has other members, whose deaths it would report.
+	InGossip func() bool
 
 	wasLed bool // at some time since the daemon started
 	tasks  []string
@@ -110,8 +112,9 @@ func (a *Announcer) announce(ctx context.Context) {
 		a.calls = map[string]*call{}
 		a.Guard.TasksEnded(ctx, a.NodeID, tasks)
 	}
-	// A daemon that starts without a leader calls even with nothing to tell. It is in no gossip, so only this shows it who is dead.
-	if len(a.tasks) == 0 && a.wasLed {
+	// A daemon that is in no gossip calls even with nothing to tell, since only this shows it who is dead.
+	// That is one which starts without a leader, or loses it before gossip has begun.
+	if len(a.tasks) == 0 && a.wasLed && a.InGossip() {
 		return
 	}
 	// A reboot also loses the WireGuard key, and then even nodes that take the call are out of reach.

@@ -109,3 +109,32 @@ func TestRebootedNodeLeavesRotation(t *testing.T) {
 		}
 	})
 }
+
+func TestWhoCallsToFindDeadNodes(t *testing.T) {
+	for _, test := range []struct {
+		name                        string
+		wasLed, inGossip, wantCalls bool
+	}{
+		{name: "started without a leader", wantCalls: true},
+		{name: "lost the leader before gossip began", wasLed: true, wantCalls: true},
+		{name: "gossip would tell", wasLed: true, inGossip: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			guard := leaderless(t, 2, t.TempDir())
+			announcer := Announcer{
+				Guard:    guard,
+				NodeID:   "b",
+				Reports:  func() []*api.TaskReport { return nil },
+				Tell:     func(context.Context, *api.NodeEndpoint, []string) error { return errors.New("no route to host") },
+				InGossip: func() bool { return test.inGossip },
+				wasLed:   test.wasLed,
+			}
+
+			announcer.announce(t.Context())
+
+			if _, isSuspect := guard.suspects["a"]; isSuspect != test.wantCalls {
+				t.Errorf("the dead manager is suspected: %v, want %v", isSuspect, test.wantCalls)
+			}
+		})
+	}
+}
