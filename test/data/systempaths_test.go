@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"skein/test/lib/lab"
@@ -110,7 +111,13 @@ func (s *site) deploySystemPathsOnWorker() {
 }
 
 func (s *site) deployChangesNothing() {
-	before := s.allContainers()
+	// A start-first deploy returns while the old task may still be stopping.
+	var before []string
+	s.poll("one container of shop_overlapping is left", func() (bool, string) {
+		before = s.allContainers()
+		return strings.Count(strings.Join(before, " "), "shop_overlapping.") == 1, fmt.Sprint(before)
+	})
+
 	s.do(manager, "No changes", "deploy", "--yes", "shop")
 	if now := s.allContainers(); !slices.Equal(now, before) {
 		s.t.Errorf("the containers are %v, and were %v", now, before)
