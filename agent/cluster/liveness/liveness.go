@@ -105,10 +105,13 @@ func New(cfg Config) (*Liveness, error) {
 	return &Liveness{cfg: cfg, keys: ring, peers: peers{addrs: map[string]net.Addr{}}}, nil
 }
 
-// HasOtherMembers reports whether this node watches any other.
-func (l *Liveness) HasOtherMembers() bool {
-	list := l.list.Load()
-	return list != nil && list.NumMembers() > 1
+// Watches reports whether a node is a living member, whose death OnDead would be told of.
+func (l *Liveness) Watches(nodeID string) bool {
+	l.peers.mu.Lock()
+	defer l.peers.mu.Unlock()
+
+	_, isMember := l.peers.addrs[nodeID]
+	return isMember
 }
 
 const keyBytes = 32

@@ -145,6 +145,10 @@ func TestDeathIsHinted(t *testing.T) {
 				t.Errorf("n%d was told of deaths: %v", i+1, p.dead)
 			}
 		}
+		if !ports[0].l.Watches("n5") || ports[0].l.Watches("n6") {
+			t.Error("n1 must watch n5, which has joined, and not n6, which has not")
+		}
+
 		cut := time.Now()
 		w.mu.Lock()
 		ports[4].cut = true
@@ -156,6 +160,10 @@ func TestDeathIsHinted(t *testing.T) {
 		} else {
 			t.Logf("hint after %v", took)
 		}
+		if ports[0].l.Watches("n5") {
+			t.Error("n1 still watches the dead n5")
+		}
+
 		// Healed, it is a member again; its next death is told again.
 		w.mu.Lock()
 		ports[4].cut = false

@@ -70,8 +70,8 @@ type Announcer struct {
 	Reports func() []*api.TaskReport
 	// Tell calls Guard.TasksEnded on another node.
 	Tell func(ctx context.Context, to *api.NodeEndpoint, tasks []string) error
-	// InGossip reports whether gossip has other members, whose deaths it would report.
-	InGossip func() bool
+	// GossipWatches reports whether gossip would tell of a node's death.
+	GossipWatches func(nodeID string) bool
 
 	wasLed bool // at some time since the daemon started
 	tasks  []string
@@ -112,11 +112,6 @@ func (a *Announcer) announce(ctx context.Context) {
 		a.calls = map[string]*call{}
 		a.Guard.TasksEnded(ctx, a.NodeID, tasks)
 	}
-	// A daemon that is in no gossip calls even with nothing to tell, since only this shows it who is dead.
-	// That is one which starts without a leader, or loses it before gossip has begun.
-	if len(a.tasks) == 0 && a.wasLed && a.InGossip() {
-		return
-	}
 	// A reboot also loses the WireGuard key, and then even nodes that take the call are out of reach.
 	mayLackKey := !a.wasLed && recorded.Mesh.Underlay.GetEncryption() != api.Encryption_OFF
 	var running sync.WaitGroup
@@ -150,6 +145,12 @@ func (a *Announcer) endedTasks(tables []agent.Table) []string {
 	return tasks
 }
 
+// needsCall reports whether a node is called. With nothing to tell, the call is what shows whether it is dead.
+// Gossip cannot show that of a node which it has never heard of, and it is the managers who introduce the members.
+func (a *Announcer) needsCall(nodeID string) bool {
+	return len(a.tasks) > 0 || !a.wasLed || !a.GossipWatches(nodeID)
+}
+
 // dueNodes returns the next nodes to call.
 func (a *Announcer) dueNodes(tables []agent.Table) []*api.NodeEndpoint {
 	nodes := map[uint32]*api.NodeEndpoint{}
@@ -159,6 +160,9 @@ func (a *Announcer) dueNodes(tables []agent.Table) []*api.NodeEndpoint {
 	var due []*api.NodeEndpoint
 	for _, node := range nodes {
 		if node.NodeId == a.NodeID || node.RpcAddr == "" { // an older leader has sent no addresses
+			continue
+		}
+		if !a.needsCall(node.NodeId) {
 			continue
 		}
 		if a.calls[node.NodeId] == nil {

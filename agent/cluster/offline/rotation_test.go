@@ -112,22 +112,25 @@ func TestRebootedNodeLeavesRotation(t *testing.T) {
 
 func TestWhoCallsToFindDeadNodes(t *testing.T) {
 	for _, test := range []struct {
-		name                        string
-		wasLed, inGossip, wantCalls bool
+		name      string
+		wasLed    bool
+		watched   []string
+		wantCalls bool
 	}{
 		{name: "started without a leader", wantCalls: true},
 		{name: "lost the leader before gossip began", wasLed: true, wantCalls: true},
-		{name: "gossip would tell", wasLed: true, inGossip: true},
+		{name: "gossip has heard of a worker, but not of the manager", wasLed: true, watched: []string{"c"}, wantCalls: true},
+		{name: "gossip would tell", wasLed: true, watched: []string{"a", "c"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			guard := leaderless(t, 2, t.TempDir())
 			announcer := Announcer{
-				Guard:    guard,
-				NodeID:   "b",
-				Reports:  func() []*api.TaskReport { return nil },
-				Tell:     func(context.Context, *api.NodeEndpoint, []string) error { return errors.New("no route to host") },
-				InGossip: func() bool { return test.inGossip },
-				wasLed:   test.wasLed,
+				Guard:         guard,
+				NodeID:        "b",
+				Reports:       func() []*api.TaskReport { return nil },
+				Tell:          func(context.Context, *api.NodeEndpoint, []string) error { return errors.New("no route to host") },
+				GossipWatches: func(nodeID string) bool { return slices.Contains(test.watched, nodeID) },
+				wasLed:        test.wasLed,
 			}
 
 			announcer.announce(t.Context())

@@ -279,7 +279,7 @@ func (n *clusterNode) run(node Node) {
 	part("gossip", n.gossip.Run)
 	part("agent", n.agent.Run)
 	part("dead nodes without a leader", n.guard.Run)
-	announcer := &offline.Announcer{Guard: n.guard, NodeID: n.id.NodeID(), Reports: n.agent.Reports, Tell: n.tellTasksEnded, InGossip: n.gossip.HasOtherMembers}
+	announcer := &offline.Announcer{Guard: n.guard, NodeID: n.id.NodeID(), Reports: n.agent.Reports, Tell: n.tellTasksEnded, GossipWatches: n.gossip.Watches}
 	part("ended tasks without a leader", announcer.Run)
 	part("tasks without a daemon", offline.NewTeller(offline.TellerConfig{
 		Assignments: n.agent.Assignments, Reports: n.agent.Reports, Led: n.led, Logger: n.log.With("component", "agent"),
