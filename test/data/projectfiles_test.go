@@ -41,7 +41,7 @@ services:
 	s.do(manager, `"Unwritten": true`, "volume", "inspect", "--cluster", s.dir) // Their mount points are no data.
 
 	s.writeValue("shop_web", "/app/upload", "picture")
-	s.do(manager, "backed up", "backup", "run", s.dir)
+	s.until(manager, "backed up", "backup", "run", s.dir) // The folder has no backups until its node has reported the first write.
 	s.do(manager, "the check has passed", "backup", "verify", s.dir, "--", "sh", "-c", `grep -w "$HOSTNAME" /etc/hosts`)
 	deploy(map[string]string{"code": "version 2"})
 
