@@ -207,7 +207,7 @@ func (n *Node) start() error {
 	conf.NotifyCh = n.notify
 	conf.Logger = logger
 	conf.NoLegacyTelemetry = true
-	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, gatedTerms{n.logs, &n.beats}, n.snaps, quietTransport{n.transport, n})
+	n.raft, err = n.newRaft(conf, cache)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft in %s: %w", n.cfg.Dir, err), n.transport.Close())
 	}
@@ -226,6 +226,25 @@ func (n *Node) start() error {
 	n.endReviews = cancel
 	n.wg.Go(func() { n.stepDownLoop(ctx) })
 	return nil
+}
+
+// newRaft restores the newest snapshot that can be read, and starts Raft.
+func (n *Node) newRaft(conf *raft.Config, logs raft.LogStore) (_ *raft.Raft, err error) {
+	// Raft panics if the log does not continue that snapshot. It has started no goroutine by then.
+	defer func() {
+		cause := recover()
+		if cause == nil {
+			return
+		}
+
+		failure, isError := cause.(error)
+		if !isError || !errors.Is(failure, raft.ErrLogNotFound) {
+			panic(cause)
+		}
+		err = fmt.Errorf("the newest snapshot in %s is damaged or missing, and the log no longer has its entries", filepath.Join(n.cfg.Dir, "snapshots"))
+	}()
+
+	return raft.NewRaft(conf, &machine{n}, logs, gatedTerms{n.logs, &n.beats}, n.snaps, quietTransport{n.transport, n})
 }
 
 // Close leaves the group for now: the node stays a member. It waits for everything it started.

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/hashicorp/raft"
 )
@@ -49,8 +51,17 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	return w, nil
 }
 
-// List implements raft.SnapshotStore.
-func (s *snapshots) List() ([]*raft.SnapshotMeta, error) { return s.files.List() }
+// List implements raft.SnapshotStore. It leaves out a snapshot whose metadata is damaged, as the files do if they cannot parse it.
+func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
+	list, err := s.files.List()
+	return slices.DeleteFunc(list, contradictsName), err
+}
+
+// contradictsName reports whether a snapshot's term or index differs from the one in its name.
+// The metadata has no checksum, and with a wrong index Raft would skip entries or apply them twice.
+func contradictsName(meta *raft.SnapshotMeta) bool {
+	return !strings.HasPrefix(meta.ID, fmt.Sprintf("%d-%d-", meta.Term, meta.Index))
+}
 
 // Open implements raft.SnapshotStore. The size it tells is that of the decrypted content, which is what is sent to other managers.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
