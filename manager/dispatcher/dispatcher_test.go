@@ -35,6 +35,7 @@ type lab struct {
 	store *store.Store
 	log   *storetest.Loopback
 	front *dispatcher.Front
+	d     *dispatcher.Dispatcher
 	conn  *grpc.ClientConn
 	deps  []string // secrets of the services to come
 
@@ -68,6 +69,7 @@ func bubble(t *testing.T, f func(l *lab)) {
 		}})
 		done := make(chan struct{})
 		go func() { defer close(done); _ = d.Run(ctx) }()
+		l.d = d
 		l.front.Set(d)
 		f(l)
 		cancel()

@@ -65,3 +65,43 @@ func TestTheKeyInAHelloReachesTheTables(t *testing.T) {
 		})
 	}
 }
+
+// A daemon that has just started applies the tables from its disk while it says hello, and acknowledges each version only once.
+func TestAnAcknowledgementBeforeTheGreetingCounts(t *testing.T) {
+	tests := []struct {
+		name   string
+		ahead  uint64
+		counts bool
+	}{
+		{name: "the current version", counts: true},
+		{name: "newer than a restored state", ahead: 1},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			bubble(t, func(l *lab) {
+				l.node("w1")
+				l.tasks("web", "w1")
+				network := id("net")
+
+				before := l.dial("w1").hello(&api.Hello{})
+				stored := table(before, network)
+				before.cancel()
+
+				p := l.dial("w1").hello(&api.Hello{Tables: []*api.TableDigest{{Table: network, Digest: stored.Digest}}})
+				defer p.cancel()
+				p.ack(network, stored.Version+test.ahead)
+				table(p, network)
+
+				status, err := l.d.NetStatus(l.ctx)
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				row := status.Rows[slices.IndexFunc(status.Rows, func(row *api.NetStatusRow) bool { return row.Table == network })]
+				if isCounted := row.Applied != 0; isCounted != test.counts {
+					t.Errorf("applied is %d of %d; the acknowledgement should count: %v", row.Applied, row.Desired, test.counts)
+				}
+			})
+		})
+	}
+}

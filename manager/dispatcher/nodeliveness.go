@@ -125,10 +125,9 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 	}
 	n.acked = make(map[string]*api.TableAck, len(h.Acks))
 	for _, a := range h.Acks {
-		if t := d.spread.tables[a.Table]; t != nil && a.Version > t.version {
-			continue // of a history that this cluster does not have: it was restored from a backup
+		if !d.isOfLostHistory(a) {
+			n.acked[a.Table] = a
 		}
-		n.acked[a.Table] = a
 	}
 	s.holds = heldTables(h)
 	d.writer.node(n.id, h)

@@ -216,9 +216,12 @@ func (t *table) full(nodes map[uint32]*api.NodeEndpoint) []part {
 
 // ack notes what a node applied.
 func (d *Dispatcher) ack(n *node, a *api.TableAck) {
-	if !n.session.tables[a.Table] {
+	// A node applies the tables from its disk without waiting for the greeting, and acknowledges each version only once.
+	isStored := !n.session.greeted && d.spread.tables[a.Table] != nil && !d.isOfLostHistory(a)
+	if !n.session.tables[a.Table] && !isStored {
 		return // it holds the table no more, or never did
 	}
+
 	if a.Err != "" && n.acked[a.Table].GetErr() != a.Err {
 		d.cfg.Log.Warn("node could not apply a table", "node", n.id, "table", a.Table, "err", clip(a.Err))
 	}
@@ -227,6 +230,12 @@ func (d *Dispatcher) ack(n *node, a *api.TableAck) {
 		d.dirty.drains = true
 		d.schedule()
 	}
+}
+
+// isOfLostHistory reports whether a node has applied a version that this cluster does not have, because it was restored from a backup.
+func (d *Dispatcher) isOfLostHistory(a *api.TableAck) bool {
+	t := d.spread.tables[a.Table]
+	return t != nil && a.Version > t.version
 }
 
 // settleDrains finds the tasks that every node with a say has out of rotation.
