@@ -82,7 +82,7 @@ func TestStopAndStart(t *testing.T) {
 	for node := range s.Nodes {
 		s.do(node, "", "container", "prune", "--force")
 		s.do(node, "", "system", "prune", "--force", "--all", "--volumes")
-		s.do(node, "", "volume", "prune", "--force", "--all")
+		s.until(node, "", "volume", "prune", "--force", "--all") // A node that is listed as ready refuses until it has a session again.
 	}
 
 	s.until(manager, "at work", "service", "logs", "shop_worker")
