@@ -23,6 +23,8 @@ func TestAutolock(t *testing.T) {
 	l.Must(0, "service", "create", outlastDaemon, "-d", "--name", "web", "-p", "8080:8080", l.Image("v1"))
 	running(t, l, 0, "web", 1, lab.Patience)
 	answers(t, l, l.Nodes[0].Address, 1, lab.Patience)
+	l.Must(0, "volume", "create", "orders")
+	l.Must(0, "service", "create", "-d", "--name", "db", "--replicas", "0", "--mount", "src=orders,dst=/data", l.Image("v1"))
 	before := pids(t, l, 0)
 	if !strings.Contains(l.Must(0, "swarm", "update", "--autolock=true"), "SWMKEY-1-") {
 		t.Fatal("no key was shown")
@@ -44,6 +46,10 @@ func TestAutolock(t *testing.T) {
 	if _, e, code := l.Docker(0, "service", "ls"); code == 0 || !strings.Contains(e, `Please use "docker swarm unlock" to unlock it`) {
 		t.Errorf("service ls of a locked manager: exit code %d, %s", code, e)
 	}
+	if out, _, code := l.Docker(0, "volume", "prune", "--all", "--force"); code == 0 {
+		t.Errorf("a locked manager has pruned without knowing the services: %s", out)
+	}
+	l.Must(0, "volume", "inspect", "orders")
 	if now := pids(t, l, 0); now != before {
 		t.Errorf("containers changed:\n%s\n%s", before, now)
 	}

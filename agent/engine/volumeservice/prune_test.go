@@ -46,11 +46,19 @@ func TestWhatAPruneDeletes(t *testing.T) {
 	type outcome struct{ listed, deleted, failed bool }
 	pruned := outcome{listed: true, deleted: true}
 
+	type place int
+	const (
+		inCluster place = iota
+		locked
+		inNoCluster
+	)
+
 	tests := []struct {
 		name    string
 		volume  volumes.Volume
 		filters dockerapi.Filters
 		leader  usageLeader
+		place   place
 		want    outcome
 	}{
 		{name: "an anonymous volume", volume: anonymous, want: pruned},
@@ -60,6 +68,9 @@ func TestWhatAPruneDeletes(t *testing.T) {
 		{name: "an excluded label", volume: named, filters: dockerapi.Filters{"all": {"true"}, "label!": {"keep"}}},
 		{name: "of a service without a task", volume: named, filters: all, leader: usageLeader{inUse: []string{"data"}}},
 		{name: "the leader fails", volume: named, filters: all, leader: usageLeader{err: errors.New("broken")}, want: outcome{failed: true}},
+		{name: "on a locked manager", volume: named, filters: all, place: locked, want: outcome{failed: true}},
+		{name: "an anonymous volume on a locked manager", volume: anonymous, place: locked, want: pruned},
+		{name: "outside a cluster", volume: named, filters: all, place: inNoCluster, want: pruned},
 		{name: "left by a restore", volume: volumes.Volume{Name: "data.before-20260501-050000"}, filters: all},
 		{name: "left by a failover", volume: volumes.Volume{Name: "data", ID: "x", Generation: 0}, filters: all},
 		// A dry run, so that not even a wrong prune calls a plugin of this machine.
@@ -72,7 +83,11 @@ func TestWhatAPruneDeletes(t *testing.T) {
 				n.restart()
 				_, _, err := n.vs.cfg.Store.Create(test.volume)
 				n.must(err)
-				n.join(test.leader)
+
+				n.vs.Sync.IsMember = func() bool { return test.place != inNoCluster }
+				if test.place == inCluster {
+					n.join(test.leader)
+				}
 
 				report, err := n.vs.VolumesPrune(t.Context(), test.filters)
 

@@ -77,6 +77,9 @@ type Cluster struct {
 // Syncer serves one engine, in whichever cluster that is. Its methods are safe for concurrent use.
 type Syncer struct {
 	volumepb.UnimplementedNodeVolumesServer
+	// IsMember reports whether the node belongs to a cluster, also while Run does not run, as on a locked manager. Set it before use.
+	IsMember func() bool
+
 	disk    Disk
 	leases  Leases
 	log     *slog.Logger
@@ -100,7 +103,7 @@ type Syncer struct {
 // New returns a Syncer that is in no cluster until Run.
 func New(disk Disk, leases Leases, log *slog.Logger) *Syncer {
 	return &Syncer{
-		disk: disk, leases: leases, log: log,
+		IsMember: func() bool { return false }, disk: disk, leases: leases, log: log,
 		changed: make(chan struct{}, 1), urgent: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 		uses: map[use]time.Time{}, waits: waits{progress: make(chan struct{})},
 	}
@@ -281,10 +284,14 @@ func (s *Syncer) scheduleNextReport(answer *volumepb.Answer) {
 // InUse returns the volumes of this node on which services start their tasks.
 func (s *Syncer) InUse(ctx context.Context) ([]string, error) {
 	answer, err := s.report(ctx, true)
-	if errors.Is(err, api.ErrNoCluster) {
-		return nil, nil
+	if !errors.Is(err, api.ErrNoCluster) {
+		return answer.GetInUse(), err
 	}
-	return answer.GetInUse(), err
+
+	if s.IsMember() {
+		return nil, errors.New("this node is locked, or cannot take part in its cluster")
+	}
+	return nil, nil
 }
 
 // Refresh implements volumepb.NodeVolumesServer.
