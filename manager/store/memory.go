@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Store is the cluster's state on this manager. Its methods may be called from any goroutine.
@@ -83,6 +84,12 @@ func (s *Store) Update(ctx context.Context, f func(WriteTx) error) (uint64, erro
 		return version, err
 	}
 	return version, results[0]
+}
+
+// LostRace reports whether a transaction was refused because another write came first, so that it is worth making anew. The kind of
+// the error does not tell: an expected object that was deleted meanwhile is "not found", and one that was created "already exists".
+func LostRace(err error) bool {
+	return reason.Is(err, reason.OutOfSequence) || errdefs.IsConflict(err)
 }
 
 func (s *Store) collect(f func(WriteTx) error) ([]*api.Change, uint64, error) {

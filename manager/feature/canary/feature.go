@@ -96,7 +96,7 @@ func command(s *store.Store, change func(*canarystate.State, *rollout.Settings))
 				answer = status(svc, doc.Value, set)
 				return nil
 			})
-			if !errdefs.IsConflict(err) {
+			if !store.LostRace(err) {
 				break
 			}
 		}

@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
@@ -126,7 +124,7 @@ func (s server) run(ctx context.Context, r feature.Request) (run *cronjob.Run, e
 			tx.Add(j.changes()...)
 			return nil
 		})
-		if !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) { // else the controller wrote first
+		if !store.LostRace(err) { // else the controller wrote first
 			return run, err
 		}
 	}

@@ -2,12 +2,9 @@ package deploy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -169,7 +166,7 @@ func (s *server) update(ctx context.Context, f func(store.WriteTx) error) (err e
 	for range maxAttempts {
 		var own error
 		_, err = s.Store.Update(ctx, func(tx store.WriteTx) error { own = f(tx); return own })
-		if own != nil || !errors.Is(err, errdefs.ErrConflict) {
+		if own != nil || !store.LostRace(err) {
 			break
 		}
 	}

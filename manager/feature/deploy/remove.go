@@ -103,7 +103,7 @@ func (r Removal) Run(ctx context.Context, env feature.Env) (endpoint.StackRemova
 			}
 		}
 		switch refusal := refusals[0]; {
-		case errdefs.IsConflict(refusal) || errdefs.IsNotFound(refusal):
+		case store.LostRace(refusal) || errdefs.IsNotFound(refusal):
 			conflicts++ // A deploy, a lock or another removal has come in between.
 		case refusal != nil || round.last:
 			return outcome, refusal

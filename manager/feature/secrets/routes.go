@@ -7,8 +7,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/rotation"
@@ -104,7 +102,7 @@ func (s routes) change(ctx context.Context, r feature.Request, sites map[string]
 			}
 			return nil
 		})
-		if !errdefs.IsConflict(err) {
+		if !store.LostRace(err) {
 			break
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -163,8 +162,7 @@ func (s *server) change(ctx context.Context, stack string, edit func(store.Write
 			}
 			return refused
 		})
-		wasOvertaken := errdefs.IsConflict(err) || errdefs.IsAlreadyExists(err) || errdefs.IsNotFound(err)
-		if refused != nil || !wasOvertaken {
+		if refused != nil || !store.LostRace(err) {
 			break
 		}
 	}

@@ -22,11 +22,17 @@ func NewEditedCluster(t testing.TB, labels map[string]string, edit func(text, co
 	t.Helper()
 	s, l := New()
 	l.edit = edit
+	PutCluster(t, s, labels)
+	return s
+}
+
+// PutCluster gives an empty store a cluster at the newest feature level, which has the labels.
+func PutCluster(t testing.TB, s *store.Store, labels map[string]string) {
+	t.Helper()
 	spec, _ := json.Marshal(map[string]any{"Labels": labels})
 	Commit(t, s, &api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
 		Id: "c1", SpecJson: spec, OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, DataPort: 4789, FeatureLevel: api.FeatureLevel,
 	}}})
-	return s
 }
 
 // Commit applies the changes as one transaction, or ends the test.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
 	"skein/manager/store"
@@ -120,8 +118,7 @@ func (b *Backups) update(ctx context.Context, j *job, change func(*state)) error
 			}
 			return nil
 		})
-		lostRace := errdefs.IsConflict(err) || errdefs.IsAlreadyExists(err)
-		if !lostRace || ctx.Err() != nil {
+		if !store.LostRace(err) || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
@@ -77,8 +76,7 @@ func (s *Server) commit(ctx context.Context, f func(store.WriteTx) error) (err e
 			refused = f(tx)
 			return refused
 		})
-		lostRace := errdefs.IsConflict(err) || errdefs.IsAlreadyExists(err)
-		if refused != nil || !lostRace {
+		if refused != nil || !store.LostRace(err) {
 			break
 		}
 	}

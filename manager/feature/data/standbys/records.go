@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -145,7 +143,7 @@ func (s *Server) updateSet(ctx context.Context, name string, change func(*volume
 			tx.Add(set.changes()...)
 			return nil
 		})
-		if !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) {
+		if !store.LostRace(err) {
 			break
 		}
 	}
