@@ -113,6 +113,8 @@ services:
         while True:
             kept.append(b"x" * (4 << 20))
             time.sleep(0.1)
+    deploy:
+      restart_policy: {condition: none} # Each run is a shortage of its own, and the case counts the price of one.
 volumes:
   pg: {}
   files: {}
