@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"sync"
@@ -15,12 +16,12 @@ import (
 // foreignResolver answers every question with its own name as text and remembers who asked.
 type foreignResolver struct {
 	mu   sync.Mutex
-	from []string
+	from map[string][]string // by the name that was asked for
 }
 
 func (l *lab) foreignResolver(ns *link.NS, at string) *foreignResolver {
 	l.t.Helper()
-	r := &foreignResolver{}
+	r := &foreignResolver{from: map[string][]string{}}
 	var udp net.PacketConn
 	l.must(ns.Do(func() (err error) {
 		udp, err = net.ListenPacket("udp", at)
@@ -28,7 +29,7 @@ func (l *lab) foreignResolver(ns *link.NS, at string) *foreignResolver {
 	}))
 	srv := &mdns.Server{PacketConn: udp, Handler: mdns.HandlerFunc(func(w mdns.ResponseWriter, q *mdns.Msg) {
 		r.mu.Lock()
-		r.from = append(r.from, plainAddr(w.RemoteAddr()))
+		r.from[q.Question[0].Name] = append(r.from[q.Question[0].Name], plainAddr(w.RemoteAddr()))
 		r.mu.Unlock()
 		m := new(mdns.Msg).SetReply(q)
 		m.Answer = []mdns.RR{&mdns.A{Hdr: mdns.RR_Header{Name: q.Question[0].Name, Rrtype: mdns.TypeA, Class: mdns.ClassINET, Ttl: 9}, A: net.IPv4(192, 0, 2, 99)}}
@@ -42,13 +43,11 @@ func (l *lab) foreignResolver(ns *link.NS, at string) *foreignResolver {
 	return r
 }
 
-// asked returns who asked since the last call.
-func (r *foreignResolver) asked() []string {
+// asked returns who has asked for a name.
+func (r *foreignResolver) asked(name string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := r.from
-	r.from = nil
-	return out
+	return r.from[name]
 }
 
 // Foreign names are asked for from the container's namespace where it has a way out, from the node's where it has none, and from no place
@@ -69,7 +68,7 @@ func TestForeignNames(t *testing.T) {
 	l.must(h.SetBridges(t.Context(), []Bridge{user, shut}))
 	peer := l.sandbox(h, Sandbox{ID: "peer", Bridges: []BridgeLeg{{BridgeID: shut.ID, Addr4: netip.MustParsePrefix("172.29.0.9/24")}}})
 	inside := l.foreignResolver(peer, "172.29.0.9:53")
-	for i, c := range []struct {
+	cases := []struct {
 		what string
 		box  Sandbox
 		host []netip.AddrPort // the node's resolvers
@@ -86,23 +85,30 @@ func TestForeignNames(t *testing.T) {
 		{"shut in, its own outside", Sandbox{Bridges: []BridgeLeg{{BridgeID: shut.ID, Addr4: netip.MustParsePrefix("172.29.0.7/24")}}, Upstreams: at(clientAddr)}, nil, "SERVFAIL", nil, ""},
 		{"shut in, its own inside", Sandbox{Bridges: []BridgeLeg{{BridgeID: shut.ID, Addr4: netip.MustParsePrefix("172.29.0.7/24")}}, Upstreams: at("172.29.0.9")}, nil, "192.0.2.99", inside, "172.29.0.7"},
 		{"none", Sandbox{Gateway4: addr("10.192.4.77")}, nil, "REFUSED", nil, ""},
-	} {
+	}
+
+	// A question whose answer is slow is sent again, and the copy may arrive during a later case. So each case has a name of its own.
+	nameOf := func(i int) string { return fmt.Sprintf("case%d.example.com.", i) }
+	for i, c := range cases {
 		h.resolver.hostResolvers = func() []netip.AddrPort { return c.host }
 		c.box.ID, c.box.DNS = "asker", true
 		ns := l.sandbox(h, c.box)
-		m, err := query(ns, "udp", "example.com", mdns.TypeA)
+		m, err := query(ns, "udp", nameOf(i), mdns.TypeA)
 		if err != nil || answers(m) != c.want {
 			t.Errorf("%d: %s: %v, %v, want %s", i, c.what, m, err, c.want)
 		}
+		l.must(h.RemoveSandbox(t.Context(), "asker"))
+	}
+
+	for i, c := range cases {
 		for _, r := range []*foreignResolver{local, remote, inside} {
-			from := r.asked()
+			from := r.asked(nameOf(i))
 			if r != c.by && len(from) > 0 {
 				t.Errorf("%s: another resolver was asked, by %v", c.what, from)
 			} else if r == c.by && (len(from) == 0 || netip.MustParseAddrPort(from[0]).Addr().String() != c.from) {
 				t.Errorf("%s: asked by %v, want %s", c.what, from, c.from)
 			}
 		}
-		l.must(h.RemoveSandbox(t.Context(), "asker"))
 	}
 }
 
