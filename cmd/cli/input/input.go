@@ -57,6 +57,17 @@ func Interruptible(ctx context.Context, source io.Reader) io.Reader {
 	return &reader{ctx: ctx, source: source}
 }
 
+// IsTerminal reports whether a reader, which may be a result of Interruptible, reads from a terminal.
+func IsTerminal(r io.Reader) bool {
+	switch r := r.(type) {
+	case *os.File:
+		return term.IsTerminal(int(r.Fd()))
+	case *reader:
+		return IsTerminal(r.source)
+	}
+	return false
+}
+
 type reader struct {
 	ctx    context.Context
 	source io.Reader

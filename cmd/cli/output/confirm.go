@@ -3,12 +3,18 @@ package output
 import (
 	"bufio"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/input"
 )
+
+// CanAsk reports whether a person is there to answer a question. Some CI systems give their jobs a terminal, where a question would hang.
+func CanAsk(cmd *cobra.Command) bool {
+	return os.Getenv("CI") == "" && input.IsTerminal(cmd.InOrStdin())
+}
 
 // Confirm asks a question on standard error, and reports whether the answer is yes.
 func Confirm(cmd *cobra.Command, question string) (bool, error) {

@@ -29,7 +29,7 @@ import (
 func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
 	oneByOne := cmd.RunE
 	withVolumes := cmd.Flags().BoolP("volumes", "v", false, "Delete the stack's volumes too, on all nodes")
-	yes := cmd.Flags().BoolP("yes", "y", false, "Do not prompt if other stacks would lose a service")
+	yes := cmd.Flags().BoolP("yes", "y", false, "Do not prompt")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		for _, name := range args {
 			if strings.Trim(name, " \t\r\n\"'") == "" {
@@ -115,14 +115,12 @@ func (r *stackRemoval) check(stacks []string) ([]project.PlanNotice, error) {
 	return state.RemovalNotices, nil
 }
 
-// reviewRemoval prints the notices, and asks on a terminal if one of them wants that.
+// reviewRemoval prints the notices, and asks a person.
 func reviewRemoval(c daemon.Client, cmd *cobra.Command, notices []project.PlanNotice, yes bool) error {
-	asks := false
 	for _, n := range notices {
 		fmt.Fprintln(output.Wrapped(cmd.ErrOrStderr()), printable.Line(string(n.Severity)+": "+n.Text))
-		asks = asks || n.Asks
 	}
-	if yes || !asks {
+	if yes || !output.CanAsk(cmd) {
 		return nil
 	}
 

@@ -44,8 +44,6 @@ func (c stackChange) networkNotices(tx store.ReadTx) (notices []project.PlanNoti
 			if isRemoved {
 				notice.Text += ", which cannot be removed while it is in use"
 			}
-			// A deploy that removes services asks anyway.
-			notice.Asks = c.removes && c.anyRuns(tx, leavers)
 		}
 		notices = append(notices, notice)
 	}
@@ -136,12 +134,4 @@ func hostNamesOn(spec *swarm.ServiceSpec, networkID string) (names []string) {
 		}
 	}
 	return names
-}
-
-// anyRuns reports whether one of some services of the stack has a running task.
-func (c stackChange) anyRuns(tx store.ReadTx, services []string) bool {
-	isRunning := func(t *store.Task) bool { return t.State == api.TaskRunning && t.Desired <= api.TaskRunning }
-	return slices.ContainsFunc(services, func(name string) bool {
-		return slices.ContainsFunc(tx.TasksByService(c.before.Services[name].ID), isRunning)
-	})
 }

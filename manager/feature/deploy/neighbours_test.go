@@ -167,16 +167,15 @@ func TestRemovalNotices(t *testing.T) {
 		isPreview bool
 		together  []string
 		notices   int
-		asks      bool
 	}{
-		{name: "a caller loses the database", neighbour: caller, notices: 1, asks: true},
+		{name: "a caller loses the database", neighbour: caller, notices: 1},
 		{name: "the database does not run", db: options{replicas(0)}, neighbour: caller, notices: 1},
 		{name: "a secret stays", neighbour: options{usesKey}, notices: 1},
 		{name: "nothing is shared"},
 		{name: "the caller goes too", neighbour: caller, together: []string{"blog"}},
 		{name: "the caller is a preview", neighbour: caller, isPreview: true},
 		{name: "the user may not remove the stack", roles: []string{"read"}, neighbour: caller},
-		{name: "a caller on a common network", neighbour: byName, notices: 1, asks: true},
+		{name: "a caller on a common network", neighbour: byName, notices: 1},
 		{name: "its environment is hidden from the user", roles: []string{"deploy:shop", "read"}, neighbour: byName},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -199,9 +198,8 @@ func TestRemovalNotices(t *testing.T) {
 
 				query := url.Values{project.RemovingQuery: append(test.together, "shop")}
 				got := ask[project.Stack](c, "GET /skein/stacks/{id}", "shop?"+query.Encode(), nil).RemovalNotices
-				asks := slices.ContainsFunc(got, func(n project.PlanNotice) bool { return n.Asks })
-				if len(got) != test.notices || asks != test.asks {
-					t.Errorf("got %+v, want %d notices, asks: %v", got, test.notices, test.asks)
+				if len(got) != test.notices {
+					t.Errorf("got %+v, want %d notices", got, test.notices)
 				}
 			})
 		})
