@@ -43,7 +43,7 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 13
+	FeatureLevel = 14
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2
@@ -102,6 +102,9 @@ const (
 	// LevelTargets is the level of managers and nodes that give each task behind a published port a target of its own, and that know of
 	// listeners which no file declares.
 	LevelTargets = 13
+	// LevelSafeDefaults is the level of managers that protect data by default, and of nodes that report what those managers need to know
+	// about their volumes and tasks.
+	LevelSafeDefaults = 14
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.
