@@ -29,7 +29,12 @@ const (
 
 // lastReport says in which generation of the cluster a node last reported. A restored state does not know a node's disk until the node
 // has reported again.
-type lastReport struct{ Generation uint64 }
+type lastReport struct {
+	Generation uint64
+	// Untracked names the node's volumes with a driver or a device, if ListsUntracked is set. They are no copies, and hold no task.
+	Untracked      []string `json:",omitempty"`
+	ListsUntracked bool     `json:",omitempty"`
+}
 
 // Stamp is the identity that is stored with the data.
 type Stamp struct {

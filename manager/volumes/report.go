@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"time"
 
@@ -65,8 +66,8 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 			answer.KeepUnnamed = append(answer.KeepUnnamed, id)
 		}
 	}
-	current := lastReport{Generation: c.tx.Cluster().GetGeneration()}
-	if before.Version == 0 || before.Value != current {
+	current := lastReport{Generation: c.tx.Cluster().GetGeneration(), Untracked: r.Untracked.GetNames(), ListsUntracked: r.Untracked != nil}
+	if before.Version == 0 || !reflect.DeepEqual(before.Value, current) {
 		c.more = append(c.more, lastReports.Put(r.NodeId, current))
 	}
 	return answer, true

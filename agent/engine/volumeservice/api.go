@@ -54,7 +54,7 @@ func (vs *Service) VolumeCreate(ctx context.Context, req volume.CreateRequest) (
 		return volume.Volume{}, err
 	}
 
-	if created && v.Tracked() {
+	if created && !v.Anonymous {
 		vs.Sync.ReportNow(ctx, v.Name)
 	}
 	return vs.describe(ctx, v), nil
@@ -127,12 +127,12 @@ func volumeMatches(v volume.Volume, used bool, f dockerapi.Filters) (bool, error
 // VolumeRemove deletes a volume that no container has. force forgives one that is not there.
 func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) error {
 	v, err := vs.cfg.Store.Get(name)
-	wasTracked := err == nil && v.Tracked()
+	wasReported := err == nil && !v.Anonymous
 	if err := vs.remove(ctx, name, force); err != nil {
 		return err
 	}
 
-	if wasTracked {
+	if wasReported {
 		vs.Sync.ReportNow(ctx, name)
 	}
 	return nil
@@ -233,7 +233,7 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 			used[name]++
 		}
 	}
-	var tracked []string // of the deleted ones
+	var reported []string // of the deleted ones
 	for _, v := range vs.cfg.Store.List() {
 		if used[v.Name] > 0 || v.Driver != "" || isRecoveryPoint(v) {
 			continue
@@ -249,16 +249,16 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 			} else if err != nil {
 				return rep, err
 			}
-			if v.Tracked() {
-				tracked = append(tracked, v.Name)
+			if !v.Anonymous {
+				reported = append(reported, v.Name)
 			}
 		}
 		rep.VolumesDeleted = append(rep.VolumesDeleted, v.Name)
 		rep.SpaceReclaimed += uint64(max(size, 0))
 	}
 
-	if len(tracked) > 0 {
-		vs.Sync.ReportNow(ctx, tracked...)
+	if len(reported) > 0 {
+		vs.Sync.ReportNow(ctx, reported...)
 	}
 	return rep, nil
 }

@@ -90,6 +90,25 @@ func (d *disk) Cleared() (stamps []*volumepb.Stamp) {
 	return stamps
 }
 
+func (d *disk) Untracked() *volumepb.Untracked {
+	// A plugin may have volumes that this node has never used, and may take minutes to list them.
+	if len(d.vs.cfg.Store.Plugins.Names()) > 0 {
+		return nil
+	}
+
+	var names []string
+	for _, v := range d.vs.cfg.Store.List() {
+		if !v.Anonymous && !v.Tracked() {
+			names = append(names, v.Name)
+		}
+	}
+	if len(names) > volumepb.MaxUntracked {
+		return nil
+	}
+	slices.Sort(names)
+	return &volumepb.Untracked{Names: names}
+}
+
 func (d *disk) Find(name string) (*volumepb.Found, error) {
 	if !path.IsAbs(name) {
 		if err := d.vs.cfg.Store.Reload(name); err != nil {

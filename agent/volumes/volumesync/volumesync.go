@@ -39,6 +39,8 @@ type Disk interface {
 	List(rescan, measure bool) []*volumepb.Found
 	// Cleared returns the binds below /tmp that a reboot has removed, by name.
 	Cleared() []*volumepb.Stamp
+	// Untracked returns the named volumes that List leaves out, or nil if it cannot know them all.
+	Untracked() *volumepb.Untracked
 	// Find looks at one on the disk. It returns nil for what is no data of this node, such as a directory on a file server.
 	// Its error is a task.Waiting for a path that is out of reach for now.
 	Find(name string) (*volumepb.Found, error)
@@ -237,6 +239,7 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 		s.forgetEmptied(filled)
 		r := &volumepb.ReportRequest{NodeId: node, Found: found[:min(len(found), volumepb.MaxFound)], Removed: removed, Anonymous: s.disk.Anonymous()}
 		r.Cleared = s.disk.Cleared()
+		r.Untracked = s.disk.Untracked()
 		r.SwitchProblems = s.switchProblems
 		answer := &volumepb.Answer{}
 		if always || !proto.Equal(r, known) {

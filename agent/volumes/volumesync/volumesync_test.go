@@ -105,6 +105,7 @@ func (w *world) found() *volumepb.Found {
 func (w *world) List(_, _ bool) []*volumepb.Found     { return []*volumepb.Found{w.found()} }
 func (w *world) Find(string) (*volumepb.Found, error) { return w.found(), nil }
 func (w *world) Cleared() []*volumepb.Stamp           { return nil }
+func (w *world) Untracked() *volumepb.Untracked       { return nil }
 func (w *world) Anonymous() []string                  { return nil }
 func (w *world) Check([]string) error                 { return w.leaseErr }
 

@@ -5,3 +5,6 @@ package volumepb
 
 // MaxFound bounds the volumes of one node that the cluster keeps track of.
 const MaxFound = 10_000
+
+// MaxUntracked bounds the names of Untracked, which the cluster keeps in one document for each node.
+const MaxUntracked = 1000

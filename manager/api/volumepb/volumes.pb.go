@@ -241,6 +241,7 @@ type ReportRequest struct {
 	Anonymous      []string               `protobuf:"bytes,4,rep,name=anonymous,proto3" json:"anonymous,omitempty"`                                                                                                           // tasks that run with unnamed volumes which would go with them
 	SwitchProblems map[string]string      `protobuf:"bytes,5,rep,name=switch_problems,json=switchProblems,proto3" json:"switch_problems,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by volume: why the switch of the last answer has failed
 	Cleared        []*Stamp               `protobuf:"bytes,6,rep,name=cleared,proto3" json:"cleared,omitempty"`                                                                                                               // binds below /tmp that a reboot has removed
+	Untracked      *Untracked             `protobuf:"bytes,7,opt,name=untracked,proto3" json:"untracked,omitempty"`                                                                                                           // absent if the node cannot list them all, or is of version 0.15.0
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -317,6 +318,58 @@ func (x *ReportRequest) GetCleared() []*Stamp {
 	return nil
 }
 
+func (x *ReportRequest) GetUntracked() *Untracked {
+	if x != nil {
+		return x.Untracked
+	}
+	return nil
+}
+
+// Untracked are the named volumes of a node that have a driver or a device. The cluster knows only their names.
+type Untracked struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Untracked) Reset() {
+	*x = Untracked{}
+	mi := &file_volumes_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Untracked) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Untracked) ProtoMessage() {}
+
+func (x *Untracked) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Untracked.ProtoReflect.Descriptor instead.
+func (*Untracked) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Untracked) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 type ClaimRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -330,7 +383,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_volumes_proto_msgTypes[3]
+	mi := &file_volumes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +395,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[3]
+	mi := &file_volumes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +408,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{3}
+	return file_volumes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ClaimRequest) GetNodeId() string {
@@ -410,7 +463,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_volumes_proto_msgTypes[4]
+	mi := &file_volumes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +475,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[4]
+	mi := &file_volumes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +488,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{4}
+	return file_volumes_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Answer) GetStamps() []*Stamp {
@@ -512,7 +565,7 @@ type MissingFolder struct {
 
 func (x *MissingFolder) Reset() {
 	*x = MissingFolder{}
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -524,7 +577,7 @@ func (x *MissingFolder) String() string {
 func (*MissingFolder) ProtoMessage() {}
 
 func (x *MissingFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -537,7 +590,7 @@ func (x *MissingFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFolder.ProtoReflect.Descriptor instead.
 func (*MissingFolder) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{5}
+	return file_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MissingFolder) GetPath() string {
@@ -577,7 +630,7 @@ type Switch struct {
 
 func (x *Switch) Reset() {
 	*x = Switch{}
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +642,7 @@ func (x *Switch) String() string {
 func (*Switch) ProtoMessage() {}
 
 func (x *Switch) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +655,7 @@ func (x *Switch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Switch.ProtoReflect.Descriptor instead.
 func (*Switch) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{6}
+	return file_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Switch) GetStamp() *Stamp {
@@ -665,7 +718,7 @@ type ReplaceRequest struct {
 
 func (x *ReplaceRequest) Reset() {
 	*x = ReplaceRequest{}
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +730,7 @@ func (x *ReplaceRequest) String() string {
 func (*ReplaceRequest) ProtoMessage() {}
 
 func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +743,7 @@ func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{7}
+	return file_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReplaceRequest) GetNodeId() string {
@@ -724,7 +777,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +789,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +802,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{8}
+	return file_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Replaced) GetAside() string {
@@ -777,7 +830,7 @@ type SeedConflicts struct {
 
 func (x *SeedConflicts) Reset() {
 	*x = SeedConflicts{}
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +842,7 @@ func (x *SeedConflicts) String() string {
 func (*SeedConflicts) ProtoMessage() {}
 
 func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +855,7 @@ func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflicts.ProtoReflect.Descriptor instead.
 func (*SeedConflicts) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{9}
+	return file_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SeedConflicts) GetNodeId() string {
@@ -838,7 +891,7 @@ type SeedConflict struct {
 
 func (x *SeedConflict) Reset() {
 	*x = SeedConflict{}
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +903,7 @@ func (x *SeedConflict) String() string {
 func (*SeedConflict) ProtoMessage() {}
 
 func (x *SeedConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +916,7 @@ func (x *SeedConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflict.ProtoReflect.Descriptor instead.
 func (*SeedConflict) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{10}
+	return file_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SeedConflict) GetTarget() string {
@@ -896,7 +949,7 @@ type SeedResolution struct {
 
 func (x *SeedResolution) Reset() {
 	*x = SeedResolution{}
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +961,7 @@ func (x *SeedResolution) String() string {
 func (*SeedResolution) ProtoMessage() {}
 
 func (x *SeedResolution) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +974,7 @@ func (x *SeedResolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedResolution.ProtoReflect.Descriptor instead.
 func (*SeedResolution) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{11}
+	return file_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SeedResolution) GetReplace() []string {
@@ -943,7 +996,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1008,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1021,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{12}
+	return file_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RefreshRequest) GetMeasure() bool {
@@ -1008,7 +1061,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1073,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1086,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{13}
+	return file_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveRequest) GetName() string {
@@ -1052,7 +1105,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1117,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1130,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{14}
+	return file_volumes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Done) GetKnowsInner() bool {
@@ -1116,17 +1169,20 @@ const file_volumes_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generation\"\xfc\x02\n" +
+	"generation\"\xb7\x03\n" +
 	"\rReportRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
 	"\x05found\x18\x02 \x03(\v2\x17.skein.volumes.v1.FoundR\x05found\x121\n" +
 	"\aremoved\x18\x03 \x03(\v2\x17.skein.volumes.v1.StampR\aremoved\x12\x1c\n" +
 	"\tanonymous\x18\x04 \x03(\tR\tanonymous\x12\\\n" +
 	"\x0fswitch_problems\x18\x05 \x03(\v23.skein.volumes.v1.ReportRequest.SwitchProblemsEntryR\x0eswitchProblems\x121\n" +
-	"\acleared\x18\x06 \x03(\v2\x17.skein.volumes.v1.StampR\acleared\x1aA\n" +
+	"\acleared\x18\x06 \x03(\v2\x17.skein.volumes.v1.StampR\acleared\x129\n" +
+	"\tuntracked\x18\a \x01(\v2\x1b.skein.volumes.v1.UntrackedR\tuntracked\x1aA\n" +
 	"\x13SwitchProblemsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb8\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"!\n" +
+	"\tUntracked\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xb8\x01\n" +
 	"\fClaimRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12-\n" +
@@ -1207,58 +1263,60 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_volumes_proto_goTypes = []any{
 	(*Found)(nil),          // 0: skein.volumes.v1.Found
 	(*Stamp)(nil),          // 1: skein.volumes.v1.Stamp
 	(*ReportRequest)(nil),  // 2: skein.volumes.v1.ReportRequest
-	(*ClaimRequest)(nil),   // 3: skein.volumes.v1.ClaimRequest
-	(*Answer)(nil),         // 4: skein.volumes.v1.Answer
-	(*MissingFolder)(nil),  // 5: skein.volumes.v1.MissingFolder
-	(*Switch)(nil),         // 6: skein.volumes.v1.Switch
-	(*ReplaceRequest)(nil), // 7: skein.volumes.v1.ReplaceRequest
-	(*Replaced)(nil),       // 8: skein.volumes.v1.Replaced
-	(*SeedConflicts)(nil),  // 9: skein.volumes.v1.SeedConflicts
-	(*SeedConflict)(nil),   // 10: skein.volumes.v1.SeedConflict
-	(*SeedResolution)(nil), // 11: skein.volumes.v1.SeedResolution
-	(*RefreshRequest)(nil), // 12: skein.volumes.v1.RefreshRequest
-	(*RemoveRequest)(nil),  // 13: skein.volumes.v1.RemoveRequest
-	(*Done)(nil),           // 14: skein.volumes.v1.Done
-	nil,                    // 15: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	nil,                    // 16: skein.volumes.v1.Switch.LabelsEntry
+	(*Untracked)(nil),      // 3: skein.volumes.v1.Untracked
+	(*ClaimRequest)(nil),   // 4: skein.volumes.v1.ClaimRequest
+	(*Answer)(nil),         // 5: skein.volumes.v1.Answer
+	(*MissingFolder)(nil),  // 6: skein.volumes.v1.MissingFolder
+	(*Switch)(nil),         // 7: skein.volumes.v1.Switch
+	(*ReplaceRequest)(nil), // 8: skein.volumes.v1.ReplaceRequest
+	(*Replaced)(nil),       // 9: skein.volumes.v1.Replaced
+	(*SeedConflicts)(nil),  // 10: skein.volumes.v1.SeedConflicts
+	(*SeedConflict)(nil),   // 11: skein.volumes.v1.SeedConflict
+	(*SeedResolution)(nil), // 12: skein.volumes.v1.SeedResolution
+	(*RefreshRequest)(nil), // 13: skein.volumes.v1.RefreshRequest
+	(*RemoveRequest)(nil),  // 14: skein.volumes.v1.RemoveRequest
+	(*Done)(nil),           // 15: skein.volumes.v1.Done
+	nil,                    // 16: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	nil,                    // 17: skein.volumes.v1.Switch.LabelsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
 	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
-	15, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	16, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
 	1,  // 3: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
-	0,  // 4: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
-	1,  // 5: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
-	1,  // 6: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
-	6,  // 7: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
-	5,  // 8: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
-	1,  // 9: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	16, // 10: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	1,  // 11: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
-	10, // 12: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
-	6,  // 13: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 14: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	3,  // 15: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	7,  // 16: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	9,  // 17: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
-	12, // 18: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	13, // 19: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	4,  // 20: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	4,  // 21: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	8,  // 22: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	11, // 23: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
-	14, // 24: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	14, // 25: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	20, // [20:26] is the sub-list for method output_type
-	14, // [14:20] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	3,  // 4: skein.volumes.v1.ReportRequest.untracked:type_name -> skein.volumes.v1.Untracked
+	0,  // 5: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
+	1,  // 6: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
+	1,  // 7: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
+	7,  // 8: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
+	6,  // 9: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
+	1,  // 10: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
+	17, // 11: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	1,  // 12: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
+	11, // 13: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
+	7,  // 14: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 15: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	4,  // 16: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	8,  // 17: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	10, // 18: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
+	13, // 19: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	14, // 20: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	5,  // 21: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	5,  // 22: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	9,  // 23: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	12, // 24: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
+	15, // 25: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	15, // 26: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	21, // [21:27] is the sub-list for method output_type
+	15, // [15:21] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
@@ -1272,7 +1330,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

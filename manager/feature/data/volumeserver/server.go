@@ -89,6 +89,10 @@ func (s *Server) Report(ctx context.Context, r *volumepb.ReportRequest) (answer 
 	if err := s.admit(ctx, r.Found, len(r.Removed)+len(r.Anonymous)+len(r.Cleared)); err != nil {
 		return nil, err
 	}
+	untracked := r.Untracked.GetNames()
+	if len(untracked) > volumepb.MaxUntracked || slices.ContainsFunc(untracked, func(name string) bool { return len(name) > maxWord }) {
+		return nil, errkind.Invalid("a node may report at most %d volumes with a driver or a device, with names of at most %d bytes", volumepb.MaxUntracked, maxWord)
+	}
 	if !s.kept() {
 		return &volumepb.Answer{Again: true}, nil
 	}

@@ -459,6 +459,8 @@ func (d disk) Holders(name string) map[string]bool {
 
 func (disk) Cleared() []*volumepb.Stamp { return nil }
 
+func (disk) Untracked() *volumepb.Untracked { return &volumepb.Untracked{} }
+
 func (disk) Anonymous() []string      { return nil }
 func (disk) KeepUnnamed(string) error { return nil }
 
