@@ -56,6 +56,15 @@ func (s *Store) TakeOverFolder(name, folder string, mounted []string, src *os.Fi
 	return atomicfile.SyncDir(root.Name())
 }
 
+// NewestFolder returns the TaskFolder that a server which persists would inherit, "" if the volume has none.
+func (s *Store) NewestFolder(name string) (string, error) {
+	entries, err := os.ReadDir(s.Path(name))
+	if err != nil {
+		return "", err
+	}
+	return newestInheritable(entries, Successor{Persists: true}.Inherits)
+}
+
 // newestInheritable returns "" if there is none. There are several only if tasks that ran side by side have ended together.
 func newestInheritable(folders []fs.DirEntry, inherits func(TaskFolder) bool) (newest string, _ error) {
 	var changed time.Time

@@ -71,6 +71,8 @@ type Successor struct {
 	TaskFolder
 	// SavesNothing: its server would load an old dump at each start, and never replace it.
 	SavesNothing bool
+	// Persists: its server is no cache, so it keeps its files with any image, as it would in a named volume.
+	Persists bool
 	// ShipsFiles: its image has files of its own, which the folder of another image would hide.
 	ShipsFiles bool
 }
@@ -80,7 +82,7 @@ func (s Successor) Inherits(idle TaskFolder) bool {
 	if s.SavesNothing {
 		return false
 	}
-	if s.ImageID == idle.ImageID {
+	if s.Persists || s.ImageID == idle.ImageID {
 		return true
 	}
 

@@ -18,6 +18,7 @@ func TestInherits(t *testing.T) {
 		name                     string
 		idle, next               string
 		savesNothing, shipsFiles bool
+		persists                 bool
 		want                     bool
 	}{
 		{name: "the same image", idle: usual, next: usual, shipsFiles: true, want: true},
@@ -31,6 +32,10 @@ func TestInherits(t *testing.T) {
 		{name: "no date", idle: usual, next: folder("b", "redis:8", time.Time{}.Unix()), want: true},
 		{name: "shipped files", idle: usual, next: folder("b", "redis:8", 200), shipsFiles: true},
 		{name: "another tag", idle: usual, next: folder("b", "redis:7", 200)},
+		{name: "it persists, with another tag", idle: usual, next: folder("b", "redis:8.2", 200), persists: true, want: true},
+		{name: "it persists, with an older image", idle: usual, next: folder("b", "redis:8", 99), persists: true, want: true},
+		{name: "it persists, with shipped files", idle: usual, next: folder("b", "redis:8", 200), persists: true, shipsFiles: true, want: true},
+		{name: "it persists, as Valkey", idle: usual, next: folder("b", "valkey/valkey:8", 200), persists: true, want: true},
 		{name: "another repository", idle: usual, next: folder("b", "valkey/valkey:8", 200)},
 		{name: "digests alone", idle: folder("a", "redis"+pin, 100), next: folder("b", "redis"+pin, 200)},
 		{name: "an unknown tag", idle: untagged, next: folder("b", "redis:8", 200), want: true},
@@ -46,7 +51,7 @@ func TestInherits(t *testing.T) {
 				t.Errorf("0.13.0 cannot read %s", test.next)
 			}
 
-			successor := Successor{TaskFolder: next, SavesNothing: test.savesNothing, ShipsFiles: test.shipsFiles}
+			successor := Successor{TaskFolder: next, SavesNothing: test.savesNothing, Persists: test.persists, ShipsFiles: test.shipsFiles}
 			if got := successor.Inherits(idle); got != test.want {
 				t.Errorf("got %v, want %v", got, test.want)
 			}

@@ -88,8 +88,10 @@ func (p *pass) tasksWithDataOf(at place, old, later *swarm.ServiceSpec) (_ []*st
 		return p.view.TasksByService(p.svc.Id), true
 	}
 
-	// An undeclared cache is not handed back to an older image.
-	passesBetweenImages := func(cp *volumes.Copy) bool { return !volume.IsUndeclaredCache(cp.Name) }
+	// The undeclared files of a cache are not handed back to an older image.
+	passesBetweenImages := func(cp *volumes.Copy) bool {
+		return !volume.IsUndeclaredCache(cp.Name) || !volume.IsCacheServer(old.TaskTemplate.ContainerSpec)
+	}
 	if ofSlot || slices.ContainsFunc(volumes.Open(p.view, nil).Unnamed(old), passesBetweenImages) {
 		return p.view.TasksBySlot(p.svc.Id, at.slot, at.node), false
 	}

@@ -55,7 +55,7 @@ func dataMounts(spec *swarm.ServiceSpec) (mounts []mount.Mount) {
 		return nil
 	}
 	waitsAt := func(target string) bool {
-		return volumes.WaitsForAnonymous(spec) && !volume.IsCache(container.Image, target)
+		return volumes.WaitsForAnonymous(spec) && !volume.IsCache(container, target)
 	}
 
 	hasVolume := false

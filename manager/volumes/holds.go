@@ -86,7 +86,7 @@ func (c *Catalog) deployOf(svc *store.Service) *api.Document {
 
 // isCache reports whether an anonymous volume of a service is a cache.
 func isCache(spec *swarm.ServiceSpec, cp *Copy) bool {
-	return volume.IsCache(containerOf(spec).Image, cp.target())
+	return volume.IsCache(containerOf(spec), cp.target())
 }
 
 // target returns the path at which tasks mount an anonymous volume, "" if that is not known.

@@ -127,7 +127,7 @@ func (b blog) wantNext(service, node string) {
 
 func TestWhichAnonymousVolumesHoldATask(t *testing.T) {
 	for name, test := range map[string]struct {
-		image, target, home                       string
+		image, args, target, home                 string
 		replicas                                  uint64
 		unwritten, notDeployed, reboots, onlyName bool
 		holds, oneWriter                          bool
@@ -136,6 +136,8 @@ func TestWhichAnonymousVolumesHoldATask(t *testing.T) {
 		"unwritten":              {unwritten: true},
 		"redis":                  {image: "redis:7@sha256:00"},
 		"valkey of a registry":   {image: "example.com:5000/valkey/valkey"},
+		"a redis that persists":  {image: "redis:8", args: "--appendonly yes", holds: true, oneWriter: true},
+		"a redis without a rule": {image: "redis:8", args: "--appendonly no"},
 		"a tool for redis":       {image: "redis/redisinsight", holds: true, oneWriter: true},
 		"below /var/cache":       {target: "/var/cache/my-app"},
 		"a pid file":             {target: "/var/run/app"},
@@ -154,6 +156,7 @@ func TestWhichAnonymousVolumesHoldATask(t *testing.T) {
 			b := newBlog(t)
 			db := blogService("db")
 			db.TaskTemplate.ContainerSpec.Image = cmp.Or(test.image, "wordpress")
+			db.TaskTemplate.ContainerSpec.Args = strings.Fields(test.args)
 			db.Mode.Replicated.Replicas = new(max(1, test.replicas))
 			db.Labels[store.LabelVolumeHome] = test.home
 			if !test.notDeployed {

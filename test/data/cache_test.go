@@ -65,3 +65,61 @@ func TestUndeclaredCache(t *testing.T) {
 	s.must(s.Kill(s.Nodes[s.nodeOf("redis")]))
 	want("")
 }
+
+const queueStack = `services:
+  redis:
+    image: %s
+    init: true
+    command: [sh, -c, "exec sleep 99999", %s]
+    deploy: {placement: {constraints: [node.role==worker]}, update_config: {monitor: 1s}}
+x-skein: {backup: {to: disk}}
+`
+
+// TestRedisThatPersists follows the /data of a Redis that has no volume, and asks for persistence.
+func TestRedisThatPersists(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "rp", 1)
+	s.importBusybox("redis:7", "VOLUME /data")
+	s.importBusybox("redis:8.0")
+	s.importBusybox("redis:8.2")
+	s.do(manager, "", "swarm", "recovery-key", "recovery.key")
+	s.setTarget("--node", s.hostname(manager), "disk", t.TempDir())
+
+	const plain, appends = "redis-server", "redis-server, --appendonly, 'yes'"
+	deploy := func(stack, image, command string) {
+		s.writeFiles(s.dir, map[string]string{"compose.yaml": fmt.Sprintf(queueStack, image, command)})
+		s.do(manager, "succeeded", "deploy", "--yes", stack)
+	}
+	want := func(stack, value string) {
+		t.Helper()
+		s.until(manager, "["+value+"]", "exec", stack+"_redis", "--", "sh", "-c", `echo "[$(cat /data/dump)]"`)
+	}
+	backUp := func(name, value string) {
+		t.Helper()
+		s.until(manager, name, "backup", "status", "--format", "{{.Name}}")
+		s.do(manager, "backed up", "backup", "run", name)
+		s.do(manager, "passed", "backup", "verify", name, "--", "grep", value, "/data/dump")
+	}
+
+	t.Log("=== a cache of Redis 8 begins to persist")
+	deploy("shop", "redis:8.0", plain)
+	s.writeValue("shop_redis", "/data/dump", "queue")
+	for _, image := range []string{"redis:8.2", "redis:7"} {
+		deploy("shop", image, appends)
+		want("shop", "queue")
+	}
+
+	t.Log("=== its backup is verified and restored with the files")
+	const undeclared = "shop_redis.1.undeclared-data-3e6561"
+	backUp(undeclared, "queue")
+	s.writeValue("shop_redis", "/data/dump", "damaged")
+	s.do(manager, "restored on node", "backup", "restore", "--yes", undeclared)
+	want("shop", "queue")
+
+	t.Log("=== Redis 7 becomes Redis 8")
+	deploy("mail", "redis:7", appends)
+	s.writeValue("mail_redis", "/data/dump", "seven")
+	deploy("mail", "redis:8.2", appends)
+	want("mail", "seven")
+	backUp("mail_redis.1.data-bd4741", "seven")
+}

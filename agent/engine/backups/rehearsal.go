@@ -180,16 +180,29 @@ func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest
 	if err != nil {
 		return err
 	}
-	mounts := req.HostConfig.Mounts
+	var declared []string
 	if img.Config != nil {
-		for _, target := range slices.Sorted(maps.Keys(img.Config.Volumes)) {
-			_, isTmpfs := req.HostConfig.Tmpfs[target]
-			isMounted := slices.ContainsFunc(mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
-			if !isTmpfs && !isMounted {
-				mounts = append(mounts, mount.Mount{Type: mount.TypeVolume, Target: target})
-			}
+		declared = slices.Sorted(maps.Keys(img.Config.Volumes))
+	}
+
+	mounts := req.HostConfig.Mounts
+	isFree := func(target string) bool {
+		_, isTmpfs := req.HostConfig.Tmpfs[target]
+		return !isTmpfs && !slices.ContainsFunc(mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
+	}
+	if volume.IsRedisImage(req.Config.Image) && isFree(volume.CacheDirectory) {
+		files, err := s.redisMounts(box, slices.Contains(declared, volume.CacheDirectory))
+		if err != nil {
+			return err
+		}
+		mounts = append(mounts, files...)
+	}
+	for _, target := range declared {
+		if isFree(target) {
+			mounts = append(mounts, mount.Mount{Type: mount.TypeVolume, Target: target})
 		}
 	}
+
 	names := slices.Sorted(maps.Keys(box.scratch))
 	for i, m := range mounts {
 		saved := slices.IndexFunc(names, func(name string) bool { return volume.IsUnnamedAt(name, m.Target) })
@@ -200,6 +213,34 @@ func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest
 	}
 	req.HostConfig.Mounts = mounts
 	return nil
+}
+
+// redisMounts returns the mount of the saved files that a task of Redis would get, if the backup has any. Its image may declare no volume,
+// and a server that starts without its files passes every check.
+func (s *Server) redisMounts(box *sandbox, isDeclared bool) ([]mount.Mount, error) {
+	var declared, undeclared string
+	for name, scratch := range box.scratch {
+		if volume.IsUndeclaredCache(name) {
+			undeclared = scratch
+		} else if volume.IsUnnamedAt(name, volume.CacheDirectory) {
+			declared = scratch
+		}
+	}
+	if declared == "" && undeclared == "" {
+		return nil, nil
+	}
+
+	slot := volume.RedisSlot{Persists: true, ImageDeclares: isDeclared, HasDeclared: declared != "", HasUndeclared: undeclared != ""}
+	if !slot.UsesUndeclared() {
+		return []mount.Mount{{Type: mount.TypeVolume, Target: volume.CacheDirectory}}, nil
+	}
+
+	folder, err := s.Volumes.Store().NewestFolder(undeclared)
+	if folder == "" {
+		return nil, err
+	}
+	options := &mount.VolumeOptions{NoCopy: true, Subpath: folder}
+	return []mount.Mount{{Type: mount.TypeVolume, Source: undeclared, Target: volume.CacheDirectory, VolumeOptions: options}}, nil
 }
 
 // harmless puts a restored volume, or an empty one, in place of a mount through which data could be changed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"os"
 	"path"
 	"slices"
 
@@ -77,7 +78,18 @@ func (t *controller) withSlotVolumes(hc *container.HostConfig, img image.Image) 
 	for target := range hc.Tmpfs {
 		taken[path.Clean(target)] = true
 	}
-	for _, target := range slices.Sorted(maps.Keys(img.Config.Config.Volumes)) {
+
+	declared := slices.Sorted(maps.Keys(img.Config.Config.Volumes))
+	if volume.IsRedisImage(t.spec.ContainerSpec.Image) && !taken[volume.CacheDirectory] {
+		isDeclared := slices.ContainsFunc(declared, func(target string) bool { return path.Clean(target) == volume.CacheDirectory })
+
+		// Compose keeps undeclared files by keeping the container. A read-only container has none.
+		if isDeclared || !hc.ReadonlyRootfs {
+			taken[volume.CacheDirectory] = true
+			mounts = append(mounts, t.redisMount(img, isDeclared, labels[api.StackLabel]))
+		}
+	}
+	for _, target := range declared {
 		if !taken[path.Clean(target)] {
 			taken[path.Clean(target)] = true
 			mounts = append(mounts, mount.Mount{Type: mount.TypeVolume, Target: target})
@@ -96,15 +108,29 @@ func (t *controller) withSlotVolumes(hc *container.HostConfig, img image.Image) 
 		o.Labels = own
 		mounts[i].Source, mounts[i].VolumeOptions = volume.UnnamedName(t.a.ServiceName, t.a.Slot, m.Target), &o
 	}
-
-	// Compose keeps these files by keeping the container. A read-only container has none.
-	if volume.IsCacheImage(t.spec.ContainerSpec.Image) && !taken[volume.CacheDirectory] && !hc.ReadonlyRootfs {
-		mounts = append(mounts, t.undeclaredCache(img, labels[api.StackLabel]))
-	}
 	return mounts
 }
 
-// undeclaredCache returns the mount of this task's folder in its slot's cache. The folder is made when the container starts.
+// redisMount returns the mount for the files of a Redis whose service mounts nothing there.
+func (t *controller) redisMount(img image.Image, isDeclared bool, stack string) mount.Mount {
+	exists := func(name string) bool {
+		_, err := os.Lstat(t.VolumePath(name))
+		return err == nil
+	}
+	slot := volume.RedisSlot{
+		Persists:      !volume.IsCacheServer(t.spec.ContainerSpec),
+		ImageDeclares: isDeclared,
+		HasDeclared:   exists(volume.UnnamedName(t.a.ServiceName, t.a.Slot, volume.CacheDirectory)),
+		HasUndeclared: exists(volume.UndeclaredCacheName(t.a.ServiceName, t.a.Slot)),
+	}
+
+	if slot.UsesUndeclared() {
+		return t.undeclaredCache(img, stack)
+	}
+	return mount.Mount{Type: mount.TypeVolume, Target: volume.CacheDirectory}
+}
+
+// undeclaredCache returns the mount of this task's folder in its slot's undeclared volume. The folder is made when the container starts.
 func (t *controller) undeclaredCache(img image.Image, stack string) mount.Mount {
 	folder := volumes.TaskFolder{
 		ImageID:      img.ID.Encoded(),

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/files"
@@ -34,6 +35,10 @@ func cacheOf(r record.Container) (_ record.Volume, found bool) {
 		}
 	}
 	return record.Volume{}, false
+}
+
+func isCacheServer(r record.Container) bool {
+	return volume.IsCacheServer(&swarm.ContainerSpec{Image: r.Config.Image, Command: r.Config.Entrypoint, Args: r.Config.Cmd, Env: r.Config.Env})
 }
 
 // TakeOverCache gives a container that is about to start its folder. It is no part of Prepare, which "docker cp" calls for ended tasks too.
@@ -68,6 +73,7 @@ func (vs *Service) TakeOverCache(ctx context.Context, c *containers.Entry, rootf
 	successor := volumes.Successor{
 		TaskFolder:   vs.completeFolder(ctx, own, r.Config.Image), // It may have been prepared before an upgrade.
 		SavesNothing: redisargs.SavesNothing(slices.Concat(r.Config.Entrypoint, r.Config.Cmd), r.Config.Env),
+		Persists:     !isCacheServer(r),
 		ShipsFiles:   shipsFiles,
 	}
 	inherits := func(idle volumes.TaskFolder) bool {
@@ -114,7 +120,7 @@ func isOtherProduct(names []string, nextImage string) bool {
 	}
 	isSameProduct := func(name string) bool { return productOf(name) == productOf(nextImage) }
 
-	return slices.ContainsFunc(names, volume.IsCacheImage) && !slices.ContainsFunc(names, isSameProduct)
+	return slices.ContainsFunc(names, volume.IsRedisImage) && !slices.ContainsFunc(names, isSameProduct)
 }
 
 // dropOutlivedCache deletes the folder of an ended task beside which another one runs, as in a start-first update. The next task must
@@ -155,7 +161,7 @@ func (vs *Service) foldersOfOthers(c *containers.Entry, name string) (folders []
 func (vs *Service) dropOutdatedCache(next *volumepb.Stamp) error {
 	stored, _ := vs.cfg.Store.Get(next.Name) // Stamping reports a volume that is gone.
 	beginsAnew := next.Generation == 1 && next.Id != stored.ID
-	if !beginsAnew || !volume.IsUndeclaredCache(stored.Name) {
+	if !beginsAnew || !vs.isAwaitedAsCache(stored.Name) {
 		return nil
 	}
 
@@ -173,4 +179,20 @@ func (vs *Service) dropOutdatedCache(next *volumepb.Stamp) error {
 		}
 	}
 	return nil
+}
+
+// isAwaitedAsCache reports whether the tasks that are about to start with a folder in a volume are caches, and there is one. A restored
+// volume gets a new stamp too, perhaps before any task, and has the files of a server that persists.
+func (vs *Service) isAwaitedAsCache(name string) (isAwaited bool) {
+	for _, c := range vs.cfg.Containers.All() {
+		r := c.Record()
+		if cache, found := cacheOf(r); !found || cache.Name != name || r.State.Status != container.StateCreated {
+			continue
+		}
+		if !isCacheServer(r) {
+			return false
+		}
+		isAwaited = true
+	}
+	return isAwaited
 }

@@ -37,11 +37,11 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 		for _, target := range slices.Sorted(maps.Keys(declaredVolumes(r.cmd.Context(), r.deployment, c.Image, s.RegistryAuth))) {
 			name := volume.UnnamedName(spec.Name, slot, target)
 			mounted := slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
-			if !mounted && !volume.IsCache(c.Image, target) {
+			if !mounted && !volume.IsCache(c, target) {
 				withdrawScratchAdvice(plan.Volumes, c.Mounts)
 			}
 			if !mounted && !slices.ContainsFunc(plan.Volumes, func(v volume.Planned) bool { return v.Name == name }) {
-				holds := slices.Contains(plan.WaitForAnonymous, spec.Name) && !volume.IsCache(c.Image, target)
+				holds := slices.Contains(plan.WaitForAnonymous, spec.Name) && !volume.IsCache(c, target)
 				plan.Volumes = append(plan.Volumes, volume.Planned{Name: name, Kind: volume.Unnamed, Effect: volume.CreatedEmpty, Note: volume.NoteOnAnonymous(c.Image, holds)})
 			}
 		}

@@ -21,7 +21,7 @@ func unsavedDatabases(p project.Project, planned []volume.Planned) (notices []pr
 
 	for _, s := range p.Services {
 		container := s.Spec.TaskTemplate.ContainerSpec
-		if container == nil || volume.IsCacheImage(container.Image) || len(backup.SettingsByVolume(s.Spec.Labels)) > 0 {
+		if container == nil || volume.IsCacheServer(container) || len(backup.SettingsByVolume(s.Spec.Labels)) > 0 {
 			continue
 		}
 

@@ -16,6 +16,7 @@ func TestUnsavedDatabases(t *testing.T) {
 	for _, test := range []struct {
 		name, image, anonymous string
 		mounts                 []mount.Mount
+		args                   []string
 		backup                 map[string]string
 		warns                  bool
 	}{
@@ -25,11 +26,12 @@ func TestUnsavedDatabases(t *testing.T) {
 		{name: "the data has a named volume", image: "postgres", anonymous: "/var/lib/postgresql", mounts: []mount.Mount{{Source: "pg", Target: data}}},
 		{name: "a volume beside the data", image: "mongo", anonymous: "/data/configdb"},
 		{name: "a cache", image: "redis", anonymous: "/data"},
+		{name: "a Redis that persists", image: "redis", args: []string{"--appendonly", "yes"}, anonymous: "/data", warns: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var db project.Service
 			db.Spec.Name = "shop_db"
-			db.Spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: test.image, Mounts: test.mounts}
+			db.Spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: test.image, Args: test.args, Mounts: test.mounts}
 			planned := []volume.Planned{{Name: volume.UnnamedName("shop_db", 1, test.anonymous), Effect: volume.CreatedEmpty}}
 
 			got := unsavedDatabases(project.Project{Services: []project.Service{db}, Backup: test.backup}, planned)

@@ -4,41 +4,20 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
 )
 
 // AnnotationVolumes is on the descriptor with which a daemon answers for an image by its digest. It is the JSON of the image's Volumes.
 const AnnotationVolumes = "skein.image.volumes"
 
-// The anonymous volumes of these images, and those at or below these paths, are caches.
-var (
-	cacheImages = []string{"redis", "valkey"}
-	cachePaths  = []string{"/tmp", "/run", "/var/run", "/var/tmp", "/var/cache", "/var/log"}
-)
+// The anonymous volumes at or below these paths are caches.
+var cachePaths = []string{"/tmp", "/run", "/var/run", "/var/tmp", "/var/cache", "/var/log"}
 
-// IsCache reports whether the anonymous volume of an image at a path in its containers is a cache, for which no task waits.
-func IsCache(image, target string) bool { return IsCacheImage(image) || IsCachePath(target) }
-
-// IsCacheImage reports whether an image is Redis or Valkey, whatever its registry and tag.
-func IsCacheImage(image string) bool {
-	image, _, _ = strings.Cut(image, "@")
-	repository, _, _ := strings.Cut(path.Base(image), ":")
-	return slices.Contains(cacheImages, repository)
+// IsCache reports whether the anonymous volume at a path in a service's containers is a cache, for which no task waits.
+func IsCache(container *swarm.ContainerSpec, target string) bool {
+	return IsCacheServer(container) || IsCachePath(target)
 }
-
-// CacheDirectory is where those images keep their files. Since Redis 8 they no longer declare it as a volume.
-const CacheDirectory = "/data"
-
-// undeclaredCache stands for the path in an UndeclaredCacheName.
-const undeclaredCache = "undeclared" + CacheDirectory
-
-// UndeclaredCacheName names the anonymous volume that a slot gets for a CacheDirectory which its image does not declare. The volume of a
-// declared one has another name, so Redis 8 leaves the files of Redis 7 alone, and Redis 7 never finds a dump that it cannot read.
-func UndeclaredCacheName(service string, slot uint64) string {
-	return UnnamedName(service, slot, undeclaredCache)
-}
-
-// IsUndeclaredCache reports whether a name is the UndeclaredCacheName of some slot.
-func IsUndeclaredCache(name string) bool { return IsUnnamedAt(name, undeclaredCache) }
 
 // IsCachePath reports whether a path in a container is one where programs keep only what they can make again or do without.
 func IsCachePath(target string) bool {

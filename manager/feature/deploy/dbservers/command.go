@@ -65,5 +65,5 @@ func mayRelocate(arg string) bool {
 
 // SavesNothing reports whether a container is a Redis that cannot overwrite the files of another.
 func SavesNothing(container *swarm.ContainerSpec) bool {
-	return volume.IsCacheImage(container.Image) && redisargs.SavesNothing(slices.Concat(container.Command, container.Args), container.Env)
+	return volume.IsRedisImage(container.Image) && redisargs.SavesNothing(slices.Concat(container.Command, container.Args), container.Env)
 }

@@ -1,0 +1,59 @@
+package volume
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/redisargs"
+)
+
+// This file says whether a Redis or Valkey is a cache, and which anonymous volume has its files.
+
+// IsRedisImage reports whether an image is Redis or Valkey, whatever its registry and tag.
+func IsRedisImage(image string) bool {
+	image, _, _ = strings.Cut(image, "@")
+	repository, _, _ := strings.Cut(path.Base(image), ":")
+	return repository == "redis" || repository == "valkey"
+}
+
+// IsCacheServer reports whether a container is a Redis or Valkey whose command and environment do not ask for persistence.
+func IsCacheServer(container *swarm.ContainerSpec) bool {
+	command := slices.Concat(container.Command, container.Args)
+	return IsRedisImage(container.Image) && !redisargs.AsksForPersistence(command, container.Env)
+}
+
+// CacheDirectory is where those images keep their files. Since Redis 8 they no longer declare it as a volume.
+const CacheDirectory = "/data"
+
+// undeclaredCache stands for the path in an UndeclaredCacheName.
+const undeclaredCache = "undeclared" + CacheDirectory
+
+// UndeclaredCacheName names the anonymous volume that a slot gets for a CacheDirectory which its image does not declare. The volume of a
+// declared one has another name, so a cache of Redis 7 never finds a dump of Redis 8, which it cannot read.
+// The name does not say that the files are a cache: only IsCacheServer does.
+func UndeclaredCacheName(service string, slot uint64) string {
+	return UnnamedName(service, slot, undeclaredCache)
+}
+
+// IsUndeclaredCache reports whether a name is the UndeclaredCacheName of some slot.
+func IsUndeclaredCache(name string) bool { return IsUnnamedAt(name, undeclaredCache) }
+
+// RedisSlot is a replica of Redis or Valkey whose service mounts nothing at CacheDirectory.
+type RedisSlot struct {
+	Persists      bool // it is no cache
+	ImageDeclares bool // its image has a VOLUME there
+	// HasDeclared and HasUndeclared say which of the slot's two anonymous volumes exist.
+	HasDeclared, HasUndeclared bool
+}
+
+// UsesUndeclared reports whether the slot's next task gets the volume of UndeclaredCacheName.
+func (s RedisSlot) UsesUndeclared() bool {
+	// A server that persists stays with its files, whatever its new image declares.
+	if s.Persists && s.HasDeclared != s.HasUndeclared {
+		return s.HasUndeclared
+	}
+	return !s.ImageDeclares
+}
