@@ -177,6 +177,10 @@ func (s *Server) putInPlace(ctx context.Context, decision func(*volumes.Catalog)
 	}
 	for _, d := range switches {
 		if err := s.await(ctx, d); err != nil {
+			// The decision stands. A former copy that kept its stamp would pass for the volume after a recovery.
+			for _, decided := range switches {
+				s.restamp(context.WithoutCancel(ctx), decided.Order.Stamp.Name)
+			}
 			return err
 		}
 	}
