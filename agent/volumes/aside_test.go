@@ -24,3 +24,18 @@ func TestPutAsideThriceInASecond(t *testing.T) {
 		t.Errorf("kept %v, want six", kept)
 	}
 }
+
+func TestRenameStoresTheIdentityThatItIsGiven(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir)
+	if _, _, err := s.Create(Volume{Name: "data"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Rename("data", Volume{Name: "aside", ID: "x", Generation: 3}); err != nil {
+		t.Fatal(err)
+	}
+
+	if v, err := open(t, dir).Get("aside"); err != nil || v.ID != "x" || v.Generation != 3 {
+		t.Errorf("after a restart: %+v, %v", v, err)
+	}
+}

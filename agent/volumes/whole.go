@@ -88,8 +88,8 @@ func (st *Staged) Publish() error {
 	return nil
 }
 
-// Rename makes a volume another one, with the name and labels of to and an identity of its own. Containers that run with it keep its files.
-// If the daemon dies half way, its next start adopts the directory.
+// Rename makes a volume another one, with the name, labels and identity of to. If to has no identity, it gets a new one. Containers that
+// run with it keep its files. If the daemon dies half way, its next start adopts the directory.
 func (s *Store) Rename(name string, to Volume) error {
 	if err := CheckName(to.Name); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (s *Store) Rename(name string, to Volume) error {
 		return fmt.Errorf("rename volume %s to %s: %w", name, to.Name, err)
 	}
 	delete(s.m, name)
-	v := Volume{Name: to.Name, Created: old.Created, Labels: to.Labels, Options: old.Options}.identified()
+	v := Volume{Name: to.Name, ID: to.ID, Generation: to.Generation, Created: old.Created, Labels: to.Labels, Options: old.Options}.identified()
 	s.m[v.Name] = v
 	return errors.Join(writeRecord(dir, v), atomicfile.SyncDir(s.dir))
 }

@@ -121,6 +121,28 @@ func TestFolderSwitchIsFinishedAfterACrash(t *testing.T) {
 	}
 }
 
+func TestWhatIsPutAsideKeepsItsStamp(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		generation uint64
+		keeps      bool
+	}{
+		{name: "the volume", generation: 3, keeps: true},
+		{name: "a spare", generation: 0},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			n := newFolderNode(t)
+			n.must(n.vs.cfg.Binds.Stamp(n.path, "former", test.generation))
+			n.must(n.switchIn(""))
+
+			aside := n.record("up.aside")
+			if keeps := aside.ID == "former"; keeps != test.keeps || aside.Generation != max(1, test.generation) {
+				t.Errorf("it has the record %+v", aside)
+			}
+		})
+	}
+}
+
 func TestResetFolderKeepsItsMode(t *testing.T) {
 	n := newFolderNode(t)
 	n.must(n.switchIn(""))

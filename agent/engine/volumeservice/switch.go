@@ -150,7 +150,14 @@ func (vs *Service) putAside(name, wished string) (string, error) {
 	if aside == "" || store.Has(aside) {
 		aside = volume.FreeName(volume.AsideName, name, time.Now(), store.Has)
 	}
-	if err := store.Rename(name, volumes.Volume{Name: aside}); err != nil { // without labels: it is no part of a stack
+
+	kept := volumes.Volume{Name: aside} // without labels: it is no part of a stack
+	// By its stamp a recovered cluster knows whose data this is, should the node die before another takes the name.
+	if former, err := store.Get(name); err == nil && former.Generation > 0 {
+		kept.ID = former.ID
+		kept.Generation = former.Generation
+	}
+	if err := store.Rename(name, kept); err != nil {
 		return "", err
 	}
 	vs.cfg.Events.EmitVolume(aside, volumes.Local, events.ActionCreate)
