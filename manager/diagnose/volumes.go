@@ -44,6 +44,9 @@ func (c *cluster) replaceVolume(v volume.Volume) Fix {
 	if v.Kind == volume.Cluster { // Skein has no backups of it.
 		return run("skein volume inspect {}", v.Name)
 	}
+	if v.NewerCopy != nil {
+		return run("skein volume adopt --spare {} {} {}", v.NewerCopy.Name, v.Name, v.NewerCopy.NodeID)
+	}
 	if v.Kind == volume.Bind && !v.Folder || slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.State == volume.Conflict }) {
 		return run("skein volume adopt {} {}", v.Name, need("NODE"))
 	}

@@ -31,3 +31,13 @@ func TestFixForALostVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestFixForAVolumeWithANewerCopy(t *testing.T) {
+	v := volume.Volume{Name: "wal", Kind: volume.Named, Copies: []volume.Copy{{State: volume.Conflict}}}
+	v.NewerCopy = &volume.NewerCopy{Name: "wal.restored-20260101-000000", NodeID: "a"}
+
+	const want = "skein volume adopt --spare wal.restored-20260101-000000 wal a"
+	if got := new(cluster).replaceVolume(v).Command; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

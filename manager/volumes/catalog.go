@@ -86,6 +86,8 @@ type Copy struct {
 	// PresumedSince is set while only its stamp makes a copy the newest: a recovered state has learned of it, and no task has started on it.
 	// It is the oldest generation that can dispute that.
 	PresumedSince uint64 `json:",omitempty"`
+	// Newer is where a recovered state has found a later generation of this data under another name. See newerCopy.
+	Newer Location `json:",omitzero"`
 	// Restore is set for a copy that a person has made of an archive.
 	Restore RestoreState `json:",omitempty"`
 	// Unstarted is set from when a person puts this data in the place of other data until a task starts on it.
@@ -96,7 +98,7 @@ type Copy struct {
 	Leaving string `json:",omitempty"`
 	// Switch is set until the node has put a spare in this copy's place.
 	Switch *Switch `json:",omitempty"`
-	// SpareFor is the volume whose switch has last named this copy as its spare. Only that volume's record says whether it still does.
+	// SpareFor is the volume whose Switch or Newer has last named this copy. Only that volume's record says whether it still does.
 	SpareFor string `json:",omitempty"`
 	// Users are the slots that have started on it, by the name of their service. They stay when the service goes.
 	Users map[string][]uint64 `json:",omitempty"`

@@ -237,8 +237,10 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 	}
 	stamp := c.newStamp(name, to.Id)
 	for _, cp := range old {
-		if cp.Stamp.Generation >= stamp.Generation {
-			stamp = Stamp{cp.Stamp.ID, cp.Stamp.Generation + 1}
+		// The decision also stands against a newer copy under another name.
+		outranked := cmp.Or(c.newerCopy(cp), cp).Stamp
+		if outranked.Generation >= stamp.Generation {
+			stamp = Stamp{outranked.ID, outranked.Generation + 1}
 		}
 	}
 	next.State = state
@@ -253,6 +255,7 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 	next.WrittenLate = false
 	// This is a decision, so nothing about the copy is open any more.
 	next.PresumedSince = 0
+	next.Newer = Location{}
 	next.Switch = nil
 	next.Unstarted = false
 	if next.Restore == RestoreWaiting {

@@ -31,6 +31,9 @@ func (c *Catalog) List() []volume.Volume {
 		v.Copies = append(v.Copies, volume.Copy{Node: cp.Hostname, NodeID: cp.Node, ID: cp.Stamp.ID, Generation: cp.Stamp.Generation, State: c.State(cp),
 			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp)), Unwritten: c.IsUnwritten(cp), WrittenLate: cp.WrittenLate,
 			Bound: c.IsBound(cp)})
+		if newer := c.newerCopy(cp); newer != nil && newer.State == volume.Ready {
+			v.NewerCopy = &volume.NewerCopy{Name: newer.Name, NodeID: newer.Node}
+		}
 	}
 	for _, w := range c.Waiting() {
 		v := of(w.Volume)

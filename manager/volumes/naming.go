@@ -275,6 +275,7 @@ func (c *Catalog) nameWithoutRenaming(created *Copy, spec *swarm.ServiceSpec) {
 	for _, n := range c.namingsOf(spec) {
 		left := c.renamable(n, n.Anonymous)
 		if n.Named == created.Name && left != nil && c.IsUnwritten(left) {
+			c.outrank(created, left.Stamp) // A state from an earlier backup would go back to the one that is left.
 			c.retire(left)
 			c.more = append(c.more, givenNames.Put(n.Anonymous, n))
 		}

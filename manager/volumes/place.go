@@ -296,6 +296,9 @@ func (c *Catalog) Why(cp *Copy) string {
 	if wait := c.heldBack(cp); wait != "" && (state.Usable() || state == volume.Switching) {
 		return wait
 	}
+	if newer := c.newerCopy(cp); newer != nil {
+		return c.whyOutdated(cp, newer)
+	}
 	if n := c.tx.Node(cp.Standby); n != nil && !state.Usable() && state != volume.Conflict && state != volume.Away {
 		return fmt.Sprintf(`volume %s on node %s is %s: "skein volume failover %s" starts its tasks on the standby copy on node %s`, cp.Name, c.nodeName(cp), state, shellquote.Word(cp.Name), n.Hostname)
 	}

@@ -13,11 +13,16 @@ import (
 // presume notes that a recovered state has taken a copy for the newest on the word of its stamp alone. lastKnown is the generation that
 // the state had for the volume, 0 if it had none.
 func (c *Catalog) presume(cp *Copy, lastKnown uint64) {
-	generation := c.tx.Cluster().GetGeneration()
-	firstReport := generation != 0 && lastReports.Get(c.tx, cp.Node).Value.Generation != generation
-	if firstReport && cp.Stamp.Generation > max(1, lastKnown) {
+	if c.awaitsFirstReport(cp.Node) && cp.Stamp.Generation > max(1, lastKnown) {
 		cp.PresumedSince = max(1, lastKnown)
 	}
+}
+
+// awaitsFirstReport reports whether this is a recovered state that has not had a whole report of a node. Unlike isBehind, that includes
+// a node which the backup did not know.
+func (c *Catalog) awaitsFirstReport(node string) bool {
+	generation := c.tx.Cluster().GetGeneration()
+	return generation != 0 && lastReports.Get(c.tx, node).Value.Generation != generation
 }
 
 // dispute puts a copy that was about to count as a spare in conflict with the one that is presumed to be newer.

@@ -39,7 +39,7 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 			c.useRestored(cp.Name)
 		}
 		answer.Stamps = appendStamp(answer.Stamps, cp, f)
-		if len(c.Users(cp)) > 0 || c.mayStandIn(cp) {
+		if len(c.Users(cp)) > 0 || c.mayStandIn(cp) || c.isAwaitedAsNewer(cp) {
 			answer.InUse = append(answer.InUse, f.Name)
 		}
 	}
@@ -60,6 +60,9 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 			c.observeAbsent(cp)
 		}
 		answer.Again = answer.Again || cp.State == volume.Missing || c.twin(cp) != nil
+	}
+	if len(r.Found) > 0 && c.awaitsFirstReport(r.NodeId) {
+		c.compareAcrossNames(r.NodeId)
 	}
 	for _, id := range r.Anonymous {
 		if c.slotKeepsUnnamed(id) {
@@ -152,6 +155,13 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 		cp.Before = nil
 		cp.Other = false
 		c.presume(cp, lastKnown)
+	case cp.hasKeptName() && found.Generation > 1:
+		// The node has begun to switch this spare in, and has given it the stamp that the volume is to get.
+		cp.State = volume.Ready
+		cp.Stamp = found
+		cp.Before = nil
+		cp.Other = false
+		c.presume(cp, 0)
 	default:
 		// The node has other data under this name. Tasks must not take that for theirs.
 		cp.State = volume.Missing
@@ -163,6 +173,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	if cp.State == volume.Spare {
 		c.dispute(cp, found)
 	}
+	c.holdIfOutdated(cp)
 	if f.Restored && cp.Restore == "" && len(cp.Users) == 0 {
 		cp.Restore = RestoreWaiting
 	}
@@ -307,6 +318,7 @@ func (c *Catalog) settleRivals(gone *Copy) {
 		return // The one that may be newer has vanished, and no person has said that the other will do.
 	}
 	last.State = volume.Ready
+	c.holdIfOutdated(last)
 	c.succeed(last, gone)
 	c.put(last)
 }
@@ -365,6 +377,7 @@ func (c *Catalog) retire(cp *Copy) {
 	cp.Leaving = ""
 	cp.Switch = nil
 	cp.PresumedSince = 0
+	cp.Newer = Location{}
 	// With generation 0 on its disk, no state from a backup takes it for the real one.
 	cp.Stamp.Generation = 0
 	c.put(cp)

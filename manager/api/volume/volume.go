@@ -66,12 +66,17 @@ type Volume struct {
 	Waiting string   `json:",omitempty"`
 	Waiters []string `json:",omitempty"` // services
 	Standby *Standby `json:",omitempty"`
+	// NewerCopy is set if a recovered cluster has found newer data of this volume under another name.
+	NewerCopy *NewerCopy `json:",omitempty"`
 	// SpareOf names the volume whose standby copy this one was. It is kept until a person removes it.
 	SpareOf string `json:",omitempty"`
 	// Driver and Problem are those of a cluster volume.
 	Driver  string `json:",omitempty"`
 	Problem string `json:",omitempty"`
 }
+
+// NewerCopy names the spare and the node for the adoption that puts a volume's newer data in its place.
+type NewerCopy struct{ Name, NodeID string }
 
 // Copy is a volume on one node.
 type Copy struct {

@@ -1,12 +1,8 @@
 package known
 
 var failures = []failure{{
-	limit:     "a recovery can leave a restore of several volumes half done",
-	rule:      "a recovered state notices half a switch",
-	always:    []string{"TestStorageStories/disaster-within-pair"},
+	limit:     "a recovery can start a task on an old copy before it has heard of the renamed one",
+	rule:      "a recovered state waits for a renamed copy that it has not heard of",
+	always:    []string{"TestStorageStories/recovery-without-the-named-copy"},
 	sometimes: []string{"TestStorageHistories"},
-}, {
-	limit:  "a recovery can start a task on an old copy of a formerly anonymous volume",
-	rule:   "naming a volume keeps its content",
-	always: []string{"TestStorageHistories/seed=91300000585"},
 }}

@@ -204,7 +204,7 @@ func (s *site) undo(sub subject) error {
 	with := map[int]*content{}
 	var hasOtherName bool
 	s.locked(func() {
-		hasOtherName = sub.home.hasVolume(sub.otherName() + strings.TrimPrefix(spare, name))
+		hasOtherName = sub.home.hasVolume(sub.account.otherName(sub.names[0]) + strings.TrimPrefix(spare, name))
 		for i, companion := range sub.names {
 			if kept := sub.home.disk[companion+strings.TrimPrefix(spare, name)]; kept != nil {
 				with[i] = kept.files.content

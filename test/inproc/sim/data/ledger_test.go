@@ -17,7 +17,7 @@ const (
 	namingKeeps    = "naming a volume keeps its content"
 	allOrNothing   = "a command changes nothing or is finished"
 	switchesPair   = "no task starts on half a switch"
-	recoversPair   = "a recovered state notices half a switch"
+	findsRenamed   = "a recovered state waits for a renamed copy that it has not heard of"
 	staysMounted   = "files stay under a running container"
 	losesNothing   = "nothing written is lost"
 )
@@ -83,8 +83,6 @@ type ledger struct {
 	accounts map[string]*account // by service
 	// kept are the contents that some disk must include.
 	kept []*content
-	// recovered is set once the cluster's state is from a backup.
-	recovered bool
 }
 
 func (w *world) newContent(before *content) *content {
@@ -228,13 +226,13 @@ func (w *world) judgeStart(m *machine, a *account, c *container, found contents)
 	case mayBeUnchanged && c.mayMissWrite:
 		w.counts["starts before a first write was reported"]++
 		return
-	case isMixture(found, possible) && m.diedInSwitch && w.ledger.recovered:
-		rule = recoversPair
 	case isMixture(found, possible):
 		rule = switchesPair
-	case w.isOutOfSight(c, possible):
+	case w.isOutOfSight(c, c.names[0], possible):
 		w.counts["starts that a restored state could not know to be wrong"]++
 		return
+	case w.isOutOfSight(c, a.otherName(c.names[0]), possible):
+		rule = findsRenamed
 	case a.writer != nil && !slices.Equal(a.writer.names, c.names):
 		rule = namingKeeps
 	case len(a.open) > 0:
@@ -253,15 +251,16 @@ func isMixture(found contents, possible []contents) bool {
 	return true
 }
 
-// isOutOfSight reports whether the right data is on a machine that had not reported to a recovered state when that let a container start.
-func (w *world) isOutOfSight(c *container, possible []contents) bool {
+// isOutOfSight reports whether a volume with the right data is on a machine that had not reported to a recovered state when that let a
+// container start.
+func (w *world) isOutOfSight(c *container, wanted string, possible []contents) bool {
 	for _, m := range c.unheard {
 		for name, s := range m.disk {
 			if of, _, isAside := volume.ParseAsideName(name); isAside && !m.hasVolume(of) {
 				name = of // The machine has died between the renames.
 			}
 			isRight := func(want contents) bool { return s.files.content == want[0] }
-			if name == c.names[0] && slices.ContainsFunc(possible, isRight) {
+			if name == wanted && slices.ContainsFunc(possible, isRight) {
 				return true
 			}
 		}
@@ -273,11 +272,7 @@ func (w *world) isOutOfSight(c *container, possible []contents) bool {
 func (w *world) judgeRunning(a *account, c *container) {
 	possible := a.possible(time.Now())
 	if found := contentsOf(c); !a.disposable && !slices.Contains(possible, found) {
-		rule := allOrNothing
-		if w.ledger.recovered && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.diedInSwitch }) {
-			rule = recoversPair
-		}
-		w.violate(rule, "%s runs on with %v, want one of %v", c.service, found, possible)
+		w.violate(allOrNothing, "%s runs on with %v, want one of %v", c.service, found, possible)
 	}
 	a.open = nil
 }

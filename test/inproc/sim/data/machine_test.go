@@ -44,8 +44,6 @@ type machine struct {
 	aloneUntil time.Time // it reaches no other node either
 	unheard    bool      // since the state was restored
 	fault      partialFault
-	// diedInSwitch is set if its daemon has died during its last switch.
-	diedInSwitch bool
 
 	leases, fences leaseFile
 	standby        *standby

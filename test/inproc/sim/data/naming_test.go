@@ -15,12 +15,12 @@ import (
 func givenName(target string) string { return "site_" + path.Base(target) }
 
 // otherName returns the name that toggleName would give to the first volume of a service.
-func (sub subject) otherName() string {
-	target := sub.account.mounts[0].Target
-	if volume.IsUnnamedName(sub.names[0]) {
+func (k kind) otherName(present string) string {
+	target := k.mounts[0].Target
+	if volume.IsUnnamedName(present) {
 		return givenName(target)
 	}
-	return volume.UnnamedName(sub.account.service, 1, target)
+	return volume.UnnamedName(k.service, 1, target)
 }
 
 // toggleName deploys a file that names an anonymous volume, or no longer does. At times the new version crashes, and is rolled back.

@@ -159,7 +159,6 @@ func (s *site) recoverState() error {
 		return errNothing
 	}
 	s.restored = true
-	s.locked(func() { s.ledger.recovered = true })
 	defer s.keepRecoveredNames()
 	return s.restoreOld()
 }

@@ -4,7 +4,6 @@ package data
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -28,7 +27,14 @@ func TestStorageStories(t *testing.T) {
 		{"recovery-after-naming-undone", anonymousKind, recoveryAfterNamingUndone},
 		{"move-beside-reports", pairKind, moveBesideReports},
 		{"outage-after-unfinished-move", seededKind, outageAfterUnfinishedMove},
-		{"disaster-within-pair", pairKind, disasterWithinPair},
+		{"disaster-within-pair", pairKind, disasterWithinPair(switchedIn)},
+		{"disaster-between-renames", pairKind, disasterWithinPair(betweenRenames)},
+		{"disaster-within-pair-elsewhere", pairKind, disasterWithinPairElsewhere},
+		{"disaster-within-reset-elsewhere", singleKind, disasterWithinResetElsewhere},
+		{"recovery-after-naming", anonymousKind, recoveryAfterNaming},
+		{"recovery-after-naming-elsewhere", anonymousKind, recoveryAfterNamingElsewhere},
+		{"recovery-after-interrupted-restore-and-naming", anonymousKind, recoveryAfterInterruptedRestoreAndNaming},
+		{"recovery-without-the-named-copy", anonymousKind, recoveryWithoutTheNamedCopy},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			broken, trace := playStorageStory(t, "", test.kind, test.story)
@@ -92,7 +98,7 @@ func restoreDuringNaming(s *site, sub subject) {
 	s.deployName("site_html")
 	s.await(switchedIn)
 	sub.home.stop(true)
-	other := s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m != sub.home })]
+	other := s.otherThan(sub.home)
 	s.succeeds(s.restoreOn(s.ctx, other, s.subjectOf(anonymousKind.service)))
 	sub.home.start()
 	s.succeeds(s.settle())
@@ -192,11 +198,4 @@ func outageAfterUnfinishedMove(s *site, sub subject) {
 
 	s.succeeds(s.settle())
 	s.locked(func() { s.judgeKept(copies) })
-}
-
-// disasterWithinPair loses the record of a switch whose node has died after the first of two volumes.
-func disasterWithinPair(s *site, sub subject) {
-	go func() { s.said(s.restoreOn(s.ctx, sub.home, sub), "restore") }()
-	s.await(switchedIn)
-	s.interrupt(disaster, sub.home, nil)
 }

@@ -19,7 +19,6 @@ func (d disk) CheckSwitch(order *volumepb.Switch) error {
 // Switch is two renames. The daemon may die before, between and after them.
 func (d disk) Switch(order *volumepb.Switch) (aside string, err error) {
 	d.w.reach(writersEnded)
-	defer d.w.locked(func() { d.diedInSwitch = d.life.Err() != nil })
 	var isDone bool
 	err = d.whileAlive(func() (err error) {
 		now := d.disk[order.Stamp.Name]
@@ -101,7 +100,12 @@ func (m *machine) putAside(name, wished string) (string, error) {
 		aside = volume.FreeName(volume.AsideName, name, time.Now(), m.hasVolume)
 	}
 	m.hideInner(name)
+	former := m.disk[name]
 	m.rename(name, aside)
+	if former.generation > 0 {
+		m.disk[aside].id = former.id
+		m.disk[aside].generation = former.generation
+	}
 	if m.w.defect == overwrites {
 		m.unlink(aside)
 	}
