@@ -18,12 +18,20 @@ import (
 func (c *Catalog) copiesToReplace(r volume.Request, to string) ([]*Copy, error) {
 	var old []*Copy
 	data := c.Data(r.Name)
+	here := c.On(r.Name, to)
 	used := c.inUse(data)
+	if slices.Contains(used, here) {
+		// The other nodes of a global service go on with their own data.
+		used = slices.DeleteFunc(used, func(cp *Copy) bool {
+			hasOnlyGlobalUsers := len(c.globalUsers(cp)) == len(c.Users(cp))
+			return cp != here && hasOnlyGlobalUsers
+		})
+	}
 	if len(used) > 0 {
 		data = used
 	}
 	broken := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return c.State(cp).Usable() })
-	switch here := c.On(r.Name, to); {
+	switch {
 	case r.From != "":
 		cp, err := c.Find(r.Name, r.From)
 		if err != nil {
@@ -62,6 +70,14 @@ func (c *Catalog) copiesToReplace(r volume.Request, to string) ([]*Copy, error) 
 // inUse returns those of some copies that a service starts tasks on.
 func (c *Catalog) inUse(list []*Copy) []*Copy {
 	return slices.DeleteFunc(slices.Clone(list), func(cp *Copy) bool { return len(c.Users(cp)) == 0 })
+}
+
+// globalUsers returns the global services that start a task on a copy whatever is decided about the volume on other nodes.
+func (c *Catalog) globalUsers(cp *Copy) []*store.Service {
+	node := c.tx.Node(cp.Node)
+	return slices.DeleteFunc(c.Users(cp), func(svc *store.Service) bool {
+		return node == nil || !isGlobal(svc.Spec) || !c.fits(svc.Spec, node)
+	})
 }
 
 // Find returns the copy of a volume on a node, which may have been removed.
@@ -268,8 +284,9 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 			continue
 		}
 		next.Kind = cp.Kind
+		staysInUse := len(c.globalUsers(cp)) > 0 // The next task there makes it a volume of its own again.
 		c.succeed(next, cp)
-		if c.On(name, cp.Node) != nil {
+		if c.On(name, cp.Node) != nil && !staysInUse {
 			out.Kept = append(out.Kept, c.nodeName(cp))
 		}
 	}
