@@ -5505,6 +5505,14 @@ components:
           description: 'bytes of that file; -1: not known'
           type: integer
       type: object
+    volume.NewerCopy:
+      description: NewerCopy names the spare and the node for the adoption that puts a volume's newer data in its place.
+      properties:
+        Name:
+          type: string
+        NodeID:
+          type: string
+      type: object
     volume.Outcome:
       description: Outcome says where a volume is after a request.
       properties:
@@ -5767,6 +5775,9 @@ components:
           type: string
         Name:
           type: string
+        NewerCopy:
+          $ref: '#/components/schemas/volume.NewerCopy'
+          description: NewerCopy is set if a recovered cluster has found newer data of this volume under another name.
         Problem:
           type: string
         SpareOf:
