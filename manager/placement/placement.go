@@ -63,6 +63,8 @@ type Placement struct {
 	successors map[string]slotID // placed tasks because of which an older one of their slot does not count for the spread
 	moves      moves
 
+	firstReplicaDue map[string]time.Time // by service: when the other replicas stop waiting for it
+
 	expected map[string]*swarm.ServiceSpec // only in a forecast: see Expect
 	room     func() Room                   // nil without measurements
 	arrivals arrivals                      // only with fixed measurements: see Assume
@@ -169,7 +171,7 @@ func (p *Placement) reset(view store.ReadTx) {
 	*p = Placement{
 		sched: scheduler.New(), held: map[string]holding{}, pending: map[string]map[string]struct{}{},
 		reqs: map[revision]*requirements{}, failures: map[string]map[string][]failure{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
-		endless: endlessLogs(view), successors: map[string]slotID{}, moves: newMoves(),
+		endless: endlessLogs(view), successors: map[string]slotID{}, moves: newMoves(), firstReplicaDue: map[string]time.Time{},
 		expected: p.expected, room: p.room, arrivals: p.arrivals,
 	}
 	for _, n := range view.Nodes() {
@@ -254,6 +256,7 @@ func (p *Placement) forget(view store.ReadTx, id string) {
 
 func (p *Placement) forgetService(id string) {
 	delete(p.failures, id)
+	delete(p.firstReplicaDue, id)
 	p.sched.RemoveService(id)
 }
 
@@ -391,6 +394,11 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	apart := p.newSeparation(view, groups, now)
 	for _, g := range groups {
 		homes.pin(g)
+		held := p.holdBack(view, catalog, g, now)
+		if g.Count == 0 {
+			p.awaitFirstReplica(&w, g.Service)
+			continue
+		}
 		apart.narrow(g)
 		if w.moveHomes(view, g) {
 			continue
@@ -406,6 +414,12 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 					blocked[g.need] = refused
 				}
 			}
+		}
+		if len(held) > 0 && len(nodes) > 0 {
+			p.awaitFirstReplica(&w, g.Service)
+		} else { // Where the first replica does not fit, the others do not either.
+			g.tasks = append(g.tasks, held...)
+			g.Count += len(held)
 		}
 		apart.note(g, nodes)
 		apart.countArrivals(g, nodes)

@@ -57,7 +57,7 @@ func volumeOn(fileSystem, flags, device string) mount.Mount {
 
 func TestWhatHappensToEachFormOfMount(t *testing.T) {
 	shared := fate{stays, stays, stays, stays, stays, saved}
-	ofOneNode := fate{stays, warned, stays, stays, stays, unsaved}
+	ofOneNode := fate{stays, stays, stays, stays, stays, unsaved}
 	free := fate{anywhere, anywhere, anywhere, anywhere, anywhere, unsaved}
 
 	ofCSI := volumeOn("none", "bind", "/srv/data")

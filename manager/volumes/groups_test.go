@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/memberset"
 	"skein/manager/api/project"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
@@ -31,9 +32,19 @@ func TestScaledReplicasShareAFolder(t *testing.T) {
 	hostPort := swarm.PortConfig{PublishMode: swarm.PortConfigPublishModeHost, PublishedPort: 80, TargetPort: 80}
 	split := func(unwritten bool) func(blog) {
 		return func(b blog) {
+			web := blogService("web", confFolder)
+			web.Labels[store.LabelVolumeHome] = "on"
+			b.scale(web, 3)
 			b.runReplica(1, "a", confFound("x", unwritten))
 			b.runReplica(2, "b", confFound("y", unwritten))
+
+			delete(web.Labels, store.LabelVolumeHome)
+			b.put(web)
 		}
+	}
+
+	mountedAt := func(target string) func(*swarm.ServiceSpec) {
+		return func(s *swarm.ServiceSpec) { s.TaskTemplate.ContainerSpec.Mounts[0].Target = target }
 	}
 
 	for _, test := range []struct {
@@ -42,6 +53,7 @@ func TestScaledReplicasShareAFolder(t *testing.T) {
 		history   func(blog) // nil: the first replica has written to the folder on a
 		isOutside bool
 		wantGroup bool
+		wantFirst bool   // The first replica is awaited.
 		wantNode  string // to which its data sends the second replica
 	}{
 		{name: "written", wantGroup: true, wantNode: "a"},
@@ -50,7 +62,32 @@ func TestScaledReplicasShareAFolder(t *testing.T) {
 		{name: "split", history: split(false), wantNode: "b"},
 		{name: "spread and unwritten", history: split(true), wantNode: "b"},
 		{name: "on a network file system", history: func(b blog) { b.runReplica(1, "a") }},
-		{name: "outside the project", isOutside: true},
+		{name: "outside the project", isOutside: true, wantGroup: true, wantNode: "a"},
+		{name: "outside, never started", isOutside: true, history: func(blog) {}, wantFirst: true},
+		{name: "outside, split", isOutside: true, history: split(false), wantNode: "b"},
+		{name: "outside, on a network file system", isOutside: true, history: func(b blog) { b.runReplica(1, "a") }},
+		{name: "outside, exported by a", isOutside: true, history: func(b blog) {
+			b.runReplica(1, "a", confFound("x", false))
+			b.runReplica(2, "b")
+		}},
+		{name: "outside, given up on a lost node", isOutside: true, wantGroup: true, wantNode: "a", history: func(b blog) {
+			b.runReplica(2, "b", confFound("y", false))
+			b.play("down b")
+			b.change(func(k *volumes.Catalog) error { return k.Forget(k.On(confFolder.Source, "b"), true) })
+			b.runReplica(1, "a", confFound("x", false))
+		}},
+		{name: "outside, of another service", isOutside: true, wantGroup: true, wantNode: "a", history: func(b blog) {
+			b.put(blogService("worker", confFolder))
+			b.run("worker", "a", confFound("x", false))
+		}},
+		{name: "outside, logs", isOutside: true, edit: mountedAt("/app/logs")},
+		{name: "outside, a cache", isOutside: true, edit: mountedAt("/var/cache/nginx")},
+		{name: "outside, logs that were never written", isOutside: true, edit: mountedAt("/app/logs"), history: func(blog) {}},
+		{name: "outside, a path for each replica", isOutside: true, history: func(blog) {}, edit: func(s *swarm.ServiceSpec) {
+			s.TaskTemplate.ContainerSpec.Mounts[0].Source += "{{.Task.Slot}}"
+		}},
+		{name: "outside, a member set", isOutside: true, edit: func(s *swarm.ServiceSpec) { s.Labels[memberset.Label] = "set" }},
+		{name: "outside, home on", isOutside: true, edit: func(s *swarm.ServiceSpec) { s.Labels[store.LabelVolumeHome] = "on" }},
 		{name: "home off", edit: func(s *swarm.ServiceSpec) { s.Labels[store.LabelVolumeHome] = "off" }},
 		{name: "home on", edit: func(s *swarm.ServiceSpec) { s.Labels[store.LabelVolumeHome] = "on" }},
 		{name: "Docker's reader", edit: func(s *swarm.ServiceSpec) { delete(s.Labels, project.LabelReader) }},
@@ -77,6 +114,9 @@ func TestScaledReplicasShareAFolder(t *testing.T) {
 				svc := tx.Service("web")
 				if got := k.GroupOf(svc).Exists(); got != test.wantGroup {
 					t.Errorf("is a group: %v, want %v", got, test.wantGroup)
+				}
+				if got := k.AwaitsFirstReplica(svc); got != test.wantFirst {
+					t.Errorf("awaits its first replica: %v, want %v", got, test.wantFirst)
 				}
 				at := k.Place(&store.Task{ServiceID: "web", Slot: 2, Revision: svc.Revision})
 				if at.Node != test.wantNode || at.Wait != "" {

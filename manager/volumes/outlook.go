@@ -239,6 +239,8 @@ func (p *prospect) note(c *Catalog, name string) (_ string, always bool) {
 	case len(c.tx.Nodes()) <= 1:
 	case p.kind == volume.Bind && !slices.ContainsFunc(p.users, hasRealData):
 		return volume.NoteOnScratchFolder, false
+	case c.isOutsideProject(name) && slices.ContainsFunc(sharing, func(svc *store.Service) bool { return c.followsFirstReplica(svc, name) }):
+		return "all replicas run on the node where the first one starts, unless this path is on a network file system" + c.adviceToUnpin(name), false
 	case c.isOutsideProject(name):
 		return "each replica stays on the node where it first starts, even if it writes nothing, unless this path is on a network file system" + c.adviceToUnpin(name), false
 	case p.kind == volume.Bind:

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
@@ -27,6 +28,7 @@ func TestAdviceOnABoundFolder(t *testing.T) {
 		removal = k.AdviceOnOutsidePath("a")
 	})
 
+	delete(service.Labels, project.LabelReader) // The replicas of a Compose service would follow the first.
 	b.scale(service, 2)
 	missing := b.claim(b.assignSlot("db", 2, "b"), &volumepb.Found{Name: folder, Kind: string(volume.Bind), Absent: true}).MissingFolder
 

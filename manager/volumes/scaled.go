@@ -71,28 +71,5 @@ func ScaleUpWarnings(tx store.ReadTx, svc *store.Service, next *swarm.ServiceSpe
 				"To share them, go back to one replica, then deploy a named volume at that path, and only then scale up", svc.Name, cp.PathIn(svc.Spec)))
 		}
 	}
-	for _, cp := range c.unsharedPaths(svc, next) {
-		warnings = append(warnings, fmt.Sprintf("replicas of %s on other nodes than %s will not share the files in %s, since each node has its own. "+
-			"To keep them on that node, give the service the label %s=%[1]s before you scale up", svc.Name, cp.Hostname, cp.Name, store.LabelVolumeGroup))
-	}
 	return warnings
-}
-
-// unsharedPaths returns the paths outside the project that a single replica has, and that further ones may not find on their nodes. A path
-// on a network file system has no copy.
-func (c *Catalog) unsharedPaths(svc *store.Service, next *swarm.ServiceSpec) (unshared []*Copy) {
-	staysTogether := len(c.tx.Nodes()) == 1 || next.Labels[store.LabelVolumeGroup] != "" || c.replicasShareFolder(svc)
-	if staysTogether || KeepsOwnCopies(next) {
-		return nil
-	}
-
-	const furtherSlot = 2 // With a template, it has a path of its own on purpose.
-	for _, need := range NeedsIn(c.tx, svc, next, furtherSlot) {
-		data := c.Data(need.Name)
-		own := slices.IndexFunc(data, func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], 1) })
-		if own >= 0 && c.isOutsideProject(need.Name) {
-			unshared = append(unshared, data[own])
-		}
-	}
-	return unshared
 }

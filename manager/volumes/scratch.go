@@ -10,8 +10,8 @@ import (
 	"skein/manager/store"
 )
 
-// scratchNames are what people call project folders whose files an app can do without. A name proves nothing, so such a folder holds
-// its tasks like any other, and Skein only names the label that frees them.
+// scratchNames are what people call folders whose files an app can do without. A name proves nothing, so such a folder holds
+// its tasks like any other, and Skein only names the label that frees them. Outside the project, each node may have its own.
 var scratchNames = []string{"log", "logs", "tmp", "cache"}
 
 // HasOnlyScratchFolders reports whether nothing but folders such as ./logs keeps a service and its volume group on their node. The
@@ -56,5 +56,7 @@ func (c *Catalog) isScratchFolder(m mount.Mount) bool {
 	if folder == "" || !c.IsFolder(folder) {
 		return false
 	}
-	return volume.IsCachePath(m.Target) || slices.Contains(scratchNames, path.Base(folder))
+	return volume.IsCachePath(m.Target) || hasScratchName(folder)
 }
+
+func hasScratchName(folder string) bool { return slices.Contains(scratchNames, path.Base(folder)) }

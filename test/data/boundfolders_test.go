@@ -74,7 +74,7 @@ func upgradeBoundFolders(s *site) {
 		{"second stack", (*site).secondStackSeesSameFiles},
 		{"missing folder", (*site).missingFolderNamesOneNode},
 		{"dead node", (*site).onlyUnpinnedServicesFailOver},
-		{"scale", (*site).scaleWarnsOfUnsharedPaths},
+		{"scale", (*site).addedReplicasSeeSameFiles},
 	} {
 		passed := t.Run(step.name, func(t *testing.T) {
 			cell := s.forSubtest(t)
@@ -189,10 +189,15 @@ func (s *site) onlyUnpinnedServicesFailOver() {
 	s.awaitNodes()
 }
 
-func (s *site) scaleWarnsOfUnsharedPaths() {
+func (s *site) addedReplicasSeeSameFiles() {
 	for _, service := range []string{"bound", "outside"} {
-		s.do(manager, "will not share the files in "+s.srv, "service", "scale", "--detach", "shop_"+service+"=2")
+		s.do(manager, "", "service", "scale", "--detach", "shop_"+service+"=2")
 		s.awaitReplicas(dataKind{service: service}, 2)
+		for _, r := range s.replicas()[service] {
+			if value, err := r.run(s.t.Context(), "cat /data/value"); err != nil || value != service {
+				s.t.Errorf("a replica of %s reads %q: %v", service, value, err)
+			}
+		}
 		s.do(manager, "", "service", "scale", "--detach", "shop_"+service+"=1")
 	}
 }

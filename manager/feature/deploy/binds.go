@@ -69,8 +69,8 @@ func sees(s *swarm.ServiceSpec, path string) bool {
 	})
 }
 
-// bindWarnings names the shared paths whose users may run on several nodes. Those outside the project make no group: they may be a network
-// file system, which only the nodes know.
+// bindWarnings names the paths outside the project whose readers may run on another node than their writers. Writers follow the first
+// one's claim, but a service that only reads a path, or binds another in or above it, claims none.
 func bindWarnings(binds map[string][]*swarm.ServiceSpec) (warnings []string) {
 	for _, path := range slices.Sorted(maps.Keys(binds)) {
 		users, first := binds[path], binds[path][0]
@@ -79,7 +79,10 @@ func bindWarnings(binds map[string][]*swarm.ServiceSpec) (warnings []string) {
 			chosen := slices.ContainsFunc(constraints, func(c string) bool { return !strings.HasPrefix(c, "node.platform.") })
 			return (group == "" || group != first.Labels[store.LabelVolumeGroup]) && (!chosen || !slices.Equal(constraints, placementOf(first).Constraints))
 		}
-		if !slices.ContainsFunc(users, apart) {
+		claimsNothing := func(s *swarm.ServiceSpec) bool {
+			return !slices.ContainsFunc(s.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool { return volume.StorageOf(m).DataPath() == path })
+		}
+		if !slices.ContainsFunc(users, claimsNothing) || !slices.ContainsFunc(users, apart) {
 			continue
 		}
 		var names []string

@@ -34,7 +34,9 @@ func TestServicesThatShareAPath(t *testing.T) {
 		"by way of a volume":       {deploys{in(web, user("worker", "/app/data:/d", mounts("v")), app("cron", "v1", mounts("v")))}, 1, ""},
 		"paths of their own":       {deploys{in(web, user("db", "/app/other:/d"))}, 2, ""},
 		"apart already":            {deploys{shop(web, worker), in(web, worker)}, 2, "skein volume adopt PATH"},
-		"outside the project":      {deploys{in(nas("web"), nas("worker"))}, 2, "tasks of shop_web, shop_worker may not see the same files in /nas/data"},
+		"outside the project":      {deploys{in(nas("web"), nas("worker"))}, 2, ""}, // These nodes report no local disk.
+		"outside, with replicas":   {deploys{in(nas("web", replicas(2)))}, 2, ""},
+		"outside, with a reader":   {deploys{in(nas("web"), user("proxy", "/nas/data:/d:ro"))}, 2, "may not see the same files in /nas/data"},
 		"outside, in a group":      {deploys{in(nas("web", chosen), nas("worker", chosen))}, 1, ""},
 		"outside, on one node":     {deploys{in(nas("web", on("n1")), nas("worker", on("n1")))}, 1, ""},
 		"outside, on every node":   {deploys{in(nas("web", anywhere), nas("worker", anywhere))}, 2, ""},

@@ -162,6 +162,10 @@ func (nodes) Kinds() []store.Kind { return []store.Kind{store.KindTask} }
 func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop.Changes, _ time.Time) {
 	held := map[string]bool{}
 	for id := range n.Together {
+		// A service that has never run has no canary, and its replicas may wait for the first one's start.
+		if !slices.ContainsFunc(tx.TasksByService(id), func(t *store.Task) bool { return t.Started != 0 }) {
+			continue
+		}
 		tx.EachTaskOfService(id, func(t store.TaskRef) bool {
 			held[id] = t.State() < api.TaskAssigned && t.Desired() <= api.TaskRunning
 			return !held[id]
