@@ -28,9 +28,10 @@ import (
 type knownVolume string
 
 const (
-	unknownVolume knownVolume = "unknown"
-	emptyVolume   knownVolume = "empty"
-	filledVolume  knownVolume = "filled"
+	unknownVolume   knownVolume = "unknown"
+	emptyVolume     knownVolume = "empty"
+	filledVolume    knownVolume = "filled"
+	untrackedVolume knownVolume = "only a name"
 )
 
 // volumeLeader keeps a node's latest report.
@@ -57,6 +58,8 @@ func (l *volumeLeader) knows(name string) knownVolume {
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.latest.Found, func(f *volumepb.Found) bool { return f.Name == name })
 	switch {
+	case slices.Contains(l.latest.Untracked.GetNames(), name):
+		return untrackedVolume
 	case i < 0:
 		return unknownVolume
 	case l.latest.Found[i].Empty:
@@ -104,6 +107,11 @@ func TestManagersKnowAVolumeWhenItsCommandEnds(t *testing.T) {
 	}{
 		{name: "create", volume: "new", want: emptyVolume, command: func(b *bench) error {
 			_, err := b.e.Volumes.VolumeCreate(b.t.Context(), volume.CreateRequest{Name: "new"})
+			return err
+		}},
+		{name: "create on a file server", volume: "new", want: untrackedVolume, command: func(b *bench) error {
+			options := map[string]string{"type": "nfs", "o": "addr=192.0.2.1", "device": ":/export"}
+			_, err := b.e.Volumes.VolumeCreate(b.t.Context(), volume.CreateRequest{Name: "new", DriverOpts: options})
 			return err
 		}},
 		{name: "restore", volume: "new", want: filledVolume, command: restore("new", endpoint.RestoreOptions{})},
