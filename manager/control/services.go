@@ -66,6 +66,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if idle, err = checkPreferences(tx, spec); err != nil {
 			return err
 		}
+		if err := volumes.Open(tx, nil).CheckOneOff(spec); err != nil {
+			return err
+		}
 		notices, _ := volumes.Open(tx, nil).CheckWriters(spec, nil) // only an update is refused
 		warnings = append(append(warnings, idle...), notices...)
 		// Docker's request to create a service does not say that it comes from a file.

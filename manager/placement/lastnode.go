@@ -14,8 +14,9 @@ import (
 	"skein/scheduler"
 )
 
-// This file lets a single replica that may keep files below a system path, such as /etc/letsencrypt, prefer the node on which it last ran.
+// This file lets a single replica that may keep files below a system path, such as /usr/share/app, prefer the node on which it last ran.
 // Many such binds hold no data, so they have no record and pin nothing. Only a node that takes the task is preferred.
+// A folder below /etc gets a record soon after its task has started, and from then on package volumes decides.
 
 // prefersLastNode reports whether the rule applies to a spec while it has one replica.
 func prefersLastNode(spec *swarm.ServiceSpec) bool {

@@ -92,6 +92,8 @@ func whyStays(view store.ReadTx, svc *store.Service) endpoint.StayReason {
 
 	err := store.Try(func() {
 		switch catalog := volumes.Open(view, nil); {
+		case catalog.WaitsForEtcFolder(svc):
+			why = endpoint.StaysWithData
 		case !catalog.HasData(svc):
 		case catalog.WritesData(svc.Spec):
 			why = endpoint.StaysWithData

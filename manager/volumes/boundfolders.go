@@ -89,14 +89,15 @@ func (c *Catalog) forgetFreeServices() {
 	}
 }
 
-// FolderUse says that a task has a bound folder on a node.
+// FolderUse says that a task has a bound folder, or a path below /etc, on a node.
 type FolderUse struct{ Task, Node, Folder string }
 
 // UnrecordedUses returns the bound folders of running tasks that have no record. Such a task has started below api.LevelLocalData or on
-// an older node, or its folder is on a network file system.
+// an older node, or its folder is on a network file system. It also returns those below /etc.
 func (c *Catalog) UnrecordedUses() (uses []FolderUse) {
 	bindsFolder := func(m mount.Mount) bool { return volume.BoundFolder(m) != "" }
 	for _, svc := range c.tx.Services() {
+		uses = append(uses, c.unrecordedEtcUses(svc)...)
 		if !slices.ContainsFunc(containerOf(svc.Spec).Mounts, bindsFolder) {
 			continue
 		}
@@ -127,7 +128,13 @@ func (c *Catalog) isUseRecorded(svc *store.Service, t *store.Task, folder string
 // NeedsRecord reports whether a use still lacks one. It frees a service that runs on several nodes instead.
 func (c *Catalog) NeedsRecord(use FolderUse) bool {
 	svc, t := c.serviceAndTask(use.Task)
-	return svc != nil && slices.Contains(c.boundFoldersToRecord(svc, t), use.Folder) && !c.isUseRecorded(svc, t, use.Folder)
+	switch {
+	case svc == nil:
+		return false
+	case volume.IsBelowEtc(use.Folder):
+		return slices.Contains(c.unrecordedEtcUses(svc), use)
+	}
+	return slices.Contains(c.boundFoldersToRecord(svc, t), use.Folder) && !c.isUseRecorded(svc, t, use.Folder)
 }
 
 // RecordUse gives the slot of a task the folder that a node has reported. If the task is on another node, it ends, and the next one

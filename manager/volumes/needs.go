@@ -70,8 +70,13 @@ func allNeeds(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []N
 	return needs
 }
 
-// needsOf adds the anonymous volumes that the slot has had, or that were restored for it.
+// needsOf is NeedsIn with what only records show. Folders below /etc come last.
 func (c *Catalog) needsOf(svc *store.Service, spec *swarm.ServiceSpec, slot uint64) []Need {
+	return append(c.needsWithUnnamed(svc, spec, slot), c.etcFoldersOf(svc.Spec, spec, slot)...)
+}
+
+// needsWithUnnamed adds the anonymous volumes that the slot has had, or that were restored for it.
+func (c *Catalog) needsWithUnnamed(svc *store.Service, spec *swarm.ServiceSpec, slot uint64) []Need {
 	needs := NeedsIn(c.tx, svc, spec, slot)
 	if !KeepsUnnamed(spec) {
 		return needs
@@ -122,6 +127,9 @@ func (c *Catalog) Users(cp *Copy) (users []*store.Service) {
 func (c *Catalog) mounts(svc *store.Service, cp *Copy) bool {
 	if cp.Kind == volume.Unnamed {
 		return KeepsUnnamed(svc.Spec) && !isCovered(svc.Spec, cp.Name)
+	}
+	if volume.IsBelowEtc(cp.Name) {
+		return slices.Contains(pathsBelowEtc(svc.Spec), cp.Name)
 	}
 	return slices.ContainsFunc(cp.Users[svc.Name], func(slot uint64) bool {
 		return slices.ContainsFunc(NeedsIn(c.tx, svc, svc.Spec, slot), func(n Need) bool { return n.Name == cp.Name || isPerNode(n.source) })

@@ -54,6 +54,12 @@ type option struct {
 func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
 	var options, preferred []option
 	for _, n := range needs {
+		// These come last, and yield to other data: a folder that nobody can move must not block a failover or a restore of that.
+		isHeldByOtherData := slices.ContainsFunc(options, func(o option) bool { return !volume.IsBelowEtc(o.name) })
+		if volume.IsBelowEtc(n.Name) && isHeldByOtherData {
+			continue
+		}
+
 		o, wait := c.choose(svc, t, n)
 		if wait != "" {
 			return Place{Volume: n.Name, Wait: wait}
@@ -123,7 +129,7 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	if r := c.renamingTo(svc, svc.Revs[t.Revision], n.Name); r != nil {
 		return c.optionOf(svc, r), ""
 	}
-	all := c.Data(n.Name)
+	all := c.dataFor(svc.Spec, n.Name)
 	o.name = n.Name
 	if i := slices.IndexFunc(all, func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], t.Slot) }); i >= 0 {
 		own := option{name: n.Name, copies: all[i : i+1], own: true, holds: c.holds(svc, all[i])}

@@ -165,6 +165,11 @@ func (d *disk) lookAtVolume(name string) (*volumepb.Found, error) {
 }
 
 func (d *disk) lookAtBind(source string) (*volumepb.Found, error) {
+	// The leader asks for each writable path below /etc. Only a folder counts there, and a path that was looked at is reported from then on.
+	if volume.IsBelowEtc(source) && isSingleFile(source) {
+		return nil, nil
+	}
+
 	b, err := d.vs.reachBind(source)
 	if err != nil || b.State == binds.NoData {
 		return nil, err

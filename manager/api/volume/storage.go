@@ -101,7 +101,7 @@ func storageOfVolume(m mount.Mount) Storage {
 // IsLocalVolume reports whether the data is in its node's state directory.
 func (s Storage) IsLocalVolume() bool { return s.Kind == StorageNamed || s.Kind == StorageAnonymous }
 
-// systemPaths are parts of a machine that services bind to look at it or to talk to it. Every node has its own, so none pins a task.
+// systemPaths are parts of a machine that services bind to look at it or to talk to it. Every node has its own, so none counts as data.
 var systemPaths = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr/bin", "/usr/lib", "/usr/sbin", "/usr/share",
 	"/var/lib/docker", "/var/lib/skein/engine", "/var/lock", "/var/log", "/var/run"}
 
@@ -125,6 +125,19 @@ func (s Storage) WritesSystemPath() bool {
 	}
 	return s.isSystemPath()
 }
+
+// machineSettings are paths below /etc that a service binds to get the machine's own settings, often without :ro. Every node has them.
+var machineSettings = []string{"/etc/ca-certificates", "/etc/localtime", "/etc/pki", "/etc/ssl/certs", "/etc/timezone"}
+
+// WritesBelowEtc reports whether a task may keep its own files in a path below /etc. Only its node knows whether that is a folder.
+func (s Storage) WritesBelowEtc() bool {
+	isWithin := func(dir string) bool { return strings.HasPrefix(s.Path+"/", dir+"/") }
+	isOfMachine := s.Path == "/etc/ssl" || slices.ContainsFunc(machineSettings, isWithin)
+	return IsBelowEtc(s.Path) && s.WritesSystemPath() && !isOfMachine && !IsTemplate(s.Path)
+}
+
+// IsBelowEtc reports whether the name of a copy is a path below /etc.
+func IsBelowEtc(name string) bool { return strings.HasPrefix(name, "/etc/") }
 
 func (s Storage) isSystemPath() bool {
 	below := func(dir string) bool { return s.Path == dir || strings.HasPrefix(s.Path, dir+"/") }

@@ -15,6 +15,7 @@ import (
 )
 
 // Here the leader asks nodes for the folders of o=bind volumes that no claim has shown. Nodes of every version answer that.
+// It learns of the folders below /etc that single replicas write to in the same way.
 
 const (
 	// searchGap gathers the changes of a busy cluster into one search for unrecorded tasks.

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api/volume"
 )
 
 const boundFolder = "/mnt/calendars"
@@ -24,7 +26,7 @@ func (d disk) BoundFolders(task string) (folders []string) {
 	return folders
 }
 
-// claimedNames leaves out the bound folder, which the syncer must add by itself.
+// claimedNames leaves out the bound folder, which the syncer must add by itself, and paths below /etc, which no task claims.
 func (c *controller) claimedNames() []string {
-	return slices.DeleteFunc(slices.Clone(c.names), func(name string) bool { return name == boundFolder })
+	return slices.DeleteFunc(slices.Clone(c.names), func(name string) bool { return name == boundFolder || volume.IsBelowEtc(name) })
 }

@@ -70,6 +70,7 @@ func layouts() []layout {
 		anonymous = []mount.Mount{volumeAt("", "/data")}
 		cache     = []mount.Mount{volumeAt("", "/var/cache/app")}
 		bind      = []mount.Mount{bindAt("/mnt/media", "/media")}
+		etc       = []mount.Mount{bindAt("/etc/pihole", "/etc/pihole")}
 		lamp      = []mount.Mount{bindAt("/mnt/initdb", "/initdb"), bindAt("/mnt/mysql", "/var/lib/mysql")}
 		disk      = []mount.Mount{{Type: mount.TypeCluster, Source: soloVolume, Target: "/data"}}
 
@@ -105,6 +106,8 @@ func layouts() []layout {
 		{name: "volume without a home", services: services{{mounts: named, disposable: true, startsEmpty: "/data", labels: map[string]string{store.LabelVolumeHome: "off"}}}},
 		{name: "volume group", services: services{{mounts: named, labels: grouped, cause: health.RiskNoStandby}, {labels: grouped, cause: health.RiskVolumeGroup}}},
 		{name: "bind", services: services{{mounts: bind, cause: health.RiskNoStandby}}},
+		{name: "replicas share a bind", services: services{{replicas: 3, mounts: bind, cause: health.RiskNoStandby, colocated: true}}},
+		{name: "folder below /etc", services: services{{mounts: etc, cause: health.RiskNoStandby, mentions: "/etc/pihole"}}},
 		{name: "written anonymous volume", services: services{{mounts: anonymous, cause: health.RiskNoStandby}}},
 		{name: "unwritten anonymous volume", services: services{{mounts: anonymous, unwritten: true, disposable: true}}},
 		{name: "redis", services: services{{image: "redis", mounts: anonymous, disposable: true, startsEmpty: "/data"}}},
@@ -118,6 +121,7 @@ func layouts() []layout {
 		{name: "standby beyond max-loss", services: services{{mounts: named, labels: standbyLabels("failover=60s", "max-loss=30s"), cause: health.RiskStandbyNotReady}}},
 		{name: "volume beside a bind", services: services{{mounts: slices.Concat(named, bind), cause: health.RiskNoStandby, mentions: "/mnt/media"}}},
 		{name: "standby beside a bind", services: services{{mounts: slices.Concat(named, bind), labels: automatic, cause: health.RiskNoStandby}}},
+		{name: "standby beside a folder below /etc", services: services{{mounts: slices.Concat(named, etc), labels: automatic, disposable: true}}},
 		{name: "standby without room", services: services{{mounts: named, labels: automatic, gib: 3, staysDown: true, cause: health.RiskNoOtherNode}, {replicas: 2, gib: 3}}},
 		{name: "standby with room by preemption", services: services{{mounts: named, labels: urgent, gib: 3}, {replicas: 2, gib: 3}}},
 		{name: "cluster volume", driverOn: anywhere, services: services{{mounts: disk, labels: declared}}},
@@ -268,6 +272,9 @@ func (r layoutRun) deployLayout() {
 		driver.Labels = nil
 		driver.TaskTemplate.ContainerSpec.Labels = map[string]string{volume.LabelDriver: "d"}
 		r.must(driver)
+	}
+	if len(r.layout.services) == 0 {
+		return
 	}
 	r.check(r.call("POST /skein/stacks/{id}/apply", "app", projectOfLayout(r.layout.services), nil))
 	time.Sleep(30 * time.Second)

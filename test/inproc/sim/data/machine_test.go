@@ -368,7 +368,7 @@ func (d disk) List(_, _ bool) (list []*volumepb.Found) {
 		for _, name := range slices.Sorted(maps.Keys(d.disk)) {
 			f := d.found(name)
 			for _, id := range slices.Sorted(maps.Keys(d.containers)) {
-				if c := d.containers[id]; c.running && slices.Contains(c.names, name) && name != boundFolder {
+				if c := d.containers[id]; c.running && slices.Contains(c.names, name) && name != boundFolder && !volume.IsBelowEtc(name) {
 					f.Tasks = append(f.Tasks, id)
 				}
 			}

@@ -119,6 +119,9 @@ func (w *world) starts(m *machine, id string, c *container) {
 }
 
 func (w *world) checkWriters(m *machine, c *container, f *files) {
+	if c.service == etcKind.service {
+		return // A folder below /etc holds its replica, but may have an old and a new task at once.
+	}
 	for id, other := range m.containers {
 		if !slices.Contains(other.has, f) {
 			continue

@@ -144,9 +144,9 @@ func (r layoutRun) scaleThrough(counts ...uint64) {
 	}
 }
 
-// redeploy replaces app_a. That must succeed, also with --strict.
-func (r layoutRun) redeploy(next layoutService) (plan project.Plan) {
-	file := projectOfLayout([]layoutService{next})
+// redeploy replaces app_a and so on. That must succeed, also with --strict.
+func (r layoutRun) redeploy(next ...layoutService) (plan project.Plan) {
+	file := projectOfLayout(next)
 	r.check(r.call("POST /skein/stacks/{id}/plan", "app", file, &plan))
 	unfit := 0
 	for _, change := range plan.Changes {

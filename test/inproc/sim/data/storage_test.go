@@ -56,6 +56,8 @@ func keepData(p *people, seed uint64) {
 	second := otherKinds[others[0]]
 	if seed%7 == 6 { // As one of otherKinds, it would change what the recorded seeds draw.
 		second = boundKind
+	} else if seed%13 == 5 {
+		second = etcKind
 	}
 	s := newSite(p, database, second, otherKinds[others[1]])
 	s.recovers = seed%4 == 1

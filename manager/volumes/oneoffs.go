@@ -1,0 +1,47 @@
+package volumes
+
+import (
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/oneoff"
+	"skein/manager/api/volume"
+	"skein/runtime/errkind"
+)
+
+// A one-off command works on the data of the service that it is like.
+
+// dataFor returns the copies of a volume among which a task of a spec chooses. Other services may have other data of that name.
+func (c *Catalog) dataFor(spec *swarm.ServiceSpec, name string) []*Copy {
+	all := c.Data(name)
+	if !oneoff.Is(spec) {
+		return all
+	}
+
+	model := spec.Labels[oneoff.Label]
+	ofModel := slices.DeleteFunc(slices.Clone(all), func(cp *Copy) bool { return len(cp.Users[model]) == 0 })
+	if len(ofModel) == 0 {
+		return all
+	}
+	return ofModel
+}
+
+// CheckOneOff refuses a one-off command whose data is on a node that is down or removed. A person waits for it, unlike for a replica.
+func (c *Catalog) CheckOneOff(spec *swarm.ServiceSpec) error {
+	if !oneoff.Is(spec) {
+		return nil
+	}
+
+	isWithinReach := func(cp *Copy) bool {
+		state := c.State(cp)
+		return state != volume.Away && state != volume.Lost
+	}
+	for _, need := range append(allNeeds(spec, "", 1), c.etcFoldersOf(spec, spec, 1)...) {
+		data := slices.DeleteFunc(c.dataFor(spec, need.Name), c.IsUnwritten)
+		if len(data) > 0 && !slices.ContainsFunc(data, isWithinReach) {
+			return errkind.Conflict("the command needs the data of %s: %s", spec.Labels[oneoff.Label], c.Why(data[0]))
+		}
+	}
+	return nil
+}
