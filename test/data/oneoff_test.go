@@ -24,7 +24,8 @@ services:
     command: [sleep, "99999"]
     environment: {PGHOST: db, PGUSER: postgres, VERSION: "${VERSION:-1}"}
     secrets: [key]
-volumes: {pg: {}}
+    volumes: ["files:/files"]
+volumes: {pg: {}, files: {}}
 secrets: {key: {file: key}}
 `
 
@@ -76,6 +77,9 @@ func TestOneOffCommands(t *testing.T) {
 
 	s.playOneOffs(t, oneOffsOfAnyRelease...)
 	s.playOneOffs(t, []oneOffCase{
+		{name: "named volume", want: "migrated", script: `
+			run -- sh -c 'echo migrated >/files/schema'
+			skein exec shop_web -- cat /files/schema`},
 		{name: "import through deploys", want: "1000|sesame", script: `
 			sql 'create table imported (n int, key text)'
 			run -- sh -ec 'rows() { seq 500 | sed "s/$/,$(cat /run/secrets/key)/"; }

@@ -24,6 +24,8 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
 	"skein/manager/api/oneoff"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
@@ -37,7 +39,7 @@ const (
 
 // AddRunLike adds run --like, which runs a command as a job of one task.
 func AddRunLike(d daemon.Client, c *cobra.Command) {
-	like := c.Flags().String("like", "", "Run COMMAND as one task with the image, environment, networks and secrets of this service; name no IMAGE")
+	like := c.Flags().String("like", "", "Run COMMAND as one task with the image, environment, networks, secrets and volumes of this service; name no IMAGE")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if !cmd.Flags().Changed("like") {
@@ -131,7 +133,7 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 }
 
 // jobLike is a job that runs a command once. It has nothing by which clients or proxies would take it for the service (ports, aliases,
-// labels), and none of the volumes that the service's tasks have open.
+// labels). The managers run it on the node of its volumes.
 func jobLike(model swarm.ServiceSpec, command []string) swarm.ServiceSpec {
 	task, cs := model.TaskTemplate, *model.TaskTemplate.ContainerSpec
 	labels := map[string]string{oneoff.Label: model.Name}
@@ -140,7 +142,7 @@ func jobLike(model swarm.ServiceSpec, command []string) swarm.ServiceSpec {
 	}
 	cs.Args, cs.Labels, cs.TTY, cs.OpenStdin = command, labels, false, false
 	cs.Healthcheck = &container.HealthConfig{Test: []string{"NONE"}}
-	cs.Mounts = slices.DeleteFunc(slices.Clone(cs.Mounts), func(m mount.Mount) bool { return m.Type == mount.TypeVolume && m.Source != "" })
+	cs.Mounts = slices.DeleteFunc(slices.Clone(cs.Mounts), func(m mount.Mount) bool { return isOnlyForReplicas(m, model.TaskTemplate.ContainerSpec) })
 	task.ContainerSpec, task.Networks = &cs, nil
 	for _, n := range model.TaskTemplate.Networks {
 		task.Networks = append(task.Networks, swarm.NetworkAttachmentConfig{Target: n.Target})
@@ -151,6 +153,25 @@ func jobLike(model swarm.ServiceSpec, command []string) swarm.ServiceSpec {
 		TaskTemplate: task,
 		Mode:         swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{}},
 	}
+}
+
+// isOnlyForReplicas reports whether a one-off command must do without a mount of its service: a volume of which each replica has its own,
+// or the files of a database, on which the command could start a second server.
+func isOnlyForReplicas(m mount.Mount, service *swarm.ContainerSpec) bool {
+	isNamedVolume := m.Type == mount.TypeVolume && m.Source != ""
+	if isNamedVolume && volume.IsTemplate(m.Source) {
+		return true
+	}
+
+	_, isDatabase := volume.DatabaseOf(service.Image)
+	if !isDatabase || m.Source == "" || m.ReadOnly {
+		return false
+	}
+	_, directory := volume.DatabaseDirectory(service)
+	if directory == "" {
+		return isNamedVolume // Any of them may have its files.
+	}
+	return project.Within(directory, m.Target) || project.Within(m.Target, directory)
 }
 
 // override applies the flags of docker run that go with --like.
