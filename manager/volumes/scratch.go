@@ -5,7 +5,10 @@ import (
 	"slices"
 
 	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/project"
+	"skein/manager/api/redisargs"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 )
@@ -49,6 +52,21 @@ func (c *Catalog) writesOnlyScratch(svc *store.Service) bool {
 		}
 	}
 	return hasScratch
+}
+
+// IsDispensable reports whether what a service mounts at a path is, by all signs, only for logs, caches or temporary files.
+func IsDispensable(spec *swarm.ServiceSpec, storage volume.Storage, target string) bool {
+	container := containerOf(spec)
+	database, isDatabase := volume.DatabaseOf(container.Image)
+	_, directory := volume.DatabaseDirectory(container)
+
+	switch {
+	case isDatabase && database.Directory == "":
+		return false // Kafka calls its data a log.
+	case directory != "" && project.Within(directory, target):
+		return volume.IsRedisImage(container.Image) && redisargs.SavesNothing(slices.Concat(container.Command, container.Args), container.Env)
+	}
+	return volume.IsCachePath(target) || slices.Contains(scratchNames, path.Base(target)) || slices.Contains(scratchNames, path.Base(storage.Path))
 }
 
 func (c *Catalog) isScratchFolder(m mount.Mount) bool {

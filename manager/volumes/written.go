@@ -1,0 +1,279 @@
+package volumes
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/oneoff"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// This file says which data a service has written, and whether it still finds that after a change. The gate of deploys asks.
+
+// area is a part of a container's file system that has storage of its own.
+type area struct {
+	target  string // in the container
+	storage volume.Storage
+	// name is that of the volume, or the path of the node. It is "" if nothing outlasts a task there.
+	name string
+	// location is the same for two mounts of the same files, and is "" if name is.
+	location string
+}
+
+// Written is data that a service has written to one of its areas.
+type Written struct {
+	area
+	// Path is where the service's tasks see the data.
+	Path string
+	// isDatabase is set if Path is the directory of the image's database.
+	isDatabase bool
+	copies     []*Copy // none if it is on no node's own disk
+}
+
+// Name is that of the volume, or the path of the node.
+func (w Written) Name() string { return w.name }
+
+// IsHostPath reports whether the data is in a bind mount.
+func (w Written) IsHostPath() bool { return w.storage.Kind == volume.StorageHostPath }
+
+// String names the data, and the nodes that have it.
+func (w Written) String() string {
+	var hosts []string
+	for _, cp := range w.copies {
+		hosts = append(hosts, cp.Hostname)
+	}
+
+	if len(hosts) == 0 {
+		return w.describe()
+	}
+	slices.Sort(hosts)
+	return fmt.Sprintf("%s on %.200s", w.describe(), strings.Join(hosts, ", "))
+}
+
+func (a area) describe() string {
+	switch {
+	case a.name == "":
+		return "storage that no task keeps"
+	case a.storage.Kind == volume.StorageHostPath:
+		return a.name
+	case a.storage.Kind == volume.StorageAnonymous:
+		return "anonymous volume " + a.name
+	}
+	return "volume " + cmp.Or(a.storage.Name, a.name)
+}
+
+// WrittenBy returns the data of a service with this spec. The service itself may have been removed.
+func (c *Catalog) WrittenBy(spec *swarm.ServiceSpec) (list []Written) {
+	areas := c.areasOf(spec)
+	_, directory := volume.DatabaseDirectory(containerOf(spec))
+	ofDatabase, _ := innermost(areas, directory)
+
+	for _, a := range areas {
+		w := Written{area: a, Path: a.target, isDatabase: directory != "" && a.target == ofDatabase.target}
+		if w.isDatabase {
+			w.Path = directory
+		}
+		if a.name == "" || a.storage.ReadOnly || IsDispensable(spec, a.storage, a.target) {
+			continue
+		}
+
+		w.copies = slices.DeleteFunc(c.Data(a.name), func(cp *Copy) bool { return !c.hasDataOf(spec, a, cp) })
+		if len(w.copies) > 0 || c.isWrittenElsewhere(spec, a) {
+			list = append(list, w)
+		}
+	}
+	return list
+}
+
+// hasDataOf reports whether a copy has anything that a service has written, and would miss.
+func (c *Catalog) hasDataOf(spec *swarm.ServiceSpec, a area, cp *Copy) bool {
+	mayStartEmpty := spec.Labels[store.LabelVolumeHome] == "off"
+	isConfigFile := cp.SingleFile && project.Within(a.target, "/etc")
+	if len(cp.Users[spec.Name]) == 0 || cp.State == volume.New || c.IsUnwritten(cp) || mayStartEmpty || isConfigFile {
+		return false
+	}
+	if cp.Kind != volume.Unnamed {
+		return true
+	}
+
+	svc := c.tx.ServiceByName(spec.Name)
+	isOfSingle := isSingle(spec) || cp.HeldSingle
+	return isOfSingle && !isCache(spec, cp) && (svc == nil || !c.isAbandoned(svc, cp))
+}
+
+// isWrittenElsewhere reports whether a service has run on storage that no node reports, such as a file server.
+func (c *Catalog) isWrittenElsewhere(spec *swarm.ServiceSpec, a area) bool {
+	svc := c.tx.ServiceByName(spec.Name)
+	if svc == nil || len(c.Copies(a.name)) > 0 {
+		return false
+	}
+
+	switch a.storage.Kind {
+	case volume.StorageAnonymous:
+		return false
+	case volume.StorageNamed, volume.StorageHostPath, volume.StorageBoundFolder:
+		// Local data is recorded before its task starts. Without a running task, somebody may as well have deleted it.
+		runs := func(t *store.Task) bool { return t.State == api.TaskRunning && t.Revision == svc.Revision }
+		return a.storage.CopyName() != "" && slices.ContainsFunc(c.tx.TasksByService(svc.Id), runs)
+	}
+	return c.hasStarted(svc)
+}
+
+// Replacement describes the other storage that a service has in the place of its data. It returns "" if the service still finds the data,
+// or only stops mounting it. imageVolumes are the paths that its image declares as volumes, as far as they are known.
+func (c *Catalog) Replacement(w Written, svc *store.Service, imageVolumes []string) string {
+	areas := c.areasOf(svc.Spec)
+	for _, target := range imageVolumes {
+		areas = append(areas, anonymousArea(svc.Spec, 1, target))
+	}
+
+	now := w.Path
+	if _, directory := volume.DatabaseDirectory(containerOf(svc.Spec)); w.isDatabase && directory != "" {
+		now = directory
+	}
+
+	next, isMounted := innermost(areas, now)
+	switch {
+	case !isMounted && w.isDatabase:
+		return "storage that starts empty"
+	case !isMounted, w.isAt(next, now), c.goesAlong(w, svc), c.isRestored(next):
+		return ""
+	case next.name == w.name:
+		return "another place in " + next.describe()
+	}
+	return next.describe()
+}
+
+// isAt reports whether a path in an area leads to the data.
+func (w Written) isAt(a area, at string) bool {
+	// A volume that is external on either side has the options with which somebody created it.
+	isExternal := a.storage.Kind == volume.StorageNamed || w.storage.Kind == volume.StorageNamed && len(w.copies) == 0
+	if isExternal && a.storage.Kind != w.storage.Kind && a.storage.Name != "" && a.storage.Name == w.storage.Name {
+		a.location = w.location
+	}
+	return a.location != "" && a.locate(at) == w.locate(w.Path)
+}
+
+// locate returns the location of a path in the area.
+func (a area) locate(inContainer string) string {
+	return path.Join(a.location, strings.TrimPrefix(inContainer, a.target))
+}
+
+// goesAlong reports whether the data is renamed for the service's next task.
+func (c *Catalog) goesAlong(w Written, svc *store.Service) bool {
+	return slices.ContainsFunc(c.Data(w.name), func(cp *Copy) bool { return c.awaitsRenaming(svc, cp) })
+}
+
+// isRestored reports whether a person has filled an area that no task has had yet.
+func (c *Catalog) isRestored(a area) bool {
+	return a.name != "" && slices.ContainsFunc(c.Data(a.name), func(cp *Copy) bool { return len(cp.Users) == 0 && cp.State == volume.Ready })
+}
+
+// IsTaken reports whether some service mounts the data. The files of a database need one that can write to them.
+func (c *Catalog) IsTaken(w Written) bool {
+	location := w.locate(w.Path)
+	takes := func(a area) bool {
+		overlaps := project.Within(location, a.location) || project.Within(a.location, location)
+		return a.location != "" && a.location != "/" && overlaps && !(w.isDatabase && a.storage.ReadOnly)
+	}
+
+	return slices.ContainsFunc(c.tx.Services(), func(svc *store.Service) bool {
+		return !oneoff.Is(svc.Spec) && slices.ContainsFunc(c.areasOf(svc.Spec), takes)
+	})
+}
+
+// areasOf returns the mounts of a spec, and the anonymous volumes that its tasks have had by their image.
+func (c *Catalog) areasOf(spec *swarm.ServiceSpec) (areas []area) {
+	slot := c.onlySlot(spec.Name)
+	for _, m := range containerOf(spec).Mounts {
+		if isAnonymous(m) {
+			areas = append(areas, anonymousArea(spec, slot, m.Target))
+		} else {
+			areas = append(areas, mountedArea(spec, slot, m))
+		}
+	}
+
+	for _, cp := range c.Unnamed(spec) {
+		target := cp.target()
+		isListed := slices.ContainsFunc(areas, func(a area) bool { return a.target == target })
+		if target != "" && !isListed && slices.Contains(cp.Users[spec.Name], slot) {
+			a := anonymousArea(spec, slot, target)
+			a.name = cp.Name
+			areas = append(areas, a)
+		}
+	}
+	return areas
+}
+
+func anonymousArea(spec *swarm.ServiceSpec, slot uint64, target string) area {
+	a := area{target: path.Clean(target), storage: volume.Storage{Kind: volume.StorageAnonymous}}
+	if KeepsUnnamed(spec) {
+		a.name = volume.UnnamedName(spec.Name, slot, target)
+		a.location = "volume:" + volume.UnnamedName(spec.Name, 1, target) // Another slot may be the first after a scaling.
+	}
+	return a
+}
+
+func mountedArea(spec *swarm.ServiceSpec, slot uint64, m mount.Mount) area {
+	if strings.Contains(m.Source, ".Task.ID") || strings.Contains(m.Source, ".Task.Name") {
+		return area{target: path.Clean(m.Target)}
+	}
+	if !isPerNode(m.Source) {
+		task := api.TemplateTask{Slot: slot, ServiceName: spec.Name, ServiceLabels: spec.Labels}
+		m.Source, _ = api.ExpandTemplate(m.Source, task.Values(), nil) // The node reports a bad template.
+	}
+
+	a := area{target: path.Clean(m.Target), storage: volume.StorageOf(m)}
+	switch a.storage.Kind {
+	case volume.StorageNone, volume.StorageTmpfs, volume.StorageAnonymous:
+		return a
+	case volume.StorageHostPath, volume.StorageBoundFolder:
+		a.name = a.storage.Path
+		a.location = a.storage.Path
+	case volume.StorageNetwork, volume.StorageDevice:
+		a.name = a.storage.Name
+		a.location = "device:" + deviceOf(m)
+	case volume.StorageNamed:
+		a.name = a.storage.Name
+		a.location = "volume:" + a.name
+	default:
+		a.name = a.storage.Name
+		a.location = "driver:" + a.storage.Plugin + ":" + a.name
+	}
+
+	if m.VolumeOptions != nil {
+		a.location = path.Join(a.location, m.VolumeOptions.Subpath)
+	}
+	return a
+}
+
+// deviceOf returns the server and the device of a volume with options. Its other options do not change which files it has.
+func deviceOf(m mount.Mount) string {
+	options := m.VolumeOptions.DriverConfig.Options
+	server := ""
+	for flag := range strings.SplitSeq(options[api.VolumeFlags], ",") {
+		if address, isAddress := strings.CutPrefix(flag, "addr="); isAddress {
+			server = address
+		}
+	}
+	return server + options[api.VolumeDevice]
+}
+
+// innermost returns the area that has a path of the container. Of two at the same place, the first counts.
+func innermost(areas []area, inContainer string) (found area, ok bool) {
+	for _, a := range areas {
+		if inContainer != "" && project.Within(inContainer, a.target) && len(a.target) > len(found.target) {
+			found = a
+		}
+	}
+	return found, found.target != ""
+}
