@@ -3404,11 +3404,11 @@ components:
         AboutData:
           description: AboutData marks a notice about volumes, bound paths or backups.
           type: boolean
+        Allow:
+          description: 'Allow is the name that lifts the refusal, if it can be lifted: see Risk.'
+          type: string
         Asks:
-          description: Asks is like NeedsConsent, but --strict does not refuse the plan for it.
-          type: boolean
-        NeedsConsent:
-          description: NeedsConsent has a client ask before it goes on, if a person is there to answer.
+          description: Asks has a client ask before it goes on, if a person is there to answer.
           type: boolean
         Refuses:
           description: Refuses marks the reason for which managers will not apply the plan.
@@ -8846,12 +8846,20 @@ paths:
       x-right: read
   /skein/stacks/{id}/apply:
     post:
-      description: Starts a deploy. 409 if the stack is locked or busy, or `Plan` is out of date.
+      description: Starts a deploy. 400 if its plan is refused. 409 if the stack is locked or busy, or `Plan` is out of date.
       operationId: ApplyStack
       parameters:
         - in: path
           name: id
           required: true
+          schema:
+            type: string
+        - in: query
+          name: allow
+          schema:
+            type: string
+        - in: query
+          name: review
           schema:
             type: string
       requestBody:
@@ -9030,7 +9038,7 @@ paths:
       x-right: deploy
   /skein/stacks/{id}/plan:
     post:
-      description: Tells what a deploy of the project would change.
+      description: Tells what a deploy of the project would change. A notice with `Refuses` stops the deploy, unless the query repeats its `Allow` as `allow`. `review` has what only the client sees in the files, as JSON.
       operationId: PlanStack
       parameters:
         - in: path
@@ -9040,6 +9048,14 @@ paths:
             type: string
         - in: query
           name: show-credentials
+          schema:
+            type: string
+        - in: query
+          name: allow
+          schema:
+            type: string
+        - in: query
+          name: review
           schema:
             type: string
       requestBody:

@@ -45,7 +45,7 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 func countGrave(notices []project.PlanNotice, planned []volume.Planned) (count int) {
 	for _, n := range notices {
 		warnsOfData := n.AboutData && n.Severity != project.Informs
-		if warnsOfData || n.NeedsConsent || n.Severity == project.Exposes {
+		if warnsOfData || n.Severity == project.Exposes {
 			count++
 		}
 	}

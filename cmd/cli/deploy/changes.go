@@ -17,6 +17,7 @@ import (
 
 func (r *run) printPlan(w io.Writer, p project.Plan) {
 	w = output.Wrapped(w)
+	p = withoutRefusals(p) // They end the output.
 	p.Notices = slices.Concat(p.Notices, r.unsaved)
 
 	if r.otherFiles != "" && removesServices(p) {

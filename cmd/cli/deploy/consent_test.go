@@ -24,13 +24,13 @@ func TestWhichPlansNeedAnAnswer(t *testing.T) {
 		plan project.Plan
 		want bool
 	}{
-		"an update":                      {changing(project.Change{Kind: "service", Action: project.Update}), false},
-		"a service is removed":           {changing(project.Change{Kind: "service", Action: project.Remove}), true},
-		"a file is removed":              {changing(project.Change{Kind: project.KindFile, Action: project.Remove}), false},
-		"a task does not fit":            {changing(project.Change{Kind: "service", Tasks: unfit}), true},
-		"a task did not fit before":      {changing(project.Change{Kind: "service", Tasks: unfit, AlreadyUnfit: 1}), false},
-		"a warning":                      {project.Plan{Notices: []project.PlanNotice{{Text: "a port is public"}}}, false},
-		"a notice that asks for consent": {project.Plan{Notices: []project.PlanNotice{{Text: "an old secret returns", NeedsConsent: true}}}, true},
+		"an update":                 {changing(project.Change{Kind: "service", Action: project.Update}), false},
+		"a service is removed":      {changing(project.Change{Kind: "service", Action: project.Remove}), true},
+		"a file is removed":         {changing(project.Change{Kind: project.KindFile, Action: project.Remove}), false},
+		"a task does not fit":       {changing(project.Change{Kind: "service", Tasks: unfit}), true},
+		"a task did not fit before": {changing(project.Change{Kind: "service", Tasks: unfit, AlreadyUnfit: 1}), false},
+		"a warning":                 {project.Plan{Notices: []project.PlanNotice{{Text: "a port is public"}}}, false},
+		"a notice that asks":        {project.Plan{Notices: []project.PlanNotice{{Text: "a tag has moved", Asks: true}}}, true},
 	} {
 		if got := isRisky(c.plan); got != c.want {
 			t.Errorf("%s: asks: %v, want %v", name, got, c.want)
@@ -38,20 +38,10 @@ func TestWhichPlansNeedAnAnswer(t *testing.T) {
 	}
 }
 
-func TestOnlyStrictRefusesWithoutConsent(t *testing.T) {
-	plan := project.Plan{Notices: []project.PlanNotice{{Text: "an old secret returns", NeedsConsent: true}}}
-	var none daemon.Client
-	for _, strict := range []bool{false, true} {
-		if err := newRun(none, &cobra.Command{}).checkPlan(strict, plan); (err != nil) != strict {
-			t.Errorf("strict %t: %v", strict, err)
-		}
-	}
-}
-
 func TestStrictAcceptsWhatATerminalOnlyAsks(t *testing.T) {
 	plan := project.Plan{Notices: []project.PlanNotice{{Text: "a tag has moved", Asks: true}}}
 	var none daemon.Client
-	if err := newRun(none, &cobra.Command{}).checkPlan(true, plan); err != nil || !isRisky(plan) {
+	if err := newRun(none, &cobra.Command{}).checkFits(true, plan); err != nil || !isRisky(plan) {
 		t.Errorf("asks: %t, --strict: %v", isRisky(plan), err)
 	}
 }
@@ -76,7 +66,7 @@ func TestWhatWillBreakAsksAndComesLast(t *testing.T) {
 			var said strings.Builder
 			r := newRun(none, &cobra.Command{})
 			r.cmd.SetErr(&said)
-			if err := r.checkPlan(true, plan); err != nil || !isRisky(plan) {
+			if err := r.checkFits(true, plan); err != nil || !isRisky(plan) {
 				t.Errorf("asks: %t, --strict: %v", isRisky(plan), err)
 			}
 
@@ -100,10 +90,8 @@ func TestWhichRollbacksNeedAnAnswer(t *testing.T) {
 		want   bool
 	}{
 		{"a warning", project.PlanNotice{Text: "a"}, 0, false},
-		{"an old secret", project.PlanNotice{Text: "a", NeedsConsent: true}, 0, true},
-		{"an old secret of a chosen revision", project.PlanNotice{Text: "a", NeedsConsent: true}, 3, false},
-		{"a second database", project.PlanNotice{Text: "a", Asks: true}, 0, true},
-		{"a second database of a chosen revision", project.PlanNotice{Text: "a", Asks: true}, 3, true},
+		{"variables that stay", project.PlanNotice{Text: "a", Asks: true}, 0, true},
+		{"the same with a chosen revision", project.PlanNotice{Text: "a", Asks: true}, 3, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			b := &rollback{to: test.to}

@@ -30,13 +30,19 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		Example: "  skein deploy\n  skein deploy -f compose.yaml -f prod.yaml --strict shop",
 	}
 	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags().withCredentialsFlag()
-	yes := cmd.Flags().BoolP("yes", "y", false, "Do not prompt: remove services that are not in the files, deploy even if tasks do not fit, and do not offer certificates")
+	yes := cmd.Flags().BoolP("yes", "y", false, "Do not prompt, except for what needs --allow: remove services that are not in the files, deploy even if tasks do not fit, and do not offer certificates")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		source, err := f.openToDeploy(r, args)
 		if err != nil {
 			return err
 		}
-		return r.startInTurn(f.Name, "apply", func() (any, error) { return f.planned(r, source, *yes) })
+		return r.startInTurn(f.Name, func() (project.Deploy, error) {
+			p, err := f.planned(r, source, *yes)
+			if err != nil {
+				return project.Deploy{}, err
+			}
+			return r.apply(f.Name, p)
+		})
 	}
 	cmd.AddCommand(daemon.ListCommand(c, "List the deploys of all stacks", deploysPath, deployTable), inspectCommand(c), attachCommand(c), cancelCommand(c))
 	cmd.AddCommand(deployRollbackCommand(cmd, f, r))
@@ -54,32 +60,36 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	if err != nil {
 		return p, err
 	}
-	if err := plan.Refusal(); err != nil {
-		return p, err
+	if !canBeAllowed(plan) {
+		return p, plan.Refusal()
 	}
-	docker, err := r.Docker(r.cmd)
-	if err != nil {
-		return p, err
-	}
-	mayAsk := !yes && docker.In().IsTerminal()
-	if mayAsk {
+
+	canAsk := output.CanAsk(r.cmd)
+	if canAsk && !yes {
 		r.noteHosts()
 	}
 	options := r.startOptions()
-	asks := mayAsk && isRisky(plan)
+	isRefused := plan.Refusal() != nil
+	asks := canAsk && (isRefused || !yes && isRisky(plan))
 	if asks {
 		// Whoever is asked must see the plan, even with --quiet or with the output redirected.
 		r.printPlan(r.cmd.ErrOrStderr(), plan)
 	} else {
 		r.printPlan(r.log(), plan)
 	}
-	if err := r.checkPlan(f.Strict, plan); err != nil {
+	if err := r.checkFits(f.Strict, plan); err != nil {
+		return p, err
+	}
+
+	if isRefused {
+		err = r.passGate(plan)
+	} else if asks {
+		err = confirm(r.cmd, removesServices(plan))
+	}
+	if err != nil {
 		return p, err
 	}
 	if asks {
-		if err := confirm(r.cmd, removesServices(plan)); err != nil {
-			return p, err
-		}
 		// The user has agreed to this very plan. With its digest, the managers refuse the deploy if the cluster has changed since.
 		options.Plan = plan.Digest
 	}
@@ -93,7 +103,7 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 func isRisky(plan project.Plan) bool {
 	asks := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Asks || n.Severity == project.Breaks })
 	unfit, _ := misfits(plan)
-	return asks || removesServices(plan) || len(unfit) > 0 || needsConsent(plan) != ""
+	return asks || removesServices(plan) || len(unfit) > 0
 }
 
 // breakages returns a line for each thing that a plan will break. Tasks can be healthy all the same, so a verdict alone would mislead.

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"slices"
 
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
@@ -17,7 +16,9 @@ import (
 	builder "skein/runtime/build/client"
 )
 
-const strictUsage = "Refuse files with keys that would be ignored, and what looks like a mistake"
+const strictUsage = "Refuse files with keys that would be ignored, and tasks that do not fit"
+
+const allowUsage = "Go on although the change puts this volume, path, service, host or other object at risk"
 
 const restoreUsage = `Overwrite this secret with the project's value, even though "secret update" has rotated it`
 
@@ -27,8 +28,7 @@ type files struct {
 	in      stack.Input
 	noBuild bool
 	preview previewFlags
-
-	nameIsArgument bool
+	allow   []string
 
 	warnings loaderWarnings
 }
@@ -45,6 +45,7 @@ func fileFlags(cmd *cobra.Command) *files {
 	f, fs := readerFlags(cmd), cmd.Flags()
 	fs.StringArrayVarP(&f.in.Files, "file", "f", nil, `Compose file, or "-" for standard input (default compose.yaml and compose.override.yaml)`)
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
+	fs.StringArrayVar(&f.allow, "allow", nil, allowUsage)
 	fs.BoolVar(&f.noBuild, "no-build", false, "Do not build images")
 	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
 	fs.BoolVar(&f.RegistryAuth, "with-registry-auth", false, "Send your logins to registries to the nodes")
@@ -65,7 +66,6 @@ func (f *files) open(cmd *cobra.Command, args []string) (*stack.Source, error) {
 	source, err := stack.Find(f.input(cmd))
 	if len(args) > 0 {
 		f.Name = args[0]
-		f.nameIsArgument = true
 	} else if err == nil {
 		f.Name, err = source.Name(cmd.Context())
 	}
@@ -99,7 +99,8 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	} else if err != nil {
 		return p, err
 	}
-	if err := r.checkName(f.Options, source); err != nil {
+	ofName, err := r.nameRisks(f.Name, source)
+	if err != nil {
 		return p, err
 	}
 	if f.Build = mode; f.noBuild {
@@ -122,13 +123,9 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	}
 	r.unchecked = d.UncheckedImages()
 	r.deployment = d
-	if err := f.preview.seed(r, f.Preview, source); err != nil {
-		return p, err
-	}
-	if !f.nameIsArgument && f.Preview == nil && source.IsNamedAfterFolder() {
-		r.noticesOfFiles = slices.Concat(r.noticesOfFiles, askAboutLostHosts(f.Name, d.Before(), p))
-	}
-	return p, r.checkReplaces(f.Options, d.Before(), p)
+	r.review = d.Review(r.cmd.Context(), p, f.allow)
+	r.review.Risks = append(r.review.Risks, ofName...)
+	return p, f.preview.seed(r, f.Preview, source)
 }
 
 // build is stack.Options.Builder.

@@ -41,10 +41,16 @@ func (r *run) checkFits(strict bool, plan project.Plan) error {
 		advice = "the image to one for the platform of the nodes"
 	}
 
-	if !strict && r.log() != io.Discard { // The plan above has the reasons.
-		return r.doubt(false, "not every task of %s fits: change %s", strings.Join(services, ", "), advice)
+	text := fmt.Sprintf("%s\nChange %s.", strings.Join(problems, "\n"), advice)
+	if strict {
+		return fmt.Errorf("%s\n--strict refuses this: nothing was changed", text)
 	}
-	return r.doubt(strict, "%s\nChange %s.", strings.Join(problems, "\n"), advice)
+
+	if r.log() != io.Discard { // The plan above has the reasons.
+		text = fmt.Sprintf("not every task of %s fits: change %s", strings.Join(services, ", "), advice)
+	}
+	r.warn([]string{"warning: " + text})
+	return nil
 }
 
 // onlyPlatformsMisfit reports whether the platforms of their images are all that keeps the tasks of some services from a node.
@@ -55,7 +61,7 @@ func onlyPlatformsMisfit(plan project.Plan, services []string) bool {
 	})
 }
 
-// checkFitsIfStrict is checkPlan for the commands that show no plan.
+// checkFitsIfStrict is checkFits for the commands that show no plan.
 func (r *run) checkFitsIfStrict(o stack.Options, p project.Project) error {
 	if !o.Strict {
 		return nil
@@ -64,5 +70,5 @@ func (r *run) checkFitsIfStrict(o stack.Options, p project.Project) error {
 	if err != nil {
 		return err
 	}
-	return r.checkPlan(true, plan)
+	return r.checkFits(true, plan)
 }

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -17,45 +16,30 @@ import (
 	"skein/manager/api/project"
 )
 
-// doubt warns of what is allowed but seldom meant. With --strict it refuses.
-func (r *run) doubt(strict bool, format string, args ...any) error {
-	text := fmt.Sprintf(format, args...)
-	if strict {
-		return fmt.Errorf("%s\n--strict refuses this: nothing was changed", text)
-	}
-	r.warn([]string{"warning: " + text})
-	return nil
-}
-
-// checkReplaces notices a project that has nothing but the name in common with its stack, as when two are in folders called "app".
-func (r *run) checkReplaces(o stack.Options, before map[string]swarm.Service, p project.Project) error {
-	stays := func(s project.Service) bool { return before[s.Spec.Name].ID != "" }
-	if !p.Prune || len(before) == 0 || slices.ContainsFunc(p.Services, stays) {
-		return nil
-	}
-	return r.doubt(o.Strict, "this deploy would remove every service of stack %s: the files have none of %.500s. If this is a different project, deploy it under another name",
-		o.Name, strings.Join(slices.Sorted(maps.Keys(before)), ", "))
-}
-
-// checkName notices a verb or a service that was taken for the name of a stack, which would deploy a second copy of the app.
-func (r *run) checkName(o stack.Options, source *stack.Source) error {
-	second, err := r.servicesOf(o.Name)
+// nameRisks finds a verb or a service that was taken for the name of a stack, which would deploy a second copy of the app.
+func (r *run) nameRisks(name string, source *stack.Source) ([]project.Risk, error) {
+	second, err := r.servicesOf(name)
 	if err != nil || len(second) > 0 {
-		return err
+		return nil, err
 	}
 	usual, err := source.Name(r.cmd.Context())
-	if err != nil || usual == o.Name {
-		return nil // the files need no name of their own
+	if err != nil || usual == name {
+		return nil, nil // the files need no name of their own
 	}
 	first, err := r.servicesOf(usual)
 	if err != nil || len(first) == 0 {
-		return nil // the user may not see that stack
+		return nil, nil // the user may not see that stack
 	}
-	isService := func(s swarm.Service) bool { return s.Spec.Name == o.Name || s.Spec.Name == usual+"_"+o.Name }
-	if !slices.ContainsFunc(first, isService) && !isVerb(r.cmd.Root(), o.Name) {
-		return nil
+	isService := func(s swarm.Service) bool { return s.Spec.Name == name || s.Spec.Name == usual+"_"+name }
+	if !slices.ContainsFunc(first, isService) && !isVerb(r.cmd.Root(), name) {
+		return nil, nil
 	}
-	return r.doubt(o.Strict, "%q is taken as the name of a new stack, so this deploys a second copy of %s. If you meant a subcommand, see \"skein deploy --help\"", o.Name, usual)
+
+	return []project.Risk{{
+		Name:  name,
+		Cause: fmt.Sprintf("%q is taken as the name of a new stack, so this would deploy a second copy of %s", name, usual),
+		Fix:   `If you meant a subcommand, see "skein deploy --help"`,
+	}}, nil
 }
 
 // isVerb reports whether a word is, or is close to, something that people ask of a stack.

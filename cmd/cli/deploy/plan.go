@@ -18,7 +18,7 @@ import (
 func planCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan [OPTIONS] [NAME]", Short: "Show what a deploy would do", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
-		Long: "Show what a deploy would do. Images are built, under the tag \"plan\".\n\nExit code: 1 if the files are refused or a task fits no node, otherwise 0.",
+		Long: "Show what a deploy would do. Images are built, under the tag \"plan\".\n\nExit code: 1 if the files or the plan are refused, or a task fits no node, otherwise 0.",
 	}
 	f, r := fileFlags(cmd), newRun(c, cmd).withOutputFlags("Print only the plan's digest, for apply --plan").withCredentialsFlag()
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -34,8 +34,12 @@ func planCommand(c daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := plan.Refusal(); err != nil {
-			return err
+		if plan.Refusal() != nil {
+			r.printPlan(r.log(), plan)
+			if r.format == "table" { // With --quiet that would print a digest to apply.
+				return refusalOf(r.cmd, plan)
+			}
+			return errors.Join(r.result(planResult{plan, r.unchecked}, plan.Digest), refusalOf(r.cmd, plan))
 		}
 		next := "skein apply"
 		if r.rememberPlan(f.Name, plan.Digest) != nil {
@@ -68,13 +72,17 @@ func applyCommand(c daemon.Client) *cobra.Command {
 		if r.options.Plan == "" {
 			return fmt.Errorf("there is no plan for stack %s: run \"skein plan\" first, or \"skein deploy\" for both steps", f.Name)
 		}
-		return r.startInTurn(f.Name, "apply", func() (any, error) {
+		return r.startInTurn(f.Name, func() (project.Deploy, error) {
 			p, err := f.project(r, source, stack.BuildPlanned)
 			if err == nil {
 				err = r.checkFitsIfStrict(f.Options, p)
 			}
+			if err != nil {
+				return project.Deploy{}, err
+			}
+
 			p.Options = r.startOptions()
-			return p, err
+			return r.apply(f.Name, p)
 		})
 	}
 	return cmd

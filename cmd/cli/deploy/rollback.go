@@ -48,12 +48,15 @@ func (b *rollback) do(stack string) error {
 		}
 		return b.showPlan(plan)
 	}
-	return b.startInTurn(stack, "rollback", func() (any, error) {
+	return b.startInTurn(stack, func() (started project.Deploy, _ error) {
 		plan, err := makePlan()
 		if err == nil {
-			err = b.review(plan)
+			err = b.showBeforeStart(plan)
 		}
-		return request, err
+		if err == nil {
+			err = b.post(stackPath(stack, "rollback"), request, &started)
+		}
+		return started, err
 	})
 }
 
@@ -72,7 +75,7 @@ func deployRollbackCommand(deploy *cobra.Command, f *files, r *run) *cobra.Comma
 		Use: "rollback [OPTIONS] [STACK]", Short: rollbackShort, Args: cobra.MaximumNArgs(1), ValidArgsFunction: deploy.ValidArgsFunction, PreRunE: deploy.PreRunE,
 		Long: rollbackLong + " By default the stack is the one that the Compose files name." + exitCodes,
 	}
-	forFiles := []string{"strict", "no-build", "prune", "with-registry-auth", "resolve-image", "profile", "reader", "preview", "sleep-after", "remove-after", "from-backup", "restore-secret"}
+	forFiles := []string{"strict", "no-build", "prune", "with-registry-auth", "resolve-image", "profile", "reader", "preview", "sleep-after", "remove-after", "from-backup", "restore-secret", "allow"}
 	deploy.Flags().VisitAll(func(flag *pflag.Flag) {
 		shared := *flag // with the same value
 		shared.Hidden = slices.Contains(forFiles, flag.Name)

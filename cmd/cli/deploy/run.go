@@ -50,6 +50,7 @@ type run struct {
 	graveWarnings int    // how many warnings of the plan were about data or exposure
 	breakages     string // the lines of the plan that the verdict repeats
 
+	review         project.Review         // for the gate of the managers
 	noticesOfFiles []project.PlanNotice   // see stack.Deployment.Notices
 	unsaved        []project.PlanNotice   // see unsavedDatabases; shown with the plan, but no part of its JSON
 	unchecked      []imagecheck.Unchecked // see stack.Deployment.UncheckedImages

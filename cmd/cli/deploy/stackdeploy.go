@@ -49,6 +49,7 @@ func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 	f, r, fs := readerFlags(cmd), newRun(c, cmd).withOptionFlags(), cmd.Flags()
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
 	fs.StringArrayVar(&f.RestoreSecrets, "restore-secret", nil, restoreUsage)
+	fs.StringArrayVar(&f.allow, "allow", nil, allowUsage)
 	build := fs.Bool("build", false, "Build the images of all services with the key build")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.in.Files, _ = fs.GetStringSlice("compose-file")
@@ -68,11 +69,11 @@ func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		return r.stackDeploy(source, f.Options)
+		return r.stackDeploy(source, f.Options, f.allow)
 	}
 }
 
-func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
+func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string) error {
 	ctx := r.cmd.Context()
 	docker, err := r.patientDocker()
 	if err != nil {
@@ -111,9 +112,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	}
 	r.unchecked = d.UncheckedImages()
 	r.deployment = d
-	if err := r.checkReplaces(o, d.Before(), p); err != nil {
-		return err
-	}
+	r.review = d.Review(ctx, p, allow)
 	if err := r.checkFitsIfStrict(o, p); err != nil {
 		return err
 	}
@@ -127,8 +126,8 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 		fmt.Fprintln(r.cmd.ErrOrStderr(), "warning: the stack is too large for one deploy, so it is sent piece by piece, and depends_on is ignored")
 		return d.Apply(ctx)
 	}
-	var started project.Deploy
-	if err := r.post(stackPath(o.Name, "apply"), p, &started); err != nil {
+	started, err := r.apply(o.Name, p)
+	if err != nil {
 		return err
 	}
 	before := d.Before()

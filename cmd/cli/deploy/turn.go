@@ -30,20 +30,17 @@ func (p place) path(more string) string {
 	return fmt.Sprintf("%s?key=%s&waited=%dms%s", stackPath(p.stack, "turn"), p.key, time.Since(p.since).Milliseconds(), more)
 }
 
-// startInTurn starts a deploy of a stack and attaches to it. prepare returns the request. With --wait-turn it is called when the turn has come,
-// so it builds and plans on what the deploys before have left.
-func (r *run) startInTurn(stack, verb string, prepare func() (request any, _ error)) error {
+// startInTurn starts a deploy of a stack and attaches to it. With --wait-turn, start is called when the turn has come, so it builds and
+// plans on what the deploys before have left.
+func (r *run) startInTurn(stack string, start func() (project.Deploy, error)) error {
 	r.nameContext(r.log())
 
 	var d project.Deploy
-	start := func() error {
-		request, err := prepare()
-		if err != nil {
-			return err
-		}
-		return r.post(stackPath(stack, verb), request, &d)
-	}
-	if err := r.whenInTurn(stack, start); err != nil {
+	err := r.whenInTurn(stack, func() (err error) {
+		d, err = start()
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	if r.started != nil {

@@ -42,7 +42,7 @@ func TestWaitTurn(t *testing.T) {
 			cmd.SetErr(&strings.Builder{})
 			r := newRun(daemontest.Client(t, func(req *http.Request) (_ any, err error) {
 				switch path := req.RequestURI; {
-				case strings.HasSuffix(path, "/apply"):
+				case strings.HasSuffix(req.URL.Path, "/apply"):
 					if steps <- "apply"; len(c.applies) > 0 {
 						err, c.applies = c.applies[0], c.applies[1:]
 					}
@@ -62,7 +62,11 @@ func TestWaitTurn(t *testing.T) {
 				return turn, err
 			}), cmd)
 			r.waitTurn = time.Minute
-			err := r.startInTurn("shop", "apply", func() (any, error) { steps <- "prepare"; time.Sleep(c.build); return nil, nil })
+			err := r.startInTurn("shop", func() (project.Deploy, error) {
+				steps <- "prepare"
+				time.Sleep(c.build)
+				return r.apply("shop", project.Project{})
+			})
 			close(steps)
 			var got []string
 			for step := range steps {

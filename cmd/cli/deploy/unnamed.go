@@ -1,16 +1,11 @@
 package deploy
 
 import (
-	"context"
-	"encoding/json"
 	"maps"
-	"net/http"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/mount"
-	"github.com/moby/moby/client"
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
@@ -18,8 +13,9 @@ import (
 
 // plan asks the managers for the plan of a project. They know the volumes that an image declares only once a task has run, so it adds those
 // of the services that change, and the notices that only the files show.
-func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error) {
-	if err := r.read(http.MethodPost, r.shown(stackPath(stack, "plan")), p, &plan); err != nil {
+func (r *run) plan(stack string, p project.Project) (project.Plan, error) {
+	plan, err := r.planOfManagers(stack, p)
+	if err != nil {
 		return plan, err
 	}
 
@@ -34,7 +30,7 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 		if spec.Mode.Global != nil {
 			slot = 0
 		}
-		for _, target := range slices.Sorted(maps.Keys(declaredVolumes(r.cmd.Context(), r.deployment, c.Image, s.RegistryAuth))) {
+		for _, target := range slices.Sorted(maps.Keys(r.deployment.DeclaredVolumes(r.cmd.Context(), c.Image, s.RegistryAuth))) {
 			name := volume.UnnamedName(spec.Name, slot, target)
 			mounted := slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
 			if !mounted && !volume.IsCache(c, target) {
@@ -69,19 +65,4 @@ func withdrawScratchAdvice(planned []volume.Planned, mounts []mount.Mount) {
 			planned[i].Note = ""
 		}
 	}
-}
-
-// declaredVolumes returns the paths of an image's volumes, as the daemon or else the registry has it. It returns none if neither answers.
-func declaredVolumes(ctx context.Context, docker client.APIClient, image, auth string) (targets map[string]struct{}) {
-	if local, err := docker.ImageInspect(ctx, image); err == nil && local.Config != nil {
-		return local.Config.Volumes
-	}
-	if !strings.Contains(image, "@") {
-		return nil // Its registry has not answered a moment ago, or is not to be asked.
-	}
-	remote, err := docker.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
-	if err != nil || json.Unmarshal([]byte(remote.Descriptor.Annotations[volume.AnnotationVolumes]), &targets) != nil {
-		return nil
-	}
-	return targets
 }

@@ -49,10 +49,15 @@ func Find(in Input) (*Source, error) {
 		in.Files = append(in.Files, path)
 	}
 	s, err := Open(in)
-	if err == nil && len(local.envFiles()) > 0 {
+	if err != nil {
+		return nil, err
+	}
+
+	s.wasDiscovered = true
+	if len(local.envFiles()) > 0 {
 		s.vars = local.vars // they may have been pipes
 	}
-	return s, err
+	return s, nil
 }
 
 // Name is that of the project in docker compose: COMPOSE_PROJECT_NAME, the key name, or the directory.
@@ -73,12 +78,6 @@ func (s *Source) Name(ctx context.Context) (string, error) {
 	}
 	name, _ := m.options.GetProjectName()
 	return loader.NormalizeProjectName(name), nil
-}
-
-// IsNamedAfterFolder reports whether Name falls back to the directory, because neither COMPOSE_PROJECT_NAME nor a file gives one.
-func (s *Source) IsNamedAfterFolder() bool {
-	env, err := s.environment(true)
-	return err == nil && env[consts.ComposeProjectName] == "" && s.nameInFiles() == ""
 }
 
 // nameInFiles returns the last "name" that the files have, with its variables as they are written, or "".

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"skein/manager/api/project"
 )
 
 func TestSeveralFilesAreNamed(t *testing.T) {
@@ -13,23 +15,25 @@ func TestSeveralFilesAreNamed(t *testing.T) {
 		both     = "compose.yaml, compose.override.yaml"
 	)
 	tests := []struct {
-		name, setup       string
-		files             []string
-		quiet, withoutGit bool
-		named, warned     string
+		name, setup          string
+		files                []string
+		deployed, withoutGit bool
+		named, refused       string
 	}{
 		{name: "one file"},
 		{name: "no checkout", setup: override, named: both},
 		{name: "untracked", setup: override + "git init -q", named: both},
-		{name: "ignored", setup: ignored, named: both, warned: "compose.override.yaml"},
+		{name: "ignored", setup: ignored, named: both, refused: "compose.override.yaml"},
 		{name: "tracked despite a pattern", setup: ignored + "git add -f .", named: both},
 		{name: "Git is not installed", setup: ignored, withoutGit: true, named: both},
-		{name: "quiet", setup: ignored, quiet: true, warned: "compose.override.yaml"},
+		{name: "deployed before", setup: ignored, deployed: true, named: both},
+		{name: "named with -f", setup: ignored, files: []string{"compose.yaml", "compose.override.yaml"}, named: both},
+		{name: "the whole folder is ignored", setup: override + "git init -q; echo '*' >.gitignore", named: both},
 		{name: "left out with -f", setup: ignored, files: []string{"compose.yaml"}},
 		{
 			name:  "included from an ignored folder",
 			setup: "git init -q; mkdir dev; cp compose.yaml dev/a.yaml; echo dev/ >.gitignore; echo 'include: [dev/a.yaml]' >>compose.yaml",
-			named: "compose.yaml, dev/a.yaml", warned: "dev/a.yaml",
+			named: "compose.yaml, dev/a.yaml",
 		},
 	}
 	for _, test := range tests {
@@ -46,13 +50,20 @@ func TestSeveralFilesAreNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			var out strings.Builder
-			source.nameFiles(t.Context(), &out, test.quiet)
+			if test.deployed {
+				source.app.deployedFrom.Files = []project.SourceFile{{Name: "compose.yaml"}, {Name: "compose.override.yaml"}}
+			}
 
-			has := func(got, want string) bool { return (got == "") == (want == "") && strings.Contains(got, want) }
-			list, warning, _ := strings.Cut(out.String(), "warning:")
-			if !has(list, test.named) || !has(warning, test.warned) {
-				t.Errorf("got %q, want the list %q and a warning of %q", out.String(), test.named, test.warned)
+			var out strings.Builder
+			source.nameFiles(&out)
+			refused := ""
+			for _, risk := range source.overrideRisks(t.Context()) {
+				refused += risk.Name
+			}
+
+			isNamed := (out.Len() == 0) == (test.named == "") && strings.Contains(out.String(), test.named)
+			if !isNamed || refused != test.refused {
+				t.Errorf("got %q and a risk of %q, want the list %q and %q", out.String(), refused, test.named, test.refused)
 			}
 		})
 	}

@@ -71,6 +71,10 @@ type ignoredKey struct {
 }
 
 func (s *Stack) ignoreKey(k ignoredKey) {
+	if len(k.path) == 3 && k.path[0] == "services" && k.path[2] == "pre_start" {
+		s.dropKey(k.path[1], "pre_start", "would not get the files that those containers prepare", `Make each a service with "x-skein: {hook: before}"`)
+	}
+
 	if k.harmlessName != "" {
 		s.ignoreHarmless(k.harmlessName, k.advice, k.path...)
 	} else {

@@ -13,9 +13,9 @@ func (s *Stack) noteSharedNetwork(key, mode string) {
 	if other == "" || kind != "service" && kind != "container" {
 		return
 	}
-	text := fmt.Sprintf(`service %s_%s connects directly from its node, past any VPN or firewall in %s, because "network_mode: %s" is not supported. `+
-		"Run both programs in one container, or use %[3]s as a proxy", s.Name, key, other, mode)
-	s.notices = append(s.notices, project.PlanNotice{Severity: project.Exposes, Text: text, Asks: true})
+
+	effect := fmt.Sprintf("would connect directly from its node, past any VPN or firewall in %s", other)
+	s.dropKey(key, "network_mode", effect, fmt.Sprintf("Run both programs in one container, or use %s as a proxy", other))
 }
 
 // Notices are those of the plan that only the files show: managers never see an ignored key.

@@ -96,8 +96,8 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 		}
 		source.in.Reader, source.preview = readerCompose, &previewer{Preview: *o.Preview, builds: o.Build != BuildNone}
 	}
-	if o.ComposeFirst { // "stack deploy" keeps Docker's output, and finds no file by itself.
-		source.nameFiles(ctx, cli.Err(), o.Quiet)
+	if o.ComposeFirst && !o.Quiet { // "stack deploy" keeps Docker's output, and finds no file by itself.
+		source.nameFiles(cli.Err())
 	}
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
 	if err := d.prepare(ctx, source); err != nil {
@@ -151,6 +151,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		}
 	}
 	d.otherFiles = source.compareFileNames()
+	d.stack.addRisk(source.overrideRisks(ctx)...)
 	d.warnOfUnexpectedBuilds()
 	builds := d.stack.orderBuilds()
 	fmt.Fprint(notices, stackfile.Format(d.stack.warnings))

@@ -62,6 +62,7 @@ func (c *converter) addRunFlags() {
 			c.flag("volumes_from", "volumes-from", name)
 		} else {
 			c.ignore(otherNode+"; name the volumes in both", "volumes_from")
+			c.stack.dropKey(c.Name, "volumes_from", "would not see the files of the other service", "Mount the same named volumes in both")
 		}
 	}
 	for _, port := range c.Expose {

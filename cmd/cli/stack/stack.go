@@ -27,6 +27,8 @@ type Stack struct {
 	Ignored, Refused []stackfile.Note
 	warnings         []stackfile.Note
 	notices          []project.PlanNotice
+	risks            []project.Risk
+	droppedKeys      []droppedKey
 	harmless         []harmlessKey  // among Ignored
 	aliasNotices     map[string]int // by the key of a service: the index in notices of the one about its container_name
 	files            []stackfile.File

@@ -32,6 +32,7 @@ type typedFile struct {
 type composed struct {
 	Project project.Project
 	Notes   string // lines
+	Query   string // for plan and apply: see project.Review
 }
 
 func (s *server) compose(w http.ResponseWriter, r *http.Request) error {
@@ -81,6 +82,7 @@ func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
 		return c, err
 	}
 	c.Project, err = d.Project(ctx)
+	c.Query = d.Review(ctx, c.Project, nil).Query()
 	for _, notice := range d.Notices() {
 		fmt.Fprintln(&notes, notice.Text)
 	}

@@ -38,9 +38,10 @@ var (
 	CheckStack = add[project.Check, project.Refusals]("POST /skein/stacks/{id}/check", Row{By: Leader, Right: MayDeployStack, Audit: Never,
 		Doc: "Tells what the managers would refuse of services and networks. It does not look at the cluster's state."})
 	PlanStack = add[project.Project, project.Plan]("POST /skein/stacks/{id}/plan", Row{By: Leader, Right: MayApplyProject, Audit: Never,
-		Query: "show-credentials", Doc: "Tells what a deploy of the project would change."})
+		Query: "show-credentials allow review",
+		Doc:   "Tells what a deploy of the project would change. A notice with `Refuses` stops the deploy, unless the query repeats its `Allow` as `allow`. `review` has what only the client sees in the files, as JSON."})
 	ApplyStack = add[project.Project, project.Deploy]("POST /skein/stacks/{id}/apply", Row{By: Leader, Right: MayApplyProject,
-		Doc: "Starts a deploy. 409 if the stack is locked or busy, or `Plan` is out of date."})
+		Query: "allow review", Doc: "Starts a deploy. 400 if its plan is refused. 409 if the stack is locked or busy, or `Plan` is out of date."})
 	RollBackStack = add[project.Rollback, any]("POST /skein/stacks/{id}/rollback", Row{By: Leader, Right: MayRollBackStack,
 		OneOf: []any{project.Deploy{}, project.Plan{}},
 		Query: "plan show-credentials", Doc: "Deploys an earlier revision, or with `plan` tells what that would change."})

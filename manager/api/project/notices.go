@@ -23,12 +23,12 @@ const (
 type PlanNotice struct {
 	Severity Severity
 	Text     string
-	// NeedsConsent has a client ask before it goes on, if a person is there to answer.
-	NeedsConsent bool `json:",omitempty"`
-	// Asks is like NeedsConsent, but --strict does not refuse the plan for it.
+	// Asks has a client ask before it goes on, if a person is there to answer.
 	Asks bool `json:",omitempty"`
 	// Refuses marks the reason for which managers will not apply the plan.
 	Refuses bool `json:",omitempty"`
+	// Allow is the name that lifts the refusal, if it can be lifted: see Risk.
+	Allow string `json:",omitempty"`
 	// AboutData marks a notice about volumes, bound paths or backups.
 	AboutData bool `json:",omitempty"`
 	// Routine marks a note about something that the plan leaves as it is. People are shown it only if they ask.

@@ -56,7 +56,7 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	}
 	s.shown.remember(p.plan.Digest, p.room)
 
-	forAuthor, err := p.noticesForAuthor()
+	forAuthor, err := s.noticesForAuthor(ctx, p)
 	if err != nil {
 		return project.Plan{}, err
 	}
@@ -64,9 +64,6 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	p.rankNotices()
 
 	s.warnOfMemory(ctx, p)
-	if err := s.warnOfDeletedBackups(ctx, p); err != nil {
-		return project.Plan{}, err
-	}
 	files := p.files()
 	p.view(func(tx store.ReadTx) {
 		hidden := req.confidential(tx)
@@ -81,6 +78,14 @@ func newRequest(r feature.Request, p project.Project) (*request, error) {
 	if err := checkOptions(r.Ref, req.Options); err != nil {
 		return nil, err
 	}
+
+	review, err := project.ReviewOf(r.Query)
+	if err != nil {
+		return nil, err
+	}
+	req.review = review
+	req.knowsGate = r.Query.Has(project.ReviewQuery)
+
 	if req.Objects() > project.MaxObjects || len(req.Notify) > maxWebhooks {
 		return nil, errkind.Invalid("stack %s has more than %d objects or %d webhooks: split it", r.Ref, project.MaxObjects, maxWebhooks)
 	}
@@ -192,14 +197,14 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 	if err != nil {
 		return nil, nil, s.hideInRefusal(req, err)
 	}
-	if err := p.plan.Refusal(); err != nil {
+	if forAuthor, err = s.noticesForAuthor(ctx, p); err != nil {
+		return nil, nil, err
+	}
+	if err := (project.Plan{Notices: slices.Concat(p.plan.Notices, forAuthor)}).Refusal(); err != nil {
 		return nil, nil, err
 	}
 	if req.Plan != "" && req.Plan != p.plan.Digest {
 		return nil, nil, errChanged(req.stack)
-	}
-	if forAuthor, err = p.noticesForAuthor(); err != nil {
-		return nil, nil, err
 	}
 	if isRollback := req.earlier != nil; !isRollback {
 		ctx = store.AddingLoad(ctx)
@@ -212,6 +217,9 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 		rec.Warnings = p.plan.Warnings
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
+		}
+		if len(p.risks) > 0 { // The gate has let them pass.
+			rec.log("Allowed: %.2000s", p.confidential(tx).Message(strings.Join(p.namesAtStake(), ", ")))
 		}
 		if req.change != nil && p.plan.Rollout != "" { // A change of variables shows no plan.
 			rec.log("Rollout: %.2000s", p.plan.Rollout)

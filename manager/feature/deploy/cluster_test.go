@@ -78,6 +78,7 @@ func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func
 				DescriptionJson: encode(swarm.NodeDescription{Resources: swarm.Resources{MemoryBytes: 4 << 30}}),
 			}}}, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: id, State: "ready"}}})
 		}
+		storetest.Commit(t, c.store, store.Collection[struct{}]("backup-targets").Put("t", struct{}{})) // The gate refuses one that is missing.
 		agents := grpc.NewServer()
 		api.RegisterAgentServer(agents, c)
 		go func() { _ = agents.Serve(c.logs) }()

@@ -25,8 +25,6 @@ type stackChange struct {
 	before, after revision
 	// removes is set if the stack's networks, secrets and configs go too. A deploy leaves them.
 	removes bool
-	// isRollback is set if the user has no file to edit.
-	isRollback bool
 	// user is who asks. The notices name only what that user may read, so they must not be stored.
 	user *api.User
 	// neighbours are the services of other stacks, or of none, by name.
@@ -106,24 +104,12 @@ func shortList(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
 }
 
-// noticesForAuthor returns the notices that depend on who asks. They are part of the response, and never of the deploy's record,
-// which other users and webhooks get. The plan must be complete.
-func (p *planner) noticesForAuthor() (notices []project.PlanNotice, _ error) {
-	if len(p.plan.Changes) == 0 || p.single {
-		return nil, nil
+// asSeenByNeighbours returns the change that a complete plan makes.
+func (p *planner) asSeenByNeighbours(tx store.ReadTx) stackChange {
+	return stackChange{
+		stack: p.stack, before: p.before, after: p.target,
+		user: userOf(tx, p.author), neighbours: neighboursOf(tx, p.stack),
 	}
-
-	err := p.cluster.View(func(tx store.ReadTx) {
-		change := stackChange{stack: p.stack, before: p.before, after: p.target, isRollback: p.earlier != nil, user: userOf(tx, p.author)}
-		change.neighbours = neighboursOf(tx, p.stack)
-		notices = slices.Concat(p.unknownVolumeNotices(tx, change.user), change.notices(tx))
-
-		values := p.confidential(tx)
-		for i, n := range notices {
-			notices[i].Text = values.Message(n.Text)
-		}
-	})
-	return notices, err
 }
 
 // removalNotices says what the removal of a stack means for services outside it, and outside the stacks that are removed with it.

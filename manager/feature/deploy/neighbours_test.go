@@ -26,12 +26,13 @@ func (c *cluster) addAnn(roles ...string) {
 }
 
 // deployNeighbour deploys the service STACK_web.
+// A neighbour may share the volume "files".
 func (c *cluster) deployNeighbour(stack string, options ...option) {
 	c.Helper()
 	web := app("web", "v1", options...)
 	web.Spec.Name = stack + "_web"
 	web.Spec.Labels[api.StackLabel] = stack
-	c.await(ask[project.Deploy](c, post+"apply", stack, shop(web)), project.Succeeded)
+	c.await(ask[project.Deploy](c, post+"apply", stack+"?allow=files", shop(web)), project.Succeeded)
 }
 
 // ownVolume mounts a volume that the file declares, as opposed to an external one.
@@ -72,7 +73,7 @@ func TestAPlanNamesItsNeighbours(t *testing.T) {
 		{"the same content", withKey("a"), withSecret(shop(app("db", "v2", usesKey)), "a"), options{usesKey}, ""},
 		{"a secret is dropped", withKey("a"), shop(app("db", "v1")), options{usesKey}, "shop_key"},
 
-		{"a volume of the same name", shop(idle), writer, options{ownVolume("files")}, "files"},
+		{"a volume of the same name", shop(idle), shop(idle, app("db", "v1", storedIn("files:/d:ro"))), options{ownVolume("files")}, "files"},
 		{"a volume that was shared before", writer, shop(idle, app("db", "v2", ownVolume("files"))), options{ownVolume("files")}, ""},
 		{"an external volume", shop(idle), shop(idle, app("db", "v1", mounts("files"))), options{ownVolume("files")}, ""},
 		{"a volume whose reader came first", shop(idle), writer, options{mounts("files:ro")}, ""},
@@ -100,7 +101,7 @@ func TestAPlanNamesItsNeighbours(t *testing.T) {
 				if test.want == "" && len(got) > 0 {
 					t.Fatalf("got %+v, want no notice", got)
 				}
-				if test.want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, test.want) || got[0].Asks || got[0].NeedsConsent) {
+				if test.want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, test.want) || got[0].Asks || got[0].Refuses) {
 					t.Fatalf("got %+v, want one notice with %q that asks nothing", got, test.want)
 				}
 
@@ -218,7 +219,7 @@ func TestARollbackAsksBeforeASecondDatabase(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
 				c.deploy(shop(app("web", "v1"), app("db", "postgres:17", databaseVolume(""), on("n1"))), project.Succeeded)
-				c.deploy(shop(app("web", "v1")), project.Succeeded)
+				c.deployAllowing(shop(app("web", "v1")), project.Succeeded, "shop_db")
 				c.deployNeighbour("infra", databaseVolume(""), on("n1"), with(`"TaskTemplate":{"ContainerSpec":{"Image":"postgres:17","Args":[%q]}}`, test.args))
 
 				got := noticesWith("infra_web", ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{To: 1}).Notices)

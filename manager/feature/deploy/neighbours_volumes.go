@@ -43,14 +43,14 @@ func volumeUses(specs ...*swarm.ServiceSpec) map[string]volumeUse {
 	return uses
 }
 
-// volumeNotices covers the volumes that the stack begins to share without having asked for it, and those that lose their last writer.
+// volumeNotices covers the volumes that the stack begins to read without having asked to share them, and those that lose their last writer.
 func (c stackChange) volumeNotices() (notices []project.PlanNotice) {
 	before, after := volumeUses(c.before.allSpecs()...), volumeUses(c.after.allSpecs()...)
 
 	for _, name := range keys(before, after) {
 		var text string
 		switch {
-		case !before[name].mounted && after[name].declared:
+		case !before[name].mounted && after[name].declared && !after[name].written:
 			text = c.describeSharing(name)
 		case before[name].written && !after[name].written:
 			text = c.describeLostWriter(name)
@@ -73,11 +73,7 @@ func (c stackChange) describeSharing(volume string) string {
 		return ""
 	}
 
-	text := fmt.Sprintf("stack %s will share volume %s with %s", c.stack, volume, c.name(users))
-	if !c.isRollback {
-		text += ". To keep their data apart, give the volume another name. If they should share it, declare it external"
-	}
-	return text
+	return fmt.Sprintf("stack %s will read volume %s, which it shares with %s", c.stack, volume, c.name(users))
 }
 
 func (c stackChange) describeLostWriter(volume string) string {

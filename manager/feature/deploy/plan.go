@@ -41,6 +41,10 @@ type request struct {
 	settings stackSettings // that the rollback leaves
 	single   bool          // stored specs, as "service update" would write them
 
+	review project.Review
+	// knowsGate is false for a client that has sent no review, and so has no flag to allow anything.
+	knowsGate bool
+
 	claimedBy string          // see project.ClaimHeader
 	returnsTo returnPoint     // of a rollback
 	change    *variableChange // that the deploy rolls out
@@ -66,6 +70,10 @@ type planner struct {
 	beginsHolding  bool               // see volumes.Outlook
 	couldFailOver  []string           // the ids of the services that could before this deploy
 	serversBefore  []dbservers.Server // of the whole cluster
+
+	isGated bool                         // false for rollbacks, changes of variables, updates of one service and previews, which always pass
+	risks   []project.Risk               // see addRisk
+	written map[string][]volumes.Written // by service, before this deploy
 
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
@@ -146,7 +154,10 @@ func (p *planner) view(f func(store.ReadTx)) {
 
 func (p *planner) run(ctx context.Context) error {
 	req := p.request
-	p.view(func(tx store.ReadTx) { p.before = capture(tx, req.stack) })
+	p.view(func(tx store.ReadTx) {
+		p.before = capture(tx, req.stack)
+		p.isGated = p.deploysOwnFile(tx)
+	})
 	if req.Checked != "" && req.Checked != checked(p.before, req) {
 		return errChanged(req.stack)
 	}
@@ -158,14 +169,15 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
-		p.warnOfFailingServices, p.noteFailover, p.noteDatabaseServers, p.setPlaceholdersAside,
+		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.noteDatabaseServers, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials, p.checkGlobalConstraints,
-		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.aboutData(p.checkDatabaseServers), p.aboutData(p.warnOfBoundFolders),
+		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.aboutData(p.checkDatabaseServers), p.checkDevices,
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
-		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.askAboutKeptValues, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
+		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
 		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,
+		p.checkAbandonedData, p.checkLostHosts, p.checkUncoveredData, p.checkKeptSwitches,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

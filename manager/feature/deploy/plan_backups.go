@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"maps"
-	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
@@ -37,18 +36,7 @@ func (p *planner) planBackups(ctx context.Context) error {
 		p.prepare = append(p.prepare, changes...)
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	p.view(func(tx store.ReadTx) {
-		if !p.deploysOwnFile(tx) {
-			return
-		}
-		for _, text := range backups.ShortRetentions(tx, p.stack, time.Now()) {
-			p.askConsent("%s", text)
-		}
-	})
-	return nil
+	return err
 }
 
 // deploysOwnFile is false for a request that is made of stored specs, and for a preview, whose data is meant to be thrown away.
@@ -120,25 +108,4 @@ func describeBackups(tx store.ReadTx, stack string, out *project.Stored) {
 			out.LeftBackups[left.Source] = left.Backup
 		}
 	}
-}
-
-// warnOfDeletedBackups adds to a finished plan what a lower retention deletes. It asks targets, so it runs outside the turn of plans.
-func (s *server) warnOfDeletedBackups(ctx context.Context, p *planner) error {
-	var lowered []backups.LowerKeep
-	err := s.Store.View(func(before store.ReadTx) {
-		p.view(func(after store.ReadTx) { lowered = backups.LowerKeeps(before, after, p.stack) })
-	})
-	if err != nil {
-		return err
-	}
-	deletions, uncounted, err := backups.CountDeletions(ctx, s.Env, lowered)
-	if err != nil {
-		return err
-	}
-	for _, text := range deletions {
-		p.askConsent("%s", text)
-	}
-	p.warn(uncounted...)
-	p.rankNotices()
-	return nil
 }

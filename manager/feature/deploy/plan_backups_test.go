@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"slices"
 	"testing"
 
 	"skein/manager/api/backup"
@@ -39,10 +38,6 @@ func TestTheBackupsOfAStackEndOnlyWithOff(t *testing.T) {
 
 		file.Backup = backup.Settings{"to": "t", "dump": "x"}
 		c.refuses("plan", file, "dump")
-		file.Backup = backup.Settings{"to": "t", "keep": "1m"}
-		if plan := c.plan(file); !slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) {
-			c.Errorf("a retention of a minute needs no consent: %s", encode(plan))
-		}
 		file.Backup = backup.SettingsOff()
 		c.deploy(file, project.Succeeded)
 		expectTarget("off", "")

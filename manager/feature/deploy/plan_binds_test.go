@@ -129,6 +129,7 @@ func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
 		removed    bool
 		next       project.Project
 		sees, says string
+		abandons   string
 	}{
 		"bound":                       {first: "/ci/data:/data:ro", next: laptop("db", "/ci/data"), sees: stays, says: decides},
 		"renamed":                     {first: "/ci/data:/old", next: laptop("pg", "/ci/data"), sees: stays, says: decides},
@@ -137,12 +138,12 @@ func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
 		"written above":               {first: "/ci:/old", next: laptop("db", "/ci/data"), sees: stays, says: decides},
 		"only read before stack rm":   {first: "/ci/data:/data:ro", removed: true, next: laptop("db", "/ci/data"), sees: "/data<tmpfs /data/rows=test"},
 		"beside an agent of the node": {first: "/:/host", next: laptop("db", "/ci/data"), sees: "/data<tmpfs /data/rows=test"},
-		"decided":                     {first: "/ci/data:/data", next: decided, sees: "/data<tmpfs /data/rows=test", says: "no longer sees it"},
+		"decided":                     {first: "/ci/data:/data", next: decided, sees: "/data<tmpfs /data/rows=test", says: "no longer sees it", abandons: "/ci/data"},
 		"files from another checkout": {first: "/ci/data:/data", next: laptop("pg", "/me/data"), sees: stays, says: decides},
 		"read in another checkout":    {first: "/ci/data:/data:ro", next: laptop("db", "/me/data"), sees: "/data<bind/me/data", says: "EMPTY"},
 		"data from another checkout": {first: "/ci/data:/data", removed: true, next: bound(app("pg", "db", binds("/me/data:/data")), found("/me/data")),
 			sees: stays, says: "is the path /ci/data"},
-		"another name": {first: "/ci/db:/data", next: bound(app("db", "db", binds("/ci/data:/data")), found("/ci/data")), sees: stays, says: "EMPTY"},
+		"another name": {first: "/ci/db:/data", next: bound(app("db", "db", binds("/ci/data:/data")), found("/ci/data")), sees: stays, says: "EMPTY", abandons: "/ci/db"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -150,7 +151,7 @@ func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
 				if test.removed {
 					c.removeServices()
 				}
-				c.deploy(test.next, project.Succeeded, test.says)
+				c.await(c.deployAllowing(test.next, project.Succeeded, test.abandons), project.Succeeded, test.says)
 				c.sees(strings.TrimPrefix(test.next.Services[0].Spec.Name, "shop_"), test.sees)
 				c.is(test.next)
 			})
@@ -233,7 +234,7 @@ func (c *cluster) reportFrom(node string, found ...*volumepb.Found) {
 	for done := false; !done; {
 		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
 			catalog := volumes.Open(tx, nil)
-			_, done = catalog.Report(&volumepb.ReportRequest{NodeId: node, Found: found})
+			_, done = catalog.Report(&volumepb.ReportRequest{NodeId: node, Found: found, Untracked: &volumepb.Untracked{}})
 			for _, change := range catalog.Changes() {
 				tx.Add(change)
 			}

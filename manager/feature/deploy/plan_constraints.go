@@ -34,7 +34,7 @@ func (p *planner) checkGlobalConstraints(context.Context) error {
 
 			text := fmt.Sprintf(`service %s would stop serving: %s. Correct them, or label a node first. `+
 				`To park the service on purpose, use "skein service update --constraint-add"`, st.Name, cause)
-			p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Breaks, Text: text, Refuses: true})
+			p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Warns, Text: text, Refuses: true})
 		}
 	})
 	return nil

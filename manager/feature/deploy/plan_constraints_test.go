@@ -50,7 +50,7 @@ func TestGlobalConstraintsThatMatchNoNode(t *testing.T) {
 				next.RunJobs = tt.stackDeploy
 				plan := c.plan(next)
 				warns := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool {
-					return n.Severity == project.Warns && !n.NeedsConsent && strings.Contains(n.Text, "no node matches")
+					return n.Severity == project.Warns && !n.Refuses && strings.Contains(n.Text, "no node matches")
 				})
 				if refuses := plan.Refusal() != nil; refuses != tt.refuses || warns != tt.warns || !plan.Fits() {
 					c.Fatalf("got %s", encode(plan))

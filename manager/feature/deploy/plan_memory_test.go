@@ -72,7 +72,7 @@ func TestPlanWarnsOfMemory(t *testing.T) {
 		if len(plan.Notices) != 1 || !strings.Contains(plan.Notices[0].Text, want) {
 			c.Fatalf("got %v, want %q", plan.Notices, want)
 		}
-		if !plan.Fits() || plan.Notices[0].NeedsConsent {
+		if !plan.Fits() || plan.Notices[0].Refuses {
 			c.Error("an estimate must not refuse a plan")
 		}
 		if got := c.meter.ScaleWarning(c.Context(), c.service("web").Id, 8); !strings.Contains(got, want) {

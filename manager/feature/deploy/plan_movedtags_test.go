@@ -40,7 +40,7 @@ func TestMovedTags(t *testing.T) {
 				if leads := len(notices) > 0 && notices[0].Asks; leads != test.asks {
 					c.Errorf("notices: %v", notices)
 				}
-				if slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) {
+				if slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return n.Refuses }) {
 					c.Errorf("--strict would refuse: %v", notices)
 				}
 			})

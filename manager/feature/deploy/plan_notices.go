@@ -21,11 +21,6 @@ func (p *planner) notice(severity project.Severity, format string, args ...any) 
 	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: severity, Text: fmt.Sprintf(format, args...)})
 }
 
-// askConsent adds a warning about which a client asks on a terminal.
-func (p *planner) askConsent(format string, args ...any) {
-	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Warns, Text: fmt.Sprintf(format, args...), NeedsConsent: true})
-}
-
 // noticeAbout adds "SUBJECT: TEXT". Subjects with the same text share a line.
 func (p *planner) noticeAbout(severity project.Severity, subject, text string) {
 	notice := project.PlanNotice{Severity: severity, Text: text}

@@ -93,7 +93,7 @@ func TestPathsFromAnotherCheckout(t *testing.T) {
 					c.refuses("plan", next, "--strict")
 					next.StrictBinds = false
 				}
-				c.deploy(next, project.Succeeded)
+				c.deployAllowing(next, project.Succeeded, "/a/p/old/up")
 				if got := boundSources(project.Service{Spec: *c.service(strings.Fields(test.next)[1]).Spec}); got != test.want {
 					t.Errorf("the service binds %s, want %s", got, test.want)
 				}
@@ -120,7 +120,7 @@ func (c *cluster) takePathStep(step string) {
 			return nil
 		}))
 	default:
-		c.deploy(checkout(step), project.Succeeded)
+		c.deployAllowing(checkout(step), project.Succeeded, "/a/p/up", "/mnt/up") // Some rows move the folder by hand.
 	}
 }
 

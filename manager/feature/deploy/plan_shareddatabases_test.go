@@ -68,13 +68,13 @@ func TestStacksThatShareADatabaseStillDeploy(t *testing.T) {
 		}
 		wayOut := production("postgres:17", "/srv/own:/var/lib/postgresql/data")
 		c.deploy(production("postgres:17", postgresFolder), project.Succeeded)
-		c.deploy(wayOut, project.Succeeded)
+		c.deployAllowing(wayOut, project.Succeeded, "/app/pg")
 		c.await(ask[project.Deploy](c, post+"apply", "staging", stagingDatabase("postgres:17", binds(postgresFolder))), project.Succeeded)
 
 		// From this rollback on, both stacks run on the folder.
 		c.await(ask[project.Deploy](c, post+"rollback", "shop", struct{}{}), project.Succeeded)
 		c.deploy(production("postgres:17.1", postgresFolder), project.Succeeded)
-		c.deploy(wayOut, project.Succeeded)
+		c.deployAllowing(wayOut, project.Succeeded, "/app/pg")
 
 		c.refuses("apply", production("postgres:17", postgresFolder), "staging_db")
 	})
@@ -92,7 +92,7 @@ func (c *cluster) verdictOnDatabases(stack string, file project.Project) string 
 	}
 
 	isWarning := func(n project.PlanNotice) bool {
-		return strings.Contains(n.Text, "share the files of") && !n.NeedsConsent
+		return strings.Contains(n.Text, "share the files of") && !n.Refuses
 	}
 	if slices.ContainsFunc(ask[project.Plan](c, post+"plan", stack, file).Notices, isWarning) {
 		return "warned"
@@ -223,7 +223,7 @@ func TestAStoppedDatabaseWhoseFilesWereHandedOver(t *testing.T) {
 
 				notices := c.plan(file).Notices
 				isWarning := func(n project.PlanNotice) bool {
-					return strings.Contains(n.Text, "do not start service shop_old while shop_new runs") && !n.NeedsConsent
+					return strings.Contains(n.Text, "do not start service shop_old while shop_new runs") && !n.Refuses
 				}
 				if slices.ContainsFunc(notices, isWarning) != test.warns {
 					t.Errorf("notices: %v", notices)

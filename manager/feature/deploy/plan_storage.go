@@ -20,7 +20,6 @@ func (p *planner) recordStorage(ctx context.Context) error {
 	if err := p.refuseSecondDatabase(); err != nil {
 		return err
 	}
-	p.warnOfSharedFolders()
 	if p.single || p.earlier != nil || p.change != nil { // Stored specs do not say what belongs to the project.
 		return nil
 	}

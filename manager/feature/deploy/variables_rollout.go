@@ -187,9 +187,10 @@ func (p *planner) warnOfLastChange(tx store.ReadTx) {
 	if i < 0 || past[i].Source != project.FromEnv || past[i].Revision <= p.returnsTo.Revision {
 		return
 	}
-	p.askConsent(`the last deploy changed variables (%[1]s), and a rollback does not undo that: it returns to the code of revision %[2]d. `+
+	text := fmt.Sprintf(`the last deploy changed variables (%[1]s), and a rollback does not undo that: it returns to the code of revision %[2]d. `+
 		`See the earlier values with "skein stack diff --show-credentials %[3]s %[4]d", and set them with "skein env set --stack %[3]s NAME=VALUE"`,
 		past[i].Message, p.returnsTo.Revision, p.stack, past[i].Revision)
+	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: true})
 }
 
 // pinChangedData gives services the new versions of the secrets and configs that a change of variables feeds, and of no others.
@@ -279,10 +280,13 @@ func (p *planner) withoutRetired(kind string, want swarm.SecretSpec) swarm.Secre
 		return want
 	}
 	p.view(func(tx store.ReadTx) {
-		// The newer content went with the secret, so there is none to keep, and a refusal would leave the app down.
+		// The newer content went with the secret, so there is none to keep.
 		if have == nil && versions.RetiredBeforeRemoval(tx, p.stack, want.Name, want.Data) {
-			p.askConsent("secret %s gets a content back that was replaced before the secret was removed: "+
-				"give the project the newer one, or confirm this one with --restore-secret %[1]s", want.Name)
+			p.addRisk(project.Risk{
+				Name:  want.Name,
+				Cause: fmt.Sprintf("secret %s would get a content back that was replaced before the secret was removed, and may have leaked", want.Name),
+				Fix:   "Give the project the newer one",
+			})
 		}
 		if p.before.Data[have.GetId()].Name != "" && versions.Retired(tx, have, want.Data) {
 			want.Data = nil

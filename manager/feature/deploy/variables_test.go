@@ -275,7 +275,7 @@ func TestAVariableKeepsItsScope(t *testing.T) {
 
 func (c *cluster) wantQuestion(plan project.Plan, want bool) {
 	c.Helper()
-	if slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) != want {
+	if slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Asks || n.Refuses }) != want {
 		c.Errorf("want a question: %t, got %v", want, plan.Notices)
 	}
 }

@@ -27,6 +27,14 @@ prints 2/2 replicas shop_web
 @run skein apply
 prints 3/3 replicas shop_web
 
+sed -i 's/shop.example.com/store.example.com/' compose.yaml
+@run exit code
+prints '^Hello$' curl -fsS http://shop.example.com
+@run --allow
+prints '^Hello$' curl -fsS -H 'Host: store.example.com' http://shop.example.com
+sed -i 's/store.example.com/shop.example.com/' compose.yaml
+skein deploy --allow store.example.com
+
 @run stack lock
 @run exit code
 said 'Black Friday' '^exit code 1$'

@@ -3,35 +3,68 @@ package backups
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/volumes/history"
 )
 
-// This file says in a plan what the setting "keep" is about to cost.
+// This file tells the gate of deploys what a change of backup settings is about to cost.
 
-// ShortRetentions returns a warning for each setting of a stack under which every backup deletes the one before.
-func ShortRetentions(tx store.ReadTx, stack string, now time.Time) (warnings []string) {
-	check := func(subject string, settings backup.Settings) {
-		if p := settings.Policy(stack); p.To != "" && keepsOnlyNewest(p, now) {
-			warnings = append(warnings, fmt.Sprintf(`%s keeps backups for %v, less than the time between two of them (%s), so only the newest stays: `+
-				`"m" means minutes; for a month write "keep: 30d"`, subject, p.Keep, p.Schedule))
-		}
-	}
-	check("stack "+stack, StackDefaults.Get(tx, stack).Value)
+// subject is a stack or a volume with backup settings of its own.
+type subject struct{ kind, name string }
+
+// policiesOf returns the settings of a stack and of its volumes that ask for backups.
+func policiesOf(tx store.ReadTx, stack string) map[subject]backup.Policy {
+	bySubject := map[subject]backup.Policy{{"stack", stack}: StackDefaults.Get(tx, stack).Value.Policy(stack)}
 	ps := readPolicies(tx)
 	for _, m := range ps.labelled {
 		if m.stack() == stack {
-			check("volume "+m.name, ps.own[m.name])
+			bySubject[subject{"volume", m.name}] = ps.own[m.name].Policy(m.name)
 		}
 	}
-	return warnings
+
+	maps.DeleteFunc(bySubject, func(_ subject, p backup.Policy) bool { return p.To == "" })
+	return bySubject
+}
+
+// SettingRisks compares the settings of a stack in two views. It finds a new target that does not exist, and a new retention under which
+// every backup deletes the one before.
+func SettingRisks(before, after store.ReadTx, stack string, now time.Time) (risks []project.Risk) {
+	former := policiesOf(before, stack)
+	knownTargets := map[string]bool{}
+	for _, p := range former {
+		knownTargets[p.To] = true
+	}
+
+	for of, p := range policiesOf(after, stack) {
+		if _, err := findTarget(after, p.To); err != nil && !knownTargets[p.To] {
+			knownTargets[p.To] = true
+			risks = append(risks, project.Risk{
+				Name:  p.To,
+				Cause: fmt.Sprintf("there is no backup target %.100s, so the data of stack %s would get no backups there", p.To, stack),
+				Fix:   `Correct the name, or have an admin add the target with "skein backup target set"`,
+			})
+		}
+
+		was, existed := former[of]
+		if keepsOnlyNewest(p, now) && !(existed && keepsOnlyNewest(was, now)) {
+			risks = append(risks, project.Risk{
+				Name: of.name,
+				Cause: fmt.Sprintf("%s %s would keep backups for %v, less than the time between two of them (%s), so each would delete the one before",
+					of.kind, of.name, p.Keep, p.Schedule),
+				Fix: `"m" means minutes: for a month write "keep: 30d"`,
+			})
+		}
+	}
+	return risks
 }
 
 // keepsOnlyNewest reports whether a retention is an age below each interval of its schedule.
@@ -82,8 +115,9 @@ func LowerKeeps(before, after store.ReadTx, stack string) (list []LowerKeep) {
 	return list
 }
 
-// CountDeletions returns a warning for each change that deletes backups, and for each whose target does not answer in a few seconds.
-func CountDeletions(ctx context.Context, env feature.Env, changes []LowerKeep) (deletions, uncounted []string, _ error) {
+// CountDeletions returns a risk for each change that deletes backups. A target that does not answer in a few seconds must not stop a
+// deploy, so its changes get a warning.
+func CountDeletions(ctx context.Context, env feature.Env, changes []LowerKeep) (deletions []project.Risk, uncounted []string, _ error) {
 	if len(changes) == 0 {
 		return nil, nil, nil
 	}
@@ -97,7 +131,11 @@ func CountDeletions(ctx context.Context, env feature.Env, changes []LowerKeep) (
 		if found.unlisted[change.target] != nil { // The cause may name the target's address, which is only for admins.
 			uncounted = append(uncounted, fmt.Sprintf(`the new "keep" may delete backups of %s: target %s does not answer, so they were not counted`, names, change.target))
 		} else if deleted, total := change.count(found.History, time.Now()); deleted > 0 {
-			deletions = append(deletions, fmt.Sprintf(`the new "keep" deletes %d of the %d backups of %s in %s after the next backup`, deleted, total, names, change.target))
+			deletions = append(deletions, project.Risk{
+				Name:  change.volumes[0], // The others are in the same backups.
+				Cause: fmt.Sprintf(`the new "keep" deletes %d of the %d backups of %s in %s after the next backup`, deleted, total, names, change.target),
+				Fix:   `Leave "keep" as it was`,
+			})
 		}
 	}
 	return deletions, uncounted, nil

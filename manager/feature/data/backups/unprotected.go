@@ -121,18 +121,11 @@ func (ps *policies) uncoveredGap(m mounted) backup.Gap {
 func Annotate(tx store.ReadTx, stack string, planned []volume.Planned) (warnings []string) {
 	ps := readPolicies(tx)
 	all := ps.jobs()
-	ofStack := StackDefaults.Get(tx, stack).Value.Policy(stack)
-	if _, err := findTarget(tx, ofStack.To); ofStack.To != "" && err != nil {
-		warnings = append(warnings, fmt.Sprintf("stack %s gets no backup: %v", stack, err))
-	}
 	for _, j := range all.list {
 		if j.stack() != stack {
 			continue
 		}
 		for _, name := range j.volumes() {
-			if _, err := findTarget(tx, j.To); err != nil && j.To != ofStack.To {
-				warnings = append(warnings, fmt.Sprintf("volume %s gets no backup: %v", name, err))
-			}
 			if left, found := ps.left[name]; found && ps.own[name] == nil {
 				warnings = append(warnings, fmt.Sprintf(`volume %s keeps the backups that it had when service %s was removed: add the settings to the file, `+
 					`or end them with "x-skein: {backup: off}" under the volume`, name, left.Service))

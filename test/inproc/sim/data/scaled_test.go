@@ -157,7 +157,7 @@ func (r layoutRun) redeploy(next ...layoutService) (plan project.Plan) {
 			}
 		}
 	}
-	if unfit > 0 || slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) {
+	if unfit > 0 || slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Refuses }) {
 		r.t.Errorf("--strict refuses %+v", plan)
 	}
 

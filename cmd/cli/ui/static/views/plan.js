@@ -54,6 +54,7 @@ export function changes(list) {
  * @type {Record<string, {tone: string, label?: string}>}
  */
 const severities = {
+  refuses: {tone: 'bad', label: 'Refused: '},
   breaks: {tone: 'bad', label: 'Will break: '},
   exposes: {tone: 'bad', label: 'Exposed: '},
   warning: {tone: 'warn'},
@@ -70,7 +71,9 @@ function rankedNotices({Notices = [], Warnings = [], Volumes = []}, warnings) {
   const ofVolumes = Volumes.filter(v => v.Effect !== 'kept' || v.Note).map(plannedVolume);
   const texts = new Set([...warnings, ...Notices.map(notice => notice.Text), ...Warnings, ...ofVolumes]);
   /** @param {string} text */
-  const severityOf = text => Notices.find(notice => notice.Text === text)?.Severity ?? 'warning';
+  const noticeOf = text => Notices.find(notice => notice.Text === text);
+  /** @param {string} text */
+  const severityOf = text => (noticeOf(text)?.Refuses ? 'refuses' : noticeOf(text)?.Severity ?? 'warning');
   /** @param {string} text */
   const rank = text => Object.keys(severities).indexOf(severityOf(text));
   const ranked = [...texts].sort((a, b) => rank(a) - rank(b));
@@ -82,6 +85,18 @@ const drawNotice = ({text, tone, label}) => note(tone, label ? [h('b', label), p
 
 /** @param {volume.Planned} v */
 const plannedVolume = v => `volume ${v.Name}: ${v.Effect}${v.Nodes ? ` on ${v.Nodes.join(', ')}` : ''}${v.Note ? `; ${v.Note}` : ''}`;
+
+/**
+ * Returns the names that a person must allow before the managers apply a plan.
+ * @param {project.Plan} plan
+ */
+export const atStake = ({Notices = []}) => [...new Set(Notices.filter(n => n.Allow).map(n => n.Allow))];
+
+/**
+ * The browser submits no form until each of these boxes is ticked.
+ * @param {string} name
+ */
+const allowBox = name => h('label.check', h('input', {type: 'checkbox', name: 'allow', required: true}), h('span', 'Allow ', code(plain(name))));
 
 /**
  * The step of a dialog that shows a plan, which is a promise. An older cluster makes none, and the change is still possible.
@@ -98,7 +113,7 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
     throw error;
   });
   const notices = rankedNotices(plan, warnings);
-  const asks = plan.Notices?.some(n => n.Asks || n.Severity === 'breaks');
+  const asks = plan.Notices?.some(n => n.Asks || n.Refuses || n.Severity === 'breaks');
   const danger = asks || plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
   return {
     body: [
@@ -106,6 +121,7 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
       notices.map(drawNotice),
       plan.Changes && (plan.Changes.length ? changes(plan.Changes) : h('p', none)),
       plan.Rollout && h('p.muted', `Rollout: ${plain(plan.Rollout)}`),
+      atStake(plan).map(allowBox),
     ],
     verb: danger ? `${verb} anyway` : verb,
     danger: danger || plan.Changes?.some(c => c.Kind === 'service' && c.Action === 'remove'),

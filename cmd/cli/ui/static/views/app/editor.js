@@ -5,7 +5,7 @@ import {dialog, field, notify} from '../../dialog.js';
 import {plain} from '../../format.js';
 import {muted, note} from '../../parts.js';
 import {go} from '../../route.js';
-import {planStep} from '../plan.js';
+import {atStake, planStep} from '../plan.js';
 import {parseVariables} from './dotenv.js';
 import {origin} from './file.js';
 import {recordPath, stackPath} from './model.js';
@@ -81,18 +81,20 @@ async function propose(edit) {
   const path = stackPath(edit.stack);
   const Variables = Object.entries(edit.variables).map(pair => pair.join('='));
   const answer = await request('POST', '/compose', {Stack: edit.stack, Files: edit.files, Variables});
-  /** @type {{Project: project.Project, Notes?: string}} */
-  const {Project, Notes} = await exact(answer);
+  /** @type {{Project: project.Project, Notes?: string, Query: string}} */
+  const {Project, Notes, Query} = await exact(answer);
   const warnings = Notes ? plain(Notes).split('\n') : [];
   const current = edit.basis && await deployedSource(edit.stack);
   if (current && current.Deploy !== edit.basis) {
     warnings.unshift(`${current.Author} has deployed ${current.Deploy} meanwhile. This edit may take it back.`);
   }
   const Key = crypto.randomUUID(); // a second click after a lost answer finds the same deploy
-  return planStep(post(`${path}/plan`, Project), 'Deploy', async plan => {
+  return planStep(post(`${path}/plan?${Query}`, Project), 'Deploy', async plan => {
     const options = {Plan: plan.Digest, NoRollback: !edit.rollback, Key, Message: 'file from the web UI'};
+    const query = new URLSearchParams(Query);
+    for (const name of atStake(plan)) query.append('allow', name);
     /** @type {project.Deploy} */
-    const {ID} = await post(`${path}/apply`, {...Project, ...options});
+    const {ID} = await post(`${path}/apply?${query}`, {...Project, ...options});
     if (!Project.Source) await saveWithoutRecord(edit, ID);
     go('deploys', ID);
   }, {warnings});

@@ -25,11 +25,11 @@ func TestAnUnknownExternalVolume(t *testing.T) {
 		mount      option
 		unreported string // a node
 		prepare    func(*cluster)
-		asks       bool
+		refused    bool
 		hints      bool
 	}{
-		{name: "a typo", mount: mounts("blog_pq"), asks: true, hints: true},
-		{name: "a typo of a volume that the user may not see", mount: mounts("blog_pq"), prepare: func(c *cluster) { c.addAnn("deploy:shop") }, asks: true},
+		{name: "a typo", mount: mounts("blog_pq"), refused: true, hints: true},
+		{name: "a typo of a volume that the user may not see", mount: mounts("blog_pq"), prepare: func(c *cluster) { c.addAnn("deploy:shop") }, refused: true},
 		{name: "a known volume", mount: mounts("blog_pg")},
 		{name: "one that was just created", mount: mounts("fresh")},
 		{name: "one on a node that is down", mount: mounts("fresh"), prepare: setState("n0", "down")},
@@ -38,9 +38,9 @@ func TestAnUnknownExternalVolume(t *testing.T) {
 		{name: "a driver", mount: nfs},
 		{name: "another stack has it with a driver", mount: mounts("nas"), prepare: func(c *cluster) { c.deployNeighbour("blog", nfs) }},
 		{name: "a ready node has not reported", mount: mounts("new"), unreported: "n3"},
-		{name: "a lost node has not reported", mount: mounts("new"), unreported: "n3", prepare: setState("n3", "down"), asks: true},
+		{name: "a node that is down has not reported", mount: mounts("new"), unreported: "n3", prepare: setState("n3", "down")},
 		{name: "the stack mounts it already", mount: mounts("new"), prepare: func(c *cluster) {
-			c.deploy(shop(app("db", "v0", mounts("new"), replicas(0))), project.Succeeded)
+			c.deployAllowing(shop(app("db", "v0", mounts("new"), replicas(0))), project.Succeeded, "new")
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -59,11 +59,11 @@ func TestAnUnknownExternalVolume(t *testing.T) {
 				}
 
 				notices := c.plan(shop(app("db", "v1", test.mount))).Notices
-				i := slices.IndexFunc(notices, func(n project.PlanNotice) bool { return n.Asks })
-				if asks := i >= 0; asks != test.asks {
-					t.Fatalf("got %+v, want asks: %v", notices, test.asks)
+				i := slices.IndexFunc(notices, func(n project.PlanNotice) bool { return n.Refuses })
+				if refused := i >= 0; refused != test.refused {
+					t.Fatalf("got %+v, want refused: %v", notices, test.refused)
 				}
-				if test.asks && (notices[i].NeedsConsent || strings.Contains(notices[i].Text, "blog_pg") != test.hints) {
+				if test.refused && (notices[i].Allow != "blog_pq" || strings.Contains(notices[i].Text, "blog_pg") != test.hints) {
 					t.Errorf("got %+v, want a hint: %v", notices[i], test.hints)
 				}
 			})

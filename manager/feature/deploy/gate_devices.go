@@ -2,29 +2,29 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"path"
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 )
 
-// warnOfBoundFolders names the volumes with o=bind that may not mount the folder that their file means.
-func (p *planner) warnOfBoundFolders(context.Context) error {
+// checkDevices finds the volumes with o=bind that would not mount the folder that their file newly names.
+func (p *planner) checkDevices(context.Context) error {
 	before := p.before.boundFolders()
-	after := p.target.boundFolders()
 
-	for _, name := range keys(after) {
-		folder := after[name]
+	for name, folder := range p.target.boundFolders() {
 		former, wasBound := before[name]
 
 		switch {
+		case former == folder:
 		case !path.IsAbs(folder):
 			// The Compose loader resolves a device only beside "driver: local" and "o: bind", spelled exactly so.
-			p.notice(project.Warns, "volume %s has the relative device %q, which a node does not look for in your project. Write an absolute path", name, folder)
-		case wasBound && former != folder:
-			// The rest of the plan goes by the specs, so it lists the former folder as unused while a task may go on writing there.
-			p.notice(project.Warns, "volume %s may go on using %s, because a node keeps the device with which it created a volume. To use %s, give the volume a new name",
-				name, former, folder)
+			cause := fmt.Sprintf("volume %s has the relative device %q, which a node does not look for in your project", name, folder)
+			p.addRisk(project.Risk{Name: name, Cause: cause, Fix: "Write an absolute path"})
+		case wasBound && path.IsAbs(former):
+			cause := fmt.Sprintf("volume %s may go on using %s, because a node keeps the device with which it created a volume", name, former)
+			p.addRisk(project.Risk{Name: name, Cause: cause, Fix: "To use " + folder + ", give the volume a new name"})
 		}
 	}
 	return nil

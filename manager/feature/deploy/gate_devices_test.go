@@ -8,7 +8,7 @@ import (
 	"skein/manager/api/project"
 )
 
-func TestPlanWarnsOfADeviceThatMayNotBeMounted(t *testing.T) {
+func TestTheGateRefusesADeviceThatMayNotBeMounted(t *testing.T) {
 	file := func(volume, device string) project.Project {
 		return shop(app("web", "v1", with(`"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":%q,"Target":"/data",`+
 			`"VolumeOptions":{"DriverConfig":{"Options":{"type":"none","o":"bind","device":%q}}}}]}}`, volume, device)))
@@ -26,14 +26,12 @@ func TestPlanWarnsOfADeviceThatMayNotBeMounted(t *testing.T) {
 				c.deploy(file("data", "/srv/old"), project.Succeeded)
 
 				notices := c.plan(file(test.volume, test.device)).Notices
-				notices = slices.DeleteFunc(notices, func(n project.PlanNotice) bool { return !n.AboutData })
+				notices = slices.DeleteFunc(notices, func(n project.PlanNotice) bool { return !n.Refuses || !strings.HasPrefix(n.Text, "volume ") })
 
 				switch {
 				case test.want == "" && len(notices) == 0:
 				case test.want == "", len(notices) != 1, !strings.HasPrefix(notices[0].Text, test.want):
 					c.Errorf("got %s, want %q", encode(notices), test.want)
-				case notices[0].NeedsConsent:
-					c.Errorf("--strict would refuse %q", notices[0].Text)
 				}
 			})
 		})

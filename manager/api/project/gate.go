@@ -1,0 +1,52 @@
+package project
+
+import (
+	"encoding/json"
+	"net/url"
+
+	"skein/runtime/errkind"
+)
+
+// Risk is a change by which a plan abandons or endangers something. The managers refuse the plan unless its Name is allowed.
+type Risk struct {
+	// Name is the very thing at stake, such as a volume or a host. So a flag that is left in a pipeline allows nothing else.
+	Name string
+	// Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
+	Cause, Fix string
+}
+
+// AllowQuery is repeated for each name that a plan or a deploy allows. Unlike a new field of the body, every daemon passes a query on.
+const AllowQuery = "allow"
+
+// ReviewQuery has the rest of a Review, as JSON.
+const ReviewQuery = "review"
+
+// Review is what a client tells the gate beside its project: what the user allows, and the facts that managers cannot see.
+type Review struct {
+	Allow []string `json:"-"`
+	// Risks are those that only the files show, such as a key that is dropped.
+	Risks []Risk `json:",omitempty"`
+	// SingleFiles has the Path of each Bind that is a file, and no folder.
+	SingleFiles []string `json:",omitempty"`
+	// ImageVolumes has, for each service that gives up a mount, the paths that its image declares as volumes.
+	ImageVolumes map[string][]string `json:",omitempty"`
+}
+
+// Query returns the review as the query of a request.
+func (r Review) Query() string {
+	facts, _ := json.Marshal(r) // It has only texts.
+	return url.Values{AllowQuery: r.Allow, ReviewQuery: {string(facts)}}.Encode()
+}
+
+// ReviewOf reads the query of a request.
+func ReviewOf(query url.Values) (Review, error) {
+	review := Review{Allow: query[AllowQuery]}
+	if !query.Has(ReviewQuery) {
+		return review, nil
+	}
+
+	if err := json.Unmarshal([]byte(query.Get(ReviewQuery)), &review); err != nil {
+		return review, errkind.Invalid("invalid value for %q: %v", ReviewQuery, err)
+	}
+	return review, nil
+}

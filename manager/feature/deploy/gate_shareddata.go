@@ -1,0 +1,85 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// sharedDataRisks finds the volumes and folders of other stacks that this one begins to write to, as a staging stack does that is deployed
+// from production's files.
+func (p *planner) sharedDataRisks(tx store.ReadTx, change stackChange) []project.Risk {
+	catalog := volumes.Open(tx, nil)
+	former := p.former(tx)
+	return slices.Concat(p.sharedVolumeRisks(former, change), p.sharedFolderRisks(tx, catalog, former, change))
+}
+
+func (p *planner) sharedVolumeRisks(former revision, change stackChange) (risks []project.Risk) {
+	before := volumeUses(former.allSpecs()...)
+	for name, use := range volumeUses(p.target.allSpecs()...) {
+		if !use.written || !use.declared || before[name].written {
+			continue
+		}
+
+		// A neighbour that calls the volume external has asked for its owner.
+		owners := change.neighboursWith(func(spec *swarm.ServiceSpec) bool { return volumeUses(spec)[name].declared })
+		if len(owners) > 0 {
+			risks = append(risks, project.Risk{
+				Name:  name,
+				Cause: fmt.Sprintf("stack %s would write to volume %s, which has the data of %s", p.stack, name, change.name(owners)),
+				Fix:   "To keep them apart, give the volume another name. If they should share it, declare it external",
+			})
+		}
+	}
+	return risks
+}
+
+func (p *planner) sharedFolderRisks(tx store.ReadTx, catalog *volumes.Catalog, former revision, change stackChange) (risks []project.Risk) {
+	before := writtenPaths(former.allSpecs()...)
+	for path, writers := range writtenPaths(p.target.allSpecs()...) {
+		if before[path] != nil {
+			continue
+		}
+
+		owners := change.neighboursWith(func(spec *swarm.ServiceSpec) bool { return writtenPaths(spec)[path] != nil })
+		if len(owners) > 0 && mayMeet(tx, catalog.Data(path), writers) {
+			risks = append(risks, project.Risk{
+				Name:  path,
+				Cause: fmt.Sprintf("stack %s would write to %s, which has the data of %s", p.stack, path, change.name(owners)),
+				Fix:   "To keep them apart, mount a named volume or another folder in its place",
+			})
+		}
+	}
+	return risks
+}
+
+// writtenPaths returns, by the path of the nodes, the specs that keep data there.
+func writtenPaths(specs ...*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
+	writers := map[string][]*swarm.ServiceSpec{}
+	for _, spec := range specs {
+		for _, m := range mountsOfSpec(spec) {
+			storage := volume.StorageOf(m)
+			path := storage.DataPath()
+			if path != "" && !volume.IsTemplate(path) && !volumes.IsDispensable(spec, storage, m.Target) {
+				writers[path] = append(writers[path], spec)
+			}
+		}
+	}
+	return writers
+}
+
+// mayMeet reports whether one of some services may run where a folder is. A folder without copies may be on a share that all nodes have.
+func mayMeet(tx store.ReadTx, copies []*volumes.Copy, specs []*swarm.ServiceSpec) bool {
+	isInReach := func(cp *volumes.Copy) bool {
+		node := tx.Node(cp.Node)
+		return node != nil && slices.ContainsFunc(specs, func(spec *swarm.ServiceSpec) bool { return placement.Fits(spec, node) })
+	}
+	return len(copies) == 0 || slices.ContainsFunc(copies, isInReach)
+}
