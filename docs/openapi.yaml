@@ -414,6 +414,9 @@ components:
         Proof:
           description: of the kind Verified
           type: string
+        Shrink:
+          $ref: '#/components/schemas/backup.Shrink'
+          description: Shrink is set if the backup stays because the next one has shrunk sharply.
         Size:
           description: '-1: unknown'
           type: integer
@@ -617,8 +620,31 @@ components:
             - array
             - "null"
       type: object
+    backup.Shrink:
+      description: Shrink is a backup that stays in spite of the setting "keep", because the next one has shrunk sharply against it.
+      properties:
+        Dump:
+          type: boolean
+        Files:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        NextSize:
+          description: bytes
+          type: integer
+        Size:
+          description: bytes
+          type: integer
+        Time:
+          format: date-time
+          type: string
+        Volume:
+          type: string
+      type: object
     backup.Spared:
-      description: 'Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, and those of its former data.'
+      description: 'Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, those around a sharp shrink, and those of its former data.'
       properties:
         Count:
           type: integer
@@ -659,6 +685,13 @@ components:
           type: string
         Service:
           type: string
+        Shrinks:
+          description: Shrinks are the backups that stay because the next one has shrunk sharply, the oldest first. That of a dump is also a Problem.
+          items:
+            $ref: '#/components/schemas/backup.Shrink'
+          type:
+            - array
+            - "null"
         Spared:
           $ref: '#/components/schemas/backup.Spared'
         Stack:
@@ -6162,6 +6195,34 @@ paths:
               schema:
                 items:
                   $ref: '#/components/schemas/volume.Plan'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/backups/remove:
+    post:
+      description: Deletes the backup of one volume that has exactly the time `At`, with the volumes that were saved together with it.
+      operationId: RemoveBackup
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/backup.Selection'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/backup.Outcome'
                 type:
                   - array
                   - "null"

@@ -28,8 +28,8 @@ func (c *cluster) checkBackups() (found []Finding) {
 			found = append(found, about(what, problem("backup", fix.WithNote("Fix the cause first."), "%s", s.Problem))...)
 		}
 		if s.Spared.Count > 0 {
-			fix := run("skein volume history {}", s.Name).WithNote("Delete the files that you no longer need from the target.")
-			found = append(found, about(what, advice("backup-kept", fix, `backups stay in %s beyond "keep", as the last verified ones or as those of former data: %d, with %s`,
+			fix := run("skein volume history {}", s.Name).WithNote(`Remove those that you no longer need with "skein backup rm".`)
+			found = append(found, about(what, advice("backup-kept", fix, `backups stay in %s beyond "keep", as the last verified ones, those around a sharp shrink or those of former data: %d, with %s`,
 				s.Target, s.Spared.Count, printable.Bytes(s.Spared.Size)))...)
 		}
 	}

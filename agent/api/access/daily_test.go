@@ -40,6 +40,7 @@ func TestDailyWorkOfADeployer(t *testing.T) {
 		{backUp, `{"Stack":"shop","All":true}`, false},
 		{"POST /skein/backups/restore", `{"Stack":"shop"}`, false},
 		{"POST /skein/backups/verify", `{"Stack":"shop"}`, false},
+		{"POST /skein/backups/remove", `{"Volumes":["shop_pg"]}`, false},
 		{"POST /skein/backups/get", `{"Volumes":["shop_pg"]}`, false},
 		{silence, `{"Object":"shop"}`, true},
 		{silence, `{"Object":"shop_web"}`, true},

@@ -34,7 +34,7 @@ func BackupsCommand(d daemon.Client, await AwaitService) *cobra.Command {
 		},
 	}
 	cmd := &cobra.Command{Use: "backup", Short: "Manage scheduled backups and restore from them"}
-	cmd.AddCommand(targetCommand(d), backupStatus(d), listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d, await), getBackup(d), resume)
+	cmd.AddCommand(targetCommand(d), backupStatus(d), listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d, await), getBackup(d), removeBackup(d), resume)
 	return cmd
 }
 
@@ -83,7 +83,40 @@ func listBackups(d daemon.Client) *cobra.Command {
 		if err := d.Get(cmd, endpoint.ListBackups.Path+"?"+url.Values{"volume": args, "target": {*target}}.Encode(), &list); err != nil {
 			return err
 		}
-		return backupTable.Print(cmd.OutOrStdout(), o, list)
+		if err := backupTable.Print(cmd.OutOrStdout(), o, list); err != nil {
+			return err
+		}
+
+		for _, b := range list {
+			if b.Shrink != nil && b.Subject == b.Shrink.Volume {
+				printShrink(cmd, *b.Shrink)
+			}
+		}
+		return nil
+	}
+	return cmd
+}
+
+// printShrink writes to standard error, because scripts take each line of a list for a row.
+func printShrink(cmd *cobra.Command, s backup.Shrink) {
+	fmt.Fprintf(output.Wrapped(cmd.ErrOrStderr()), "\n%s\n", printable.Line(s.Volume+": "+s.String()))
+}
+
+func removeBackup(d daemon.Client) *cobra.Command {
+	var s selector
+	cmd := &cobra.Command{
+		Use: "rm [OPTIONS] --at TIME VOLUME", Aliases: []string{"remove"}, Short: "Delete one backup of a volume", Args: cobra.ExactArgs(1),
+		Long:              "Delete the backup of a volume that has exactly the given time, with the volumes that were saved together with it.",
+		ValidArgsFunction: completeBackedUp(d),
+	}
+	cmd.Flags().StringVar(&s.at, "at", "", `Time of the backup, as "skein backup ls" shows it`)
+	cmd.Flags().StringVar(&s.Target, "target", "", "Look in this target (default: the volume's target, or all targets if it has none)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		sel, err := s.selection(args)
+		if err != nil {
+			return err
+		}
+		return act(d, cmd, endpoint.RemoveBackup.Path, sel)
 	}
 	return cmd
 }

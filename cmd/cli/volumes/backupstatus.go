@@ -30,6 +30,13 @@ func backupStatus(d daemon.Client) *cobra.Command {
 		if err := statusTable.Print(cmd.OutOrStdout(), o, rows); err != nil {
 			return err
 		}
+		for _, s := range rows {
+			for _, shrink := range s.Shrinks {
+				if s.Problem != shrink.String() {
+					printShrink(cmd, shrink)
+				}
+			}
+		}
 		for _, gap := range backup.Gaps {
 			if names := gap.NamesIn(all); names != nil {
 				fmt.Fprintf(output.Wrapped(cmd.ErrOrStderr()), "\nNo backup: %s\n  %s\n", printable.Line(strings.Join(names, ", ")), gap.Advice())

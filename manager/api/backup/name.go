@@ -22,6 +22,8 @@ const (
 	Image   Kind = "image"
 	// Verified is no backup. It marks the backup with the same subject, host, time and cluster as verified.
 	Verified Kind = "verified"
+	// Accepted is no backup. It has the name of one that a person has removed, although the next one had shrunk sharply against it.
+	Accepted Kind = "accepted"
 	// Folder is no backup. It says which folder of which stack its cluster has at the path in its subject, from its time on.
 	Folder Kind = "folder"
 )
@@ -91,12 +93,13 @@ const (
 )
 
 var (
-	clusterNames = regexp.MustCompile(`^skein-` + timePattern + `(?:-([0-9a-z]+))?\.backup$`)
-	volumeNames  = regexp.MustCompile(`^(volume|dump)-` + subjectPattern + factsPattern + `(?:(?:\.tar)?\.zst\.age)?$`)
-	markNames    = regexp.MustCompile(`^verified-` + subjectPattern + `_([a-z]+)(?:\.age)?$`)
-	folderNames  = regexp.MustCompile(`^folder-` + subjectPattern + `(?:\.age)?$`)
-	imageNames   = regexp.MustCompile(`^image-([0-9a-f]{64})-([0-9a-z]+)(?:\.tar\.age)?$`)
-	oddInHost    = regexp.MustCompile(`[^\w.-]`)
+	clusterNames  = regexp.MustCompile(`^skein-` + timePattern + `(?:-([0-9a-z]+))?\.backup$`)
+	volumeNames   = regexp.MustCompile(`^(volume|dump)-` + subjectPattern + factsPattern + `(?:(?:\.tar)?\.zst\.age)?$`)
+	acceptedNames = regexp.MustCompile(`^accepted-` + subjectPattern + factsPattern + `(?:\.age)?$`)
+	markNames     = regexp.MustCompile(`^verified-` + subjectPattern + `_([a-z]+)(?:\.age)?$`)
+	folderNames   = regexp.MustCompile(`^folder-` + subjectPattern + `(?:\.age)?$`)
+	imageNames    = regexp.MustCompile(`^image-([0-9a-f]{64})-([0-9a-z]+)(?:\.tar\.age)?$`)
+	oddInHost     = regexp.MustCompile(`[^\w.-]`)
 )
 
 // ShortHost is a host name as it stands in a Name.
@@ -139,7 +142,7 @@ func (n Name) String() string {
 	return withFacts
 }
 
-var endings = map[Kind]string{Volume: ".tar.zst.age", Dump: ".zst.age", Image: ".tar.age", Verified: ".age", Folder: ".age"}
+var endings = map[Kind]string{Volume: ".tar.zst.age", Dump: ".zst.age", Image: ".tar.age", Verified: ".age", Accepted: ".age", Folder: ".age"}
 
 // File is the name of an archive. Its endings name the programs that open it.
 func (n Name) File() string {
@@ -154,6 +157,9 @@ func ParseName(text string) (n Name, ok bool) {
 	} else if m := volumeNames.FindStringSubmatch(text); m != nil {
 		n, at = Name{Kind: Kind(m[1]), Subject: unescapeSubject(m[2]), Host: m[3], Cluster: m[5]}, m[4]
 		n.Facts = parseFacts(m[6], m[7], m[8], m[9])
+	} else if m := acceptedNames.FindStringSubmatch(text); m != nil {
+		n, at = Name{Kind: Accepted, Subject: unescapeSubject(m[1]), Host: m[2], Cluster: m[4]}, m[3]
+		n.Facts = parseFacts(m[5], m[6], m[7], m[8])
 	} else if m := markNames.FindStringSubmatch(text); m != nil {
 		n, at = Name{Kind: Verified, Subject: unescapeSubject(m[1]), Host: m[2], Cluster: m[4], Proof: volume.Proof(m[5])}, m[3]
 	} else if m := folderNames.FindStringSubmatch(text); m != nil {

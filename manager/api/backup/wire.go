@@ -45,13 +45,16 @@ type Status struct {
 	Problem        string    `json:",omitempty"`
 	Runs           []Run     `json:",omitempty"` // the newest first
 	Spared         Spared    `json:",omitzero"`
+	// Shrinks are the backups that stay because the next one has shrunk sharply, the oldest first. That of a dump is also a Problem.
+	Shrinks []Shrink `json:",omitempty"`
 	// Proof is what the backup has passed at the time Verified. "opened" means that it was only read. Older managers do not say.
 	Proof volume.Proof `json:",omitempty"`
 	// Unprotected is set for data that has no backups, and so no target. It is listed only on request.
 	Unprotected Gap `json:",omitempty"`
 }
 
-// Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, and those of its former data.
+// Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, those around a sharp shrink,
+// and those of its former data.
 type Spared struct {
 	Count int
 	Size  int64 // bytes in the target; unpacked bytes where the target does not say
@@ -76,6 +79,8 @@ type Backup struct {
 	Target string
 	File   string
 	Size   int64 // -1: unknown
+	// Shrink is set if the backup stays because the next one has shrunk sharply.
+	Shrink *Shrink `json:",omitempty"`
 }
 
 // Selection names what is backed up, verified or restored.

@@ -233,6 +233,8 @@ var (
 		Doc: "Makes backups, and answers when they are made."})
 	VerifyBackups = add[backup.Restore, []backup.Outcome]("POST /skein/backups/verify", Row{By: Leader,
 		Doc: "Tries services on their restored volumes."})
+	RemoveBackup = add[backup.Selection, []backup.Outcome]("POST /skein/backups/remove", Row{By: Leader,
+		Doc: "Deletes the backup of one volume that has exactly the time `At`, with the volumes that were saved together with it."})
 	RestoreBackups = add[backup.Restore, []backup.Outcome]("POST /skein/backups/restore", Row{By: Leader,
 		Doc: "Restores volumes, and with `All` images."})
 	PlanRestore = add[backup.Restore, []volume.Plan]("POST /skein/backups/plan", Row{By: Leader,

@@ -62,6 +62,8 @@ type Point struct {
 	Loss time.Duration `json:",omitempty"`
 	// Risk says why that failover needs --force.
 	Risk string `json:",omitempty"`
+	// NextAcceptance is the time of the first later backup of this data that a person has removed as the last one before a shrink.
+	NextAcceptance time.Time `json:"-"`
 }
 
 // History is the recovery points of a volume, the newest first.

@@ -214,6 +214,11 @@ func TestShrinkage(t *testing.T) {
 		"after a person has accepted it": {History{verified(saved(1, "pg")), verified(sized(10<<20, saved(2, "pg"))), sized(10<<20, saved(3, "pg"))}, false},
 		"other data":                     {History{saved(1, "pg"), sized(10<<20, saved(2, "pg:b"))}, false},
 		"a few temporary files":          {History{sized(1<<19, saved(1, "pg")), sized(4096, saved(2, "pg"))}, false},
+		"and again, with none verified":  {History{saved(1, "pg"), sized(10<<20, saved(2, "pg")), sized(10<<20, saved(3, "pg"))}, true},
+		"grown back":                     {History{saved(1, "pg"), sized(10<<20, saved(2, "pg")), saved(3, "pg")}, false},
+		"slowly, since the last good":    {History{verified(saved(1, "pg")), sized(40<<20, saved(2, "pg")), sized(20<<20, saved(3, "pg"))}, true},
+		"after the larger was removed":   {History{acceptedAt(2, verified(saved(1, "pg"))), sized(10<<20, saved(3, "pg"))}, false},
+		"a small dump":                   {History{dumped(1, 5000), dumped(2, 400)}, true},
 		"a dump, by its stored size":     {History{sized(-1, saved(1, "pg")), with(sized(-1, saved(2, "pg")), func(p *volume.Point) { p.Members[0].Stored = 900 })}, true},
 	} {
 		if got := c.history.Shrinkage(c.history[len(c.history)-1]); (got != "") != c.shrunk {

@@ -1,13 +1,11 @@
 package history
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"skein/manager/api/backup"
-	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 )
 
@@ -22,14 +20,17 @@ type Keeping struct {
 // Retention is what becomes of the backups of some volumes.
 type Retention struct {
 	Remove History
-	// Spared stay although newer backups would have pushed them out: the last verified one, and those of former data.
+	// Spared stay although newer backups would have pushed them out: the last verified one, those of former data, and both of a Shrink.
 	Spared History
 }
 
 // PlanRetention applies the setting "keep" of each volume to its backups. They are counted for each identity by itself, so those of new
 // data never push out those of former data. Volumes that were saved together go together, when the longest of their settings is over.
 func (h History) PlanRetention(k Keeping) Retention {
-	backups := h.Of(slices.Collect(maps.Keys(k.Keep))...).where(volume.Point.IsBackup)
+	names := slices.Collect(maps.Keys(k.Keep))
+	backups := h.Of(names...).where(volume.Point.IsBackup)
+	shrinks := backups.Shrinks(names...)
+
 	var plan Retention
 	newer := map[string]int{} // whole backups, by line
 	hasVerified := map[string]bool{}
@@ -40,10 +41,11 @@ func (h History) PlanRetention(k Keeping) Retention {
 		isNewest := newer[line] == 0
 		isLastVerified := p.Verified != "" && !hasVerified[line]
 		isCounted := k.countCovers(p, newer[line])
+		isOfShrink := slices.ContainsFunc(shrinks, func(s Shrink) bool { return samePoint(s.Before, p) || samePoint(s.After, p) })
 		switch {
 		case k.ageCovers(p), isCounted && inUse[line]:
 			// It stays because the setting says so.
-		case isCounted, isNewest, isLastVerified:
+		case isCounted, isNewest, isLastVerified, isOfShrink:
 			plan.Spared = append(plan.Spared, p)
 		default:
 			plan.Remove = append(plan.Remove, p)
@@ -86,30 +88,4 @@ func (k Keeping) countCovers(p volume.Point, newer int) bool {
 		}
 		return newer < keep.Count
 	})
-}
-
-const (
-	// A backup has shrunk sharply if it has less than one part in shrinkFactor of an earlier one.
-	shrinkFactor = 4
-	// smallData bytes come and go with temporary files.
-	smallData = 1 << 20
-)
-
-// Shrinkage says how a backup has shrunk sharply, or returns "". An app starts well on emptied data, so its check proves nothing then.
-// The comparison is with the last verified backup, since all those after a loss have the same size.
-func (h History) Shrinkage(p volume.Point) string {
-	earlier := h.Of(p.Names()...).where(func(o volume.Point) bool { return lineOf(o) == lineOf(p) && o.Time.Before(p.Time) && o.Missing == 0 })
-	if len(earlier) == 0 {
-		return ""
-	}
-	lastVerified := slices.IndexFunc(earlier, func(o volume.Point) bool { return o.Verified != "" })
-	reference := earlier[max(0, lastVerified)]
-	was, is := reference.Size(), p.Size()
-	if was < 0 || is < 0 {
-		was, is = reference.Stored(), p.Stored()
-	}
-	if was < smallData || is < 0 || is*shrinkFactor >= was {
-		return ""
-	}
-	return fmt.Sprintf("it has %s, and %s has %s", printable.Bytes(is), reference, printable.Bytes(was))
 }

@@ -104,6 +104,38 @@ func (r *Restic) snapshots(ctx context.Context) (map[string][]string, error) {
 	return ids, nil
 }
 
+// Sizes returns how many bytes Save has stored under some names. Only restic 0.17 and later list that with the snapshots.
+func (r *Restic) Sizes(ctx context.Context, names []string) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for some := range slices.Chunk(names, 1000) {
+		args := []string{"find", "--json", "--host", resticHost}
+		for _, name := range some {
+			args = append(args, "--tag", name)
+		}
+
+		var out bytes.Buffer
+		if err := r.run(ctx, call{args: append(args, "*"), out: &out, cached: true}); err != nil {
+			return nil, err
+		}
+
+		var snapshots []struct {
+			Matches []struct {
+				Path string
+				Size int64
+			}
+		}
+		if err := json.Unmarshal(out.Bytes(), &snapshots); err != nil {
+			return nil, fmt.Errorf("read restic's list of files: %w", err)
+		}
+		for _, snapshot := range snapshots {
+			for _, file := range snapshot.Matches {
+				sizes[strings.TrimPrefix(file.Path, "/")] = file.Size
+			}
+		}
+	}
+	return sizes, nil
+}
+
 // latest are the arguments that choose the snapshot of a name.
 func latest(verb, name string, more ...string) []string {
 	return append([]string{verb, "--host", resticHost, "--tag", name, "latest"}, more...)

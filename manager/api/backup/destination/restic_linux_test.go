@@ -257,3 +257,19 @@ func TestOldRestic(t *testing.T) {
 		}
 	}
 }
+
+func TestSizesOfSavedFiles(t *testing.T) {
+	r := newRepository(t)
+	for name, size := range map[string]int{"dump-a@n1": 5000, "dump-b@n1": 20, "other": 1} {
+		_, err := r.Save(t.Context(), name, strings.NewReader(strings.Repeat("x", size)))
+		must(t, err)
+	}
+
+	sizes, err := r.Sizes(t.Context(), []string{"dump-a@n1", "dump-b@n1", "gone"})
+	if err != nil || len(sizes) != 2 || sizes["dump-a@n1"] != 5000 || sizes["dump-b@n1"] != 20 {
+		t.Errorf("got %v, %v", sizes, err)
+	}
+	if sizes, err := r.Sizes(t.Context(), []string{"gone"}); err != nil || len(sizes) != 0 {
+		t.Errorf("of a snapshot that is gone: got %v, %v", sizes, err)
+	}
+}

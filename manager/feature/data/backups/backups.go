@@ -64,6 +64,7 @@ func (b *Backups) Feature() feature.Feature {
 			endpoint.Bind(endpoint.ListBackups, b.listBackups),
 			endpoint.BindBody(endpoint.RunBackups, b.runNow),
 			endpoint.BindBody(endpoint.VerifyBackups, b.verifyNow),
+			endpoint.BindBody(endpoint.RemoveBackup, b.removeBackup),
 			endpoint.BindBody(endpoint.RestoreBackups, b.restore),
 			endpoint.BindBody(endpoint.PlanRestore, b.answerPlan),
 			endpoint.Bind(endpoint.GetVolumeHistory, b.volumeHistory),

@@ -59,6 +59,7 @@ func TestScripts(t *testing.T) {
 		"new data pushes out none":     "keep=2 verify=@daily 2h =00:05,01:00,02:00 recreate 4h =00:05,01:00,02:00,05:00,06:00 ?",
 		"former data keeps its newest": "keep=90m 2h recreate 4h =02:00,05:00,06:00 ?",
 		"a shrunken backup":            "verify=@hourly 90m shrink 3h ?shrunk",
+		"the one before it stays":      "keep=1 90m shrink 3h =01:00,02:00,04:00 ?",
 		"a removal that fails":         "keep=1 6m locked 1h =00:05,01:00 ?removed sound 1h =02:00 ?",
 		"an unknown target":            "to=elsewhere 2h = ?elsewhere",
 		"off":                          "schedule=off 48h = ?",
@@ -320,6 +321,7 @@ type node struct {
 	files    map[string][]byte
 	restored string
 	archive  []byte // of the volume; nil: a text with the time
+	dump     []byte // what the dump command prints
 }
 
 func (n *node) has(fault string) bool {
@@ -333,7 +335,7 @@ func (n *node) times() string {
 	defer n.mu.Unlock()
 	var times []string
 	for _, file := range slices.Sorted(maps.Keys(n.files)) {
-		if name, _ := backup.ParseName(file); name.Kind == backup.Volume {
+		if name, _ := backup.ParseName(file); name.Kind == backup.Volume || name.Kind == backup.Dump {
 			times = append(times, clock(name.Time))
 		}
 	}
@@ -359,6 +361,12 @@ func (n *node) SaveVolumes(r *backuppb.SaveRequest, to grpc.ServerStreamingServe
 		return fmt.Errorf("broken off: %v", err)
 	}
 	return to.Send(&backuppb.Piece{End: true})
+}
+
+func (n *node) SaveDump(_ *backuppb.DumpRequest, to grpc.ServerStreamingServer[backuppb.Piece]) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return to.Send(&backuppb.Piece{Data: n.dump, End: true})
 }
 
 func (n *node) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backuppb.Restored]) error {

@@ -94,6 +94,13 @@ func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r re
 		}
 	}
 
+	// The sizes serve only a note, so a restore goes on without them.
+	for _, target := range r.found.opened {
+		if needed(target.Name) {
+			_ = target.measureDumps(ctx, r.found.History, names)
+		}
+	}
+
 	r.plan(names)
 	err = b.Store.View(func(tx store.ReadTx) {
 		for i := range r.plans {

@@ -120,7 +120,37 @@ func pointsInTarget(files []backup.Backup, cluster string, proven map[string]vol
 			point.Verified = cmp.Or(point.Verified, how, leastProof)
 		}
 	}
+
+	for _, mark := range acceptances(files, cluster) {
+		for i, p := range list.points {
+			if precedes(p, mark) {
+				list.points[i].NextAcceptance = earliest(p.NextAcceptance, mark.Time)
+			}
+		}
+	}
 	return list.points
+}
+
+func acceptances(files []backup.Backup, cluster string) []backup.Backup {
+	return slices.DeleteFunc(slices.Clone(files), func(f backup.Backup) bool { return f.Kind != backup.Accepted || f.Cluster != cluster })
+}
+
+// precedes reports whether a backup is an earlier one of the data that a mark is about. Backups without an identity go by their node.
+func precedes(p volume.Point, mark backup.Backup) bool {
+	isSameData := func(m volume.Member) bool {
+		return m.Name == mark.Subject && m.Identity == mark.Facts.Identity && (m.Identity != "" || p.Node == mark.Host)
+	}
+	return p.Time.Before(mark.Time) && slices.ContainsFunc(p.Members, isSameData)
+}
+
+// spentAcceptances returns the marks that no backup precedes any more.
+func spentAcceptances(points history.History, files []backup.Backup, cluster string) (spent []string) {
+	for _, mark := range acceptances(files, cluster) {
+		if !slices.ContainsFunc(points, func(p volume.Point) bool { return precedes(p, mark) }) {
+			spent = append(spent, mark.File)
+		}
+	}
+	return spent
 }
 
 // provenFiles returns those that were last verified in any target, with their proof if that is known.

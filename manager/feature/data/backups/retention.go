@@ -14,27 +14,34 @@ import (
 // pruneEvery is how often a repository of restic is made to free space, which reads all of its index.
 const pruneEvery = 24 * time.Hour
 
+// leftovers are the backups of volumes that retention leaves in spite of the setting "keep".
+type leftovers struct {
+	isKnown bool // A target that could not be listed must not end an alert.
+	spared  backup.Spared
+	shrinks []backup.Shrink
+}
+
 // expire removes the backups that retention no longer covers. It is called only after a good run, which began at since, so failures never
 // use up the last backups. It leaves alone what other clusters have put in the target.
-func (s *saver) expire(ctx context.Context, since time.Time) (spared backup.Spared, err error) {
+func (s *saver) expire(ctx context.Context, since time.Time) (left leftovers, err error) {
 	var old []string
 	if s.job.isState() {
 		old, err = s.expiredStates(ctx)
 	} else {
-		old, spared, err = s.expiredBackups(ctx, since)
+		old, left, err = s.expiredBackups(ctx, since)
 	}
 	if err != nil {
-		return spared, err
+		return left, err
 	}
 	if err := s.remove(ctx, old); err != nil {
-		return spared, err
+		return left, err
 	}
 	// Removing a snapshot of restic frees no space until the repository is pruned.
 	needsPrune := s.restic != nil && len(old) > 0
 	if needsPrune && s.beginPrune() {
-		return spared, s.restic.Prune(ctx)
+		return left, s.restic.Prune(ctx)
 	}
-	return spared, nil
+	return left, nil
 }
 
 // beginPrune reports whether the target may be pruned now, and if so notes the time.
@@ -49,35 +56,50 @@ func (s *saver) beginPrune() bool {
 	return true
 }
 
-// expiredBackups returns the files to remove for the job's volumes, and sums up the backups that stay although they are too old.
-func (s *saver) expiredBackups(ctx context.Context, since time.Time) (old []string, spared backup.Spared, _ error) {
+// listPoints returns the target's files, and this cluster's backups among them. The dumps of the named volumes have their sizes.
+func (s *saver) listPoints(ctx context.Context, names []string) ([]backup.Backup, history.History, error) {
 	files, err := s.list(ctx, "")
 	if err != nil {
-		return nil, spared, err
+		return nil, nil, err
 	}
 	var proven map[string]volume.Proof
 	if err := s.Store.View(func(tx store.ReadTx) { proven = provenFiles(tx) }); err != nil {
-		return nil, spared, err
+		return nil, nil, err
 	}
+
+	points := pointsInTarget(files, s.cluster, proven)
+	return files, points, s.measureDumps(ctx, points, names)
+}
+
+// expiredBackups returns the files to remove for the job's volumes, and the backups that stay although they are too old.
+func (s *saver) expiredBackups(ctx context.Context, since time.Time) (old []string, left leftovers, _ error) {
+	files, points, err := s.listPoints(ctx, s.job.volumes())
+	if err != nil {
+		return nil, left, err
+	}
+
 	keep := map[string]backup.Keep{}
 	for _, p := range s.job.policies {
 		keep[p.Volume] = p.Keep
 	}
-	plan := pointsInTarget(files, s.cluster, proven).PlanRetention(history.Keeping{Keep: keep, LastRun: since.Truncate(time.Millisecond), Now: time.Now()})
+	plan := points.PlanRetention(history.Keeping{Keep: keep, LastRun: since.Truncate(time.Millisecond), Now: time.Now()})
+
 	// The marks go first. If the run ends in between, a mark without its backup would stay for ever.
-	old = marksOf(plan.Remove, files, s.cluster)
+	old = slices.Concat(marksOf(plan.Remove, files, s.cluster), spentAcceptances(points, files, s.cluster))
 	for _, p := range plan.Remove {
 		old = append(old, p.Files()...)
 	}
+
+	left = leftovers{isKnown: true, shrinks: shrinksOf(points, s.job)}
 	for _, p := range plan.Spared {
-		spared.Count++
+		left.spared.Count++
 		if p.Stored() >= 0 {
-			spared.Size += p.Stored()
+			left.spared.Size += p.Stored()
 		} else {
-			spared.Size += max(0, p.Size())
+			left.spared.Size += max(0, p.Size())
 		}
 	}
-	return old, spared, nil
+	return old, left, nil
 }
 
 // expiredStates returns the backups of the cluster's state that its setting does not cover, and the images that only they need.

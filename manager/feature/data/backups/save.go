@@ -12,7 +12,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
-	"skein/manager/api/backup/commandtext"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
@@ -117,14 +116,22 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 		if isStopped { // Retention pauses.
 			return nil
 		}
-		spared, err := s.expire(ctx, since)
+
+		left, err := s.expire(ctx, since)
+		if i := slices.IndexFunc(left.shrinks, func(s backup.Shrink) bool { return s.Dump }); i >= 0 {
+			run.Note = left.shrinks[i].String()
+		}
+
 		unremoved := ""
 		if err != nil { // the backup is good all the same
 			unremoved = decision.OneLine("old backups were not removed: "+err.Error(), maxError)
 			run.Note = unremoved
 		}
 		return b.update(ctx, j, func(st *state) {
-			st.Spared = spared
+			if left.isKnown {
+				st.Spared = left.spared
+				st.Shrinks = left.shrinks
+			}
 			st.Unremoved = unremoved
 		})
 	})
@@ -293,13 +300,7 @@ func (s *saver) saveDump(ctx context.Context, c backuppb.NodeBackupsClient, p *p
 	if err != nil {
 		return err
 	}
-	return s.keep(ctx, name, func(w io.Writer) error {
-		n, err := io.Copy(w, backuppb.Content(stream))
-		if err == nil && n == 0 {
-			return fmt.Errorf("%s has printed nothing: it must write the dump to standard output", commandtext.Name("dump", s.job.Dump))
-		}
-		return err
-	})
+	return s.keep(ctx, name, func(w io.Writer) error { return copyDump(w, backuppb.Content(stream), s.job.Dump) })
 }
 
 // keep stores one backup of the run.

@@ -29,6 +29,8 @@ type state struct {
 	// Spared and Unremoved are what retention has left after the last good run: on purpose, and for an error.
 	Spared    backup.Spared `json:",omitzero"`
 	Unremoved string        `json:",omitempty"`
+	// Shrinks are those that the target had at the last good run, less the ones that were settled since.
+	Shrinks []backup.Shrink `json:",omitempty"`
 	// Images has when the state last needed each image in the target, by the hex digits of its digest.
 	Images map[string]time.Time `json:",omitempty"`
 }

@@ -3,6 +3,7 @@ package backups
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"skein/manager/api/backup"
@@ -38,6 +39,7 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 	s.Proof = st.Proof
 	if s.Name == j.Volume { // The sum is that of all volumes of the job.
 		s.Spared = st.Spared
+		s.Shrinks = st.Shrinks
 	}
 	t, err := findTarget(tx, j.To)
 	if err != nil {
@@ -51,6 +53,10 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 	s.Next = j.nextSave(tx, st)
 	due := j.due(tx, st)
 	verifyWasRemoved := !j.verifiesBySchedule() && !st.VerifyUnscheduled
+
+	// A volume may have been emptied on purpose, but a command that has failed unnoticed looks just like a smaller dump.
+	shrunkDump := slices.IndexFunc(st.Shrinks, func(s backup.Shrink) bool { return s.Dump })
+
 	switch {
 	case st.Save.Error != "" && !j.wasCutOffByStop(tx, st):
 		s.Problem = "the last backup has failed: " + st.Save.Error
@@ -60,6 +66,8 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 		// The last good backup may have been on that node, so its time alone would give a false sense of safety.
 		s.Problem = fmt.Sprintf(`a node of target %s has left the cluster, with the backups on its disk: `+
 			`name the target's nodes again with "skein backup target set --node NODE", and then run "skein backup run --all"`, j.To)
+	case shrunkDump >= 0:
+		s.Problem = st.Shrinks[shrunkDump].String()
 	case st.Verify.Error != "" && !verifyWasRemoved:
 		s.Problem = "the last verification has failed: " + st.Verify.Error
 	case st.Unremoved != "":

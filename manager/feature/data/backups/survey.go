@@ -181,9 +181,12 @@ func (b *Backups) listBackups(ctx context.Context, r feature.Request) ([]backup.
 		}
 	}
 
-	err = errors.Join(err, b.Store.View(func(tx store.ReadTx) { usePresentPaths(tx, []string{name}, all) }))
+	err = errors.Join(err, b.Store.View(func(tx store.ReadTx) {
+		usePresentPaths(tx, []string{name}, all)
+		addShrinks(tx, all)
+	}))
 	all = slices.DeleteFunc(all, func(b backup.Backup) bool {
-		isMark := b.Kind == backup.Verified || b.Kind == backup.Folder
+		isMark := b.Kind == backup.Verified || b.Kind == backup.Accepted || b.Kind == backup.Folder
 		return isMark || isFolder && backup.EscapeSubject(b.Subject) != backup.EscapeSubject(name)
 	})
 	slices.SortFunc(all, func(a, b backup.Backup) int { return backup.Compare(b.Name, a.Name) })

@@ -101,6 +101,10 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 		if err != nil {
 			return err
 		}
+		if err := found.opened[point.Target].measureDumps(ctx, found.History, j.volumes()); err != nil {
+			return err
+		}
+
 		proof, err := b.prove(ctx, j, found, point, r)
 		if err != nil {
 			return fmt.Errorf("%s: %w", point, err)
@@ -110,8 +114,9 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 		run.Note = fmt.Sprintf("%s: %s", point, proof.words)
 		if err := b.markVerified(ctx, found, point, proof.how); err != nil {
 			run.Note += decision.OneLine("; the result could not be recorded in the target: "+err.Error(), maxError)
+			return nil
 		}
-		return nil
+		return b.settleShrinks(ctx, j, found, point, proof.how)
 	}
 	if r.At.IsZero() && r.Check == nil && r.Target+r.Cluster == "" {
 		return b.record(ctx, j, true, prove)
