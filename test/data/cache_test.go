@@ -78,7 +78,7 @@ x-skein: {backup: {to: disk}}
 // TestRedisThatPersists follows the /data of a Redis that has no volume, and asks for persistence.
 func TestRedisThatPersists(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, "rp", 1)
+	s := newSite(t, "rq", 1)
 	s.importBusybox("redis:7", "VOLUME /data")
 	s.importBusybox("redis:8.0")
 	s.importBusybox("redis:8.2")
