@@ -208,6 +208,21 @@ await walk({
 
   ...volumeKinds(root),
 
+  async 'allow what the gate refuses'() {
+    await root.go('apps');
+    await root.press('Deploy a file');
+    await root.fill('stack', 'risky');
+    await root.fill('text', 'services: {db: {image: "box:1", deploy: {replicas: 0}}}\nx-skein: {backup: {to: nowhere}}');
+    await root.answer('Show plan');
+    await root.see('there is no backup target nowhere', 'dialog');
+    await root.check('team-gate');
+    assert.equal(await root.page.locator('dialog form:not([hidden])').evaluate(form => form.checkValidity()), false);
+    await root.page.getByLabel('Allow nowhere').check();
+    await root.finish('Deploy anyway');
+    assert.match(await skein('deploy inspect risky.1'), /Allowed: nowhere/);
+    await skein('stack rm risky');
+  },
+
   async 'revoke a session, and log out'() {
     await root.follow('Cluster', root.page);
     await root.follow('Sessions', root.page);

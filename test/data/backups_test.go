@@ -60,7 +60,7 @@ func TestBackups(t *testing.T) {
 	s.must(os.WriteFile(filepath.Join(s.dir, "word"), []byte("swordfish"), 0o600))
 	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "postgres:local")
 	s.do(manager, "age1", "swarm", "recovery-key", "recovery.key")
-	s.saveTo(`there is no target nas`, "to: nas", "{}")
+	s.saveTo(`there is no backup target nas`, "to: nas", "{}", "--allow", "nas")
 	s.do(manager, "shop_notes", "exec", "shop_db", "--", "sh", "-c", "echo shop_notes | tee /notes/name")
 	s.fails("have no backup", "doctor", "--offline") // for the target
 	s.sql("create table orders (id int primary key)")
@@ -80,10 +80,10 @@ func TestBackups(t *testing.T) {
 	s.check()
 }
 
-func (s *shop) saveTo(want, policy, notes string) {
+func (s *shop) saveTo(want, policy, notes string, flags ...string) {
 	s.t.Helper()
 	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, savedStack, s.hostname(manager), policy, notes), 0o600))
-	s.do(manager, want, "deploy", "--yes", "shop")
+	s.do(manager, want, append([]string{"deploy", "--yes", "shop"}, flags...)...)
 }
 
 func (s *shop) setTarget(args ...string) {

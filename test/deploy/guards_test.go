@@ -59,7 +59,6 @@ func TestTrapsOfDeploy(t *testing.T) {
 	name := fmt.Sprint("traps", u.port())
 	const file = "name: %s\nservices:\n  %s: {image: \"${APP}:v1\", command: [\"\\e[2J\"], environment: {DB_PASSWORD: $PASSWORD}, deploy: {replicas: 0}}\n"
 	u.write("compose.yaml", fmt.Sprintf(file, name, "web"))
-	u.write("other.yaml", fmt.Sprintf(file, name, "blog"))
 	u.env = append(u.env, "PASSWORD=hunter1", "NAME="+name, "XDG_CACHE_HOME="+t.TempDir())
 	u.run("skein deploy", 0)
 
@@ -77,14 +76,43 @@ func TestTrapsOfDeploy(t *testing.T) {
 	u.run("skein service inspect --pretty ${NAME}_web", 0, "DB_PASSWORD=hunter1", `\x1b[2J`)
 	u.run("skein stack history rollback", 1, "there is no deploy")
 
-	u.run("skein deploy --strict -f other.yaml", 1, "would remove every service of stack "+name, "nothing was changed")
-	u.run("skein service inspect ${NAME}_web && ! skein service inspect ${NAME}_blog", 0)
-	u.run("skein plan -f other.yaml", 0, "warning: this deploy would remove every service of stack")
-	u.run("skein deploy --strict status", 1, "name of a new stack")
-	u.run("skein plan web", 0, "name of a new stack")
+	u.run("skein deploy status", 1, "name of a new stack", "skein deploy status --allow status")
+	u.run("skein plan web", 1, "name of a new stack")
 	u.run("skein plan --strict ${NAME}-staging", 0)
 
 	u.run("skein stack deploy -c compose.yaml rollback", 0)
 	u.run("skein deploy --no-build rollback --supersede", 0, `a stack is called "rollback"`, "rollback.2 succeeded")
 	u.run("skein stack rm rollback $NAME", 0)
+}
+
+func TestTheGate(t *testing.T) {
+	u := newUser(t)
+	name := fmt.Sprint("gate", u.port())
+	u.env = append(u.env, "NAME="+name, "CI=", "XDG_CACHE_HOME="+t.TempDir())
+	useVolume := func(volume string) {
+		const file = "name: %s\nservices:\n  db: {image: \"${APP}:v1\", volumes: [\"%s:/data\"], deploy: {update_config: {monitor: 1s}}}\nvolumes: {%[2]s: {}}\n"
+		u.write("compose.yaml", fmt.Sprintf(file, name, volume))
+	}
+	mounted := "skein service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Mounts 0).Source}}' ${NAME}_db"
+	useVolume("a")
+	u.run("skein deploy", 0)
+
+	useVolume("b")
+	allow := " --allow " + name + "_a"
+	u.run("skein deploy --yes", 1, "would start without its data", "Nothing was changed", "skein deploy --yes"+allow)
+	u.run("skein deploy --allow ${NAME}_b", 1, allow)
+	u.run("skein plan --format json", 1, `"Allow":"`+name+`_a"`)
+	u.run("skein stack deploy -c compose.yaml $NAME", 1, "skein stack deploy -c compose.yaml "+name+allow)
+	u.run(onTerminal("y", "CI=true skein deploy"), 1, allow)
+	u.run(onTerminal("n", "skein deploy --yes"), 1, "Is this meant? [y/N]", "nothing was changed")
+	u.run(mounted, 0, name+"_a")
+
+	u.run(onTerminal("y", "skein deploy"), 0, "succeeded")
+	u.run("skein deploy", 0, "No changes")
+
+	useVolume("c")
+	u.run("skein plan --allow ${NAME}_b && skein apply --allow ${NAME}_b", 0, "succeeded")
+	u.run("skein rollback $NAME", 0)
+	u.run(mounted, 0, name+"_b")
+	u.run("skein stack rm -v $NAME", 0)
 }

@@ -457,7 +457,8 @@ func (d disk) Holders(name string) map[string]bool {
 
 func (disk) Cleared() []*volumepb.Stamp { return nil }
 
-func (disk) Untracked() *volumepb.Untracked { return &volumepb.Untracked{} }
+// Untracked is unknown, as on a node with a plugin. The files here do not declare their volumes, which would pass for mistyped external ones.
+func (disk) Untracked() *volumepb.Untracked { return nil }
 
 func (disk) Anonymous() []string      { return nil }
 func (disk) KeepUnnamed(string) error { return nil }

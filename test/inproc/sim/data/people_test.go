@@ -134,7 +134,7 @@ func (p *people) deploy() error {
 		spec.Labels[api.StackLabel], spec.Labels[project.LabelReader] = "shop", project.ReaderCompose
 		shop.Services = append(shop.Services, project.Service{Spec: spec})
 	}
-	return p.call("POST /skein/stacks/{id}/apply", "shop", shop, nil)
+	return p.applyAsMeant("shop", shop)
 }
 
 func (p *people) rename() error {

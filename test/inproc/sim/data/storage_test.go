@@ -130,7 +130,7 @@ func (s *site) upgrade() error {
 		}
 		stack.Services = append(stack.Services, project.Service{Spec: spec})
 	}
-	return s.call("POST /skein/stacks/{id}/apply", "site", stack, nil)
+	return s.applyAsMeant("site", stack)
 }
 
 func (s *site) deployed(service string) (svc *store.Service) {
