@@ -55,7 +55,7 @@ func TestUnusedDataHasANoteBesideAnEmptyVolume(t *testing.T) {
 		b.read(func(tx store.ReadTx, k *volumes.Catalog) {
 			outlook := k.Outlook()
 			outlook.Add(tx.Service("db"), true)
-			outlook.AddUnused("blog", nil)
+			outlook.AddUnused("blog")
 			if v := outlook.Planned()[0]; v.Effect != volume.LeftUnused || (v.Note != "") != wantNote {
 				t.Errorf("%s: %+v", kind, v)
 			}

@@ -334,7 +334,7 @@ func TestThePlanOfANaming(t *testing.T) {
 			b.read(func(tx store.ReadTx, k *volumes.Catalog) {
 				outlook := k.Outlook()
 				outlook.Add(tx.Service("db"), true)
-				outlook.AddUnused("blog", nil)
+				outlook.AddUnused("blog")
 				for _, v := range outlook.Planned() {
 					effects = append(effects, string(v.Effect))
 				}

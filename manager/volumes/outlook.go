@@ -23,6 +23,8 @@ type Outlook struct {
 	renamed []*Copy // whose data goes on under another name
 	// BeginsHolding is set if this deploy is the first after which the anonymous volumes of the stack hold its tasks.
 	BeginsHolding bool
+	// Former has the specs that the services of the plan have before the deploy.
+	Former []*swarm.ServiceSpec
 }
 
 // prospect is what is ahead for one volume.
@@ -157,12 +159,14 @@ func (o *Outlook) unnamedMounts(svc *store.Service, slot uint64) (needs []Need) 
 	return needs
 }
 
-// AddUnused takes in the data of a stack, and of the specs that its services had, that no service will have.
-func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
+// AddUnused takes in the data that the plan takes from its last service. For a stack without services, that is all that it has left behind.
+func (o *Outlook) AddUnused(stack string) {
 	for _, cp := range o.c.Readable() {
-		had := slices.ContainsFunc(former, func(spec *swarm.ServiceSpec) bool { return spec != nil && len(cp.Users[spec.Name]) > 0 })
-		isOfStack := had || stack != "" && o.c.StackOf(cp) == stack
-		if !isOfStack || !cp.counts() || len(o.c.Users(cp)) > 0 {
+		isLeftBehind := len(o.Former) == 0 && stack != "" && o.c.StackOf(cp) == stack
+		if !isLeftBehind && !o.wasUsed(cp) {
+			continue
+		}
+		if !cp.counts() || len(o.c.Users(cp)) > 0 {
 			continue
 		}
 		if slices.Contains(o.renamed, cp) {
@@ -174,11 +178,40 @@ func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
 		p := o.of(cp.Name, cp.Kind)
 		if kept, anywhere := p.nodes[volume.Kept]; p.wait == "" && !slices.Contains(kept, cp.Hostname) && (!anywhere || len(kept) > 0) {
 			p.add(volume.LeftUnused, cp.Hostname)
-			if hasBoundFolder(former, cp.Name) {
+			if hasBoundFolder(o.Former, cp.Name) {
 				p.unbound = cp
 			}
 		}
 	}
+}
+
+// wasUsed reports whether a slot that has had a copy still mounts its volume before the deploy.
+func (o *Outlook) wasUsed(cp *Copy) bool {
+	for _, spec := range o.Former {
+		for _, slot := range cp.Users[spec.Name] {
+			if cp.Kind == volume.Unnamed && KeepsUnnamed(spec) && !isCovered(spec, cp.Name) {
+				return true
+			}
+			if o.slotMounts(spec, slot, cp.Name) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// wasMounted reports whether a service has a volume before the deploy, which may have no copy yet.
+func (o *Outlook) wasMounted(name string) bool {
+	mountsIt := func(spec *swarm.ServiceSpec) bool { return o.slotMounts(spec, 1, name) }
+	return slices.ContainsFunc(o.Former, mountsIt) || slices.ContainsFunc(o.c.Data(name), o.wasUsed)
+}
+
+func (o *Outlook) slotMounts(spec *swarm.ServiceSpec, slot uint64, name string) bool {
+	var serviceID string // for a template
+	if svc := o.c.tx.ServiceByName(spec.Name); svc != nil {
+		serviceID = svc.Id
+	}
+	return slices.ContainsFunc(allNeeds(spec, serviceID, slot), func(n Need) bool { return n.Name == name })
 }
 
 // Planned returns the result, by name.
@@ -188,6 +221,7 @@ func (o *Outlook) Planned() (list []volume.Planned) {
 		note, always := p.note(o.c, name)
 		for _, effect := range slices.Sorted(maps.Keys(p.nodes)) {
 			v := volume.Planned{Name: name, Kind: p.kind, Effect: effect, Nodes: slices.Compact(slices.Sorted(slices.Values(p.nodes[effect])))}
+			v.WasMounted = effect != volume.CreatedEmpty && o.wasMounted(name)
 			switch {
 			case effect == volume.LeftUnused:
 				if o.createsData() {

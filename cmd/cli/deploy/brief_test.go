@@ -34,12 +34,13 @@ func TestWhatABriefPlanShows(t *testing.T) {
 		"an internal change":           {change(project.Change{Name: marker, Internal: true}), false, 0},
 		"a task that does not fit":     {change(project.Change{Tasks: []project.TaskChange{{Count: 1, Unfit: marker}}}), true, 0},
 		"a routine note":               {notice(project.PlanNotice{Severity: project.Informs, Routine: true}), false, 0},
+		"a routine warning about data": {notice(project.PlanNotice{Severity: project.Warns, AboutData: true, Routine: true}), false, 0},
 		"a note about data":            {notice(project.PlanNotice{Severity: project.Informs, AboutData: true}), true, 0},
 		"a warning":                    {notice(project.PlanNotice{Severity: project.Warns}), true, 0},
 		"a warning about data":         {notice(project.PlanNotice{Severity: project.Warns, AboutData: true}), true, 1},
 		"an exposure":                  {notice(project.PlanNotice{Severity: project.Exposes}), true, 1},
 		"a volume that stays":          {data(volume.Kept, "a"), false, 0},
-		"a split volume":               {data(volume.Kept, "a", "b"), true, 0},
+		"a split volume":               {data(volume.Kept, "a", "b"), false, 0},
 		"a volume that is left unused": {data(volume.LeftUnused, "a"), true, 1},
 	} {
 		for _, verbose := range []bool{false, true} {
@@ -56,6 +57,15 @@ func TestWhatABriefPlanShows(t *testing.T) {
 				t.Errorf("%s: the verdict counts %d warnings, want %d", name, r.graveWarnings, row.grave)
 			}
 		}
+	}
+}
+
+func TestOnlyNewDataIsWarnedOfForLackOfABackup(t *testing.T) {
+	planned := []volume.Planned{{Name: "old", NoBackup: true, WasMounted: true}, {Name: "new", NoBackup: true}, {Name: "saved"}}
+
+	notices := backupWarning(planned)
+	if len(notices) != 1 || !strings.HasPrefix(notices[0].Text, "no backup of new: ") {
+		t.Errorf("got %+v", notices)
 	}
 }
 

@@ -44,6 +44,10 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 // countGrave counts the warnings about data or exposure. The volumes that a plan marks with "!" are among them.
 func countGrave(notices []project.PlanNotice, planned []volume.Planned) (count int) {
 	for _, n := range notices {
+		if n.Routine {
+			continue
+		}
+
 		warnsOfData := n.AboutData && n.Severity != project.Informs
 		if warnsOfData || n.Severity == project.Exposes {
 			count++
@@ -57,11 +61,11 @@ func countGrave(notices []project.PlanNotice, planned []volume.Planned) (count i
 	return count
 }
 
-// backupWarning returns one notice for each advice.
+// backupWarning returns one notice for each advice, about the data that the plan adds to its stack.
 func backupWarning(planned []volume.Planned) (notices []project.PlanNotice) {
 	namesByAdvice := map[string][]string{}
 	for _, v := range planned {
-		if v.NoBackup && !slices.Contains(namesByAdvice[v.BackupAdvice], v.Name) {
+		if v.NoBackup && !v.WasMounted && !slices.Contains(namesByAdvice[v.BackupAdvice], v.Name) {
 			namesByAdvice[v.BackupAdvice] = append(namesByAdvice[v.BackupAdvice], v.Name)
 		}
 	}
@@ -74,15 +78,12 @@ func backupWarning(planned []volume.Planned) (notices []project.PlanNotice) {
 	return notices
 }
 
-// notableVolumes leaves out the volumes that stay with their services on their one node.
+// notableVolumes leaves out the volumes that stay with their services, unless the plan changes a mount or adds a task.
 func notableVolumes(p project.Plan) (notable []volume.Planned) {
 	mountsChange := slices.ContainsFunc(p.Changes, changesMounts)
-	copies := map[string]int{}
 	for _, v := range p.Volumes {
-		copies[v.Name] += len(v.Nodes)
-	}
-	for _, v := range p.Volumes {
-		if v.Effect != volume.Kept || copies[v.Name] > 1 || mountsChange || beginsHolding(p, v) {
+		stays := v.Effect == volume.Kept || v.Effect == volume.Bound && v.WasMounted
+		if !stays || mountsChange || beginsHolding(p, v) {
 			notable = append(notable, v)
 		}
 	}

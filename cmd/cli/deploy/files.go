@@ -108,6 +108,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	}
 	f.Quiet, f.RunFlags, f.Managed, f.ComposeFirst = r.quiet, true, true, true
 	f.Brief = !r.verbose
+	f.Verbose = r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
 	r.connect(&f.Options)
 	f.AfterReading = f.warnings.joinUnset(output.Wrapped(r.cmd.ErrOrStderr()))

@@ -15,9 +15,9 @@ import (
 	"skein/manager/api/project"
 )
 
-// adviseAliases adds a notice for each service whose container_name is no name on one of its external networks.
+// adviseAliases has advice for each service whose container_name is no name on one of its external networks.
 func (s *Stack) adviseAliases(p *types.Project) {
-	s.aliasNotices = map[string]int{}
+	s.aliasAdvice = map[string]string{}
 	for key := range sorted(s.Services) {
 		service := p.Services[key]
 		lacking := s.networksWithoutContainerName(service)
@@ -25,20 +25,16 @@ func (s *Stack) adviseAliases(p *types.Project) {
 			continue
 		}
 
-		text := fmt.Sprintf("other stacks cannot reach %s by its container_name %s. If they need that name, %s",
+		s.aliasAdvice[key] = fmt.Sprintf("other stacks cannot reach %s by its container_name %s. If they need that name, %s",
 			s.Services[key].Name, service.ContainerName, aliasAdvice(service, lacking))
-		s.aliasNotices[key] = len(s.notices)
-		s.notices = append(s.notices, project.PlanNotice{Severity: project.Warns, Text: text})
 	}
 }
 
-// quietRepeatedAliasAdvice marks the advice as routine for the services that are on their networks already. Most need no alias, such as
-// those behind Traefik, and would be warned at every deploy.
-func (d *Deployment) quietRepeatedAliasAdvice(notices []project.PlanNotice) {
-	for key, i := range d.stack.aliasNotices {
-		wanted := d.stack.Services[key]
-		deployed := d.Before()[wanted.Name].Spec
-		notices[i].Routine = len(deployed.TaskTemplate.Networks) >= len(wanted.TaskTemplate.Networks)
+func (d *Deployment) addAliasNotices() {
+	for _, text := range sorted(d.stack.aliasAdvice) {
+		if d.shows(text) {
+			d.stack.notices = append(d.stack.notices, project.PlanNotice{Severity: project.Warns, Text: text})
+		}
 	}
 }
 

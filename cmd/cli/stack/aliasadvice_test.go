@@ -6,9 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/moby/moby/api/types/swarm"
-
-	"skein/manager/api"
 	"skein/manager/api/preview"
 )
 
@@ -31,14 +28,14 @@ func TestAliasAdvice(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			stack := must(withNetworks(t, c.keys).ReadCompose(t.Context(), "shop"))
 			if c.want == "" {
-				if len(stack.notices) > 0 {
-					t.Errorf("needless advice: %v", stack.notices)
+				if len(stack.aliasAdvice) > 0 {
+					t.Errorf("needless advice: %v", stack.aliasAdvice)
 				}
 				return
 			}
 
 			d := &Deployment{cluster: testCluster(), stack: stack, Options: Options{Name: "shop", Brief: true}}
-			contains(t, fmt.Sprint(stack.notices)+d.describeIgnored(t.Context()), c.want, "!no action")
+			contains(t, fmt.Sprint(stack.aliasAdvice)+d.describeIgnored(), c.want, "!no action")
 		})
 	}
 }
@@ -48,12 +45,12 @@ func TestAliasAdviceCanBePasted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			key := fmt.Sprintf("container_name: %q, ", name)
 			before := must(withNetworks(t, key+`networks: [proxy, "true"]`).ReadCompose(t.Context(), "shop"))
-			_, line, _ := strings.Cut(before.notices[0].Text, "services.app: ")
+			_, line, _ := strings.Cut(before.aliasAdvice["app"], "services.app: ")
 
 			after := must(withNetworks(t, key+line).ReadCompose(t.Context(), "shop"))
 			networks := after.Services["app"].TaskTemplate.Networks
-			if len(networks) != 2 || len(after.notices) > 0 {
-				t.Fatalf("%s gives %v and %v", line, networks, after.notices)
+			if len(networks) != 2 || len(after.aliasAdvice) > 0 {
+				t.Fatalf("%s gives %v and %v", line, networks, after.aliasAdvice)
 			}
 			for _, n := range networks {
 				if !slices.Contains(n.Aliases, strings.ReplaceAll(name, "$$", "$")) {
@@ -64,36 +61,10 @@ func TestAliasAdviceCanBePasted(t *testing.T) {
 	}
 }
 
-func TestAliasAdviceIsNotRepeated(t *testing.T) {
-	for _, c := range []struct {
-		name             string
-		deployedNetworks int
-		isRoutine        bool
-	}{
-		{name: "it joins the external network", deployedNetworks: 1},
-		{name: "it is on both already", deployedNetworks: 2, isRoutine: true},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			var deployed swarm.Service
-			deployed.Spec.Name = "shop_app"
-			deployed.Spec.Labels = map[string]string{api.StackLabel: "shop"}
-			deployed.Spec.TaskTemplate.Networks = make([]swarm.NetworkAttachmentConfig, c.deployedNetworks)
-			cluster := testCluster()
-			cluster.services = append(cluster.services, deployed)
-
-			stack := must(withNetworks(t, "container_name: cloud, networks: [default, proxy]").ReadCompose(t.Context(), "shop"))
-			d := &Deployment{cluster: cluster, stack: stack, Options: Options{Name: "shop"}}
-			if notices := d.Notices(); len(notices) != 1 || notices[0].Routine != c.isRoutine {
-				t.Errorf("got %+v", notices)
-			}
-		})
-	}
-}
-
 func TestPreviewsGetNoAliasAdvice(t *testing.T) {
 	source := withNetworks(t, "container_name: cloud, networks: [proxy]")
 	source.preview = &previewer{Preview: preview.Preview{}}
-	if stack := must(source.ReadCompose(t.Context(), "shop")); len(stack.notices) > 0 {
-		t.Errorf("needless advice: %v", stack.notices)
+	if stack := must(source.ReadCompose(t.Context(), "shop")); len(stack.aliasAdvice) > 0 {
+		t.Errorf("needless advice: %v", stack.aliasAdvice)
 	}
 }

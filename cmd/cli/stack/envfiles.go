@@ -162,7 +162,7 @@ func (s *Source) keepMissingEnvFiles(stack *Stack) {
 			}
 		}
 		if len(kept) > 0 && !s.isText() {
-			stack.warn(fmt.Sprintf("%s is missing, so these keep their deployed values: %.500s", file.name, strings.Join(kept, ", ")), "services", file.service, "env_file")
+			stack.warnOfMissingValue(fmt.Sprintf("%s is missing, so these keep their deployed values: %.500s", file.name, strings.Join(kept, ", ")), "services", file.service, "env_file")
 		}
 	}
 }

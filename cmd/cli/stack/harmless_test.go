@@ -8,9 +8,7 @@ func TestHarmlessKeysShareALine(t *testing.T) {
   job: {image: a, container_name: job, depends_on: {web: {condition: service_started, restart: true}}}
   agent: {image: a, attach: false, deploy: {mode: global}}
 networks: {default: {driver: bridge}}`)
-	cluster := testCluster()
-	cluster.services[1].ID = "agent" // It is deployed, so its key has been named before.
-	d, _, _ := prepared(t, cluster, Options{})
+	d, _, _ := prepared(t, testCluster(), Options{})
 
 	each := []string{"web.container_name: ignored", "agent.attach: ignored", "!no action"}
 	for _, c := range []struct {
@@ -18,14 +16,14 @@ networks: {default: {driver: bridge}}`)
 		brief, strict bool
 		want          []string
 	}{
-		{name: "brief", brief: true, want: []string{"needed: :z and :Z, container_name, depends_on.restart, driver: bridge\n", "!web.container_name", "!attach"}},
+		{name: "brief", brief: true, want: []string{"needed: :z and :Z, attach, container_name, depends_on.restart, driver: bridge\n", "!web.container_name"}},
 		{name: "verbose", want: each},
 		{name: "strict", brief: true, strict: true, want: each},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d.Brief = c.brief
 			d.Strict = c.strict
-			contains(t, d.describeIgnored(t.Context()), append(c.want, "web.mac_address: ignored")...)
+			contains(t, d.describeIgnored(), append(c.want, "web.mac_address: ignored")...)
 		})
 	}
 }

@@ -20,6 +20,5 @@ func (s *Stack) noteSharedNetwork(key, mode string) {
 
 // Notices are those of the plan that only the files show: managers never see an ignored key.
 func (d *Deployment) Notices() []project.PlanNotice {
-	d.quietRepeatedAliasAdvice(d.stack.notices)
 	return d.stack.notices
 }

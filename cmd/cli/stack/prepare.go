@@ -29,8 +29,10 @@ type Options struct {
 	Build                              BuildMode
 	// RunFlags: the cluster takes options of docker run in a service. Managed: its managers carry out deploys.
 	RunFlags, Managed bool
-	// Brief names the ignored keys that need no action in one line, and only while their service or network is new.
+	// Brief names the ignored keys that need no action in one line.
 	Brief bool
+	// Verbose repeats the warnings and ignored keys that the stack's last deploy has printed.
+	Verbose bool
 	// ComposeFirst: a new stack is never read as by docker stack deploy unasked.
 	ComposeFirst bool
 	// TakesBinds asks whether the leader takes the files of binds, and TakesAddresses whether it takes the host addresses of ports.
@@ -73,6 +75,8 @@ type Deployment struct {
 	lookedUp  map[string]imageLookup // by image
 
 	otherFiles string // see OtherFiles
+
+	remarks, lastRemarks []string // see isNewRemark
 }
 
 // Prepare reads and checks a stack, lists what it ignores, and builds its images.
@@ -118,6 +122,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if err := d.fetchRecord(ctx, source); err != nil {
 		return err
 	}
+	d.lastRemarks = source.app.deployedRemarks()
 	notices := hidingWriter{d, source}
 	d.stack, err = d.read(ctx, source, d.Name, notices)
 	if d.AfterReading != nil {
@@ -128,7 +133,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
 	}
 	if d.stack != nil {
-		fmt.Fprint(notices, d.describeIgnored(ctx))
+		fmt.Fprint(notices, d.describeIgnored())
 	}
 	switch {
 	case err != nil:
@@ -147,14 +152,16 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	source.recordValues(d.stack)
 	if notes := d.stack.splitVolumes(d.Managed); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
-			fmt.Fprint(notices, stackfile.Format(notes))
+			fmt.Fprint(notices, stackfile.Format(d.shownOf(notes)))
 		}
 	}
 	d.otherFiles = source.compareFileNames()
 	d.stack.addRisk(source.overrideRisks(ctx)...)
 	d.warnOfUnexpectedBuilds()
 	builds := d.stack.orderBuilds()
-	fmt.Fprint(notices, stackfile.Format(d.stack.warnings))
+	fmt.Fprint(notices, stackfile.Format(slices.Concat(d.shownOf(d.stack.warnings), d.stack.missingValues)))
+	d.addAliasNotices()
+	d.recordRemarks(source.app.Record)
 	for _, b := range builds {
 		if err := d.build(b); err != nil {
 			return err

@@ -48,7 +48,7 @@ func (s *Source) keepProfiles() {
 
 func (s *Source) warnOfKeptProfiles(stack *Stack) {
 	if list := s.reading.kept[profilesVariable]; list != "" && !s.isText() {
-		stack.warn(fmt.Sprintf("%s is not set here, so it keeps its deployed value %q: deploy with %[1]s= to enable no profile", profilesVariable, list), "services")
+		stack.warnOfMissingValue(fmt.Sprintf("%s is not set here, so it keeps its deployed value %q: deploy with %[1]s= to enable no profile", profilesVariable, list), "services")
 	}
 }
 

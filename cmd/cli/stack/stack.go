@@ -26,11 +26,12 @@ type Stack struct {
 	// Ignored is what the stack runs without; Refused is what keeps it from being deployed.
 	Ignored, Refused []stackfile.Note
 	warnings         []stackfile.Note
+	missingValues    []stackfile.Note // see warnOfMissingValue
 	notices          []project.PlanNotice
 	risks            []project.Risk
 	droppedKeys      []droppedKey
-	harmless         []harmlessKey  // among Ignored
-	aliasNotices     map[string]int // by the key of a service: the index in notices of the one about its container_name
+	harmless         []harmlessKey     // among Ignored
+	aliasAdvice      map[string]string // by the key of a service: see adviseAliases
 	files            []stackfile.File
 	source           *project.Source // for the cluster's record, if it keeps one
 
@@ -93,6 +94,11 @@ func (s *Stack) ignore(advice string, path ...string) {
 
 func (s *Stack) warn(text string, path ...string) {
 	s.warnings = append(s.warnings, stackfile.At(s.files, "warning: "+text, path...))
+}
+
+// warnOfMissingValue is about the folder or the shell of this very deploy, so it is printed each time.
+func (s *Stack) warnOfMissingValue(text string, path ...string) {
+	s.missingValues = append(s.missingValues, stackfile.At(s.files, "warning: "+text, path...))
 }
 
 func (s *Stack) refuse(why string, path ...string) {

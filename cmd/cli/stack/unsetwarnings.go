@@ -30,9 +30,9 @@ func (s *Stack) warnOfUnset(unset []unsetVariable) {
 	for _, v := range unset {
 		switch names := namesByResult[v.result]; {
 		case len(names) == 1:
-			s.warn(v.name+" is not set here, so "+v.result.ofOne, v.path...)
+			s.warnOfMissingValue(v.name+" is not set here, so "+v.result.ofOne, v.path...)
 		case names[0] == v.name:
-			s.warn(strings.Join(names, ", ")+" are not set here, so "+v.result.ofSeveral, v.path[0])
+			s.warnOfMissingValue(strings.Join(names, ", ")+" are not set here, so "+v.result.ofSeveral, v.path[0])
 		}
 	}
 }

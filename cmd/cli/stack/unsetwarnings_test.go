@@ -11,5 +11,5 @@ func TestUnsetVariablesShareALineByResult(t *testing.T) {
 	s := &Stack{}
 	s.warnOfUnset([]unsetVariable{{"A", path, valueIsKept}, {"B", path, defaultIsTaken}, {"C", path, valueIsKept}})
 
-	contains(t, stackfile.Format(s.warnings), "services: warning: A, C are not set here, so they keep", "web.image: warning: B is not set here", "!C is")
+	contains(t, stackfile.Format(s.missingValues), "services: warning: A, C are not set here, so they keep", "web.image: warning: B is not set here", "!C is")
 }

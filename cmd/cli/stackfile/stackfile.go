@@ -124,6 +124,9 @@ func (n Note) String() string {
 	return printable.Line(fmt.Sprintf("%s:%d: %s", n.file, n.line, n.text))
 }
 
+// Text is the key and the remark, without the file and the line.
+func (n Note) Text() string { return n.text }
+
 // At places a remark in the last of the files that have most of the path: later files override earlier ones.
 func At(files []File, text string, path ...string) Note {
 	var note Note

@@ -73,6 +73,8 @@ type Deploy struct {
 	Services        []Progress `json:",omitempty"`
 	Events          []Event    `json:",omitempty"` // only ever appended to
 	Warnings        []string   `json:",omitempty"`
+	// RoutineNotices are the notices of its plan that are not among Warnings, because an earlier deploy has given them.
+	RoutineNotices []string `json:",omitempty"`
 	// ClaimedBy is shown in the place of an Author that is only a node. It is not verified: see ClaimHeader.
 	ClaimedBy string `json:",omitempty"`
 	// Withheld lists the edits that have not reached a node. Warnings has them too, with the fix.

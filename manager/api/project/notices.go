@@ -31,7 +31,7 @@ type PlanNotice struct {
 	Allow string `json:",omitempty"`
 	// AboutData marks a notice about volumes, bound paths or backups.
 	AboutData bool `json:",omitempty"`
-	// Routine marks a note about something that the plan leaves as it is. People are shown it only if they ask.
+	// Routine marks a notice about a state that the stack's last deploy has reported already. People are shown it only if they ask.
 	Routine bool `json:",omitempty"`
 }
 

@@ -18,6 +18,8 @@ type Record struct {
 	Scopes map[string]Scope `json:",omitempty"`
 	// TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.
 	TakesOrigins, TakesServices bool `json:",omitempty"`
+	// TakesRemarks: all managers know Source.Remarks.
+	TakesRemarks bool `json:",omitempty"`
 }
 
 // Scope limits where a variable goes. It outlasts the line of the file that it comes from, or deleting that line would hand the value to other services.
@@ -73,6 +75,9 @@ type Source struct {
 	// Kept names the Values that were taken from the Record because the folder lacks them.
 	// Overridden names those for which the folder has another value than the one that was set.
 	Kept, Overridden []string `json:",omitempty"`
+
+	// Remarks has a digest of each warning and ignored key of the files, so that the next deploy does not repeat them.
+	Remarks []string `json:",omitempty"`
 
 	// The leader sets the rest: the deploy that sent the files, with its author and time.
 	Deploy, Author string    `json:",omitempty"`

@@ -136,6 +136,8 @@ type Planned struct {
 	Effect Effect
 	Nodes  []string `json:",omitempty"` // host names
 	Note   string   `json:",omitempty"`
+	// WasMounted: it is no new data, because the stack mounts it before the deploy too.
+	WasMounted bool `json:",omitempty"`
 	// NoBackup: nothing backs it up. Note says so too, where it has nothing else to say.
 	NoBackup bool `json:",omitempty"`
 	// BackupAdvice is set with NoBackup if a setting at the top of the Compose file would not cover it.

@@ -214,7 +214,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 			return errChanged(req.stack)
 		}
 		rec = clone(p.rec)
-		rec.Warnings = p.plan.Warnings
+		rec.keepNotices(p.plan.Notices)
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
 		}

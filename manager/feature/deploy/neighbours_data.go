@@ -12,15 +12,12 @@ import (
 	"skein/manager/store"
 )
 
-// dataNotices covers the stack's secrets and configs that get another version, that the stack stops using, or that it removes.
+// dataNotices covers the stack's secrets and configs that get another version, or that it removes.
 func (c stackChange) dataNotices() (notices []project.PlanNotice) {
-	usedBefore, usedAfter := c.before.usedData(), c.after.usedData()
-
 	for _, id := range keys(c.before.Data) {
 		old := c.before.Data[id]
 		version := c.after.Data[id].Version
-		isAbandoned := usedBefore[id] && !usedAfter[id]
-		if !c.removes && !isAbandoned && version == old.Version {
+		if !c.removes && version == old.Version {
 			continue
 		}
 
@@ -30,14 +27,10 @@ func (c stackChange) dataNotices() (notices []project.PlanNotice) {
 		}
 
 		notice := project.PlanNotice{Severity: project.Warns}
-		switch {
-		case c.removes:
+		if c.removes {
 			notice.Text = fmt.Sprintf("%s %s cannot be removed while it is used by %s", old.Kind, old.Name, c.name(users))
-		case version != old.Version:
+		} else {
 			notice.Text = fmt.Sprintf("%s %s changes to version %d: %s", old.Kind, old.Name, version, c.describeVersions(users, id, version))
-		default:
-			notice.Severity = project.Informs
-			notice.Text = fmt.Sprintf("stack %s stops using %s %s, but %s will keep it", c.stack, old.Kind, old.Name, c.name(users))
 		}
 		notices = append(notices, notice)
 	}
@@ -86,15 +79,4 @@ func referenceTo(spec *swarm.ServiceSpec, id string) rotation.Reference {
 		return refs[i]
 	}
 	return rotation.Reference{}
-}
-
-// usedData returns the ids of the secrets and configs that the services have.
-func (r revision) usedData() map[string]bool {
-	used := map[string]bool{}
-	for _, svc := range r.Services {
-		for _, ref := range rotation.References(svc.Spec) {
-			used[ref.ID] = true
-		}
-	}
-	return used
 }

@@ -71,7 +71,7 @@ func TestAPlanNamesItsNeighbours(t *testing.T) {
 		{"new content", withKey("a"), withKey("b"), options{usesKey}, "version 1"},
 		{"new content that nobody else has", withKey("a"), withKey("b"), nil, ""},
 		{"the same content", withKey("a"), withSecret(shop(app("db", "v2", usesKey)), "a"), options{usesKey}, ""},
-		{"a secret is dropped", withKey("a"), shop(app("db", "v1")), options{usesKey}, "shop_key"},
+		{"a secret is dropped", withKey("a"), shop(app("db", "v1")), options{usesKey}, ""},
 
 		{"a volume of the same name", shop(idle), shop(idle, app("db", "v1", storedIn("files:/d:ro"))), options{ownVolume("files")}, "files"},
 		{"a volume that was shared before", writer, shop(idle, app("db", "v2", ownVolume("files"))), options{ownVolume("files")}, ""},

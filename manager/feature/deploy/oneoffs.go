@@ -19,7 +19,7 @@ func (p *planner) noteOneOffs(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		for _, svc := range servicesAndOneOffs(tx, p.stack) {
 			if oneoff.Is(svc.Spec) && LiveTasks(tx, svc) > 0 {
-				p.notice(project.Informs, `a one-off command keeps running with the version that it started with; "skein service rm %s" ends it`, svc.Name)
+				p.event(project.Informs, `a one-off command keeps running with the version that it started with; "skein service rm %s" ends it`, svc.Name)
 			}
 		}
 	})

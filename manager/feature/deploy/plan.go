@@ -58,7 +58,7 @@ type planner struct {
 	control *control.Server
 
 	plan           project.Plan
-	shared         []sharedNotice
+	states         []stateNotice
 	clusterImages  []*store.ImageName // see warnOfClusterImages
 	rec            *record
 	before, target revision
@@ -226,7 +226,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 
 	for _, wave := range waves {
 		if err := p.simulate(ctx, wave, ids); errors.Is(err, forecast.ErrTooLong) {
-			p.warn(err.Error())
+			p.event(project.Warns, "%v", err)
 		} else if err != nil {
 			return err
 		}
@@ -246,7 +246,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 				AlreadyUnfit: forecast.AlreadyUnfit(tx, before[st.Name], after),
 			})
 			if stopsEarly(tasks, len(after)) {
-				p.warn("the update of service " + st.Name + " stops at the tasks that do not fit: later ones are not listed")
+				p.event(project.Warns, "the update of service %s stops at the tasks that do not fit: later ones are not listed", st.Name)
 			}
 			if svc, ok := p.target.Services[st.Name]; ok && len(nodes) <= room {
 				svc.Nodes, room = nodes, room-len(nodes)
@@ -259,7 +259,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 		if p.Checked != "" && ids[name] == "" {
 			which = "another stack"
 		}
-		p.warn(fmt.Sprintf("%d tasks of %s have a lower priority and end to make room", p.cluster.Preempted[name], which))
+		p.event(project.Warns, "%d tasks of %s have a lower priority and end to make room", p.cluster.Preempted[name], which)
 	}
 	return nil
 }

@@ -13,13 +13,13 @@ import (
 	"skein/manager/store/storetest"
 )
 
-// warnsPlainly reports whether a plan has a notice with a text. It fails if that is hidden, asks, or is refused by --strict.
+// warnsPlainly reports whether a plan shows a notice with a text. It fails if that asks, or is refused by --strict.
 func (c *cluster) warnsPlainly(p project.Project, text string) bool {
 	c.Helper()
 
 	p.StrictBinds = true
 	for _, n := range c.plan(p).Notices {
-		if !strings.Contains(n.Text, text) {
+		if n.Routine || !strings.Contains(n.Text, text) {
 			continue
 		}
 		if n != (project.PlanNotice{Severity: project.Warns, Text: n.Text}) {
@@ -78,10 +78,10 @@ func TestWarningOfNetworkMoves(t *testing.T) {
 func TestWarningOfDockersDirectory(t *testing.T) {
 	for _, tt := range []struct {
 		name, source, says string
-		atFirst, atUpdate  bool
+		atFirst            bool
 	}{
-		{name: "logs", source: "/var/lib/docker/containers", says: "fluentd", atFirst: true, atUpdate: true},
-		{name: "the directory itself", source: "/var//lib/docker/", says: "writes nothing", atFirst: true, atUpdate: true},
+		{name: "logs", source: "/var/lib/docker/containers", says: "fluentd", atFirst: true},
+		{name: "the directory itself", source: "/var//lib/docker/", says: "writes nothing", atFirst: true},
 		{name: "an old volume", source: "/var/lib/docker/volumes/db/_data", says: "Keep the bind", atFirst: true},
 		{name: "a similar name", source: "/var/lib/docker-foo", says: "Docker's"},
 		{name: "a path that leaves it", source: "/var/lib/docker/../app", says: "Docker's"},
@@ -98,8 +98,8 @@ func TestWarningOfDockersDirectory(t *testing.T) {
 				if c.warnsPlainly(version("v1"), tt.says) {
 					c.Error("a plan without changes warns")
 				}
-				if got := c.warnsPlainly(version("v2"), tt.says); got != tt.atUpdate {
-					c.Errorf("an update warns: %t", got)
+				if c.warnsPlainly(version("v2"), tt.says) {
+					c.Error("an update warns")
 				}
 			})
 		})

@@ -23,14 +23,15 @@ func isDataOnly(spec *swarm.ServiceSpec) bool {
 
 // letDataOnlyEnd keeps such a service from being restarted for ever, which would fail its deploy. One that is stored with restarts stays as
 // it is, so that its unchanged file changes nothing.
-func (p *planner) letDataOnlyEnd(spec *swarm.ServiceSpec, have *store.Service) {
+func letDataOnlyEnd(spec *swarm.ServiceSpec, have *store.Service) {
 	if spec.TaskTemplate.RestartPolicy != nil || !isDataOnly(spec) {
 		return
 	}
-	if have == nil {
-		p.noticeAbout(project.Informs, spec.Name, "has no command, so it ends at once and is not restarted")
-	} else if stored := have.Spec.TaskTemplate.RestartPolicy; stored == nil || stored.Condition != swarm.RestartPolicyConditionNone {
-		return
+	if have != nil {
+		stored := have.Spec.TaskTemplate.RestartPolicy
+		if stored == nil || stored.Condition != swarm.RestartPolicyConditionNone {
+			return
+		}
 	}
 	spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
 }

@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"path"
-	"strings"
 
 	"skein/manager/api/project"
 )
@@ -13,22 +12,14 @@ const (
 	dockerVolumes = dockerRoot + "/volumes"
 )
 
-// warnOfDockerRoot names the binds of changed services that look into Docker's data directory. It runs after planTasks.
+// warnOfDockerRoot names the binds that look into Docker's data directory.
 func (p *planner) warnOfDockerRoot(context.Context) error {
 	for _, name := range keys(p.target.Services) {
 		for _, m := range bindsOf(p.target.Services[name].Spec) {
 			source := path.Clean(m.Source)
-			if !project.Within(source, dockerRoot) || !p.touches(name) {
-				continue
+			if project.Within(source, dockerRoot) {
+				p.noticeAbout(project.Warns, name, source+" is in Docker's data directory, where Skein itself writes nothing. "+dockerRootAdvice(source))
 			}
-
-			// An app may go on using its old volume on purpose, and should not hear of that with every release.
-			isOldVolume := strings.HasPrefix(source, dockerVolumes+"/")
-			if isOldVolume && p.before.bindsPath(source) {
-				continue
-			}
-
-			p.noticeAbout(project.Warns, name, source+" is in Docker's data directory, where Skein itself writes nothing. "+dockerRootAdvice(source))
 		}
 	}
 	return nil

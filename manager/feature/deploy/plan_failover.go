@@ -34,7 +34,7 @@ func (p *planner) warnOfEndedFailover(context.Context) error {
 		ties := survival.Ties(tx, p.couldFailOver, time.Now())
 		for _, id := range p.couldFailOver {
 			if tie := ties[id]; preventsFailover(tie) {
-				p.noticeAbout(project.Warns, tx.Service(id).Name, "this deploy ends failover: "+tie.Text+". To keep it, "+tie.Fix)
+				p.event(project.Warns, "%s: this deploy ends failover: %s. To keep it, %s", tx.Service(id).Name, tie.Text, tie.Fix)
 			}
 		}
 	})

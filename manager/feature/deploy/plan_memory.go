@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"skein/manager/api/project"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/headroom"
 	"skein/manager/orchestrator"
@@ -115,6 +116,6 @@ func (s *server) warnOfMemory(ctx context.Context, p *planner) {
 	if slices.ContainsFunc(p.growth, func(g headroom.Growth) bool { return len(g.Overlaps) > 0 }) {
 		fix += `. With "order: stop-first" in update_config, old and new tasks do not run side by side`
 	}
-	p.warn(shortage + ": " + fix)
+	p.event(project.Warns, "%s: %s", shortage, fix)
 	p.rankNotices()
 }

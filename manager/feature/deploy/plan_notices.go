@@ -4,31 +4,39 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"skein/manager/api/project"
+	"skein/manager/store"
 )
 
-// sharedNotice is one sentence that holds for several objects.
-type sharedNotice struct {
+// This file collects what a plan tells its reader. A notice about a state, such as a setting without effect, is shown in the plan that
+// brings that state about, and is routine while it lasts. An event of the deploy itself is shown each time.
+
+// stateNotice is one sentence about a state, which may hold for several objects.
+type stateNotice struct {
 	project.PlanNotice
 	subjects []string
 }
 
-// notice adds something for the user to read. A plan shows the gravest first, and each text once.
+// notice describes a state that the deploy leaves behind. A plan shows the gravest first, and each text once.
 func (p *planner) notice(severity project.Severity, format string, args ...any) {
+	p.states = append(p.states, stateNotice{PlanNotice: project.PlanNotice{Severity: severity, Text: fmt.Sprintf(format, args...)}})
+}
+
+// event describes what happens in this very deploy. It is news even if the last deploy has said the same.
+func (p *planner) event(severity project.Severity, format string, args ...any) {
 	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: severity, Text: fmt.Sprintf(format, args...)})
 }
 
-// noticeAbout adds "SUBJECT: TEXT". Subjects with the same text share a line.
+// noticeAbout is notice for "SUBJECT: TEXT". Subjects with the same text share a line.
 func (p *planner) noticeAbout(severity project.Severity, subject, text string) {
 	notice := project.PlanNotice{Severity: severity, Text: text}
-	i := slices.IndexFunc(p.shared, func(s sharedNotice) bool { return s.PlanNotice == notice })
+	i := slices.IndexFunc(p.states, func(s stateNotice) bool { return s.PlanNotice == notice && len(s.subjects) > 0 })
 	if i < 0 {
-		p.shared = append(p.shared, sharedNotice{notice, []string{subject}})
-	} else if !slices.Contains(p.shared[i].subjects, subject) {
-		p.shared[i].subjects = append(p.shared[i].subjects, subject)
+		p.states = append(p.states, stateNotice{notice, []string{subject}})
+	} else if !slices.Contains(p.states[i].subjects, subject) {
+		p.states[i].subjects = append(p.states[i].subjects, subject)
 	}
 }
 
@@ -41,49 +49,16 @@ func (p *planner) warn(warnings ...string) {
 // aboutData marks the notices that a part of the plan adds as being about data.
 func (p *planner) aboutData(part func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		notices, shared := len(p.plan.Notices), len(p.shared)
+		notices, states := len(p.plan.Notices), len(p.states)
 		err := part(ctx)
 		for i := notices; i < len(p.plan.Notices); i++ {
 			p.plan.Notices[i].AboutData = true
 		}
-		for i := shared; i < len(p.shared); i++ {
-			p.shared[i].AboutData = true
+		for i := states; i < len(p.states); i++ {
+			p.states[i].AboutData = true
 		}
 		return err
 	}
-}
-
-// touches reports whether the plan creates or changes the subject of a notice: a service, its quoted alias, or a bound path of the project.
-func (p *planner) touches(subject string) bool {
-	for _, c := range p.plan.Changes {
-		if c.Name == subject || strings.HasPrefix(c.Name, subject+"/") {
-			return true
-		}
-		if p.target.countAlias(c.Name, subject) > p.before.countAlias(c.Name, subject) {
-			return true
-		}
-	}
-	for _, b := range p.Binds {
-		if b.Path == subject {
-			return !p.before.bindsPath(b.Source) && p.target.bindsPath(b.Source)
-		}
-	}
-	return false
-}
-
-// countAlias returns on how many networks a service has an alias.
-func (r revision) countAlias(service, quoted string) (count int) {
-	spec := r.Services[service].Spec
-	if spec == nil {
-		return 0
-	}
-	isAlias := func(alias string) bool { return strings.EqualFold(strconv.Quote(alias), quoted) }
-	for _, attachment := range spec.TaskTemplate.Networks {
-		if slices.ContainsFunc(attachment.Aliases, isAlias) {
-			count++
-		}
-	}
-	return count
 }
 
 func (r revision) bindsPath(source string) bool {
@@ -95,18 +70,60 @@ func (r revision) bindsPath(source string) bool {
 	return false
 }
 
-// rankNotices completes the plan's notices, and repeats them in Warnings for older clients and for the deploy's record.
+// rankNotices completes the plan's notices, and repeats them in Warnings for older clients.
 func (p *planner) rankNotices() {
-	for _, s := range p.shared {
-		notice := s.PlanNotice
-		notice.Text = strings.Join(s.subjects, ", ") + ": " + s.Text
-		notice.Routine = s.Severity == project.Informs && !slices.ContainsFunc(s.subjects, p.touches)
-		p.plan.Notices = append(p.plan.Notices, notice)
-	}
-	p.view(p.hideInNotices)
+	p.view(func(tx store.ReadTx) {
+		p.hideInNotices(tx)
+
+		values := p.confidential(tx)
+		said := p.saidByLastDeploy(tx)
+		for _, state := range p.states {
+			notice := state.PlanNotice
+			if len(state.subjects) > 0 {
+				notice.Text = strings.Join(state.subjects, ", ") + ": " + notice.Text
+			}
+			notice.Text = values.Message(notice.Text)
+
+			isGrave := notice.Severity != project.Warns && notice.Severity != project.Informs
+			notice.Routine = !isGrave && slices.Contains(said, notice.Text)
+			p.plan.Notices = append(p.plan.Notices, notice)
+		}
+	})
+
 	p.plan.Notices = p.plan.RankedNotices()
 	p.plan.Warnings = nil
 	for _, n := range p.plan.Notices {
 		p.plan.Warnings = append(p.plan.Warnings, n.Text)
+	}
+}
+
+// saidByLastDeploy returns the notices of the deploy whose files the stack runs. After a failure, a rollback by hand or a removal it
+// returns none, because the next deploy may bring their states about again.
+func (p *planner) saidByLastDeploy(tx store.ReadTx) []string {
+	if len(p.before.Services) == 0 {
+		return nil
+	}
+
+	for _, rec := range history(tx, p.stack) {
+		keepsFiles := rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.Source == project.FromUpdate
+		if keepsFiles {
+			continue
+		}
+		if rec.Source == project.FromProject && rec.State == project.Succeeded {
+			return slices.Concat(rec.Warnings, rec.RoutineNotices)
+		}
+		break
+	}
+	return nil
+}
+
+// keepNotices stores the notices of a deploy's plan. Every client prints Warnings, so the routine ones are kept apart.
+func (r *record) keepNotices(notices []project.PlanNotice) {
+	for _, n := range notices {
+		if n.Routine {
+			r.RoutineNotices = append(r.RoutineNotices, n.Text)
+		} else {
+			r.Warnings = append(r.Warnings, n.Text)
+		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/network"
-	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -36,22 +35,59 @@ func TestAPlanLeadsWithWhatMatters(t *testing.T) {
 	})
 }
 
-func TestWhichSubjectsAPlanTouches(t *testing.T) {
-	withAliases := func(aliases ...string) revision {
-		spec := &swarm.ServiceSpec{}
-		spec.TaskTemplate.Networks = []swarm.NetworkAttachmentConfig{{Aliases: aliases}}
-		return revision{Services: map[string]service{"shop_web": {Spec: spec}}}
+func TestAStateIsReportedOnce(t *testing.T) {
+	const ofState = "Docker's data directory"
+	version := func(image string) project.Project { return shop(app("web", image, binds("/var/lib/docker:/in:ro"))) }
+
+	for _, test := range []struct {
+		name    string
+		between func(*cluster) // after the first deploy
+		isShown bool
+	}{
+		{name: "the next deploy", between: func(*cluster) {}},
+		{name: "after an unchanged deploy", between: func(c *cluster) { c.deploy(version("v1"), project.Succeeded) }},
+		{name: "after a deploy that was rolled back", between: func(c *cluster) { c.deploy(shop(app("web", "crash")), project.RolledBack) }},
+		{name: "after scaling by hand", between: func(c *cluster) { c.editService("web", replicas(2)) }},
+		{name: "the state returns", isShown: true, between: func(c *cluster) { c.deploy(shop(app("web", "v1")), project.Succeeded) }},
+		{name: "after a removal", isShown: true, between: (*cluster).removeServices},
+		{name: "after a rollback by hand", isShown: true, between: func(c *cluster) {
+			c.deploy(version("v2"), project.Succeeded)
+			c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)
+		}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				isOfState := func(text string) bool { return strings.Contains(text, ofState) }
+				if first := c.deploy(version("v1"), project.Succeeded); !slices.ContainsFunc(first.Warnings, isOfState) {
+					c.Fatalf("the first deploy warns of %q", first.Warnings)
+				}
+				test.between(c)
+
+				notices := c.plan(version("v3")).Notices
+				if len(notices) != 1 || notices[0].Routine == test.isShown {
+					c.Errorf("the plan has %+v", notices)
+				}
+
+				deploy := c.deploy(version("v3"), project.Succeeded)
+				if slices.ContainsFunc(deploy.Warnings, isOfState) != test.isShown {
+					c.Errorf("the deploy warns of %q", deploy.Warnings)
+				}
+			})
+		})
 	}
-	var p planner
-	p.request = &request{}
-	p.before = withAliases("web")
-	p.target = withAliases("web", "WWW")
-	p.plan.Changes = []project.Change{{Name: "shop_web"}, {Name: "./conf/a"}}
-	for subject, want := range map[string]bool{"shop_web": true, "shop_db": false, "./conf": true, "./con": false, `"www"`: true, `"web"`: false} {
-		if got := p.touches(subject); got != want {
-			t.Errorf("%s: got %v, want %v", subject, got, want)
+}
+
+func TestAnEventIsReportedEachTime(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(shop(app("web", "v1")), project.Succeeded)
+		c.runOneOff(*c.service("web").Spec)
+
+		for _, image := range []string{"v2", "v3"} {
+			if deploy := c.deploy(shop(app("web", image)), project.Succeeded); len(deploy.Warnings) != 1 {
+				c.Errorf("the deploy of %s warns of %q", image, deploy.Warnings)
+			}
 		}
-	}
+	})
 }
 
 func TestAPlanNamesTheRouteThatItOpens(t *testing.T) {

@@ -47,8 +47,8 @@ func TestOpenPreviewsAreNamed(t *testing.T) {
 	} {
 		p := planner{request: &request{stack: previewStack}}
 		p.warnOfOpenPreview("shop", row.production, row.preview)
-		if exposesSomething(p.plan) != row.want {
-			t.Errorf("row %d: got %v", i, p.plan.Notices)
+		if warns := len(p.states) > 0; warns != row.want {
+			t.Errorf("row %d: got %v", i, p.states)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/images"
 	"skein/manager/store"
 )
@@ -43,7 +44,7 @@ func runsOwnBuild(spec *swarm.ServiceSpec) bool {
 
 func (p *planner) warnOfClusterImages(context.Context) error {
 	if len(p.clusterImages) > 0 {
-		p.view(func(tx store.ReadTx) { p.warn(images.Origins(tx, p.clusterImages)) })
+		p.view(func(tx store.ReadTx) { p.event(project.Warns, "%s", images.Origins(tx, p.clusterImages)) })
 	}
 	return nil
 }

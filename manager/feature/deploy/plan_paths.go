@@ -99,13 +99,13 @@ func (p *planner) settlePaths() error {
 	return nil
 }
 
-// noteFixedCheckout is never routine: a release that differs only in untracked files has a plan without changes.
+// noteFixedCheckout speaks in each deploy: a release that differs only in untracked files has a plan without changes.
 func (p *planner) noteFixedCheckout(b project.Bind, onNodes string) {
 	for _, s := range p.Services {
 		for _, m := range bindsOf(&s.Spec) {
 			if sourceIs(b.Source)(m) {
 				m.Source = onNodes
-				p.notice(project.Informs, "%s", describeFixedCheckout(b.Path, m))
+				p.event(project.Informs, "%s", describeFixedCheckout(b.Path, m))
 			}
 		}
 	}

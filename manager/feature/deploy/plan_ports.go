@@ -146,6 +146,6 @@ func (p *planner) noteMovesToHostMode(old, spec *swarm.ServiceSpec) {
 		return
 	}
 
-	p.notice(project.Informs, "%s: moving %s to mode: host closes it on each node until a new task runs there",
+	p.event(project.Informs, "%s: moving %s to mode: host closes it on each node until a new task runs there",
 		spec.Name, strings.Join(checkup.Few(moved), ", "))
 }

@@ -110,7 +110,11 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 	if !slices.ContainsFunc(secrets, func(name string) bool { return deployed[name].id == "" }) {
 		return
 	}
-	p.noticeAbout(project.Informs, b.Path, "the files that git tracks are copied to the node, but never over one that was changed there: the log of that node's daemon names those. Add :ro if no task writes there")
+
+	wasSeeded := slices.ContainsFunc(keys(deployed), func(name string) bool { return deployed[name].bind == b.Path })
+	if !wasSeeded {
+		p.noticeAbout(project.Informs, b.Path, "the files that git tracks are copied to the node, but never over one that was changed there: the log of that node's daemon names those. Add :ro if no task writes there")
+	}
 	p.warnOfUntracked(b)
 }
 

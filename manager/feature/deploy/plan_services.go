@@ -178,7 +178,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 	if slices.ContainsFunc(p.Services, awaited) {
 		ignoreImageCheck(spec, have)
 	}
-	p.letDataOnlyEnd(spec, have)
+	letDataOnlyEnd(spec, have)
 	if have == nil && p.earlier == nil {
 		markForStableHostnames(spec)
 	}

@@ -109,10 +109,7 @@ func (p *planner) warnIfHidden(tx store.ReadTx, app *store.Service, isNew bool) 
 	}
 	const fix = `Constrain both to one node, or use "x-skein: {routes: ...}" instead`
 	switch {
-	case len(watched) == 0:
-	case grouped && isNew:
-		p.noticeAbout(project.Informs, app.Name, "kept on one node with the proxy, since docker.sock lists only the containers of its node")
-	case grouped:
+	case len(watched) == 0, grouped:
 	case hidden:
 		p.noticeAbout(project.Breaks, app.Name, "not on the node of the proxy, which finds only the containers there through docker.sock. "+fix)
 	case isNew:

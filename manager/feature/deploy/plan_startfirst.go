@@ -26,7 +26,7 @@ func (p *planner) listCouldStartFirst(context.Context) error {
 	p.plan.CouldStartFirst = map[string][]string{}
 	p.view(func(tx store.ReadTx) {
 		for name, paths := range p.writableUploads {
-			if svc := tx.ServiceByName(name); svc != nil && p.touches(name) && gainsByStartFirst(tx, svc) {
+			if svc := tx.ServiceByName(name); svc != nil && p.rec.step(name).Action != "" && gainsByStartFirst(tx, svc) {
 				p.plan.CouldStartFirst[name] = paths
 			}
 		}

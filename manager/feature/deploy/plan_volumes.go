@@ -51,6 +51,7 @@ func (p *planner) planVolumes(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		outlook := volumes.Open(tx, placement.Fits).Outlook()
 		outlook.BeginsHolding = p.beginsHolding
+		outlook.Former = p.before.allSpecs()
 		var services []*store.Service
 		for _, name := range keys(p.target.Services) {
 			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {
@@ -64,11 +65,7 @@ func (p *planner) planVolumes(context.Context) error {
 			}
 		}
 		if len(p.plan.Changes) > 0 {
-			var former []*swarm.ServiceSpec
-			for _, st := range p.rec.Steps {
-				former = append(former, p.before.Services[st.Name].Spec)
-			}
-			outlook.AddUnused(p.stack, former)
+			outlook.AddUnused(p.stack)
 		}
 		p.plan.Volumes = append(outlook.Planned(), csi.Planned(tx, services)...)
 		p.omitFoldersForFiles(tx)

@@ -166,6 +166,35 @@ func TestConstraintsOfVolumeGroups(t *testing.T) {
 	})
 }
 
+func TestWhichDataIsNewToAStack(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		before []project.Service
+		next   project.Service
+		isNew  bool
+	}{
+		{name: "the first deploy", next: app("db", "v1", mounts("x")), isNew: true},
+		{name: "a new mount", before: []project.Service{app("db", "v1")}, next: app("db", "v1", mounts("x")), isNew: true},
+		{name: "a new path", before: []project.Service{app("db", "v1")}, next: app("db", "v1", binds("/srv/x:/x")), isNew: true},
+		{name: "a new image", before: []project.Service{app("db", "v1", mounts("x"))}, next: app("db", "v2", mounts("x"))},
+		{name: "the same path", before: []project.Service{app("db", "v1", binds("/srv/x:/x"))}, next: app("db", "v2", binds("/srv/x:/x"))},
+		{name: "a renamed service", before: []project.Service{app("db", "v1", mounts("x"))}, next: app("postgres", "v1", mounts("x"))},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				if test.before != nil {
+					c.deploy(shop(test.before...), project.Succeeded)
+				}
+
+				planned := c.plan(shop(test.next)).Volumes
+				if len(planned) != 1 || planned[0].WasMounted == test.isNew {
+					c.Errorf("got %+v", planned)
+				}
+			})
+		})
+	}
+}
+
 func TestPlanNamesVolumes(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		for _, step := range []struct {
@@ -175,6 +204,7 @@ func TestPlanNamesVolumes(t *testing.T) {
 			{app("db", "v1", mounts("x")), "x created empty;"},
 			{app("postgres", "v1", mounts("x")), "x kept;"},
 			{app("postgres", "v1", mounts("y")), "x left unused;y created empty;"},
+			{app("postgres", "v2", mounts("y")), "y kept;"},
 		} {
 			got := ""
 			for _, v := range c.plan(shop(step.service)).Volumes {

@@ -48,12 +48,12 @@ func (p *planner) reviseServices(ctx context.Context, services []project.Service
 		if have == nil || !revise.ScaledToZero(revised.Spec()) {
 			continue
 		}
-		notices := p.plan.Notices
+		states := p.states
 		stored, err := p.check(ctx, revised.Spec(), services[i].RegistryAuth, have)
 		if err != nil {
 			return nil, about(kindService, have.Name, err)
 		}
-		p.plan.Notices = notices // planService checks it again.
+		p.states = states // planService checks it again.
 		wanted[i].Changed = !sameApartFromSender(have.Spec, stored.Spec)
 	}
 	if slices.ContainsFunc(wanted, func(want revise.Wanted) bool { return want.Changed }) {
@@ -80,7 +80,13 @@ func (p *planner) revise(wanted []revise.Wanted) (result revise.Result) {
 
 func (p *planner) tell(warnings []revise.Warning) {
 	for _, w := range warnings {
-		p.notice(w.Severity, "%s", w.Text)
+		// A service that was stopped or put into maintenance by hand does not serve what this deploy brings.
+		isSetByHand := w.About == revise.Replicas || w.About == revise.Maintenance
+		if isSetByHand {
+			p.event(w.Severity, "%s", w.Text)
+		} else {
+			p.notice(w.Severity, "%s", w.Text)
+		}
 	}
 }
 

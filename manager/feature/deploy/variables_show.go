@@ -27,6 +27,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		}
 		out.TakesOrigins = tx.Cluster().GetFeatureLevel() >= api.LevelData
 		out.TakesServices = out.TakesOrigins
+		out.TakesRemarks = tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.Source = &source

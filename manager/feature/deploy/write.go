@@ -147,6 +147,7 @@ func (r *record) summary() project.Deploy {
 	d := r.Deploy
 	d.Events = nil
 	d.Warnings = nil
+	d.RoutineNotices = nil
 	d.Withheld = nil
 	d.Cause = clone(d.Cause)
 	if d.Cause != nil {

@@ -1,0 +1,53 @@
+package stack
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
+)
+
+// This file keeps a deploy from repeating what the last one has said about the files. It compares the remarks and not the files, because a
+// remark on one key may be caused by another key, by an included file, or by a missing Dockerfile.
+
+// isNewRemark notes a warning or an ignored key for the stack's record, and reports whether the last deploy lacked it.
+func (d *Deployment) isNewRemark(text string) bool {
+	digest := fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) // A text may have the value of a variable.
+	if !slices.Contains(d.remarks, digest) {
+		d.remarks = append(d.remarks, digest)
+	}
+	return !slices.Contains(d.lastRemarks, digest)
+}
+
+// shows is isNewRemark for a remark that --verbose repeats.
+func (d *Deployment) shows(text string) bool {
+	isNew := d.isNewRemark(text)
+	return isNew || d.Verbose
+}
+
+// shownOf is shows for several notes.
+func (d *Deployment) shownOf(notes []stackfile.Note) (shown []stackfile.Note) {
+	for _, note := range notes {
+		if d.shows(note.Text()) {
+			shown = append(shown, note)
+		}
+	}
+	return shown
+}
+
+// deployedRemarks returns those that hold for the stack as it runs.
+func (a *appRecord) deployedRemarks() []string {
+	if len(a.services) == 0 || a.deployedFrom.Outdated {
+		return nil
+	}
+	return a.deployedFrom.Remarks
+}
+
+// recordRemarks must come after the last remark.
+func (d *Deployment) recordRemarks(record project.Record) {
+	if d.stack.source != nil && record.TakesRemarks {
+		d.stack.source.Remarks = slices.Sorted(slices.Values(d.remarks))
+	}
+}
