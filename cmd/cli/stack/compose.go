@@ -134,7 +134,7 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	} else {
 		stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
 	}
-	s.warnOfCutCommands(ctx, stack)
+	s.noteCutCommands(ctx, stack)
 	for _, k := range keys {
 		if k.path[0] == "services" {
 			if _, off := p.DisabledServices[k.path[1]]; off {

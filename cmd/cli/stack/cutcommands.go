@@ -9,7 +9,7 @@ import (
 	"github.com/mattn/go-shellwords"
 )
 
-// This file warns of commands that compose-go cuts off at a shell operator. Docker's loader passes operators on as arguments.
+// This file finds commands that compose-go cuts off at a shell operator. Docker's loader passes operators on as arguments.
 
 // cutCommand is a command or entrypoint of which only the beginning runs.
 type cutCommand struct {
@@ -37,7 +37,7 @@ func leavesRest(command string) bool {
 	return err == nil && parser.Position >= 0
 }
 
-func (s *Source) warnOfCutCommands(ctx context.Context, stack *Stack) {
+func (s *Source) noteCutCommands(ctx context.Context, stack *Stack) {
 	if len(s.reading.cutCommands) == 0 {
 		return
 	}
@@ -53,7 +53,12 @@ func (s *Source) warnOfCutCommands(ctx context.Context, stack *Stack) {
 		if cut.afterEntrypoint {
 			advice += ". If the entrypoint does not run its arguments, put both into one such line as the entrypoint"
 		}
-		stack.warn("no shell runs this, so everything from the first unquoted & | ; < or > is dropped: "+advice, "services", cut.service, cut.key)
+		stack.misread(misreadKey{
+			path:  []string{"services", cut.service, cut.key},
+			name:  stack.Services[cut.service].Name + "." + cut.key,
+			cause: "no shell runs this, so everything from the first unquoted & | ; < or > is dropped",
+			fix:   advice,
+		})
 	}
 }
 

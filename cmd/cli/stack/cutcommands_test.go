@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"strings"
 	"testing"
-
-	"skein/cmd/cli/stackfile"
 )
 
 func TestWarningOfCutCommands(t *testing.T) {
@@ -40,7 +38,7 @@ func TestWarningOfCutCommands(t *testing.T) {
 
 			stack := must(source.ReadCompose(t.Context(), "shop"))
 
-			got := stackfile.Format(stack.warnings)
+			got := warningsOfMisreadKeys(source, stack)
 			if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) || strings.Contains(got, "hidden") {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}

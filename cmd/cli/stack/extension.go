@@ -87,7 +87,7 @@ func (c *converter) addLabels(labels map[string]string, label string, value any,
 	default:
 		place := append([]string{"services", c.Name}, path...)
 		if isHeader {
-			c.stack.warnOfMisreadHeader(header, value, place)
+			c.stack.noteMisreadHeader(header, value, place)
 		}
 		c.stack.setLabel(c.Name, labels, label, labelValue(value), place)
 	}

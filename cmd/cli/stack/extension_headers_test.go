@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api/route"
 )
 
@@ -53,14 +52,15 @@ func TestHeadersAsPeopleWriteThem(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			const start = "services:\n web:\n  image: web\n  routes:\n   host: a.test\n   future: 1\n   response-headers:"
 			inDir(t, "a.yml", start+strings.ReplaceAll("\n"+test.written, "\n", "\n    "))
-			s := must(must(Open(Input{Files: []string{"a.yml"}})).ReadCompose(t.Context(), "new"))
+			source := must(Open(Input{Files: []string{"a.yml"}}))
+			s := must(source.ReadCompose(t.Context(), "new"))
 
 			got, isSet := s.Services["web"].Labels[route.Label+"."+route.HeaderOption+test.header]
 			if !isSet || got != test.want {
 				t.Errorf("got %q (set: %v), want %q", got, isSet, test.want)
 			}
 
-			warnings := stackfile.Format(s.warnings)
+			warnings := warningsOfMisreadKeys(source, s)
 			if !strings.Contains(warnings, test.warning) || test.warning == "" && warnings != "" {
 				t.Errorf("warns %q, want %q", warnings, test.warning)
 			}

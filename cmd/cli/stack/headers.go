@@ -32,21 +32,29 @@ func foldHeaders(labels map[string]string) {
 	}
 }
 
-// warnOfMisreadHeader names forms that seldom do what their author meant. Releases accepted them, so they keep their meaning and pass --strict.
-func (s *Stack) warnOfMisreadHeader(name string, value any, path []string) {
+// noteMisreadHeader finds forms that seldom do what their author meant. Releases accepted them, so they keep their meaning.
+func (s *Stack) noteMisreadHeader(name string, value any, path []string) {
 	list, _ := value.([]any)
 	_, isDate := value.(time.Time)
 	key := path[len(path)-1]
 	lacksColon := func(f stackfile.File) bool { return f.HasKeyWithoutColon(key) }
 
+	header := misreadKey{path: path, name: strings.TrimLeft(key, "-")}
 	switch {
 	case strings.HasPrefix(name, "-"):
-		s.warn(fmt.Sprintf(`a leading dash removes no header: write "%s: null"`, strings.TrimLeft(name, "-")), path...)
+		header.cause = "a leading dash removes no header"
+		header.fix = fmt.Sprintf(`write "%s: null"`, strings.TrimLeft(name, "-"))
 	case isDate:
-		s.warn(fmt.Sprintf("YAML reads this as a date, which is sent as %q: quote it", labelValue(value)), path...)
+		header.cause = fmt.Sprintf("YAML reads this as a date, which is sent as %q", labelValue(value))
+		header.fix = "quote it"
 	case len(list) > 1 && slices.Contains(semicolonHeaders, name):
-		s.warn(`a list is joined with commas, but this header's directives need semicolons: write one value, with ";" between them`, path...)
+		header.cause = "a list is joined with commas, but this header's directives need semicolons"
+		header.fix = `write one value, with ";" between them`
 	case value == nil && slices.ContainsFunc(s.files, lacksColon):
-		s.warn(fmt.Sprintf(`a comma ends a value inside { }, so %q is read as a header to remove: quote the whole value, or write "%[1]s: null" to remove it`, key), path...)
+		header.cause = fmt.Sprintf("a comma ends a value inside { }, so %q is read as a header to remove", key)
+		header.fix = fmt.Sprintf(`quote the whole value, or write "%s: null" to remove it`, key)
+	default:
+		return
 	}
+	s.misread(header)
 }

@@ -157,6 +157,8 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	d.otherFiles = source.compareFileNames()
 	d.stack.addRisk(source.overrideRisks(ctx)...)
+	d.judgeMisreadKeys(source)
+	d.judgeKeptNetworks(ctx, source)
 	d.warnOfUnexpectedBuilds()
 	builds := d.stack.orderBuilds()
 	fmt.Fprint(notices, stackfile.Format(slices.Concat(d.shownOf(d.stack.warnings), d.stack.missingValues)))

@@ -29,6 +29,7 @@ type Stack struct {
 	missingValues    []stackfile.Note // see warnOfMissingValue
 	notices          []project.PlanNotice
 	risks            []project.Risk
+	misreadKeys      []misreadKey
 	droppedKeys      []droppedKey
 	harmless         []harmlessKey     // among Ignored
 	aliasAdvice      map[string]string // by the key of a service: see adviseAliases

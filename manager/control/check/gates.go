@@ -11,9 +11,17 @@ import (
 )
 
 // WaysAround warns of a service's own ports and routes that lead behind one of its gates.
-func WaysAround(spec *swarm.ServiceSpec) (warnings []string) {
-	routes := route.OfSpec(spec)
-	for _, gate := range routes {
+func WaysAround(spec *swarm.ServiceSpec) []string {
+	warnings := PortsAround(spec)
+	for _, way := range OpenAddresses(spec) {
+		warnings = append(warnings, way.String()+": add a route for it with the same protection")
+	}
+	return warnings[:min(len(warnings), maxNamed)]
+}
+
+// PortsAround is WaysAround for only the ports.
+func PortsAround(spec *swarm.ServiceSpec) (warnings []string) {
+	for _, gate := range route.OfSpec(spec) {
 		if !gate.Gated() || gate.Redirect != "" {
 			continue
 		}
@@ -23,9 +31,6 @@ func WaysAround(spec *swarm.ServiceSpec) (warnings []string) {
 				warnings = append(warnings, fmt.Sprintf("route %s has %s, but service %s also publishes its port %s, which has no such protection: remove that port",
 					gate, protectionOf(gate), spec.Name, describePort(e.Ports[i])))
 			}
-		}
-		if address := otherAddress(gate, routes); address != "" {
-			warnings = append(warnings, fmt.Sprintf("route %s has %s, but %s leads to the same pages: add a route for it with the same protection", gate, protectionOf(gate), address))
 		}
 	}
 	return warnings[:min(len(warnings), maxNamed)]
@@ -46,23 +51,36 @@ func describePort(p swarm.PortConfig) string {
 	return fmt.Sprintf("%d as %d", p.TargetPort, p.PublishedPort)
 }
 
-// otherAddress returns an address without a gate under which tasks get the path of a route that has one. A gate on a whole host is not
-// looked at: an app that has two hosts may well tell them apart.
-func otherAddress(gate route.Route, routes []route.Route) string {
-	if gate.Path == "/" || gate.StripPath {
-		return ""
+// OpenAddress is an address without a password or an allowlist, under which tasks get the path of a route that has one.
+type OpenAddress struct {
+	Host, Path string
+	protected  route.Route
+}
+
+func (a OpenAddress) String() string {
+	return fmt.Sprintf("route %s has %s, but %s leads to the same pages", a.protected, protectionOf(a.protected), a.Host+a.Path)
+}
+
+// OpenAddresses returns those of a service. A protected host is not looked at: an app that has two hosts may well tell them apart.
+func OpenAddresses(spec *swarm.ServiceSpec) (open []OpenAddress) {
+	routes := route.OfSpec(spec)
+	for _, gate := range routes {
+		if !gate.Gated() || gate.Redirect != "" || gate.Path == "/" || gate.StripPath {
+			continue
+		}
+
+		for _, other := range routes {
+			public := gate.Path
+			if other.StripPath {
+				public = path.Join(other.Path, gate.Path)
+			}
+			guards := func(r route.Route) bool {
+				return r.Gated() && r.Covers(public) && (r.Host == other.Host || r.Host == route.Wildcard(other.Host))
+			}
+			if other.Port == gate.Port && other.Redirect == "" && other.Covers(public) && !slices.ContainsFunc(routes, guards) {
+				open = append(open, OpenAddress{Host: other.Host, Path: public, protected: gate})
+			}
+		}
 	}
-	for _, other := range routes {
-		public := gate.Path
-		if other.StripPath {
-			public = path.Join(other.Path, gate.Path)
-		}
-		guards := func(r route.Route) bool {
-			return r.Gated() && r.Covers(public) && (r.Host == other.Host || r.Host == route.Wildcard(other.Host))
-		}
-		if other.Port == gate.Port && other.Covers(public) && !slices.ContainsFunc(routes, guards) {
-			return other.Host + public
-		}
-	}
-	return ""
+	return open
 }

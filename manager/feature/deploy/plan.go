@@ -177,7 +177,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
 		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,
-		p.checkAbandonedData, p.checkLostHosts, p.checkUncoveredData, p.checkKeptSwitches,
+		p.checkAbandonedData, p.checkSplitVolumes, p.checkWaysAroundRoutes, p.checkLostHosts, p.checkUncoveredData, p.checkKeptSwitches,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

@@ -118,11 +118,17 @@ func TestAProxyRunsWithItsApps(t *testing.T) {
 	})
 	inCluster(t, func(c *cluster) { // They run apart already, as an earlier release has left them.
 		c.deploy(file("v1", replicas(2)), project.Succeeded)
-		if plan := c.plan(file("v2", announced, replicas(2))); !slices.Contains(severities(plan), project.Breaks) {
-			c.Errorf("notices: %v", plan.Notices)
+		published := with(`"EndpointSpec":{"Ports":[{"PublishedPort":81,"TargetPort":80}]}`)
+		if plan := c.plan(file("v2", announced, replicas(2), published)); atStake(plan) != "" {
+			c.Errorf("an app with its own port: %v", plan.Notices)
 		}
-		c.deploy(file("v2", announced, replicas(2)), project.Succeeded)
+		if plan := c.plan(file("v2", announced, replicas(2))); atStake(plan) != "shop_web" {
+			c.Errorf("an app that needs the proxy: %v", plan.Notices)
+		}
+
+		c.deployAllowing(file("v2", announced, replicas(2)), project.Succeeded, "shop_web")
 		c.is(file("v2", announced, replicas(2)))
+		c.deploy(file("v3", announced, replicas(2)), project.Succeeded)
 	})
 }
 

@@ -2,11 +2,14 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
+	"skein/manager/api/route"
+	"skein/manager/control/check"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 )
@@ -33,11 +36,39 @@ func (p *planner) warnOfOpenSuccessors(before, after protection.Routes) {
 			continue
 		}
 		for _, open := range after.Unguarded() {
-			if len(before.At(open.Address)) == 0 {
-				p.notice(project.Exposes, `the new route %s is open to everybody, and the protected route %s goes away: if it is the same site, give it "password" or "allow"`, open, was)
+			if len(before.At(open.Address)) > 0 {
+				continue
+			}
+
+			cause := fmt.Sprintf("the new route %s is open to everybody, and the protected route %s goes away", open, was)
+			if p.isGated {
+				p.addRisk(project.Risk{Name: open.Host, Cause: cause, Fix: `If it is the same site, give it "password" or "allow"`})
+			} else {
+				p.event(project.Exposes, "%s", cause)
 			}
 		}
 	}
+}
+
+// checkWaysAroundRoutes refuses a new address under which everybody gets the pages of a protected path. To protect a path under only one
+// of its addresses opens nothing, so that passes.
+func (p *planner) checkWaysAroundRoutes(context.Context) error {
+	var served []route.Route
+	p.view(func(tx store.ReadTx) {
+		for _, spec := range p.former(tx).allSpecs() {
+			served = append(served, route.OfSpec(spec)...)
+		}
+	})
+
+	for _, spec := range p.target.allSpecs() {
+		for _, way := range check.OpenAddresses(spec) {
+			wasServed := slices.ContainsFunc(served, func(r route.Route) bool { return r.Host == way.Host && r.Covers(way.Path) })
+			if !wasServed {
+				p.addRisk(project.Risk{Name: way.Host, Cause: way.String(), Fix: "Add a route for it with the same protection"})
+			}
+		}
+	}
+	return nil
 }
 
 // warnOfOpenPreview does not copy production's password, since whoever deploys previews could read its hash.

@@ -49,7 +49,7 @@ func (p *planner) describeExposure(context.Context) error {
 		}
 		p.warnOfOpenedPorts(p.before.Services[c.Name].Spec, spec)
 		p.noteMovesToHostMode(p.before.Services[c.Name].Spec, spec)
-		for _, text := range check.WaysAround(spec) {
+		for _, text := range check.PortsAround(spec) {
 			p.notice(project.Exposes, "%s", text)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/route"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/store"
 )
@@ -67,7 +68,7 @@ func shareSocket(tx store.ReadTx, specs []*swarm.ServiceSpec, shared map[string]
 // warnOfSockets says which containers a service cannot find through docker.sock. The copy has all tasks by now.
 func (p *planner) warnOfSockets(context.Context) error {
 	p.view(func(tx store.ReadTx) {
-		if len(tx.Nodes()) < 2 || len(p.plan.Changes) == 0 {
+		if len(tx.Nodes()) < 2 {
 			return
 		}
 		own := servicesOf(tx, p.stack)
@@ -111,7 +112,15 @@ func (p *planner) warnIfHidden(tx store.ReadTx, app *store.Service, isNew bool) 
 	switch {
 	case len(watched) == 0, grouped:
 	case hidden:
-		p.noticeAbout(project.Breaks, app.Name, "not on the node of the proxy, which finds only the containers there through docker.sock. "+fix)
+		const cause = "not on the node of the proxy, which finds only the containers there through docker.sock"
+		p.noticeAbout(project.Warns, app.Name, cause+". "+fix)
+
+		// Labels may be left over from another proxy, if the app has a way of its own to get requests.
+		needsProxy := !route.IsRouted(app.Spec) && len(publishedPorts(app.Spec)) == 0
+		old := p.former(tx).Services[app.Name].Spec
+		if needsProxy && (old == nil || !announcesItself(old)) {
+			p.addRisk(project.Risk{Name: app.Name, Cause: "service " + app.Name + " would have a task that is " + cause, Fix: fix})
+		}
 	case isNew:
 		p.noticeAbout(project.Warns, app.Name, "found by the proxy through docker.sock only while they share a node. "+fix)
 	}

@@ -108,7 +108,7 @@ func TestServicesThatShareVolumes(t *testing.T) {
 				var plan project.Plan
 				for _, p := range test.deploys {
 					plan = c.plan(p)
-					c.deploy(p, project.Succeeded)
+					c.deployAllowing(p, project.Succeeded, "x")
 					c.is(p)
 				}
 				nodes, warnings := c.nodes(), strings.Join(plan.Warnings, "")

@@ -68,7 +68,6 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 	for _, s := range specs {
 		if !inGroup[s] {
 			groupReader(tx, s)
-			warnings = append(warnings, warnOfStrayReader(tx, s)...)
 		}
 	}
 	return slices.Concat(warnings, bindWarnings(binds), bindWarnings(sharedBoundFolders(tx, specs)))

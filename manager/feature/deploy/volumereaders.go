@@ -4,7 +4,6 @@
 package deploy
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/moby/moby/api/types/mount"
@@ -38,27 +37,6 @@ func groupReader(tx store.ReadTx, spec *swarm.ServiceSpec) {
 			return
 		}
 	}
-}
-
-// warnOfStrayReader returns a warning for each external volume that a service begins to read, and whose node its placement lets it leave.
-func warnOfStrayReader(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []string) {
-	for _, name := range newExternalVolumes(tx, spec) {
-		if writesVolume(spec, name) {
-			continue
-		}
-		copies := volumes.Open(tx, nil).Shared(name)
-		if len(copies) != 1 || !isWrittenByOtherStack(tx, spec.Labels[api.StackLabel], name) {
-			continue
-		}
-
-		node := tx.Node(copies[0].Node)
-		isSpread := spec.Mode.Global != nil || several(spec) && volumes.SpreadsReplicas(spec)
-		if node != nil && (isSpread || !placement.Fits(spec, node)) {
-			warnings = append(warnings, fmt.Sprintf("volume %s is only on node %s, and the placement of %s puts tasks elsewhere, where they get an empty one: "+
-				"let them all run on that node, or use NFS", name, node.Hostname, spec.Name))
-		}
-	}
-	return warnings
 }
 
 // mayFollowVolume reports whether a service only reads its named volumes, and leaves the nodes of its replicas to Skein.

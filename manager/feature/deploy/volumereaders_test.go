@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -60,21 +59,22 @@ func TestReadersOfExternalVolumes(t *testing.T) {
 		copies  []string
 		onlyRO  bool // the other stack does not write either
 		follows bool
-		warns   bool // that tasks get an empty volume
+		refused bool // because tasks would get an empty volume
 	}{
 		{name: "a new service", reader: reader(reads), copies: one, follows: true},
 		{name: "a new mount", before: []project.Service{reader(mounts())}, reader: reader(reads), copies: one, follows: true},
 		{name: "constraints that allow the node", reader: reader(reads, placed(`"Constraints":["node.hostname!=n0"]`)), copies: one, follows: true},
 		{name: "an existing reader", before: []project.Service{reader(reads)}, reader: reader(reads), copies: one},
 		{name: "NFS has no copy", reader: reader(reads)},
-		{name: "NFS beside it", reader: reader(reads, mounts("nfs:ro")), copies: one},
+		{name: "NFS beside it", reader: reader(reads, mounts("nfs:ro")), copies: one, refused: true},
 		{name: "two copies", reader: reader(reads), copies: []string{"n1", "n2"}},
 		{name: "no writer", reader: reader(reads), copies: one, onlyRO: true},
 		{name: "not external", reader: reader(reads, declared), copies: one},
-		{name: "a template beside it", reader: reader(reads, mounts("v{{.Task.Slot}}:ro")), copies: one},
-		{name: "global", reader: app("a", "v1", reads, with(`"Mode":{"Global":{}}`)), copies: one, warns: true},
-		{name: "spread", reader: reader(reads, placed(`"MaxReplicas":1`)), copies: one, warns: true},
-		{name: "constraints that exclude the node", reader: reader(reads, on("n1")), copies: one, warns: true},
+		{name: "a template beside it", reader: reader(reads, mounts("v{{.Task.Slot}}:ro")), copies: one, refused: true},
+		{name: "global", reader: app("a", "v1", reads, with(`"Mode":{"Global":{}}`)), copies: one, refused: true},
+		{name: "spread", reader: reader(reads, placed(`"MaxReplicas":1`)), copies: one, refused: true},
+		{name: "constraints that exclude the node", reader: reader(reads, on("n1")), copies: one, refused: true},
+		{name: "spread over only that node", reader: reader(reads, on("n2"), placed(`"Preferences":[{"Spread":{"SpreadDescriptor":"node.labels.zone"}}]`)), copies: one},
 		{name: "a copy on each node is wanted", reader: reader(reads, with(`"Labels":{"skein.volume.home":"on"}`)), copies: one},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -89,12 +89,11 @@ func TestReadersOfExternalVolumes(t *testing.T) {
 				}
 				cluster.reportUploads(c.copies...)
 
-				deploy := cluster.deploy(shop(c.reader), project.Succeeded)
-				namesItsNode := func(text string) bool { return strings.Contains(text, "uploads is only on node n2") }
-				if warns := slices.ContainsFunc(deploy.Warnings, namesItsNode); warns != c.warns {
-					t.Errorf("warnings: %q", deploy.Warnings)
+				if refused := atStake(cluster.plan(shop(c.reader))) == "uploads"; refused != c.refused {
+					t.Errorf("refused: %v", refused)
 				}
 
+				cluster.deployAllowing(shop(c.reader), project.Succeeded, "uploads")
 				cluster.is(shop(c.reader))
 				if grouped := cluster.service("a").Spec.Labels[store.LabelVolumeGroup] != ""; grouped != c.follows {
 					t.Errorf("in a group: %v, want %v", grouped, c.follows)

@@ -68,8 +68,10 @@ const severities = {
  * @returns {{text: string, tone: string, label?: string}[]}
  */
 function rankedNotices({Notices = [], Warnings = [], Volumes = []}, warnings) {
-  const ofVolumes = Volumes.filter(v => v.Effect !== 'kept' || v.Note).map(plannedVolume);
+  const stays = (/** @type {volume.Planned} */ v) => v.WasMounted && (v.Effect === 'kept' || v.Effect === 'bound');
+  const ofVolumes = Volumes.filter(v => !stays(v) && (v.Effect !== 'kept' || v.Note)).map(plannedVolume);
   const texts = new Set([...warnings, ...Notices.map(notice => notice.Text), ...Warnings, ...ofVolumes]);
+  for (const notice of Notices.filter(n => n.Routine)) texts.delete(notice.Text);
   /** @param {string} text */
   const noticeOf = text => Notices.find(notice => notice.Text === text);
   /** @param {string} text */

@@ -1,0 +1,142 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/feature/deploy/forecast"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// This file refuses a placement that gives services different files under the name of one volume. It goes by the nodes of the forecast,
+// because constraints that differ may well lead to the same node.
+
+// checkSplitVolumes runs after planTasks.
+func (p *planner) checkSplitVolumes(context.Context) error {
+	p.view(func(tx store.ReadTx) {
+		former := p.former(tx)
+		var specs []*swarm.ServiceSpec
+		for _, name := range keys(p.target.Services) {
+			specs = append(specs, p.target.Services[name].Spec)
+		}
+
+		p.checkSharers(tx, former, specs)
+		for _, spec := range specs {
+			p.checkReader(tx, former.Services[spec.Name].Spec, spec)
+		}
+	})
+	return nil
+}
+
+// checkSharers looks at the services of the stack that share a volume or a folder of the project.
+func (p *planner) checkSharers(tx store.ReadTx, former revision, specs []*swarm.ServiceSpec) {
+	users := sharedVolumes(tx, specs)
+	for path, binders := range sharedBinds(specs) {
+		if p.ofProject[path] {
+			users[path] = binders
+		}
+	}
+
+	for _, g := range find(maps.Clone(users)) {
+		why := g.wantedApart()
+		if why == "" {
+			continue
+		}
+
+		for _, name := range g.volumes {
+			hosts := hostsOf(tx, users[name]...)
+			if len(users[name]) < 2 || len(hosts) < 2 || former.keptApart(g, name) {
+				continue
+			}
+
+			var services []string
+			for _, spec := range users[name] {
+				services = append(services, spec.Name)
+			}
+			cause := fmt.Sprintf("services %s would not see the same files in volume %s, because each of the nodes %s has its own",
+				shortList(services), name, shortList(hosts))
+			p.addRisk(project.Risk{Name: name, Cause: cause, Fix: strings.ToUpper(why[:1]) + why[1:]})
+		}
+	}
+}
+
+// keptApart reports whether several services of a revision share a volume of a group, with a placement that asks for several nodes.
+func (r revision) keptApart(g group, name string) bool {
+	var was group
+	sharers := 0
+	for _, spec := range r.allSpecs() {
+		sharesIt := slices.Contains(store.LocalVolumes(spec), name) || isPath(name) && sees(spec, name)
+		if sharesIt {
+			sharers++
+		}
+
+		isMember := slices.ContainsFunc(g.members, func(member *swarm.ServiceSpec) bool { return member.Name == spec.Name })
+		if sharesIt || isMember {
+			was.members = append(was.members, spec)
+		}
+	}
+
+	// Of constraints that are equally long, the first member's count.
+	slices.SortFunc(was.members, func(a, b *swarm.ServiceSpec) int { return strings.Compare(a.Name, b.Name) })
+	return sharers > 1 && was.wantedApart() != ""
+}
+
+// checkReader looks at the external volumes that a service begins to read, and that another stack writes. old is nil for a new service.
+func (p *planner) checkReader(tx store.ReadTx, old, spec *swarm.ServiceSpec) {
+	if spec.Labels[store.LabelVolumeHome] != "" {
+		return // The file asks for a copy on each node.
+	}
+
+	for _, name := range externalVolumes(spec) {
+		wasMounted := old != nil && slices.Contains(store.LocalVolumes(old), name)
+		if wasMounted || writesVolume(spec, name) || !isWrittenByOtherStack(tx, p.stack, name) {
+			continue
+		}
+
+		catalog := volumes.Open(tx, nil)
+		copies := catalog.Data(name)
+		if len(copies) != 1 || len(catalog.Shared(name)) != 1 {
+			continue
+		}
+		home := tx.Node(copies[0].Node)
+		if home == nil {
+			continue
+		}
+
+		// A cron job has no task yet, so only its constraints tell.
+		runsElsewhere := slices.ContainsFunc(hostsOf(tx, spec), func(host string) bool { return host != home.Hostname })
+		if runsElsewhere || !placement.Fits(spec, home) {
+			p.addRisk(project.Risk{
+				Name:  name,
+				Cause: fmt.Sprintf("volume %s is only on node %s, and tasks of %s on other nodes would get an empty one", name, home.Hostname, spec.Name),
+				Fix:   "Let them all run on that node, or use NFS",
+			})
+		}
+	}
+}
+
+// hostsOf returns the host names of the nodes that have tasks of some services.
+func hostsOf(tx store.ReadTx, specs ...*swarm.ServiceSpec) (hosts []string) {
+	for _, spec := range specs {
+		svc := tx.ServiceByName(spec.Name)
+		if svc == nil {
+			continue
+		}
+		for _, t := range forecast.TasksOf(tx, svc.Id) {
+			if node := tx.Node(t.NodeID); node != nil {
+				hosts = append(hosts, node.Hostname)
+			}
+		}
+	}
+
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
