@@ -3271,6 +3271,13 @@ components:
           type: string
         Revision:
           type: integer
+        RoutineNotices:
+          description: RoutineNotices are the notices of its plan that are not among Warnings, because an earlier deploy has given them.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Services:
           items:
             $ref: '#/components/schemas/project.Progress'
@@ -3447,7 +3454,7 @@ components:
           description: Refuses marks the reason for which managers will not apply the plan.
           type: boolean
         Routine:
-          description: Routine marks a note about something that the plan leaves as it is. People are shown it only if they ask.
+          description: Routine marks a notice about a state that the stack's last deploy has reported already. People are shown it only if they ask.
           type: boolean
         Severity:
           type: string
@@ -3604,6 +3611,9 @@ components:
           type: string
         TakesOrigins:
           description: 'TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.'
+          type: boolean
+        TakesRemarks:
+          description: 'TakesRemarks: all managers know Source.Remarks.'
           type: boolean
         TakesServices:
           description: 'TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.'
@@ -3795,6 +3805,13 @@ components:
             - "null"
         ReadsDotEnv:
           description: Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Remarks:
+          description: Remarks has a digest of each warning and ignored key of the files, so that the next deploy does not repeat them.
           items:
             type: string
           type:
@@ -5671,6 +5688,9 @@ components:
             - "null"
         Note:
           type: string
+        WasMounted:
+          description: 'WasMounted: it is no new data, because the stack mounts it before the deploy too.'
+          type: boolean
       type: object
     volume.Point:
       description: 'Point is a recovery point: the data of some volumes as of one moment.'
