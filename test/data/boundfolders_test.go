@@ -138,7 +138,8 @@ func (s *site) backupStatusListsOtherStorage() {
 }
 
 func (s *site) secondStackSeesSameFiles() {
-	s.do(manager, "succeeded", "deploy", "--yes", "staging")
+	s.do(manager, "succeeded", "deploy", "--yes", "staging",
+		"--allow", s.srv+"/media", "--allow", s.dir+"/data", "--allow", s.dir+"/share", "--allow", "uploads")
 	for _, service := range pinnedServices {
 		s.do(manager, service+"\n", "exec", "staging_"+service, "--", "cat", "/data/value")
 	}
