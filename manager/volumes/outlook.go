@@ -89,6 +89,8 @@ func (o *Outlook) Add(svc *store.Service, changes bool) {
 			if at.Volume == n.Name && at.Wait != "" && !at.Later {
 				p.wait = at.Wait
 				p.add(volume.Unavailable)
+			} else if len(o.c.Data(n.Name)) == 0 && o.c.followsFirstReplica(svc, n.Name) {
+				p.add(volume.Bound) // A forecast has no disks, so its nodes are true only for a network file system.
 			} else if at.Wait == "" {
 				o.addUse(p, n, node)
 			}

@@ -32,7 +32,12 @@ func TestWritersOfAnOutsidePathRunTogether(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			playLayout(t, layout{services: test.before}, func(r layoutRun) {
-				r.redeploy(test.after...)
+				plan := r.redeploy(test.after...)
+				for _, planned := range plan.Volumes {
+					if len(planned.Nodes) > test.wantMachines {
+						t.Errorf("the plan has %+v", planned)
+					}
+				}
 
 				machines := map[*machine]bool{}
 				for i, s := range test.after {
