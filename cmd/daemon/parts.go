@@ -96,7 +96,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 		return err
 	}
 	d.engine.Attachments.SetCluster(d.cluster)
-	d.engine.Volumes.Sync.IsMember = d.cluster.Member
+	d.engine.Volumes.Sync.IsMember = d.cluster.MayHoldClusterData
 	d.logs = d.newKeptLogs()
 	d.csi = csinode.New(filepath.Join(d.cfg.RunDir, csiDir), d.engine.Volumes.ReleaseStandIn)
 	d.tasks = d.newTasks(secrets)

@@ -292,7 +292,7 @@ func (s *Syncer) InUse(ctx context.Context) ([]string, error) {
 	}
 
 	if s.IsMember() {
-		return nil, errors.New("this node is locked, or cannot take part in its cluster")
+		return nil, errors.New(`this node is locked, has lost its certificate, or cannot take part in its cluster: see "skein info"`)
 	}
 	return nil, nil
 }

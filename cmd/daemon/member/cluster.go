@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
@@ -67,6 +69,15 @@ func (c *Cluster) locked() bool          { return c.get().err == errLocked }
 
 // Member reports whether this node is part of a cluster, be it cut off or just starting.
 func (c *Cluster) Member() bool { return c.current() != nil || identity.Exists(c.dir) }
+
+// MayHoldClusterData is Member, and also true for a node that has lost its certificate. Services may still count on its volumes.
+func (c *Cluster) MayHoldClusterData() bool { return c.Member() || c.hasHadSession() }
+
+// hasHadSession looks for the directory that a node's first session makes. Leaving the cluster removes it.
+func (c *Cluster) hasHadSession() bool {
+	_, err := os.Stat(filepath.Join(c.dir, "agent"))
+	return err == nil
+}
 
 // Address is where other nodes reach this one. It is not valid unless the node takes part in a cluster.
 func (c *Cluster) Address() netip.Addr {

@@ -79,7 +79,7 @@ func (m *Member) Resume() {
 	m.op.Lock()
 	defer m.op.Unlock()
 	if !identity.Exists(m.dir) {
-		if _, err := os.Stat(filepath.Join(m.dir, "agent")); err == nil { // made by a node's first session
+		if m.hasHadSession() {
 			note := fmt.Sprintf("this node was in a cluster, but its certificate is missing below %s: restore it from a backup and restart the daemon, or join again", m.dir)
 			m.log.Error("cannot take part in the cluster", "err", note)
 			m.set(nil, nil, note)

@@ -227,9 +227,26 @@ func TestLostCertificate(t *testing.T) {
 	if m.Healthy() {
 		t.Error("it does not say that its certificate is missing")
 	}
+	if !m.MayHoldClusterData() {
+		t.Error("its volumes pass for those of a machine in no cluster")
+	}
 	must(m.SwarmInit(t.Context(), swarm.InitRequest{}))
 	m.wantFiles(ofManager)
 	m.wantFiles(map[string]bool{"cluster.before-*/raft": true, "cluster.before-*/keys.json": true})
+}
+
+func TestAMachineOutsideAClusterHoldsNoneOfItsData(t *testing.T) {
+	t.Parallel()
+	if newMachine(t).MayHoldClusterData() {
+		t.Error("it was never in a cluster")
+	}
+
+	m := founded(t, swarm.InitRequest{})
+	m.ok(m.SwarmLeave(t.Context(), true))
+	m.restart()
+	if m.MayHoldClusterData() {
+		t.Error("it has left its cluster")
+	}
 }
 
 func TestKilledWhileFounding(t *testing.T) {
