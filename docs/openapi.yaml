@@ -2065,6 +2065,9 @@ components:
     endpoint.StackRemoval:
       description: StackRemoval is what one request to remove a stack has done. Both lists are empty if the stack had nothing left.
       properties:
+        CanRollBack:
+          description: CanRollBack is set if a rollback can bring the stack back.
+          type: boolean
         Left:
           description: Left has the objects that could not be removed, such as a network that another stack uses.
           items:
@@ -3850,10 +3853,27 @@ components:
           type: string
         Lock:
           $ref: '#/components/schemas/project.Lock'
+        Removable:
+          description: Removable counts the services, secrets, configs and networks that such a removal would take.
+          type: integer
         RemovalNotices:
           description: RemovalNotices say what the stack's removal would mean for services outside it, if the query has `removing`.
           items:
             $ref: '#/components/schemas/project.PlanNotice'
+          type:
+            - array
+            - "null"
+        SecretsKept:
+          description: SecretsKept names the secrets that were rotated in the cluster, if that removal would keep them.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        SecretsLost:
+          description: SecretsLost names them if it would delete them, as it does with `purge=1`.
+          items:
+            type: string
           type:
             - array
             - "null"
@@ -5821,6 +5841,9 @@ components:
         Driver:
           description: Driver and Problem are those of a cluster volume.
           type: string
+        External:
+          description: 'External: the stack has created it, or the volume whose spare it is, and has since declared that external. Only a list by stack says so.'
+          type: boolean
         Folder:
           description: Folder is set for a bind that is a writable folder of its stack's project.
           type: boolean
@@ -6711,7 +6734,7 @@ paths:
       x-right: admin
   /skein/clustervolumes:
     get:
-      description: Lists the volumes of all nodes. `measure=1` asks the nodes first.
+      description: Lists the volumes of all nodes. `measure=1` asks the nodes first. `stack` leaves out those that the stack has since declared external, unless the query has `external=1`.
       operationId: ListVolumes
       parameters:
         - in: query
@@ -6724,6 +6747,10 @@ paths:
             type: string
         - in: query
           name: stack
+          schema:
+            type: string
+        - in: query
+          name: external
           schema:
             type: string
         - in: query
@@ -8876,12 +8903,16 @@ paths:
       x-right: deploy, for the silence's stack
   /skein/stacks/{id}:
     delete:
-      description: Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. It is safe to repeat. 409 if the stack is locked.
+      description: Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. So do rotated secrets, and the contents that a rollback needs, unless the query has `purge=1`. It is safe to repeat. 409 if the stack is locked.
       operationId: RemoveStack
       parameters:
         - in: path
           name: id
           required: true
+          schema:
+            type: string
+        - in: query
+          name: purge
           schema:
             type: string
       responses:
@@ -8899,7 +8930,7 @@ paths:
       x-audited: true
       x-right: deploy
     get:
-      description: Shows a stack's lock and latest deploy. `removing`, once for each stack that is about to be removed, adds what this one's removal would mean for other services.
+      description: Shows a stack's lock and latest deploy. `removing`, once for each stack that is about to be removed, adds what this one's removal would take, and mean for other services. `purge` is as for that removal.
       operationId: GetStack
       parameters:
         - in: path
@@ -8909,6 +8940,10 @@ paths:
             type: string
         - in: query
           name: removing
+          schema:
+            type: string
+        - in: query
+          name: purge
           schema:
             type: string
       responses:

@@ -77,6 +77,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	judge.Forecaster.BootWaits = copies.ForecastBootWaits
 	saved.CheckMove = copies.CheckMove
 	volumes.Seeds = deploy.SeedResolver(env)
+	volumes.External = deploy.ExternalVolumes
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	siteAnswers := answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}

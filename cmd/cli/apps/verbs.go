@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"skein/cmd/cli/folder"
 	"skein/manager/api"
 	"skein/manager/api/printable"
+	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/api/spelling"
 	"skein/manager/api/volume"
@@ -193,7 +195,11 @@ func RollbackCommand(d daemon.Client, docker *command.DockerCli, serviceRollback
 	cmd.Use, cmd.Short, cmd.ValidArgsFunction = "rollback [OPTIONS] STACK|SERVICE", "Roll a stack or service back to an earlier revision", CompleteNames(d)
 	ofStack := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		switch t, err := find(d, cmd, args[0]); {
+		t, err := find(d, cmd, args[0])
+		_, isUnknown := errors.AsType[unknownName](err)
+		switch {
+		case isUnknown && hasHistory(d, cmd, args[0]):
+			return ofStack(cmd, args) // It was removed.
 		case err != nil:
 			return err
 		case t.stack:
@@ -206,6 +212,12 @@ func RollbackCommand(d daemon.Client, docker *command.DockerCli, serviceRollback
 	}
 	folder.DefaultToApp(d, cmd, func(cmd *cobra.Command, app string) error { return ofStack(cmd, []string{app}) })
 	return cmd
+}
+
+func hasHistory(d daemon.Client, cmd *cobra.Command, stack string) bool {
+	var state project.Stack
+	err := d.Get(cmd, "/skein/stacks/"+url.PathEscape(stack), &state)
+	return err == nil && state.Latest != ""
 }
 
 // CompleteNames offers the names of all stacks and services.

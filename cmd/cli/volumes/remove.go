@@ -14,6 +14,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/opts"
+	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
@@ -135,14 +136,17 @@ func moveAway(c daemon.Client, cmd *cobra.Command, node string) error {
 // containersGone bounds the wait for nodes to remove the containers of tasks that have ended.
 const containersGone = time.Minute
 
-// announceStackVolumes tells the user what becomes of each copy of a stack's volumes, and returns the copies to delete. services are the
-// names of the stack's own services. Without deletes it returns none.
-func announceStackVolumes(c daemon.Client, cmd *cobra.Command, stack string, services []string, deletes bool) (toDelete []volume.Request, _ error) {
-	query := url.Values{"stack": {stack}}
-	if deletes {
+// findVolumes notes what becomes of each copy of the stack's volumes.
+func (r *stackRemoval) findVolumes(measure bool) error {
+	query := url.Values{"stack": {r.stack}, "external": {"1"}}
+	if measure {
 		query.Set("measure", "1")
 	}
-	all, err := list(c, cmd, query)
+	all, err := list(r.Client, r.cmd, query)
+	if err != nil {
+		return err
+	}
+
 	for _, v := range all {
 		if v.Kind == volume.Cluster && len(v.Copies) > 0 {
 			// A cluster volume is listed once for each node that it is attached to, but is deleted once, and on no node.
@@ -150,37 +154,48 @@ func announceStackVolumes(c daemon.Client, cmd *cobra.Command, stack string, ser
 			v.Copies[0].NodeID = ""
 		}
 		for _, cp := range v.Copies {
-			usedByOthers := slices.ContainsFunc(cp.Users, func(name string) bool { return !slices.Contains(services, name) })
-			// A bind is a path of the machine, which may hold anything.
-			belongsToStack := !usedByOthers && v.Kind != volume.Bind
-			verb := "Keeping"
-			if deletes && belongsToStack {
-				verb = "Deleting"
-				toDelete = append(toDelete, volume.Request{Name: v.Name, Node: cp.NodeID})
+			f := r.fateOf(v, cp)
+			r.fates = append(r.fates, f)
+			if f.deleted {
+				r.volumesToDelete = append(r.volumesToDelete, volume.Request{Name: v.Name, Node: cp.NodeID})
 			}
-			if !usedByOthers {
-				cp.Users = nil // The stack's own services are about to go, so naming them would mislead.
-			}
-			text := describe(v, cp)
-			if deletes && v.Folder {
-				text += ": Skein deletes no folder"
-			}
-			fmt.Fprintln(cmd.ErrOrStderr(), verb, "volume", text)
 		}
 	}
-	if deletes && len(all) > 0 {
-		err = announceSparesLeft(c, cmd, all)
+
+	if r.deletesData && len(all) > 0 {
+		return r.findSparesLeft(all)
 	}
-	return toDelete, err
+	return nil
 }
 
-// announceSparesLeft names the spares of a stack's volumes that belong to no stack, and so outlive it.
-func announceSparesLeft(c daemon.Client, cmd *cobra.Command, ofStack []volume.Volume) error {
+func (r *stackRemoval) fateOf(v volume.Volume, cp volume.Copy) fate {
+	usedByOthers := slices.ContainsFunc(cp.Users, func(user string) bool {
+		return !slices.ContainsFunc(r.services, func(own swarm.Service) bool { return own.Spec.Name == user })
+	})
+	if !usedByOthers {
+		cp.Users = nil // The stack's own services are about to go, so naming them would mislead.
+	}
+
+	what := "volume " + describe(v, cp)
+	switch {
+	case !r.deletesData:
+		return fate{what: what}
+	case v.External:
+		return fate{what: what + ": it is external"}
+	case v.Folder:
+		return fate{what: what + ": Skein deletes no folder"}
+	}
+	// A bind is a path of the machine, which may hold anything.
+	return fate{what: what, deleted: !usedByOthers && v.Kind != volume.Bind}
+}
+
+// findSparesLeft notes the spares of the stack's volumes that belong to no stack, and so outlive it.
+func (r *stackRemoval) findSparesLeft(ofStack []volume.Volume) error {
 	isOfStack := map[string]bool{}
 	for _, v := range ofStack {
 		isOfStack[v.Name] = true
 	}
-	all, err := list(c, cmd, nil)
+	all, err := list(r.Client, r.cmd, nil)
 	for _, v := range all {
 		original, _, isSpare := volume.ParseKeptName(v.Name)
 		if !isSpare || !isOfStack[original] || isOfStack[v.Name] {
@@ -191,7 +206,7 @@ func announceSparesLeft(c daemon.Client, cmd *cobra.Command, ofStack []volume.Vo
 			if v.Kind == volume.Bind {
 				advice = "Skein deletes no folder"
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "Keeping volume %s: %s\n", describe(v, cp), printable.Line(advice))
+			r.fates = append(r.fates, fate{what: "volume " + describe(v, cp) + ": " + printable.Line(advice)})
 		}
 	}
 	return err

@@ -23,12 +23,13 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/runtime/backoff"
+	"skein/runtime/shellquote"
 )
 
-// ExtendStackRemove has the managers carry out Docker's stack rm, names the volumes that stay, and adds --volumes.
+// ExtendStackRemove has the managers carry out Docker's stack rm, says what becomes of the data, and adds --volumes.
 func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
 	oneByOne := cmd.RunE
-	withVolumes := cmd.Flags().BoolP("volumes", "v", false, "Delete the stack's volumes too, on all nodes")
+	withVolumes := cmd.Flags().BoolP("volumes", "v", false, "Delete the stack's volumes and rotated secrets too, except external ones")
 	yes := cmd.Flags().BoolP("yes", "y", false, "Do not prompt")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		for _, name := range args {
@@ -40,26 +41,31 @@ func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
 			// The tasks have to end before their volumes can go. Docker's command has this flag, so setting it cannot fail.
 			_ = cmd.Flags().Set("detach", "false")
 		}
+		mayAsk := !*yes && output.CanAsk(cmd)
+
 		// All stacks are looked at first. A volume that two of them share then stays, whatever their order.
 		var removals []*stackRemoval
-		var notices []project.PlanNotice
 		for _, name := range args {
-			removal := &stackRemoval{Client: c, cmd: cmd, stack: name, oneByOne: oneByOne}
-			ofStack, err := removal.check(args)
-			if err != nil {
+			removal := &stackRemoval{Client: c, cmd: cmd, stack: name, deletesData: *withVolumes, oneByOne: oneByOne}
+			if err := removal.check(args); err != nil {
+				return err
+			}
+			if err := removal.findData(mayAsk); err != nil {
 				return err
 			}
 			removals = append(removals, removal)
-			notices = append(notices, ofStack...)
 		}
-		if err := reviewRemoval(c, cmd, notices, *yes); err != nil {
-			return err
-		}
-		for _, removal := range removals {
-			if err := removal.announceVolumes(*withVolumes); err != nil {
+
+		if mayAsk && slices.ContainsFunc(removals, (*stackRemoval).removesSomething) {
+			if err := confirmRemoval(c, cmd, removals); err != nil {
 				return err
 			}
+		} else {
+			for _, removal := range removals {
+				removal.announce()
+			}
 		}
+
 		var errs []error
 		for _, removal := range removals {
 			errs = append(errs, removal.removeObjects())
@@ -73,6 +79,7 @@ func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
 				errs = append(errs, removeWhenFree(c, cmd, r))
 			}
 			removal.announceVariables()
+			removal.announceWayBack()
 		}
 		return errors.Join(errs...)
 	}
@@ -80,14 +87,29 @@ func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
 
 type stackRemoval struct {
 	daemon.Client
-	cmd   *cobra.Command
-	stack string
+	cmd         *cobra.Command
+	stack       string
+	deletesData bool
 	// oneByOne is Docker's stack rm, for managers that lack the route.
-	oneByOne        func(*cobra.Command, []string) error
+	oneByOne func(*cobra.Command, []string) error
+
+	state           project.Stack
+	services        []swarm.Service
+	fates           []fate
 	volumesToDelete []volume.Request
+
+	canRollBack bool
 }
 
 func (r *stackRemoval) path() string { return "/skein/stacks/" + url.PathEscape(r.stack) }
+
+// query tells the managers whether the data goes too.
+func (r *stackRemoval) query() url.Values {
+	if r.deletesData {
+		return url.Values{project.PurgeQuery: {"1"}}
+	}
+	return url.Values{}
+}
 
 // listOwn reads the objects at a path that have the stack's label.
 func (r *stackRemoval) listOwn(path string, into any) error {
@@ -102,59 +124,54 @@ func lacksRoute(err error) bool {
 }
 
 // check refuses a locked stack before a volume is announced as deleted. With older managers it is the only check.
-// It returns what the removal means for the services outside all stacks of the command. Older managers do not say.
-func (r *stackRemoval) check(stacks []string) ([]project.PlanNotice, error) {
-	var state project.Stack
-	query := url.Values{project.RemovingQuery: stacks}
-	if err := r.Get(r.cmd, r.path()+"?"+query.Encode(), &state); err != nil && !lacksRoute(err) {
-		return nil, err
-	}
-	if state.Lock != nil {
-		return nil, errors.New(state.Lock.AgainstRemoval(r.stack))
-	}
-	return state.RemovalNotices, nil
-}
-
-// reviewRemoval prints the notices, and asks a person.
-func reviewRemoval(c daemon.Client, cmd *cobra.Command, notices []project.PlanNotice, yes bool) error {
-	for _, n := range notices {
-		fmt.Fprintln(output.Wrapped(cmd.ErrOrStderr()), printable.Line(string(n.Severity)+": "+n.Text))
-	}
-	if yes || !output.CanAsk(cmd) {
-		return nil
-	}
-
-	_, err := askOnTerminal(c, cmd)
-	return err
-}
-
-func (r *stackRemoval) announceVolumes(deletes bool) error {
-	var services []swarm.Service
-	err := r.listOwn("/services", &services)
-	if err != nil {
+// It also reads what the removal means for the services outside all stacks of the command. Older managers do not say.
+func (r *stackRemoval) check(stacks []string) error {
+	query := r.query()
+	query[project.RemovingQuery] = stacks
+	if err := r.Get(r.cmd, r.path()+"?"+query.Encode(), &r.state); err != nil && !lacksRoute(err) {
 		return err
 	}
-	var names []string
-	for _, s := range services {
-		names = append(names, s.Spec.Name)
+	if r.state.Lock != nil {
+		return errors.New(r.state.Lock.AgainstRemoval(r.stack))
 	}
-	r.volumesToDelete, err = announceStackVolumes(r.Client, r.cmd, r.stack, names, deletes)
-	if !deletes {
+	return nil
+}
+
+// findData works out what becomes of the stack's volumes and rotated secrets.
+func (r *stackRemoval) findData(mayAsk bool) error {
+	if err := r.listOwn("/services", &r.services); err != nil {
+		return err
+	}
+
+	// Measuring takes time, which is well spent before a decision or a deletion.
+	err := r.findVolumes(mayAsk || r.deletesData)
+	r.fates = append(r.fates, r.secretFates()...)
+	if !r.deletesData {
 		return nil // The volumes stay, whether or not they could be listed.
 	}
 	return err
 }
 
+func (r *stackRemoval) announceWayBack() {
+	if r.canRollBack {
+		advice := fmt.Sprintf(`To bring %s back, run "skein stack rollback %s".`, r.stack, shellquote.Word(r.stack))
+		fmt.Fprintln(output.Wrapped(r.cmd.ErrOrStderr()), printable.Line(advice))
+	}
+}
+
 // removeObjects prints the lines of Docker's stack rm.
 func (r *stackRemoval) removeObjects() error {
 	var outcome endpoint.StackRemoval
-	err := r.Ask(r.cmd, http.MethodDelete, r.path(), nil, &outcome)
+	path := strings.TrimSuffix(r.path()+"?"+r.query().Encode(), "?")
+	err := r.Ask(r.cmd, http.MethodDelete, path, nil, &outcome)
 	if lacksRoute(err) {
 		return r.oneByOne(r.cmd, []string{r.stack})
 	}
 	if err != nil {
 		return err
 	}
+	r.canRollBack = outcome.CanRollBack && len(outcome.Removed) > 0
+
 	err = r.removeLocalNetworks(&outcome)
 	for _, o := range outcome.Removed {
 		fmt.Fprintln(r.cmd.OutOrStdout(), printable.Line("Removing "+o.Kind+" "+o.Name))

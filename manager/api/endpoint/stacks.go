@@ -6,6 +6,8 @@ type StackRemoval struct {
 	Removed []StackObject `json:",omitempty"`
 	// Left has the objects that could not be removed, such as a network that another stack uses.
 	Left []StackObject `json:",omitempty"`
+	// CanRollBack is set if a rollback can bring the stack back.
+	CanRollBack bool `json:",omitempty"`
 }
 
 // StackObject is a service, secret, config or network of a stack.

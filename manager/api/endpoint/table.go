@@ -33,8 +33,8 @@ import (
 // Stacks and deploys
 var (
 	GetStack = add[None, project.Stack]("GET /skein/stacks/{id}", Row{By: Leader, Right: MayReadStack,
-		Query: "removing", Doc: "Shows a stack's lock and latest deploy. " +
-			"`removing`, once for each stack that is about to be removed, adds what this one's removal would mean for other services."})
+		Query: "removing purge", Doc: "Shows a stack's lock and latest deploy. " +
+			"`removing`, once for each stack that is about to be removed, adds what this one's removal would take, and mean for other services. `purge` is as for that removal."})
 	CheckStack = add[project.Check, project.Refusals]("POST /skein/stacks/{id}/check", Row{By: Leader, Right: MayDeployStack, Audit: Never,
 		Doc: "Tells what the managers would refuse of services and networks. It does not look at the cluster's state."})
 	PlanStack = add[project.Project, project.Plan]("POST /skein/stacks/{id}/plan", Row{By: Leader, Right: MayApplyProject, Audit: Never,
@@ -61,8 +61,8 @@ var (
 	GetStopProgress = add[None, project.StopProgress]("GET /skein/stacks/{id}/stop", Row{By: Leader, Right: MayReadStack,
 		Doc: "Shows how far the stop or start of a stack has come."})
 	RemoveStack = add[None, StackRemoval]("DELETE /skein/stacks/{id}", Row{By: Leader, Right: MayDeployStack,
-		Doc: "Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. " +
-			"It is safe to repeat. 409 if the stack is locked."})
+		Query: "purge", Doc: "Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. " +
+			"So do rotated secrets, and the contents that a rollback needs, unless the query has `purge=1`. It is safe to repeat. 409 if the stack is locked."})
 	GetRecord = add[None, project.Record]("GET /skein/stacks/{id}/record", Row{By: Leader, Right: MayDeployStack,
 		Query: "show-credentials", Doc: "Shows a stack's Compose files as deployed, and its variables. `show-credentials` adds their values."})
 	ChangeVariables = add[project.VariableChange, project.VariableOutcome]("POST /skein/stacks/{id}/variables", Row{By: Leader, Right: MayChangeVariables,
@@ -174,7 +174,8 @@ var (
 // Volumes
 var (
 	ListVolumes = add[None, []volume.Volume]("GET "+volume.Path, Row{By: Leader, Right: AnyUser, Shows: ByStack,
-		Query: "name node stack measure", Doc: "Lists the volumes of all nodes. `measure=1` asks the nodes first."})
+		Query: "name node stack external measure", Doc: "Lists the volumes of all nodes. `measure=1` asks the nodes first. " +
+			"`stack` leaves out those that the stack has since declared external, unless the query has `external=1`."})
 	PlaceVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/place", Row{By: Leader,
 		Doc: "Tells the node to restore a volume on, and the name of the spare to restore it as. It changes nothing."})
 	AdoptVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/adopt", Row{By: Leader,

@@ -127,10 +127,19 @@ type Stack struct {
 	TakesSource bool `json:",omitempty"`
 	// RemovalNotices say what the stack's removal would mean for services outside it, if the query has `removing`.
 	RemovalNotices []PlanNotice `json:",omitempty"`
+	// Removable counts the services, secrets, configs and networks that such a removal would take.
+	Removable int `json:",omitempty"`
+	// SecretsKept names the secrets that were rotated in the cluster, if that removal would keep them.
+	SecretsKept []string `json:",omitempty"`
+	// SecretsLost names them if it would delete them, as it does with `purge=1`.
+	SecretsLost []string `json:",omitempty"`
 }
 
 // RemovingQuery asks for Stack.RemovalNotices. It is repeated for each stack that is about to be removed.
 const RemovingQuery = "removing"
+
+// PurgeQuery, with the value 1, has a removal delete the stack's rotated secrets too, and keep no content for a rollback.
+const PurgeQuery = "purge"
 
 // Lock refuses deploys and the removal of a stack, until somebody unlocks it.
 type Lock struct {

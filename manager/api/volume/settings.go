@@ -59,6 +59,20 @@ var (
 	templateField  = regexp.MustCompile(`[$.][\w.]*`)
 )
 
+// MayExpandTo reports whether the source of a mount, which may be a template, could give a name to some task.
+func MayExpandTo(source, name string) bool {
+	if !IsTemplate(source) {
+		return source == name
+	}
+
+	literals := templateAction.Split(source, -1)
+	for i, text := range literals {
+		literals[i] = regexp.QuoteMeta(text)
+	}
+	matches, _ := regexp.MatchString("^"+strings.Join(literals, ".*")+"$", name) // Only invalid UTF-8 fails, and no volume has that.
+	return matches
+}
+
 // isPerSlot reports whether a template names one volume for each slot, whichever task fills the slot and wherever it runs.
 func isPerSlot(template string) bool {
 	usesSlot := false

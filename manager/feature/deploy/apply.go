@@ -261,10 +261,10 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 	}
 	doc, current, last, now := stacks.Get(tx, rec.Stack), capture(tx, rec.Stack), loadLatest(tx, rec.Stack), time.Now().UTC()
 	st := &doc.Value
-	if rec.Source == project.FromProject || len(current.Services) == 0 {
+	if rec.Source == project.FromProject || len(current.Services) == 0 && rec.Source != project.FromRollback {
 		st.Notify = webhooks
 	}
-	st.Revisions = append(trimHistory(tx, rec.Stack), storeUpdates(tx, rec.Stack, now)...)
+	st.Revisions = append(trimHistory(tx, rec.Stack), storeUpdates(tx, rec.Stack, "superseded by the next deploy", now)...)
 	rec.Before = new(current.settings())
 	rec.Seen = serviceRevisions(tx, current)
 	if last == nil {

@@ -22,7 +22,7 @@ import (
 )
 
 // This file makes revisions of a stack from the updates of its services since the last deploy. They are read from the services' own
-// histories, so no client can bypass them, and are stored when the next deploy begins.
+// histories, so no client can bypass them, and are stored when the next deploy or a removal begins.
 
 // maxSearched bounds the revisions of one service that are searched for updates.
 const maxSearched = 200
@@ -220,8 +220,9 @@ func stateOfNewest(tx store.ReadTx, svc *store.Service) project.State {
 	return project.Succeeded
 }
 
-// storeUpdates writes the unstored updates of a stack, and returns their numbers in ascending order.
-func storeUpdates(tx store.WriteTx, name string, now time.Time) (numbers []uint64) {
+// storeUpdates writes the unstored updates of a stack, and returns their numbers in ascending order. One that is still under way
+// fails for the given cause.
+func storeUpdates(tx store.WriteTx, name, cause string, now time.Time) (numbers []uint64) {
 	for _, e := range slices.Backward(unstoredUpdates(tx, name)) {
 		switch {
 		case e.State.Done():
@@ -231,7 +232,7 @@ func storeUpdates(tx store.WriteTx, name string, now time.Time) (numbers []uint6
 			e.Ended = now
 		default:
 			e.State = project.Failed
-			e.Cause = &project.Cause{Message: "superseded by the next deploy"}
+			e.Cause = &project.Cause{Message: cause}
 			e.Ended = now
 		}
 		e.Version = 0 // There is no document yet.

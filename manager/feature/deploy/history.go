@@ -84,6 +84,9 @@ func forgetRemoved(tx store.WriteTx) {
 	}
 	slices.SortFunc(gone, func(a, b store.Document[stack]) int { return cmp.Compare(b.Version, a.Version) })
 	for _, d := range gone[min(len(gone), keptRemoved):] {
+		if historyProtectsVolume(tx, d.Name) {
+			continue
+		}
 		forgetStack(tx, d)
 		forgetUnset(tx, d.Name)
 	}
@@ -244,6 +247,9 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 			req.Networks = append(req.Networks, nw)
 		}
 	}
+	if err := req.includeRemovedData(tx); err != nil {
+		return nil, 0, err
+	}
 	return req, n, nil
 }
 
@@ -258,10 +264,10 @@ func noEarlierRevision(stack string, points []returnPoint) error {
 	return errkind.NotFound("%s", text)
 }
 
-// checked stands for what agent/api/access sees of the cluster: the stack, and the networks that a rollback would make again.
+// checked stands for what agent/api/access sees of the cluster: the stack, and the objects that a rollback would make again.
 func checked(current revision, req *request) string {
 	if req != nil && req.earlier != nil {
-		return digest(current, req.Networks)
+		return digest(current, req.Networks, req.Secrets, req.Configs)
 	}
 	return digest(current)
 }

@@ -12,6 +12,7 @@ import (
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/store/versions"
 )
 
 // This file says what a rollback of a stack returns to.
@@ -44,6 +45,9 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	settings := current.settings()
 	for service := range settings.Services {
 		settings.Services[service] = lineage.WorkingSettings(tx, tx.ServiceByName(service))
+	}
+	for _, aside := range versions.AllAside(tx, name) {
+		settings.Data[aside.ID] = versions.Current(tx, aside.ID)
 	}
 	variablesVersion := appvars.InForce(tx, name).Version
 	scaledByHand := map[string]bool{}    // An older deploy that has written the same number does not own it.

@@ -111,15 +111,3 @@ func (p *planner) asSeenByNeighbours(tx store.ReadTx) stackChange {
 		user: userOf(tx, p.author), neighbours: neighboursOf(tx, p.stack),
 	}
 }
-
-// removalNotices says what the removal of a stack means for services outside it, and outside the stacks that are removed with it.
-func removalNotices(tx store.ReadTx, stack string, removedTogether []string, author api.Author) []project.PlanNotice {
-	user := userOf(tx, author)
-	if !user.MayDeploy(stack) {
-		return nil
-	}
-
-	change := stackChange{stack: stack, before: capture(tx, stack), removes: true, user: user}
-	change.neighbours = neighboursOf(tx, slices.Concat(removedTogether, []string{stack})...)
-	return change.notices(tx)
-}

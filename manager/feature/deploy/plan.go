@@ -171,8 +171,8 @@ func (p *planner) run(ctx context.Context) error {
 	parts := []func(context.Context) error{
 		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.noteDatabaseServers, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
-		p.aboutData(p.planBinds), p.recordStorage, p.planServices, p.warnOfClusterImages,
-		p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials, p.checkGlobalConstraints,
+		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.warnOfClusterImages,
+		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials, p.checkGlobalConstraints,
 		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.aboutData(p.checkDatabaseServers), p.checkDevices,
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,

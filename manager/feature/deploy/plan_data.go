@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -41,6 +42,11 @@ func (p *planner) setContent(ctx context.Context, id string, f func(store.WriteT
 	if protected(p.Options, id) {
 		return errkind.Denied("%s may not change its content: a service uses it that is outside the user's stacks or grants", p.author)
 	}
+	return p.write(ctx, f)
+}
+
+// write is keep for the changes that a function makes.
+func (p *planner) write(ctx context.Context, f func(store.WriteTx) error) error {
 	if _, err := p.writes.Update(ctx, f); err != nil {
 		return err
 	}
@@ -159,8 +165,14 @@ func (p *planner) planContent(ctx context.Context, kind string, want swarm.Secre
 
 // planVersions returns secrets and configs to the versions of the earlier revision.
 func (p *planner) planVersions(ctx context.Context) error {
+	inForce, err := p.bringBackData(ctx)
+	if err != nil {
+		return err
+	}
+	maps.Copy(inForce, p.before.Data)
+
 	for _, id := range keys(p.earlier.Data) {
-		switch want, have := p.earlier.Data[id], p.before.Data[id]; {
+		switch want, have := p.earlier.Data[id], inForce[id]; {
 		case have == want:
 		case have.Name != "":
 			if err := p.setContent(ctx, id, func(tx store.WriteTx) error { return versions.Return(tx, id, want.Version) }); err != nil {

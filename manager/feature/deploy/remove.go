@@ -15,26 +15,75 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
+	"skein/manager/store/previewstate"
 	"skein/manager/store/stopstate"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
-// Removal removes the services, secrets, configs and networks of a stack. Its volumes and its record stay, so the next deploy finds the
-// data together with the variables that open it.
+// Removal removes the services, secrets, configs and networks of a stack. Its volumes, its record and its rotated secrets stay, so the
+// next deploy finds the data together with the passwords that open it. Other secrets and configs are set aside for a rollback.
 type Removal struct {
 	Stack  string
 	Author string
+	// Purge also deletes the rotated secrets, and sets nothing aside. It goes with the deletion of the volumes.
+	Purge bool
 	// Owns, if set, must also accept the name of a secret, config or network. Otherwise the stack's label is enough.
 	Owns func(name string) bool
 }
 
-func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.StackRemoval, error) {
-	return Removal{Stack: r.Ref, Author: r.Author.String()}.Run(ctx, s.Env)
+func removalOf(r feature.Request) Removal {
+	return Removal{Stack: r.Ref, Author: r.Author.String(), Purge: r.Query.Get(project.PurgeQuery) == "1"}
 }
 
-// Objects lists what the stack has, services first.
+func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.StackRemoval, error) {
+	removal := removalOf(r)
+	outcome, err := removal.Run(ctx, s.Env)
+	if err != nil {
+		return outcome, err
+	}
+
+	// A history that does not decode offers no way back.
+	_ = s.Store.View(func(tx store.ReadTx) { outcome.CanRollBack = !removal.purges(tx) && canBringBack(tx, r.Ref) })
+	return outcome, nil
+}
+
+// describe tells a user who may remove the stack what that would do. removedTogether are the stacks that go with it.
+func (r Removal) describe(tx store.ReadTx, removedTogether []string, author api.Author, out *project.Stack) {
+	user := userOf(tx, author)
+	if !user.MayDeploy(r.Stack) {
+		return
+	}
+
+	change := stackChange{stack: r.Stack, before: capture(tx, r.Stack), removes: true, user: user}
+	for _, id := range keys(change.before.Data) {
+		d := tx.Dependency(id)
+		if r.keeps(tx, d) {
+			out.SecretsKept = append(out.SecretsKept, d.Name)
+			delete(change.before.Data, id)
+		} else if versions.WasRotated(tx, d) {
+			out.SecretsLost = append(out.SecretsLost, d.Name)
+		}
+	}
+	slices.Sort(out.SecretsKept)
+	slices.Sort(out.SecretsLost)
+
+	change.neighbours = neighboursOf(tx, slices.Concat(removedTogether, []string{r.Stack})...)
+	out.RemovalNotices = change.notices(tx)
+	out.Removable = len(r.Objects(tx))
+}
+
+// purges is also true for a preview, which leaves nothing behind, whichever command removes it.
+func (r Removal) purges(tx store.ReadTx) bool {
+	return r.Purge || tx.Document(previewstate.Records.ID(r.Stack)) != nil
+}
+
+func (r Removal) keeps(tx store.ReadTx, d *store.Dependency) bool {
+	return !r.purges(tx) && versions.WasRotated(tx, d)
+}
+
+// Objects lists what the removal takes, services first.
 func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 	if r.Stack == "" {
 		return nil // Everything that is in no stack would match.
@@ -49,8 +98,17 @@ func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 	}
 	for _, d := range slices.Concat(tx.Dependencies(store.KindSecret), tx.Dependencies(store.KindConfig)) {
 		var spec swarm.Annotations
-		if json.Unmarshal(d.SpecJson, &spec) == nil && belongs(d.Name, spec.Labels) {
+		if json.Unmarshal(d.SpecJson, &spec) == nil && belongs(d.Name, spec.Labels) && !r.keeps(tx, d) {
 			list = append(list, endpoint.StackObject{Kind: d.Kind, Name: d.Name, ID: d.Id})
+		}
+	}
+	if r.purges(tx) {
+		for _, aside := range versions.AllAside(tx, r.Stack) {
+			// One whose name the stack uses again goes with its successor.
+			isListed := func(o endpoint.StackObject) bool { return o.Kind == aside.Kind && o.Name == aside.Name }
+			if !slices.ContainsFunc(list, isListed) {
+				list = append(list, endpoint.StackObject{Kind: aside.Kind, Name: aside.Name, ID: aside.ID})
+			}
 		}
 	}
 	for _, n := range tx.Networks() {
@@ -64,6 +122,10 @@ func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
 // Run removes all that can be removed, unless the stack is locked. It keeps no state, so it can be repeated at any time.
 func (r Removal) Run(ctx context.Context, env feature.Env) (endpoint.StackRemoval, error) {
 	var outcome endpoint.StackRemoval
+	if err := r.keepHandUpdates(ctx, env.Store); err != nil {
+		return outcome, err
+	}
+
 	ordered, cancel := context.WithTimeout(ctx, dependantsWait)
 	defer cancel()
 	var gone []*store.Service // in earlier rounds
@@ -138,6 +200,7 @@ func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Servic
 	if round.last && tx.Document(stopstate.Records.ID(r.Stack)) != nil {
 		steps[0].changes = append(steps[0].changes, stopstate.Records.Delete(r.Stack))
 	}
+	toSetAside := r.dataToSetAside(tx)
 	for _, o := range r.Objects(tx) {
 		if !round.takes(o.ID) {
 			continue
@@ -147,7 +210,7 @@ func (r Removal) steps(tx store.ReadTx, round removalRound, gone []*store.Servic
 		}
 		last := &steps[len(steps)-1]
 		last.objects = append(last.objects, o)
-		last.changes = append(last.changes, deletionOf(tx, o)...)
+		last.changes = append(last.changes, r.deletionOf(tx, o, toSetAside[dataName{o.Kind, o.Name}])...)
 	}
 	return steps
 }
@@ -187,16 +250,27 @@ func (r Removal) keepBackups(tx store.ReadTx, gone []*store.Service) []*api.Chan
 	return volumes.LeaveSettings(tx, append(servicesOf(tx, r.Stack), gone...)...)
 }
 
-func deletionOf(tx store.ReadTx, o endpoint.StackObject) []*api.Change {
-	writes := &collector{ReadTx: tx}
+func (r Removal) deletionOf(tx store.ReadTx, o endpoint.StackObject, setsAside bool) []*api.Change {
 	switch o.Kind {
 	case kindService:
-		writes.Add(&api.Change{Kind: &api.Change_DeleteService{DeleteService: o.ID}})
+		return []*api.Change{{Kind: &api.Change_DeleteService{DeleteService: o.ID}}}
 	case kindNetwork:
-		writes.Add(&api.Change{Kind: &api.Change_DeleteNetwork{DeleteNetwork: o.ID}})
-	default:
-		versions.Forget(writes, tx.Dependency(o.ID))
-		writes.Add(&api.Change{Kind: &api.Change_DeleteDependency{DeleteDependency: &api.DependencyRef{Kind: o.Kind, Id: o.ID}}})
+		return []*api.Change{{Kind: &api.Change_DeleteNetwork{DeleteNetwork: o.ID}}}
 	}
+
+	writes := &collector{ReadTx: tx}
+	d := tx.Dependency(o.ID)
+	if d == nil { // An earlier removal has set it aside.
+		aside, _ := versions.FindAside(tx, r.Stack, o.Kind, o.Name)
+		aside.Discard(writes)
+		return writes.changes
+	}
+
+	if setsAside {
+		versions.SetAside(writes, d)
+	} else {
+		versions.Forget(writes, d)
+	}
+	writes.Add(&api.Change{Kind: &api.Change_DeleteDependency{DeleteDependency: &api.DependencyRef{Kind: o.Kind, Id: o.ID}}})
 	return writes.changes
 }

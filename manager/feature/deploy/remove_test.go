@@ -25,6 +25,15 @@ func (c *cluster) removeShop(removed, left int) {
 	}
 }
 
+// purgeShop is the removal of "stack rm -v".
+func (c *cluster) purgeShop(removed int) {
+	c.Helper()
+	outcome := ask[endpoint.StackRemoval](c, removeRoute, "shop?purge=1", nil)
+	if len(outcome.Removed) != removed || len(outcome.Left) > 0 || outcome.CanRollBack {
+		c.Fatalf("want %d removed, and no way back: %s", removed, encode(outcome))
+	}
+}
+
 func TestRemovalRespectsTheLock(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		p := withSecret(shop(app("web", "v1", usesKey), app("db", "v1")), "sesame")

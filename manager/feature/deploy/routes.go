@@ -119,7 +119,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		out.TakesDefaultOrder = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
 		out.TakesSource = out.TakesDefaultOrder
 		if removed := r.Query[project.RemovingQuery]; removed != nil {
-			out.RemovalNotices = removalNotices(tx, r.Ref, removed, r.Author)
+			removalOf(r).describe(tx, removed, r.Author, &out)
 		}
 		st := stacks.Get(tx, r.Ref).Value
 		out.Stopped = stopstate.OfStack(tx, r.Ref)

@@ -300,7 +300,7 @@ func TestConsentAfterRemoval(t *testing.T) {
 		file := func(content string) project.Project { return withSecret(shop(app("web", "a", usesKey)), content) }
 		c.deploy(file("leaked"), project.Succeeded)
 		c.play("rotate")
-		c.removeShop(2, 0)
+		c.purgeShop(2)
 		c.wantQuestion(c.plan(file("leaked")), true)
 		c.wantQuestion(c.plan(file("rotated")), false)
 		agreed := file("leaked")

@@ -36,7 +36,7 @@ type object struct {
 
 // stackRemoval takes only data that has both the preview's name and its label.
 func stackRemoval(stack string) deploy.Removal {
-	return deploy.Removal{Stack: stack, Author: "skein", Owns: preview.Preview{Stack: stack}.Owns}
+	return deploy.Removal{Stack: stack, Author: "skein", Purge: true, Owns: preview.Preview{Stack: stack}.Owns}
 }
 
 // objectsOf lists what would go with a preview: all that goes with any stack, and then its volumes and images.

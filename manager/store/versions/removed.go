@@ -28,6 +28,9 @@ func ForgetStack(tx store.WriteTx, stack string) {
 	for _, name := range removedSecrets.Names(tx, stack+"/") {
 		tx.Add(removedSecrets.Delete(name))
 	}
+	for _, aside := range AllAside(tx, stack) {
+		aside.Discard(tx)
+	}
 }
 
 // rememberRetired is called before a secret is removed.

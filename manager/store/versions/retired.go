@@ -38,6 +38,13 @@ func ReplacedByHand(tx store.ReadTx, id string, earlier, inForce uint64) bool {
 	})
 }
 
+// WasRotated reports whether a secret has had its content replaced in the cluster. The project's files may then have a retired one.
+func WasRotated(tx store.ReadTx, d *store.Dependency) bool {
+	h := historyOf(tx, d.Id)
+	// The first version replaces nothing, and does not say where it came from.
+	return d.Kind == store.KindSecret && (h.newestByHand() > 1 || len(h.Retired) > 0)
+}
+
 func (h *history) newestByHand() uint64 {
 	for _, v := range slices.Backward(h.Versions) {
 		if !v.FromFiles {

@@ -155,8 +155,13 @@ func Forget(tx store.WriteTx, d *store.Dependency) {
 	}
 	tx.Add(histories.Expect(d.Id, histories.Get(tx, d.Id).Version))
 	rememberRetired(tx, d)
-	tx.Add(histories.Delete(d.Id))
-	for _, name := range contents.Names(tx, d.Id+"/") {
+	discardNamesake(tx, d)
+	deleteVersions(tx, d.Id)
+}
+
+func deleteVersions(tx store.WriteTx, id string) {
+	tx.Add(histories.Delete(id))
+	for _, name := range contents.Names(tx, id+"/") {
 		tx.Add(contents.Delete(name))
 	}
 }

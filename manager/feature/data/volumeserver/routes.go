@@ -68,7 +68,14 @@ func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*sto
 		for _, describe := range s.Describe {
 			all = describe(tx, all)
 		}
+		if stack != "" && s.External != nil {
+			markExternal(all, s.External(tx, stack))
+		}
 		for _, v := range all {
+			// Clients delete what this list has for a stack, so only one that asks for external volumes gets them.
+			if v.External && r.Query.Get("external") != "1" {
+				continue
+			}
 			v.Copies = slices.DeleteFunc(v.Copies, func(cp volume.Copy) bool { return only != nil && cp.NodeID != only.Id })
 			otherName := name != "" && v.Name != name
 			otherStack := stack != "" && v.Stack != stack

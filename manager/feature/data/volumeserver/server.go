@@ -25,6 +25,8 @@ type Server struct {
 	env feature.Env
 	// Node connects to a node.
 	Node func(n *store.Node) (_ volumepb.NodeVolumesClient, done func(), _ error)
+	// External returns the names and templates of the volumes that a stack declares external. It may be nil.
+	External func(tx store.ReadTx, stack string) []string
 	// Describe adds to a list what other features know.
 	Describe []func(store.ReadTx, []volume.Volume) []volume.Volume
 	// BeforeRemove, if it is set, lets another feature take note of a volume as it is before a person removes a copy.

@@ -320,13 +320,22 @@ func (t *team) deployMaskingHook() error {
 	return t.deployProject("shop", files)
 }
 
-// removeAndInstall asks for the end of the secret and the route. The variables have to outlive the removal.
+// removeAndInstall asks for the end of the route, and every other time for that of the secret, as "stack rm -v" does. The variables have
+// to outlive the removal, and so has a rotation otherwise.
 func (t *team) removeAndInstall() error {
-	if err := t.call("DELETE /skein/stacks/{id}", "shop", nil, nil); err != nil {
+	request := feature.Request{Ref: "shop"}
+	purges := t.serial%2 == 0
+	if purges {
+		request.Query = url.Values{project.PurgeQuery: {"1"}}
+	}
+	if _, err := t.term.routes["DELETE /skein/stacks/{id}"](t.term.ctx, request); err != nil {
 		return err
 	}
+
 	t.locked(func() {
-		t.wishes[secretContent] = []*wish{{value: checkoutSecret}}
+		if purges {
+			t.wishes[secretContent] = []*wish{{value: checkoutSecret}}
+		}
 		t.wishes[maintenance] = []*wish{{value: "off"}}
 		t.removedCounts = append(t.removedCounts, t.wishes[replicaCount]...)
 		t.policies = policies{file: t.policies.file}

@@ -11,7 +11,7 @@ import {shortName} from './model.js';
 
 /** @param {string} stack */
 export function dataTab(stack) {
-  const volumesPath = url`/api/skein/clustervolumes?stack=${stack}`;
+  const volumesPath = url`/api/skein/clustervolumes?stack=${stack}&external=1`;
   return load([volumesPath, statusPath], (/** @type {volume.Volume[]} */ volumes, statuses) => {
     if (!volumes.length) return empty('This app has no volumes.');
     return h('div.columns', volumes.map(volume => volumeCard(stack, volume, statuses)));

@@ -13,15 +13,19 @@ import {stackPath} from './model.js';
 export function removeStack(stack) {
   const filters = JSON.stringify({label: {[`${stackLabel}=${stack}`]: true}});
   dialog(`Remove ${stack}?`, async () => {
+    /** @type {project.Stack} */
+    const state = await get(stackPath(stack) + url`?removing=${stack}`);
+    const kept = state.SecretsKept ?? [];
     const parts = await Promise.all(['Services', 'Secrets', 'Configs', 'Networks'].map(async kind => {
       /** @type {{Name?: string, Spec?: {Name: string}}[]} */
       const objects = await get(url`/api/${kind.toLowerCase()}?filters=${filters}`);
-      return [kind, lines(objects.map(object => (object.Spec ?? object).Name))];
+      const names = objects.map(object => (object.Spec ?? object).Name ?? '');
+      return [kind, lines(names.filter(name => kind !== 'Secrets' || !kept.includes(name)))];
     }));
     return {
       body: [
         facts(Object.fromEntries(parts)),
-        h('p', 'These are deleted. Volumes, variables, the file and the history stay.'),
+        h('p', 'These are removed. Volumes, variables, rotated secrets, the file and the history stay.'),
         field('Name of the stack', 'again', {required: true}),
       ],
       verb: 'Remove',
