@@ -17,6 +17,7 @@ import (
 	"skein/manager/control/check"
 	"skein/manager/images"
 	"skein/manager/lineage"
+	"skein/manager/placement"
 	"skein/manager/revise"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
@@ -67,6 +68,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 			return err
 		}
 		if err := volumes.Open(tx, nil).CheckOneOff(spec); err != nil {
+			return err
+		}
+		if err := s.checkServers(tx, spec); err != nil {
 			return err
 		}
 		notices, _ := volumes.Open(tx, nil).CheckWriters(spec, nil) // only an update is refused
@@ -199,8 +203,11 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			warnings = append(append(warnings, idle...), notices...)
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
 			warnings = append(warnings, volumes.ScaleUpWarnings(tx, old, spec)...)
-			put, notices, err = updated(tx, old, spec, r.FromFile)
+			if put, notices, err = updated(tx, old, spec, r.FromFile); err != nil {
+				return err
+			}
 			warnings = append(warnings, notices...)
+			err = s.checkServers(tx, lineage.DecodeSpec(put.GetPutService().GetSpecJson()))
 		} else {
 			put, warnings, err = s.rolledBack(tx, old, r)
 			warnings = append(warnings, images.NotKept(tx, old, put.GetPutService().GetSpecJson())...)
@@ -241,6 +248,14 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 	}
 	s.log.Info("service updated", "name", name, "rollback", r.Rollback != "")
 	return &api.Updated{Warnings: slices.Concat(warnings, ofRoutes, ofMemory)}, nil
+}
+
+// checkServers refuses a spec that would start a second database server.
+func (s *Server) checkServers(tx store.ReadTx, spec *swarm.ServiceSpec) error {
+	if s.cfg.CallerChecksServers {
+		return nil
+	}
+	return volumes.CheckServers(tx, placement.Fits, map[string]*swarm.ServiceSpec{spec.Name: spec})
 }
 
 // mayKeep refuses credentials that a manager of an older version would drop.

@@ -45,3 +45,8 @@ func (d *dataRules) order(asked swarm.UpdateOrder) swarm.UpdateOrder {
 	}
 	return asked
 }
+
+// isLockedOut reports whether the only task of a slot waits for a directory that another database server keeps.
+func (p *pass) isLockedOut(s *slot) bool {
+	return len(s.wanted) == 1 && len(s.leave) == 0 && volumes.LockedOut(p.view, s.wanted[0]) != ""
+}

@@ -64,7 +64,7 @@ func (p *pass) progressOf(s *slot, tried attempt) progress {
 		// It gets its next task in this pass.
 		return progress{made: tried.isMade, busy: tried.isStarting, coming: true, watched: tried.isWatched}
 
-	case slotWithoutNode:
+	case slotWithoutNode, slotOccupied:
 		if p.isStranded(s) {
 			return progress{made: tried.isMade, stranded: true}
 		}
@@ -112,8 +112,11 @@ func (p *pass) awaitsAnotherTry(s *slot, fresh []*store.Task) bool {
 	return slices.ContainsFunc(fresh, wasGivenUp) && !slices.ContainsFunc(s.tasks, hasTakenOver)
 }
 
-// isStranded reports whether a slot has no node through no fault of the update. Such a slot takes no turn from the others.
+// isStranded reports whether a slot has no node through no fault of the update, or is locked out. Such a slot takes no turn from the others.
 func (p *pass) isStranded(s *slot) bool {
+	if s.state == slotOccupied {
+		return p.isLockedOut(s)
+	}
 	if s.state != slotWithoutNode || !p.marksPredecessors || p.leaving(s) {
 		return false
 	}

@@ -13,7 +13,7 @@ import (
 
 // What a slot is worth to its service. A scale-down removes the lowest first.
 const (
-	worthNothing  = iota // it has no task on a node that is up
+	worthNothing  = iota // it has no task on a node that is up, or is locked out
 	worthCutOff          // its task is behind a blocked tunnel
 	worthStarting        // its task has a node, and does not serve yet
 	worthLeaving         // its task serves, but has to leave its node
@@ -78,7 +78,7 @@ func (p *pass) valueHandovers(slots []*slot, replicas []placement.Replica, wante
 		if !p.updating() || len(s.wanted) != 1 || replicas[i].Worth > worthStarting {
 			continue
 		}
-		if s.wanted[0].Restarts.GetPredecessor() != api.Predecessor_SERVING || noRoom(s.wanted[0]) {
+		if s.wanted[0].Restarts.GetPredecessor() != api.Predecessor_SERVING || noRoom(s.wanted[0]) || p.isLockedOut(s) {
 			continue
 		}
 		// A new task that has no node yet most likely gets that of the old one.
@@ -113,6 +113,8 @@ func (p *pass) replicaOf(s *slot) placement.Replica {
 	}
 	inReach := func(t *store.Task) bool { return p.serves(t) && !p.cutOff(t) }
 	switch live := slices.Concat(s.leave, s.wanted); {
+	case p.isLockedOut(s):
+		replica.Worth = worthNothing
 	case slices.ContainsFunc(live, p.cutOff) && !slices.ContainsFunc(live, inReach):
 		replica.Worth = worthCutOff
 	case slices.ContainsFunc(s.wanted, p.serves):

@@ -60,7 +60,7 @@ type progress struct {
 	busy     bool // of these, not yet up; of a job: runs, or will
 	coming   bool // not yet up, and the update waits for it
 	watched  bool // its new task has yet to pass its monitor time
-	stranded bool // it has no node, through no fault of the update
+	stranded bool // see isStranded
 }
 
 // results is the part of a share that says what the slot's new tasks have shown. It holds in any state.

@@ -62,6 +62,11 @@ func ReadChange(tx store.ReadTx, svc *store.Service, change Change, now time.Tim
 		r.readAll()
 		overtaking = r.judgeLaterWrites(change.Kind)
 
+		// An update is not to blame for a replica that it has not added, as long as another one runs the database.
+		if change.Kind == project.ServiceUpdate && !addsReplicas && r.Ready > 0 {
+			r.ExcuseLockedOut()
+		}
+
 		answersForRoom := svc.Job() || addsReplicas && r.Returned == nil
 		if !answersForRoom && r.untried == 0 {
 			r.Excuse(r.Returned == nil)
@@ -162,9 +167,11 @@ func (r *reading) readScaling(former int) {
 	needed = min(needed, added)
 	r.Done = r.Passed+r.Unhealthy >= needed
 	switch {
-	case added-len(r.broken)-r.Abandoned >= needed:
+	case added-len(r.broken)-r.Abandoned-r.LockedOut >= needed:
 	case len(r.broken) > 0:
 		r.Failure = r.cause(r.broken[0])
+	case r.LockedOut > 0:
+		r.Failure = r.LockedOutCause
 	default:
 		r.Failure = r.cause(r.abandoned)
 	}

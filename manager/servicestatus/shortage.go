@@ -47,8 +47,9 @@ func lacksNode(tx store.ReadTx, tasks []*store.Task, nodeIsLost func(store.ReadT
 // Excuse takes the slots out of the verdict that have no node, or whose task was ended for good by its node or an operator. With
 // needsProof, at least one other task must have passed its monitor time.
 func (s *Status) Excuse(needsProof bool) {
-	s.Excused = s.NoNode + s.Abandoned
-	if s.Excused == 0 || !s.Settled || needsProof && s.Passed == 0 {
+	s.Excused = s.NoNode + s.Abandoned + s.excusedLockedOut
+	failsForLockedOut := s.LockedOut > s.excusedLockedOut
+	if s.NoNode+s.Abandoned == 0 || failsForLockedOut || !s.Settled || needsProof && s.Passed == 0 {
 		return
 	}
 	s.Done = true

@@ -20,6 +20,7 @@ import (
 	"skein/manager/store/adjusted"
 	"skein/manager/store/serving"
 	"skein/manager/store/stopstate"
+	"skein/manager/volumes"
 	"skein/runtime/reason"
 )
 
@@ -39,7 +40,10 @@ type Status struct {
 	// NoNode slots have no task on any node that is up. The task of an Abandoned one was ended by its node or an operator, and the restart
 	// policy starts no other. Excused is how many of both kinds are left out of the verdict: see Excuse.
 	NoNode, Abandoned, Excused int
-	// Settled is Done, but for the slots of those two kinds.
+	// LockedOut slots have a database server that waits for the directory of another, which keeps running. LockedOutCause tells of one.
+	LockedOut      int
+	LockedOutCause *project.Cause
+	// Settled is Done, but for the slots of those three kinds.
 	Settled bool
 	// Unhealthy slots have a task that is kept in service although it fails its health check. OnlyUnhealthy says that they alone keep the
 	// status from being Settled.
@@ -57,6 +61,8 @@ type Status struct {
 	Returned *project.Cause
 	// KilledAtStart is the first crash that counts, if that was a health check which ended a starting task. Its slot may yet recover.
 	KilledAtStart *project.Cause
+
+	excusedLockedOut int // see ExcuseLockedOut
 }
 
 // reading is one look at a service.
@@ -112,7 +118,10 @@ func (r *reading) readAll() Status {
 	updating := r.readUpdate()
 	if updating || r.Failure != nil {
 		// An update does not end while no slot has a node, but there is nothing left to watch.
-		r.Settled = r.Failure == nil && r.NoNode == r.Wanted
+		r.Settled = r.Failure == nil && r.NoNode+r.LockedOut == r.Wanted
+		if r.Settled {
+			r.Failure = r.LockedOutCause
+		}
 		return r.Status
 	}
 	if deadline := r.retryDeadline(); deadline.After(r.now) {
@@ -145,7 +154,7 @@ func (r *reading) judgeSlots() {
 		r.Failure = r.cause(cmp.Or(r.firstFailed, r.broken[0]))
 		return
 	}
-	lacking := r.NoNode + r.Abandoned
+	lacking := r.NoNode + r.Abandoned + r.LockedOut
 	decided := r.Passed + len(r.broken) + lacking
 	// More ready tasks than wanted mean that a scale-down is still under way.
 	r.Settled = decided == r.Wanted && r.Ready <= r.Wanted
@@ -154,7 +163,10 @@ func (r *reading) judgeSlots() {
 	if r.Done {
 		r.Detail = ""
 	}
-	// Waiting would not bring an abandoned slot back.
+	// Waiting would bring neither a locked-out slot nor an abandoned one back.
+	if r.Settled {
+		r.Failure = r.LockedOutCause
+	}
 	if r.Settled && r.Abandoned > 0 {
 		r.Failure = r.cause(r.abandoned)
 	}
@@ -240,6 +252,10 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	}
 	if t.State >= api.TaskAssigned {
 		r.Placed++
+	}
+	if why := volumes.LockedOut(r.tx, t); why != "" {
+		r.noteLockedOut(t, why)
+		return
 	}
 	switch {
 	case t.State == api.TaskComplete && r.mayEnd():

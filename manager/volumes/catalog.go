@@ -128,6 +128,11 @@ type Catalog struct {
 	slots   map[string]*slots   // by service id
 	started map[string]bool     // by service id: see hasStarted
 	more    []*api.Change       // of other objects
+
+	grants   map[string][]grant        // that were changed, by node
+	programs map[string]volume.Program // that were changed: see serverPrograms
+	// assumed has specs by name that count in place of the stored ones: see CheckServers.
+	assumed map[string]*swarm.ServiceSpec
 }
 
 // Open returns the catalog of a view. It reads nothing yet. Without fits, every node fits.
@@ -135,7 +140,10 @@ func Open(tx store.ReadTx, fits Fits) *Catalog {
 	if fits == nil {
 		fits = func(*swarm.ServiceSpec, *store.Node) bool { return true }
 	}
-	return &Catalog{tx: tx, fits: fits, docs: map[string]*Copy{}, keys: map[string][]string{}, changed: map[string]bool{}, slots: map[string]*slots{}, started: map[string]bool{}}
+	return &Catalog{
+		tx: tx, fits: fits, docs: map[string]*Copy{}, keys: map[string][]string{}, changed: map[string]bool{},
+		slots: map[string]*slots{}, started: map[string]bool{}, grants: map[string][]grant{}, programs: map[string]volume.Program{},
+	}
 }
 
 // Kept reports whether the cluster is at a feature level at which it keeps volumes.
@@ -245,7 +253,7 @@ func (c *Catalog) Changes() (changes []*api.Change) {
 			changes = append(changes, copies.Delete(key))
 		}
 	}
-	return slices.Concat(changes, c.forgetSettingsOfDeleted(), c.more)
+	return slices.Concat(changes, c.forgetSettingsOfDeleted(), c.changesOfGrants(), c.more)
 }
 
 // State is that of a copy with its node's taken into account.

@@ -50,7 +50,11 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 	if answer.MissingFolder != nil {
 		return answer
 	}
+	c.noteProgram(cmp.Or(svc.Revs[t.Revision], svc.Spec), r.Database)
 	answer.Wait = c.awaitOtherWriter(svc, t)
+	if answer.Wait == "" {
+		answer.Wait = c.awaitOtherServer(t, r.Running)
+	}
 	if answer.Wait != "" {
 		return answer
 	}

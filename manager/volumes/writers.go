@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -16,18 +17,32 @@ import (
 )
 
 // isSingle reports whether a service has at most one replica, whatever its load.
-func isSingle(spec *swarm.ServiceSpec) bool {
+func isSingle(spec *swarm.ServiceSpec) bool { return !isGlobal(spec) && mostReplicas(spec) <= 1 }
+
+// mostReplicas returns how many replicas a service may get, whatever its load. It is 1 for one that is not replicated.
+func mostReplicas(spec *swarm.ServiceSpec) int {
 	if load.Autoscaled(spec) {
 		_, most := load.Bounds(spec)
-		return most <= 1
+		return most
 	}
-	r := spec.Mode.Replicated
-	return !isGlobal(spec) && (r == nil || r.Replicas == nil || *r.Replicas <= 1)
+	if r := spec.Mode.Replicated; r != nil && r.Replicas != nil {
+		return int(min(*r.Replicas, math.MaxInt32))
+	}
+	return 1
 }
 
 // SoleWriter returns a volume that only one task of a slot may have at a time, "" if an old and a new task may run side by side. Several
 // replicas on one volume have asked for several writers; those that each have their own have not, unless they ask for a canary.
+// A database is always a sole writer, because its new task would wait for the old one's directory.
 func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
+	if name := c.soleWriterByDefault(spec); name != "" {
+		return name
+	}
+	return c.databaseDirectory(spec)
+}
+
+// soleWriterByDefault is the part of SoleWriter that volume.LabelWriters lifts.
+func (c *Catalog) soleWriterByDefault(spec *swarm.ServiceSpec) string {
 	for _, cp := range c.Unnamed(spec) {
 		if !c.IsUnwritten(cp) && !isCache(spec, cp) {
 			return soleWriter(spec, cp.Name)
@@ -36,7 +51,7 @@ func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
 	return soleWriter(spec, "")
 }
 
-// soleWriter is SoleWriter, given an anonymous volume that the service has written to, or "".
+// soleWriter is soleWriterByDefault, given an anonymous volume that the service has written to, or "".
 func soleWriter(spec *swarm.ServiceSpec, writtenAnonymous string) string {
 	if spec == nil || store.IsJob(spec) || spec.Labels[volume.LabelWriters] == volume.WritersMany {
 		return ""
@@ -46,8 +61,7 @@ func soleWriter(spec *swarm.ServiceSpec, writtenAnonymous string) string {
 		return ""
 	}
 	for _, n := range Needs(spec, "", 1) {
-		perTask := strings.Contains(n.source, ".Task.ID") || strings.Contains(n.source, ".Task.Name")
-		if n.Writes && !perTask && (alone || strings.Contains(n.source, ".Task.Slot")) {
+		if n.Writes && !isPerTask(n.source) && (alone || strings.Contains(n.source, ".Task.Slot")) {
 			return n.source
 		}
 	}
@@ -65,6 +79,10 @@ func soleWriter(spec *swarm.ServiceSpec, writtenAnonymous string) string {
 		}
 	}
 	return ""
+}
+
+func isPerTask(source string) bool {
+	return strings.Contains(source, ".Task.ID") || strings.Contains(source, ".Task.Name")
 }
 
 // writesToDirectory reports whether a mount is a volume that stands for a directory of the node.
@@ -86,7 +104,7 @@ func CanaryRefused(name string) string {
 // CheckWriters returns notices for a spec that asks for two tasks on one volume, and refuses one that would begin a canary of them.
 // replacesTasks is nil for a new service.
 func (c *Catalog) CheckWriters(spec *swarm.ServiceSpec, replacesTasks func() bool) (notices []string, _ error) {
-	name := c.SoleWriter(spec)
+	name := c.soleWriterByDefault(spec)
 	startFirst := func(u *swarm.UpdateConfig) bool { return u != nil && u.Order == swarm.UpdateOrderStartFirst }
 	switch {
 	case name == "":

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"skein/test/lib/lab"
@@ -89,9 +90,12 @@ func TestRedisWithoutAVolume(t *testing.T) {
 	swap("twin", empty, "seven")
 	s.Setenv("IMAGE", "redis:8")
 
-	t.Log("=== the pair that ran may start again, and a new server only on another node")
+	t.Log("=== the pair is a problem, and a server starts only on another node")
+	if out, _ := s.try(manager, "status"); !strings.Contains(out, "shop_bound and twin_bound each run Redis") {
+		t.Errorf("the status does not name the two servers:\n%s", out)
+	}
 	s.do(manager, "", "stack", "stop", "twin")
-	s.do(manager, "share the files of Redis", "stack", "start", "twin")
+	s.fails("twin_bound would start a second Redis", "stack", "start", "twin")
 	s.do(manager, "", "stack", "rm", "twin")
 	s.fails("staging_bound would start a second Redis on "+s.srv, "deploy", "--yes", "staging")
 	s.Setenv("NODE", s.hostname(2))

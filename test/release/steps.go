@@ -166,7 +166,7 @@ func sourceSteps(o options) []step {
 		simulation("simulation-data", "volumes, standby copies, rollouts and teams",
 			fmt.Sprintf("./test/inproc/sim/data -seeds %d -shapes %d -teams %d -zones %d -from %d",
 				o.size().of(150), o.size().of(300), o.size().of(30), o.size().of(30), o.firstSeed),
-			"TestHistories", "TestSurvivalHistories", "TestStorageHistories", "TestRollouts", "TestShapeHistories", "TestTeamHistories", "TestRolloutScripts"),
+			"TestHistories", "TestDatabaseHistories", "TestSurvivalHistories", "TestStorageHistories", "TestRollouts", "TestShapeHistories", "TestTeamHistories", "TestRolloutScripts"),
 		simulation("simulation-machines", "machine commands",
 			fmt.Sprintf("./cmd/cli/machine -seeds %d -seed %d", o.size().of(500), o.firstSeed), "TestHistories"),
 		simulation("simulation-orchestrator", "the orchestrator",

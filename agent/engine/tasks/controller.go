@@ -144,7 +144,7 @@ func (t *controller) Start(ctx context.Context) error {
 	}
 	r, _, _ := c.Watch()
 	if !r.State.Active() {
-		if err := t.awaitData(ctx, r.HostConfig); err != nil {
+		if err := t.awaitData(ctx, r); err != nil {
 			return err
 		}
 		if err := t.awaitClusterVolumes(ctx, r.HostConfig); err != nil {

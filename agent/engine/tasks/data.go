@@ -3,6 +3,7 @@ package tasks
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"path"
@@ -11,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
+	"skein/agent/engine/record"
 	"skein/agent/volumes"
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -22,7 +24,7 @@ import (
 // Data decides whether a task may use volumes and binds; agent/volumes/volumesync implements it.
 type Data interface {
 	Prepare(ctx context.Context, task string, names []string) (*volumepb.Answer, error)
-	Start(ctx context.Context, task string, names []string) error
+	Start(ctx context.Context, task string, names []string, database *volumepb.Database) error
 	ResolveSeeds(ctx context.Context, task string, files []*volumepb.SeedConflict) (replace []string, err error)
 }
 
@@ -152,10 +154,40 @@ func (t *controller) undeclaredCache(img image.Image, stack string) mount.Mount 
 }
 
 // awaitData returns nil when the container may start.
-func (t *controller) awaitData(ctx context.Context, hc *container.HostConfig) error {
-	names := dataNames(hc.Mounts, false)
-	if t.Data == nil || len(names) == 0 {
+func (t *controller) awaitData(ctx context.Context, r record.Container) error {
+	if t.Data == nil || len(r.HostConfig.Mounts) == 0 {
 		return nil
 	}
-	return t.Data.Start(ctx, t.a.TaskId, names)
+
+	seen, err := t.serverProgram(ctx, r)
+	if err != nil {
+		return err
+	}
+
+	// The managers also learn of a server that shares no directory, so that they can refuse it a second replica.
+	names := dataNames(r.HostConfig.Mounts, false)
+	var database *volumepb.Database
+	if server, _ := volume.ServerOf(t.spec.ContainerSpec, seen); server.Directory != "" || seen.Name != "" && len(names) > 0 {
+		database = &volumepb.Database{Program: seen.Name, Directory: seen.Directory}
+	}
+
+	if len(names) == 0 && database == nil {
+		return nil
+	}
+	return t.Data.Start(ctx, t.a.TaskId, names, database)
+}
+
+// serverProgram returns the database server that a container runs, unless the name of its image tells the managers as much.
+func (t *controller) serverProgram(ctx context.Context, r record.Container) (volume.Program, error) {
+	command := slices.Concat(r.Config.Entrypoint, r.Config.Cmd)
+	if product, _ := volume.DatabaseDirectory(t.spec.ContainerSpec); product != "" || !volume.MayRunServer(command) {
+		return volume.Program{}, nil
+	}
+
+	img, err := t.Images.Get(ctx, r.Image)
+	if err != nil {
+		return volume.Program{}, fmt.Errorf("read the image of task %s: %w", t.a.TaskId, err)
+	}
+	defaults := img.Config.Config
+	return volume.ProgramOf(command, r.Config.Env, slices.Concat(defaults.Entrypoint, defaults.Cmd), defaults.Env), nil
 }

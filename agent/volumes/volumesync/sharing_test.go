@@ -35,7 +35,7 @@ func TestStartBesideAStoppingTask(t *testing.T) {
 	} {
 		inWorld(t, tc.name, func(t *testing.T, w *world) {
 			start := func(id string) (err error) {
-				w.unlocked(func() { err = w.syncer.Start(t.Context(), id, []string{"db"}) })
+				w.unlocked(func() { err = w.syncer.Start(t.Context(), id, []string{"db"}, nil) })
 				return err
 			}
 			w.assignments = []*api.Assignment{{TaskId: "old", ServiceId: "web", Revision: 1}}

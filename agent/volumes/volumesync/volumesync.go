@@ -328,12 +328,12 @@ func (s *Syncer) Remove(ctx context.Context, r *volumepb.RemoveRequest) (*volume
 // Prepare returns nil when a task may have a container with this data, and what is absent of it may be created. The leader's answer is nil
 // if none was needed. Its error is a task.Waiting, unless the disk cannot be read.
 func (s *Syncer) Prepare(ctx context.Context, id string, names []string) (*volumepb.Answer, error) {
-	return s.claim(ctx, id, names, false)
+	return s.claim(ctx, id, names, false, nil)
 }
 
 // Start returns nil when a task may start: the cluster has a record of its data, and no task that was told to stop has any of it, unless
-// their services go on sharing that.
-func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
+// their services go on sharing that. database is nil unless the task is a database server, which also needs its directory for itself.
+func (s *Syncer) Start(ctx context.Context, id string, names []string, database *volumepb.Database) error {
 	folders, err := s.foldersToClaim(ctx, id, names)
 	if err != nil {
 		return err
@@ -343,7 +343,7 @@ func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
 	if err := s.checkVacated(id, names); err != nil {
 		return err
 	}
-	if _, err := s.claim(ctx, id, names, true); err != nil {
+	if _, err := s.claim(ctx, id, names, true, database); err != nil {
 		return err
 	}
 	if err := s.checkVacated(id, names); err != nil { // the answer may have taken long
@@ -387,13 +387,25 @@ func (s *Syncer) endingHolder(id, name string) (holder string) {
 	return holder
 }
 
+// runningOn returns the tasks whose containers run with one of some volumes. The managers hear of a start only once the task is healthy.
+func (s *Syncer) runningOn(names []string) (tasks []string) {
+	for _, name := range names {
+		for id, runs := range s.disk.Holders(name) {
+			if runs && !slices.Contains(tasks, id) {
+				tasks = append(tasks, id)
+			}
+		}
+	}
+	return tasks
+}
+
 func (s *Syncer) currentCluster() *Cluster {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.cluster
 }
 
-func (s *Syncer) claim(ctx context.Context, id string, names []string, start bool) (*volumepb.Answer, error) {
+func (s *Syncer) claim(ctx context.Context, id string, names []string, start bool, database *volumepb.Database) (*volumepb.Answer, error) {
 	look := func() (found []*volumepb.Found, _ error) {
 		for _, name := range names {
 			f, err := s.disk.Find(name)
@@ -410,18 +422,26 @@ func (s *Syncer) claim(ctx context.Context, id string, names []string, start boo
 	if errors.As(err, new(Unmounted)) {
 		s.Changed() // The cluster may still take the data for present.
 	}
-	if err != nil || len(found) == 0 { // such a task needs no leader
+	needsLeader := len(found) > 0 || database != nil
+	if err != nil || !needsLeader {
 		return nil, err
 	}
 	answer, err := s.ask(ctx, func(ctx context.Context, leader volumepb.VolumesClient, node string, removed []*volumepb.Stamp) (_ *volumepb.Answer, err error) {
 		if found, err = look(); err != nil {
 			return nil, err
 		}
-		return leader.Claim(ctx, &volumepb.ClaimRequest{NodeId: node, TaskId: id, Found: found, Removed: removed, Start: start})
+
+		r := &volumepb.ClaimRequest{NodeId: node, TaskId: id, Found: found, Removed: removed, Start: start, Database: database}
+		if database != nil {
+			r.Running = s.runningOn(names)
+		}
+		return leader.Claim(ctx, r)
 	})
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
+	case err != nil && len(names) == 0:
+		return nil, task.Waiting(fmt.Sprintf("the managers have not confirmed its data directory: %v", err))
 	case err != nil:
 		return nil, task.Waiting(fmt.Sprintf("the managers have not confirmed volume %s: %v", names[0], err))
 	case answer.Wait != "":

@@ -244,7 +244,7 @@ func TestWhenATaskMayStart(t *testing.T) {
 		inWorld(t, name, func(t *testing.T, w *world) {
 			test.arrange(w)
 			var err error
-			w.unlocked(func() { err = w.syncer.Start(t.Context(), "new", []string{"db"}) })
+			w.unlocked(func() { err = w.syncer.Start(t.Context(), "new", []string{"db"}, nil) })
 			got := "starts"
 			if errors.As(err, new(task.Waiting)) {
 				got = "waits"

@@ -41,6 +41,7 @@ const (
 const (
 	Volume       Code = "volume"
 	VolumeSplit  Code = "volume-split"
+	TwoServers   Code = "two-servers" // of a database run on the same files
 	Backup       Code = "backup"
 	Standby      Code = "standby"
 	Failover     Code = "failover"
@@ -81,6 +82,7 @@ var alertKinds = map[Code]string{
 	PortTaken:    "", // The route has never been served: a port that routes have cannot be published.
 	Volume:       alert.Volume,
 	VolumeSplit:  alert.VolumeSplit,
+	TwoServers:   alert.Volume,
 	Backup:       alert.Backup,
 	Standby:      alert.Standby,
 	Failover:     alert.Failover,

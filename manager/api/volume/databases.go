@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -17,20 +18,26 @@ type Database struct {
 	Variable string
 
 	repositories []string // how the name of the repository ends
+	programs     []string // of its server
 	// versioned matches the directory of newer images, which has their version in it.
 	versioned string
 }
 
+const productRedis = "Redis"
+
 var databases = []Database{
-	{Product: "SQL Server", repositories: []string{"mssql/server"}, Directory: "/var/opt/mssql/data"},
-	{Product: "MySQL", repositories: []string{"mysql", "mariadb"}, Directory: "/var/lib/mysql"},
+	{Product: "SQL Server", repositories: []string{"mssql/server"}, programs: []string{"sqlservr"}, Directory: "/var/opt/mssql/data"},
+	{Product: "MySQL", repositories: []string{"mysql", "mariadb"}, programs: []string{"mysqld", "mariadbd"}, Directory: "/var/lib/mysql"},
 	{
-		Product: "PostgreSQL", repositories: []string{"postgres", "postgis", "pgvector", "timescaledb"},
+		Product: "PostgreSQL", repositories: []string{"postgres", "postgis", "pgvector", "timescaledb"}, programs: []string{"postgres"},
 		Directory: "/var/lib/postgresql/data", versioned: "/var/lib/postgresql/[1-9][0-9]/docker", Variable: "PGDATA",
 	},
-	{Product: "Redis", repositories: []string{"redis", "valkey"}, Directory: "/data"},
-	{Product: "Elasticsearch", repositories: []string{"elasticsearch"}, Directory: "/usr/share/elasticsearch/data"},
-	{Product: "MongoDB", repositories: []string{"mongo"}, Directory: "/data/db"},
+	{Product: productRedis, repositories: []string{"redis", "valkey"}, programs: []string{"redis-server", "valkey-server"}, Directory: "/data"},
+	{
+		Product: "Elasticsearch", repositories: []string{"elasticsearch"}, programs: []string{"elasticsearch", "eswrapper"},
+		Directory: "/usr/share/elasticsearch/data",
+	},
+	{Product: "MongoDB", repositories: []string{"mongo"}, programs: []string{"mongod"}, Directory: "/data/db"},
 	{Product: "etcd", repositories: []string{"etcd"}},
 	{Product: "Kafka", repositories: []string{"kafka", "cp-kafka"}},
 	{Product: "NATS", repositories: []string{"nats"}},
@@ -53,6 +60,15 @@ func DatabaseOf(image string) (_ Database, found bool) {
 	return Database{}, false
 }
 
+func databaseOfProgram(name string) (_ Database, found bool) {
+	for _, known := range databases {
+		if slices.Contains(known.programs, name) {
+			return known, true
+		}
+	}
+	return Database{}, false
+}
+
 // DatabaseDirectory returns the database of a container's image, whatever its tag, and where it keeps its files. Both are "" for other images.
 // The directory matters, because a database may also mount a folder of init scripts or dumps.
 func DatabaseDirectory(container *swarm.ContainerSpec) (product, directory string) {
@@ -60,14 +76,21 @@ func DatabaseDirectory(container *swarm.ContainerSpec) (product, directory strin
 	if known.Directory == "" {
 		return "", ""
 	}
+	return known.Product, known.directoryOf(container)
+}
 
-	directory = known.defaultDirectory(container)
-	for _, entry := range container.Env {
-		if key, value, _ := strings.Cut(entry, "="); key == known.Variable && path.IsAbs(value) {
+func (d Database) directoryOf(container *swarm.ContainerSpec) string {
+	return cmp.Or(d.directoryIn(container.Env), d.defaultDirectory(container))
+}
+
+// directoryIn returns the directory that an environment names, "" if it names none.
+func (d Database) directoryIn(env []string) (directory string) {
+	for _, entry := range env {
+		if key, value, _ := strings.Cut(entry, "="); key == d.Variable && path.IsAbs(value) {
 			directory = path.Clean(value)
 		}
 	}
-	return known.Product, directory
+	return directory
 }
 
 // defaultDirectory goes by the mounts, since a tag such as "latest" does not tell the version.

@@ -377,6 +377,8 @@ type ClaimRequest struct {
 	Found         []*Found               `protobuf:"bytes,3,rep,name=found,proto3" json:"found,omitempty"`
 	Removed       []*Stamp               `protobuf:"bytes,4,rep,name=removed,proto3" json:"removed,omitempty"`
 	Start         bool                   `protobuf:"varint,5,opt,name=start,proto3" json:"start,omitempty"`
+	Database      *Database              `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"` // only for a start; nodes of 0.15.0 send none
+	Running       []string               `protobuf:"bytes,7,rep,name=running,proto3" json:"running,omitempty"`   // with a database: the tasks whose containers run with the same volumes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -446,6 +448,73 @@ func (x *ClaimRequest) GetStart() bool {
 	return false
 }
 
+func (x *ClaimRequest) GetDatabase() *Database {
+	if x != nil {
+		return x.Database
+	}
+	return nil
+}
+
+func (x *ClaimRequest) GetRunning() []string {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+// Database marks the task of a database server.
+type Database struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Program       string                 `protobuf:"bytes,1,opt,name=program,proto3" json:"program,omitempty"`     // that the container runs, if the name of its image does not tell: "postgres"
+	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // where that image's environment puts the data, if it does
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Database) Reset() {
+	*x = Database{}
+	mi := &file_volumes_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Database) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Database) ProtoMessage() {}
+
+func (x *Database) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Database.ProtoReflect.Descriptor instead.
+func (*Database) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Database) GetProgram() string {
+	if x != nil {
+		return x.Program
+	}
+	return ""
+}
+
+func (x *Database) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
 type Answer struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Stamps         []*Stamp               `protobuf:"bytes,1,rep,name=stamps,proto3" json:"stamps,omitempty"`                                       // to be stored with the data
@@ -463,7 +532,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +544,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +557,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{5}
+	return file_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Answer) GetStamps() []*Stamp {
@@ -565,7 +634,7 @@ type MissingFolder struct {
 
 func (x *MissingFolder) Reset() {
 	*x = MissingFolder{}
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +646,7 @@ func (x *MissingFolder) String() string {
 func (*MissingFolder) ProtoMessage() {}
 
 func (x *MissingFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +659,7 @@ func (x *MissingFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFolder.ProtoReflect.Descriptor instead.
 func (*MissingFolder) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{6}
+	return file_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MissingFolder) GetPath() string {
@@ -630,7 +699,7 @@ type Switch struct {
 
 func (x *Switch) Reset() {
 	*x = Switch{}
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +711,7 @@ func (x *Switch) String() string {
 func (*Switch) ProtoMessage() {}
 
 func (x *Switch) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +724,7 @@ func (x *Switch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Switch.ProtoReflect.Descriptor instead.
 func (*Switch) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{7}
+	return file_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Switch) GetStamp() *Stamp {
@@ -718,7 +787,7 @@ type ReplaceRequest struct {
 
 func (x *ReplaceRequest) Reset() {
 	*x = ReplaceRequest{}
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +799,7 @@ func (x *ReplaceRequest) String() string {
 func (*ReplaceRequest) ProtoMessage() {}
 
 func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +812,7 @@ func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{8}
+	return file_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReplaceRequest) GetNodeId() string {
@@ -777,7 +846,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +858,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +871,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{9}
+	return file_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Replaced) GetAside() string {
@@ -830,7 +899,7 @@ type SeedConflicts struct {
 
 func (x *SeedConflicts) Reset() {
 	*x = SeedConflicts{}
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +911,7 @@ func (x *SeedConflicts) String() string {
 func (*SeedConflicts) ProtoMessage() {}
 
 func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +924,7 @@ func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflicts.ProtoReflect.Descriptor instead.
 func (*SeedConflicts) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{10}
+	return file_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SeedConflicts) GetNodeId() string {
@@ -891,7 +960,7 @@ type SeedConflict struct {
 
 func (x *SeedConflict) Reset() {
 	*x = SeedConflict{}
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +972,7 @@ func (x *SeedConflict) String() string {
 func (*SeedConflict) ProtoMessage() {}
 
 func (x *SeedConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +985,7 @@ func (x *SeedConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflict.ProtoReflect.Descriptor instead.
 func (*SeedConflict) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{11}
+	return file_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SeedConflict) GetTarget() string {
@@ -949,7 +1018,7 @@ type SeedResolution struct {
 
 func (x *SeedResolution) Reset() {
 	*x = SeedResolution{}
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1030,7 @@ func (x *SeedResolution) String() string {
 func (*SeedResolution) ProtoMessage() {}
 
 func (x *SeedResolution) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1043,7 @@ func (x *SeedResolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedResolution.ProtoReflect.Descriptor instead.
 func (*SeedResolution) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{12}
+	return file_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SeedResolution) GetReplace() []string {
@@ -996,7 +1065,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1077,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1090,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{13}
+	return file_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RefreshRequest) GetMeasure() bool {
@@ -1061,7 +1130,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1142,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1155,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{14}
+	return file_volumes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RemoveRequest) GetName() string {
@@ -1105,7 +1174,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_volumes_proto_msgTypes[15]
+	mi := &file_volumes_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1186,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[15]
+	mi := &file_volumes_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1199,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{15}
+	return file_volumes_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Done) GetKnowsInner() bool {
@@ -1182,13 +1251,18 @@ const file_volumes_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"!\n" +
 	"\tUntracked\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\xb8\x01\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\x8a\x02\n" +
 	"\fClaimRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12-\n" +
 	"\x05found\x18\x03 \x03(\v2\x17.skein.volumes.v1.FoundR\x05found\x121\n" +
 	"\aremoved\x18\x04 \x03(\v2\x17.skein.volumes.v1.StampR\aremoved\x12\x14\n" +
-	"\x05start\x18\x05 \x01(\bR\x05start\"\xe9\x02\n" +
+	"\x05start\x18\x05 \x01(\bR\x05start\x126\n" +
+	"\bdatabase\x18\x06 \x01(\v2\x1a.skein.volumes.v1.DatabaseR\bdatabase\x12\x18\n" +
+	"\arunning\x18\a \x03(\tR\arunning\"B\n" +
+	"\bDatabase\x12\x18\n" +
+	"\aprogram\x18\x01 \x01(\tR\aprogram\x12\x1c\n" +
+	"\tdirectory\x18\x02 \x01(\tR\tdirectory\"\xe9\x02\n" +
 	"\x06Answer\x12/\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x17.skein.volumes.v1.StampR\x06stamps\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\tR\x04wait\x12\x15\n" +
@@ -1263,60 +1337,62 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_volumes_proto_goTypes = []any{
 	(*Found)(nil),          // 0: skein.volumes.v1.Found
 	(*Stamp)(nil),          // 1: skein.volumes.v1.Stamp
 	(*ReportRequest)(nil),  // 2: skein.volumes.v1.ReportRequest
 	(*Untracked)(nil),      // 3: skein.volumes.v1.Untracked
 	(*ClaimRequest)(nil),   // 4: skein.volumes.v1.ClaimRequest
-	(*Answer)(nil),         // 5: skein.volumes.v1.Answer
-	(*MissingFolder)(nil),  // 6: skein.volumes.v1.MissingFolder
-	(*Switch)(nil),         // 7: skein.volumes.v1.Switch
-	(*ReplaceRequest)(nil), // 8: skein.volumes.v1.ReplaceRequest
-	(*Replaced)(nil),       // 9: skein.volumes.v1.Replaced
-	(*SeedConflicts)(nil),  // 10: skein.volumes.v1.SeedConflicts
-	(*SeedConflict)(nil),   // 11: skein.volumes.v1.SeedConflict
-	(*SeedResolution)(nil), // 12: skein.volumes.v1.SeedResolution
-	(*RefreshRequest)(nil), // 13: skein.volumes.v1.RefreshRequest
-	(*RemoveRequest)(nil),  // 14: skein.volumes.v1.RemoveRequest
-	(*Done)(nil),           // 15: skein.volumes.v1.Done
-	nil,                    // 16: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	nil,                    // 17: skein.volumes.v1.Switch.LabelsEntry
+	(*Database)(nil),       // 5: skein.volumes.v1.Database
+	(*Answer)(nil),         // 6: skein.volumes.v1.Answer
+	(*MissingFolder)(nil),  // 7: skein.volumes.v1.MissingFolder
+	(*Switch)(nil),         // 8: skein.volumes.v1.Switch
+	(*ReplaceRequest)(nil), // 9: skein.volumes.v1.ReplaceRequest
+	(*Replaced)(nil),       // 10: skein.volumes.v1.Replaced
+	(*SeedConflicts)(nil),  // 11: skein.volumes.v1.SeedConflicts
+	(*SeedConflict)(nil),   // 12: skein.volumes.v1.SeedConflict
+	(*SeedResolution)(nil), // 13: skein.volumes.v1.SeedResolution
+	(*RefreshRequest)(nil), // 14: skein.volumes.v1.RefreshRequest
+	(*RemoveRequest)(nil),  // 15: skein.volumes.v1.RemoveRequest
+	(*Done)(nil),           // 16: skein.volumes.v1.Done
+	nil,                    // 17: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	nil,                    // 18: skein.volumes.v1.Switch.LabelsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
 	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
-	16, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	17, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
 	1,  // 3: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
 	3,  // 4: skein.volumes.v1.ReportRequest.untracked:type_name -> skein.volumes.v1.Untracked
 	0,  // 5: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
 	1,  // 6: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
-	1,  // 7: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
-	7,  // 8: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
-	6,  // 9: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
-	1,  // 10: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	17, // 11: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	1,  // 12: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
-	11, // 13: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
-	7,  // 14: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 15: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	4,  // 16: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	8,  // 17: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	10, // 18: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
-	13, // 19: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	14, // 20: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	5,  // 21: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	5,  // 22: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	9,  // 23: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	12, // 24: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
-	15, // 25: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	15, // 26: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	21, // [21:27] is the sub-list for method output_type
-	15, // [15:21] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	5,  // 7: skein.volumes.v1.ClaimRequest.database:type_name -> skein.volumes.v1.Database
+	1,  // 8: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
+	8,  // 9: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
+	7,  // 10: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
+	1,  // 11: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
+	18, // 12: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	1,  // 13: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
+	12, // 14: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
+	8,  // 15: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	2,  // 16: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	4,  // 17: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	9,  // 18: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	11, // 19: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
+	14, // 20: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	15, // 21: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	6,  // 22: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	6,  // 23: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	10, // 24: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	13, // 25: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
+	16, // 26: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	16, // 27: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	22, // [22:28] is the sub-list for method output_type
+	16, // [16:22] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
@@ -1330,7 +1406,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -1,7 +1,9 @@
 package apps
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -20,6 +22,7 @@ func (f *findings) data(tx store.ReadTx) {
 	var users map[string][]string
 	f.try(func() { f.waitingVolumes(tx) }, health.Volume)
 	f.try(func() { users = f.copies(tx) }, health.VolumeSplit)
+	f.try(func() { f.sharedDatabases(tx) }, health.TwoServers)
 	f.try(func() { f.standbys(standbys.Statuses(tx, f.now), users) }, health.Standby, health.Failover)
 	f.try(func() { f.newerSpares(standbys.NewerSpares(tx), users) }, health.Standby)
 	f.try(func() { f.backups(backups.Statuses(tx, f.now)) }, health.Backup)
@@ -60,6 +63,23 @@ func (f *findings) copies(tx store.ReadTx) map[string][]string {
 		}
 	}
 	return users
+}
+
+// sharedDatabases finds the servers that run on the same files. Only a person can choose the one to stop.
+func (f *findings) sharedDatabases(tx store.ReadTx) {
+	for _, db := range volumes.Open(tx, nil).SharedDatabases() {
+		servers := "the replicas of " + db.Services[0]
+		fix := fmt.Sprintf(`Run "skein service scale %s=1"`, db.Services[0])
+		if len(db.Services) > 1 {
+			servers = strings.Join(db.Services, " and ")
+			fix = "Scale all but one of them to 0"
+		}
+
+		id := api.TaskID(db.Directory, 0, db.Product+db.NodeID, 0)
+		c := condition(health.TwoServers, "volume", id, db.Directory, db.Stack)
+		c = f.raise(c, "%s each run %s on %s, and two servers on the same files lose data. %s", servers, db.Product, db.Files, fix)
+		f.affect(db.Services, health.Volume, c)
+	}
 }
 
 func (f *findings) standbys(list []standbys.Status, users map[string][]string) {

@@ -206,28 +206,3 @@ func TestRemovalNotices(t *testing.T) {
 		})
 	}
 }
-
-func TestARollbackAsksBeforeASecondDatabase(t *testing.T) {
-	for _, test := range []struct {
-		name string
-		args string // of the other stack's service
-		asks bool
-	}{
-		{"the other stack runs the server", "postgres", true},
-		{"it is unclear what that runs", "/backup", false},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			inCluster(t, func(c *cluster) {
-				c.deploy(shop(app("web", "v1"), app("db", "postgres:17", databaseVolume(""), on("n1"))), project.Succeeded)
-				c.deployAllowing(shop(app("web", "v1")), project.Succeeded, "shop_db")
-				c.deployNeighbour("infra", databaseVolume(""), on("n1"), with(`"TaskTemplate":{"ContainerSpec":{"Image":"postgres:17","Args":[%q]}}`, test.args))
-
-				got := noticesWith("infra_web", ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{To: 1}).Notices)
-				asks := slices.ContainsFunc(got, func(n project.PlanNotice) bool { return n.Asks })
-				if len(got) == 0 || asks != test.asks {
-					t.Errorf("got %+v, want asks: %v", got, test.asks)
-				}
-			})
-		})
-	}
-}

@@ -92,6 +92,9 @@ func setConditions(rec *record, before, target revision) {
 
 // takesOverData reports whether one service begins to write to what another stops writing to, as when a service is renamed.
 func takesOverData(takerBefore, taker, giverBefore, giver *swarm.ServiceSpec) bool {
+	if volumes.TakesOverDatabase(takerBefore, taker, giverBefore, giver) {
+		return true
+	}
 	if taker == nil || giverBefore == nil || taker.Labels[volume.LabelWriters] == volume.WritersMany {
 		return false
 	}

@@ -139,6 +139,11 @@ func (p *pass) run(refusals []error) {
 	case f != nil:
 		p.fail(*f)
 	case !p.hasStep(project.Running) && !p.hasStep(project.Waiting) && !p.awaitsAnswers():
+		if lockedOut := p.failureOfLockedOut(); lockedOut != nil {
+			p.fail(*lockedOut)
+			return
+		}
+
 		for _, note := range p.heard.Notes {
 			p.log("%s", note)
 		}
@@ -253,6 +258,9 @@ func (st *step) declinesRollback() bool {
 // observe reads the status of a step's service, and copies its progress into the step. Crashes before since do not count.
 func (p *pass) observe(st *step, svc *store.Service, since time.Time, needsProof bool) servicestatus.Status {
 	status := servicestatus.Read(p.tx, svc, since, p.now)
+	if status.LockedOut > 0 && p.goesOnWithoutLockedOut(st, svc, status) {
+		status.ExcuseLockedOut()
+	}
 	if p.excusesShortage(st, svc, status) {
 		status.Excuse(needsProof)
 	}
@@ -337,6 +345,8 @@ func (p *pass) mayStartAfter(st, other *step) bool {
 		return condition == project.Started || !st.stake().isResponsible()
 	case !observed || other.State == project.Failed:
 		return false
+	case status.Done && status.LockedOut > 0:
+		return true // The deploy goes on without those tasks.
 	case condition == project.Completed:
 		// A service that the deploy changes needs all of that work done. An unchanged one does not wait for a node that is missing.
 		restIsExcused := status.Excused > 0 && status.Done && !st.stake().isResponsible()

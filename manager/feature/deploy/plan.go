@@ -16,7 +16,6 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/control"
-	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/headroom"
 	"skein/manager/placement"
@@ -69,7 +68,6 @@ type planner struct {
 	placeholderIDs map[string]string  // by name
 	beginsHolding  bool               // see volumes.Outlook
 	couldFailOver  []string           // the ids of the services that could before this deploy
-	serversBefore  []dbservers.Server // of the whole cluster
 
 	isGated bool                         // false for rollbacks, changes of variables, updates of one service and previews, which always pass
 	risks   []project.Risk               // see addRisk
@@ -136,6 +134,7 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	p := &planner{request: req, room: room, cluster: cluster, writes: &recorder{Store: cluster.Store}, fields: map[string][]project.Field{}}
 	cfg := s.control
 	cfg.Headroom = nil // The plan has one warning for all services.
+	cfg.CallerChecksServers = true
 	cfg.Store, cfg.Managers, cfg.Logger = p.writes, alone{cfg.Managers}, slog.New(slog.DiscardHandler)
 	p.control, p.plan = control.New(cfg), project.Plan{Stack: req.stack, Changes: []project.Change{}}
 	undecodable = store.Try(func() { err = p.run(ctx) })
@@ -169,11 +168,11 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
-		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.noteDatabaseServers, p.setPlaceholdersAside,
+		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
-		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.warnOfClusterImages,
+		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials, p.checkGlobalConstraints,
-		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.aboutData(p.checkDatabaseServers), p.checkDevices,
+		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.checkDevices,
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
 		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,

@@ -10,7 +10,6 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
-	"skein/manager/feature/deploy/dbservers"
 	"skein/manager/images"
 	"skein/manager/lineage"
 	"skein/manager/store"
@@ -60,7 +59,7 @@ func (p *planner) warnOfMovedTags(context.Context) error {
 // savesWithoutVolume reports whether a service is a Redis whose files pass only to newer images.
 func savesWithoutVolume(catalog *volumes.Catalog, spec *swarm.ServiceSpec) bool {
 	isUndeclared := func(cp *volumes.Copy) bool { return volume.IsUndeclaredCache(cp.Name) }
-	return slices.ContainsFunc(catalog.Unnamed(spec), isUndeclared) && !dbservers.SavesNothing(spec.TaskTemplate.ContainerSpec)
+	return slices.ContainsFunc(catalog.Unnamed(spec), isUndeclared) && !volume.SavesNothing(spec.TaskTemplate.ContainerSpec)
 }
 
 // restartsOnlyForMovedTag reports whether a service's tasks would stay if the tag of its image still had its former digest.

@@ -54,19 +54,18 @@ func TestStartBesideAnotherDatabase(t *testing.T) {
 	}
 }
 
-func TestStartOfAPairThatRan(t *testing.T) {
+func TestStartAfterAHandOver(t *testing.T) {
 	database := func(program string) project.Service {
 		return app("postgres", fmt.Sprintf(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==n1"]},
-			"ContainerSpec":{"Args":[%q],"Mounts":[{"Type":"bind","Source":"/srv/pg","Target":"/var/lib/postgresql/data"}]}}`, program))
+			"ContainerSpec":{"Args":[%q],"Mounts":[{"Type":"volume","Source":"pgdata","Target":"/var/lib/postgresql/data"}]}}`, program))
 	}
 
-	// A step is a stack with a verb, or with the program that it deploys. A script is not refused, so it lets a pair begin.
+	// A step is a stack with a verb, or with the program that it deploys.
 	for _, tt := range []struct {
 		name, steps string
 		refused     bool
 	}{
-		{name: "one was stopped", steps: "other:/script other:/postgres shop:stop"},
-		{name: "both were stopped", steps: "other:/script other:/postgres shop:stop other:stop other:start"},
+		{name: "the other has stopped again", steps: "shop:stop other:/postgres other:stop"},
 		{name: "a hand-over", steps: "shop:stop other:/postgres", refused: true},
 		{name: "they took turns", steps: "shop:stop other:/postgres other:stop shop:start shop:stop other:start", refused: true},
 	} {

@@ -16,10 +16,11 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy"
-	"skein/manager/feature/deploy/dbservers"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/manager/store/stopstate"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
@@ -107,17 +108,20 @@ func checkAtRest(tx store.WriteTx, stack string, services []*store.Service) erro
 }
 
 func (s *server) start(ctx context.Context, r feature.Request) (project.StopProgress, error) {
-	var pairs []dbservers.Pair
 	err := s.change(ctx, r.Ref, func(tx store.WriteTx, rec *stopstate.Record) error {
 		if len(rec.Stopped) == 0 {
 			return nil
 		}
 
-		pairs = dbservers.Pairs(r.Ref, dbservers.Running(tx), dbservers.AfterStart(tx, r.Ref))
-		for _, pair := range pairs {
-			if pair.Refused {
-				return pair.Refusal()
+		// Another stack may have taken over a database meanwhile.
+		started := map[string]*swarm.ServiceSpec{}
+		for _, svc := range servicesOf(tx, r.Ref) {
+			if !svc.Job() {
+				started[svc.Name] = svc.Spec
 			}
+		}
+		if err := volumes.CheckServers(tx, placement.Fits, started); err != nil {
+			return err
 		}
 
 		removeOneOffs(tx, rec)
@@ -128,12 +132,7 @@ func (s *server) start(ctx context.Context, r feature.Request) (project.StopProg
 	if err != nil {
 		return project.StopProgress{}, err
 	}
-
-	progress, err := s.progress(ctx, r)
-	for _, pair := range pairs {
-		progress.Warnings = append(progress.Warnings, "warning: "+pair.Warning())
-	}
-	return progress, err
+	return s.progress(ctx, r)
 }
 
 // removeOneOffs removes the one-off commands that the stop has ended. Like any unfinished job, they would run again from their beginning.

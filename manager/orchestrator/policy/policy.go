@@ -68,7 +68,7 @@ type Slots struct {
 	ServingNew int // and has not failed there
 
 	NeedRoom int // the new task fits on no node
-	Stranded int // they have no node, through no fault of the update
+	Stranded int // they have no node, through no fault of the update, or another database server has their directory
 
 	Broken        int // Outdated, and nothing is lost by beginning them, so they go first
 	OnTrial       int // an earlier attempt at this version has reached them, and they have yet to show that it works

@@ -20,6 +20,7 @@ type Simulator string
 const (
 	Control      Simulator = "control"
 	Volumes      Simulator = "volumes"
+	Databases    Simulator = "databases"
 	Survival     Simulator = "survival"
 	Storage      Simulator = "storage"
 	Rollouts     Simulator = "rollouts"
@@ -39,7 +40,7 @@ const (
 	RealMachines Simulator = "real-machines"
 )
 
-var simulators = []Simulator{Control, Volumes, Survival, Storage, Rollouts, Shapes, Teams, Zones, Machines, Orchestrator, Members, Backups, Chaos, Power, RealMachines}
+var simulators = []Simulator{Control, Volumes, Databases, Survival, Storage, Rollouts, Shapes, Teams, Zones, Machines, Orchestrator, Members, Backups, Chaos, Power, RealMachines}
 
 // ListPath is where the list lies, from the root of the repository.
 const ListPath = "test/lib/seeds/failed.txt"

@@ -109,7 +109,10 @@ func (s *Server) Report(ctx context.Context, r *volumepb.ReportRequest) (answer 
 
 // Claim decides whether a task may use its volumes.
 func (s *Server) Claim(ctx context.Context, r *volumepb.ClaimRequest) (answer *volumepb.Answer, err error) {
-	if err := s.admit(ctx, r.Found, len(r.Removed)); err != nil {
+	if len(r.Database.GetProgram()) > maxWord || len(r.Database.GetDirectory()) > maxName {
+		return nil, errkind.Invalid("task %.100s: the name of its database's program or directory is too long", r.TaskId)
+	}
+	if err := s.admit(ctx, r.Found, len(r.Removed)+len(r.Running)); err != nil {
 		return nil, err
 	}
 	if !s.kept() {

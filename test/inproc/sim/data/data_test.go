@@ -183,7 +183,7 @@ func (d defect) stopping(real func(string) (bool, bool)) func(string) (bool, boo
 func (d defect) answer(a *volumepb.Answer) *volumepb.Answer {
 	switch {
 	case a == nil:
-	case d == forgets, d == spreads:
+	case d == forgets, d == spreads, d == trustsRefusals:
 		a.Wait = ""
 	case d == careless:
 		a.InUse = nil

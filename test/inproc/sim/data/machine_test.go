@@ -64,7 +64,7 @@ type container struct {
 	names          []string
 	has            []*files // while it runs
 	running, ended bool
-	job            bool
+	job, isServer  bool
 	unheard        []*machine // when the leader last answered its claim
 	told           []string   // the nodes that the leader then knew to have a copy or a standby copy
 	claimed        time.Time  // when the leader last got its claim
@@ -266,7 +266,15 @@ func (l toLeader) Report(ctx context.Context, r *volumepb.ReportRequest, _ ...gr
 
 func (l toLeader) Claim(ctx context.Context, r *volumepb.ClaimRequest, _ ...grpc.CallOption) (*volumepb.Answer, error) {
 	return l.send(ctx, func(t *term) (*volumepb.Answer, error) {
-		l.m.w.locked(func() { l.m.noteClaim(r.TaskId) })
+		var isOldRelease bool
+		l.m.w.locked(func() {
+			l.m.noteClaim(r.TaskId)
+			isOldRelease = l.m.w.databases != nil && l.m.w.databases.isOldRelease
+		})
+		if isOldRelease {
+			return &volumepb.Answer{}, nil
+		}
+
 		answer, err := t.volumes.Claim(ctx, r)
 		var told []string
 		t.store.View(func(tx store.ReadTx) {
@@ -560,6 +568,7 @@ func (c *controller) Prepare(ctx context.Context) error {
 			}
 		}
 		c.containers[c.a.TaskId] = &container{service: c.spec.Name, slot: c.a.Slot, names: c.names, onDisk: c.onDisk, job: c.spec.Mode.ReplicatedJob != nil, exit: make(chan struct{})}
+		c.containers[c.a.TaskId].isServer = c.database() != nil
 	})
 	return nil
 }
@@ -570,7 +579,7 @@ func (c *controller) Start(ctx context.Context) (err error) {
 			c.names = own.names
 		}
 	})
-	if err = c.syncer.Start(ctx, c.a.TaskId, c.claimedNames()); err == nil && c.onDisk {
+	if err = c.syncer.Start(ctx, c.a.TaskId, c.claimedNames(), c.database()); err == nil && c.onDisk {
 		_, err = c.use(ctx, true)
 	}
 	if err == nil {

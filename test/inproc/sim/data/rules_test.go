@@ -92,6 +92,10 @@ func (w *world) holder(name string, f *files) *machine {
 func (w *world) starts(m *machine, id string, c *container) {
 	w.counts["starts"]++
 	w.judgeStopped(c)
+	if w.databases != nil {
+		w.startsBesideDatabases(m, id, c)
+		return
+	}
 	if w.ledger != nil {
 		w.startsWithLedger(m, id, c)
 		return

@@ -48,7 +48,8 @@ type world struct {
 	began  time.Time
 	users  *rand.Rand // of the one goroutine that plays people and faults
 
-	rollouts *rollouts // nil in a history of volumes
+	rollouts  *rollouts  // nil in a history of volumes
+	databases *databases // nil in any other history
 
 	slowestCommit time.Duration
 

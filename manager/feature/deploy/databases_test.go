@@ -85,19 +85,16 @@ func databaseVolume(fields string) option {
 	return with(`"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"pgdata","Target":"/var/lib/postgresql/data"%s}]}}`, fields)
 }
 
-// verdictOnDatabases returns "refused", "warned" or "".
+// verdictOnDatabases returns "refused" or "".
 func (c *cluster) verdictOnDatabases(stack string, file project.Project) string {
-	if _, err := c.call(post+"plan", stack, file); errdefs.IsFailedPrecondition(err) {
+	_, err := c.call(post+"plan", stack, file)
+	if err == nil {
+		return ""
+	}
+	if errdefs.IsFailedPrecondition(err) && strings.Contains(err.Error(), "replicated-databases") {
 		return "refused"
 	}
-
-	isWarning := func(n project.PlanNotice) bool {
-		return strings.Contains(n.Text, "share the files of") && !n.Refuses
-	}
-	if slices.ContainsFunc(ask[project.Plan](c, post+"plan", stack, file).Notices, isWarning) {
-		return "warned"
-	}
-	return ""
+	return err.Error()
 }
 
 func TestASecondDatabaseInAVolume(t *testing.T) {
@@ -116,12 +113,12 @@ func TestASecondDatabaseInAVolume(t *testing.T) {
 		{name: "a fixed name", want: "refused"},
 		{name: "two volumes that bind one folder", first: options{boundAs("a")}, second: options{boundAs("b")}, want: "refused"},
 		{name: "the same start script", first: options{runs("/start")}, second: options{runs("/start")}, want: "refused"},
-		{name: "the second is unclear", second: options{runs("/backup")}, want: "warned"},
-		{name: "the first is unclear", first: options{runs("/backup")}, want: "warned"},
+		{name: "the second is unclear", second: options{runs("/backup")}},
+		{name: "the first is unclear", first: options{runs("/backup")}},
 		{name: "the second is a client", second: options{runs("pg_dump")}},
 		{name: "the first is a client", first: options{runs("psql")}},
-		{name: "a job", second: options{with(`"Mode":{"ReplicatedJob":{}}`)}},
-		{name: "a hook", second: options{hook("before")}},
+		{name: "a job", second: options{with(`"Mode":{"ReplicatedJob":{}}`)}, want: "refused"},
+		{name: "a hook with a script", second: options{hook("before"), runs("/migrate")}},
 		{name: "read-only", second: options{databaseVolume(`,"ReadOnly":true`)}},
 		{name: "another subpath", second: options{databaseVolume(`,"VolumeOptions":{"Subpath":"staging"}`)}},
 		{name: "a template", first: options{template}, second: options{template}},
@@ -160,10 +157,10 @@ func TestASecondRedis(t *testing.T) {
 		{name: "a path of the node", first: options{path}, second: options{path}, want: "refused"},
 		{name: "that path of another node", first: options{path}, second: options{path, on("n2")}},
 		{name: "that path of a node that is to join", first: options{path}, second: options{path, on("later")}},
-		{name: "the first saves nothing", first: options{path, unsaved}, second: options{path}, want: "warned"},
-		{name: "the second saves nothing", first: options{path}, second: options{path, unsaved}, want: "warned"},
-		{name: "a copy that saves nothing, on a volume", first: options{volume, unsaved}, second: options{volume, unsaved}, want: "warned"},
-		{name: "the same in a project folder", first: options{folder, unsaved}, second: options{folder, unsaved}, want: "warned"},
+		{name: "the first saves nothing", first: options{path, unsaved}, second: options{path}},
+		{name: "the second saves nothing", first: options{path}, second: options{path, unsaved}},
+		{name: "a copy that saves nothing, on a volume", first: options{volume, unsaved}, second: options{volume, unsaved}},
+		{name: "the same in a project folder", first: options{folder, unsaved}, second: options{folder, unsaved}},
 		{name: "an append-only file", first: options{path, appends}, second: options{path, appends}, want: "refused"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -183,8 +180,9 @@ func TestASecondDatabaseInOneStack(t *testing.T) {
 	file := func(image, names string) project.Project {
 		p := shop()
 		p.Prune = true
-		for name := range strings.FieldsSeq(names) {
-			p.Services = append(p.Services, app(name, image, databaseVolume(""), on("n1")))
+		for word := range strings.FieldsSeq(names) {
+			name, count, _ := strings.Cut(word, "=")
+			p.Services = append(p.Services, app(name, image, databaseVolume(""), on("n1"), with(`"Mode":{"Replicated":{"Replicas":%s}}`, cmp.Or(count, "1"))))
 		}
 		return p
 	}
@@ -193,7 +191,10 @@ func TestASecondDatabaseInOneStack(t *testing.T) {
 		{name: "an update", before: "db", after: "db"},
 		{name: "a rename", before: "db", after: "pg"},
 		{name: "a new service", before: "db", after: "db pg", want: "refused"},
-		{name: "a pair that runs already", before: "db pg", after: "db pg", want: "warned"},
+		{name: "two new services", before: "db", after: "main pg", want: "refused"},
+		{name: "a hand-over from one without replicas", before: "db", after: "db=0 pg"},
+		{name: "its replica returns", before: "db=0 pg", after: "db pg", want: "refused"},
+		{name: "a second replica", before: "db", after: "db=2", want: "refused"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -201,32 +202,6 @@ func TestASecondDatabaseInOneStack(t *testing.T) {
 
 				if got := c.verdictOnDatabases("shop", file("postgres:17.1", test.after)); got != test.want {
 					t.Errorf("got %q, want %q", got, test.want)
-				}
-			})
-		})
-	}
-}
-
-func TestAStoppedDatabaseWhoseFilesWereHandedOver(t *testing.T) {
-	for _, test := range []struct {
-		name  string
-		mount option
-		warns bool
-	}{
-		{name: "the same volume", mount: databaseVolume(""), warns: true},
-		{name: "another volume", mount: databaseVolume(`,"Source":"other"`)},
-		{name: "read-only", mount: databaseVolume(`,"ReadOnly":true`)},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			inCluster(t, func(c *cluster) {
-				file := shop(app("new", "postgres:17", databaseVolume("")), app("old", "postgres:17", test.mount, replicas(0)))
-
-				notices := c.plan(file).Notices
-				isWarning := func(n project.PlanNotice) bool {
-					return strings.Contains(n.Text, "do not start service shop_old while shop_new runs") && !n.Refuses
-				}
-				if slices.ContainsFunc(notices, isWarning) != test.warns {
-					t.Errorf("notices: %v", notices)
 				}
 			})
 		})

@@ -1,0 +1,131 @@
+package volume
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/redisargs"
+)
+
+// Role is what a command does with the image of a database.
+type Role int
+
+// The roles.
+const (
+	// RoleScript is any other program. It may start a server, or be a sidecar that makes dumps.
+	RoleScript Role = iota
+	RoleClient
+	// RoleServer is the server on the data directory of its image.
+	RoleServer
+	// RoleConfiguredServer is the server with a configuration file or an option that may put its data elsewhere.
+	RoleConfiguredServer
+)
+
+var (
+	// launchers are words that only pass the rest of a command on.
+	launchers      = []string{"docker-entrypoint.sh", "permissions_check.sh", "launch_sqlservr.sh", "exec", "tini", "dumb-init", "--"}
+	clientPrograms = []string{
+		"psql", "pg_dump", "pg_dumpall", "pg_restore", "pg_basebackup", "pg_receivewal", "pg_isready",
+		"mysql", "mysqldump", "mysqladmin", "mariadb", "mariadb-dump", "mariadb-admin", "mariadb-backup", "mariabackup",
+		"mongo", "mongosh", "mongos", "mongodump", "mongorestore", "mongoexport", "mongoimport",
+		"redis-cli", "redis-sentinel", "valkey-cli", "valkey-sentinel", "sqlcmd",
+	}
+	// relocatingOptions can make a server use other files than those of its image's default.
+	relocatingOptions = []string{"-D", "data_directory", "--datadir", "--dbpath", "--dir", "--dbfilename", "-Epath.data"}
+)
+
+// roleOf reads the entrypoint and the arguments that a service gives.
+func roleOf(command []string) Role {
+	command = unwrap(command)
+	switch {
+	case len(command) == 0:
+		return RoleServer
+	case slices.Contains(command, "--sentinel"):
+		return RoleClient
+	case !onlyConfigures(command) && slices.Contains(clientPrograms, path.Base(command[0])):
+		return RoleClient
+	case !onlyConfigures(command) && ServerProgram(command) == "":
+		return RoleScript
+	case slices.ContainsFunc(command, mayRelocate):
+		return RoleConfiguredServer
+	}
+	return RoleServer
+}
+
+// unwrap returns the command that launchers run in the end. Of a shell's script it reads only a single command.
+func unwrap(command []string) []string {
+	if len(command) == 0 {
+		return nil
+	}
+
+	program, args := path.Base(command[0]), command[1:]
+	isScript := (program == "sh" || program == "bash") && len(args) == 2 && args[0] == "-c"
+	switch {
+	case slices.Contains(launchers, program):
+		return unwrap(args)
+	case isScript && !strings.ContainsAny(strings.TrimSpace(args[1]), ";&|\n"):
+		return unwrap(strings.Fields(args[1]))
+	}
+	return command
+}
+
+// onlyConfigures reports whether a command names no program. The entrypoint of a database's image puts the server before it.
+func onlyConfigures(command []string) bool {
+	return len(command) > 0 && (strings.HasPrefix(command[0], "-") || isConfigFile(command[0]))
+}
+
+func isConfigFile(arg string) bool { return path.Ext(arg) == ".conf" || path.Ext(arg) == ".cnf" }
+
+func mayRelocate(arg string) bool {
+	option, _, _ := strings.Cut(arg, "=")
+	return isConfigFile(arg) || slices.Contains(relocatingOptions, option)
+}
+
+// ServerProgram returns the name of the database server that a command runs, such as "postgres", and "" if it names none.
+func ServerProgram(command []string) string {
+	command = unwrap(command)
+	if len(command) == 0 || onlyConfigures(command) {
+		return ""
+	}
+
+	program := path.Base(command[0])
+	if _, found := databaseOfProgram(program); !found {
+		return ""
+	}
+	return program
+}
+
+// MayRunServer reports whether a container's whole command names a database server, or leaves the program to its entrypoint.
+func MayRunServer(command []string) bool {
+	return ServerProgram(command) != "" || onlyConfigures(unwrap(command))
+}
+
+// Program is the database server that a node has seen in a container whose image Skein does not know by name.
+type Program struct {
+	Name string
+	// Directory is where the image's environment puts the data, "" if it does not say.
+	Directory string `json:",omitempty"`
+}
+
+// ProgramOf returns the server of a container, and the zero value if it runs none, or a Redis that saves nothing. command is its whole
+// entrypoint followed by its arguments. imageCommand and imageEnv are the defaults of its image.
+func ProgramOf(command, env, imageCommand, imageEnv []string) Program {
+	name := ServerProgram(command)
+	if onlyConfigures(unwrap(command)) {
+		name = ServerProgram(imageCommand)
+	}
+
+	known, found := databaseOfProgram(name)
+	if !found || roleOf(command) == RoleClient || known.Product == productRedis && redisargs.SavesNothing(command, env) {
+		return Program{}
+	}
+	return Program{Name: name, Directory: known.directoryIn(imageEnv)}
+}
+
+// SavesNothing reports whether a container is a Redis that cannot overwrite the files of another.
+func SavesNothing(container *swarm.ContainerSpec) bool {
+	return IsRedisImage(container.Image) && redisargs.SavesNothing(slices.Concat(container.Command, container.Args), container.Env)
+}

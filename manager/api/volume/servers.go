@@ -1,0 +1,100 @@
+package volume
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/redisargs"
+)
+
+// Server is a container that runs, or may run, a database server. A server's own lock file does not work across containers, and two
+// servers on one directory lose committed rows.
+type Server struct {
+	Product string
+	Role    Role
+	Command []string // as the service gives it
+	// Storage has the data directory. Its kind is StorageNone if no mount does.
+	Storage Storage
+	// Directory is the same for two servers of a node that have the same files, once its templates are filled in. It is "" if no other
+	// container can mount them.
+	Directory string
+	// IsCache marks a Redis that neither asks for persistence nor has a Directory.
+	IsCache bool
+}
+
+// ServerOf returns the database server of a container. seen is what a node has reported of it, if anything. Clients, a container that
+// mounts the data read-only, and a Redis that saves nothing are no servers.
+func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found bool) {
+	known, _ := DatabaseOf(container.Image)
+	if known.Directory == "" {
+		known, _ = databaseOfProgram(seen.Name)
+	}
+	if known.Directory == "" {
+		return Server{}, false
+	}
+
+	// The variable of an image is only the last resort, so that a derived image and its base agree on the directory.
+	files, subpath := mountOf(container, known.directoryOf(container))
+	if files.Target == "" && seen.Directory != "" && known.directoryIn(container.Env) == "" {
+		files, subpath = mountOf(container, seen.Directory)
+	}
+
+	command := slices.Concat(container.Command, container.Args)
+	s := Server{Product: known.Product, Role: roleOf(command), Command: command, Storage: StorageOf(files)}
+	if s.Role == RoleClient || s.Storage.ReadOnly || SavesNothing(container) {
+		return Server{}, false
+	}
+
+	if source := sourceOf(files); source != "" {
+		s.Directory = path.Join(source, subpath)
+	}
+	s.IsCache = s.Product == productRedis && s.Directory == "" && !redisargs.AsksForPersistence(command, container.Env)
+	return s, true
+}
+
+// mountOf returns the innermost mount that has a directory, and the rest of its path. The mount has no target if there is none.
+func mountOf(container *swarm.ContainerSpec, directory string) (innermost mount.Mount, subpath string) {
+	for _, m := range container.Mounts {
+		m.Target = path.Clean(m.Target)
+		hasDirectory := strings.HasPrefix(directory+"/", m.Target+"/")
+		if hasDirectory && len(m.Target) > len(innermost.Target) {
+			innermost = m
+		}
+	}
+	return innermost, strings.TrimPrefix(directory, innermost.Target)
+}
+
+// sourceOf identifies the files of a mount on its node. It is "" for those that belong to one task or slot.
+func sourceOf(m mount.Mount) string {
+	var source string
+	switch storage := StorageOf(m); storage.Kind {
+	case StorageNamed, StoragePlugin:
+		source = storage.Name
+	case StorageHostPath, StorageBoundFolder:
+		source = storage.Path
+	case StorageNetwork, StorageDevice:
+		// Two stacks give one export two names.
+		source = cmp.Or(deviceOf(m.VolumeOptions.DriverConfig.Options), storage.Name)
+	}
+
+	if source != "" && m.VolumeOptions != nil {
+		return path.Join(source, m.VolumeOptions.Subpath)
+	}
+	return source
+}
+
+// deviceOf returns the device of a volume after the address of its file server. The other options may have a password.
+func deviceOf(options map[string]string) string {
+	for flag := range strings.SplitSeq(options[api.VolumeFlags], ",") {
+		if address, found := strings.CutPrefix(flag, "addr="); found {
+			return address + options[api.VolumeDevice]
+		}
+	}
+	return options[api.VolumeDevice]
+}
