@@ -48,12 +48,12 @@ func TestStacksShareUploadsButNoDatabase(t *testing.T) {
 	s.fails(refusal, "deploy", "--yes", "staging")
 
 	declare("{}")
-	s.do(manager, "succeeded", "deploy", "--yes", "staging")
+	s.do(manager, "succeeded", "deploy", "--yes", "--allow", "uploads", "staging")
 	s.do(manager, "sunset", "exec", "staging_web", "--", "cat", "/uploads/photo")
 
 	declare("{name: pgdata, external: true}")
 	s.do(manager, "", "stack", "stop", "shop")
-	s.do(manager, "succeeded", "deploy", "--yes", "renamed")
+	s.do(manager, "succeeded", "deploy", "--yes", "--allow", "uploads", "renamed")
 	s.fails("where renamed_db runs one", "stack", "start", "shop")
 	s.until(manager, "teapot", "exec", "renamed_dump", "--", "cat", "/tmp/dump")
 }
