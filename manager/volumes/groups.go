@@ -122,8 +122,8 @@ func (c *Catalog) isOutsideData(svc *store.Service, need Need) bool {
 	}
 
 	return slices.ContainsFunc(containerOf(svc.Spec).Mounts, func(m mount.Mount) bool {
-		isScratch := volume.IsCachePath(m.Target) || hasScratchName(m.Target) || hasScratchName(need.Name)
-		return volume.StorageOf(m).DataPath() == need.Name && !isScratch
+		storage := volume.StorageOf(m)
+		return storage.DataPath() == need.Name && !IsDispensable(svc.Spec, storage, m.Target)
 	})
 }
 

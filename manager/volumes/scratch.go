@@ -8,7 +8,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
-	"skein/manager/api/redisargs"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 )
@@ -64,9 +63,9 @@ func IsDispensable(spec *swarm.ServiceSpec, storage volume.Storage, target strin
 	case isDatabase && database.Directory == "":
 		return false // Kafka calls its data a log.
 	case directory != "" && project.Within(directory, target):
-		return volume.IsRedisImage(container.Image) && redisargs.SavesNothing(slices.Concat(container.Command, container.Args), container.Env)
+		return volume.SavesNothing(container)
 	}
-	return volume.IsCachePath(target) || slices.Contains(scratchNames, path.Base(target)) || slices.Contains(scratchNames, path.Base(storage.Path))
+	return volume.IsCachePath(target) || hasScratchName(target) || hasScratchName(storage.Path)
 }
 
 func (c *Catalog) isScratchFolder(m mount.Mount) bool {

@@ -224,7 +224,7 @@ func anonymousArea(spec *swarm.ServiceSpec, slot uint64, target string) area {
 }
 
 func mountedArea(spec *swarm.ServiceSpec, slot uint64, m mount.Mount) area {
-	if strings.Contains(m.Source, ".Task.ID") || strings.Contains(m.Source, ".Task.Name") {
+	if isPerTask(m.Source) {
 		return area{target: path.Clean(m.Target)}
 	}
 	if !isPerNode(m.Source) {
@@ -241,7 +241,7 @@ func mountedArea(spec *swarm.ServiceSpec, slot uint64, m mount.Mount) area {
 		a.location = a.storage.Path
 	case volume.StorageNetwork, volume.StorageDevice:
 		a.name = a.storage.Name
-		a.location = "device:" + deviceOf(m)
+		a.location = "device:" + volume.DeviceOf(m)
 	case volume.StorageNamed:
 		a.name = a.storage.Name
 		a.location = "volume:" + a.name
@@ -254,18 +254,6 @@ func mountedArea(spec *swarm.ServiceSpec, slot uint64, m mount.Mount) area {
 		a.location = path.Join(a.location, m.VolumeOptions.Subpath)
 	}
 	return a
-}
-
-// deviceOf returns the server and the device of a volume with options. Its other options do not change which files it has.
-func deviceOf(m mount.Mount) string {
-	options := m.VolumeOptions.DriverConfig.Options
-	server := ""
-	for flag := range strings.SplitSeq(options[api.VolumeFlags], ",") {
-		if address, isAddress := strings.CutPrefix(flag, "addr="); isAddress {
-			server = address
-		}
-	}
-	return server + options[api.VolumeDevice]
 }
 
 // innermost returns the area that has a path of the container. Of two at the same place, the first counts.

@@ -80,7 +80,7 @@ func sourceOf(m mount.Mount) string {
 		source = storage.Path
 	case StorageNetwork, StorageDevice:
 		// Two stacks give one export two names.
-		source = cmp.Or(deviceOf(m.VolumeOptions.DriverConfig.Options), storage.Name)
+		source = cmp.Or(DeviceOf(m), storage.Name)
 	}
 
 	if source != "" && m.VolumeOptions != nil {
@@ -89,8 +89,10 @@ func sourceOf(m mount.Mount) string {
 	return source
 }
 
-// deviceOf returns the device of a volume after the address of its file server. The other options may have a password.
-func deviceOf(options map[string]string) string {
+// DeviceOf returns the device of a volume with options, after the address of its file server. The other options do not change which
+// files it has, and may have a password.
+func DeviceOf(m mount.Mount) string {
+	options := m.VolumeOptions.DriverConfig.Options
 	for flag := range strings.SplitSeq(options[api.VolumeFlags], ",") {
 		if address, found := strings.CutPrefix(flag, "addr="); found {
 			return address + options[api.VolumeDevice]
