@@ -78,7 +78,7 @@ func (p *planner) replacementRisks(catalog *volumes.Catalog, svc *store.Service)
 
 	for _, data := range p.written[svc.Name] {
 		other := catalog.Replacement(data, svc, p.review.ImageVolumes[svc.Name])
-		if other == "" || data.IsHostPath() && p.bindsCheckoutAt(svc.Spec, data.Path) {
+		if other == "" || data.IsHostPath() && (p.bindsCheckoutAt(svc.Spec, data.Path) || p.uploadsInPlaceOf(data.Name())) {
 			continue
 		}
 
@@ -97,4 +97,10 @@ func (p *planner) bindsCheckoutAt(spec *swarm.ServiceSpec, target string) bool {
 		isThere := func(m mount.Mount) bool { return sourceIs(b.Source)(m) && path.Clean(m.Target) == target }
 		return isWholeProject(b) && slices.ContainsFunc(bindsOf(spec), isThere)
 	})
+}
+
+// uploadsInPlaceOf reports whether the file's x-skein.binds asks for the project's files in the place of a path of the nodes. That setting
+// names the very path, as --allow would.
+func (p *planner) uploadsInPlaceOf(source string) bool {
+	return slices.ContainsFunc(p.Binds, func(b project.Bind) bool { return b.Decided == project.BindFiles && b.Source == source })
 }

@@ -185,6 +185,19 @@ func TestEachReleaseMayHaveItsOwnFolder(t *testing.T) {
 	})
 }
 
+func TestTheFileMayPutItsOwnFilesInThePlaceOfAPath(t *testing.T) {
+	onNode := project.Bind{Path: "./conf", Source: "/shop/conf", Relative: true, Data: true}
+	uploaded := project.Bind{Path: "./conf", Source: "/shop/conf", Relative: true, Decided: project.BindFiles, Files: []project.File{{Name: "page"}}}
+
+	inCluster(t, func(c *cluster) {
+		c.deploy(bound(app("web", "v1", storedIn("/shop/conf:/conf")), onNode), project.Succeeded)
+		c.claimAll()
+		if err := c.plan(bound(app("web", "v1", storedIn("/shop/conf:/conf:ro")), uploaded)).Refusal(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // TestTheGateJudgesOnlyTheChange: whatever a stack has been allowed, its file passes from then on, also with a new image or fewer replicas.
 func TestTheGateJudgesOnlyTheChange(t *testing.T) {
 	sources := []string{"a", "b", "/srv/a", "/srv/b", "nas"}
