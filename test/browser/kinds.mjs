@@ -71,7 +71,7 @@ export function volumeKinds(admin) {
       await fs.mkdir(folder);
       await fs.writeFile(`${folder}/compose.yaml`, file);
       await fs.writeFile(`${folder}/app.db`, '');
-      await skein(`deploy -q -f ${folder}/compose.yaml album`);
+      await skein(`deploy -q -f ${folder}/compose.yaml album --allow ${folder}/app.db`);
       await write('first');
 
       await admin.go('apps/album/data');

@@ -42,7 +42,7 @@ func TestDeployerBuildsOnlyForItsStack(t *testing.T) {
 	u.run(deploy, 0, "succeeded")
 	u.awaitByRoute(name+".test", "status 200: built")
 
-	file("FROM "+other+"-web", "build: .")
+	file("FROM "+other+"-web", "build: ., routes: ['"+name+".test:8080']")
 	u.run(fmt.Sprintf("skein user update %s --grant-add image-ro:%s-web", name, other), 0)
 	u.run(deploy, 0, "succeeded")
 	u.run("skein history --no-trunc "+name+"-web", 0, "/cache/password") // a step of the other stack's image

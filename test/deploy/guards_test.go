@@ -94,25 +94,25 @@ func TestTheGate(t *testing.T) {
 		u.write("compose.yaml", fmt.Sprintf(file, name, volume))
 	}
 	mounted := "skein service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Mounts 0).Source}}' ${NAME}_db"
-	useVolume("a")
+	useVolume("one")
 	u.run("skein deploy", 0)
 
-	useVolume("b")
-	allow := " --allow " + name + "_a"
+	useVolume("two")
+	allow := " --allow " + name + "_one"
 	u.run("skein deploy --yes", 1, "would start without its data", "Nothing was changed", "skein deploy --yes"+allow)
-	u.run("skein deploy --allow ${NAME}_b", 1, allow)
-	u.run("skein plan --format json", 1, `"Allow":"`+name+`_a"`)
+	u.run("skein deploy --allow ${NAME}_two", 1, allow)
+	u.run("skein plan --format json", 1, `"Allow":"`+name+`_one"`)
 	u.run("skein stack deploy -c compose.yaml $NAME", 1, "skein stack deploy -c compose.yaml "+name+allow)
 	u.run(onTerminal("y", "CI=true skein deploy"), 1, allow)
 	u.run(onTerminal("n", "skein deploy --yes"), 1, "Is this meant? [y/N]", "nothing was changed")
-	u.run(mounted, 0, name+"_a")
+	u.run(mounted, 0, name+"_one")
 
 	u.run(onTerminal("y", "skein deploy"), 0, "succeeded")
 	u.run("skein deploy", 0, "No changes")
 
-	useVolume("c")
-	u.run("skein plan --allow ${NAME}_b && skein apply --allow ${NAME}_b", 0, "succeeded")
+	useVolume("three")
+	u.run("skein plan --allow ${NAME}_two && skein apply --allow ${NAME}_two", 0, "succeeded")
 	u.run("skein rollback $NAME", 0)
-	u.run(mounted, 0, name+"_b")
+	u.run(mounted, 0, name+"_two")
 	u.run("skein stack rm -v $NAME", 0)
 }
