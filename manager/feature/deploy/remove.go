@@ -44,8 +44,10 @@ func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.S
 		return outcome, err
 	}
 
-	// A history that does not decode offers no way back.
-	_ = s.Store.View(func(tx store.ReadTx) { outcome.CanRollBack = !removal.purges(tx) && canBringBack(tx, r.Ref) })
+	_ = s.Store.View(func(tx store.ReadTx) {
+		// A history that does not decode offers no way back, and the removal has succeeded all the same.
+		_ = store.Try(func() { outcome.CanRollBack = !removal.purges(tx) && canBringBack(tx, r.Ref) })
+	})
 	return outcome, nil
 }
 
