@@ -112,12 +112,14 @@ func (c *Catalog) serverOf(t *store.Task, node string) (_ server, found bool) {
 
 // areRivals reports whether it is clear that two tasks would both run a server on the same files.
 func areRivals(a, b server) bool {
+	needsWholeDirectory := func(s server) bool { return s.Role == volume.RoleServer && !s.MayShareDirectory }
+
 	switch {
 	case a.database != b.database:
 		return false
 	case a.service == b.service:
 		return true // Wherever a script or a configuration file puts the data, it does so for each replica.
-	case a.Role == volume.RoleServer && b.Role == volume.RoleServer:
+	case needsWholeDirectory(a) && needsWholeDirectory(b):
 		return true
 	}
 

@@ -19,6 +19,7 @@ type Database struct {
 
 	repositories []string // how the name of the repository ends
 	programs     []string // of its server
+	options      []string // of its server, which name the data directory; an earlier one overrides a later one
 	// versioned matches the directory of newer images, which has their version in it.
 	versioned string
 }
@@ -27,17 +28,24 @@ const productRedis = "Redis"
 
 var databases = []Database{
 	{Product: "SQL Server", repositories: []string{"mssql/server"}, programs: []string{"sqlservr"}, Directory: "/var/opt/mssql/data"},
-	{Product: "MySQL", repositories: []string{"mysql", "mariadb"}, programs: []string{"mysqld", "mariadbd"}, Directory: "/var/lib/mysql"},
+	{
+		Product: "MySQL", repositories: []string{"mysql", "mariadb"}, programs: []string{"mysqld", "mariadbd"},
+		Directory: "/var/lib/mysql", options: []string{"--datadir"},
+	},
 	{
 		Product: "PostgreSQL", repositories: []string{"postgres", "postgis", "pgvector", "timescaledb"}, programs: []string{"postgres"},
 		Directory: "/var/lib/postgresql/data", versioned: "/var/lib/postgresql/[1-9][0-9]/docker", Variable: "PGDATA",
+		options: []string{"data_directory", "-cdata_directory", "--data_directory", "--data-directory", "-D"},
 	},
-	{Product: productRedis, repositories: []string{"redis", "valkey"}, programs: []string{"redis-server", "valkey-server"}, Directory: "/data"},
+	{
+		Product: productRedis, repositories: []string{"redis", "valkey"}, programs: []string{"redis-server", "valkey-server"},
+		Directory: "/data", options: []string{"--dir"},
+	},
 	{
 		Product: "Elasticsearch", repositories: []string{"elasticsearch"}, programs: []string{"elasticsearch", "eswrapper"},
-		Directory: "/usr/share/elasticsearch/data",
+		Directory: "/usr/share/elasticsearch/data", options: []string{"-Epath.data", "path.data"},
 	},
-	{Product: "MongoDB", repositories: []string{"mongo"}, programs: []string{"mongod"}, Directory: "/data/db"},
+	{Product: "MongoDB", repositories: []string{"mongo"}, programs: []string{"mongod"}, Directory: "/data/db", options: []string{"--dbpath"}},
 	{Product: "etcd", repositories: []string{"etcd"}},
 	{Product: "Kafka", repositories: []string{"kafka", "cp-kafka"}},
 	{Product: "NATS", repositories: []string{"nats"}},
@@ -80,7 +88,20 @@ func DatabaseDirectory(container *swarm.ContainerSpec) (product, directory strin
 }
 
 func (d Database) directoryOf(container *swarm.ContainerSpec) string {
-	return cmp.Or(d.directoryIn(container.Env), d.defaultDirectory(container))
+	return cmp.Or(d.chosenDirectory(container), d.defaultDirectory(container))
+}
+
+// chosenDirectory returns the directory that the server's options or variables name, "" if they name none. A configuration file is not read.
+func (d Database) chosenDirectory(container *swarm.ContainerSpec) string {
+	// The same options mean something else to a client or a script, as in "pg_basebackup -D".
+	if command := slices.Concat(container.Command, container.Args); roleOf(command) == RoleServer {
+		for _, option := range d.options {
+			if directory := resolvePath(container, optionValue(unwrap(command), option)); directory != "" {
+				return directory
+			}
+		}
+	}
+	return d.directoryIn(container.Env)
 }
 
 // directoryIn returns the directory that an environment names, "" if it names none.

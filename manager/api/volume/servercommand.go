@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -18,10 +19,7 @@ const (
 	// RoleScript is any other program. It may start a server, or be a sidecar that makes dumps.
 	RoleScript Role = iota
 	RoleClient
-	// RoleServer is the server on the data directory of its image.
 	RoleServer
-	// RoleConfiguredServer is the server with a configuration file or an option that may put its data elsewhere.
-	RoleConfiguredServer
 )
 
 var (
@@ -33,8 +31,6 @@ var (
 		"mongo", "mongosh", "mongos", "mongodump", "mongorestore", "mongoexport", "mongoimport",
 		"redis-cli", "redis-sentinel", "valkey-cli", "valkey-sentinel", "sqlcmd",
 	}
-	// relocatingOptions can make a server use other files than those of its image's default.
-	relocatingOptions = []string{"-D", "data_directory", "--datadir", "--dbpath", "--dir", "--dbfilename", "-Epath.data"}
 )
 
 // roleOf reads the entrypoint and the arguments that a service gives.
@@ -49,8 +45,6 @@ func roleOf(command []string) Role {
 		return RoleClient
 	case !onlyConfigures(command) && ServerProgram(command) == "":
 		return RoleScript
-	case slices.ContainsFunc(command, mayRelocate):
-		return RoleConfiguredServer
 	}
 	return RoleServer
 }
@@ -79,9 +73,60 @@ func onlyConfigures(command []string) bool {
 
 func isConfigFile(arg string) bool { return path.Ext(arg) == ".conf" || path.Ext(arg) == ".cnf" }
 
-func mayRelocate(arg string) bool {
-	option, _, _ := strings.Cut(arg, "=")
-	return isConfigFile(arg) || slices.Contains(relocatingOptions, option)
+// optionValue returns the last value that a command gives to an option, and "" if there is none. The value follows "=", is the next
+// word, or is attached to a one-letter option.
+func optionValue(command []string, option string) (value string) {
+	isOneLetter := len(option) == len("-D")
+	for i, word := range command {
+		rest, found := strings.CutPrefix(strings.Trim(word, `"'`), option)
+		switch {
+		case !found:
+		case rest == "" && i+1 < len(command):
+			value = command[i+1]
+		case strings.HasPrefix(rest, "="), strings.HasPrefix(rest, " "):
+			value = rest[1:]
+		case isOneLetter:
+			value = rest
+		}
+	}
+	return strings.Trim(value, `"'`)
+}
+
+// resolvePath returns the absolute path that the value of an option stands for. It is "" if the spec does not tell, because the value
+// depends on the image's variables or working directory.
+func resolvePath(container *swarm.ContainerSpec, value string) string {
+	isKnown := value != "" && !strings.Contains(value, "$(")
+	value = os.Expand(value, func(name string) string {
+		variable := variableIn(container.Env, name)
+		isKnown = isKnown && variable != ""
+		return variable
+	})
+
+	if !path.IsAbs(value) {
+		value = path.Join(container.Dir, value)
+	}
+	if !isKnown || !path.IsAbs(value) {
+		return ""
+	}
+	return path.Clean(value)
+}
+
+func variableIn(env []string, name string) (value string) {
+	for _, entry := range env {
+		if rest, found := strings.CutPrefix(entry, name+"="); found {
+			value = rest
+		}
+	}
+	return value
+}
+
+// mayChooseRedisFiles reports whether the command of a Redis may select other files than its defaults in a way that Skein cannot read.
+func mayChooseRedisFiles(container *swarm.ContainerSpec) bool {
+	command := unwrap(slices.Concat(container.Command, container.Args))
+	directory := optionValue(command, "--dir")
+	hasUnknownDirectory := directory != "" && resolvePath(container, directory) == ""
+
+	return hasUnknownDirectory || slices.ContainsFunc(command, isConfigFile) || optionValue(command, "--dbfilename") != ""
 }
 
 // ServerProgram returns the name of the database server that a command runs, such as "postgres", and "" if it names none.

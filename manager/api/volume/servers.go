@@ -26,6 +26,8 @@ type Server struct {
 	Directory string
 	// IsCache marks a Redis that neither asks for persistence nor has a Directory.
 	IsCache bool
+	// MayShareDirectory marks a Redis that may have file names of its own. Several of those often use one folder.
+	MayShareDirectory bool
 }
 
 // ServerOf returns the database server of a container. seen is what a node has reported of it, if anything. Clients, a container that
@@ -41,7 +43,7 @@ func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found boo
 
 	// The variable of an image is only the last resort, so that a derived image and its base agree on the directory.
 	files, subpath := mountOf(container, known.directoryOf(container))
-	if files.Target == "" && seen.Directory != "" && known.directoryIn(container.Env) == "" {
+	if files.Target == "" && seen.Directory != "" && known.chosenDirectory(container) == "" {
 		files, subpath = mountOf(container, seen.Directory)
 	}
 
@@ -55,6 +57,7 @@ func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found boo
 		s.Directory = path.Join(source, subpath)
 	}
 	s.IsCache = s.Product == productRedis && s.Directory == "" && !redisargs.AsksForPersistence(command, container.Env)
+	s.MayShareDirectory = s.Product == productRedis && mayChooseRedisFiles(container)
 	return s, true
 }
 

@@ -24,9 +24,9 @@ func TestRoleOf(t *testing.T) {
 		{"a sentinel", []string{"redis-server", "/etc/sentinel.conf", "--sentinel"}, RoleClient},
 		{"a client before a server", []string{"sh", "-c", "pg_basebackup && postgres"}, RoleScript},
 		{"a script", []string{"/backup.sh", "--dir", "/dumps"}, RoleScript},
-		{"other files", []string{"--datadir=/var/lib/mysql/b"}, RoleConfiguredServer},
-		{"a configuration file", []string{"redis-server", "/etc/redis.conf"}, RoleConfiguredServer},
-		{"only a configuration file", []string{"/etc/redis.conf"}, RoleConfiguredServer},
+		{"other files", []string{"--datadir=/var/lib/mysql/b"}, RoleServer},
+		{"a configuration file", []string{"redis-server", "/etc/redis.conf"}, RoleServer},
+		{"only a configuration file", []string{"/etc/redis.conf"}, RoleServer},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if got := roleOf(test.command); got != test.want {
@@ -98,6 +98,42 @@ func TestServerOf(t *testing.T) {
 				got = none
 			}
 			if got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestDirectoryThatACommandNames(t *testing.T) {
+	const pgdata = "/var/lib/postgresql/data"
+
+	for _, test := range []struct {
+		name, image, command, env string
+		inShell                   bool
+		want                      string
+	}{
+		{name: "the next word", image: "postgres", command: "postgres -D /pg/", env: "PGDATA=/other", want: "/pg"},
+		{name: "attached", image: "postgres", command: "-D/pg", want: "/pg"},
+		{name: "a setting overrides -D", image: "postgres", command: "-c data_directory=/pg -D /etc/pg", want: "/pg"},
+		{name: "a configuration file", image: "postgres", command: "-c config_file=/etc/pg.conf", want: pgdata},
+		{name: "a client", image: "postgres", command: "pg_basebackup -D /backup", want: pgdata},
+		{name: "a script", image: "redis", command: "/backup.sh --dir /dumps", want: "/data"},
+		{name: "a variable of the service", image: "postgres", command: `exec postgres -D "/pg/$NAME"`, inShell: true, env: "NAME=a", want: "/pg/a"},
+		{name: "a variable of the image", image: "postgres", command: "postgres -D $PGDATA", inShell: true, want: pgdata},
+		{name: "no value", image: "postgres", command: "postgres -D", want: pgdata},
+		{name: "the last one counts", image: "mariadb", command: "--datadir=/a --datadir /b", want: "/b"},
+		{name: "MongoDB", image: "mongo", command: "mongod --dbpath=/db --directoryperdb", want: "/db"},
+		{name: "Valkey", image: "valkey", command: "valkey-server /etc/valkey.conf --dir /kv", want: "/kv"},
+		{name: "a relative path", image: "redis", command: "--dir ./a", want: "/data"},
+		{name: "Elasticsearch", image: "elasticsearch", command: "elasticsearch -Epath.data=/es", want: "/es"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			container := &swarm.ContainerSpec{Image: test.image, Args: strings.Fields(test.command), Env: strings.Fields(test.env)}
+			if test.inShell {
+				container.Args = []string{"sh", "-c", test.command}
+			}
+
+			if _, got := DatabaseDirectory(container); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})
