@@ -67,6 +67,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if idle, err = checkPreferences(tx, spec); err != nil {
 			return err
 		}
+		volumes.Open(tx, nil).WithholdDatabase(spec)
 		if err := volumes.Open(tx, nil).CheckOneOff(spec); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package volumes
 import (
 	"slices"
 
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/oneoff"
@@ -25,6 +26,24 @@ func (c *Catalog) dataFor(spec *swarm.ServiceSpec, name string) []*Copy {
 		return all
 	}
 	return ofModel
+}
+
+// WithholdDatabase removes from the spec of a one-off command the mounts that have the files of its service's database. The client
+// cannot do that for an image whose server only nodes have seen.
+func (c *Catalog) WithholdDatabase(spec *swarm.ServiceSpec) {
+	if !oneoff.Is(spec) {
+		return
+	}
+	model := c.tx.ServiceByName(spec.Labels[oneoff.Label])
+	if model == nil {
+		return
+	}
+
+	seen := c.programOf(model.Spec)
+	container := containerOf(spec)
+	container.Mounts = slices.DeleteFunc(container.Mounts, func(m mount.Mount) bool {
+		return volume.ExposesDatabase(m, containerOf(model.Spec), seen)
+	})
 }
 
 // CheckOneOff refuses a one-off command whose data is on a node that is down or removed. A person waits for it, unlike for a replica.

@@ -52,3 +52,34 @@ func TestOneOffCommandGoesToItsServicesData(t *testing.T) {
 		})
 	}
 }
+
+func TestOneOffCommandGetsNoDatabase(t *testing.T) {
+	for _, test := range []struct {
+		name, image string
+		isOneOff    bool
+		wantMounts  int
+	}{
+		{name: "known by its name", image: "postgres:17", isOneOff: true, wantMounts: 1},
+		{name: "known by its entrypoint", image: "acme/db", isOneOff: true, wantMounts: 1},
+		{name: "no database", image: "acme/backup", isOneOff: true, wantMounts: 2},
+		{name: "an ordinary job", image: "acme/db", wantMounts: 2},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := emptyCluster(t)
+			c.putSpec(postgres("shop_db", ofImage(test.image)))
+			c.claimServer(c.placeServer("shop_db", 1, "a"))
+
+			job := postgres("shop_db-run", ofImage(test.image), asJob, running("sh"))
+			container := job.TaskTemplate.ContainerSpec
+			container.Mounts = append(container.Mounts, volumeNamed("dumps"))
+			if test.isOneOff {
+				job.Labels[oneoff.Label] = "shop_db"
+			}
+
+			c.store.View(func(tx store.ReadTx) { volumes.Open(tx, nil).WithholdDatabase(job) })
+			if got := container.Mounts; len(got) != test.wantMounts || got[len(got)-1].Source != "dumps" {
+				t.Errorf("it mounts %+v, want %d mounts with the dumps among them", got, test.wantMounts)
+			}
+		})
+	}
+}

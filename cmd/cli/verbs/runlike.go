@@ -24,7 +24,6 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
 	"skein/manager/api/oneoff"
-	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/runtime/backoff"
 	"skein/runtime/reason"
@@ -156,22 +155,11 @@ func jobLike(model swarm.ServiceSpec, command []string) swarm.ServiceSpec {
 }
 
 // isOnlyForReplicas reports whether a one-off command must do without a mount of its service: a volume of which each replica has its own,
-// or the files of a database, on which the command could start a second server.
+// or the files of a database, on which the command could start a second server. The leader also leaves out those of a database that
+// only its entrypoint tells, but one of 0.15.0 leaves out nothing.
 func isOnlyForReplicas(m mount.Mount, service *swarm.ContainerSpec) bool {
 	isNamedVolume := m.Type == mount.TypeVolume && m.Source != ""
-	if isNamedVolume && volume.IsTemplate(m.Source) {
-		return true
-	}
-
-	_, isDatabase := volume.DatabaseOf(service.Image)
-	if !isDatabase || m.Source == "" || m.ReadOnly {
-		return false
-	}
-	_, directory := volume.DatabaseDirectory(service)
-	if directory == "" {
-		return isNamedVolume // Any of them may have its files.
-	}
-	return project.Within(directory, m.Target) || project.Within(m.Target, directory)
+	return isNamedVolume && volume.IsTemplate(m.Source) || volume.ExposesDatabase(m, service, volume.Program{})
 }
 
 // override applies the flags of docker run that go with --like.

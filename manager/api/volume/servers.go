@@ -33,20 +33,12 @@ type Server struct {
 // ServerOf returns the database server of a container. seen is what a node has reported of it, if anything. Clients, a container that
 // mounts the data read-only, and a Redis that saves nothing are no servers.
 func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found bool) {
-	known, _ := DatabaseOf(container.Image)
-	if known.Directory == "" {
-		known, _ = databaseOfProgram(seen.Name)
-	}
-	if known.Directory == "" {
+	known, directory := locateDatabase(container, seen)
+	if directory == "" {
 		return Server{}, false
 	}
 
-	// The variable of an image is only the last resort, so that a derived image and its base agree on the directory.
-	files, subpath := mountOf(container, known.directoryOf(container))
-	if files.Target == "" && seen.Directory != "" && known.chosenDirectory(container) == "" {
-		files, subpath = mountOf(container, seen.Directory)
-	}
-
+	files, subpath := mountOf(container, directory)
 	command := slices.Concat(container.Command, container.Args)
 	s := Server{Product: known.Product, Role: roleOf(command), Command: command, Storage: StorageOf(files)}
 	if s.Role == RoleClient || s.Storage.ReadOnly || SavesNothing(container) {
@@ -59,6 +51,41 @@ func ServerOf(container *swarm.ContainerSpec, seen Program) (_ Server, found boo
 	s.IsCache = s.Product == productRedis && s.Directory == "" && !redisargs.AsksForPersistence(command, container.Env)
 	s.MayShareDirectory = s.Product == productRedis && mayChooseRedisFiles(container)
 	return s, true
+}
+
+// locateDatabase returns the database of a container and its data directory there, which is "" if Skein knows of none.
+func locateDatabase(container *swarm.ContainerSpec, seen Program) (known Database, directory string) {
+	known, _ = DatabaseOf(container.Image)
+	if known.Directory == "" {
+		known, _ = databaseOfProgram(seen.Name)
+	}
+	if known.Directory == "" {
+		return Database{}, ""
+	}
+
+	// The variable of an image is only the last resort, so that a derived image and its base agree on the directory.
+	directory = known.directoryOf(container)
+	files, _ := mountOf(container, directory)
+	if files.Target == "" && seen.Directory != "" && known.chosenDirectory(container) == "" {
+		return known, seen.Directory
+	}
+	return known, directory
+}
+
+// ExposesDatabase reports whether a mount lets another container write to the files of a container's database. seen is as for ServerOf.
+func ExposesDatabase(m mount.Mount, container *swarm.ContainerSpec, seen Program) bool {
+	if m.Source == "" || m.ReadOnly {
+		return false
+	}
+
+	_, directory := locateDatabase(container, seen)
+	if directory == "" {
+		_, isDatabase := DatabaseOf(container.Image)
+		return isDatabase && m.Type == mount.TypeVolume // Any of them may have its files.
+	}
+
+	target := path.Clean(m.Target)
+	return strings.HasPrefix(directory+"/", target+"/") || strings.HasPrefix(target, directory+"/")
 }
 
 // mountOf returns the innermost mount that has a directory, and the rest of its path. The mount has no target if there is none.
