@@ -169,6 +169,8 @@ func stopped(t store.TaskRef) bool {
 func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 	t := slot[len(slot)-1]
 	old, awaitsHeldNode := awaitedOnHeldNode(tx, slot)
+	lockedOut := v.lockedOut(tx, t)
+
 	switch {
 	case failed(t):
 		return v.cause(tx, t)
@@ -180,6 +182,8 @@ func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 		return v.downNode(tx, old)
 	case t.Complaint().GetErr() != "" && t.State() < api.TaskAssigned:
 		return t.Status().Err
+	case lockedOut != "":
+		return lockedOut
 	case waitsForVolume(t) && !v.within(volumePatience, t.Created()):
 		return t.Status().Err
 	case len(slot) > 1 && metrics.Restarts(slot).GetAttempts() > 0 && (failed(slot[len(slot)-2]) || slot[len(slot)-2].State() == api.TaskComplete):
@@ -214,6 +218,19 @@ const volumePatience = 10 * time.Second
 
 func waitsForVolume(t store.TaskRef) bool {
 	return t.Complaint().GetErr() != "" && t.Status().Why().Code == reason.WaitsForVolume
+}
+
+// lockedOut names the database server that keeps a task from starting. Such a wait does not end by itself, so it gets no patience.
+func (v *tally) lockedOut(tx store.ReadTx, t store.TaskRef) (why string) {
+	if !waitsForVolume(t) {
+		return ""
+	}
+
+	// The other server may belong to another service, whose changes do not renew this tally.
+	v.doNotKeep()
+	// If a record does not decode, the task's own error tells of the wait after volumePatience.
+	_ = store.Try(func() { why = volumes.LockedOut(tx, t.Task()) })
+	return why
 }
 
 func (v *tally) cause(tx store.ReadTx, t store.TaskRef) string {

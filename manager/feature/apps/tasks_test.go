@@ -2,14 +2,17 @@ package apps
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/health"
+	"skein/manager/api/volumepb"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
 	"skein/manager/store/storetest"
+	"skein/manager/volumes"
 	"skein/runtime/reason"
 )
 
@@ -70,5 +73,47 @@ func TestExcusedExitsAreNoCrashLoop(t *testing.T) {
 		if got := c.newJudge().find(c.now).services["api"]; got.Has(health.CrashLoop) != row.loops {
 			t.Errorf("%s: %s", name, got.summary())
 		}
+	}
+}
+
+func TestALockedOutServerIsAProblemAtOnce(t *testing.T) {
+	const format = `{"Name":%q,"Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{"ContainerSpec":{"Image":"postgres:17",
+		"Mounts":[{"Type":"bind","Source":%q,"Target":"/var/lib/postgresql/data"}]}}}`
+
+	for _, test := range []struct {
+		name, folder string // of the second server
+		want         string
+	}{
+		{name: "another server has its directory", folder: "/srv/pg", want: "first runs PostgreSQL on /srv/pg"},
+		{name: "any other wait for a volume", folder: "/srv/other", want: "its tasks are starting"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newCluster(t, 0)
+			addServer := func(name, folder string) (task string) {
+				record := &api.ServiceRecord{Id: name, SpecJson: fmt.Appendf(nil, format, name, folder)}
+				storetest.Commit(t, c.store, &api.Change{Kind: &api.Change_PutService{PutService: record}})
+				return c.addTask(name, 0)
+			}
+
+			first := addServer("first", "/srv/pg")
+			var granted []*api.Change
+			c.store.View(func(tx store.ReadTx) {
+				catalog := volumes.Open(tx, nil)
+				catalog.Claim(&volumepb.ClaimRequest{TaskId: first, NodeId: "n1", Start: true})
+				granted = catalog.Changes()
+			})
+			storetest.Commit(t, c.store, granted...)
+
+			report := &api.TaskReport{
+				TaskId: addServer("second", test.folder), NodeId: "n1", State: uint32(api.TaskStarting),
+				Err: "it waits", Reason: reason.Reason{Code: reason.WaitsForVolume}.Encode(),
+			}
+			storetest.Commit(t, c.store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
+
+			got := c.newJudge().find(c.now).services["second"].Reasons
+			if len(got) == 0 || !strings.Contains(got[0].Text, test.want) {
+				t.Errorf("got %+v, want %q", got, test.want)
+			}
+		})
 	}
 }
