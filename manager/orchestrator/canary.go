@@ -60,7 +60,7 @@ func runCanary(p *pass) bool {
 	case s.Phase == canarystate.Promoted && !c.awaitsMonitor() || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
 		c.finish()
 	case s.Phase == canarystate.Running && c.data.soleWriter() != "": // it was scaled down to one replica, say
-		s.Abort(volumes.CanaryRefused(c.data.soleWriter()))
+		s.Abort(volumes.Open(c.data.view, nil).CanaryRefused(c.svc.Spec))
 		c.save()
 	default:
 		c.runBoth()

@@ -282,8 +282,11 @@ func (p *prospect) note(c *Catalog, name string) (_ string, always bool) {
 	case p.kind == volume.Bind:
 		return "each replica stays on the node where it first writes to this path, unless that is a network file system", false
 	case hasGroupLabel(sharing[0]) && (len(sharing) > 1 || several(sharing[0])):
-		return fmt.Sprintf("all tasks of %s run on one node to share it. To spread them, give it driver_opts such as NFS, or set the label %s=on for a copy on each node",
-			strings.Join(names(sharing), ", "), store.LabelVolumeHome), false
+		note := fmt.Sprintf("all tasks of %s run on one node to share it", strings.Join(names(sharing), ", "))
+		if slices.ContainsFunc(sharing, func(svc *store.Service) bool { return c.isDatabase(svc.Spec) }) {
+			return note, false
+		}
+		return fmt.Sprintf("%s. To spread them, give it driver_opts such as NFS, or set the label %s=on for a copy on each node", note, store.LabelVolumeHome), false
 	}
 	return "", false
 }

@@ -140,6 +140,9 @@ func (c *Catalog) databaseDirectory(spec *swarm.ServiceSpec) string {
 	return s.Directory
 }
 
+// isDatabase reports whether a service runs a server that must have its directory to itself, whatever its labels say.
+func (c *Catalog) isDatabase(spec *swarm.ServiceSpec) bool { return c.databaseDirectory(spec) != "" }
+
 // TakesOverDatabase reports whether one service begins to run a server on the directory that another one gives up. Any spec may be nil.
 // It reads only the specs, and so knows only the databases that the names of their images tell.
 func TakesOverDatabase(takerBefore, taker, giverBefore, giver *swarm.ServiceSpec) bool {

@@ -278,6 +278,42 @@ func TestADatabaseIsAlwaysASoleWriter(t *testing.T) {
 	}
 }
 
+func TestADatabaseIsAdvisedNoLabel(t *testing.T) {
+	for _, test := range []struct {
+		name, image string
+		wantAdvice  bool
+	}{
+		{name: "a database", image: "postgres:17"},
+		{name: "an app", image: "shop", wantAdvice: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			data := mount.Mount{Type: mount.TypeVolume, Source: "pg", Target: "/var/lib/postgresql/data"}
+			db, sidecar := blogService("db", data), blogService("dump", data)
+			db.TaskTemplate.ContainerSpec.Image = test.image
+			db.UpdateConfig = &swarm.UpdateConfig{Order: swarm.UpdateOrderStartFirst}
+
+			b := newBlog(t)
+			for _, s := range []*swarm.ServiceSpec{db, sidecar} {
+				s.Labels[store.LabelVolumeGroup] = "db"
+				b.put(s)
+			}
+
+			b.read(func(tx store.ReadTx, k *volumes.Catalog) {
+				outlook := k.Outlook()
+				outlook.Add(tx.Service("db"), true)
+				outlook.Add(tx.Service("dump"), true)
+				notices, _ := k.CheckWriters(db, nil)
+
+				for _, text := range []string{outlook.Planned()[0].Note, strings.Join(notices, "\n"), k.CanaryRefused(db)} {
+					if strings.Contains(text, "set the label") != test.wantAdvice {
+						t.Errorf("got %q, want a label advised: %v", text, test.wantAdvice)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestASecondReplicaIsRefused(t *testing.T) {
 	two, three := scaledTo(2), scaledTo(3)
 	spread := placed(swarm.Placement{Preferences: []swarm.PlacementPreference{{Spread: &swarm.SpreadOver{SpreadDescriptor: "node.id"}}}})

@@ -97,8 +97,12 @@ func hasCanary(spec *swarm.ServiceSpec) bool {
 }
 
 // CanaryRefused says why a service that is the sole writer of a volume gets no canary.
-func CanaryRefused(name string) string {
-	return fmt.Sprintf("a canary or blue/green update would run two tasks on volume %s: if the app allows that, set the label %s=%s", name, volume.LabelWriters, volume.WritersMany)
+func (c *Catalog) CanaryRefused(spec *swarm.ServiceSpec) string {
+	why := "a canary or blue/green update would run two tasks on volume " + c.SoleWriter(spec)
+	if c.isDatabase(spec) {
+		return why + ", and two database servers on the same files lose data: update this service without one"
+	}
+	return fmt.Sprintf("%s: if the app allows that, set the label %s=%s", why, volume.LabelWriters, volume.WritersMany)
 }
 
 // CheckWriters returns notices for a spec that asks for two tasks on one volume, and refuses one that would begin a canary of them.
@@ -109,9 +113,10 @@ func (c *Catalog) CheckWriters(spec *swarm.ServiceSpec, replacesTasks func() boo
 	switch {
 	case name == "":
 	case hasCanary(spec) && replacesTasks != nil && replacesTasks():
-		return nil, errkind.Precondition("service %s: %s", spec.Name, CanaryRefused(name))
+		return nil, errkind.Precondition("service %s: %s", spec.Name, c.CanaryRefused(spec))
 	case hasCanary(spec):
-		notices = append(notices, fmt.Sprintf("service %s: %s", spec.Name, CanaryRefused(name)))
+		notices = append(notices, fmt.Sprintf("service %s: %s", spec.Name, c.CanaryRefused(spec)))
+	case c.isDatabase(spec): // No label changes its order, so there is nothing to decide.
 	case startFirst(spec.UpdateConfig) || startFirst(spec.RollbackConfig):
 		notices = append(notices, fmt.Sprintf("service %s is updated stop-first, not start-first: two tasks would write to volume %s. If the app allows that, set the label %s=%s",
 			spec.Name, name, volume.LabelWriters, volume.WritersMany))
