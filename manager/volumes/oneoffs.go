@@ -1,6 +1,8 @@
 package volumes
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/moby/moby/api/types/mount"
@@ -46,7 +48,8 @@ func (c *Catalog) WithholdDatabase(spec *swarm.ServiceSpec) {
 	})
 }
 
-// CheckOneOff refuses a one-off command whose data is on a node that is down or removed. A person waits for it, unlike for a replica.
+// CheckOneOff refuses a one-off command whose data is on a node that is down, removed, drained or paused.
+// A person waits for it, unlike for a replica.
 func (c *Catalog) CheckOneOff(spec *swarm.ServiceSpec) error {
 	if !oneoff.Is(spec) {
 		return nil
@@ -54,13 +57,32 @@ func (c *Catalog) CheckOneOff(spec *swarm.ServiceSpec) error {
 
 	isWithinReach := func(cp *Copy) bool {
 		state := c.State(cp)
-		return state != volume.Away && state != volume.Lost
+		return state != volume.Away && state != volume.Lost && c.whyInactive(cp) == ""
 	}
 	for _, need := range append(allNeeds(spec, "", 1), c.etcFoldersOf(spec, spec, 1)...) {
 		data := slices.DeleteFunc(c.dataFor(spec, need.Name), c.IsUnwritten)
 		if len(data) > 0 && !slices.ContainsFunc(data, isWithinReach) {
-			return errkind.Conflict("the command needs the data of %s: %s", spec.Labels[oneoff.Label], c.Why(data[0]))
+			return errkind.Conflict("the command needs the data of %s: %s", spec.Labels[oneoff.Label], cmp.Or(c.whyInactive(data[0]), c.Why(data[0])))
 		}
 	}
 	return nil
+}
+
+// whyInactive explains that the node of a copy is up but drained or paused, and is "" for any other node.
+func (c *Catalog) whyInactive(cp *Copy) string {
+	n := c.tx.Node(cp.Node)
+	if n == nil || isDown(n) {
+		return ""
+	}
+
+	var state string
+	switch swarm.NodeAvailability(n.Availability) {
+	case swarm.NodeAvailabilityDrain:
+		state = "drained"
+	case swarm.NodeAvailabilityPause:
+		state = "paused"
+	default:
+		return ""
+	}
+	return fmt.Sprintf(`volume %s is on node %s, which is %s: run "skein node update --availability active %[2]s"`, cp.Name, c.nodeName(cp), state)
 }

@@ -21,6 +21,8 @@ func TestOneOffCommandGoesToItsServicesData(t *testing.T) {
 		{name: "beside the service", script: "later", wantNode: "b"},
 		{name: "another node is down", script: "down a", wantNode: "b"},
 		{name: "its node is down", script: "down b", wantRefusal: "volume data is on node b, which is down"},
+		{name: "another node is drained", script: "drain a", wantNode: "b"},
+		{name: "its node is drained", script: "drain b", wantRefusal: "volume data is on node b, which is drained"},
 		{name: "its node is removed", script: "node-rm b", wantRefusal: "volume data was on node b, which was removed"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -125,6 +125,11 @@ func (c *cluster) play(script string) {
 			c.commit(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: w[1], Hostname: w[2], Availability: "active", FeatureLevel: api.FeatureLevel, Status: &api.NodeStatus{State: "ready"}}}})
 		case "down":
 			c.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: w[1], State: "down"}}})
+		case "drain":
+			var record *api.NodeRecord
+			c.store.View(func(tx store.ReadTx) { record = proto.CloneOf(tx.Node(w[1])) })
+			record.Availability = "drain"
+			c.commit(&api.Change{Kind: &api.Change_PutNode{PutNode: record}})
 		case "node-rm":
 			c.commit(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: w[1]}})
 			var changes loop.Changes
