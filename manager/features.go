@@ -78,6 +78,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	saved.CheckMove = copies.CheckMove
 	volumes.Seeds = deploy.SeedResolver(env)
 	volumes.External = deploy.ExternalVolumes
+	volumes.OfOtherStacks = deploy.VolumesOfOtherStacks
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	siteAnswers := answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}

@@ -59,3 +59,27 @@ volumes: {scratch: {}, ledger: ` + ledger + "}\n"
 	u.await("! skein volume ls --cluster | grep stall_scratch")
 	u.run("skein stack rollback stall", 1, "deploy the stack's files again")
 }
+
+// A stack is renamed and keeps its volume. Both are removed, and the former name is then removed with its data.
+func TestARemovedStackHoldsTheVolumeOfItsFormerName(t *testing.T) {
+	u := newUser(t)
+	t.Cleanup(func() { u.try("skein stack rm -v kiosk; skein stack rm -v booth") })
+	deployAndRemove := func(stack, ledger string) {
+		t.Helper()
+		u.write("compose.yaml", "name: "+stack+`
+services:
+  web: {image: "$APP:v1", deploy: {update_config: {monitor: 1ms}}, volumes: ["ledger:/ledger"]}
+volumes: {ledger: `+ledger+"}\n")
+		u.run("skein deploy", 0)
+		u.run("skein stack rm --detach=false "+stack, 0)
+	}
+	deployAndRemove("booth", "{}")
+	deployAndRemove("kiosk", "{name: booth_ledger, external: true}")
+
+	u.run("skein stack rm -v booth", 0, "Keeping volume booth_ledger", "stack kiosk mounts it")
+	u.run("skein volume ls --cluster | grep booth_ledger", 0)
+
+	u.run("skein stack rm -v kiosk", 0)
+	u.run("skein stack rm -v booth", 0, "Deleting volume booth_ledger")
+	u.await("! skein volume ls --cluster | grep booth_ledger")
+}

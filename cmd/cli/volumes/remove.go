@@ -182,6 +182,8 @@ func (r *stackRemoval) fateOf(v volume.Volume, cp volume.Copy) fate {
 		return fate{what: what}
 	case v.External:
 		return fate{what: what + ": it is external"}
+	case len(v.HeldBy) > 0 && !usedByOthers:
+		return fate{what: what + printable.Line(": the last revision of stack "+strings.Join(v.HeldBy, " and of stack ")+" mounts it")}
 	case v.Folder:
 		return fate{what: what + ": Skein deletes no folder"}
 	}

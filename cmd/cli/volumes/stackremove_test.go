@@ -85,3 +85,15 @@ func TestWhichSparesARemovalNames(t *testing.T) {
 		}
 	}
 }
+
+func TestAVolumeOfARemovedStackStaysAndNamesIt(t *testing.T) {
+	removal := removalOfShop(t, true, func(*http.Request) []volume.Volume {
+		return []volume.Volume{{Name: "shop_pg", Kind: volume.Named, Copies: []volume.Copy{{NodeID: "a"}}, HeldBy: []string{"store"}}}
+	})
+
+	err := removal.findVolumes(true)
+	said := fmt.Sprint(removal.fates)
+	if err != nil || len(removal.volumesToDelete) > 0 || !strings.Contains(said, "the last revision of stack store mounts it") {
+		t.Errorf("deletes %v, says %q, error %v", removal.volumesToDelete, said, err)
+	}
+}

@@ -175,7 +175,7 @@ var (
 var (
 	ListVolumes = add[None, []volume.Volume]("GET "+volume.Path, Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "name node stack external measure", Doc: "Lists the volumes of all nodes. `measure=1` asks the nodes first. " +
-			"`stack` leaves out those that the stack has since declared external, unless the query has `external=1`."})
+			"`stack` leaves out those that the stack has since declared external, or that another stack mounts, unless the query has `external=1`."})
 	PlaceVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/place", Row{By: Leader,
 		Doc: "Tells the node to restore a volume on, and the name of the spare to restore it as. It changes nothing."})
 	AdoptVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/adopt", Row{By: Leader,

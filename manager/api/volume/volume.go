@@ -60,6 +60,8 @@ type Volume struct {
 	Copies []Copy
 	// External: the stack has created it, or the volume whose spare it is, and has since declared that external. Only a list by stack says so.
 	External bool `json:",omitempty"`
+	// HeldBy has the other stacks whose last revision mounts it, or the volume whose spare it is. Only a list by stack says so.
+	HeldBy []string `json:",omitempty"`
 	// Folder is set for a bind that is a writable folder of its stack's project.
 	Folder bool `json:",omitempty"`
 	// Split: replicas or services that write to it have different copies.

@@ -30,6 +30,8 @@ type stack struct {
 	Revisions []uint64      // those that are kept, ascending
 	Lock      *project.Lock `json:",omitempty"`
 	Notify    []string      `json:",omitempty"`
+	// PurgedAt is the newest revision at the last "stack rm -v". Until the next deploy, the stack holds no volume of another.
+	PurgedAt uint64 `json:",omitempty"`
 }
 
 func (s stack) latest() uint64 {

@@ -39,7 +39,13 @@ func removalOf(r feature.Request) Removal {
 
 func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.StackRemoval, error) {
 	removal := removalOf(r)
+	var lastRevision uint64
+	_ = s.Store.View(func(tx store.ReadTx) { lastRevision = stacks.Get(tx, r.Ref).Value.latest() }) // Run reports what does not decode.
+
 	outcome, err := removal.Run(ctx, s.Env)
+	if err == nil && removal.Purge {
+		err = s.releaseVolumes(ctx, r.Ref, lastRevision)
+	}
 	if err != nil {
 		return outcome, err
 	}

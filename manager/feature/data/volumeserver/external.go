@@ -1,6 +1,7 @@
 package volumeserver
 
 import (
+	"maps"
 	"slices"
 
 	"skein/manager/api/volume"
@@ -9,14 +10,26 @@ import (
 // markExternal marks the volumes with one of some names or templates, and their spares.
 func markExternal(list []volume.Volume, external []string) {
 	for i, v := range list {
-		list[i].External = isExternal(v.Name, external)
+		list[i].External = isAmong(v.Name, external)
 	}
 }
 
-func isExternal(name string, external []string) bool {
-	if slices.ContainsFunc(external, func(source string) bool { return volume.MayExpandTo(source, name) }) {
+// markHeld names the other stacks that mount each volume of a stack.
+func markHeld(list []volume.Volume, stack string, mountedByOthers map[string][]string) {
+	for _, other := range slices.Sorted(maps.Keys(mountedByOthers)) {
+		for i, v := range list {
+			if v.Stack == stack && isAmong(v.Name, mountedByOthers[other]) {
+				list[i].HeldBy = append(list[i].HeldBy, other)
+			}
+		}
+	}
+}
+
+// isAmong reports whether a volume, or the one whose spare it is, has one of some names or templates.
+func isAmong(name string, sources []string) bool {
+	if slices.ContainsFunc(sources, func(source string) bool { return volume.MayExpandTo(source, name) }) {
 		return true
 	}
 	original, _, isSpare := volume.ParseKeptName(name)
-	return isSpare && isExternal(original, external)
+	return isSpare && isAmong(original, sources)
 }

@@ -17,7 +17,7 @@ func TestWhichVolumesAreExternal(t *testing.T) {
 		{"like the template", "shard-2", false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if got := isExternal(test.volume, external); got != test.want {
+			if got := isAmong(test.volume, external); got != test.want {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
 		})

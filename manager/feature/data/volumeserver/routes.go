@@ -71,9 +71,13 @@ func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*sto
 		if stack != "" && s.External != nil {
 			markExternal(all, s.External(tx, stack))
 		}
+		if stack != "" && s.OfOtherStacks != nil {
+			markHeld(all, stack, s.OfOtherStacks(tx, stack))
+		}
 		for _, v := range all {
-			// Clients delete what this list has for a stack, so only one that asks for external volumes gets them.
-			if v.External && r.Query.Get("external") != "1" {
+			// Clients delete what this list has for a stack, so only one that asks for the volumes that must stay gets them.
+			mustStay := v.External || len(v.HeldBy) > 0
+			if mustStay && r.Query.Get("external") != "1" {
 				continue
 			}
 			v.Copies = slices.DeleteFunc(v.Copies, func(cp volume.Copy) bool { return only != nil && cp.NodeID != only.Id })

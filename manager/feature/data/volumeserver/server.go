@@ -27,6 +27,8 @@ type Server struct {
 	Node func(n *store.Node) (_ volumepb.NodeVolumesClient, done func(), _ error)
 	// External returns the names and templates of the volumes that a stack declares external. It may be nil.
 	External func(tx store.ReadTx, stack string) []string
+	// OfOtherStacks returns the names and templates of the volumes that each other stack mounts, or would after a rollback. It may be nil.
+	OfOtherStacks func(tx store.ReadTx, except string) map[string][]string
 	// Describe adds to a list what other features know.
 	Describe []func(store.ReadTx, []volume.Volume) []volume.Volume
 	// BeforeRemove, if it is set, lets another feature take note of a volume as it is before a person removes a copy.
