@@ -125,3 +125,46 @@ func TestADrillRemovesNoBackup(t *testing.T) {
 		w.play("=01:00,02:00 stop")
 	})
 }
+
+func TestWhichVerificationEndsAFailure(t *testing.T) {
+	for _, test := range []struct {
+		name  string
+		hour  int
+		check []string
+		ends  bool
+	}{
+		{name: "of the backup that has failed", hour: 2, ends: true},
+		{name: "of the newest", hour: 4, ends: true},
+		{name: "of an earlier one", hour: 1},
+		{name: "with another check", hour: 2, check: []string{"true"}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.play("lead 90m shrink 1h")
+				_, err := w.verifyNow(t.Context(), feature.Request{}, backup.Restore{Selection: backup.Selection{Volumes: []string{"data"}}})
+				w.must(err)
+				w.play("2h ?--at")
+
+				w.wantSuccess(w.verifyNow(t.Context(), feature.Request{}, backup.Restore{Selection: dataAt(test.hour), Check: test.check}))
+				if !test.ends {
+					w.play("?--at stop")
+					return
+				}
+
+				statuses, err := w.status(t.Context(), feature.Request{})
+				w.must(err)
+				if got := statuses[0]; got.Problem != "" || got.Verified.IsZero() {
+					t.Errorf("the problem is %q, and the last pass was at %v", got.Problem, got.Verified)
+				}
+
+				// The backup of 01:00 is the last one with the data.
+				w.play("keep=1 1h")
+				if got := w.node.times(); !strings.HasPrefix(got, "01:00,02:00,") {
+					t.Errorf("backups of %s are left", got)
+				}
+				w.play("stop")
+			})
+		})
+	}
+}

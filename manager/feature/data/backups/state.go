@@ -24,6 +24,8 @@ type state struct {
 	Runs         []backup.Run `json:",omitempty"` // the newest first
 	// Proof is what Proven have passed. Older managers do not note it.
 	Proof volume.Proof `json:",omitempty"`
+	// Unproven are the files that the last verification has failed on, if it has. Older managers do not note them.
+	Unproven []string `json:",omitempty"`
 	// VerifyUnscheduled is set if the volume had no setting "verify" at its last verification, so that only a person can have asked for it.
 	VerifyUnscheduled bool `json:",omitempty"`
 	// Spared and Unremoved are what retention has left after the last good run: on purpose, and for an error.
@@ -86,6 +88,9 @@ func (s *state) end(run backup.Run) {
 	t := s.track(run.Verify)
 	t.Error = run.Error
 	if run.Error != "" {
+		if run.Verify {
+			s.Unproven = run.Files
+		}
 		return // begin has counted the failure already.
 	}
 	t.Good = run.Started
@@ -93,6 +98,7 @@ func (s *state) end(run backup.Run) {
 	if run.Verify {
 		s.Proven = run.Files
 		s.Proof = run.Proof
+		s.Unproven = nil
 		return
 	}
 	for _, file := range run.Files {

@@ -27,6 +27,7 @@ import (
 	"skein/manager/store/decision"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
+	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 	"skein/runtime/shellquote"
@@ -91,16 +92,25 @@ func (b *Backups) verifyNow(ctx context.Context, _ feature.Request, r backup.Res
 	return outcomes, err
 }
 
-// verify proves a backup. Only one of the newest, by the policy's own check, counts for the job's status and alert.
+// verify proves a backup. Only the policy's own check counts for the job's status and alert. With a time, only a pass counts, and only
+// one of the newest backup or of the one that has failed.
 func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run backup.Run, err error) {
 	if j.To == "" {
 		return run, b.explainNoJob(j.Volume)
 	}
+
+	isNewest := false
 	prove := func(ctx context.Context, run *backup.Run) error {
 		found, point, err := b.newestBackup(ctx, j, j.volumes(), r.Selection, true)
 		if err != nil {
 			return err
 		}
+		run.Files = point.Files()
+
+		atAnyTime := backup.Selection{From: r.From}
+		newest, _ := found.Newest(j.volumes(), history.Restore{Allows: func(p volume.Point) bool { return allows(atAnyTime, p) }})
+		isNewest = slices.Equal(newest.Files(), run.Files)
+
 		if err := found.opened[point.Target].measureDumps(ctx, found.History, j.volumes()); err != nil {
 			return err
 		}
@@ -109,7 +119,6 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 		if err != nil {
 			return fmt.Errorf("%s: %w", point, err)
 		}
-		run.Files = point.Files()
 		run.Proof = proof.how
 		run.Note = fmt.Sprintf("%s: %s", point, proof.words)
 		if err := b.markVerified(ctx, found, point, proof.how); err != nil {
@@ -118,11 +127,35 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 		}
 		return b.settleShrinks(ctx, j, found, point, proof.how)
 	}
-	if r.At.IsZero() && r.Check == nil && r.Target+r.Cluster == "" {
+
+	followsPolicy := r.Check == nil && r.Target+r.Cluster == ""
+	if followsPolicy && r.At.IsZero() {
 		return b.record(ctx, j, true, prove)
 	}
-	err = prove(ctx, &run)
-	return run, err
+
+	run = backup.Run{Verify: true, Started: time.Now().UTC()}
+	if err := prove(ctx, &run); err != nil || !followsPolicy {
+		return run, err
+	}
+	return run, b.recordPass(ctx, j, run, isNewest)
+}
+
+// recordPass notes a verification of a chosen backup, if that is the newest or the one that has failed.
+func (b *Backups) recordPass(ctx context.Context, j *job, run backup.Run, isNewest bool) error {
+	run.Ended = time.Now().UTC()
+	run.Files = run.Files[:min(len(run.Files), maxFiles)]
+
+	return b.update(ctx, j, func(s *state) {
+		// One that has begun later may be of a newer backup, and has the last word.
+		isOvertaken := s.Verify.Tried.After(run.Started)
+		if isOvertaken || !isNewest && !slices.Equal(s.Unproven, run.Files) {
+			return
+		}
+
+		s.begin(run)
+		s.end(run)
+		s.VerifyUnscheduled = !j.verifiesBySchedule()
+	})
 }
 
 // proof is what a backup has passed.
