@@ -61,7 +61,9 @@ func TestWhatABriefPlanShows(t *testing.T) {
 }
 
 func TestOnlyNewDataIsWarnedOfForLackOfABackup(t *testing.T) {
-	planned := []volume.Planned{{Name: "old", NoBackup: true, WasMounted: true}, {Name: "new", NoBackup: true}, {Name: "saved"}}
+	planned := []volume.Planned{
+		{Name: "old", NoBackup: true, WasMounted: true}, {Name: "new", NoBackup: true}, {Name: "saved"}, {Name: "off", NoBackup: true, BackupOff: true},
+	}
 
 	notices := backupWarning(planned)
 	if len(notices) != 1 || !strings.HasPrefix(notices[0].Text, "no backup of new: ") {

@@ -61,11 +61,12 @@ func countGrave(notices []project.PlanNotice, planned []volume.Planned) (count i
 	return count
 }
 
-// backupWarning returns one notice for each advice, about the data that the plan adds to its stack.
+// backupWarning returns one notice for each advice, about the data that the plan adds to its stack. "backup: off" needs none.
 func backupWarning(planned []volume.Planned) (notices []project.PlanNotice) {
 	namesByAdvice := map[string][]string{}
 	for _, v := range planned {
-		if v.NoBackup && !v.WasMounted && !slices.Contains(namesByAdvice[v.BackupAdvice], v.Name) {
+		isNewGap := v.NoBackup && !v.BackupOff && !v.WasMounted
+		if isNewGap && !slices.Contains(namesByAdvice[v.BackupAdvice], v.Name) {
 			namesByAdvice[v.BackupAdvice] = append(namesByAdvice[v.BackupAdvice], v.Name)
 		}
 	}

@@ -146,6 +146,8 @@ type Planned struct {
 	NoBackup bool `json:",omitempty"`
 	// BackupAdvice is set with NoBackup if a setting at the top of the Compose file would not cover it.
 	BackupAdvice string `json:",omitempty"`
+	// BackupOff is set with NoBackup if the volume's own setting asks for that.
+	BackupOff bool `json:",omitempty"`
 }
 
 // NoteNoBackup is that Note.

@@ -146,12 +146,25 @@ func Annotate(tx store.ReadTx, stack string, planned []volume.Planned) (warnings
 		planned[i].NoBackup = policy.To == "" && !all.saves(m)
 		if planned[i].NoBackup {
 			planned[i].BackupAdvice = ps.adviceInPlan(m)
+			planned[i].BackupOff = ps.isTurnedOff(m.name, services)
 		}
 		if planned[i].NoBackup && v.Kind == volume.Named && v.Note == "" {
 			planned[i].Note = volume.NoteNoBackup
 		}
 	}
 	return warnings
+}
+
+// isTurnedOff reports whether a volume has "backup: off". One with o=bind has the setting under its name, and its data under its path.
+func (ps *policies) isTurnedOff(name string, services []*store.Service) bool {
+	for _, svc := range services {
+		for _, m := range mountsOfService(svc) {
+			if storage := volume.StorageOf(m); storage.CopyName() == name && ps.own[storage.Name].IsOff() {
+				return true
+			}
+		}
+	}
+	return ps.own[name].IsOff()
 }
 
 // adviceInPlan says why a volume without backups would get none from a setting at the top of the Compose file. It is empty if it would.

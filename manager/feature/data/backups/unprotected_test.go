@@ -1,10 +1,15 @@
 package backups
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
@@ -49,7 +54,28 @@ func TestAPlanAdvisesNoSettingForAVolumeThatIsTurnedOff(t *testing.T) {
 	planned := []volume.Planned{{Name: "v", Kind: volume.Named, Effect: volume.Kept}}
 	w.must(w.Store.View(func(tx store.ReadTx) { Annotate(tx, "shop", planned) }))
 
-	if got := planned[0]; !got.NoBackup || got.BackupAdvice != backup.TurnedOff.Advice() {
+	if got := planned[0]; !got.NoBackup || !got.BackupOff || got.BackupAdvice != backup.TurnedOff.Advice() {
 		t.Errorf("got %+v, want the advice for a volume that is turned off", got)
+	}
+}
+
+func TestAPlanKnowsThatABoundFolderIsTurnedOff(t *testing.T) {
+	bound := func(name string) mount.Mount {
+		driver := &mount.Driver{Options: map[string]string{"type": "none", "o": "bind", "device": "/srv/" + name}}
+		return mount.Mount{Type: mount.TypeVolume, Source: name, Target: "/" + name, VolumeOptions: &mount.VolumeOptions{DriverConfig: driver}}
+	}
+	w := newWorld(t)
+	spec, err := json.Marshal(swarm.ServiceSpec{
+		Annotations:  swarm.Annotations{Name: "web", Labels: map[string]string{api.StackLabel: "shop", backup.Label + ".v.enabled": "off"}},
+		TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "web", Mounts: []mount.Mount{bound("v"), bound("other")}}},
+	})
+	w.must(err)
+	w.commit(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "web", Name: "web", SpecJson: spec}}})
+
+	planned := []volume.Planned{{Name: "/srv/v", Kind: volume.Bind, Effect: volume.Bound}, {Name: "/srv/other", Kind: volume.Bind, Effect: volume.Bound}}
+	w.must(w.Store.View(func(tx store.ReadTx) { Annotate(tx, "shop", planned) }))
+
+	if !planned[0].BackupOff || planned[1].BackupOff || !planned[1].NoBackup {
+		t.Errorf("got %+v, want only the first turned off", planned)
 	}
 }
