@@ -55,7 +55,7 @@ func (c *cluster) checkUnprotected() (found []Finding) {
 	}
 	for _, gap := range backup.Gaps {
 		if names := gap.NamesIn(statuses); names != nil {
-			fix := Fix{}.WithNote("%s", gap.Advice())
+			fix := Fix{}.WithNote("%s", gap.AdviceFor(statuses))
 			found = append(found, about("cluster", advice("no-backup", fix, "%s have no backup", gap.Noun()).With(names...))...)
 		}
 	}

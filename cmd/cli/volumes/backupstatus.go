@@ -39,7 +39,7 @@ func backupStatus(d daemon.Client) *cobra.Command {
 		}
 		for _, gap := range backup.Gaps {
 			if names := gap.NamesIn(all); names != nil {
-				fmt.Fprintf(output.Wrapped(cmd.ErrOrStderr()), "\nNo backup: %s\n  %s\n", printable.Line(strings.Join(names, ", ")), gap.Advice())
+				fmt.Fprintf(output.Wrapped(cmd.ErrOrStderr()), "\nNo backup: %s\n  %s\n", printable.Line(strings.Join(names, ", ")), gap.AdviceFor(all))
 			}
 		}
 		return nil

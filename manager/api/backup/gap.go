@@ -1,5 +1,7 @@
 package backup
 
+import "slices"
+
 // Gap says why data has no backups.
 type Gap string
 
@@ -40,8 +42,7 @@ func (g Gap) Advice() string {
 	case OutsideStack:
 		return "Give a service that mounts the volume the label skein.backup.VOLUME.to=TARGET."
 	case OutsideProject:
-		return "Skein does not back up paths outside a project: use another tool, or move the data into a volume. " +
-			"A folder of a project that was last deployed with an older version needs one more deploy."
+		return "Skein does not back up paths outside a project: use another tool, or move the data into a volume."
 	case SingleFile:
 		return "Only folders are backed up: put the file into a folder, and mount that."
 	case OtherStorage:
@@ -51,6 +52,14 @@ func (g Gap) Advice() string {
 		return `The volume has "backup: off". If it needs backups, change that and deploy.`
 	}
 	return `Write "x-skein: {backup: {to: TARGET}}" at the top of the Compose file, and deploy. "skein backup target set" adds a target.`
+}
+
+// AdviceFor is Advice for the volumes of a list that have this gap.
+func (g Gap) AdviceFor(statuses []Status) string {
+	if slices.ContainsFunc(statuses, func(s Status) bool { return s.Unprotected == g && s.MayBeFolder }) {
+		return g.Advice() + " A folder of a project that was last deployed with an older version needs one more deploy."
+	}
+	return g.Advice()
 }
 
 // NamesIn returns the volumes of a list that have this gap.

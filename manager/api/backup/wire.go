@@ -51,6 +51,8 @@ type Status struct {
 	Proof volume.Proof `json:",omitempty"`
 	// Unprotected is set for data that has no backups, and so no target. It is listed only on request.
 	Unprotected Gap `json:",omitempty"`
+	// MayBeFolder is set for a path that counts as outside its project, if no deploy of its stack has recorded which paths are inside.
+	MayBeFolder bool `json:",omitempty"`
 }
 
 // Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, those around a sharp shrink,

@@ -23,7 +23,7 @@ func unprotected(tx store.ReadTx) (list []backup.Status) {
 			continue
 		}
 		listed[m.name] = true
-		list = append(list, backup.Status{Kind: backup.Volume, Name: m.name, Service: m.service.Name, Stack: m.stack(), Unprotected: ps.gapOf(m)})
+		list = append(list, ps.unprotectedStatus(m))
 	}
 	for _, m := range ps.otherStorage() {
 		if listed[m.name] || all.saves(m) {
@@ -33,6 +33,14 @@ func unprotected(tx store.ReadTx) (list []backup.Status) {
 		list = append(list, backup.Status{Kind: backup.Volume, Name: m.name, Service: m.service.Name, Stack: m.stack(), Unprotected: backup.OtherStorage})
 	}
 	return list
+}
+
+func (ps *policies) unprotectedStatus(m mounted) backup.Status {
+	status := backup.Status{Kind: backup.Volume, Name: m.name, Service: m.service.Name, Stack: m.stack(), Unprotected: ps.gapOf(m)}
+	if status.Unprotected == backup.OutsideProject && m.stack() != "" {
+		status.MayBeFolder = !volumes.IsDeployRecorded(ps.tx, m.stack())
+	}
+	return status
 }
 
 // SingleFiles returns, by the name of the service, the files of projects that are bound by themselves and hold data. No backup has them.
@@ -77,12 +85,13 @@ func (ps *policies) adviceFor(name string) string {
 				return "The stack's setting skips caches, and volumes that none of its tasks has written to."
 			}
 
-			switch gap := ps.gapOf(m); gap {
+			status := ps.unprotectedStatus(m)
+			switch gap := status.Unprotected; gap {
 			case backup.NoSetting:
 			case backup.OfPreview:
 				return "It belongs to a preview."
 			default:
-				return gap.Advice()
+				return gap.AdviceFor([]backup.Status{status})
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 func TestWhatTheSettingOfAStackLeavesOut(t *testing.T) {
@@ -77,5 +78,36 @@ func TestAPlanKnowsThatABoundFolderIsTurnedOff(t *testing.T) {
 
 	if !planned[0].BackupOff || planned[1].BackupOff || !planned[1].NoBackup {
 		t.Errorf("got %+v, want only the first turned off", planned)
+	}
+}
+
+func TestOnlyAStackWithoutARecordIsAdvisedToDeployAgain(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		isRecorded bool
+	}{
+		{name: "deployed by an older version"},
+		{name: "deployed by this one", isRecorded: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			const advice = "one more deploy"
+			w := newWorld(t)
+			w.runService("web", "/srv/photos")
+			if test.isRecorded {
+				w.withCatalog(func(tx store.WriteTx, c *volumes.Catalog) { tx.Add(c.RecordFile("shop", nil)) })
+			}
+
+			w.must(w.Store.View(func(tx store.ReadTx) {
+				if got := backup.OutsideProject.AdviceFor(unprotected(tx)); strings.Contains(got, advice) == test.isRecorded {
+					t.Errorf("the status advises %q", got)
+				}
+
+				planned := []volume.Planned{{Name: "/srv/photos", Kind: volume.Bind, Effect: volume.Bound}}
+				Annotate(tx, "shop", planned)
+				if got := planned[0].BackupAdvice; got == "" || strings.Contains(got, advice) {
+					t.Errorf("the plan advises %q", got)
+				}
+			}))
+		})
 	}
 }
