@@ -75,9 +75,21 @@ func (s openTarget) put(ctx context.Context, n backup.Name, write func(io.Writer
 	defer cancel(nil)
 	content, w := io.Pipe()
 	context.AfterFunc(ctx, func() { content.CloseWithError(context.Cause(ctx)) })
-	go func() { w.CloseWithError(s.encode(n.Kind, w, write)) }()
+	written := make(chan error, 1)
+	go func() {
+		err := s.encode(n.Kind, w, write)
+		written <- err
+		w.CloseWithError(err)
+	}()
+
 	sent, size, err := s.send(ctx, cancel, s.file(n), content)
 	if err != nil {
+		// The target only repeats a failure of the source, with the name of its own node before it.
+		select {
+		case ofSource := <-written:
+			err = cmp.Or(ofSource, err)
+		default:
+		}
 		return 0, cmp.Or(context.Cause(ctx), err)
 	}
 	if s.restic != nil {

@@ -57,6 +57,12 @@ func TestAnEmptyDumpPushesOutNone(t *testing.T) {
 		w.must(gzip.NewWriter(&empty).Close())
 		w.dump(empty.Bytes())
 		w.play("5h =01:00,02:00 ?gzip stop")
+
+		statuses, err := w.status(t.Context(), feature.Request{})
+		w.must(err)
+		if problem := statuses[0].Problem; strings.Count(problem, "node n:") != 1 {
+			t.Errorf("got %q, want only the node that ran the command", problem)
+		}
 	})
 }
 
