@@ -59,12 +59,32 @@ func SettingRisks(before, after store.ReadTx, stack string, now time.Time) (risk
 			risks = append(risks, project.Risk{
 				Name: of.name,
 				Cause: fmt.Sprintf("%s %s would keep backups for %v, less than the time between two of them (%s), so each would delete the one before",
-					of.kind, of.name, p.Keep, p.Schedule),
-				Fix: `"m" means minutes: for a month write "keep: 30d"`,
+					of.kind, of.name, asWritten(p.Keep), p.Schedule),
+				Fix: adviceOnShortKeep(p.Keep),
 			})
 		}
 	}
 	return risks
+}
+
+// asWritten drops the zeros at the end of an age: "6m", and not "6m0s".
+func asWritten(keep backup.Keep) string {
+	text := keep.String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
+}
+
+func adviceOnShortKeep(keep backup.Keep) string {
+	mayMeanMonths := keep.Age < time.Hour && keep.Age%time.Minute == 0
+	if mayMeanMonths {
+		return `"m" means minutes: for a month write "keep: 30d"`
+	}
+	return `Write a longer time, or a number of backups such as "keep: 7"`
 }
 
 // keepsOnlyNewest reports whether a retention is an age below each interval of its schedule.

@@ -205,6 +205,29 @@ func TestARetentionShorterThanTheSchedule(t *testing.T) {
 	}
 }
 
+func TestWhatIsSaidOfAShortRetention(t *testing.T) {
+	for _, test := range []struct {
+		keep       string
+		namesUnitM bool
+	}{
+		{"6m", true}, {"10m", true}, {"2s", false}, {"1m30s", false}, {"10h", false}, {"1h30m", false}, {"6d", false},
+	} {
+		t.Run(test.keep, func(t *testing.T) {
+			keep, err := backup.ParseKeep(test.keep)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if got := asWritten(keep); got != test.keep {
+				t.Errorf("it is printed as %s", got)
+			}
+			if got := adviceOnShortKeep(keep); strings.Contains(got, "means minutes") != test.namesUnitM {
+				t.Errorf("the advice is %q", got)
+			}
+		})
+	}
+}
+
 func TestWhichTargetsMayShareADisk(t *testing.T) {
 	for _, row := range []struct{ url, nodes, want string }{
 		{"/b", "n", "/b"}, {"/b", "m", ""}, {"/b", "n m", ""}, {"restic:/r", "", "/r"}, {"restic:local:/r", "", "/r"},
