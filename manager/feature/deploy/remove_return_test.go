@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
+	"skein/manager/feature/webhook"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/manager/store/versions"
@@ -181,5 +182,26 @@ func TestARollbackAfterRemovalKeepsPasswords(t *testing.T) {
 		if got := c.describeGates(); got != "web:a a.test!" {
 			c.Errorf("got %s", got)
 		}
+	})
+}
+
+func TestARollbackAfterRemovalKeepsWebhooks(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		file := shop(app("web", "v1"))
+		file.Notify = []string{"https://hooks.example/token"}
+		c.deploy(file, project.Succeeded)
+		c.playWithRemovals("rm; rollback")
+
+		c.store.View(func(tx store.ReadTx) {
+			ofRollback := 0
+			for _, sent := range store.Collection[webhook.Message]("webhooks").List(tx, "") {
+				if sent.Value.Object == "shop.2" && sent.Value.URL == file.Notify[0] {
+					ofRollback++
+				}
+			}
+			if ofRollback != 2 {
+				c.Errorf("the rollback has sent %d messages, want its start and its verdict", ofRollback)
+			}
+		})
 	})
 }
