@@ -663,6 +663,9 @@ components:
           description: the time of the last good backup
           format: date-time
           type: string
+        MayBeFolder:
+          description: MayBeFolder is set for a path that counts as outside its project, if no deploy of its stack has recorded which paths are inside.
+          type: boolean
         Name:
           description: of the volume; "cluster" for the state
           type: string
@@ -5690,6 +5693,9 @@ components:
         BackupAdvice:
           description: BackupAdvice is set with NoBackup if a setting at the top of the Compose file would not cover it.
           type: string
+        BackupOff:
+          description: BackupOff is set with NoBackup if the volume's own setting asks for that.
+          type: boolean
         Effect:
           type: string
         Kind:
@@ -5847,6 +5853,13 @@ components:
         Folder:
           description: Folder is set for a bind that is a writable folder of its stack's project.
           type: boolean
+        HeldBy:
+          description: HeldBy has the other stacks whose last revision mounts it, or the volume whose spare it is. Only a list by stack says so.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Kind:
           type: string
         Name:
@@ -6734,7 +6747,7 @@ paths:
       x-right: admin
   /skein/clustervolumes:
     get:
-      description: Lists the volumes of all nodes. `measure=1` asks the nodes first. `stack` leaves out those that the stack has since declared external, unless the query has `external=1`.
+      description: Lists the volumes of all nodes. `measure=1` asks the nodes first. `stack` leaves out those that the stack has since declared external, or that another stack mounts, unless the query has `external=1`.
       operationId: ListVolumes
       parameters:
         - in: query
