@@ -246,7 +246,7 @@ await walk({
     await ann.check('team-remove');
     await ann.finish('Remove');
     await ann.see('No apps yet');
-    assert.equal(await skein('secret ls -q'), '');
+    assert.equal(await skein('secret ls --format {{.Name}}'), 'notes_salt'); // It was rotated, so it has outlasted its own stack.
     assert.match(await skein('volume ls --cluster'), /shop_data\s/);
   },
 

@@ -36,7 +36,7 @@ func TestPostgreSQL(t *testing.T) {
 		do    func(s *shop, node int)
 		stays bool // the container
 	}{
-		{"start-first", func(s *shop, _ int) { s.deploy("updated stop-first") }, false},
+		{"start-first", func(s *shop, _ int) { s.deploy("shop_db stop-first") }, false},
 		{"rename", rename, false},
 		{"stack rm and deploy", removeStack, false},
 		{"partitions", cut, true},
