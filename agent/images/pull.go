@@ -83,7 +83,7 @@ func (b *Backend) configAnnotations(ctx context.Context, ref string, auth *regis
 
 	ports := slices.Sorted(maps.Keys(config.ExposedPorts))
 	annotations := map[string]string{imagecheck.AnnotationPorts: strings.Join(ports, " ")}
-	if isRemote && len(config.Volumes) > 0 {
+	if isRemote {
 		text, _ := json.Marshal(config.Volumes) // It is a set of strings.
 		annotations[volume.AnnotationVolumes] = string(text)
 	}

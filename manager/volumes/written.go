@@ -27,6 +27,8 @@ type area struct {
 	name string
 	// location is the same for two mounts of the same files, and is "" if name is.
 	location string
+	// isOfImage is set for an anonymous volume that the spec does not mount.
+	isOfImage bool
 }
 
 // Written is data that a service has written to one of its areas.
@@ -129,9 +131,12 @@ func (c *Catalog) isWrittenElsewhere(spec *swarm.ServiceSpec, a area) bool {
 }
 
 // Replacement describes the other storage that a service has in the place of its data. It returns "" if the service still finds the data,
-// or only stops mounting it. imageVolumes are the paths that its image declares as volumes, as far as they are known.
+// or only stops mounting it. imageVolumes are the paths that its image declares as volumes, and nil if they are not known.
 func (c *Catalog) Replacement(w Written, svc *store.Service, imageVolumes []string) string {
 	areas := c.areasOf(svc.Spec)
+	if imageVolumes != nil && w.isLeftByImage(containerOf(svc.Spec), areas, imageVolumes) {
+		return "another place, since the new image does not have that volume"
+	}
 	for _, target := range imageVolumes {
 		areas = append(areas, anonymousArea(svc.Spec, 1, target))
 	}
@@ -151,6 +156,25 @@ func (c *Catalog) Replacement(w Written, svc *store.Service, imageVolumes []stri
 		return "another place in " + next.describe()
 	}
 	return next.describe()
+}
+
+// isLeftByImage reports whether a container no longer uses the data, because its image has other volumes.
+func (w Written) isLeftByImage(container *swarm.ContainerSpec, areas []area, imageVolumes []string) bool {
+	// The node keeps /data for Redis 8, which declares no volume.
+	if slices.Contains(imageVolumes, w.target) || volume.IsRedisImage(container.Image) {
+		return false
+	}
+	if w.isOfImage {
+		return !slices.ContainsFunc(container.Mounts, func(m mount.Mount) bool { return project.Within(w.Path, m.Target) })
+	}
+
+	// PostgreSQL 18 declares the folder above its former directory, and keeps its files elsewhere in that.
+	known, _ := volume.DatabaseOf(container.Image)
+	namesDirectory := slices.ContainsFunc(container.Env, func(entry string) bool { return strings.HasPrefix(entry, known.Variable+"=") })
+	isNewParent := func(target string) bool {
+		return project.Within(w.target, target) && !slices.ContainsFunc(areas, func(a area) bool { return a.target == target })
+	}
+	return w.isDatabase && known.Variable != "" && w.Path == known.Directory && !namesDirectory && slices.ContainsFunc(imageVolumes, isNewParent)
 }
 
 // isAt reports whether a path in an area leads to the data.
@@ -178,17 +202,33 @@ func (c *Catalog) isRestored(a area) bool {
 	return a.name != "" && slices.ContainsFunc(c.Data(a.name), func(cp *Copy) bool { return len(cp.Users) == 0 && cp.State == volume.Ready })
 }
 
-// IsTaken reports whether some service mounts the data. The files of a database need one that can write to them.
+// IsTaken reports whether some service mounts the data.
 func (c *Catalog) IsTaken(w Written) bool {
+	takes := c.mountsPartOf
+	if w.isDatabase {
+		takes = c.servesFrom
+	}
+	return slices.ContainsFunc(c.tx.Services(), func(svc *store.Service) bool { return !oneoff.Is(svc.Spec) && takes(svc.Spec, w) })
+}
+
+func (c *Catalog) mountsPartOf(spec *swarm.ServiceSpec, w Written) bool {
 	location := w.locate(w.Path)
-	takes := func(a area) bool {
+	return slices.ContainsFunc(c.areasOf(spec), func(a area) bool {
 		overlaps := project.Within(location, a.location) || project.Within(a.location, location)
-		return a.location != "" && a.location != "/" && overlaps && !(w.isDatabase && a.storage.ReadOnly)
+		return a.location != "" && a.location != "/" && overlaps
+	})
+}
+
+// servesFrom reports whether a service may be the server of a database's files. An unknown image must have them at their former path.
+func (c *Catalog) servesFrom(spec *swarm.ServiceSpec, w Written) bool {
+	_, directory := volume.DatabaseDirectory(containerOf(spec))
+	if _, isServer := c.serverIn(spec); directory != "" && !isServer {
+		return false
 	}
 
-	return slices.ContainsFunc(c.tx.Services(), func(svc *store.Service) bool {
-		return !oneoff.Is(svc.Spec) && slices.ContainsFunc(c.areasOf(svc.Spec), takes)
-	})
+	directory = cmp.Or(directory, w.Path)
+	a, isMounted := innermost(c.areasOf(spec), directory)
+	return isMounted && !a.storage.ReadOnly && w.isAt(a, directory)
 }
 
 // areasOf returns the mounts of a spec, and the anonymous volumes that its tasks have had by their image.
@@ -208,6 +248,7 @@ func (c *Catalog) areasOf(spec *swarm.ServiceSpec) (areas []area) {
 		if target != "" && !isListed && slices.Contains(cp.Users[spec.Name], slot) {
 			a := anonymousArea(spec, slot, target)
 			a.name = cp.Name
+			a.isOfImage = true
 			areas = append(areas, a)
 		}
 	}

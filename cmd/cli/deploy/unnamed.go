@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"maps"
 	"path"
 	"slices"
 
@@ -30,7 +29,7 @@ func (r *run) plan(stack string, p project.Project) (project.Plan, error) {
 		if spec.Mode.Global != nil {
 			slot = 0
 		}
-		for _, target := range slices.Sorted(maps.Keys(r.deployment.DeclaredVolumes(r.cmd.Context(), c.Image, s.RegistryAuth))) {
+		for _, target := range r.deployment.DeclaredVolumes(r.cmd.Context(), c.Image, s.RegistryAuth) {
 			name := volume.UnnamedName(spec.Name, slot, target)
 			mounted := slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
 			if !mounted && !volume.IsCache(c, target) {

@@ -30,7 +30,7 @@ func (s *Stack) misread(key misreadKey) { s.misreadKeys = append(s.misreadKeys, 
 func (d *Deployment) judgeMisreadKeys(source *Source) {
 	for _, key := range d.stack.misreadKeys {
 		warning := stackfile.At(d.stack.files, "warning: "+key.cause+": "+key.fix, key.path...)
-		isNew := d.Before()[d.Name+"_"+key.path[1]].ID == "" || source.edits(key.path...)
+		isNew := d.addsService(source, key.path[1]) || source.edits(key.path...)
 		if !isNew || !d.Managed || d.Preview != nil {
 			d.stack.warnings = append(d.stack.warnings, warning)
 			continue

@@ -74,6 +74,8 @@ type Deployment struct {
 	unchecked []imagecheck.Unchecked
 	lookedUp  map[string]imageLookup // by image
 
+	declaredVolumes map[string][]string // by image
+
 	otherFiles string // see OtherFiles
 
 	remarks, lastRemarks []string // see isNewRemark
@@ -157,6 +159,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	d.otherFiles = source.compareFileNames()
 	d.stack.addRisk(source.overrideRisks(ctx)...)
+	d.judgeDroppedKeys(source)
 	d.judgeMisreadKeys(source)
 	d.judgeKeptNetworks(ctx, source)
 	d.warnOfUnexpectedBuilds()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -23,8 +22,8 @@ import (
 
 // droppedKey is an ignored key without which a service sees other files, or leaks its traffic.
 type droppedKey struct {
-	service string
-	risk    project.Risk
+	service, key string // as in the file
+	risk         project.Risk
 }
 
 // addRisk notes what the files newly put at stake.
@@ -33,19 +32,39 @@ func (s *Stack) addRisk(risks ...project.Risk) { s.risks = append(s.risks, risks
 func (s *Stack) dropKey(serviceKey, key, effect, fix string) {
 	service := s.Name + "_" + serviceKey
 	cause := fmt.Sprintf("service %s %s, because %s is not supported", service, effect, key)
-	s.droppedKeys = append(s.droppedKeys, droppedKey{service: service, risk: project.Risk{Name: service + "." + key, Cause: cause, Fix: fix}})
+	s.droppedKeys = append(s.droppedKeys, droppedKey{service: serviceKey, key: key, risk: project.Risk{Name: service + "." + key, Cause: cause, Fix: fix}})
+}
+
+// judgeDroppedKeys makes a risk of each key that a new service has, or that takes the place of a mount. Any other service loses nothing.
+func (d *Deployment) judgeDroppedKeys(source *Source) {
+	for _, dropped := range d.stack.droppedKeys {
+		wanted := d.stack.Services[dropped.service]
+		deployed := d.Before()[wanted.Name].Spec
+		replacesMount := source.edits("services", dropped.service, dropped.key) &&
+			givesUpMount(deployed.TaskTemplate.ContainerSpec, wanted.TaskTemplate.ContainerSpec)
+
+		if d.addsService(source, dropped.service) || replacesMount {
+			d.stack.addRisk(dropped.risk)
+		}
+	}
+}
+
+// addsService reports whether a service neither exists, nor was in the files of the stack before its removal.
+func (d *Deployment) addsService(source *Source, key string) bool {
+	hasIt := func(f project.SourceFile) bool {
+		_, isWritten := valueAt([]byte(f.Text), []string{"services", key})
+		return isWritten
+	}
+
+	deployed := source.app.deployedFrom
+	wasDeployed := !deployed.Outdated && slices.ContainsFunc(deployed.Files, hasIt)
+	return d.Before()[d.Name+"_"+key].ID == "" && !wasDeployed
 }
 
 // Review returns the facts for the deployment's project, with the names that the user allows.
 func (d *Deployment) Review(ctx context.Context, p project.Project, allow []string) project.Review {
 	review := project.Review{Allow: slices.Clone(allow), Risks: slices.Clone(d.stack.risks), ImageVolumes: map[string][]string{}}
 	deployed := d.Before()
-
-	for _, key := range d.stack.droppedKeys {
-		if deployed[key.service].ID == "" { // One that runs without the key loses nothing by this deploy.
-			review.Risks = append(review.Risks, key.risk)
-		}
-	}
 
 	for _, b := range p.Binds {
 		info, err := os.Stat(filepath.Join(d.stack.dir, b.Path))
@@ -55,9 +74,9 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 	}
 
 	for _, s := range p.Services {
-		container := s.Spec.TaskTemplate.ContainerSpec
-		if givesUpMount(deployed[s.Spec.Name].Spec.TaskTemplate.ContainerSpec, container) {
-			review.ImageVolumes[s.Spec.Name] = slices.Sorted(maps.Keys(d.DeclaredVolumes(ctx, container.Image, s.RegistryAuth)))
+		before, after := deployed[s.Spec.Name].Spec.TaskTemplate.ContainerSpec, s.Spec.TaskTemplate.ContainerSpec
+		if before != nil && before.Image != after.Image || givesUpMount(before, after) {
+			review.ImageVolumes[s.Spec.Name] = d.DeclaredVolumes(ctx, after.Image, s.RegistryAuth)
 		}
 	}
 	return review
@@ -71,17 +90,38 @@ func givesUpMount(before, after *swarm.ContainerSpec) bool {
 	})
 }
 
-// DeclaredVolumes returns the paths of an image's volumes, as the daemon or else the registry has it. It returns none if neither answers.
-func (d *Deployment) DeclaredVolumes(ctx context.Context, image, auth string) (targets map[string]struct{}) {
+// DeclaredVolumes returns the paths of an image's volumes in order, as the daemon or else the registry has it, and nil if neither answers.
+func (d *Deployment) DeclaredVolumes(ctx context.Context, image, auth string) (targets []string) {
+	if targets, wasAsked := d.declaredVolumes[image]; wasAsked {
+		return targets
+	}
+
+	if volumes, isKnown := d.inspectVolumes(ctx, image, auth); isKnown {
+		targets = []string{}
+		for target := range sorted(volumes) {
+			targets = append(targets, path.Clean(target))
+		}
+	}
+
+	if d.declaredVolumes == nil {
+		d.declaredVolumes = map[string][]string{}
+	}
+	d.declaredVolumes[image] = targets
+	return targets
+}
+
+func (d *Deployment) inspectVolumes(ctx context.Context, image, auth string) (volumes map[string]struct{}, isKnown bool) {
 	if local, err := d.ImageInspect(ctx, image); err == nil && local.Config != nil {
-		return local.Config.Volumes
+		return local.Config.Volumes, true
 	}
 	if !strings.Contains(image, "@") {
-		return nil // Its registry has not answered a moment ago, or is not to be asked.
+		return nil, false // Its registry has not answered a moment ago, or is not to be asked.
 	}
+
 	remote, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
-	if err != nil || json.Unmarshal([]byte(remote.Descriptor.Annotations[volume.AnnotationVolumes]), &targets) != nil {
-		return nil
+	if err != nil {
+		return nil, false
 	}
-	return targets
+	err = json.Unmarshal([]byte(remote.Descriptor.Annotations[volume.AnnotationVolumes]), &volumes)
+	return volumes, err == nil
 }

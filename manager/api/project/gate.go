@@ -28,7 +28,8 @@ type Review struct {
 	Risks []Risk `json:",omitempty"`
 	// SingleFiles has the Path of each Bind that is a file, and no folder.
 	SingleFiles []string `json:",omitempty"`
-	// ImageVolumes has, for each service that gives up a mount, the paths that its image declares as volumes.
+	// ImageVolumes has, for each service that gives up a mount or gets another image, the paths that its image declares as volumes.
+	// The list is nil if they are not known.
 	ImageVolumes map[string][]string `json:",omitempty"`
 }
 

@@ -93,14 +93,16 @@ func TestWhichEditsAbandonData(t *testing.T) {
 	changed := func(s project.Service, o option) project.Service { o(&s); return s }
 	env := func(entry string) option { return with(`"TaskTemplate":{"ContainerSpec":{"Env":[%q]}}`, entry) }
 	anonymous := func(target string) string { return volume.UnnamedName("shop_db", 1, target) }
+	persists := with(`"TaskTemplate":{"ContainerSpec":{"Args":["redis-server","--appendonly","yes"]}}`)
 	savesNothing := with(`"TaskTemplate":{"ContainerSpec":{"Args":["redis-server","--save",""]}}`)
 
 	for _, test := range []struct {
 		name          string
 		before, after project.Project
 		imageVolume   string
-		restored      string // a volume that a person has filled
-		removed       bool   // the stack, between the two
+		nextVolumes   []string // of the second deploy's image, if they differ
+		restored      string   // a volume that a person has filled
+		removed       bool     // the stack, between the two
 		want          string
 	}{
 		{name: "a new image", before: shop(db("pg:/d")), after: shop(app("db", "v2", storedIn("pg:/d")))},
@@ -137,11 +139,33 @@ func TestWhichEditsAbandonData(t *testing.T) {
 		{name: "PGDATA moves down", before: shop(postgres("pg:" + pgData)), after: shop(changed(postgres("pg:"+pgData), env("PGDATA="+pgData+"/pgdata"))), want: "pg"},
 		{name: "PGDATA moves with its mount", before: shop(postgres("pg:" + pgData)), after: shop(changed(postgres("pg:/pg"), env("PGDATA=/pg")))},
 
+		{name: "a new image lacks the volume", before: shop(db()), after: shop(app("db", "v2", storedIn())), imageVolume: "/d", nextVolumes: []string{}, want: anonymous("/d")},
+		{name: "the file mounts that path", before: shop(db("pg:/d")), after: shop(app("db", "v2", storedIn("pg:/d"))), imageVolume: "/d", nextVolumes: []string{}},
+		{
+			name: "PostgreSQL 18 has another directory", before: shop(postgres("pg:" + pgData)), after: shop(app("db", "postgres:18", storedIn("pg:"+pgData))),
+			imageVolume: pgData, nextVolumes: []string{"/var/lib/postgresql"}, want: "pg",
+		},
+		{
+			name: "unless PGDATA names it", before: shop(postgres("pg:" + pgData)), after: shop(app("db", "postgres:18", storedIn("pg:"+pgData), env("PGDATA="+pgData))),
+			imageVolume: pgData, nextVolumes: []string{"/var/lib/postgresql"},
+		},
+		{
+			name: "PostgreSQL 18 ran with that mount before", before: shop(app("db", "postgres:18", storedIn("pg:"+pgData))),
+			after: shop(app("db", "postgres:18.1", storedIn("pg:"+pgData))), imageVolume: "/var/lib/postgresql",
+		},
+		{name: "Redis 8", before: shop(app("db", "redis:7", storedIn(), persists)), after: shop(app("db", "redis:8", storedIn(), persists)), imageVolume: "/data", nextVolumes: []string{}},
+
 		{name: "a stateless service is removed", before: shop(db("pg:/d"), web()), after: shop(db("pg:/d"))},
 		{name: "a service with data is removed", before: shop(db("pg:/d"), web()), after: shop(web()), want: "shop_db"},
 		{name: "it is not pruned", before: shop(db("pg:/d"), web()), after: project.Project{Services: []project.Service{web()}}},
 		{name: "a renamed service keeps its volume", before: shop(db("pg:/d")), after: shop(web("pg:/d"))},
 		{name: "a renamed service has an anonymous volume", before: shop(db()), after: shop(web()), imageVolume: "/d", want: "shop_db"},
+		{name: "the same after the stack's removal", before: shop(db()), after: shop(web()), imageVolume: "/d", removed: true, want: "shop_db"},
+		{name: "a removed stack returns without a service", before: shop(postgres("pg:"+pgData), web()), after: shop(web()), removed: true},
+		{name: "a renamed database", before: shop(postgres("pg:" + pgData)), after: shop(app("pg", "postgres:17", storedIn("pg:"+pgData)))},
+		{name: "its new image is unknown", before: shop(postgres("pg:" + pgData)), after: shop(web("pg:" + pgData))},
+		{name: "its path is mistyped", before: shop(postgres("pg:" + pgData)), after: shop(app("pg", "postgres:17", storedIn("pg:/var/lib/postgres"))), want: "shop_db"},
+		{name: "only a sidecar stays with a database", before: shop(postgres("pg:"+pgData), web("pg:/backup")), after: shop(web("pg:/backup")), want: "shop_db"},
 		{name: "an unwritten anonymous volume", before: shop(db("/unwritten")), after: shop(web())},
 		{name: "a reader stays", before: shop(db("up:/d"), web("up:/d:ro")), after: shop(web("up:/d:ro"))},
 		{name: "only a reader stays with a database", before: shop(postgres("pg:"+pgData), web("pg:/d:ro")), after: shop(web("pg:/d:ro")), want: "shop_db"},
@@ -151,20 +175,23 @@ func TestWhichEditsAbandonData(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
-				review := project.Review{}
+				var declared []string
 				if test.imageVolume != "" {
-					review.ImageVolumes = map[string][]string{"shop_db": {test.imageVolume}}
+					declared = []string{test.imageVolume}
 				}
 				c.deploy(test.before, project.Succeeded)
-				c.claimAll(review.ImageVolumes["shop_db"]...)
+				c.claimAll(declared...)
 				if test.restored != "" {
 					c.reportFrom("n3", &volumepb.Found{Name: test.restored, Kind: string(volume.Named), Id: "r", Generation: 1})
 				}
 				if test.removed {
-					c.removeShop(1, 0)
+					c.removeShop(len(test.before.Services), 0)
+				}
+				if test.nextVolumes != nil {
+					declared = test.nextVolumes
 				}
 
-				plan := c.planReviewed(test.after, review)
+				plan := c.planReviewed(test.after, project.Review{ImageVolumes: map[string][]string{"shop_db": declared}})
 				if got := atStake(plan); got != test.want {
 					t.Errorf("at stake: %q, want %q: %v", got, test.want, plan.Refusal())
 				}
@@ -187,12 +214,12 @@ func TestEachReleaseMayHaveItsOwnFolder(t *testing.T) {
 
 func TestTheFileMayPutItsOwnFilesInThePlaceOfAPath(t *testing.T) {
 	onNode := project.Bind{Path: "./conf", Source: "/shop/conf", Relative: true, Data: true}
-	uploaded := project.Bind{Path: "./conf", Source: "/shop/conf", Relative: true, Decided: project.BindFiles, Files: []project.File{{Name: "page"}}}
+	uploaded := project.Bind{Path: "./conf", Source: "/ci/conf", Relative: true, Decided: project.BindFiles, Files: []project.File{{Name: "page"}}}
 
 	inCluster(t, func(c *cluster) {
 		c.deploy(bound(app("web", "v1", storedIn("/shop/conf:/conf")), onNode), project.Succeeded)
 		c.claimAll()
-		if err := c.plan(bound(app("web", "v1", storedIn("/shop/conf:/conf:ro")), uploaded)).Refusal(); err != nil {
+		if err := c.plan(bound(app("web", "v1", storedIn("/ci/conf:/conf:ro")), uploaded)).Refusal(); err != nil {
 			t.Error(err)
 		}
 	})

@@ -28,7 +28,12 @@ func (c *cluster) planReviewed(p project.Project, review project.Review) project
 // deployAllowing deploys a change that puts some names at stake on purpose.
 func (c *cluster) deployAllowing(p project.Project, want project.State, names ...string) project.Deploy {
 	c.Helper()
-	return c.await(ask[project.Deploy](c, post+"apply", "shop?"+project.Review{Allow: names}.Query(), p), want)
+	return c.await(c.applyAllowing(p, names...), want)
+}
+
+func (c *cluster) applyAllowing(p project.Project, names ...string) project.Deploy {
+	c.Helper()
+	return ask[project.Deploy](c, post+"apply", "shop?"+project.Review{Allow: names}.Query(), p)
 }
 
 func routedAt(host string) option {
@@ -111,6 +116,9 @@ func TestWhichDeploysTakeAllHosts(t *testing.T) {
 		{"a stack without hosts", hosts{"web": ""}, hosts{"web": "blog.test"}, true, ""},
 		{"a first domain", hosts{"web": "*"}, hosts{"web": "blog.test"}, true, ""},
 		{"any host", hosts{"web": "shop.test"}, hosts{"web": "*"}, true, ""},
+		{"a wildcard that covers it", hosts{"web": "app.shop.test"}, hosts{"web": "*.shop.test"}, true, ""},
+		{"one host of a wildcard", hosts{"web": "*.shop.test"}, hosts{"web": "app.shop.test"}, true, ""},
+		{"another wildcard", hosts{"web": "app.shop.test"}, hosts{"web": "*.blog.test"}, true, "app.shop.test"},
 		{"one of two hosts stays", hosts{"web": "shop.test", "api": "api.test"}, hosts{"web": "blog.test", "api": "api.test"}, true, ""},
 		{"the host moves to another service", hosts{"web": "shop.test"}, hosts{"web": "", "proxy": "shop.test"}, true, ""},
 		{"its service is pruned", hosts{"web": "shop.test", "db": ""}, hosts{"db": ""}, true, "shop.test"},
@@ -126,4 +134,13 @@ func TestWhichDeploysTakeAllHosts(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAHostThatNeverServedMayBeCorrected(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(shop(app("web", "crash", routedAt("typo.test"))), project.Failed)
+		if err := c.plan(shop(app("web", "v1", routedAt("shop.test")))).Refusal(); err != nil {
+			t.Error(err)
+		}
+	})
 }

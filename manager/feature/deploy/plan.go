@@ -172,11 +172,11 @@ func (p *planner) run(ctx context.Context) error {
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers, p.warnOfClusterImages,
 		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials, p.checkGlobalConstraints,
-		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.planTasks, p.checkDevices,
+		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.checkLostHosts, p.planTasks, p.checkDevices,
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
 		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,
-		p.checkAbandonedData, p.checkSplitVolumes, p.checkWaysAroundRoutes, p.checkLostHosts, p.checkUncoveredData, p.checkKeptSwitches,
+		p.checkAbandonedData, p.checkSplitVolumes, p.checkWaysAroundRoutes, p.checkUncoveredData, p.checkKeptSwitches,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

@@ -37,6 +37,8 @@ type release struct {
 	// maxFailed bounds the failed requests, maxErrorSpan the time from the first to the last, and maxTime that of the deploy; 0: not checked.
 	maxFailed             int
 	maxErrorSpan, maxTime time.Duration
+
+	allows []string // names for the gate
 }
 
 type behaviour func(visit) reply
@@ -193,7 +195,10 @@ func goodReleases() []release {
 		{name: "one page needs a warm cache", layout: routed(), clients: crowd, next: always(500).at("/cart").untilAge(8)},
 		{name: "holds a lock, stop-first", layout: routed(stopsFirst), clients: users, next: always(503).when(func(v visit) bool { return !v.alone })},
 		{name: "begins maintenance", layout: newIn(with(`"Labels":{"skein.routes.0.maintenance":"true"}`)), next: always(503)},
-		{name: "gives up its host", layout: newIn(with(`"Labels":{"skein.routes.0.host":"b.test"}`)), next: always(400).when(func(v visit) bool { return v.host == "a.test" })},
+		{
+			name: "gives up its host", layout: newIn(with(`"Labels":{"skein.routes.0.host":"b.test"}`)), allows: []string{"a.test"},
+			next: always(400).when(func(v visit) bool { return v.host == "a.test" }),
+		},
 		{name: "meant to fail behind a front server", layout: behindFront(noComparison), clients: users, next: always(500)},
 		{name: "a fix", layout: routed(), clients: users, old: always(500)},
 		{name: "a fix with a slow start", layout: routed(), clients: users, old: always(500), next: always(503).untilAge(20)},
@@ -339,7 +344,7 @@ func (r release) play(p *proxies, seed uint64) {
 	})
 	time.Sleep(time.Until(begins))
 
-	d := p.apply(shop(r.layout("v2")...))
+	d := p.applyAllowing(shop(r.layout("v2")...), r.allows...)
 	time.Sleep(600 * time.Millisecond)
 	p.locked(func() { p.clients = slices.Concat(r.clients, r.joins) })
 	if r.during != nil {
