@@ -48,7 +48,7 @@ func (c *Catalog) WithholdDatabase(spec *swarm.ServiceSpec) {
 	})
 }
 
-// CheckOneOff refuses a one-off command whose data is on a node that is down, removed, drained or paused.
+// CheckOneOff refuses a one-off command whose data is on a node that is down, removed or drained.
 // A person waits for it, unlike for a replica.
 func (c *Catalog) CheckOneOff(spec *swarm.ServiceSpec) error {
 	if !oneoff.Is(spec) {
@@ -57,32 +57,22 @@ func (c *Catalog) CheckOneOff(spec *swarm.ServiceSpec) error {
 
 	isWithinReach := func(cp *Copy) bool {
 		state := c.State(cp)
-		return state != volume.Away && state != volume.Lost && c.whyInactive(cp) == ""
+		return state != volume.Away && state != volume.Lost && c.whyDrained(cp) == ""
 	}
 	for _, need := range append(allNeeds(spec, "", 1), c.etcFoldersOf(spec, spec, 1)...) {
 		data := slices.DeleteFunc(c.dataFor(spec, need.Name), c.IsUnwritten)
 		if len(data) > 0 && !slices.ContainsFunc(data, isWithinReach) {
-			return errkind.Conflict("the command needs the data of %s: %s", spec.Labels[oneoff.Label], cmp.Or(c.whyInactive(data[0]), c.Why(data[0])))
+			return errkind.Conflict("the command needs the data of %s: %s", spec.Labels[oneoff.Label], cmp.Or(c.whyDrained(data[0]), c.Why(data[0])))
 		}
 	}
 	return nil
 }
 
-// whyInactive explains that the node of a copy is up but drained or paused, and is "" for any other node.
-func (c *Catalog) whyInactive(cp *Copy) string {
+// whyDrained explains that the node of a copy is up but drained, and is "" for any other node. A pause is short, so a command waits it out.
+func (c *Catalog) whyDrained(cp *Copy) string {
 	n := c.tx.Node(cp.Node)
-	if n == nil || isDown(n) {
+	if n == nil || isDown(n) || swarm.NodeAvailability(n.Availability) != swarm.NodeAvailabilityDrain {
 		return ""
 	}
-
-	var state string
-	switch swarm.NodeAvailability(n.Availability) {
-	case swarm.NodeAvailabilityDrain:
-		state = "drained"
-	case swarm.NodeAvailabilityPause:
-		state = "paused"
-	default:
-		return ""
-	}
-	return fmt.Sprintf(`volume %s is on node %s, which is %s: run "skein node update --availability active %[2]s"`, cp.Name, c.nodeName(cp), state)
+	return fmt.Sprintf(`volume %s is on node %s, which is drained: run "skein node update --availability active %[2]s"`, cp.Name, c.nodeName(cp))
 }
