@@ -43,10 +43,10 @@ func TestHookKeepsItsPasswordThroughAnUpgrade(t *testing.T) {
 
 	s.Binary = current
 	s.install(current, s.Nodes...)
-	deploy(2, "skein env set")
+	deploy(2, "keeps its deployed value")
 
 	s.until(manager, "", "swarm", "upgrade", "--finish")
-	deploy(3, "skein env set")
+	deploy(3, "keeps its deployed value")
 
 	s.Binary = former
 	deploy(4, "succeeded")
