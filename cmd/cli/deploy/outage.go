@@ -137,3 +137,12 @@ func (c patientClient) ConfigInspect(ctx context.Context, name string, o client.
 	}
 	return retried(c.run, func() (client.ConfigInspectResult, error) { return c.APIClient.ConfigInspect(ctx, name, o) })
 }
+
+func (c patientClient) ImageInspect(ctx context.Context, image string, o ...client.ImageInspectOption) (client.ImageInspectResult, error) {
+	if path := localImagePath(image); len(o) == 0 && c.run.HasReadAhead(path) {
+		var result client.ImageInspectResult
+		err := c.run.read(http.MethodGet, path, nil, &result.InspectResponse)
+		return result, err
+	}
+	return c.APIClient.ImageInspect(ctx, image, o...)
+}

@@ -38,6 +38,9 @@ func (r *run) lookUpAhead(lookups stack.Lookups) {
 	for image, auth := range lookups.Images {
 		reads = append(reads, imageRead(image, auth))
 	}
+	for _, image := range lookups.LocalImages {
+		reads = append(reads, daemon.Read{Path: localImagePath(image)})
+	}
 
 	if len(reads) > 1 {
 		r.ReadAhead(r.cmd, reads...)
@@ -55,6 +58,11 @@ func servicesPath(filters client.Filters) string {
 func secretPath(name string) string { return "/secrets/" + url.PathEscape(name) }
 
 func configPath(name string) string { return "/configs/" + url.PathEscape(name) }
+
+func localImagePath(image string) string {
+	path := url.URL{Path: "/images/" + image + "/json"}
+	return path.EscapedPath()
+}
 
 func imageRead(image, auth string) daemon.Read {
 	path := url.URL{Path: "/distribution/" + image + "/json"}

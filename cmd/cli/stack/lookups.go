@@ -11,6 +11,7 @@ import (
 type Lookups struct {
 	Secrets, Configs []string
 	Images           map[string]string // the registry login for each
+	LocalImages      []string
 }
 
 // dataLookups returns the secrets and configs that check inspects.

@@ -112,9 +112,7 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 
 	if o.Managed {
 		lookups := d.imageLookups()
-		if o.LookUpAhead != nil {
-			o.LookUpAhead(lookups)
-		}
+		d.expect(lookups)
 		d.warnOfHiddenImages(ctx, lookups.Images)
 	}
 	return d, nil

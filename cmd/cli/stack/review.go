@@ -2,20 +2,16 @@ package stack
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/client"
 
 	"skein/manager/api/project"
-	"skein/manager/api/volume"
 )
 
 // This file gathers what the gate of the managers must know, and only a client sees.
@@ -73,11 +69,19 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 		}
 	}
 
+	images := map[string]string{} // by service
+	logins := map[string]string{} // by image
 	for _, s := range p.Services {
 		before, after := deployed[s.Spec.Name].Spec.TaskTemplate.ContainerSpec, s.Spec.TaskTemplate.ContainerSpec
 		if before != nil && before.Image != after.Image || givesUpMount(before, after) {
-			review.ImageVolumes[s.Spec.Name] = d.DeclaredVolumes(ctx, after.Image, s.RegistryAuth)
+			images[s.Spec.Name] = after.Image
+			logins[after.Image] = s.RegistryAuth
 		}
+	}
+
+	d.inspectVolumes(ctx, logins)
+	for service, image := range images {
+		review.ImageVolumes[service] = d.declaredVolumes[image]
 	}
 	return review
 }
@@ -88,40 +92,4 @@ func givesUpMount(before, after *swarm.ContainerSpec) bool {
 		isKept := slices.ContainsFunc(after.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(was.Target) })
 		return !isKept && !was.ReadOnly && was.Type != mount.TypeTmpfs
 	})
-}
-
-// DeclaredVolumes returns the paths of an image's volumes in order, as the daemon or else the registry has it, and nil if neither answers.
-func (d *Deployment) DeclaredVolumes(ctx context.Context, image, auth string) (targets []string) {
-	if targets, wasAsked := d.declaredVolumes[image]; wasAsked {
-		return targets
-	}
-
-	if volumes, isKnown := d.inspectVolumes(ctx, image, auth); isKnown {
-		targets = []string{}
-		for target := range sorted(volumes) {
-			targets = append(targets, path.Clean(target))
-		}
-	}
-
-	if d.declaredVolumes == nil {
-		d.declaredVolumes = map[string][]string{}
-	}
-	d.declaredVolumes[image] = targets
-	return targets
-}
-
-func (d *Deployment) inspectVolumes(ctx context.Context, image, auth string) (volumes map[string]struct{}, isKnown bool) {
-	if local, err := d.ImageInspect(ctx, image); err == nil && local.Config != nil {
-		return local.Config.Volumes, true
-	}
-	if !strings.Contains(image, "@") {
-		return nil, false // Its registry has not answered a moment ago, or is not to be asked.
-	}
-
-	remote, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
-	if err != nil {
-		return nil, false
-	}
-	err = json.Unmarshal([]byte(remote.Descriptor.Annotations[volume.AnnotationVolumes]), &volumes)
-	return volumes, err == nil
 }
