@@ -40,7 +40,10 @@ func removalOf(r feature.Request) Removal {
 func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.StackRemoval, error) {
 	removal := removalOf(r)
 	var lastRevision uint64
-	_ = s.Store.View(func(tx store.ReadTx) { lastRevision = stacks.Get(tx, r.Ref).Value.latest() }) // Run reports what does not decode.
+	_ = s.Store.View(func(tx store.ReadTx) {
+		// A record that does not decode holds no volume, so it needs no release.
+		_ = store.Try(func() { lastRevision = stacks.Get(tx, r.Ref).Value.latest() })
+	})
 
 	outcome, err := removal.Run(ctx, s.Env)
 	if err == nil && removal.Purge {
