@@ -85,7 +85,7 @@ save_to repository
 save_to folder
 database
 yaml load: | sed 's/to: offsite/to: folder\n        schedule: "off"/' >>compose.yaml
-skein deploy --yes shop
+skein deploy --yes shop --allow shop_web # This file has only the database.
 skein backup run shop_pg
 sql 'drop table orders'
 @run backup verify shop_pg
