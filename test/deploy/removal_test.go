@@ -63,7 +63,7 @@ volumes: {scratch: {}, ledger: ` + ledger + "}\n"
 // A stack is renamed and keeps its volume. Both are removed, and the former name is then removed with its data.
 func TestARemovedStackHoldsTheVolumeOfItsFormerName(t *testing.T) {
 	u := newUser(t)
-	t.Cleanup(func() { u.try("skein stack rm -v kiosk; skein stack rm -v booth") })
+	t.Cleanup(func() { u.try("skein stack rm -v pavilion; skein stack rm -v booth") })
 	deployAndRemove := func(stack, ledger string) {
 		t.Helper()
 		u.write("compose.yaml", "name: "+stack+`
@@ -74,12 +74,12 @@ volumes: {ledger: `+ledger+"}\n")
 		u.run("skein stack rm --detach=false "+stack, 0)
 	}
 	deployAndRemove("booth", "{}")
-	deployAndRemove("kiosk", "{name: booth_ledger, external: true}")
+	deployAndRemove("pavilion", "{name: booth_ledger, external: true}")
 
-	u.run("skein stack rm -v booth", 0, "Keeping volume booth_ledger", "stack kiosk mounts it")
+	u.run("skein stack rm -v booth", 0, "Keeping volume booth_ledger", "stack pavilion mounts it")
 	u.run("skein volume ls --cluster | grep booth_ledger", 0)
 
-	u.run("skein stack rm -v kiosk", 0)
+	u.run("skein stack rm -v pavilion", 0)
 	u.run("skein stack rm -v booth", 0, "Deleting volume booth_ledger")
 	u.await("! skein volume ls --cluster | grep booth_ledger")
 }
