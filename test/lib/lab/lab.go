@@ -132,6 +132,9 @@ func start(t testing.TB, options dev.Options) *Lab {
 		t.Fatal(err)
 	}
 
+	// The first call registers the removal of all temporary folders. That must come after the daemons' end, since they write backups there.
+	t.TempDir()
+
 	l := &Lab{t: t, Binary: options.Binary}
 	t.Cleanup(func() {
 		if t.Failed() {
