@@ -1,6 +1,7 @@
 package data
 
 import (
+	"encoding/json"
 	"net/url"
 	"reflect"
 	"slices"
@@ -43,6 +44,18 @@ func (w *world) applyAsMeant(stack string, file project.Project) error {
 	}
 	_, err := w.term.routes["POST /skein/stacks/{id}/apply"](w.term.ctx, feature.Request{Ref: stack, Query: allowed, Body: encode(file)})
 	return err
+}
+
+// applyAllowing deploys a file with names for the gate.
+func (w *world) applyAllowing(stack string, file project.Project, names ...string) (started project.Deploy, _ error) {
+	request := feature.Request{Ref: stack, Query: url.Values{project.AllowQuery: names}, Body: encode(file)}
+	answer, err := w.term.routes["POST /skein/stacks/{id}/apply"](w.term.ctx, request)
+	if err != nil {
+		return started, err
+	}
+
+	err = json.Unmarshal(encode(answer), &started)
+	return started, err
 }
 
 // keepsStorageAndHosts reports whether a file has exactly the services of its stack, each with its mounts and routes.

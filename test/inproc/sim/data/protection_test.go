@@ -30,6 +30,9 @@ const (
 	thorough  = "thorough"
 )
 
+// backupTarget does not exist, since these histories make no backups. So a deploy has to allow it.
+const backupTarget = "offsite"
+
 // cover is how the volume pg is protected.
 type cover struct {
 	keep     int // 0: it has no backups
@@ -87,7 +90,7 @@ func (r *rollouts) addPolicies(spec *swarm.ServiceSpec, service string) {
 		spec.Labels["skein.standby.pg.enabled"] = "off"
 		return
 	}
-	spec.Labels["skein.backup.pg.to"] = "offsite"
+	spec.Labels["skein.backup.pg.to"] = backupTarget
 	spec.Labels["skein.backup.pg.keep"] = strconv.Itoa(coverOfFile[edit.value].keep)
 	spec.Labels["skein.standby.pg.every"] = "1m"
 	if coverOfFile[edit.value].failover {

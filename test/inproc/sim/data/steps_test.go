@@ -344,9 +344,8 @@ func (r *rollouts) apply(file images, supersede bool) (deployID string, _ error)
 			shop.Timeout = 20 * time.Second
 		}
 	}
-	var started project.Deploy
 	r.beginDeployOfPolicies()
-	err := r.call("POST /skein/stacks/{id}/apply", "shop", shop, &started)
+	started, err := r.applyAllowing("shop", shop, backupTarget)
 	r.inspect(r.endDeployOfPolicies)
 	if err == nil && started.State == project.Running {
 		r.inspect(r.judgeDeployOfPolicies)

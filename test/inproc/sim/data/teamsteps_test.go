@@ -250,14 +250,16 @@ func (t *team) readCheckout(stack, checkout, image string) project.Project {
 }
 
 func (t *team) deployProject(stack string, files project.Project) error {
-	return t.call("POST /skein/stacks/{id}/apply", stack, files, nil)
+	_, err := t.applyAllowing(stack, files, backupTarget)
+	return err
 }
 
 // install deploys the stack while it has no services, and awaits the verdict.
 func (t *team) install(checkout string) error {
 	t.locked(func() { t.wishes[replicaCount] = []*wish{{value: fmt.Sprint(t.replicasOfFile())}} })
 	t.beginDeployOfPolicies()
-	err := t.deployProject("shop", t.readCheckout("shop", checkout, "good:0"))
+	// After "stack rm -v", the person means to start again with the secret of the checkout.
+	_, err := t.applyAllowing("shop", t.readCheckout("shop", checkout, "good:0"), "shop_key", backupTarget)
 	t.waitFor(func(store.ReadTx) bool { return !t.busy })
 	return err
 }
