@@ -19,7 +19,8 @@ const firstReplicaWait = 30 * time.Second
 func (p *Placement) holdBack(view store.ReadTx, catalog *volumes.Catalog, g *group, now time.Time) (held []*store.Task) {
 	svc := view.Service(g.Service)
 	until, hasWaited := p.firstReplicaDue[g.Service]
-	if svc == nil || g.Node != "" || g.err != nil || hasWaited && !now.Before(until) {
+	waitIsOver := hasWaited && !now.Before(until)
+	if svc == nil || g.Node != "" || g.err != nil || waitIsOver {
 		return nil
 	}
 
