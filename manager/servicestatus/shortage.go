@@ -49,7 +49,8 @@ func lacksNode(tx store.ReadTx, tasks []*store.Task, nodeIsLost func(store.ReadT
 func (s *Status) Excuse(needsProof bool) {
 	s.Excused = s.NoNode + s.Abandoned + s.excusedLockedOut
 	failsForLockedOut := s.LockedOut > s.excusedLockedOut
-	if s.NoNode+s.Abandoned == 0 || failsForLockedOut || !s.Settled || needsProof && s.Passed == 0 {
+	lacksProof := needsProof && s.Passed == 0
+	if s.NoNode+s.Abandoned == 0 || failsForLockedOut || !s.Settled || lacksProof {
 		return
 	}
 	s.Done = true
