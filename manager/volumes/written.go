@@ -100,7 +100,8 @@ func (c *Catalog) WrittenBy(spec *swarm.ServiceSpec) (list []Written) {
 func (c *Catalog) hasDataOf(spec *swarm.ServiceSpec, a area, cp *Copy) bool {
 	mayStartEmpty := spec.Labels[store.LabelVolumeHome] == "off"
 	isConfigFile := cp.SingleFile && project.Within(a.target, "/etc")
-	if len(cp.Users[spec.Name]) == 0 || cp.State == volume.New || c.IsUnwritten(cp) || mayStartEmpty || isConfigFile {
+	isUntouched := len(cp.Users[spec.Name]) == 0 || cp.State == volume.New || c.IsUnwritten(cp)
+	if isUntouched || mayStartEmpty || isConfigFile {
 		return false
 	}
 	if cp.Kind != volume.Unnamed {
@@ -171,10 +172,12 @@ func (w Written) isLeftByImage(container *swarm.ContainerSpec, areas []area, ima
 	// PostgreSQL 18 declares the folder above its former directory, and keeps its files elsewhere in that.
 	known, _ := volume.DatabaseOf(container.Image)
 	namesDirectory := slices.ContainsFunc(container.Env, func(entry string) bool { return strings.HasPrefix(entry, known.Variable+"=") })
+	usesDefaultDirectory := w.isDatabase && known.Variable != "" && w.Path == known.Directory && !namesDirectory
+
 	isNewParent := func(target string) bool {
 		return project.Within(w.target, target) && !slices.ContainsFunc(areas, func(a area) bool { return a.target == target })
 	}
-	return w.isDatabase && known.Variable != "" && w.Path == known.Directory && !namesDirectory && slices.ContainsFunc(imageVolumes, isNewParent)
+	return usesDefaultDirectory && slices.ContainsFunc(imageVolumes, isNewParent)
 }
 
 // isAt reports whether a path in an area leads to the data.
