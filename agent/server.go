@@ -74,8 +74,10 @@ func (s *Server) TasksEnded(ctx context.Context, r *api.EndedTasks) (*api.Empty,
 	return &api.Empty{}, api.ToGRPC(s.Ended(ctx, r.TaskIds))
 }
 
-// Ping shows that this node's daemon runs.
-func (s *Server) Ping(context.Context, *api.Empty) (*api.Empty, error) { return &api.Empty{}, nil }
+// Ping shows that this node's daemon runs, and which feature level its binary knows.
+func (s *Server) Ping(context.Context, *api.Empty) (*api.Pong, error) {
+	return &api.Pong{FeatureLevel: api.FeatureLevel}, nil
+}
 
 // TaskLogs streams a task's log lines.
 func (s *Server) TaskLogs(req *api.TaskLogsRequest, stream grpc.ServerStreamingServer[api.LogChunk]) error {

@@ -2919,7 +2919,8 @@ type IssueRequest struct {
 	RpcAddr       string                 `protobuf:"bytes,4,opt,name=rpc_addr,json=rpcAddr,proto3" json:"rpc_addr,omitempty"`
 	UnderlayAddr  string                 `protobuf:"bytes,5,opt,name=underlay_addr,json=underlayAddr,proto3" json:"underlay_addr,omitempty"`
 	Availability  string                 `protobuf:"bytes,6,opt,name=availability,proto3" json:"availability,omitempty"`
-	Encrypts      bool                   `protobuf:"varint,7,opt,name=encrypts,proto3" json:"encrypts,omitempty"` // its version can send all traffic through WireGuard
+	Encrypts      bool                   `protobuf:"varint,7,opt,name=encrypts,proto3" json:"encrypts,omitempty"`                             // always true: managers of 0.15.0 let no other node join an encrypted cluster
+	FeatureLevel  uint32                 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that the node's binary knows; releases up to 0.15.0 do not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3001,6 +3002,13 @@ func (x *IssueRequest) GetEncrypts() bool {
 		return x.Encrypts
 	}
 	return false
+}
+
+func (x *IssueRequest) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
 }
 
 type IssueReply struct {
@@ -3244,6 +3252,50 @@ func (x *MemberReply) GetManagers() []*ManagerPeer {
 	return nil
 }
 
+type Pong struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FeatureLevel  uint32                 `protobuf:"varint,1,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that the node's binary knows; releases up to 0.15.0 do not say
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Pong) Reset() {
+	*x = Pong{}
+	mi := &file_control_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Pong) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Pong) ProtoMessage() {}
+
+func (x *Pong) ProtoReflect() protoreflect.Message {
+	mi := &file_control_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Pong.ProtoReflect.Descriptor instead.
+func (*Pong) Descriptor() ([]byte, []int) {
+	return file_control_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *Pong) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
+}
+
 // VolumePart is a piece of a volume on its way, as of a backup.
 type VolumePart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3258,7 +3310,7 @@ type VolumePart struct {
 
 func (x *VolumePart) Reset() {
 	*x = VolumePart{}
-	mi := &file_control_proto_msgTypes[47]
+	mi := &file_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3322,7 @@ func (x *VolumePart) String() string {
 func (*VolumePart) ProtoMessage() {}
 
 func (x *VolumePart) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[47]
+	mi := &file_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3335,7 @@ func (x *VolumePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumePart.ProtoReflect.Descriptor instead.
 func (*VolumePart) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{47}
+	return file_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VolumePart) GetName() string {
@@ -3332,7 +3384,7 @@ type ManagersCall struct {
 
 func (x *ManagersCall) Reset() {
 	*x = ManagersCall{}
-	mi := &file_control_proto_msgTypes[48]
+	mi := &file_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3344,7 +3396,7 @@ func (x *ManagersCall) String() string {
 func (*ManagersCall) ProtoMessage() {}
 
 func (x *ManagersCall) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[48]
+	mi := &file_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3357,7 +3409,7 @@ func (x *ManagersCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagersCall.ProtoReflect.Descriptor instead.
 func (*ManagersCall) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{48}
+	return file_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ManagersCall) GetGeneration() uint64 {
@@ -3391,7 +3443,7 @@ type PullImageRequest struct {
 
 func (x *PullImageRequest) Reset() {
 	*x = PullImageRequest{}
-	mi := &file_control_proto_msgTypes[49]
+	mi := &file_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3403,7 +3455,7 @@ func (x *PullImageRequest) String() string {
 func (*PullImageRequest) ProtoMessage() {}
 
 func (x *PullImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[49]
+	mi := &file_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3416,7 +3468,7 @@ func (x *PullImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullImageRequest.ProtoReflect.Descriptor instead.
 func (*PullImageRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{49}
+	return file_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PullImageRequest) GetImage() string {
@@ -3448,7 +3500,7 @@ type TaskLogsRequest struct {
 
 func (x *TaskLogsRequest) Reset() {
 	*x = TaskLogsRequest{}
-	mi := &file_control_proto_msgTypes[50]
+	mi := &file_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3512,7 @@ func (x *TaskLogsRequest) String() string {
 func (*TaskLogsRequest) ProtoMessage() {}
 
 func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[50]
+	mi := &file_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3525,7 @@ func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskLogsRequest.ProtoReflect.Descriptor instead.
 func (*TaskLogsRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{50}
+	return file_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TaskLogsRequest) GetTaskId() string {
@@ -3536,7 +3588,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_control_proto_msgTypes[51]
+	mi := &file_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3600,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[51]
+	mi := &file_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3613,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{51}
+	return file_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LogChunk) GetTime() int64 {
@@ -3595,7 +3647,7 @@ type EndedTasks struct {
 
 func (x *EndedTasks) Reset() {
 	*x = EndedTasks{}
-	mi := &file_control_proto_msgTypes[52]
+	mi := &file_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3607,7 +3659,7 @@ func (x *EndedTasks) String() string {
 func (*EndedTasks) ProtoMessage() {}
 
 func (x *EndedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[52]
+	mi := &file_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3620,7 +3672,7 @@ func (x *EndedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedTasks.ProtoReflect.Descriptor instead.
 func (*EndedTasks) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{52}
+	return file_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *EndedTasks) GetTaskIds() []string {
@@ -3870,7 +3922,7 @@ const file_control_proto_rawDesc = "" +
 	"\x04peer\x18\a \x01(\rR\x04peer\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\"#\n" +
 	"\x06RootCA\x12\x19\n" +
-	"\bcert_pem\x18\x01 \x01(\fR\acertPem\"\xd9\x01\n" +
+	"\bcert_pem\x18\x01 \x01(\fR\acertPem\"\xfe\x01\n" +
 	"\fIssueRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x17\n" +
 	"\acsr_pem\x18\x02 \x01(\fR\x06csrPem\x12\x1a\n" +
@@ -3878,7 +3930,8 @@ const file_control_proto_rawDesc = "" +
 	"\brpc_addr\x18\x04 \x01(\tR\arpcAddr\x12#\n" +
 	"\runderlay_addr\x18\x05 \x01(\tR\funderlayAddr\x12\"\n" +
 	"\favailability\x18\x06 \x01(\tR\favailability\x12\x1a\n" +
-	"\bencrypts\x18\a \x01(\bR\bencrypts\"\xcc\x01\n" +
+	"\bencrypts\x18\a \x01(\bR\bencrypts\x12#\n" +
+	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\"\xcc\x01\n" +
 	"\n" +
 	"IssueReply\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
@@ -3903,7 +3956,9 @@ const file_control_proto_rawDesc = "" +
 	"\traft_addr\x18\x02 \x01(\tR\braftAddr\x12#\n" +
 	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\"D\n" +
 	"\vMemberReply\x125\n" +
-	"\bmanagers\x18\x01 \x03(\v2\x19.skein.api.v1.ManagerPeerR\bmanagers\"\xdb\x01\n" +
+	"\bmanagers\x18\x01 \x03(\v2\x19.skein.api.v1.ManagerPeerR\bmanagers\"+\n" +
+	"\x04Pong\x12#\n" +
+	"\rfeature_level\x18\x01 \x01(\rR\ffeatureLevel\"\xdb\x01\n" +
 	"\n" +
 	"VolumePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
@@ -3993,10 +4048,10 @@ const file_control_proto_rawDesc = "" +
 	"Membership\x12>\n" +
 	"\x04Join\x12\x1b.skein.api.v1.MemberRequest\x1a\x19.skein.api.v1.MemberReply\x129\n" +
 	"\x05Leave\x12\x1b.skein.api.v1.MemberRequest\x1a\x13.skein.api.v1.Empty\x128\n" +
-	"\bCheckLog\x12\x13.skein.api.v1.Empty\x1a\x17.skein.api.v1.LogHealth2\x9b\x04\n" +
+	"\bCheckLog\x12\x13.skein.api.v1.Empty\x1a\x17.skein.api.v1.LogHealth2\x9a\x04\n" +
 	"\x05Agent\x12C\n" +
-	"\bTaskLogs\x12\x1d.skein.api.v1.TaskLogsRequest\x1a\x16.skein.api.v1.LogChunk0\x01\x120\n" +
-	"\x04Ping\x12\x13.skein.api.v1.Empty\x1a\x13.skein.api.v1.Empty\x12J\n" +
+	"\bTaskLogs\x12\x1d.skein.api.v1.TaskLogsRequest\x1a\x16.skein.api.v1.LogChunk0\x01\x12/\n" +
+	"\x04Ping\x12\x13.skein.api.v1.Empty\x1a\x12.skein.api.v1.Pong\x12J\n" +
 	"\rCheckNetworks\x12\x1d.skein.api.v1.NetCheckRequest\x1a\x1a.skein.api.v1.NetCheckNode\x12A\n" +
 	"\x0eFollowManagers\x12\x1a.skein.api.v1.ManagersCall\x1a\x13.skein.api.v1.Empty\x12D\n" +
 	"\n" +
@@ -4019,7 +4074,7 @@ func file_control_proto_rawDescGZIP() []byte {
 }
 
 var file_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_control_proto_goTypes = []any{
 	(LogHealth_State)(0),          // 0: skein.api.v1.LogHealth.State
 	(*NodeNetworksRequest)(nil),   // 1: skein.api.v1.NodeNetworksRequest
@@ -4069,29 +4124,30 @@ var file_control_proto_goTypes = []any{
 	(*LogHealth)(nil),             // 45: skein.api.v1.LogHealth
 	(*MemberRequest)(nil),         // 46: skein.api.v1.MemberRequest
 	(*MemberReply)(nil),           // 47: skein.api.v1.MemberReply
-	(*VolumePart)(nil),            // 48: skein.api.v1.VolumePart
-	(*ManagersCall)(nil),          // 49: skein.api.v1.ManagersCall
-	(*PullImageRequest)(nil),      // 50: skein.api.v1.PullImageRequest
-	(*TaskLogsRequest)(nil),       // 51: skein.api.v1.TaskLogsRequest
-	(*LogChunk)(nil),              // 52: skein.api.v1.LogChunk
-	(*EndedTasks)(nil),            // 53: skein.api.v1.EndedTasks
-	nil,                           // 54: skein.api.v1.DependencyListRequest.FiltersEntry
-	nil,                           // 55: skein.api.v1.ListRequest.FiltersEntry
-	nil,                           // 56: skein.api.v1.VolumePart.LabelsEntry
-	(*AttachmentWish)(nil),        // 57: skein.api.v1.AttachmentWish
-	(*AttachmentRecord)(nil),      // 58: skein.api.v1.AttachmentRecord
-	(*RegistryToken)(nil),         // 59: skein.api.v1.RegistryToken
-	(*RegistryRecord)(nil),        // 60: skein.api.v1.RegistryRecord
-	(*ManagerPeer)(nil),           // 61: skein.api.v1.ManagerPeer
+	(*Pong)(nil),                  // 48: skein.api.v1.Pong
+	(*VolumePart)(nil),            // 49: skein.api.v1.VolumePart
+	(*ManagersCall)(nil),          // 50: skein.api.v1.ManagersCall
+	(*PullImageRequest)(nil),      // 51: skein.api.v1.PullImageRequest
+	(*TaskLogsRequest)(nil),       // 52: skein.api.v1.TaskLogsRequest
+	(*LogChunk)(nil),              // 53: skein.api.v1.LogChunk
+	(*EndedTasks)(nil),            // 54: skein.api.v1.EndedTasks
+	nil,                           // 55: skein.api.v1.DependencyListRequest.FiltersEntry
+	nil,                           // 56: skein.api.v1.ListRequest.FiltersEntry
+	nil,                           // 57: skein.api.v1.VolumePart.LabelsEntry
+	(*AttachmentWish)(nil),        // 58: skein.api.v1.AttachmentWish
+	(*AttachmentRecord)(nil),      // 59: skein.api.v1.AttachmentRecord
+	(*RegistryToken)(nil),         // 60: skein.api.v1.RegistryToken
+	(*RegistryRecord)(nil),        // 61: skein.api.v1.RegistryRecord
+	(*ManagerPeer)(nil),           // 62: skein.api.v1.ManagerPeer
 }
 var file_control_proto_depIdxs = []int32{
-	57, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
-	58, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
-	59, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
+	58, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
+	59, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
+	60, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
 	7,  // 3: skein.api.v1.TokenInfos.tokens:type_name -> skein.api.v1.TokenInfo
-	54, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
-	55, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
-	60, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
+	55, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
+	56, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
+	61, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
 	28, // 7: skein.api.v1.UpgradeStatus.nodes:type_name -> skein.api.v1.NodeBuild
 	33, // 8: skein.api.v1.RebalanceReply.moves:type_name -> skein.api.v1.TaskMovePlan
 	35, // 9: skein.api.v1.NetStatusReply.rows:type_name -> skein.api.v1.NetStatusRow
@@ -4100,8 +4156,8 @@ var file_control_proto_depIdxs = []int32{
 	41, // 12: skein.api.v1.NetCheckNode.differences:type_name -> skein.api.v1.NetDifference
 	39, // 13: skein.api.v1.NetCheckNode.paths:type_name -> skein.api.v1.NetPath
 	0,  // 14: skein.api.v1.LogHealth.state:type_name -> skein.api.v1.LogHealth.State
-	61, // 15: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
-	56, // 16: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
+	62, // 15: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
+	57, // 16: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
 	15, // 17: skein.api.v1.DependencyListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
 	15, // 18: skein.api.v1.ListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
 	13, // 19: skein.api.v1.Control.GetCluster:input_type -> skein.api.v1.GetRequest
@@ -4124,7 +4180,7 @@ var file_control_proto_depIdxs = []int32{
 	25, // 36: skein.api.v1.Control.RemoveNetwork:input_type -> skein.api.v1.RemoveRequest
 	10, // 37: skein.api.v1.Control.ListDependencies:input_type -> skein.api.v1.DependencyListRequest
 	9,  // 38: skein.api.v1.Control.GetDependency:input_type -> skein.api.v1.DependencyRequest
-	60, // 39: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
+	61, // 39: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
 	8,  // 40: skein.api.v1.Control.ListRegistries:input_type -> skein.api.v1.Empty
 	13, // 41: skein.api.v1.Control.RemoveRegistry:input_type -> skein.api.v1.GetRequest
 	17, // 42: skein.api.v1.Control.GetRegistryAuth:input_type -> skein.api.v1.RegistryAuthRequest
@@ -4137,7 +4193,7 @@ var file_control_proto_depIdxs = []int32{
 	5,  // 49: skein.api.v1.Control.CreateJoinToken:input_type -> skein.api.v1.JoinTokenRequest
 	8,  // 50: skein.api.v1.Control.ListJoinTokens:input_type -> skein.api.v1.Empty
 	13, // 51: skein.api.v1.Control.RemoveJoinToken:input_type -> skein.api.v1.GetRequest
-	59, // 52: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
+	60, // 52: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
 	8,  // 53: skein.api.v1.Control.ListRegistryTokens:input_type -> skein.api.v1.Empty
 	13, // 54: skein.api.v1.Control.RemoveRegistryToken:input_type -> skein.api.v1.GetRequest
 	29, // 55: skein.api.v1.Control.Rebalance:input_type -> skein.api.v1.RebalanceRequest
@@ -4151,14 +4207,14 @@ var file_control_proto_depIdxs = []int32{
 	46, // 63: skein.api.v1.Membership.Join:input_type -> skein.api.v1.MemberRequest
 	46, // 64: skein.api.v1.Membership.Leave:input_type -> skein.api.v1.MemberRequest
 	8,  // 65: skein.api.v1.Membership.CheckLog:input_type -> skein.api.v1.Empty
-	51, // 66: skein.api.v1.Agent.TaskLogs:input_type -> skein.api.v1.TaskLogsRequest
+	52, // 66: skein.api.v1.Agent.TaskLogs:input_type -> skein.api.v1.TaskLogsRequest
 	8,  // 67: skein.api.v1.Agent.Ping:input_type -> skein.api.v1.Empty
 	37, // 68: skein.api.v1.Agent.CheckNetworks:input_type -> skein.api.v1.NetCheckRequest
-	49, // 69: skein.api.v1.Agent.FollowManagers:input_type -> skein.api.v1.ManagersCall
-	48, // 70: skein.api.v1.Agent.SendVolume:input_type -> skein.api.v1.VolumePart
-	48, // 71: skein.api.v1.Agent.ReceiveVolume:input_type -> skein.api.v1.VolumePart
-	50, // 72: skein.api.v1.Agent.PullImage:input_type -> skein.api.v1.PullImageRequest
-	53, // 73: skein.api.v1.Agent.TasksEnded:input_type -> skein.api.v1.EndedTasks
+	50, // 69: skein.api.v1.Agent.FollowManagers:input_type -> skein.api.v1.ManagersCall
+	49, // 70: skein.api.v1.Agent.SendVolume:input_type -> skein.api.v1.VolumePart
+	49, // 71: skein.api.v1.Agent.ReceiveVolume:input_type -> skein.api.v1.VolumePart
+	51, // 72: skein.api.v1.Agent.PullImage:input_type -> skein.api.v1.PullImageRequest
+	54, // 73: skein.api.v1.Agent.TasksEnded:input_type -> skein.api.v1.EndedTasks
 	11, // 74: skein.api.v1.Control.GetCluster:output_type -> skein.api.v1.Object
 	8,  // 75: skein.api.v1.Control.UpdateCluster:output_type -> skein.api.v1.Empty
 	23, // 76: skein.api.v1.Control.GetUnlockKey:output_type -> skein.api.v1.UnlockKey
@@ -4206,12 +4262,12 @@ var file_control_proto_depIdxs = []int32{
 	47, // 118: skein.api.v1.Membership.Join:output_type -> skein.api.v1.MemberReply
 	8,  // 119: skein.api.v1.Membership.Leave:output_type -> skein.api.v1.Empty
 	45, // 120: skein.api.v1.Membership.CheckLog:output_type -> skein.api.v1.LogHealth
-	52, // 121: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
-	8,  // 122: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Empty
+	53, // 121: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
+	48, // 122: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Pong
 	40, // 123: skein.api.v1.Agent.CheckNetworks:output_type -> skein.api.v1.NetCheckNode
 	8,  // 124: skein.api.v1.Agent.FollowManagers:output_type -> skein.api.v1.Empty
-	48, // 125: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
-	48, // 126: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
+	49, // 125: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
+	49, // 126: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
 	8,  // 127: skein.api.v1.Agent.PullImage:output_type -> skein.api.v1.Empty
 	8,  // 128: skein.api.v1.Agent.TasksEnded:output_type -> skein.api.v1.Empty
 	74, // [74:129] is the sub-list for method output_type
@@ -4234,7 +4290,7 @@ func file_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_control_proto_rawDesc), len(file_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

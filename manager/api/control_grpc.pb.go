@@ -2029,7 +2029,7 @@ const (
 // Agent is served by every node for managers: what only the node itself can answer.
 type AgentClient interface {
 	TaskLogs(ctx context.Context, in *TaskLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogChunk], error)
-	Ping(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Empty, error)
+	Ping(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Pong, error)
 	CheckNetworks(ctx context.Context, in *NetCheckRequest, opts ...grpc.CallOption) (*NetCheckNode, error)
 	FollowManagers(ctx context.Context, in *ManagersCall, opts ...grpc.CallOption) (*Empty, error)
 	SendVolume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[VolumePart, VolumePart], error)
@@ -2065,9 +2065,9 @@ func (c *agentClient) TaskLogs(ctx context.Context, in *TaskLogsRequest, opts ..
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Agent_TaskLogsClient = grpc.ServerStreamingClient[LogChunk]
 
-func (c *agentClient) Ping(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Empty, error) {
+func (c *agentClient) Ping(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Pong, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(Empty)
+	out := new(Pong)
 	err := c.cc.Invoke(ctx, Agent_Ping_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
@@ -2148,7 +2148,7 @@ func (c *agentClient) TasksEnded(ctx context.Context, in *EndedTasks, opts ...gr
 // Agent is served by every node for managers: what only the node itself can answer.
 type AgentServer interface {
 	TaskLogs(*TaskLogsRequest, grpc.ServerStreamingServer[LogChunk]) error
-	Ping(context.Context, *Empty) (*Empty, error)
+	Ping(context.Context, *Empty) (*Pong, error)
 	CheckNetworks(context.Context, *NetCheckRequest) (*NetCheckNode, error)
 	FollowManagers(context.Context, *ManagersCall) (*Empty, error)
 	SendVolume(grpc.BidiStreamingServer[VolumePart, VolumePart]) error
@@ -2168,7 +2168,7 @@ type UnimplementedAgentServer struct{}
 func (UnimplementedAgentServer) TaskLogs(*TaskLogsRequest, grpc.ServerStreamingServer[LogChunk]) error {
 	return status.Errorf(codes.Unimplemented, "method TaskLogs not implemented")
 }
-func (UnimplementedAgentServer) Ping(context.Context, *Empty) (*Empty, error) {
+func (UnimplementedAgentServer) Ping(context.Context, *Empty) (*Pong, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Ping not implemented")
 }
 func (UnimplementedAgentServer) CheckNetworks(context.Context, *NetCheckRequest) (*NetCheckNode, error) {

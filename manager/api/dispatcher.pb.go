@@ -1608,6 +1608,7 @@ type Welcome struct {
 	Generation      uint64                 `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"`                                 // of the cluster (ClusterRecord.generation); an agent never follows a lower one again
 	GenerationProof []byte                 `protobuf:"bytes,21,opt,name=generation_proof,json=generationProof,proto3" json:"generation_proof,omitempty"` // signature of the root's key; empty: an external authority has it
 	MeshPool6       string                 `protobuf:"bytes,9,opt,name=mesh_pool6,json=meshPool6,proto3" json:"mesh_pool6,omitempty"`                    // the cluster's /48, empty: no IPv6; node i owns the i-th /112 of its first /64
+	FeatureLevel    uint32                 `protobuf:"varint,22,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`         // the highest that the leader's binary knows; releases up to 0.15.0 do not say
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1717,6 +1718,13 @@ func (x *Welcome) GetMeshPool6() string {
 		return x.MeshPool6
 	}
 	return ""
+}
+
+func (x *Welcome) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
 }
 
 type HeartbeatReply struct {
@@ -3239,7 +3247,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"gossipKeys\x12D\n" +
 	"\x0fregistry_tokens\x18\x04 \x03(\v2\x1b.skein.api.v1.RegistryTokenR\x0eregistryTokens\"D\n" +
 	"\x10DependencyUpdate\x120\n" +
-	"\x03set\x18\x01 \x03(\v2\x1e.skein.api.v1.DependencyRecordR\x03set\"\xfb\x02\n" +
+	"\x03set\x18\x01 \x03(\v2\x1e.skein.api.v1.DependencyRecordR\x03set\"\xa0\x03\n" +
 	"\aWelcome\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\tR\tsessionId\x12)\n" +
@@ -3256,7 +3264,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"generation\x12)\n" +
 	"\x10generation_proof\x18\x15 \x01(\fR\x0fgenerationProof\x12\x1d\n" +
 	"\n" +
-	"mesh_pool6\x18\t \x01(\tR\tmeshPool6\",\n" +
+	"mesh_pool6\x18\t \x01(\tR\tmeshPool6\x12#\n" +
+	"\rfeature_level\x18\x16 \x01(\rR\ffeatureLevel\",\n" +
 	"\x0eHeartbeatReply\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\"D\n" +
 	"\vManagerList\x125\n" +

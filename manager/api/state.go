@@ -44,6 +44,11 @@ const (
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
 	FeatureLevel = 14
+	// MinLevel is the level of the previous release, since each minor release has a new one. This binary works beside nodes that know
+	// it, and leads no cluster below it. It still opens what was stored at any lower level.
+	MinLevel = FeatureLevel - 1
+	// PreviousRelease is the version that goes with MinLevel: the oldest client or daemon that this binary talks to.
+	PreviousRelease = "0.15.0"
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2

@@ -28,7 +28,7 @@ type askedNode struct {
 	answer  recoverypb.Answer_State
 }
 
-func (*askedNode) Ping(context.Context, *api.Empty) (*api.Empty, error) { return &api.Empty{}, nil }
+func (*askedNode) Ping(context.Context, *api.Empty) (*api.Pong, error) { return &api.Pong{}, nil }
 
 func (n *askedNode) GiveWay(context.Context, *recoverypb.Claim) (*recoverypb.Answer, error) {
 	return &recoverypb.Answer{}, api.ToGRPC(n.refusal)

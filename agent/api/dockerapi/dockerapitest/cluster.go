@@ -455,8 +455,8 @@ func (c *Cluster) SwarmNetCheck(_ context.Context, r *api.NetCheckRequest) ([]*a
 }
 
 // Ping answers.
-func (c *Cluster) Ping(context.Context, *api.Empty, ...grpc.CallOption) (*api.Empty, error) {
-	return &api.Empty{}, nil
+func (c *Cluster) Ping(context.Context, *api.Empty, ...grpc.CallOption) (*api.Pong, error) {
+	return &api.Pong{FeatureLevel: api.FeatureLevel}, nil
 }
 
 // TaskLogs has two lines for every task.

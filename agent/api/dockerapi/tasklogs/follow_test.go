@@ -75,13 +75,13 @@ func (n *fakeNode) list(context.Context) ([]Task, error) {
 	return tasks, nil
 }
 
-func (n *fakeNode) Ping(context.Context, *api.Empty, ...grpc.CallOption) (*api.Empty, error) {
+func (n *fakeNode) Ping(context.Context, *api.Empty, ...grpc.CallOption) (*api.Pong, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.away {
 		return nil, errkind.Unavailable("refused")
 	}
-	return &api.Empty{}, nil
+	return &api.Pong{}, nil
 }
 
 func (n *fakeNode) TaskLogs(ctx context.Context, req *api.TaskLogsRequest, _ ...grpc.CallOption) (grpc.ServerStreamingClient[api.LogChunk], error) {
