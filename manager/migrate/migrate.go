@@ -116,9 +116,10 @@ func (st step) nextBatch(s *store.Store, objects []string) batch {
 	var b batch
 
 	for size := 0; b.taken < len(objects) && size < maxBatchBytes; b.taken++ {
-		txn := &api.Txn{}
-		err := s.View(func(tx store.ReadTx) { txn.Changes = st.changes(tx, objects[b.taken]) })
-		b.unreadable = errors.Join(b.unreadable, err)
+		object, txn := objects[b.taken], &api.Txn{}
+		if err := s.View(func(tx store.ReadTx) { txn.Changes = st.changes(tx, object) }); err != nil {
+			b.unreadable = errors.Join(b.unreadable, fmt.Errorf("%.200s: %w", object, err))
+		}
 
 		if len(txn.Changes) > 0 {
 			b.txns = append(b.txns, txn)
