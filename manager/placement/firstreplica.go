@@ -7,6 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/instant"
 )
 
 // This file sends one replica ahead if a service writes to a path that may or may not be on a local disk. Its claim makes the replicas a
@@ -46,6 +47,6 @@ func (p *Placement) awaitFirstReplica(w *writer, service string) {
 	if _, hasWaited := p.firstReplicaDue[service]; !hasWaited {
 		p.firstReplicaDue[service] = w.now.Add(firstReplicaWait)
 	}
-	w.wake = earlier(w.wake, p.firstReplicaDue[service])
+	w.wake = instant.FirstDue(w.wake, p.firstReplicaDue[service])
 	p.forData = true
 }

@@ -11,6 +11,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/store/decision"
+	"skein/runtime/instant"
 	"skein/scheduler"
 )
 
@@ -98,7 +99,7 @@ func (j *joins) due(now time.Time) (since int64, next time.Time) {
 		case at <= j.until:
 			delete(j.recent, id)
 		case now.Before(ready):
-			next = earlier(next, ready)
+			next = instant.FirstDue(next, ready)
 		default:
 			since = max(since, at)
 		}
@@ -130,12 +131,12 @@ func (p *Placement) levelJoins(view store.ReadTx, dirty loop.Keys, now time.Time
 		return nil, next
 	}
 	if now.Before(j.retry) {
-		return nil, earlier(next, j.retry)
+		return nil, instant.FirstDue(next, j.retry)
 	}
 	changes, busy := p.planJoins(view, since, now)
 	if busy && now.Before(time.Unix(0, since).Add(patience)) {
 		j.retry = now.Add(settle)
-		return changes, earlier(next, j.retry)
+		return changes, instant.FirstDue(next, j.retry)
 	}
 	clear(j.done)
 	return append(changes, j.write(since)...), next

@@ -25,6 +25,7 @@ import (
 	"skein/manager/volumes"
 	"skein/manager/volumes/disks"
 	"skein/runtime/backoff"
+	"skein/runtime/instant"
 	"skein/scheduler"
 )
 
@@ -116,7 +117,7 @@ func (p *Placement) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loo
 	p.recallPlan(view)
 	again := p.noteRefused(view, now)
 	changes, wake := p.levelJoins(view, dirty, now)
-	again = earlier(again, wake)
+	again = instant.FirstDue(again, wake)
 	if len(p.pending) == 0 {
 		clear(p.waits.freed)
 		clear(p.waits.open)
@@ -124,19 +125,11 @@ func (p *Placement) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loo
 	}
 	look, wake := p.whoFits(view, now)
 	if !look {
-		return changes, earlier(again, wake)
+		return changes, instant.FirstDue(again, wake)
 	}
-	again = earlier(again, wake)
+	again = instant.FirstDue(again, wake)
 	placed, wake := p.schedule(view, now)
-	return append(changes, placed...), earlier(again, wake)
-}
-
-// earlier is the earlier of two instants, of which zero is never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
-		return b
-	}
-	return a
+	return append(changes, placed...), instant.FirstDue(again, wake)
 }
 
 // noteRefused gives those of the last Step's decisions that were not carried out a pause. It returns the end of the next one, and forgets those
@@ -597,7 +590,7 @@ func (w *writer) refuse(t *store.Task, why explanation) {
 		return
 	}
 	if at := time.Unix(0, t.Updated).Add(explainEvery); t.Status != nil && w.now.Before(at) {
-		w.wake = earlier(w.wake, at)
+		w.wake = instant.FirstDue(w.wake, at)
 		return
 	}
 	w.add(t, "", why)

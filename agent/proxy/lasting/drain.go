@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"skein/runtime/instant"
 )
 
 // timeToFinish is what a response gets to finish when it holds up others.
@@ -131,13 +133,13 @@ func (d *Drain) deadlineOf(r *Response) time.Time {
 
 	graceEnds := d.began.Add(d.grace)
 	isHurried := !d.hurriedSince.IsZero()
-	hurryEnds := later(d.hurriedSince, r.opened).Add(timeToFinish)
+	hurryEnds := instant.Latest(d.hurriedSince, r.opened).Add(timeToFinish)
 
 	switch {
 	case r.kind == WebSocket && isHurried:
 		return d.hurriedSince
 	case r.kind == WebSocket:
-		return later(graceEnds, r.opened.Add(d.grace))
+		return instant.Latest(graceEnds, r.opened.Add(d.grace))
 
 	case r.kind == EventStream && isHurried && hurryEnds.Before(graceEnds):
 		return hurryEnds
@@ -161,19 +163,12 @@ func (d *Drain) spread(sockets []*Response) {
 	from := time.Now()
 	for i, r := range sockets {
 		// A client that the last drain has sent here is not sent on at once.
-		from = later(from, r.opened.Add(d.grace))
+		from = instant.Latest(from, r.opened.Add(d.grace))
 
 		part := max(d.deadlineOf(r).Sub(from), 0) / time.Duration(len(sockets)-i)
 		r.endAt(from.Add(rand.N(part + 1)))
 		from = from.Add(part)
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // endAt replaces the planned end. The zero time plans none. The caller holds the drain's mutex.

@@ -10,6 +10,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/memberstate"
 	"skein/manager/store/updatestate"
+	"skein/runtime/instant"
 )
 
 // This file compares the two versions of a service behind a reverse proxy, such as nginx. No response says which of its tasks has served
@@ -115,10 +116,10 @@ func (check *backendCheck) run(r *review) finding {
 func (check *backendCheck) withdrawIfErrorsRise(r *review, backends []rollingBackend) {
 	firstStart := r.now
 	for _, b := range backends {
-		firstStart = earliestOf(firstStart, time.Unix(0, b.next.oldest.Started))
+		firstStart = instant.Earliest(firstStart, time.Unix(0, b.next.oldest.Started))
 	}
 
-	since := latestOf(firstStart.Add(route.ReportBusy), check.clearedAt)
+	since := instant.Latest(firstStart.Add(route.ReportBusy), check.clearedAt)
 	seen := CountOf(r.allClients.Samples.after(since).latest(enoughToAcquit).sum().New)
 	if seen.Failed > 0 && r.before.Clients.Failed == 0 && check.firstError.IsZero() {
 		check.firstError = r.now
@@ -203,10 +204,10 @@ func (check *backendCheck) judgeWithNewTasks(r *review, backends []rollingBacken
 // deadlineOfErrors returns until when the new tasks of some services may fail requests. The monitor times of all count, and the health
 // checks only of those that may be slow to start.
 func (r *review) deadlineOfErrors(services, slowStarters []string, lastStart time.Time, mayBeStarting bool) time.Time {
-	settled := latestOf(lastStart, SettledAround(r.tx, r.svc, r.now))
-	deadline := latestOf(settled.Add(patience), lastStart.Add(r.longestMonitor(services)/2))
+	settled := instant.Latest(lastStart, SettledAround(r.tx, r.svc, r.now))
+	deadline := instant.Latest(settled.Add(patience), lastStart.Add(r.longestMonitor(services)/2))
 	if mayBeStarting {
-		return latestOf(deadline, settled.Add(r.longestMonitor(services)), settled.Add(r.timeToStart(slowStarters)))
+		return instant.Latest(deadline, settled.Add(r.longestMonitor(services)), settled.Add(r.timeToStart(slowStarters)))
 	}
 	return deadline
 }
@@ -222,7 +223,7 @@ func (r *review) differsBeyondChance(withoutNew, withNew Count) bool {
 
 func lastStartOf(backends []rollingBackend) (last time.Time) {
 	for _, b := range backends {
-		last = latestOf(last, b.next.LastStart)
+		last = instant.Latest(last, b.next.LastStart)
 	}
 	return last
 }

@@ -10,6 +10,7 @@ import (
 	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
+	"skein/runtime/instant"
 )
 
 // This file judges backends whose errors may be those of an old caller, as when a release renames an endpoint in an API and in its front
@@ -122,7 +123,7 @@ func (c *callerCheck) run(r *review) finding {
 	afterWarmUp := CountOf(samples.after(deadline.Add(warmUp - patience)).sum().New)
 	errorsRemain := r.errorsHaveRisen(afterWarmUp) && afterWarmUp.Failed >= Fewest
 	acquits := func(seen Count) bool { return seen.Requests >= enoughToAcquit && !r.errorsHaveRisen(seen) }
-	isQuiet := r.now.After(latestOf(lastFailure, c.changed).Add(patience))
+	isQuiet := r.now.After(instant.Latest(lastFailure, c.changed).Add(patience))
 
 	switch {
 	case errorsRemain && lastFailure.After(deadline) && r.heard().After(c.changed):
@@ -157,7 +158,7 @@ func (c *callerCheck) waits(r *review, text string) finding {
 func (r *review) lastStartOfSuspects() (last time.Time) {
 	for _, name := range r.suspects() {
 		if svc := r.tx.ServiceByName(name); svc != nil {
-			last = latestOf(last, VersionOf(r.tx, svc.Id, anyTask).LastStart)
+			last = instant.Latest(last, VersionOf(r.tx, svc.Id, anyTask).LastStart)
 		}
 	}
 	return last

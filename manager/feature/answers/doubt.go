@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 // This file has what the checks for an outage and for a regression share, since a service may go from one to the other.
@@ -30,10 +31,10 @@ func (r *review) checkDoubt() finding {
 	// While new backends are out of rotation, the new version may be failing against the old ones.
 	meetsOldBackends := r.backends.comparison != nil && r.old.Tasks > 0
 	if r.change.has(Starting) || r.callers.areToCome(r) || meetsOldBackends {
-		d.since = latestOf(d.since, r.now.Add(-testPause))
+		d.since = instant.Latest(d.since, r.now.Add(-testPause))
 	}
-	lastEvent := latestOf(SettledAround(r.tx, r.svc, r.now), r.next.LastStart)
-	d.settled = latestOf(d.since, earliestOf(lastEvent, d.since.Add(maxWait)))
+	lastEvent := instant.Latest(SettledAround(r.tx, r.svc, r.now), r.next.LastStart)
+	d.settled = instant.Latest(d.since, instant.Earliest(lastEvent, d.since.Add(maxWait)))
 
 	var found finding
 	switch {

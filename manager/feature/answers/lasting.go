@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 // This file has the rule for a site that is not down, but still fails most requests when all its tasks are replaced. An API behind an
@@ -47,12 +48,12 @@ func (c *lastingCheck) run(r *review) finding {
 		return finding{}
 	}
 
-	began := latestOf(c.failingSince, r.next.LastStart, r.readySince)
+	began := instant.Latest(c.failingSince, r.next.LastStart, r.readySince)
 	if r.now.Sub(c.failingSince) < 2*reportLag {
 		return recovering // It is too early to tell users from a crawler.
 	}
 
-	from := latestOf(c.failingSince, r.now.Add(-patience))
+	from := instant.Latest(c.failingSince, r.now.Add(-patience))
 	seen := r.allClients.Samples.after(from).sum().New
 	usualGood := r.before.GoodPerSecond * r.now.Sub(from).Seconds()
 	lostGood := usualGood - float64(Good(seen))
@@ -62,10 +63,10 @@ func (c *lastingCheck) run(r *review) finding {
 		return finding{}
 	}
 
-	settled := latestOf(began, earliestOf(SettledAround(r.tx, r.svc, r.now), began.Add(maxWait)))
+	settled := instant.Latest(began, instant.Earliest(SettledAround(r.tx, r.svc, r.now), began.Add(maxWait)))
 	deadline := settled.Add(patience)
 	if failsLikeAStart(seen) {
-		deadline = latestOf(deadline, settled.Add(r.timeToStart(r.suspects())))
+		deadline = instant.Latest(deadline, settled.Add(r.timeToStart(r.suspects())))
 	}
 
 	// The end of the monitor time is awaited too, since that is how owners allow for a long warm-up.

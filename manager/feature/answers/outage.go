@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 // outage is the evidence that a service is down. It comes from test requests if those fail, and else from clients.
@@ -55,13 +56,13 @@ func (r *review) deadlineOfOutage(seen outage) time.Time {
 	}
 
 	// The new version may take as long to recover from a shared cause as from its start.
-	deadline := latestOf(d.settled, earliestOf(d.oldFailed, d.settled.Add(maxWait-patience))).Add(patience)
+	deadline := instant.Latest(d.settled, instant.Earliest(d.oldFailed, d.settled.Add(maxWait-patience))).Add(patience)
 	if seen.mayBeStarting {
-		deadline = latestOf(deadline, d.settled.Add(r.timeToStart(r.suspects())))
+		deadline = instant.Latest(deadline, d.settled.Add(r.timeToStart(r.suspects())))
 	}
 	if config := r.svc.Spec.UpdateConfig; config != nil && r.change.Services[r.svc.Name] != Unchanged {
 		// A long monitor time is how owners allow for a start that fails with any status.
-		deadline = latestOf(deadline, time.Unix(0, r.next.oldest.Started).Add(config.Monitor/2))
+		deadline = instant.Latest(deadline, time.Unix(0, r.next.oldest.Started).Add(config.Monitor/2))
 	}
 	return deadline
 }
@@ -72,7 +73,7 @@ func (r *review) deadlineOfBackends(seen outage, backends []string) time.Time {
 	settled := r.doubt.settled
 	if !r.lasting.failingSince.IsZero() && !r.change.has(Planned, Starting) && !r.callers.areToCome(r) {
 		// With depends_on, the reverse proxy is replaced some seconds after the errors have begun.
-		settled = earliestOf(settled, latestOf(r.lasting.failingSince, SettledAround(r.tx, r.svc, r.now)))
+		settled = instant.Earliest(settled, instant.Latest(r.lasting.failingSince, SettledAround(r.tx, r.svc, r.now)))
 	}
 
 	if seen.mayBeStarting {
@@ -124,7 +125,7 @@ func (r *review) outageOfRoutes(failing []string) outage {
 	seen := outage{certain: true, mayBeStarting: true, oldFails: r.old.Tasks > 0}
 	for _, name := range failing {
 		old, next := r.routes[name].old, r.routes[name].next
-		seen.last = latestOf(seen.last, next.at)
+		seen.last = instant.Latest(seen.last, next.at)
 		seen.mayBeStarting = seen.mayBeStarting && isSlowOrAbsent(next.answer)
 		seen.oldFails = seen.oldFails && old.keepsFailing()
 		seen.oldIsSlow = seen.oldIsSlow || isSlowOrAbsent(old.answer)

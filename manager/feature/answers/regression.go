@@ -1,5 +1,7 @@
 package answers
 
+import "skein/runtime/instant"
+
 // regression applies without anybody having asked for it, so it takes only gross differences.
 var regression = Rule{Margin: 0.1, Failures: Fewest, Chance: 1e-4}
 
@@ -25,7 +27,7 @@ func (r *review) checkRegression() finding {
 		r.sharedErrors = next
 		return finding{}
 	case next.Requests >= enoughToAcquit && next.rate() < old.rate()+regression.Margin/2,
-		r.now.After(latestOf(lastFailure, d.sharingSince).Add(patience)):
+		r.now.After(instant.Latest(lastFailure, d.sharingSince).Add(patience)):
 		return finding{}
 	}
 	return finding{kind: doubted}

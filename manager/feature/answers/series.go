@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api/route"
+	"skein/runtime/instant"
 )
 
 // keptApart is the age up to which a rule may look at single samples.
@@ -72,7 +73,7 @@ func Lately(traffic route.Traffic, revisions []uint64) route.Counters {
 }
 
 func spanOfLately(traffic route.Traffic, now time.Time) time.Duration {
-	return max(now.Sub(latestOf(traffic.EarlierAt, traffic.Since)), 2*route.ReportBusy)
+	return max(now.Sub(instant.Latest(traffic.EarlierAt, traffic.Since)), 2*route.ReportBusy)
 }
 
 func (all Samples) sum() Sample {

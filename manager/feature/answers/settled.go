@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/store/serving"
+	"skein/runtime/instant"
 	"skein/runtime/reason"
 )
 
@@ -98,7 +99,7 @@ func VersionOf(tx store.ReadTx, serviceID string, belongs func(*store.Task) bool
 
 func (v *Version) add(t *store.Task) {
 	v.Tasks++
-	v.LastStart = latestOf(v.LastStart, time.Unix(0, t.Started))
+	v.LastStart = instant.Latest(v.LastStart, time.Unix(0, t.Started))
 	if !slices.Contains(v.Revisions, t.Revision) {
 		v.Revisions = append(v.Revisions, t.Revision)
 	}
@@ -108,6 +109,3 @@ func (v *Version) add(t *store.Task) {
 }
 
 func anyTask(*store.Task) bool { return true }
-
-func latestOf(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
-func earliestOf(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 // Poll is how often a site needs a look. No change of the store announces counts.
@@ -170,7 +171,7 @@ func (s *Site) LeaveOutFailedChange(tx store.ReadTx, rec, failed *Record, undone
 	for name, before := range rec.Services {
 		earlier, wasServing := failed.Services[name]
 		traffic := s.traffic[tx.ServiceByName(name).Id]
-		if !wasServing || before.Down || latestOf(traffic.EarlierAt, traffic.Since).After(undone) {
+		if !wasServing || before.Down || instant.Latest(traffic.EarlierAt, traffic.Since).After(undone) {
 			continue
 		}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"skein/manager/feature/outbound"
+	"skein/runtime/instant"
 )
 
 const (
@@ -118,7 +119,7 @@ func retryAfter(header string, now time.Time) time.Time {
 	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
 		at = now.Add(time.Duration(seconds) * time.Second)
 	}
-	return earlier(at, now.Add(maxRetryAfter))
+	return instant.Earliest(at, now.Add(maxRetryAfter))
 }
 
 func isProblem(err error, kind string) bool {

@@ -12,6 +12,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/routestate"
 	"skein/runtime/backoff"
+	"skein/runtime/instant"
 )
 
 // Strangers choose the names of customers' domains, and an app may agree to all. These bounds leave room for the hosts of other routes.
@@ -116,5 +117,5 @@ func (j *job) confirm(ctx context.Context) error {
 type budget struct{ from time.Time }
 
 func (b *budget) spend(now time.Time) {
-	b.from = later(b.from, now.Add(-(domainBurst-1)*domainGap)).Add(domainGap)
+	b.from = instant.Latest(b.from, now.Add(-(domainBurst-1)*domainGap)).Add(domainGap)
 }

@@ -10,6 +10,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/routestate"
 	"skein/runtime/backoff"
+	"skein/runtime/instant"
 )
 
 const (
@@ -104,19 +105,19 @@ func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time
 				what, at := h.next(a, now)
 				rationed := what == obtain && h.isRationed(now)
 				if rationed {
-					at = later(at, s.budget.from)
+					at = instant.Latest(at, s.budget.from)
 				}
 
 				v, isVisited := s.visits[h.name]
 				isEarly := isVisited && what == obtain && at.After(now) && h.takesEarlyOrders(a, now)
 				if isEarly {
-					at = earlier(at, later(h.Failure.retryAfterVisit(v), s.budget.from))
+					at = instant.Earliest(at, instant.Latest(h.Failure.retryAfterVisit(v), s.budget.from))
 				}
 
 				switch {
 				case what == nothing:
 				case at.After(now):
-					wake = earlier(wake, at)
+					wake = instant.Earliest(wake, at)
 				case len(s.running) < maxOpen && s.places.take():
 					s.running[h.name] = true
 					delete(s.visits, h.name)

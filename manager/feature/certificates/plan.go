@@ -14,6 +14,7 @@ import (
 	"skein/manager/feature/routes"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
+	"skein/runtime/instant"
 )
 
 // host is all that decides what happens to the certificate of one name.
@@ -124,7 +125,7 @@ func (h host) next(a store.Document[account], now time.Time) (action, time.Time)
 		return discard, now
 	case hasRecord && !h.wanted():
 		// Until then, a route that comes back finds its certificate and its failures.
-		return discard, later(h.Issued.NotAfter, h.Failure.RetryAt)
+		return discard, instant.Latest(h.Issued.NotAfter, h.Failure.RetryAt)
 	case h.isRationed(now) && h.Failure.Count >= maxDomainFailures:
 		// The next client of the domain begins anew.
 		return discard, h.Failure.RetryAt
@@ -143,9 +144,9 @@ func (h host) next(a store.Document[account], now time.Time) (action, time.Time)
 func (h host) orderAt(a store.Document[account]) time.Time {
 	at := nearEnd(h.own.Value)
 	if h.Order == nil && !h.Requested && h.Issued.Directory == a.Value.Directory {
-		at = later(at, h.Issued.RenewAt)
+		at = instant.Latest(at, h.Issued.RenewAt)
 	}
-	return later(at, h.Failure.under(a).RetryAt)
+	return instant.Latest(at, h.Failure.under(a).RetryAt)
 }
 
 // schedule sets the times of the renewal and of the next check, from what the CA suggests (RFC 9773), if anything.
@@ -160,26 +161,12 @@ func (i *issued) schedule(info acme.RenewalInfo, now time.Time) {
 		i.RenewAt = i.NotAfter.Add(-life/3 - rand.N(life/30+1))
 	}
 	// Whatever the CA says, leave time for failures, and do not order in a loop.
-	i.RenewAt = later(earlier(i.RenewAt, i.NotAfter.Add(-life/6)), i.At.Add(min(life/3, time.Hour)))
+	i.RenewAt = instant.Latest(instant.Earliest(i.RenewAt, i.NotAfter.Add(-life/6)), i.At.Add(min(life/3, time.Hour)))
 	wait := 6 * time.Hour
 	if info.RetryAfter != nil {
 		wait = min(max(info.RetryAfter.Sub(now), time.Minute), 24*time.Hour)
 	}
 	i.CheckAt = now.Add(wait)
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api/certificate"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 func day(n int) time.Time { return time.Date(2030, 1, 1+n, 0, 0, 0, 0, time.UTC) }
@@ -54,7 +55,7 @@ func TestNext(t *testing.T) {
 		a := store.Document[account]{Version: 7}
 		a.Value.Enabled = true
 		c.change(&h, &a.Value)
-		if got, at := h.next(a, day(0)); got != c.want || !later(at, day(0)).Equal(day(c.day)) {
+		if got, at := h.next(a, day(0)); got != c.want || !instant.Latest(at, day(0)).Equal(day(c.day)) {
 			t.Errorf("%s: action %d at %s, want %d on day %d", name, got, at, c.want, c.day)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 const (
@@ -73,18 +74,18 @@ func (r record) takesEarlyOrders(a store.Document[account], now time.Time) bool 
 
 // retryAfterVisit returns when a visited host gets its next attempt, which is no later than without the visit.
 func (f failure) retryAfterVisit(v visit) time.Time {
-	at := later(f.AllowedFrom, f.RefusedUntil)
+	at := instant.Latest(f.AllowedFrom, f.RefusedUntil)
 
 	switch {
 	case f.Early.count() == 0, f.Early.countsAsChange(v):
 	case f.Early.Unchanged < maxEarlyOrders:
-		at = later(at, f.Early.LastUnchanged.Add(failureGap))
+		at = instant.Latest(at, f.Early.LastUnchanged.Add(failureGap))
 		// The owner who checks the app before the move is a visitor too. One attempt is kept for the change of DNS.
-		at = later(at, f.AllowedFrom.Add(failureGap))
+		at = instant.Latest(at, f.AllowedFrom.Add(failureGap))
 	default:
 		return f.RetryAt
 	}
-	return earlier(at, f.RetryAt)
+	return instant.Earliest(at, f.RetryAt)
 }
 
 // beginEarlyOrder interrupts the pause.
@@ -114,7 +115,7 @@ func (r *record) beginEarlyOrder(v visit, now time.Time) {
 func (f *failure) add(now time.Time, left time.Duration, refusedUntil time.Time) {
 	// "certificate renew" waits for no limit, and uses up none of the attempts that Skein makes by itself.
 	byAdmin := f.Count > 0 && f.RetryAt.IsZero()
-	f.AllowedFrom = later(f.AllowedFrom, now.Add(-(failureBurst-1)*failureGap))
+	f.AllowedFrom = instant.Latest(f.AllowedFrom, now.Add(-(failureBurst-1)*failureGap))
 	if !byAdmin {
 		f.AllowedFrom = f.AllowedFrom.Add(failureGap)
 	}
@@ -127,7 +128,7 @@ func (f *failure) add(now time.Time, left time.Duration, refusedUntil time.Time)
 		pauseEnd = now.Add(backOff(max(f.Count-f.Early.count(), 1), left))
 	}
 	f.Early.PauseEnd = time.Time{}
-	f.RetryAt = later(pauseEnd, later(f.AllowedFrom, f.RefusedUntil))
+	f.RetryAt = instant.Latest(pauseEnd, instant.Latest(f.AllowedFrom, f.RefusedUntil))
 }
 
 // backOff is the pause after the nth failure in a row. It allows five attempts in the first hour, a usual limit of public CAs.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 func minute(n int) time.Time { return day(0).Add(time.Duration(n) * time.Minute) }
@@ -44,7 +45,7 @@ func TestRetryAfterVisit(t *testing.T) {
 				test.change(&f)
 			}
 
-			got := later(f.retryAfterVisit(visit{addresses: test.addresses}), minute(0))
+			got := instant.Latest(f.retryAfterVisit(visit{addresses: test.addresses}), minute(0))
 
 			if !got.Equal(minute(test.want)) {
 				t.Errorf("the attempt is in %s, want %d minutes", got.Sub(minute(0)), test.want)

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/requestspb"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 // rowsOfAllNodes bounds the replies to one call together. Each of a thousand nodes may send 32 rows.
@@ -66,7 +67,7 @@ func (m *merger) add(n *store.Node, reply *requestspb.Reply, err error) {
 	}
 
 	m.result.Nodes = append(m.result.Nodes, node)
-	m.completeSince[node] = later(m.completeSince[node], time.Unix(0, reply.CompleteSince))
+	m.completeSince[node] = instant.Latest(m.completeSince[node], time.Unix(0, reply.CompleteSince))
 	if reply.Position != nil {
 		m.cursor[n.Index] = reply.Position
 	}
@@ -145,7 +146,7 @@ func (m *merger) finish() requestspb.Result {
 	if len(r.Nodes) == 0 {
 		r.Since = r.Until
 	}
-	r.Until = later(r.Until, r.Since) // a busy node's ring may be younger than the query
+	r.Until = instant.Latest(r.Until, r.Since) // a busy node's ring may be younger than the query
 
 	for _, names := range [][]string{r.Nodes, r.StartedLater, r.Problems, r.Missed} {
 		slices.Sort(names)
@@ -158,13 +159,13 @@ func (m *merger) finishList() {
 	r := &m.result
 	r.Cursor = m.cursor.String()
 	for _, since := range m.completeSince {
-		r.Since = later(r.Since, since)
+		r.Since = instant.Latest(r.Since, since)
 	}
 
 	slices.SortStableFunc(r.Requests, func(a, b requestspb.Request) int { return a.Time.Compare(b.Time) })
 	excess := max(0, len(r.Requests)-m.query.limit)
 	for _, leftOut := range r.Requests[:excess] {
-		r.Since = later(r.Since, leftOut.Time)
+		r.Since = instant.Latest(r.Since, leftOut.Time)
 		if len(m.query.after) > 0 {
 			r.Missed = append(r.Missed, leftOut.Node)
 		}

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/requestspb"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/instant"
 )
 
 const (
@@ -86,20 +87,13 @@ func parseQuery(values url.Values, now time.Time) (_ *query, err error) {
 }
 
 func (q *query) startOfSums() time.Time {
-	return later(q.since, q.until.Add(-requestspb.SumPeriod)).Truncate(requestspb.SumSlice)
+	return instant.Latest(q.since, q.until.Add(-requestspb.SumPeriod)).Truncate(requestspb.SumSlice)
 }
 
 // wantsCuts is false for a follower's polls, and for a client that looks for something else.
 func (q *query) wantsCuts() bool { return len(q.after) == 0 && q.maxStatus == 0 }
 
 func (q *query) wantsSums() bool { return q.grouping != requestspb.Grouping_NONE }
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
 
 func parseSince(text string, now time.Time) (time.Time, error) {
 	earliest := time.Unix(0, 0)
@@ -114,7 +108,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	if err != nil || since.After(now) {
 		return since, errkind.Invalid("invalid time %.50q: use a duration such as 10m, or a past time such as 2025-01-31T12:00:00Z", text)
 	}
-	return later(since, earliest), nil
+	return instant.Latest(since, earliest), nil
 }
 
 var statusPattern = regexp.MustCompile(`^[1-5](xx|[0-9][0-9])$`)

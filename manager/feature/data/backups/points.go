@@ -13,6 +13,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/manager/volumes/history"
+	"skein/runtime/instant"
 )
 
 // pointList gathers members into recovery points, in the order in which they first appear.
@@ -124,7 +125,7 @@ func pointsInTarget(files []backup.Backup, cluster string, proven map[string]vol
 	for _, mark := range acceptances(files, cluster) {
 		for i, p := range list.points {
 			if precedes(p, mark) {
-				list.points[i].NextAcceptance = earliest(p.NextAcceptance, mark.Time)
+				list.points[i].NextAcceptance = instant.FirstDue(p.NextAcceptance, mark.Time)
 			}
 		}
 	}

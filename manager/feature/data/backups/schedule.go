@@ -12,6 +12,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/backoff"
+	"skein/runtime/instant"
 )
 
 const (
@@ -35,14 +36,6 @@ func after(times, zone string, t time.Time) time.Time {
 	return s.Next(t)
 }
 
-// earliest returns the earlier of two times, of which a zero one means never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
 // due is when a backup is wanted, the zero time if never. It follows from the last good backup alone. So each scheduled backup runs once,
 // whichever manager leads, and after an outage one catch-up backup runs.
 func (j *job) due(tx store.ReadTx, s state) time.Time {
@@ -52,11 +45,11 @@ func (j *job) due(tx store.ReadTx, s state) time.Time {
 	case s.Save.Good.IsZero() && j.service == nil:
 		return s.Since
 	case s.Save.Good.IsZero():
-		return j.dueAroundStop(tx, s, earliest(after(j.Schedule, j.Timezone, s.Since), s.Since.Add(firstAfter)))
+		return j.dueAroundStop(tx, s, instant.FirstDue(after(j.Schedule, j.Timezone, s.Since), s.Since.Add(firstAfter)))
 	}
 	due := after(j.Schedule, j.Timezone, s.Save.Good)
 	if j.service == nil {
-		return earliest(due, stateOutdatedAt(tx, j.To, s.Save.Good))
+		return instant.FirstDue(due, stateOutdatedAt(tx, j.To, s.Save.Good))
 	}
 	return j.dueAroundStop(tx, s, due)
 }
@@ -66,12 +59,12 @@ func stateOutdatedAt(tx store.ReadTx, target string, lastSaved time.Time) (due t
 	// The backup of a new volume is of little use without a state that has its service.
 	for _, doc := range states.List(tx, target+"/") {
 		if doc.Value.Since.After(lastSaved) {
-			due = earliest(due, doc.Value.Since)
+			due = instant.FirstDue(due, doc.Value.Since)
 		}
 	}
 	if changed := lastDeploy(tx); changed.After(lastSaved) {
 		afterDeploy := slices.MaxFunc([]time.Time{changed.Add(stateDelay), lastSaved.Add(stateSpacing)}, time.Time.Compare)
-		due = earliest(due, afterDeploy)
+		due = instant.FirstDue(due, afterDeploy)
 	}
 	return due
 }
@@ -108,7 +101,7 @@ func (j *job) nextSave(tx store.ReadTx, s state) time.Time {
 	if due.IsZero() || s.Save.Failures == 0 {
 		return due
 	}
-	again := earliest(s.Save.Tried.Add(retries.At(s.Save.Failures-1)), after(j.Schedule, j.Timezone, s.Save.Tried))
+	again := instant.FirstDue(s.Save.Tried.Add(retries.At(s.Save.Failures-1)), after(j.Schedule, j.Timezone, s.Save.Tried))
 	if again.After(due) {
 		return again
 	}
@@ -190,7 +183,7 @@ func (b *Backups) serve(ctx context.Context, name string) error {
 			return ctx.Err()
 		case <-due:
 		case <-w.C():
-			if err := backoff.Sleep(ctx, min(lookPause, time.Until(earliest(next, time.Now().Add(lookPause))))); err != nil {
+			if err := backoff.Sleep(ctx, min(lookPause, time.Until(instant.FirstDue(next, time.Now().Add(lookPause))))); err != nil {
 				return err
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"skein/manager/store"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
+	"skein/runtime/instant"
 )
 
 // leases are named "NODE/VOLUME". The feature that has asked for a lease also removes it.
@@ -241,8 +242,8 @@ func (s *Server) Unrenewed(node string, volumes []string) (at time.Time, _ error
 	err := s.env.Store.View(func(tx store.ReadTx) {
 		for _, name := range volumes {
 			l := leases.Get(tx, key(node, name)).Value
-			lastRenewal := later(elected, s.renewed[l.ID])
-			at = later(at, lastRenewal.Add(l.Duration))
+			lastRenewal := instant.Latest(elected, s.renewed[l.ID])
+			at = instant.Latest(at, lastRenewal.Add(l.Duration))
 		}
 	})
 	return at, err
@@ -266,7 +267,7 @@ func (s *Server) End(ctx context.Context, node string, volumes []string) ([]*api
 		if err != nil {
 			return nil, errkind.Reword(err, "the lease of volume %s may still be renewed: %v", volumes[0], err)
 		}
-		end = later(end, time.Now().Add(left))
+		end = instant.Latest(end, time.Now().Add(left))
 	}
 	if err := backoff.Sleep(ctx, time.Until(end)); err != nil {
 		return nil, err
@@ -319,11 +320,4 @@ func (s *Server) fence(ctx context.Context, node string, l lease) (left time.Dur
 		return err
 	})
 	return left, err
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

@@ -9,6 +9,7 @@ import (
 	"skein/manager/store"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
+	"skein/runtime/instant"
 )
 
 // askWitnessEvery is how often the leader asks about a lease that the witness keeps renewing.
@@ -94,7 +95,7 @@ func (s *Server) watchLeases(ctx context.Context, source primary) error {
 		for _, cp := range current {
 			set.records[cp.Name].Outage = found
 		}
-		writesUntil := earlier(expiry.At, set.writesUntil(current, time.Now()))
+		writesUntil := instant.Earliest(expiry.At, set.writesUntil(current, time.Now()))
 		isDue = set.isOngoing(found) && set.mayFailOver(current, writesUntil) && !found.WaitUntil.After(time.Now())
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"skein/manager/feature/data/leases"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/instant"
 )
 
 // The node's condition DISK_FAILED causes no failover. It is about the state directory, and a volume may lie on another disk.
@@ -47,7 +48,7 @@ func (s *volumeSet) failedDiskWritesUntil(source primary, now time.Time) (until 
 		if !s.isOnFailedDisk(cp) {
 			return now.Add(s.leaseOf(source))
 		}
-		until = later(until, leases.DiskFailedAt(s.tx, cp.Node, cp.Name))
+		until = instant.Latest(until, leases.DiskFailedAt(s.tx, cp.Node, cp.Name))
 	}
 	return until
 }

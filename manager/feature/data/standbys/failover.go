@@ -11,6 +11,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/instant"
 	"skein/runtime/shellquote"
 )
 
@@ -159,8 +160,8 @@ func (s *Server) failOver(ctx context.Context, name string, check failoverCheck)
 
 // commitFailover hands the volumes over to a sealed snapshot, and says what is lost. The leases of the source, if it had any, have ended.
 func (s *volumeSet) commitFailover(plan failoverPlan, source primary, sealed *volumepb.Round, now time.Time) (volume.Handover, error) {
-	taken := earlier(time.Unix(0, sealed.Time), now).UTC()
-	writesUntil := earlier(now, s.writesUntil(source, now))
+	taken := instant.Earliest(time.Unix(0, sealed.Time), now).UTC()
+	writesUntil := instant.Earliest(now, s.writesUntil(source, now))
 	diskFailed := s.hasFailedDisk(source)
 	isUnreadable := slices.ContainsFunc(source, s.isUnreadable)
 

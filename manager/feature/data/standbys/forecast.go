@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 // Forecast is what standby copies would do if a node died.
@@ -79,6 +80,6 @@ func (s *volumeSet) obstacleToFailover(source primary, now time.Time) Obstacle {
 	}
 
 	// The node may die just before the next snapshot, and counts as writing until its lease has ended.
-	diesAt := later(now, last.Time.Add(s.policy.Every))
+	diesAt := instant.Latest(now, last.Time.Add(s.policy.Every))
 	return Obstacle{NotReady: s.manualFailoverReason(source, diesAt.Add(lease))}
 }

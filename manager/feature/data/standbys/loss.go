@@ -138,17 +138,3 @@ func (s *volumeSet) hasVanished(source primary) bool {
 	}
 	return s.isUp(source.nodeID())
 }
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
-}

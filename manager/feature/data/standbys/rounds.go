@@ -16,6 +16,7 @@ import (
 	"skein/manager/volumes"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
+	"skein/runtime/instant"
 	"skein/runtime/reason"
 )
 
@@ -58,7 +59,7 @@ func (s *volumeSet) nextRoundAt(source primary, nodeID string) time.Time {
 	due := s.records[source[0].Name].Timeouts.retryAt(*s.policy)
 	last, _ := s.newestSnapshot(source)
 	if last.Node == nodeID && s.hasFullSnapshot(source) {
-		due = later(due, last.Time.Add(s.policy.Every))
+		due = instant.Latest(due, last.Time.Add(s.policy.Every))
 	}
 	return due
 }
