@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -212,14 +213,14 @@ func (s *state) expect(e *api.Expect) error {
 		version = s.cluster.GetMeta().GetVersion()
 	case "node":
 		n := s.nodes.get(e.Id)
-		version, name = n.GetMeta().GetVersion(), either(n.GetHostname(), e.Id)
+		version, name = n.GetMeta().GetVersion(), cmp.Or(n.GetHostname(), e.Id)
 	case "service":
 		if v := s.services.get(e.Id); v != nil {
 			version, name = v.Meta.Version, v.Name
 		}
 	case "network":
 		n := s.networks.get(e.Id)
-		version, name = n.GetMeta().GetVersion(), either(n.GetName(), e.Id)
+		version, name = n.GetMeta().GetVersion(), cmp.Or(n.GetName(), e.Id)
 	case KindSecret, KindConfig:
 		if d := s.deps.get(e.Id); d.GetKind() == e.Kind {
 			version, name = d.GetMeta().GetVersion(), d.GetName()
@@ -247,13 +248,6 @@ func (s *state) expect(e *api.Expect) error {
 	}
 	return stale.Mark(errkind.Conflict("update out of sequence: %s %s changed from version %d to %d meanwhile: read it again and repeat the change",
 		e.Kind, name, e.Version, version))
-}
-
-func either(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }
 
 // checkID refuses what cannot be an id. A colon would mix with the names of quarantine pools.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -113,7 +114,7 @@ func (s *state) deleteNode(id string) error {
 	}
 	for _, t := range s.tasks.OfNode(id) {
 		if !s.tasks.Ref(t).State().Terminal() { // what has ended stays as it ended: a job must not run again
-			s.orphan(t, "node "+either(n.Hostname, id)+" was removed from the cluster")
+			s.orphan(t, "node "+cmp.Or(n.Hostname, id)+" was removed from the cluster")
 		}
 	}
 	for _, a := range s.attachmentsOf(nodePair + id) {
@@ -138,7 +139,7 @@ func (s *state) applyService(rec *api.ServiceRecord) error {
 		return errkind.Invalid("service %s: spec is not valid JSON of a service spec: %v", rec.Id, err)
 	}
 	old := s.services.get(rec.Id)
-	rec.Name = either(spec.Name, rec.Name)
+	rec.Name = cmp.Or(spec.Name, rec.Name)
 	switch holder, taken := s.serviceNames[rec.Name]; {
 	case rec.Name == "":
 		return errkind.Invalid("service %s: name must be provided", rec.Id)

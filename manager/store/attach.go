@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -150,7 +151,7 @@ func (s *state) leaveNetwork(n *api.NetworkRecord) error {
 	for _, a := range all {
 		if a.Active {
 			node := s.nodes.get(a.NodeId)
-			users = append(users, a.Name+" on node "+either(node.GetHostname(), a.NodeId))
+			users = append(users, a.Name+" on node "+cmp.Or(node.GetHostname(), a.NodeId))
 		}
 	}
 	if len(users) > 0 {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -119,7 +120,7 @@ func (s *state) checkDependencies(service string, spec *swarm.ServiceSpec) error
 	}
 	check := func(kind, id, name string) error {
 		if d := s.deps.get(id); d.GetKind() != kind {
-			return errkind.NotFound("service %s: %s %s not found", service, kind, either(name, id))
+			return errkind.NotFound("service %s: %s %s not found", service, kind, cmp.Or(name, id))
 		}
 		return nil
 	}

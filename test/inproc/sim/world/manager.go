@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -366,17 +367,10 @@ func (r *renamer) rename(c *api.Change) {
 			k.Expect.Id = r.id
 		}
 	case *api.Change_PutService:
-		k.PutService.Id = either(r.id, k.PutService.Id)
+		k.PutService.Id = cmp.Or(r.id, k.PutService.Id)
 	case *api.Change_PutNetwork:
-		k.PutNetwork.Id = either(r.id, k.PutNetwork.Id)
+		k.PutNetwork.Id = cmp.Or(r.id, k.PutNetwork.Id)
 	case *api.Change_PutDependency:
-		k.PutDependency.Id = either(r.id, k.PutDependency.Id)
+		k.PutDependency.Id = cmp.Or(r.id, k.PutDependency.Id)
 	}
-}
-
-func either(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }
