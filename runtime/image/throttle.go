@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
 	"skein/runtime/backoff"
+	"skein/runtime/retryafter"
 )
 
 const (
@@ -92,7 +92,7 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 		if err != nil || !isLimit(resp) {
 			return resp, err
 		}
-		after, told := retryAfter(resp.Header.Get("Retry-After"), time.Now())
+		after, told := retryafter.Parse(resp.Header)
 		said := remoteText(Unexpected(resp))
 		if !told {
 			if untold++; untold == maxUntold {
@@ -112,17 +112,6 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func isLimit(resp *http.Response) bool {
 	return resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable && resp.Header.Get("Retry-After") != ""
-}
-
-// retryAfter reads seconds or a date.
-func retryAfter(v string, now time.Time) (time.Duration, bool) {
-	if n, err := strconv.ParseUint(v, 10, 31); err == nil {
-		return time.Duration(n) * time.Second, true
-	}
-	if at, err := http.ParseTime(v); err == nil {
-		return max(at.Sub(now), 0), true
-	}
-	return 0, false
 }
 
 // again is r with a fresh body.

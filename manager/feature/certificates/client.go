@@ -17,7 +17,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"skein/manager/feature/outbound"
-	"skein/runtime/instant"
+	"skein/runtime/retryafter"
 )
 
 const (
@@ -106,20 +106,15 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.retryAt, c.refusedUntil = retryAfter(resp.Header.Get("Retry-After"), time.Now()), time.Time{}
+	c.retryAt, c.refusedUntil = time.Time{}, time.Time{}
+	if wait, asks := retryafter.Parse(resp.Header); asks {
+		c.retryAt = time.Now().Add(min(wait, maxRetryAfter))
+	}
 	if resp.StatusCode >= http.StatusBadRequest {
 		c.refusedUntil = c.retryAt
 	}
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxAnswerBytes)
 	return resp, nil
-}
-
-func retryAfter(header string, now time.Time) time.Time {
-	at, _ := http.ParseTime(header)
-	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
-		at = now.Add(time.Duration(seconds) * time.Second)
-	}
-	return instant.Earliest(at, now.Add(maxRetryAfter))
 }
 
 func isProblem(err error, kind string) bool {

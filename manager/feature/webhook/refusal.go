@@ -5,12 +5,12 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"skein/manager/store/decision"
+	"skein/runtime/retryafter"
 )
 
 const (
@@ -43,16 +43,6 @@ func readRefusal(to *url.URL, resp *http.Response) refusal {
 			text = strings.ReplaceAll(text, word, "…")
 		}
 	}
-	return refusal{to.Host, resp.StatusCode, decision.OneLine(text, maxQuote), retryAfter(resp.Header.Get("Retry-After"))}
-}
-
-// retryAfter reads a date or seconds, of which some chat services send fractions.
-func retryAfter(header string) time.Duration {
-	if at, err := http.ParseTime(header); err == nil {
-		return time.Until(at)
-	}
-	if seconds, _ := strconv.ParseFloat(header, 64); seconds > 0 {
-		return time.Duration(min(seconds, giveUpAfter.Seconds()) * float64(time.Second))
-	}
-	return 0
+	wait, _ := retryafter.Parse(resp.Header)
+	return refusal{to.Host, resp.StatusCode, decision.OneLine(text, maxQuote), wait}
 }
