@@ -17,6 +17,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/containerd/errdefs"
+
+	"skein/manager/api/printable"
 )
 
 // maxElements bounds an array or map of a spec: an element of three bytes may be a large struct in memory.
@@ -292,12 +294,7 @@ func wrongType(a at, tok json.Token, want string) error {
 	return a.refuse(errdefs.ErrInvalidArgument, " = "+have, "want "+want)
 }
 
-func clip(s string) string {
-	if len(s) <= shownBytes {
-		return s
-	}
-	return s[:shownBytes] + "…"
-}
+func clip(s string) string { return printable.Cut(s, shownBytes) }
 
 // jsonFields are a struct's fields by their names in JSON, those of embedded structs among them.
 func jsonFields(t reflect.Type) map[string]reflect.Type {

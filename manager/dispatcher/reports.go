@@ -133,10 +133,4 @@ func cleanReason(encoded string) string {
 	return r.Encode()
 }
 
-func clip(s string) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) > maxText {
-		s = strings.ToValidUTF8(s[:maxText], "") + "…"
-	}
-	return s
-}
+func clip(s string) string { return printable.Cut(strings.ToValidUTF8(s, "\uFFFD"), maxText) }

@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/containerd/errdefs"
+	"github.com/mattn/go-runewidth"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -34,9 +35,7 @@ func cells(d project.Deploy) []string {
 		}
 		comment += d.Cause.Message
 	}
-	if r := []rune(comment); len(r) > 100 {
-		comment = string(r[:99]) + "…"
-	}
+	comment = runewidth.Truncate(comment, 100, "…")
 	return []string{string(d.State), printable.Time(d.Started), took, cmp.Or(d.ClaimedBy, d.Author), d.Source, comment}
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mattn/go-runewidth"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -169,16 +170,7 @@ func summary(changes []revisionChange) string {
 	return strings.Join(parts, ", ")
 }
 
-func shorten(s string, n int) string {
-	r := []rune(s)
-	switch {
-	case s == "":
-		return "-"
-	case len(r) > n:
-		return string(r[:n-1]) + "…"
-	}
-	return s
-}
+func shorten(s string, n int) string { return runewidth.Truncate(cmp.Or(s, "-"), n, "…") }
 
 func printChanges(w io.Writer, format string, changes []revisionChange) error {
 	if format == "json" {

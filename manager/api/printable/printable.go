@@ -14,6 +14,14 @@ func Line(s string) string { return escape(s, "") }
 // Text is Line, but keeps line ends and tabs.
 func Text(s string) string { return escape(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t") }
 
+// Cut ends a text that is longer than maxBytes with "…", and splits no character.
+func Cut(s string, maxBytes int) string {
+	if len(s) <= maxBytes {
+		return s
+	}
+	return strings.ToValidUTF8(s[:maxBytes], "") + "…"
+}
+
 func escape(s, keep string) string {
 	var b strings.Builder
 	for _, r := range s {

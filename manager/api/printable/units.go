@@ -27,5 +27,19 @@ func Duration(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
+// ExactDuration is a duration as people write it in a file: 24h for 24h0m0s. Labels of services get this spelling too, so it must not change.
+func ExactDuration(d time.Duration) string {
+	switch text := d.String(); {
+	case d == 0:
+		return text
+	case d%time.Hour == 0:
+		return strings.TrimSuffix(text, "0m0s")
+	case d%time.Minute == 0:
+		return strings.TrimSuffix(text, "0s")
+	default:
+		return text
+	}
+}
+
 // Bytes is an amount of memory for people: "1.5GiB".
 func Bytes[N int64 | uint64](n N) string { return units.BytesSize(float64(n)) }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"skein/manager/api/printable"
 )
 
 const (
@@ -46,21 +48,7 @@ func WithoutDays(text string) string {
 	if err != nil {
 		return text
 	}
-	return formatDuration(d)
-}
-
-// formatDuration writes 24h for 24h0m0s.
-func formatDuration(d time.Duration) string {
-	switch text := d.String(); {
-	case d == 0:
-		return text
-	case d%time.Hour == 0:
-		return strings.TrimSuffix(text, "0m0s")
-	case d%time.Minute == 0:
-		return strings.TrimSuffix(text, "0s")
-	default:
-		return text
-	}
+	return printable.ExactDuration(d)
 }
 
 // scheduleWithoutDays is WithoutDays for "@every 7d".

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/docker/go-units"
+
+	"skein/manager/api/printable"
 )
 
 // Kind is the shape of a value in a Compose file, as far as an editor can check it.
@@ -248,12 +250,12 @@ func duration(least, most time.Duration) valueType[time.Duration] {
 	if least == aboveZero {
 		want = "a duration above zero"
 	} else if least > 0 {
-		want = "a duration of " + formatDuration(least) + " or more"
+		want = "a duration of " + printable.ExactDuration(least) + " or more"
 	}
 	if most%day == 0 {
 		want += fmt.Sprintf(", up to %dd", most/day)
 	} else if most != noLimit {
-		want += ", up to " + formatDuration(most)
+		want += ", up to " + printable.ExactDuration(most)
 	}
 	return valueType[time.Duration]{Form{Kind: KindDuration, Want: want, respell: WithoutDays}, func(stored string) (time.Duration, bool) {
 		d, err := time.ParseDuration(stored)

@@ -5,7 +5,6 @@ package apps
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -171,14 +170,8 @@ func describeStopWait(tasks int, period, left time.Duration, takesClients bool) 
 
 	isOverdue := left < -routineStop
 	if isOverdue || takesClients {
-		return fmt.Sprintf("%s; the stop_grace_period of %s begins only when open connections have ended", who, shortDuration(period))
+		return fmt.Sprintf("%s; the stop_grace_period of %s begins only when open connections have ended", who, printable.ExactDuration(period))
 	}
 
-	return fmt.Sprintf("%s, which may take another %s (stop_grace_period: %s)", who, shortDuration(max(left, time.Second)), shortDuration(period))
-}
-
-// shortDuration writes "30m" as a Compose file does, and not "30m0s".
-func shortDuration(d time.Duration) string {
-	text := strings.Replace(printable.Duration(d), "m0s", "m", 1)
-	return strings.Replace(text, "h0m", "h", 1)
+	return fmt.Sprintf("%s, which may take another %s (stop_grace_period: %s)", who, printable.ExactDuration(max(left, time.Second).Round(time.Second)), printable.ExactDuration(period))
 }

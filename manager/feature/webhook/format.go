@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"skein/manager/api/printable"
 	"skein/runtime/errkind"
 )
 
@@ -90,21 +91,14 @@ func Body(rawURL, text string, whole json.RawMessage) json.RawMessage {
 }
 
 func codeBlock(text string, maxBytes int) string {
-	return "```\n" + cut(strings.ReplaceAll(text, "`", "'"), maxBytes) + "\n```"
+	return "```\n" + printable.Cut(strings.ReplaceAll(text, "`", "'"), maxBytes) + "\n```"
 }
 
 // card has text runs, in which Markdown means nothing.
 func card(text string) object {
 	var blocks []object
-	for line := range strings.SplitSeq(cut(text, maxChatText), "\n") {
+	for line := range strings.SplitSeq(printable.Cut(text, maxChatText), "\n") {
 		blocks = append(blocks, object{"type": "RichTextBlock", "inlines": []object{{"type": "TextRun", "text": line}}})
 	}
 	return object{"type": "AdaptiveCard", "version": "1.2", "body": blocks}
-}
-
-func cut(text string, maxBytes int) string {
-	if len(text) <= maxBytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxBytes], "") + "…"
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skein/manager/api/backup"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
@@ -69,14 +70,10 @@ func SettingRisks(before, after store.ReadTx, stack string, now time.Time) (risk
 
 // asWritten drops the zeros at the end of an age: "6m", and not "6m0s".
 func asWritten(keep backup.Keep) string {
-	text := keep.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
+	if keep.Age%(24*time.Hour) == 0 { // a count, or days
+		return keep.String()
 	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
+	return printable.ExactDuration(keep.Age)
 }
 
 func adviceOnShortKeep(keep backup.Keep) string {
