@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
@@ -64,12 +63,12 @@ func printFitted[T any](w io.Writer, o *output.Options, table output.Table[T], l
 // splitTable takes the addresses of each row. If the table is too wide, they move below it, then images lose their beginning, and then
 // the last columns move below too. Names and addresses are never cut, because people copy them.
 func splitTable(rows, addresses [][]string, width int) [][][]string {
-	if tableWidth(rows) <= width {
+	if output.TableWidth(rows) <= width {
 		return [][][]string{rows}
 	}
 
 	end := len(rows[0])
-	for end > versionColumn+1 && tableWidth(upperTable(rows, end, width)) > width {
+	for end > versionColumn+1 && output.TableWidth(upperTable(rows, end, width)) > width {
 		end--
 	}
 	tables := [][][]string{upperTable(rows, end, width)}
@@ -89,7 +88,7 @@ func splitTable(rows, addresses [][]string, width int) [][][]string {
 
 	hasMoved := end < len(rows[0])
 	hasAddresses := len(onlyAddresses) > 1
-	if hasMoved && hasAddresses && tableWidth(both) <= width {
+	if hasMoved && hasAddresses && output.TableWidth(both) <= width {
 		return append(tables, both)
 	}
 	if hasMoved {
@@ -108,7 +107,7 @@ func upperTable(rows [][]string, end, width int) (upper [][]string) {
 	}
 
 	const version = versionColumn - 1
-	room := width - tableWidth(upper) + columnWidth(upper, version)
+	room := width - output.TableWidth(upper) + output.ColumnWidth(upper, version)
 	for _, row := range upper {
 		row[version] = shortenVersion(row[version], room)
 	}
@@ -127,21 +126,6 @@ func shortenVersion(version string, room int) string {
 func printRows(w io.Writer, rows [][]string) error {
 	table := output.Table[[]string]{Header: rows[0], Row: func(row []string) []string { return row }}
 	return table.Print(w, &output.Options{}, rows[1:])
-}
-
-func tableWidth(rows [][]string) int {
-	width := output.ColumnGap * (len(rows[0]) - 1)
-	for column := range rows[0] {
-		width += columnWidth(rows, column)
-	}
-	return width
-}
-
-func columnWidth(rows [][]string, column int) (width int) {
-	for _, row := range rows {
-		width = max(width, utf8.RuneCountInString(row[column]))
-	}
-	return width
 }
 
 func keepEnd(text string, width int) string {

@@ -90,7 +90,7 @@ func unsuccessfulDeploys(apps []app) (texts []string) {
 // omitLongAddresses replaces the addresses that would not fit even beside the name and the health alone, and returns the names of their
 // apps. The first row is the header.
 func omitLongAddresses(rows [][]string, width int) (names []string) {
-	room := width - columnWidth(rows, nameColumn) - columnWidth(rows, healthColumn) - 2*output.ColumnGap
+	room := width - output.ColumnWidth(rows, nameColumn) - output.ColumnWidth(rows, healthColumn) - 2*output.ColumnGap
 	room = max(room, len(addressTooLong))
 
 	for _, row := range rows[1:] {
@@ -104,7 +104,7 @@ func omitLongAddresses(rows [][]string, width int) (names []string) {
 
 // shortenImages cuts images as far as the table is too wide. The first row is the header.
 func shortenImages(rows [][]string, width int) {
-	room := width - tableWidth(rows) + columnWidth(rows, versionColumn)
+	room := width - output.TableWidth(rows) + output.ColumnWidth(rows, versionColumn)
 	for _, row := range rows[1:] {
 		row[versionColumn] = shortenVersion(row[versionColumn], room)
 	}

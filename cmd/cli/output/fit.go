@@ -92,6 +92,20 @@ type column struct {
 	width  int
 }
 
+// TableWidth returns how wide rows of cells are when they are printed. The first row is the header.
+func TableWidth(rows [][]string) int { return totalWidth(measureCells(rows)) }
+
+// ColumnWidth is TableWidth for one column.
+func ColumnWidth(rows [][]string, index int) int { return measureCells(rows)[index].width }
+
+func measureCells(rows [][]string) []column {
+	var lines []tableLine
+	for _, cells := range rows {
+		lines = append(lines, newTableLine(row{cells: cells}, len(rows[0])))
+	}
+	return measureColumns(lines)
+}
+
 // measureColumns takes the header as the first line.
 func measureColumns(lines []tableLine) (columns []column) {
 	for i, header := range lines[0].cells {
