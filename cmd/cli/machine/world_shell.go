@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"skein/cmd/cli/remote"
@@ -25,7 +24,7 @@ var script string
 type sshShell struct{ remote.Machine }
 
 func (s sshShell) run(ctx context.Context, stdin io.Reader, args ...string) (string, error) {
-	return s.Run(ctx, stdin, append([]string{"sh", "-c", strings.ReplaceAll(script, "\r", ""), "skein-machine"}, args...)...) // a checkout on Windows may have CRLF
+	return s.Run(ctx, stdin, append([]string{"sh", "-c", script, "skein-machine"}, args...)...)
 }
 
 // do runs a verb for its effect.

@@ -38,12 +38,9 @@ type relay struct {
 
 func newRelay() *relay {
 	r := &relay{boundary: rand.Text(), queued: make(chan struct{}, 1), streams: map[int]*stream{}}
-	r.request("boundary=%s window=%d; %s\n", r.boundary, outputWindow, oneLine(unixLines(relayScript)))
+	r.request("boundary=%s window=%d; %s\n", r.boundary, outputWindow, oneLine(relayScript))
 	return r
 }
-
-// unixLines repairs a script that was embedded from a checkout on Windows.
-func unixLines(script string) string { return strings.ReplaceAll(script, "\r", "") }
 
 // oneLine encodes text for the shell's printf %b.
 func oneLine(text string) string {

@@ -83,7 +83,7 @@ func (m Machine) DialDocker(ctx context.Context, _, _ string) (net.Conn, error) 
 }
 
 func (m Machine) dial(ctx context.Context, program string) (net.Conn, error) {
-	command := []string{"sh", "-c", unixLines(dialScript), "sh", program, m.Socket}
+	command := []string{"sh", "-c", dialScript, "sh", program, m.Socket}
 	c, err := m.dialOnce(ctx, command)
 	if errors.Is(err, ErrConnectionLost) {
 		// The login had died unnoticed, as in a reboot. No request has been sent yet, so trying again is safe.

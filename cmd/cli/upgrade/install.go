@@ -61,8 +61,7 @@ func (s Shell) upload(ctx context.Context, path string, args ...string) error {
 }
 
 func (s Shell) runScript(ctx context.Context, stdin io.Reader, args ...string) (string, error) {
-	script := strings.ReplaceAll(nodeScript, "\r", "") // a checkout on Windows may have CRLF
-	return s(ctx, stdin, append([]string{"sh", "-c", script, "skein-upgrade"}, args...)...)
+	return s(ctx, stdin, append([]string{"sh", "-c", nodeScript, "skein-upgrade"}, args...)...)
 }
 
 // ownCommand is the Target of --exec.

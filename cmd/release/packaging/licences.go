@@ -48,7 +48,7 @@ func gatherLicences(arch string) ([]byte, error) {
 		}
 		all = fmt.Appendf(all, "\n======== %s\n\n%s", title, text)
 	}
-	return withUnixLineEnds(all), nil
+	return all, nil
 }
 
 // goLicence returns a file with the licence of the standard library.

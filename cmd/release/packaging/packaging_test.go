@@ -38,20 +38,7 @@ func TestOnlyGoFilesDateASourceWithoutGit(t *testing.T) {
 	}
 }
 
-func TestACheckoutOnWindowsGivesTheSameFiles(t *testing.T) {
-	const image = "\x89PNG\r\n\x00"
-	tree := Tree{}
-	err := tree.addFiles("lib", fstest.MapFS{"a/script": {Data: []byte("#!/bin/sh\r\nexit\r\n")}, "image.png": {Data: []byte(image)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := string(tree["lib/a/script"]); got != "#!/bin/sh\nexit\n" {
-		t.Errorf("the script is %q", got)
-	}
-	if got := string(tree["lib/image.png"]); got != image {
-		t.Errorf("the image is %q", got)
-	}
-
+func TestACheckoutOnWindowsGivesTheSameUnit(t *testing.T) {
 	source := filepath.Join(t.TempDir(), "unit.go")
 	if err := os.WriteFile(source, []byte("package daemon\r\n\r\nconst unit = `[Unit]\r\n`\r\n"), 0o600); err != nil {
 		t.Fatal(err)

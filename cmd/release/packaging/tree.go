@@ -61,18 +61,9 @@ func (t Tree) addFiles(dir string, files fs.FS) error {
 			return err
 		}
 		content, err := fs.ReadFile(files, name)
-		t[path.Join(dir, name)] = withUnixLineEnds(content)
+		t[path.Join(dir, name)] = content
 		return err
 	})
-}
-
-// withUnixLineEnds undoes what git does to text files on Windows: a Linux machine cannot run a script with CRLF.
-// As for git, a file with a zero byte is no text.
-func withUnixLineEnds(content []byte) []byte {
-	if bytes.IndexByte(content, 0) >= 0 {
-		return content
-	}
-	return bytes.ReplaceAll(content, []byte("\r\n"), []byte("\n"))
 }
 
 // addCompletions needs only the name of the program. The scripts ask skein for all else, and so know the cluster's names.
