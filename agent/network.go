@@ -32,7 +32,7 @@ type Tables struct {
 type Table struct {
 	Version   uint64
 	Network   *api.NetworkRecord // of the mesh: the ingress network; nil or without id if there is none
-	Underlay  *api.Underlay      // of the mesh; nil below api.LevelGates
+	Underlay  *api.Underlay      // of the mesh; nil from a leader that is too old
 	Nodes     immutable.Map[uint32, *api.NodeEndpoint]
 	Services  immutable.Map[string, *api.ServiceEndpoint]
 	Endpoints immutable.Map[string, *api.TaskEndpoint]

@@ -102,7 +102,8 @@ func join(ctx context.Context, addr, token string, o JoinOptions) (*Identity, er
 		return nil, err
 	}
 	reply, err := requestCertificate(ctx, addr, root, o.Dial, &api.IssueRequest{
-		Token: token, CsrPem: req.CSRPEM, Hostname: o.Hostname, RpcAddr: o.RPCAddr, UnderlayAddr: o.UnderlayAddr, Availability: o.Availability, Encrypts: true,
+		Token: token, CsrPem: req.CSRPEM, Hostname: o.Hostname, RpcAddr: o.RPCAddr, UnderlayAddr: o.UnderlayAddr, Availability: o.Availability,
+		Encrypts: true, FeatureLevel: api.FeatureLevel,
 	})
 	if err != nil {
 		return nil, err

@@ -28,12 +28,13 @@ const (
 	VolumeSplit  = "volume-split"
 	Unhealthy    = "unhealthy"
 	NodeUnfit    = "node-unfit"
+	NodeTooOld   = "node-too-old"
 	Dependency   = "dependency" // from api.LevelConditions on
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode, NodeUnfit, Dependency}, NewerKinds()...)
+	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode, NodeUnfit, NodeTooOld, Dependency}, NewerKinds()...)
 }
 
 // NewerKinds are those that managers know from api.LevelGates on.

@@ -48,7 +48,8 @@ const (
 	Certificate  Code = "certificate"
 	FailedDeploy Code = "failed-deploy"
 	NodeDown     Code = "node-down"
-	NodeUnfit    Code = "node-unfit" // it has node conditions, such as a hung disk
+	NodeUnfit    Code = "node-unfit"   // it has node conditions, such as a hung disk
+	NodeTooOld   Code = "node-too-old" // it is held back, because its version is older than the previous release
 	Disk         Code = "disk"
 	ClonedNode   Code = "cloned-node"
 	QuorumMargin Code = "quorum-margin"
@@ -90,6 +91,7 @@ var alertKinds = map[Code]string{
 	FailedDeploy: alert.FailedDeploy,
 	NodeDown:     alert.NodeDown,
 	NodeUnfit:    alert.NodeUnfit,
+	NodeTooOld:   alert.NodeTooOld,
 	Disk:         alert.Disk,
 	ClonedNode:   alert.ClonedNode,
 	QuorumMargin: alert.QuorumMargin,
