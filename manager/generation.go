@@ -92,7 +92,7 @@ func (m *Manager) takeBack(ctx context.Context, nodeID string, h *api.Hello) err
 		tx.Add(api.Expecting("node", nodeID, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
 			Id: nodeID, Hostname: h.Hostname, Role: api.RoleWorker, WasManager: caller.Role == api.RoleManager, Availability: "active",
-			RpcAddr: h.RpcAddr, UnderlayAddr: h.UnderlayAddr, Status: &api.NodeStatus{State: "unknown"},
+			RpcAddr: h.RpcAddr, UnderlayAddr: h.UnderlayAddr, FeatureLevel: h.FeatureLevel, Status: &api.NodeStatus{State: "unknown"},
 		}}})
 		return nil
 	})

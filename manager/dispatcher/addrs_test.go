@@ -5,19 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
-	"skein/manager/store"
 )
 
 // A node's addresses go to the nodes that have published ports or a network in common with it, and follow what it says.
 func TestNodeAddrs(t *testing.T) {
 	bubble(t, func(l *lab) {
-		var c *api.ClusterRecord
-		l.store.View(func(tx store.ReadTx) { c = proto.Clone(tx.Cluster()).(*api.ClusterRecord) })
-		c.FeatureLevel = api.LevelNetworks
-		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 		l.node("w1", "w2")
 		l.apply(&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: &api.NetworkRecord{Id: id("net"), Name: "net", Attachable: true}}})
 		l.attach("k1", "w1", true, "net")

@@ -47,7 +47,7 @@ func mayAwaitListener(svc *store.Service) bool {
 // refreshSurvey reports whether a service is being updated or rolled back, and all its tasks listened on one fixed port before.
 func (d *Dispatcher) refreshSurvey(tx store.ReadTx, serviceID string) bool {
 	svc := tx.Service(serviceID)
-	if d.level < api.LevelTargets || !mayAwaitListener(svc) {
+	if !mayAwaitListener(svc) {
 		delete(d.listeners.surveys, serviceID)
 		return false
 	}
@@ -125,7 +125,7 @@ func (d *Dispatcher) hasWaitedInVain(tx store.ReadTx, svc *store.Service) bool {
 
 // listenerWaitOf decides for a task that was just placed. Its node reads only the first assignment, so the answer is never revised.
 func (d *Dispatcher) listenerWaitOf(tx store.ReadTx, t *store.Task, e *taskEntry) listenerWait {
-	mayWait := t.State < api.TaskRunning && !e.routed && e.node.rec.FeatureLevel >= api.LevelTargets
+	mayWait := t.State < api.TaskRunning && !e.routed
 	if !mayWait || !d.refreshSurvey(tx, t.ServiceID) {
 		return noListenerWait
 	}

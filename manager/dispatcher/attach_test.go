@@ -3,10 +3,7 @@ package dispatcher_test
 import (
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
-	"skein/manager/store"
 )
 
 func (l *lab) attach(container, node string, active bool, networks ...string) {
@@ -21,10 +18,6 @@ func (l *lab) attach(container, node string, active bool, networks ...string) {
 // TestAttachedContainersAreInTables: a container that is no task is an endpoint like any other while it is active, and its node needs the table.
 func TestAttachedContainersAreInTables(t *testing.T) {
 	bubble(t, func(l *lab) {
-		var c *api.ClusterRecord
-		l.store.View(func(tx store.ReadTx) { c = proto.Clone(tx.Cluster()).(*api.ClusterRecord) })
-		c.FeatureLevel = api.LevelNetworks
-		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 		l.node("w1", "w2")
 		l.apply(&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: &api.NetworkRecord{Id: id("net"), Name: "net", Attachable: true}}})
 		l.attach("k1", "w1", false, "net")

@@ -56,7 +56,7 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 		{name: "no task"},
 		{name: "just started", reports: reports{elsewhere}, seconds: 20},
 		{name: "another task is starting", reports: reports{elsewhere}, then: func(r *rollout) { r.create(r.revision()) }},
-		{name: "a new leader, or an older node", reports: reports{nil}},
+		{name: "a new leader", reports: reports{nil}},
 		{name: "only the first task is reported", reports: reports{elsewhere, nil}},
 		{name: "only the last task is reported", reports: reports{nil, elsewhere}},
 		{name: "the node has gone", reports: reports{elsewhere}, then: func(r *rollout) { r.cancel() }},
@@ -65,7 +65,7 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble(t, func(l *lab) {
-				r := newRollout(l, 1, api.FeatureLevel)
+				r := newRollout(l, 1)
 				defer r.cancel()
 
 				// The first task is older than the ports.

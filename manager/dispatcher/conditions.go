@@ -89,7 +89,7 @@ func (d *Dispatcher) recordConditions() {
 // statusIsOutdated reports whether the record of a connected, ready node differs from what is known, or will after a pending write.
 // n.rec may lack a write that has just ended, but the round that brings it asks again.
 func (d *Dispatcher) statusIsOutdated(n *node) bool {
-	if n.session == nil || n.rec.Status.GetState() != nodeReady {
+	if n.session == nil || n.session.isTooOld || n.rec.Status.GetState() != nodeReady {
 		return false
 	}
 
@@ -102,9 +102,6 @@ func (d *Dispatcher) statusIsOutdated(n *node) bool {
 
 // conditionsOf returns a node's conditions as its record has them, or is about to.
 func (d *Dispatcher) conditionsOf(n *node) api.Conditions {
-	if d.level < api.LevelConditions {
-		return nil // an older leader would never clear them
-	}
 	list := slices.Clone(n.fitness.reported)
 	if n.fitness.path != nil {
 		list = append(list, n.fitness.path)

@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
 	"skein/manager/store"
 )
@@ -33,12 +31,7 @@ func TestConditionsInRecords(t *testing.T) {
 		full := &api.NodeCondition{Kind: api.NodeCondition_DISK_FULL, Detail: "full"}
 
 		say("a", full)
-		expect("an older manager may still lead", 0, false)
-		var cluster *api.ClusterRecord
-		l.store.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
-		cluster.FeatureLevel = api.LevelConditions
-		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
-		expect("the feature level has risen", 1, true)
+		expect("its disk is full", 1, true)
 
 		say("a", &api.NodeCondition{Kind: api.NodeCondition_OVERLAY_BLOCKED}, &api.NodeCondition{Kind: 99})
 		expect("kinds that are not the node's to judge", 0, false)

@@ -39,22 +39,20 @@ func TestKeysOfNodes(t *testing.T) {
 	rec := &store.Node{Id: "n1", Index: 1, Hostname: "one"}
 	for _, c := range []struct {
 		hello *api.Hello
-		level uint32
 		want  int
 	}{
-		{&api.Hello{Hostname: "one", Crypt: keys}, api.LevelNetworks, 1},
-		{&api.Hello{Crypt: keys}, api.LevelNetworks, 1},
-		{&api.Hello{Hostname: "one", Crypt: keys}, api.LevelNetworks - 1, 0},
-		{&api.Hello{Hostname: "one"}, api.LevelNetworks, 0},
+		{&api.Hello{Hostname: "one", Crypt: keys}, 1},
+		{&api.Hello{Crypt: keys}, 1},
+		{&api.Hello{Hostname: "one"}, 0},
 	} {
 		got := -1
-		for _, ch := range describe(rec, c.hello, c.level) {
+		for _, ch := range describe(rec, c.hello, api.FeatureLevel) {
 			if n := ch.GetPutNode(); n != nil {
 				got = len(n.Crypt.GetKeys())
 			}
 		}
 		if got != c.want && !(got == -1 && c.want == 0) {
-			t.Errorf("hello %v at level %d: %d keys, want %d", c.hello, c.level, got, c.want)
+			t.Errorf("hello %v: %d keys, want %d", c.hello, got, c.want)
 		}
 	}
 	d := &Dispatcher{spread: newSpread()}

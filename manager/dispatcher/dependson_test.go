@@ -10,7 +10,6 @@ import (
 
 func TestAssignedTaskLearnsWhatItDependsOn(t *testing.T) {
 	bubble(t, func(l *lab) {
-		l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.LevelData })
 		l.node("w1")
 		task := l.tasks("web", "w1")[0]
 		inStack := []byte(`{"Name":"web","Labels":{"` + api.StackLabel + `":"shop"}}`)

@@ -114,7 +114,6 @@ type Dispatcher struct {
 	caution      caution
 	logDriver    *swarm.Driver // of tasks whose service names none
 	drainTimeout int64         // of services that say nothing; see drainTimeoutOf
-	level        uint32        // the cluster's feature level
 	routesOff    bool          // on nodes that say nothing
 	mostAreUnfit bool          // see Widespread
 	inRotation   struct {      // which services have a task in rotation, as far as it was asked for at a version of the store

@@ -51,7 +51,7 @@ func bubble(t *testing.T, f func(l *lab)) {
 		l := &lab{t: t, ctx: t.Context(), store: s, log: log, leader: "elsewhere"}
 		l.front = dispatcher.NewFront(func() string { return l.leader }, func() int { return l.nodes })
 		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-			Id: id("c"), SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789, FeatureLevel: api.LevelHistory,
+			Id: id("c"), SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789, FeatureLevel: api.FeatureLevel,
 		}}})
 		lis, srv := bufconn.Listen(1<<16), grpc.NewServer()
 		api.RegisterDispatcherServer(srv, l.front)

@@ -312,16 +312,15 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 		e.State = stateDraining
 	case t.State == api.TaskRunning:
 		e.State = stateReady
-	case t.Desired < api.TaskRunning && table != api.MeshTable && n.rec.FeatureLevel >= api.LevelConditions:
-		e.State = stateWaiting // an older node would not prepare the names that the task resolves to itself
+	case t.Desired < api.TaskRunning && table != api.MeshTable:
+		e.State = stateWaiting
 	}
 	svc := tx.Service(t.ServiceID)
 	if table == api.MeshTable {
 		e.Addr4, e.Addr6 = plain(t.Gateway4), plain(t.Gateway6)
 		e.HostPorts, e.BoundHostPorts = hostPorts(svc, t)
-		e.OwnTargets = d.ownTargets(svc, t, n.rec)
-		e.NoBoundPorts = n.rec.FeatureLevel < api.LevelGates && len(d.spread.services[t.ServiceID][table].GetBoundPorts()) > 0
-		if ports := d.spread.routes[t.ServiceID].ports[t.Revision]; ports != nil && n.rec.FeatureLevel >= api.LevelDeploys { // older nodes let no proxy in
+		e.OwnTargets = d.ownTargets(svc, t)
+		if ports := d.spread.routes[t.ServiceID].ports[t.Revision]; ports != nil {
 			e.RoutePorts, e.Revision = ports, t.Revision
 		}
 		return e

@@ -77,7 +77,7 @@ func (d *Dispatcher) askFacts(q *factsQuery) {
 	d.queries = slices.DeleteFunc(d.queries, func(o *factsQuery) bool { return now.Sub(o.since) > factsWait })
 	if len(d.nodes) <= factsAsked {
 		for _, n := range d.nodes {
-			if n.session != nil && n.facts != nil { // else its version knows nothing of them, or it is about to say them
+			if n.session != nil && n.facts != nil { // else it is about to say them, or is held back
 				q.open[n] = true
 				n.session.push(&api.ManagerMessage{Kind: &api.ManagerMessage_Facts{Facts: &api.FactsRequest{Sequence: q.sequence}}}, 0)
 			}

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
@@ -87,14 +85,6 @@ func TestNetworksAreLowered(t *testing.T) {
 				}
 			}
 		}
-		say(a, 1500, 0)
-		if m := mtu(); m != 0 {
-			t.Errorf("managers of older versions were told %d", m)
-		}
-		var c *api.ClusterRecord
-		l.store.View(func(tx store.ReadTx) { c = proto.Clone(tx.Cluster()).(*api.ClusterRecord) })
-		c.FeatureLevel = api.LevelNetworks
-		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 		for _, k := range []struct {
 			p              *peer
 			underlay, path uint32

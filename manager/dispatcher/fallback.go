@@ -3,7 +3,6 @@ package dispatcher
 import (
 	"slices"
 
-	"skein/manager/api"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/serving"
@@ -18,7 +17,7 @@ func (d *Dispatcher) refreshFallbacks(tx store.ReadTx, x *dirty) {
 	changedTasks := x.keys[store.KindTask]
 	for _, id := range x.keys[store.KindService] {
 		rules := updatestate.Read(tx, id)
-		keeps := rules.KeepsFallback && rules.Recall == nil && d.proxiesTakeTasksBack()
+		keeps := rules.KeepsFallback && rules.Recall == nil
 		if keeps == d.spread.keepsFallback[id] {
 			continue
 		}
@@ -44,17 +43,6 @@ func (d *Dispatcher) refreshFallbacks(tx store.ReadTx, x *dirty) {
 			}
 		}
 	}
-}
-
-// proxiesTakeTasksBack reports whether a task can return to rotation on all nodes. An older proxy would end its streams for good, so
-// beside one the old task shares the requests with its successor.
-func (d *Dispatcher) proxiesTakeTasksBack() bool {
-	for _, n := range d.nodes {
-		if n.rec.FeatureLevel < api.LevelRollouts && n.rec.Status.GetState() != nodeDown {
-			return false
-		}
-	}
-	return true
 }
 
 // standsBy reports whether a running task is only kept in case its successor fails.

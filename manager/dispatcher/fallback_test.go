@@ -3,11 +3,8 @@ package dispatcher_test
 import (
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
 	"skein/manager/api/route"
-	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
 
@@ -20,13 +17,9 @@ func TestKeptTaskIsOutOfRotationWhileItsSuccessorServes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(l *lab) {
-				var cluster *api.ClusterRecord
-				l.store.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
-				cluster.FeatureLevel = api.LevelRollouts
-				l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
 				l.node("w1")
 				old := l.tasks("web", "w1")[0]
-				p := l.dial("w1").hello(&api.Hello{FeatureLevel: api.LevelRollouts})
+				p := l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})
 				defer p.cancel()
 				p.report(running(old))
 				endpointIn(p, "ready", old)

@@ -89,7 +89,7 @@ func (d *Dispatcher) gathers(wait time.Duration) bool {
 func (d *Dispatcher) sendsWholeTable() bool {
 	for n := range d.spread.resubscribe {
 		for id := range n.nets {
-			if n.session != nil && n.session.greeted && !n.session.tables[id] {
+			if n.getsTables() && !n.session.tables[id] {
 				return true
 			}
 		}

@@ -29,7 +29,7 @@ func TestGoodbye(t *testing.T) {
 				return m.GetManagers(), m.GetManagers() != nil && len(m.GetManagers().Managers) == n
 			})
 		}
-		stays, goes := l.dial("m1").hello(&api.Hello{RpcAddr: "m1:2377"}), l.dial("m2").hello(&api.Hello{RpcAddr: "m2:2377", Hostname: "two", FeatureLevel: 2})
+		stays, goes := l.dial("m1").hello(&api.Hello{RpcAddr: "m1:2377"}), l.dial("m2").hello(&api.Hello{RpcAddr: "m2:2377", Hostname: "two", FeatureLevel: api.MinLevel})
 		defer stays.cancel()
 		defer goes.cancel()
 		lists(stays, 2)
@@ -40,7 +40,7 @@ func TestGoodbye(t *testing.T) {
 			t.Error("the session goes on")
 		}
 		time.Sleep(100 * time.Millisecond)
-		if n := l.record("m2"); n.Status.State != "down" || n.Status.Message != "the node left" || n.FeatureLevel != 2 {
+		if n := l.record("m2"); n.Status.State != "down" || n.Status.Message != "the node left" || n.FeatureLevel != api.MinLevel {
 			t.Errorf("node: %v", n)
 		}
 		lists(stays, 1)

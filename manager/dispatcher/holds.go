@@ -123,11 +123,6 @@ func (d *Dispatcher) choosePorts(svc *store.Service, h *hold, stopping, successo
 	h.successor = ""
 	if successor != nil {
 		h.successor = successor.ID
-
-		// An older node would never say that the task listens, and its health check may depend on being reached.
-		if n := d.nodes[successor.NodeID]; n != nil && n.session != nil && !n.session.reportsListeners {
-			return
-		}
 	}
 
 	if len(svc.Ports) > 0 {

@@ -128,10 +128,6 @@ func TestWhatAReplacementAwaitsAndHolds(t *testing.T) {
 		status := &api.UpdateStatus{ServiceId: id("web"), State: string(swarm.UpdateStateRollbackStarted)}
 		r.l.apply(&api.Change{Kind: &api.Change_UpdateStatus{UpdateStatus: status}})
 	}
-	olderNode := func(r *replacement) {
-		r.cancel()
-		r.peer = r.l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})
-	}
 	spec := func(change func(*swarm.ServiceSpec)) event { return func(r *replacement) { r.changeSpec(change) } }
 	scale := func(replicas uint64) event {
 		return spec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{Replicas: &replicas} })
@@ -166,7 +162,6 @@ func TestWhatAReplacementAwaitsAndHolds(t *testing.T) {
 		{name: "up from zero", events: []event{scale(0), stop, stopped, scale(1), create}},
 		{name: "a member of a set", events: []event{member, create, stop}, awaits: true},
 		{name: "dnsrr", events: []event{dnsrr, create, stop}, awaits: true},
-		{name: "a node that reports no listeners", events: []event{olderNode, create, stop}, awaits: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble(t, func(l *lab) {

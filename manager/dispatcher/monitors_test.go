@@ -7,8 +7,8 @@ import (
 	"skein/manager/api"
 )
 
-// A task that runs while the cluster is upgraded gets its monitors then, and running times are stored only from then on.
-func TestMonitorsFollowTheFeatureLevel(t *testing.T) {
+// A node that has lost power may have forgotten what it has confirmed.
+func TestAConfirmedRunningTimeStays(t *testing.T) {
 	bubble(t, func(l *lab) {
 		l.node("w1")
 		task := l.tasks("web", "w1")[0]
@@ -23,10 +23,6 @@ func TestMonitorsFollowTheFeatureLevel(t *testing.T) {
 				t.Errorf("after a report of %v the store has %v, want %v", ran, stored, want)
 			}
 		}
-		assignment(p, task, func(a *api.Assignment) bool { return len(a.Monitors) == 0 })
-		confirm(5*time.Second, 0)
-
-		l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.LevelRollouts })
 		assignment(p, task, func(a *api.Assignment) bool { return len(a.Monitors) == 1 })
 		confirm(5*time.Second, 5*time.Second)
 		confirm(0, 5*time.Second)

@@ -62,9 +62,6 @@ func (d *Dispatcher) lowerMTUs() {
 	d.mtu, d.mtuAt = least, time.Now()
 	var txns []*api.Txn
 	d.cfg.Store.View(func(tx store.ReadTx) {
-		if tx.Cluster().GetFeatureLevel() < api.LevelNetworks {
-			return
-		}
 		for _, n := range tx.Networks() {
 			if n.PathMtu != 0 && n.PathMtu <= least {
 				continue

@@ -90,7 +90,7 @@ func TestWhoNeedsAPublishedTarget(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble(t, func(l *lab) {
-				r := newRollout(l, 0, api.FeatureLevel)
+				r := newRollout(l, 0)
 				defer r.cancel()
 
 				r.publish(*cmp.Or(tt.published, &web))

@@ -9,7 +9,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
-	"skein/manager/store/encryption"
 	"skein/runtime/errkind"
 )
 
@@ -31,6 +30,7 @@ type node struct {
 	held      bool        // fenced, and not declared down since many others are silent, too
 	leased    bool        // is in the wheel
 	probing   bool
+	isRefused bool      // it was too old to join
 	behindNAT bool      // as of its last session
 	since     time.Time // of being fenced
 	heldUntil time.Time // the end of its hold, as its status was told
@@ -86,9 +86,12 @@ func (n *node) deadline() time.Time {
 	return n.known.Add(grace + n.patience())
 }
 
-// hasSay reports whether drains wait for this node: it has a session, or had one and its lease still runs.
+// hasSay reports whether drains wait for this node: it has a session that gets tables, or had one and its lease still runs.
 func (n *node) hasSay() bool {
-	return n.session != nil || (!n.fenced && n.rec.Status.GetState() == nodeReady)
+	if n.session != nil {
+		return !n.session.isTooOld
+	}
+	return !n.fenced && n.rec.Status.GetState() == nodeReady
 }
 
 // register begins a session: it ends a former one and records the node. Everything is sent by greet, when it is its turn.
@@ -101,17 +104,21 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 		}
 	}
 	now := time.Now()
+	n.isRefused = s.isTooOld && isJoining(n.rec)
+	if n.isRefused {
+		return nil, d.refuseJoin(n, now)
+	}
 	if !n.starts.take(now) {
 		return nil, errkind.Exhausted("node %s began %d sessions in a row: one every %v is taken; is its identity in use on two machines?", n.id, startBurst, startEvery)
-	}
-	if d.encryption() != api.Encryption_OFF && !h.Crypt.GetAllTraffic() {
-		return nil, encryption.TooOld(n.rec.Hostname)
 	}
 	if n.session != nil {
 		n.session.end(errkind.New(errdefs.ErrAborted, "node %s began another session", s.node))
 	}
 	if n.held {
 		d.heldReturned = now
+	}
+	if s.welcomed == nil {
+		d.cfg.Store.View(func(tx store.ReadTx) { d.sayWelcome(tx, s, n.rec) })
 	}
 	n.session, n.fenced, n.held = s, false, false
 	n.facts, n.behindNAT = nil, s.behindNAT
@@ -207,6 +214,8 @@ func (d *Dispatcher) expire() {
 			d.lease(n, now.Add(min(end.Sub(now), lease))) // a longer lease ends with its session
 		case d.doubts(n, now):
 			d.lease(n, now.Add(heartbeat))
+		case n.isRefused:
+			d.removeRefused(n)
 		case !seen.IsZero():
 			d.absent(n, fmt.Sprintf("heartbeat failure: nothing heard for %v", end.Sub(seen)), now)
 		case d.cfg.Waits != nil && d.cfg.Waits(n.id):

@@ -10,7 +10,7 @@ import (
 	"skein/manager/store/routestate"
 )
 
-// setPage brings the route of the managers' web page up to date. An older node takes it for that of a service without tasks.
+// setPage brings the route of the managers' web page up to date.
 func (s *spread) setPage(tx store.ReadTx) {
 	records := map[string]*api.ServiceEndpoint{}
 	if host := routestate.Page(tx).Host; host != "" {

@@ -68,7 +68,7 @@ func tunnelEnds(nodes map[string]*node) map[uint32]tunnelEnd {
 	}
 	ends := make(map[uint32]tunnelEnd, len(nodes))
 	for _, n := range nodes {
-		if n.session != nil {
+		if n.session != nil && !n.session.isTooOld {
 			ends[n.rec.Index] = n.tunnelEnd()
 		}
 	}
@@ -93,10 +93,13 @@ func (d *Dispatcher) blocked(n *node, port uint32) string {
 				continue
 			}
 			other := d.nodes[rec.NodeId]
-			if other != nil && other.session != nil && other.facts == nil {
+			if other == nil || other.session == nil || other.session.isTooOld {
+				continue
+			}
+			if other.facts == nil {
 				return n.fitness.pathMessage // it is about to say them
 			}
-			if other == nil || other.session == nil || !broken(n.tunnelEnd(), other.tunnelEnd()) {
+			if !broken(n.tunnelEnd(), other.tunnelEnd()) {
 				continue
 			}
 			if len(names) == pathsNamed {

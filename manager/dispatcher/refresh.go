@@ -13,6 +13,7 @@ import (
 	"skein/manager/store/serving"
 	"skein/manager/store/stopstate"
 	"skein/manager/store/updatestate"
+	"skein/runtime/errkind"
 )
 
 // dirty is what must be looked at in the next round.
@@ -108,7 +109,6 @@ type taskEntry struct {
 	templated   bool   // its template counts there
 	saidDrain   bool
 	oomRank     oomRank
-	monitors    bool // its node could be asked to confirm monitor times
 	ifUnhealthy api.UnhealthyOrder
 
 	mesh     bool
@@ -185,7 +185,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	d.endsStale = d.endsStale || len(x.keys[store.KindCluster])+len(x.keys[store.KindNode])+len(x.keys[store.KindService]) > 0
 	if len(x.keys[store.KindCluster]) > 0 {
 		d.refreshCluster(tx)
-		d.refreshLevel(tx, x)
+		d.spread.refreshShared(tx, x)
 		d.spread.refreshDownGrace(tx, x)
 	}
 	for _, id := range x.keys[store.KindNetwork] {
@@ -196,7 +196,6 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 			managers = true
 		}
 	}
-	d.spread.refreshShared(tx, x)
 	for _, id := range x.keys[store.KindService] {
 		d.refreshSurvey(tx, id)
 		d.refreshTargetSurvey(tx, id)
@@ -256,31 +255,21 @@ func (d *Dispatcher) refreshNode(tx store.ReadTx, id string, x *dirty) (managers
 	d.spread.setNode(rec)
 	downChanged := (old.Status.GetState() == nodeDown) != (rec.Status.GetState() == nodeDown)
 	cutOffChanged := orchestrator.NodeCutOff(old) != orchestrator.NodeCutOff(rec)
-	if downChanged || cutOffChanged || old.FeatureLevel != rec.FeatureLevel {
+	if downChanged || cutOffChanged {
 		d.markTasks(tx, id, x)
 	}
 	if n.session != nil {
 		if rec.Status.GetState() == nodeDown {
-			d.writer.status(&api.NodeStatus{NodeId: id, State: nodeReady}) // it is here: what was written on its absence is void
+			d.writer.said(id, &api.Hello{}) // it is here: what was written on its absence is void
+		}
+		if n.session.isTooOld && old.Availability != rec.Availability {
+			n.session.end(errkind.Unavailable("the availability of node %s has changed", rec.Hostname)) // The next greeting goes by it.
 		}
 		if told := n.session.welcomed; told != rec && tellsMore(told, rec) {
 			d.sayWelcome(tx, n.session, rec)
 		}
 	}
 	return old.Role != rec.Role || (rec.Role == api.RoleManager && (old.RpcAddr != rec.RpcAddr || hasLeft(old) != hasLeft(rec)))
-}
-
-// refreshLevel looks at all tasks again when the cluster reaches the level at which nodes confirm monitor times. Otherwise an update that
-// is under way would wait for reports that no node was asked for. The same goes for the level at which tasks keep their own targets.
-func (d *Dispatcher) refreshLevel(tx store.ReadTx, x *dirty) {
-	before := d.level
-	d.level = tx.Cluster().GetFeatureLevel()
-	reaches := func(level uint32) bool { return before < level && d.level >= level }
-	if reaches(api.LevelRollouts) || reaches(api.LevelTargets) {
-		for id := range d.tasks {
-			x.mark(store.KindTask, id)
-		}
-	}
 }
 
 func (d *Dispatcher) markTasks(tx store.ReadTx, node string, x *dirty) {

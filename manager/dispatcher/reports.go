@@ -87,11 +87,8 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 			r.NodeId, r.Message = n.id, clip(printable.Line(r.Message))
 			r.Reason = cleanReason(r.Reason)
 			r.Ran = max(r.Ran, t.Status.GetRan(), pending.GetRan()) // a node that lost power may have forgotten what it has confirmed
-			if tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
-				r.Ran = 0 // older managers would apply the report differently
-			}
-			if r.Err != "" { // it may quote the spec or the task's output, and goes to terminals, alerts and webhooks as it is stored
-				r.Err = clip(printable.Line(withoutCredentials(t.ServiceID, withClusterLoginAdvice(r))))
+			if r.Err != "" {                                        // it may quote the spec or the task's output, and goes to terminals, alerts and webhooks as it is stored
+				r.Err = clip(printable.Line(withoutCredentials(t.ServiceID, r.Err)))
 			}
 			switch {
 			case soft(r):

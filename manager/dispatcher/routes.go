@@ -25,35 +25,19 @@ type routed struct {
 	ports map[uint64][]uint32 // by revision: its tasks' port for each route
 }
 
-// sharedByRoutes is what the records of routes take from the cluster and from other services.
+// sharedByRoutes is what the records of routes take from the cluster.
 type sharedByRoutes struct {
 	proxies []netip.Prefix
-	drain   int64               // see drainTimeoutOf
-	gated   map[string][]string // by service: its hosts that have a gate
+	drain   int64 // see drainTimeoutOf
 }
 
 // refreshShared brings that up to date, and if it changed marks all services with routes.
 func (s *spread) refreshShared(tx store.ReadTx, x *dirty) {
-	changed := false
-	if len(x.keys[store.KindCluster]) > 0 {
-		labels := store.ClusterLabels(tx)
-		proxies, _ := route.ParseProxies(labels[route.LabelProxies]) // control has checked them
-		changed = !slices.Equal(proxies, s.shared.proxies) || drainTimeoutOf(labels) != s.shared.drain
-		s.shared.proxies, s.shared.drain = proxies, drainTimeoutOf(labels)
-	}
-	if s.shared.gated == nil {
-		s.shared.gated = map[string][]string{}
-	}
-	for _, id := range x.keys[store.KindService] {
-		var hosts []string
-		if svc := tx.Service(id); svc != nil {
-			hosts = route.GatedHosts(route.Of(svc.Spec.Labels))
-		}
-		changed = changed || !slices.Equal(hosts, s.shared.gated[id])
-		if s.shared.gated[id] = hosts; hosts == nil {
-			delete(s.shared.gated, id)
-		}
-	}
+	labels := store.ClusterLabels(tx)
+	proxies, _ := route.ParseProxies(labels[route.LabelProxies]) // control has checked them
+	changed := !slices.Equal(proxies, s.shared.proxies) || drainTimeoutOf(labels) != s.shared.drain
+	s.shared.proxies, s.shared.drain = proxies, drainTimeoutOf(labels)
+
 	if changed {
 		for id := range s.routes {
 			x.mark(store.KindService, id)
@@ -111,7 +95,6 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	if shared.drain == 0 && drainTimeoutOf(svc.Spec.Labels) == 0 {
 		record.StreamGrace = route.DefaultStreamGrace
 	}
-	route.CloseOnOlderNodes(record.Routes, slices.Concat(slices.Collect(maps.Values(shared.gated))...))
 	state := swarm.UpdateState(svc.UpdateStatus.GetState())
 	record.Updating = state == swarm.UpdateStateUpdating || state == swarm.UpdateStatePaused
 	record.FormerVersions = formerVersions(svc)

@@ -75,48 +75,30 @@ func TestRoutePortsFollowTheTemplate(t *testing.T) {
 	}
 }
 
-func TestRoutesFollowGatesOfOthersAndTheCluster(t *testing.T) {
+func TestRoutesFollowTheCluster(t *testing.T) {
 	s, sp := storetest.NewCluster(t, nil), newSpread()
-	ids := map[string]string{"web": api.NewID(), "other": api.NewID(), "admin": api.NewID()}
-	// after returns what a node that knows no gates reads, and the cluster's proxies.
-	after := func(kind store.Kind, id string, change *api.Change) (got string) {
-		storetest.Commit(t, s, change)
-		s.View(func(tx store.ReadTx) {
-			var x dirty
-			x.mark(kind, id)
-			sp.refreshShared(tx, &x)
-			for _, id := range x.keys[store.KindService] {
-				sp.setRoutes(tx, id)
-			}
-		})
-		for _, name := range []string{"web", "other", "admin"} {
-			var record struct {
-				Routes         []struct{ Maintenance bool }
-				ClusterProxies []string
-			}
-			if json.Unmarshal(sp.routes[ids[name]].json, &record) == nil {
-				got += fmt.Sprint(name, record, " ")
-			}
-		}
-		return got
-	}
-	put := func(name, labels string) string {
-		rec := &api.ServiceRecord{Id: ids[name], SpecJson: fmt.Appendf(nil, `{"Name":%q,"Labels":{%s}}`, name, labels)}
-		return after(store.KindService, rec.Id, &api.Change{Kind: &api.Change_PutService{PutService: rec}})
-	}
+	web := &api.ServiceRecord{Id: api.NewID(), SpecJson: []byte(`{"Name":"web","Labels":{"skein.routes":"a.test"}}`)}
+	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutService{PutService: web}})
+
 	var cluster *api.ClusterRecord
-	s.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
+	s.View(func(tx store.ReadTx) {
+		sp.setRoutes(tx, web.Id)
+		cluster = proto.CloneOf(tx.Cluster())
+	})
+
 	cluster.SpecJson = []byte(`{"Labels":{"skein.routes.trusted-proxies":"10.0.0.1"}}`)
-	put("web", `"skein.routes":"a.test,b.test"`)
-	for _, step := range [][2]string{
-		{put("other", `"skein.routes":"c.test"`), "web{[{false} {false}] []} other{[{false}] []} "},
-		{put("admin", `"skein.routes":"a.test/admin","skein.routes.allow":"::1"`), "web{[{true} {false}] []} other{[{false}] []} admin{[{true}] []} "},
-		{after(store.KindService, ids["admin"], &api.Change{Kind: &api.Change_DeleteService{DeleteService: ids["admin"]}}), "web{[{false} {false}] []} other{[{false}] []} "},
-		{after(store.KindCluster, "", &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}}), "web{[{false} {false}] [10.0.0.1/32]} other{[{false}] [10.0.0.1/32]} "},
-	} {
-		if step[0] != step[1] {
-			t.Errorf("got %s, want %s", step[0], step[1])
+	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
+	s.View(func(tx store.ReadTx) {
+		var x dirty
+		sp.refreshShared(tx, &x)
+		for _, id := range x.keys[store.KindService] {
+			sp.setRoutes(tx, id)
 		}
+	})
+
+	var record struct{ ClusterProxies []string }
+	if err := json.Unmarshal(sp.routes[web.Id].json, &record); err != nil || fmt.Sprint(record.ClusterProxies) != "[10.0.0.1/32]" {
+		t.Errorf("the route trusts %v: %v", record.ClusterProxies, err)
 	}
 }
 

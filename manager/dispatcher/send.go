@@ -46,7 +46,7 @@ func (d *Dispatcher) sendTables(version uint64) {
 		}
 	}
 	for n := range d.spread.resubscribe {
-		if n.session != nil && n.session.greeted {
+		if n.getsTables() {
 			d.subscribe(n)
 		}
 	}
@@ -285,7 +285,7 @@ func (d *Dispatcher) sendAssignments(tx store.ReadTx) {
 	now := d.spread.reassign[:min(len(d.spread.reassign), tellBound)]
 	for _, n := range now {
 		n.listed = false
-		if n.session != nil && n.session.greeted {
+		if n.getsAssignments() {
 			d.sendChanged(tx, n)
 		}
 		for _, id := range n.changed {
@@ -342,7 +342,6 @@ func (o *outgoing) add(tx store.ReadTx, t *store.Task, e *taskEntry) {
 		e.sent, e.templated = s, false
 	}
 	e.desired, e.startAfter, e.saidDrain, e.endAfter = t.Desired, t.StartAfter, e.drained, o.d.endAfter(tx, t, e)
-	e.monitors = orchestrator.ConfirmsMonitors(tx, t.NodeID)
 	e.ifUnhealthy = o.d.spread.unhealthy.of(tx, t)
 	e.oomRank = o.d.oomRankOf(t, e)
 	e.graphChanged = false
@@ -366,7 +365,6 @@ func (d *Dispatcher) sendChanged(tx store.ReadTx, n *node) {
 	o := outgoing{d: d, s: n.session}
 	o.begin()
 	o.u.Removed = n.removed
-	monitors := orchestrator.ConfirmsMonitors(tx, n.id)
 	for _, id := range n.changed {
 		e := d.tasks[id]
 		if e == nil || e.node != n {
@@ -378,7 +376,7 @@ func (d *Dispatcher) sendChanged(tx store.ReadTx, n *node) {
 		}
 		sameOrders := e.desired == t.Desired && e.startAfter == t.StartAfter && e.saidDrain == e.drained && e.ifUnhealthy == d.spread.unhealthy.of(tx, t)
 		sameOrders = sameOrders && e.oomRank == d.oomRankOf(t, e)
-		if e.sent == n.session && sameOrders && !e.graphChanged && e.monitors == monitors && e.endAfter == d.endAfter(tx, t, e) {
+		if e.sent == n.session && sameOrders && !e.graphChanged && e.endAfter == d.endAfter(tx, t, e) {
 			continue
 		}
 		o.add(tx, t, e)
@@ -422,14 +420,14 @@ func (d *Dispatcher) greet(tx store.ReadTx, n *node) {
 	}
 	d.greetCredentials(tx, n)
 	s.push(d.managerList(tx))
-	o := outgoing{d: d, s: s, full: true}
-	o.begin()
-	for _, t := range tx.TasksByNode(n.id) {
-		if e := d.tasks[t.ID]; e != nil {
-			o.add(tx, t, e)
-		}
+
+	if n.getsAssignments() {
+		d.sendFullSet(tx, n)
 	}
-	o.send(false)
+	if !n.getsTables() {
+		return
+	}
+
 	d.subscribe(n)
 
 	// Nobody updates a table that the node no longer needs. It would go on naming old keys and addresses of other nodes.
@@ -440,6 +438,17 @@ func (d *Dispatcher) greet(tx store.ReadTx, n *node) {
 		}
 	}
 	s.holds = nil
+}
+
+func (d *Dispatcher) sendFullSet(tx store.ReadTx, n *node) {
+	o := outgoing{d: d, s: n.session, full: true}
+	o.begin()
+	for _, t := range tx.TasksByNode(n.id) {
+		if e := d.tasks[t.ID]; e != nil {
+			o.add(tx, t, e)
+		}
+	}
+	o.send(false)
 }
 
 // heldTables returns the tables that a node has, with their digests, or 0 where it names none. Acknowledgements alone would not do: a
@@ -462,7 +471,7 @@ func (d *Dispatcher) sayWelcome(tx store.ReadTx, s *session, rec *store.Node) {
 	s.push(&api.ManagerMessage{Kind: &api.ManagerMessage_Welcome{Welcome: &api.Welcome{
 		SessionId: s.id, HeartbeatMillis: uint32((pace * heartbeat).Milliseconds()), LeaseMillis: uint32((pace * lease).Milliseconds()),
 		NodeIndex: rec.Index, Node: withRoutesLabel(tx, rec), DataPort: c.GetDataPort(), MeshPool: c.GetMeshPool(), MeshPool6: c.GetUlaPrefix(), Term: d.cfg.Term,
-		Generation: c.GetGeneration(), GenerationProof: d.proof(c),
+		Generation: c.GetGeneration(), GenerationProof: d.proof(c), FeatureLevel: api.FeatureLevel,
 	}}}, 0)
 }
 

@@ -35,6 +35,7 @@ type session struct {
 
 	hello     atomic.Bool // was said
 	behindNAT bool        // set before it is registered
+	isTooOld  bool        // likewise; its node is held back, as tooold.go says
 
 	once sync.Once
 	gone chan struct{} // closed by end
@@ -50,7 +51,7 @@ type session struct {
 	tables    map[string]bool   // tables this agent holds in their newest version
 	holds     map[string]uint64 // the tables that it held at its beginning: see heldTables
 
-	reportsListeners bool // older agents do not
+	reportsListeners bool // it has sent its first report of them
 }
 
 func newSession(node string) *session {
@@ -156,7 +157,8 @@ func (d *Dispatcher) Session(stream sessionStream) error {
 	}
 }
 
-// receiveNode welcomes a node that is part of the cluster at once, so that it stays while others come before it.
+// receiveNode welcomes a node that is part of the cluster at once, so that it stays while others come before it. A node that joins
+// takes the welcome for success, so it waits until its hello has shown its version.
 func (d *Dispatcher) receiveNode(s *session) (err error) {
 	d.cfg.Store.View(func(tx store.ReadTx) {
 		rec := tx.Node(s.node)
@@ -164,7 +166,9 @@ func (d *Dispatcher) receiveNode(s *session) (err error) {
 			err = errNotMember(s.node)
 			return
 		}
-		d.sayWelcome(tx, s, rec)
+		if !isJoining(rec) {
+			d.sayWelcome(tx, s, rec)
+		}
 	})
 	return err
 }
@@ -196,6 +200,7 @@ func (d *Dispatcher) receive(ctx context.Context, stream sessionStream, s *sessi
 		return err
 	}
 	s.hello.Store(true)
+	s.isTooOld = api.IsTooOld(hello.FeatureLevel)
 	s.behindNAT = callsThroughNAT(ctx, hello)
 	var n *node
 	if err := d.call(ctx, func() { n, err = d.register(s, hello) }); err != nil {
@@ -226,6 +231,10 @@ func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.Agent
 			}
 		})
 	}
+	if s.isTooOld && followsFromTables(m) {
+		return nil
+	}
+
 	switch k := m.Kind.(type) {
 	case *api.AgentMessage_Heartbeat:
 		s.push(heartbeatReply(k.Heartbeat.Sequence), 0)

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/store"
 )
 
 // commitOutcome is how a held commit ends.
@@ -39,10 +38,6 @@ type heldCommits struct {
 
 func withHeldCommits(t *testing.T, test func(*heldCommits)) {
 	bubble(t, func(l *lab) {
-		var cluster *api.ClusterRecord
-		l.store.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
-		cluster.FeatureLevel = api.FeatureLevel
-		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
 		l.node("w1")
 
 		h := &heldCommits{lab: l, taskID: l.tasks("web", "w1")[0], outcomes: make(chan commitOutcome)}

@@ -14,7 +14,6 @@ import (
 
 func TestRoutesOfAStoppedStackShowMaintenance(t *testing.T) {
 	bubble(t, func(l *lab) {
-		l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.FeatureLevel })
 		l.node("w1")
 		l.tasks("web", "w1")
 		r := &replacement{peer: l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})}

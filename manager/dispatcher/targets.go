@@ -73,11 +73,7 @@ func movedPorts(svc *store.Service, revision uint64) (moved []movedPort) {
 
 // ownTargets returns the published ports that lead to the target of the task's own revision. A task that does not listen there gets the
 // newest target, so the correction of a wrong one applies at once.
-func (d *Dispatcher) ownTargets(svc *store.Service, t *store.Task, node *store.Node) (ports []*api.PortConfig) {
-	if min(d.level, node.FeatureLevel) < api.LevelTargets {
-		return nil // An older node admits only the newest target.
-	}
-
+func (d *Dispatcher) ownTargets(svc *store.Service, t *store.Task) (ports []*api.PortConfig) {
 	// A new leader sends its tables before it hears of any listener, and must not cut off the old tasks meanwhile.
 	report := d.listeners.reports[t.ID]
 	for _, p := range movedPorts(svc, t.Revision) {

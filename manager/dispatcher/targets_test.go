@@ -20,12 +20,11 @@ type rollout struct {
 	withNext *api.TaskReport // is stored in the commit that creates the next task
 }
 
-func newRollout(l *lab, replicas int, nodeLevel uint32) *rollout {
-	l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.LevelTargets })
+func newRollout(l *lab, replicas int) *rollout {
 	l.node("w1")
 	r := &rollout{replacement: &replacement{generation: 1, held: map[string][]uint32{}}}
 	r.tasks = l.tasks("web", slices.Repeat([]string{"w1"}, replicas)...)
-	r.peer = l.dial("w1").hello(&api.Hello{FeatureLevel: nodeLevel})
+	r.peer = l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})
 	for _, task := range r.tasks {
 		r.report(running(task))
 	}
@@ -85,29 +84,23 @@ func TestTaskKeepsTheTargetOfItsVersion(t *testing.T) {
 	own := swarm.PortConfig{PublishedPort: 8080, TargetPort: 80}
 	moved := swarm.PortConfig{PublishedPort: 8080, TargetPort: 3000}
 	for _, tt := range []struct {
-		name      string
-		newest    swarm.PortConfig
-		reports   []ports
-		olderNode bool
-		want      string
+		name    string
+		newest  swarm.PortConfig
+		reports []ports
+		want    string
 	}{
 		{name: "it listens there", newest: moved, reports: []ports{{80}}, want: "8080:80"},
 		{name: "it listens on both", newest: moved, reports: []ports{{80, 3000}}, want: "8080:80"},
 		{name: "it listens later", newest: moved, reports: []ports{{}, {80}}, want: "8080:80"},
 		{name: "a new leader has no report yet", newest: moved, want: "8080:80"},
 		{name: "a wrong target is corrected", newest: moved, reports: []ports{{}}},
-		{name: "its node is older", newest: moved, reports: []ports{{80}}, olderNode: true},
 		{name: "the same target", newest: own, reports: []ports{{80}}},
 		{name: "another published port", newest: swarm.PortConfig{PublishedPort: 9090, TargetPort: 3000}, reports: []ports{{80}}},
 		{name: "another protocol", newest: swarm.PortConfig{Protocol: "udp", PublishedPort: 8080, TargetPort: 3000}, reports: []ports{{80}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble(t, func(l *lab) {
-				level := uint32(api.FeatureLevel)
-				if tt.olderNode {
-					level = api.LevelTargets - 1
-				}
-				r := newRollout(l, 1, level)
+				r := newRollout(l, 1)
 				defer r.cancel()
 
 				// The task is made after the change, like one that is restarted in a paused update.
@@ -139,7 +132,7 @@ func mappings(ports []*api.PortConfig) (text string) {
 
 func TestHoldFollowsAMovedTarget(t *testing.T) {
 	bubble(t, func(l *lab) {
-		r := newRollout(l, 1, api.FeatureLevel)
+		r := newRollout(l, 1)
 		defer r.cancel()
 		r.changeSpec(func(s *swarm.ServiceSpec) { s.Mode.Replicated = &swarm.ReplicatedService{} })
 		r.publish(swarm.PortConfig{PublishedPort: 8080, TargetPort: 80})
@@ -243,7 +236,7 @@ func TestWhoAwaitsAnyListener(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble(t, func(l *lab) {
-				r := newRollout(l, 3, api.FeatureLevel)
+				r := newRollout(l, 3)
 				defer r.cancel()
 				for _, happen := range tt.steps {
 					happen(r)

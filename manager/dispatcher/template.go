@@ -33,10 +33,7 @@ func (d *Dispatcher) templateOf(tx store.ReadTx, t *store.Task) *template {
 	if svc == nil || svc.Revs[t.Revision] == nil {
 		return nil
 	}
-	spec := svc.Revs[t.Revision]
-	if tx.Cluster().GetFeatureLevel() >= api.LevelDeploys {
-		spec = rotation.ForNodes(spec)
-	}
+	spec := rotation.ForNodes(svc.Revs[t.Revision])
 	m := &api.Template{ServiceId: t.ServiceID, Revision: t.Revision, ServiceName: svc.Name, Dependencies: store.DependencyIDs(spec)}
 	m.Ports = portsOfRevision(svc, t.Revision)
 	task := spec.TaskTemplate

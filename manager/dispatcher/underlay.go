@@ -20,9 +20,6 @@ const (
 
 // refreshUnderlay has the mesh table say how packets travel between nodes.
 func (d *Dispatcher) refreshUnderlay(tx store.ReadTx) {
-	if tx.Cluster().GetFeatureLevel() < api.LevelGates {
-		return
-	}
 	u := &api.Underlay{Encryption: encryption.Of(tx), PlainSites: site.List(store.ClusterLabels(tx)[site.LabelPlain])}
 	if t := d.spread.tables[api.MeshTable]; !proto.Equal(u, t.underlay) {
 		t.underlay, t.changed.urgent = u, true
@@ -37,7 +34,11 @@ func (d *Dispatcher) encryption() api.Encryption {
 // waitsFor names the nodes that keep one from ending the switch: itself if it has not begun.
 func (d *Dispatcher) waitsFor(n *node) (hostnames []string) {
 	switch {
-	case !n.hasSay() || !d.encryption().Switching():
+	case !d.encryption().Switching():
+		return nil
+	case n.session.isHeldBack(): // It never hears of the switch, and its tasks need the old way.
+		return []string{n.rec.Hostname}
+	case !n.hasSay():
 		return nil
 	case n.facts.GetEncryption() != d.encryption():
 		return []string{n.rec.Hostname}

@@ -25,7 +25,7 @@ func (l *lab) encrypting(name, addr string) *peer {
 // A public address starts the switch of a new cluster, which ends when all live nodes have reached each other, and never goes back by itself.
 func TestSwitchOfEncryption(t *testing.T) {
 	bubble(t, func(l *lab) {
-		l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel, c.EncryptIfPublic = api.LevelGates, true })
+		l.changeCluster(func(c *api.ClusterRecord) { c.EncryptIfPublic = true })
 		l.node("a", "b", "down")
 		expect := func(when string, want api.Encryption) {
 			t.Helper()
@@ -57,7 +57,6 @@ func TestSwitchOfEncryption(t *testing.T) {
 func TestPatienceFollowsDelay(t *testing.T) {
 	for millis, downAfter := range map[uint32]time.Duration{0: 4 * time.Second, 80: 8 * time.Second, 1 << 31: 19 * time.Second} {
 		bubble(t, func(l *lab) {
-			l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.LevelGates })
 			l.node("a")
 			a := l.encrypting("a", "10.0.0.1")
 			defer a.cancel()

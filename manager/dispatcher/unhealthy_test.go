@@ -17,8 +17,6 @@ func TestOrderForAnUnhealthyTaskFollowsItsSiblings(t *testing.T) {
 		awaitOrder := func(want api.UnhealthyOrder) {
 			assignment(p, tasks[0], func(a *api.Assignment) bool { return a.IfUnhealthy == want })
 		}
-		awaitOrder(api.UnhealthyOrder_END_AT_ONCE)
-		l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.LevelConditions })
 		awaitOrder(api.UnhealthyOrder_ASK_LEADER)
 
 		unhealthy := running(tasks[0])
@@ -36,7 +34,6 @@ func TestOrderForAnUnhealthyTaskFollowsItsSiblings(t *testing.T) {
 // Whether an unhealthy task may be replaced start-first depends on the records of its service's volumes.
 func TestAnUndecodableVolumeOfAnUnhealthyServiceHoldsUpNothingElse(t *testing.T) {
 	bubble(t, func(l *lab) {
-		l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.FeatureLevel })
 		l.node("w1")
 		tasks := l.tasks("web", "w1", "w1")
 		l.relabel("web", map[string]string{project.LabelReader: project.ReaderCompose, "skein.drain.order": "start-first"})

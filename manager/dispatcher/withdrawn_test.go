@@ -3,24 +3,16 @@ package dispatcher_test
 import (
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
 	"skein/manager/api/route"
-	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
 
 func TestRecalledVersionWithoutRoutesLeavesRotationAndReturns(t *testing.T) {
 	bubble(t, func(l *lab) {
-		var cluster *api.ClusterRecord
-		l.store.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
-		cluster.FeatureLevel = api.LevelData
-		l.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
-
 		l.node("w1")
 		task := l.tasks("web", "w1")[0]
-		p := l.dial("w1").hello(&api.Hello{FeatureLevel: api.LevelData})
+		p := l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})
 		defer p.cancel()
 		p.report(running(task))
 		endpointIn(p, "ready", task)

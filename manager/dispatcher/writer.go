@@ -86,7 +86,7 @@ func (w *writer) reportLocked(r *api.TaskReport) {
 	w.queued.reports[r.TaskId] = r
 }
 
-// node has a node recorded as its agent describes it, and as ready.
+// node has a node recorded as its agent describes it, and as connected.
 func (w *writer) node(id string, h *api.Hello) {
 	w.observe(id, nodeObservation{hello: h, beginsSession: true})
 }
@@ -198,11 +198,6 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 	if rec == nil {
 		return nil
 	}
-	ready := &api.NodeStatus{NodeId: rec.Id, State: nodeReady}
-	if rec.Status.GetState() == nodeReady {
-		ready.Message = rec.Status.GetMessage() // of its paths: its facts decide
-		ready.Conditions = rec.Conditions()
-	}
 	next := proto.Clone(rec).(*api.NodeRecord)
 	next.Hostname = cmp.Or(h.Hostname, next.Hostname) // what an agent does not say stays as it was registered
 	next.UnderlayAddr = cmp.Or(h.UnderlayAddr, next.UnderlayAddr)
@@ -214,7 +209,7 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 	if whole {
 		next.FeatureLevel = h.FeatureLevel
 	}
-	if (whole || h.Crypt != nil) && validCrypt(h.Crypt) && level >= api.LevelNetworks {
+	if (whole || h.Crypt != nil) && validCrypt(h.Crypt) {
 		next.Crypt = h.Crypt
 	}
 	if next.WasManager && h.Role == api.RoleWorker && h.FeatureLevel >= level {
@@ -223,20 +218,36 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 	if validTLS(h.Tls) {
 		next.Tls = h.Tls
 	}
-	if h.Addrs != nil && validAddrs(h.Addrs) && level >= api.LevelNetworks {
+	if h.Addrs != nil && validAddrs(h.Addrs) {
 		next.Addrs = h.Addrs.Addrs
 	}
-	if h.Delay != nil && level >= api.LevelGates {
+	if h.Delay != nil {
 		next.Delay = &api.NodeDelay{Millis: h.Delay.Millis}
 	}
+
+	status := connectedStatus(next)
 	if proto.Equal(next, rec) {
-		return []*api.Change{{Kind: &api.Change_NodeStatus{NodeStatus: ready}}}
+		return []*api.Change{{Kind: &api.Change_NodeStatus{NodeStatus: status}}}
 	}
-	next.Status = ready
+	next.Status = status
 	return []*api.Change{
 		api.Expecting("node", rec.Id, rec.Meta.GetVersion()),
 		{Kind: &api.Change_PutNode{PutNode: next}},
 	}
+}
+
+// connectedStatus returns the status of a node that has a session.
+func connectedStatus(rec *store.Node) *api.NodeStatus {
+	if rec.IsTooOld() {
+		return tooOldStatus(rec)
+	}
+
+	ready := &api.NodeStatus{NodeId: rec.Id, State: nodeReady}
+	if rec.Status.GetState() == nodeReady {
+		ready.Message = rec.Status.GetMessage() // of its paths: its facts decide
+		ready.Conditions = rec.Conditions()
+	}
+	return ready
 }
 
 // finish ends the flight of a batch, and queues some of its observations again. Whatever was queued meanwhile is newer, and wins.

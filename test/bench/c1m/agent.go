@@ -119,7 +119,8 @@ type sessionStream = grpc.BidiStreamingClient[api.AgentMessage, api.ManagerMessa
 func (a *agent) hello() *api.Hello {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	h := &api.Hello{Hostname: hostname(a.number), DescriptionJson: a.f.description, UnderlayAddr: underlay(a.number), RpcAddr: underlay(a.number) + ":1"}
+	h := &api.Hello{Hostname: hostname(a.number), DescriptionJson: a.f.description, UnderlayAddr: underlay(a.number), RpcAddr: underlay(a.number) + ":1",
+		FeatureLevel: api.FeatureLevel}
 	a.dirty = nil
 	for id, c := range a.tasks {
 		c.listed = false
