@@ -97,7 +97,7 @@ func (s *State) Take(self Self, now time.Time) (generation uint64, err error) {
 // settle adds what a recovery changes.
 func settle(tx store.WriteTx, self Self, now time.Time) (generation uint64) {
 	c := proto.Clone(tx.Cluster()).(*api.ClusterRecord)
-	c.FeatureLevel = max(c.FeatureLevel, api.LevelRecovery)
+	c.FeatureLevel = max(c.FeatureLevel, api.MinLevel)
 	c.Generation = max(c.Generation+1, uint64(now.Unix()))
 	tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 	known := false
