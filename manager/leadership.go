@@ -38,8 +38,27 @@ func (m *Manager) lead(ctx context.Context, node *consensus.Node) {
 	}
 }
 
-// term starts the leader's parts and returns what stops them and waits for them.
+// term takes the cluster over, and then starts the leader's parts. It returns what stops both and waits for them.
 func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) {
+	takingOver, cancel := context.WithCancel(ctx)
+	stopParts := func() {}
+
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if m.takeOver(takingOver, node) {
+			stopParts = m.startParts(ctx, node)
+		}
+	})
+
+	return func() {
+		cancel()
+		wg.Wait()
+		stopParts()
+	}
+}
+
+// startParts starts the leader's parts and returns what stops them and waits for them.
+func (m *Manager) startParts(ctx context.Context, node *consensus.Node) (stop func()) {
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -58,13 +77,13 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 			}
 		})
 	}
-	moved, known := m.moved(node), m.knownBefore(node) // before the group hears of it
+	moved := m.moved(node) // before the group hears of it
 	part("dispatcher", func() error { return d.Run(ctx) })
 	for _, c := range orchestrator.Controllers(m.headroom.Room) {
 		part(c.Name(), func() error { return loop.Run(ctx, m.store, c) })
 	}
 	part("keys", func() error { return loop.Run(ctx, m.store, ca.NewKeeper()) })
-	part("levels", func() error { return m.keepLevel(ctx, node, known) })
+	part("levels", func() error { return m.keepLevel(ctx, node) })
 	part("calls", func() error { return m.recall.Run(ctx, moved) })
 	part("group", func() error { return m.keepGroup(ctx, node) })
 	part("tokens", func() error { return m.srv.users.RecordUses(ctx, m.log) })

@@ -21,31 +21,15 @@ func (m *Manager) levelKnown(tx store.ReadTx, peers []consensus.Peer) uint32 {
 	}, m.store.Highest())
 }
 
-// knownBefore is levelKnown at the start of a term, before any node has said anything new.
-func (m *Manager) knownBefore(node *consensus.Node) (level uint32) {
-	peers, err := node.Peers()
-	if err != nil {
-		return m.store.Highest() // the term is over
-	}
-	m.store.View(func(tx store.ReadTx) { level = m.levelKnown(tx, peers) })
-	return level
-}
-
 // keepLevel raises the cluster's feature level, while this manager leads, when it is due.
-//
-// It begins with what all managers knew before the term: leaders of an older version leave a hold as it is, and it must not count after their return.
-func (m *Manager) keepLevel(ctx context.Context, node *consensus.Node, before uint32) error {
+func (m *Manager) keepLevel(ctx context.Context, node *consensus.Node) error {
 	w := m.store.Watch(store.KindNode, store.KindCluster)
 	defer w.Close()
 	pauses := backoff.Doubling{First: groupRetry, Max: groupRetryMax}
-	most := before
 	for {
 		changed := m.Changed() // of the group, too
-		again, err := m.stepLevel(ctx, node, most)
+		again, err := m.stepLevel(ctx, node)
 		switch {
-		case err == nil && most != m.store.Highest():
-			most = m.store.Highest()
-			continue
 		case err == nil || errdefs.IsConflict(err): // who was faster wakes us
 			pauses.Reset()
 		case ctx.Err() == nil:
@@ -68,8 +52,8 @@ func (m *Manager) keepLevel(ctx context.Context, node *consensus.Node, before ui
 	}
 }
 
-// stepLevel does what is due now, and returns when to do so again. No more than most counts as known.
-func (m *Manager) stepLevel(ctx context.Context, node *consensus.Node, most uint32) (again time.Time, err error) {
+// stepLevel does what is due now, and returns when to do so again.
+func (m *Manager) stepLevel(ctx context.Context, node *consensus.Node) (again time.Time, err error) {
 	peers, err := node.Peers()
 	if err != nil {
 		return time.Time{}, err
@@ -80,7 +64,7 @@ func (m *Manager) stepLevel(ctx context.Context, node *consensus.Node, most uint
 		if old, next = tx.Cluster(), nil; old == nil {
 			return nil
 		}
-		if next, again = levels.Next(old, min(most, m.levelKnown(tx, peers)), time.Now()); next == nil {
+		if next, again = levels.Next(old, m.levelKnown(tx, peers), time.Now()); next == nil {
 			return nil
 		}
 		tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))

@@ -169,17 +169,21 @@ func (g group) RemoveManager(ctx context.Context, nodeID string) error {
 }
 
 // reaches is control.Config.Reaches.
-func (m *Manager) reaches(ctx context.Context, n *store.Node) bool {
+func (m *Manager) reaches(ctx context.Context, n *store.Node) bool { return m.ping(ctx, n) != nil }
+
+// ping returns a node's answer, or nil if that node gives none.
+func (m *Manager) ping(ctx context.Context, n *store.Node) *api.Pong {
 	conn, err := m.cfg.DialNode("", n.RpcAddr)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	var from peer.Peer
-	if _, err = api.NewAgentClient(conn).Ping(ctx, &api.Empty{}, grpc.Peer(&from)); err != nil {
-		return false
+	pong, err := api.NewAgentClient(conn).Ping(ctx, &api.Empty{}, grpc.Peer(&from))
+	if err != nil || !authz.IsNode(from, n.Id) {
+		return nil
 	}
-	return authz.IsNode(from, n.Id)
+	return pong
 }

@@ -177,6 +177,18 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 	return n.mapError("hand over the leadership", wait(ctx, n.raft.LeadershipTransfer()))
 }
 
+// TransferLeadershipTo hands the leadership to one manager, if that keeps up with the log: see chooseSuccessor.
+func (n *Node) TransferLeadershipTo(ctx context.Context, successor Peer) error {
+	const doing = "hand over the leadership"
+	if !n.keepsUp(ctx, successor) {
+		return errkind.Unavailable("%s: manager %s does not have the whole log yet", doing, successor.ID)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, transferWait)
+	defer cancel()
+	return n.mapError(doing, wait(ctx, n.raft.LeadershipTransferToServer(raft.ServerID(successor.ID), raft.ServerAddress(successor.Addr))))
+}
+
 // timeLeft bounds raft's own timeouts, which do not know contexts.
 func timeLeft(ctx context.Context) time.Duration {
 	const most = 10 * time.Second

@@ -174,6 +174,8 @@ type member struct {
 	disk disk
 
 	level uint32 // the highest that its version of Skein knows; 0: this one's
+
+	answersPings bool // as its agent would
 }
 
 func logger() *slog.Logger {
@@ -312,6 +314,9 @@ func (m *member) start(join ...string) {
 	}
 	srv := grpc.NewServer(append([]grpc.ServerOption{grpc.Creds(credentials.NewTLS(m.id.ServerTLS())), grpc.MaxRecvMsgSize(api.MaxMessageBytes)}, m.mgr.ServerOptions()...)...)
 	m.mgr.Register(srv)
+	if m.answersPings {
+		api.RegisterAgentServer(srv, pingedAgent{level: m.level})
+	}
 	f.mu.Lock()
 	f.doors[m.name] = d
 	f.mu.Unlock()

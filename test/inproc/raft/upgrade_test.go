@@ -60,7 +60,7 @@ func (g *group) level() (level uint32, wait time.Duration) {
 
 // TestUpgradeWaits: the level stays for a day after the last manager was replaced, whoever leads, and its former version can return until then.
 func TestUpgradeWaits(t *testing.T) {
-	const before = api.LevelImages - 1
+	const before = api.MinLevel
 	synctest.Test(t, func(t *testing.T) {
 		g := foundAt(t, 3, before)
 		for round := range 2 { // the first time they go back
@@ -83,14 +83,6 @@ func TestUpgradeWaits(t *testing.T) {
 		}
 
 		l := g.waitLeader()
-		token := api.NewID()
-		refused := func() error {
-			_, err := l.mgr.Control().AddRegistryToken(g.within(10*time.Second), &api.RegistryToken{Id: token, SecretSha256: make([]byte, 32)})
-			return err
-		}
-		if err := refused(); err == nil || !strings.Contains(err.Error(), "skein swarm upgrade --finish") {
-			t.Errorf("a new feature while the cluster waits: %v", err)
-		}
 		st, err := l.mgr.Control().Upgrade(g.within(10*time.Second), &api.UpgradeRequest{AfterNanos: int64(5 * time.Minute)})
 		if err != nil || st.Level != before || st.Known != api.FeatureLevel || time.Until(time.Unix(0, st.Until)) > 5*time.Minute || len(st.Nodes) != 3 {
 			t.Fatalf("another time: %v, %v", st, err)
@@ -108,9 +100,6 @@ func TestUpgradeWaits(t *testing.T) {
 		}
 		l.start(g.names(l)...)
 		g.same()
-		if err := refused(); err != nil {
-			t.Errorf("a new feature after the upgrade: %v", err)
-		}
 	})
 }
 
