@@ -126,7 +126,7 @@ func addNodeWarnings(c *cobra.Command, docker *command.DockerCli) {
 		}
 		list, err := docker.Client().NodeList(cmd.Context(), client.NodeListOptions{})
 		for _, n := range list.Items {
-			if n.Status.State == swarm.NodeStateReady && n.Status.Message != "" {
+			if n.Status.State != swarm.NodeStateDown && n.Status.Message != "" {
 				fmt.Fprintf(docker.Err(), "WARNING: %s: %s\n", cmp.Or(n.Description.Hostname, n.ID), n.Status.Message)
 			}
 		}

@@ -21,6 +21,11 @@ func (c *cluster) heldUntil(nodeID string) time.Time {
 	return time.Time{}
 }
 
+// awaitsUpgrade reports whether a node is held back because its version is too old. Its tasks run, and it reports on them.
+func (c *cluster) awaitsUpgrade(nodeID string) bool {
+	return slices.ContainsFunc(c.conditions(), func(h health.Condition) bool { return h.Code == health.NodeTooOld && h.ObjectID == nodeID })
+}
+
 // traceVolumesToNodes sets DownNode in the findings of volumes that only wait for their node.
 func (c *cluster) traceVolumesToNodes(found []Finding) {
 	for i, f := range found {

@@ -97,6 +97,10 @@ func (c *cluster) unavailable(n swarm.Node, services ...string) Finding {
 		fix := c.withUnpinning(run("skein node update --availability active {}", c.ref(n)), n, services)
 		return advice("node-availability", fix, "node %s is %s and takes no new tasks", host, nodeState(n))
 	}
+	if c.awaitsUpgrade(n.ID) {
+		return problem(string(health.NodeTooOld), run("skein upgrade --node {}", host), "node %s runs Skein %s, which is too old for the managers",
+			host, n.Description.Engine.EngineVersion).With("It keeps its tasks, but gets no new ones, and hears of no change to services or routes.")
+	}
 	if successor, hasRejoined := c.rejoinedAs(n); hasRejoined {
 		return c.oldEntry(n, successor)
 	}

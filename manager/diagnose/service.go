@@ -203,7 +203,7 @@ func (s *service) witness(slot []api.Task) (api.Task, bool) {
 	case ended(t):
 		return t, failed(t)
 	case t.Status.State == swarm.TaskStateRunning:
-		if n, ok := s.byID[t.NodeID]; ok && n.Status.State != swarm.NodeStateReady {
+		if n, ok := s.byID[t.NodeID]; ok && n.Status.State != swarm.NodeStateReady && !s.awaitsUpgrade(n.ID) {
 			return t, runs(t)
 		}
 		if t.Why().Code == reason.Paused {

@@ -291,7 +291,11 @@ func (r *reading) readSlot(tasks []*store.Task) {
 // stopOnHeldNode explains a wait for an old task whose end cannot be reported, and is "" if the slot has no such task.
 func (r *reading) stopOnHeldNode(slot []*store.Task) string {
 	for _, t := range slot {
-		if node := r.tx.Node(t.NodeID); t.Live() && node.IsHeld() {
+		switch node := r.tx.Node(t.NodeID); {
+		case !t.Live():
+		case node.AwaitsUpgrade():
+			return fmt.Sprintf(`an old task must stop first, and its node %s needs an upgrade: see "skein status"`, node.Hostname)
+		case node.IsHeld():
 			return fmt.Sprintf(`an old task must stop first, and its node %s is unreachable: see "skein status"`, node.Hostname)
 		}
 	}

@@ -173,6 +173,13 @@ func TestFiresAndResolvesOnceAcrossLeaders(t *testing.T) {
 				w.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: status}})
 			}
 		},
+		"node-too-old": func(w *world, phase int) {
+			status := &api.NodeStatus{NodeId: "other", State: "unknown", HeldUntil: api.HeldUntilUpgraded}
+			w.node("other", "ready")
+			if phase != end {
+				w.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: status}})
+			}
+		},
 		"volume-split": func(w *world, phase int) {
 			w.twoCopies([]volume.State{volume.Ready, volume.Ready, volume.Spare}[phase])
 		},

@@ -44,6 +44,7 @@ func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID st
 	for _, n := range tx.Nodes() {
 		f.nodeDown(n)
 		f.nodeUnfit(n)
+		f.nodeTooOld(n)
 		used, size := disk(n.Id)
 		f.disk(n, used, size, threshold)
 	}

@@ -6,15 +6,16 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/health"
 	"skein/manager/store"
+	"skein/runtime/shellquote"
 )
 
 // When many nodes fall silent at once, the leader holds them back instead of marking them down. That only delays the replacement of their
 // tasks: people are told as they are of one dead machine.
 
-// heldNodes raises NodeDown for each node that is held back.
+// heldNodes raises NodeDown for each node that is held back for its silence.
 func (f *findings) heldNodes(tx store.ReadTx) {
 	nodes := tx.Nodes()
-	held := slices.DeleteFunc(slices.Clone(nodes), func(n *store.Node) bool { return !n.IsHeld() })
+	held := slices.DeleteFunc(slices.Clone(nodes), func(n *store.Node) bool { return !n.IsHeld() || n.AwaitsUpgrade() })
 	if len(held) == 0 {
 		return
 	}
@@ -31,7 +32,18 @@ func (f *findings) heldNodes(tx store.ReadTx) {
 	}
 }
 
-// awaitedOnHeldNode returns the task after whose end the newest of a slot may start, if its node is held and so cannot report that end.
+// nodeTooOld raises NodeTooOld for a node that is held back for its version. Its tasks still count, since it reports on them.
+func (f *findings) nodeTooOld(n *store.Node) {
+	if !n.AwaitsUpgrade() {
+		return
+	}
+
+	f.raise(quietIfDrained(ofNode(health.NodeTooOld, n), n),
+		"node %s runs a version of Skein that is too old: it keeps its tasks, but gets no new ones and no changed routes. Run: skein upgrade --node %s",
+		n.Hostname, shellquote.Word(n.Hostname))
+}
+
+// awaitedOnHeldNode returns the task after whose end the newest of a slot may start, if its node is held and so never stops it.
 func awaitedOnHeldNode(tx store.ReadTx, slot []store.TaskRef) (_ store.TaskRef, found bool) {
 	if slot[len(slot)-1].Desired() != api.TaskReady {
 		return store.TaskRef{}, false

@@ -153,7 +153,7 @@ func paused(r *api.TaskReport) bool { return r.GetErr() != "" && r.Why().Code ==
 // lost reports whether the leader has lost contact with the node of a task.
 func lost(tx store.ReadTx, t store.TaskRef) bool {
 	n := tx.Node(t.NodeID())
-	return n.GetStatus().GetState() == "down" || n.IsHeld()
+	return n.GetStatus().GetState() == "down" || n.IsHeld() && !n.AwaitsUpgrade()
 }
 
 func failed(t store.TaskRef) bool {
@@ -197,6 +197,11 @@ func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
 // downNode names the node of a lost task, and the data there that the task waits for.
 func (v *tally) downNode(tx store.ReadTx, t store.TaskRef) string {
 	n := tx.Node(t.NodeID())
+	if n.AwaitsUpgrade() {
+		v.heldNode = ofNode(health.NodeTooOld, n).Subject()
+		return "an old task must stop first, and its node " + n.Hostname + " needs an upgrade"
+	}
+
 	text := "node " + n.Hostname + " is down"
 	if n.IsHeld() {
 		text = "node " + n.Hostname + " is unreachable"

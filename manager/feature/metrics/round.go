@@ -123,6 +123,10 @@ func (r *round) listObjects(s *store.Store, cluster *object) (tasksByNode map[st
 			o.Problem = "it is down"
 			continue
 		}
+		if n.AwaitsUpgrade() {
+			o.Problem = "it needs an upgrade"
+			continue
+		}
 		if n.IsHeld() {
 			o.Problem = "it is unreachable"
 			continue
