@@ -15,7 +15,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/alert"
-	"skein/manager/api/backup/commandtext"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/metric"
 	"skein/manager/feature"
@@ -74,7 +73,7 @@ func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error
 		slices.SortStableFunc(list, func(a, b alert.Alert) int { return b.FiredAt.Compare(a.FiredAt) })
 		if all {
 			for _, d := range slices.Backward(resolved.List(tx, "")) {
-				list = append(list, withoutArguments(d.Value))
+				list = append(list, d.Value)
 			}
 		}
 	})
@@ -84,14 +83,6 @@ func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error
 func (s server) withLatestText(a alert.Alert) alert.Alert {
 	if text, ok := s.latestText.Load(a.ID); ok {
 		a.Message = text.(string)
-	}
-	return withoutArguments(a)
-}
-
-// withoutArguments returns an alert without the arguments of a backup's commands, which older managers have stored in it.
-func withoutArguments(a alert.Alert) alert.Alert {
-	if a.Kind == alert.Backup {
-		a.Message = commandtext.StripArguments(a.Message)
 	}
 	return a
 }
@@ -107,6 +98,11 @@ func Collect(set *metric.Set, tx store.ReadTx) {
 func Publish(ctx context.Context, s *store.Store, emit func(events.Message)) {
 	since := time.Now() // the log is replayed at the start
 	feature.Follow(ctx, s, func(a alert.Alert) {
+		// Below that level a leader of any age may write the alerts, and the oldest ones quote the passwords of backups.
+		if s.Level() < api.MinLevel {
+			return
+		}
+
 		if a.FiredAt.After(since) || a.ResolvedAt.After(since) {
 			emit(event(a))
 		}
@@ -114,7 +110,6 @@ func Publish(ctx context.Context, s *store.Store, emit func(events.Message)) {
 }
 
 func event(a alert.Alert) events.Message {
-	a = withoutArguments(a)
 	at := a.FiredAt
 	if a.State == alert.Resolved {
 		at = a.ResolvedAt

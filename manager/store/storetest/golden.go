@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"skein/manager/store"
@@ -17,8 +18,9 @@ import (
 var GoldenReleases = []string{"release-0.9.0", "release-0.10.0", "release-0.11.0", "release-0.12.0", "release-0.13.0", "release-0.14.0", "release-0.15.0"}
 
 // CheckGolden fails the test unless today's type of a collection keeps every field of the documents that releases have written.
-// Most of these types are private, so the package that owns the collection calls it.
-func CheckGolden[T any](t *testing.T, collection store.Collection[T]) {
+// Most of these types are private, so the package that owns the collection calls it. migrated names the fields that only
+// package migrate still reads.
+func CheckGolden[T any](t *testing.T, collection store.Collection[T], migrated ...string) {
 	t.Helper()
 	found := false
 	for _, release := range GoldenReleases {
@@ -29,6 +31,9 @@ func CheckGolden[T any](t *testing.T, collection store.Collection[T]) {
 				recorded := parseJSON(t, tx.Document(id).Json)
 				rewritten := parseJSON(t, collection.Put(doc.Name, doc.Value).GetPutDocument().Json)
 				for _, field := range lostFields(id, recorded, rewritten) {
+					if slices.Contains(migrated, field[strings.LastIndex(field, ".")+1:]) {
+						continue
+					}
 					t.Errorf("%s wrote %s, which %T loses or changes: stored fields may only be added", release, field, doc.Value)
 				}
 			}

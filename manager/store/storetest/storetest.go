@@ -4,6 +4,7 @@ package storetest
 
 import (
 	"context"
+	"io"
 	"sync"
 	"time"
 
@@ -44,6 +45,18 @@ func (l *Loopback) SetError(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fail = err
+}
+
+// Restore fills the store from a snapshot. Later entries follow the snapshot's last one.
+func (l *Loopback) Restore(snapshot io.Reader) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.store.Restore(snapshot); err != nil {
+		return err
+	}
+
+	l.index = l.store.Version()
+	return nil
 }
 
 // ErrNoLeader is what proposals fail with when there is no leader.

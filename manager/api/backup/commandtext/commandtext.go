@@ -17,10 +17,11 @@ const minHidden = 6
 
 // Name returns what a message calls the command of a setting, such as "dump".
 func Name(setting string, command []string) string {
-	return fmt.Sprintf("the %s command %.100q", setting, program(command))
+	return fmt.Sprintf("the %s command %.100q", setting, Program(command))
 }
 
-func program(command []string) string {
+// Program returns the part of a command that a message may show.
+func Program(command []string) string {
 	if len(command) == 0 {
 		return ""
 	}

@@ -320,7 +320,7 @@ func (b *Backups) send(ctx context.Context, node string, found survey, from volu
 		})
 		return err
 	})
-	return answer, withoutArguments(err)
+	return answer, err
 }
 
 func (b *Backups) countRestores(target string, change int) {

@@ -241,7 +241,7 @@ func (s *saver) saveVolumes(ctx context.Context) error {
 		})
 		// What was saved of a failed snapshot is removed. It would not fit the older backups of the snapshot's other volumes.
 		if err != nil {
-			failed = errors.Join(failed, withoutArguments(err), s.remove(ctx, s.run.Files[before:]))
+			failed = errors.Join(failed, err, s.remove(ctx, s.run.Files[before:]))
 			s.run.Files = s.run.Files[:before]
 		}
 	}

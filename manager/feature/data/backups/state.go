@@ -120,7 +120,6 @@ func (b *Backups) update(ctx context.Context, j *job, change func(*state)) error
 				if doc.Value.Since.IsZero() {
 					doc.Value.Since = time.Now().UTC()
 				}
-				doc.Value.stripArguments()
 				change(&doc.Value)
 				tx.Add(states.Expect(key, doc.Version), states.Put(key, doc.Value))
 			}

@@ -34,7 +34,6 @@ func Statuses(tx store.ReadTx, now time.Time) []backup.Status {
 }
 
 func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Time) {
-	st.stripArguments()
 	s.Last, s.Verified, s.Runs = st.lastBackup(), st.Verify.Good, st.Runs
 	s.Proof = st.Proof
 	if s.Name == j.Volume { // The sum is that of all volumes of the job.

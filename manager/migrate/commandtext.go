@@ -1,4 +1,4 @@
-package commandtext
+package migrate
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"skein/manager/api/backup/commandtext"
 	"skein/manager/api/redact"
 )
 
@@ -21,8 +22,8 @@ const (
 	olderLongOutput = 450
 )
 
-// StripArguments removes the arguments of commands from a text that an older node or manager has written.
-func StripArguments(text string) string {
+// stripArguments removes the arguments of commands from a stored error.
+func stripArguments(text string) string {
 	var stripped strings.Builder
 	for {
 		start := strings.Index(text, `["`)
@@ -34,7 +35,7 @@ func StripArguments(text string) string {
 		command, rest := cutCommand(text[start+1:])
 		stripped.WriteString("the command")
 		if len(command) > 0 {
-			fmt.Fprintf(&stripped, " %.100q", program(command))
+			fmt.Fprintf(&stripped, " %.100q", commandtext.Program(command))
 		}
 
 		exit, rest := cutExit(rest, command)
@@ -72,7 +73,7 @@ func cutExit(text string, command []string) (exit, rest string) {
 	if !ok || len(output) >= olderLongOutput || slices.ContainsFunc(command, mayBeCut) {
 		return exit + redact.Hidden, rest
 	}
-	return exit + strconv.Quote(HideEcho(output, command)), rest
+	return exit + strconv.Quote(commandtext.HideEcho(output, command)), rest
 }
 
 // cutQuoted reads what %q has written at the start of a text.
