@@ -23,7 +23,6 @@ func (r *record) judgesSite() bool {
 
 // openSite records how the site answers before the first write.
 func (p *pass) openSite() {
-	p.Site = p.site()
 	hasBegun := slices.ContainsFunc(p.Steps, func(st *step) bool { return !st.Written.IsZero() })
 	if p.Site != nil || hasBegun || !p.judgesSite() {
 		return
@@ -49,8 +48,8 @@ func (p *pass) leaveOutUndoneDeploy() {
 	case last.State == project.Succeeded && last.Source == project.FromRollback:
 		undone = load(p.tx, project.ID(p.Stack, p.Revision-2))
 	}
-	if undone != nil && undone.site() != nil {
-		p.listener.LeaveOutFailedChange(p.tx, p.Site, undone.site(), last.Ended)
+	if undone != nil && undone.Site != nil {
+		p.listener.LeaveOutFailedChange(p.tx, p.Site, undone.Site, last.Ended)
 	}
 }
 
@@ -61,7 +60,7 @@ func (p *pass) inheritedSite() *answers.Record {
 	if last == nil {
 		return nil
 	}
-	site := last.site()
+	site := last.Site
 	if !slices.ContainsFunc(p.Steps, func(st *step) bool { return st.Inherited && site.Unproven(st.Name) }) {
 		return nil
 	}

@@ -324,7 +324,7 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 			status := servicestatus.Read(tx, svc, time.Time{}, time.Now())
 			// With nothing to return to, tasks that run are good enough.
 			works = works && (status.Done || len(fallback.Services) == 0 && status.Ready == status.Wanted)
-			works = works && !last.site().Unproven(name)
+			works = works && !last.Site.Unproven(name)
 		}
 	}
 	if works {

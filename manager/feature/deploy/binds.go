@@ -13,7 +13,6 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
-	"skein/manager/volumes"
 )
 
 // sharedBinds returns the users of each path that a service writes data to, and that another service or replica binds, or a path in or above it.
@@ -35,11 +34,7 @@ func sharedBinds(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 
 // sharedBoundFolders is sharedBinds for the folders of volumes with o=bind. They make no group, even inside the project: its label would
 // make an unchanged file a change.
-func sharedBoundFolders(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
-	if !volumes.KeepsBoundFolders(tx) {
-		return nil
-	}
-
+func sharedBoundFolders(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	users := map[string][]*swarm.ServiceSpec{}
 	isWritten := map[string]bool{}
 	for _, s := range specs {

@@ -5,7 +5,7 @@ import (
 	"skein/manager/feature"
 )
 
-// ClaimOf returns the person whom a request without a user names. It checks again, because an older daemon passes any query on.
+// ClaimOf returns the person whom a request without a user names. It checks again, because any node may have sent the query.
 func ClaimOf(r feature.Request) string {
 	if r.Author.User != "" {
 		return ""

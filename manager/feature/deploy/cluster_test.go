@@ -35,7 +35,6 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // cluster is a leader with four nodes of 4 GiB, in virtual time. The nodes take random times, and a task does what its image is called:
@@ -188,11 +187,16 @@ func (c *cluster) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (changes loo
 }
 
 func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
+	codes := map[string]reason.Code{
+		"no such image":       reason.ImageMissing,
+		"unhealthy container": reason.Unhealthy,
+		"non-zero exit (3)":   reason.Exited,
+	}
 	to := func(s api.TaskState, code int32, err string) *api.TaskReport {
 		if s <= t.State() {
 			return nil
 		}
-		return &api.TaskReport{State: uint32(s), ExitCode: code, Err: err, Reason: older.FromTaskText(true, "", err).Encode()}
+		return &api.TaskReport{State: uint32(s), ExitCode: code, Err: err, Reason: reason.Reason{Code: codes[err]}.Encode()}
 	}
 	if !t.Live() {
 		return nil

@@ -31,7 +31,7 @@ func TestAPasswordThatTheShellRotatesIsHidden(t *testing.T) {
 		c.deploy(withPassword("hunter2"), project.Succeeded)
 		c.refuses("apply", withPassword("hunter3", with(`"Labels":{"skein.autoscale.max":"hunter3"}`)), `"(hidden)"`)
 
-		// Version 0.9.0 has not remembered all values.
+		// The kept sources have the values too.
 		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
 			tx.Add(appvars.Remembered.Delete("shop"))
 			return nil

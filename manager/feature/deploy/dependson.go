@@ -3,7 +3,6 @@ package deploy
 import (
 	"maps"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/dependson"
@@ -35,11 +34,9 @@ func (p *pass) returnDependsOn() {
 }
 
 func putGraph(tx store.WriteTx, stack string, graph dependson.Graph) {
-	switch {
-	case tx.Cluster().GetFeatureLevel() < api.LevelData: // An older leader would not keep it up to date.
-	case len(graph) == 0:
+	if len(graph) == 0 {
 		tx.Add(dependson.Stacks.Delete(stack))
-	default:
+	} else {
 		tx.Add(dependson.Stacks.Put(stack, graph))
 	}
 }

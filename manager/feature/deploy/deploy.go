@@ -5,9 +5,7 @@ package deploy
 import (
 	"cmp"
 	"context"
-	"maps"
 
-	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/control"
@@ -36,6 +34,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 		},
 		Routes: feature.Routes(
 			endpoint.Bind(endpoint.GetStack, s.getStack),
+			endpoint.BindBody(endpoint.CheckStack, checkStack),
 			endpoint.BindBody(endpoint.PlanStack, s.planProject),
 			endpoint.BindBody(endpoint.ApplyStack, s.applyProject),
 			endpoint.BindBody(endpoint.RollBackStack, s.rollBack),
@@ -65,16 +64,13 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 	f.Routes[project.RouteExposed] = s.exposedValues
 	for pattern, handler := range f.Routes {
 		f.Routes[pattern] = func(ctx context.Context, r feature.Request) (any, error) {
-			if level := s.Store.Level(); level < api.LevelDeploys { // clients then deploy as they did without
-				return nil, api.LevelTooLow("plans and deploys need feature level %d, the cluster has %d", api.LevelDeploys, level)
-			}
 			s.Store.View(func(tx store.ReadTx) { r.Author.Node = cmp.Or(tx.Node(r.Author.Node).GetHostname(), r.Author.Node) })
 			return handler(ctx, r)
 		}
 	}
-	check := func(_ context.Context, _ feature.Request, c project.Check) (project.Refusals, error) {
-		return control.Check(c), nil
-	}
-	maps.Copy(f.Routes, feature.Routes(endpoint.BindBody(endpoint.CheckStack, check))) // at any level: deploys piece by piece need it most
 	return f
+}
+
+func checkStack(_ context.Context, _ feature.Request, c project.Check) (project.Refusals, error) {
+	return control.Check(c), nil
 }

@@ -73,11 +73,8 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 
 // closeSending takes what docker stack deploy has written for the target of the deploy.
 func (p *pass) closeSending() {
-	target := capture(p.tx, p.Stack)
-	if p.Before != nil {
-		// The command changes no content. A version that is new since it began is somebody's rotation, and not its to take back.
-		target = target.with(stackSettings{Data: p.Before.Data})
-	}
+	// The command changes no content. A version that is new since it began is somebody's rotation, and not its to take back.
+	target := capture(p.tx, p.Stack).with(stackSettings{Data: p.Before.Data})
 	for _, st := range p.Steps {
 		logged := st.Action != ""
 		switch svc := p.service(st.Name); {

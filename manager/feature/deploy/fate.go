@@ -36,7 +36,7 @@ func (p *pass) specAsLeft(st *step, svc *store.Service) *swarm.ServiceSpec {
 	if found := lineage.RevisionOf(p.tx, svc, p.Seen[svc.Id]); found != nil {
 		return lineage.DecodeSpec(found.SpecJson)
 	}
-	return svc.Spec // Older managers did not note what they found.
+	return svc.Spec // The service was made again, or its history no longer has that revision.
 }
 
 // fateOf compares a service with its specAsLeft.

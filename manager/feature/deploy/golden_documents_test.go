@@ -12,7 +12,7 @@ func TestGoldenDocuments(t *testing.T) {
 	storetest.CheckGolden(t, pageFiles)
 	storetest.CheckGolden(t, stacks)
 	storetest.CheckGolden(t, fallbacks)
-	storetest.CheckGolden(t, records)
+	storetest.CheckGolden(t, records, "Answers")
 	storetest.CheckGolden(t, revisions)
 	storetest.CheckGolden(t, active)
 	storetest.CheckGolden(t, sources)

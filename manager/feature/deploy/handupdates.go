@@ -56,13 +56,13 @@ func serviceRevisions(tx store.ReadTx, current revision) map[string]uint64 {
 // unstoredUpdates returns the revisions of a stack that follow its last deploy, the newest first.
 func unstoredUpdates(tx store.ReadTx, name string) (entries []entry) {
 	last := loadLatest(tx, name)
-	if last == nil || tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
+	if last == nil {
 		return nil
 	}
 	if !last.Sending.IsZero() && !last.State.Done() {
 		return nil // The writes of docker stack deploy cannot be told from others yet.
 	}
-	deployed := entry{last, revisions.Get(tx, last.ID).Value.withoutOneOffs()}
+	deployed := entry{last, revisions.Get(tx, last.ID).Value}
 	content := capture(tx, name)
 	var updates []handUpdate
 	for _, service := range keys(content.Services) {

@@ -146,7 +146,7 @@ func adopt(tx store.WriteTx, name string, current revision, now time.Time) []uin
 func loadRevision(tx store.ReadTx, name string, n uint64) (revision, error) {
 	doc := revisions.Get(tx, project.ID(name, n))
 	if doc.Version != 0 {
-		return doc.Value.withoutOneOffs(), nil
+		return doc.Value, nil
 	}
 	if update := unstoredUpdate(tx, project.ID(name, n)); update.record != nil {
 		return update.content, nil
@@ -306,7 +306,7 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 			out.Return = returnOfAbort(tx, r.Query.Get("abort"))
 		}
 		out.Digest = checked(current, req)
-		out.KeepsPolicies = revise.KeepsUnnamedPolicies(tx)
+		out.KeepsPolicies = true
 		describeBackups(tx, r.Ref, &out)
 	})
 	if req != nil {

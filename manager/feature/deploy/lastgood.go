@@ -37,7 +37,7 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	entries := unstoredUpdates(tx, name)
 	newestDeploy := len(entries)
 	for _, rec := range history(tx, name) {
-		entries = append(entries, entry{rec, revisions.Get(tx, rec.ID).Value.withoutOneOffs()})
+		entries = append(entries, entry{rec, revisions.Get(tx, rec.ID).Value})
 	}
 	// The loop walks back in time. It starts with the settings in force, and undoes only what each revision has changed itself. So what
 	// people have scaled or rotated by hand stays in every point.
@@ -53,7 +53,8 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	scaledByHand := map[string]bool{}    // An older deploy that has written the same number does not own it.
 	keptFromDeploys := map[string]bool{} // by the id of the secret
 	for i, e := range entries {
-		// Older managers did not note what a deploy found. The fallback tells for the newest one, and the revision before for the others.
+		// Releases before 0.9.0 did not note what a deploy found. The fallback tells for the newest one, and the revision before for
+		// the others.
 		var before stackSettings
 		older := slices.IndexFunc(entries[i+1:], entry.tookEffect)
 		switch {

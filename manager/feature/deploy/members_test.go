@@ -13,8 +13,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
-	"skein/manager/api/setting"
-	"skein/manager/control/check"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
@@ -282,9 +280,6 @@ func TestNodeOfAnotherMemberIsNoBetterNode(t *testing.T) {
 }
 
 func TestSettingsThatMembersCannotHave(t *testing.T) {
-	if err := check.LabelLevel(setting.Service, map[string]string{memberset.Label: "db"}, api.LevelGates); err == nil {
-		t.Error("a set is accepted while a manager may lead that ignores it")
-	}
 	inCluster(t, func(c *cluster) {
 		for _, setting := range []option{
 			with(`"Mode":{"Global":{}}`),

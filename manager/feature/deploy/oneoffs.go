@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"maps"
 
 	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
@@ -24,11 +23,4 @@ func (p *planner) noteOneOffs(context.Context) error {
 		}
 	})
 	return nil
-}
-
-// withoutOneOffs drops the one-off commands that releases up to 0.13.0 have stored in a revision.
-func (r revision) withoutOneOffs() revision {
-	r.Services = maps.Clone(r.Services)
-	maps.DeleteFunc(r.Services, func(_ string, svc service) bool { return oneoff.Is(svc.Spec) })
-	return r
 }

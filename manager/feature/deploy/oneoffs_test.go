@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
+	"skein/manager/migrate"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
@@ -80,6 +81,7 @@ func TestOneOffCommandInAStoredRevision(t *testing.T) {
 		c.store.View(func(tx store.ReadTx) { stored = revisions.Get(tx, first.ID).Value })
 		stored.Services[job.Name] = service{ID: job.Id, Spec: job.Spec}
 		storetest.Commit(c, c.store, revisions.Put(first.ID, stored))
+		c.must(nil, migrate.Run(c.Context(), c.store))
 
 		if second := c.deploy(shop(app("web", "v2")), project.Succeeded); second.Revision != 2 {
 			c.Errorf("the next deploy is %s: the command was taken for an update by hand", second.ID)

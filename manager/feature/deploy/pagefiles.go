@@ -14,7 +14,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// This file serves web UIs of older versions, which send a file after its deploy. Theirs stands in for the record until a deploy brings one.
+// This file keeps the Compose file that the web UI sends after a deploy. It stands in for the record until a deploy brings one.
 
 // pageFiles are named by their stacks.
 const pageFiles store.Collection[account.StackFile] = "stack-files"
@@ -63,9 +63,6 @@ func (s *server) saveFile(ctx context.Context, r feature.Request, f account.Stac
 		}
 		if dropOrphans(tx, r.Ref) >= maxPageFiles {
 			return errkind.Exhausted("the cluster keeps the files of %d stacks already: keep this one yourself", maxPageFiles)
-		}
-		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
-			return api.LevelTooLow("the web UI needs feature level %d for this, the cluster has %d", api.LevelGates, level)
 		}
 		tx.Add(pageFiles.Put(r.Ref, f))
 		return nil

@@ -71,9 +71,6 @@ func (p *pass) writePlaceholder(st *step) {
 	if st.Action != project.Create || st.Placeholder || store.IsJob(want.Spec) || p.tx.ServiceByName(st.Name) != nil {
 		return
 	}
-	if p.tx.Cluster().GetFeatureLevel() < api.LevelData {
-		return // An older leader would take it for somebody else's service.
-	}
 	st.Placeholder = true
 	spec := placeholder.For(want.Spec)
 	spec.TaskTemplate.Networks = p.withoutNamesInUse(spec)

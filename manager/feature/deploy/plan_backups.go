@@ -55,10 +55,6 @@ func (p *planner) planStackBackups(tx store.ReadTx) ([]*api.Change, error) {
 	if len(p.Backup) == 0 {
 		return nil, nil
 	}
-	if level := tx.Cluster().GetFeatureLevel(); level < api.LevelData {
-		return nil, errkind.Conflict("x-skein.backup at the top of a file needs feature level %d, the cluster has %d: finish the upgrade, "+
-			"or write it under each volume", api.LevelData, level)
-	}
 	want, err := backup.Settings(p.Backup).ForStack()
 	if err != nil {
 		return nil, errkind.Invalid("x-skein.backup: %v", err)

@@ -253,7 +253,7 @@ func writtenBefore(tx store.ReadTx, hostPath string) bool {
 	return false
 }
 
-// checkRemainingBinds looks at the binds that did not become files. An older client has all of them so.
+// checkRemainingBinds looks at the binds that did not become files.
 func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[string]file) error {
 	old := p.before.Services[spec.Name].Spec
 	for _, m := range bindsOf(spec) {

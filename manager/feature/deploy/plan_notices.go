@@ -70,7 +70,7 @@ func (r revision) bindsPath(source string) bool {
 	return false
 }
 
-// rankNotices completes the plan's notices, and repeats them in Warnings for older clients.
+// rankNotices completes the plan's notices, and repeats them in Warnings, which the API has too.
 func (p *planner) rankNotices() {
 	p.view(func(tx store.ReadTx) {
 		p.hideInNotices(tx)

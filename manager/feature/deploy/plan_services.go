@@ -112,8 +112,8 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 		svc.NamesReplicas = p.earlier.Services[name].NamesReplicas
 	}
 	p.view(func(tx store.ReadTx) {
-		svc.NamesStopFirst = p.namesStopFirst(tx, want)
-		svc.Rules = p.planUpdateRules(tx, want, svc.Spec)
+		svc.NamesStopFirst = p.namesStopFirst(want)
+		svc.Rules = p.planUpdateRules(want, svc.Spec)
 		if have == nil {
 			svc.ID = p.newServiceID(tx, svc.Spec)
 			st.Action = project.Create

@@ -27,9 +27,6 @@ func (p *planner) recordStorage(ctx context.Context) error {
 	folders := p.writableFolders()
 	var changes []*api.Change
 	p.view(func(tx store.ReadTx) {
-		if tx.Cluster().GetFeatureLevel() < api.LevelData {
-			return
-		}
 		p.beginsHolding = !volumes.IsDeployRecorded(tx, p.stack)
 		catalog := volumes.Open(tx, nil)
 		changes = append(changes, catalog.RecordFile(p.stack, specs))
@@ -43,9 +40,6 @@ func (p *planner) recordStorage(ctx context.Context) error {
 			changes = append(changes, volumes.RecordFolder(catalog.OwnerAfterDeploy(p.stack, path), path))
 		}
 	})
-	if changes == nil {
-		return nil
-	}
 	p.writes.changes = changes
 	return p.keep(ctx)
 }

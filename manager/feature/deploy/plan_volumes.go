@@ -7,7 +7,6 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature/data/backups"
@@ -70,7 +69,7 @@ func (p *planner) planVolumes(context.Context) error {
 		p.plan.Volumes = append(outlook.Planned(), csi.Planned(tx, services)...)
 		p.omitFoldersForFiles(tx)
 		_, isPreview := previewstate.Get(tx, p.stack) // Its data is meant to be thrown away.
-		if !p.single && !isPreview && tx.Cluster().GetFeatureLevel() >= api.LevelGates {
+		if !p.single && !isPreview {
 			p.warn(backups.Annotate(tx, p.stack, p.plan.Volumes)...)
 		}
 	})

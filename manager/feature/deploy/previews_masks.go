@@ -8,19 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"skein/manager/api"
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/runtime/errkind"
 )
-
-// takesMaskingHooks asks about workers too: a client may talk to one, and an older one refuses a project with a field that it does not know.
-func takesMaskingHooks(tx store.ReadTx) bool {
-	isOlder := func(n *store.Node) bool { return n.FeatureLevel < api.LevelRollouts }
-	return tx.Cluster().GetFeatureLevel() >= api.LevelRollouts && !slices.ContainsFunc(tx.Nodes(), isOlder)
-}
 
 // planMaskingHooks stores what the client says about the files, before their services are checked.
 func (p *planner) planMaskingHooks(ctx context.Context) error {
@@ -54,7 +47,7 @@ func (p *planner) planMaskingHooks(ctx context.Context) error {
 	return p.keep(ctx)
 }
 
-// refuseLikelyMasks is for a client that does not name the masking hooks. If previews get production's data, a hook that so far only
+// refuseLikelyMasks is for a request that does not name the masking hooks. If previews get production's data, a hook that so far only
 // they have is likely to mask it.
 func (p *planner) refuseLikelyMasks(tx store.ReadTx) error {
 	for _, s := range p.Services {
@@ -67,7 +60,7 @@ func (p *planner) refuseLikelyMasks(tx store.ReadTx) error {
 			twin := tx.ServiceByName(stack + strings.TrimPrefix(s.Spec.Name, p.stack))
 			if pre.Of == p.stack && getsBackups && twin != nil && hookOf(twin.Spec) != "" {
 				return errkind.Invalid("hook %s may be one that masks data, since only previews such as %s have it: deploy without the profile \"preview\". "+
-					"If it is meant for production, upgrade the client and all nodes, or remove those previews", s.Spec.Name, stack)
+					"If it is meant for production, deploy the files with \"skein deploy\", or remove those previews", s.Spec.Name, stack)
 			}
 		}
 	}

@@ -75,7 +75,7 @@ func TestMaskingHookThatProductionAlreadyHasNeverRunsAgain(t *testing.T) {
 	})
 }
 
-func TestOlderClientCannotBringAPreviewsHookToProduction(t *testing.T) {
+func TestRequestWithoutMaskingHooksCannotBringOneToProduction(t *testing.T) {
 	p := shop(app("web", "v1"), app("mask", "v1", hook(project.HookBefore)))
 	inCluster(t, func(c *cluster) {
 		c.openPreview()

@@ -15,7 +15,6 @@ import (
 	"skein/manager/api/protection"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
-	"skein/manager/store/storetest"
 )
 
 // TestProtectionBelongsToTheVolume plays scripts against services that mount the volume pg. See playWithPolicies for their words.
@@ -83,30 +82,6 @@ func TestProtectionBelongsToTheVolume(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestPoliciesWhileAnOlderManagerMayLead(t *testing.T) {
-	older := func(t *testing.T) *store.Store {
-		s, _ := storetest.New()
-		storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-			Id: "c1", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.LevelGates,
-		}}})
-		return s
-	}
-	inClusterOf(t, older, func(c *cluster) {
-		for _, row := range []struct{ script, want string }{
-			{"deploy web:a; deploy web:b backup.to=t; rollback", "web:a backup.to=t"},
-			{"deploy web:a", "web:a"},
-			{"docker web:a backup.to=t; docker web:a", "web:a"},
-		} {
-			c.playWithPolicies(row.script)
-			if got := describePolicies(c.service("web")); got != row.want {
-				c.Errorf("%s: got %s, want %s", row.script, got, row.want)
-			}
-		}
-		c.refuses("plan", fileWithPolicies("web:a backup.enabled=off"), "needs feature level 9")
-		c.refuses("plan", shop(app("web", "a", with(`"Labels":{"skein.standby.pg-{{.Task.Slot}}.every":"1m"}`))), "needs feature level 9")
-	})
 }
 
 func TestARollbackThatKeepsAPolicyRestoresCredentials(t *testing.T) {

@@ -50,7 +50,6 @@ type record struct {
 	// Sending is until when more requests of docker stack deploy are expected.
 	Sending time.Time `json:",omitzero"`
 	// SupersedeAsked is set if Options.Supersede comes from the flag --supersede, and not from "stack deploy", which always sets it.
-	// Older managers did not write it, and took all that supersedes for a stack deploy.
 	SupersedeAsked bool `json:",omitempty"`
 	// Stands says that the deploy has failed only for what it has not caused. No later failure takes its changes back.
 	Stands bool `json:",omitempty"`
@@ -58,7 +57,7 @@ type record struct {
 	Site *answers.Record `json:",omitempty"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
-	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. Older managers wrote neither.
+	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. A deploy in progress has both.
 	Before *stackSettings    `json:",omitempty"`
 	Seen   map[string]uint64 `json:",omitempty"`
 	// Abandons has, by the name of the service, the version that a rollback of that service has left.
@@ -80,16 +79,14 @@ type step struct {
 	Base     string            `json:",omitempty"` // digest of the spec that the plan saw
 	Revision uint64            `json:",omitempty"` // of the service before docker stack deploy wrote it
 
-	// BaseRestarts is the count of forced updates in the spec of which Base is the digest. Older managers did not write it.
+	// BaseRestarts is the count of forced updates in the spec of which Base is the digest.
 	BaseRestarts uint64 `json:",omitempty"`
 
 	Written time.Time `json:",omitzero"`
 	Most    int       `json:",omitempty"` // the highest Ready so far
 	Patient bool      `json:",omitempty"` // see servicestatus.Status.Patient
-	// Footing is how the service stood before the deploy. It is nil if an older leader has written the service.
+	// Footing is how the service stood before the deploy. It is set before the deploy writes or judges a service that it answers for.
 	Footing *footing `json:",omitempty"`
-	// Answers was written by older managers: see record.site.
-	Answers *comparison `json:",omitempty"`
 	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
 	Inherited bool `json:",omitempty"`
 	// Placeholder says that this deploy has reserved the names of the service, if it has any.

@@ -47,7 +47,7 @@ func volumesOfRemovedStack(tx store.ReadTx, name string) (names []string) {
 
 	for _, number := range slices.Backward(st.Revisions) {
 		id := project.ID(name, number)
-		services := revisions.Get(tx, id).Value.withoutOneOffs().Services
+		services := revisions.Get(tx, id).Value.Services
 		for _, svc := range services {
 			names = append(names, mountedVolumes(svc.ID, svc.Spec)...)
 		}

@@ -157,9 +157,7 @@ func (p *planner) recordReturn(ctx context.Context) error {
 		return nil
 	}
 	return p.write(ctx, func(tx store.WriteTx) error {
-		if tx.Cluster().GetFeatureLevel() >= api.LevelData {
-			tx.Add(volumes.Open(tx, nil).RecordFile(p.stack, p.earlier.allSpecs()))
-		}
+		tx.Add(volumes.Open(tx, nil).RecordFile(p.stack, p.earlier.allSpecs()))
 		return nil
 	})
 }

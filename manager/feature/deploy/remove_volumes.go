@@ -23,7 +23,7 @@ func ExternalVolumes(tx store.ReadTx, stack string) (external []string) {
 
 	ownSince := map[string]bool{}
 	for _, rec := range history(tx, stack) {
-		specs := revisions.Get(tx, rec.ID).Value.withoutOneOffs().allSpecs()
+		specs := revisions.Get(tx, rec.ID).Value.allSpecs()
 		for _, spec := range specs {
 			external = append(external, slices.DeleteFunc(borrowedVolumes(spec), func(name string) bool { return ownSince[name] })...)
 		}

@@ -211,7 +211,7 @@ func (d pastDeploys) NamedReplicas(name string) bool {
 			return *svc.NamesReplicas
 		}
 		if rec.Source != project.FromRollback {
-			// Docker's client and older managers do not say. They write one replica for a file that names none.
+			// Docker's client and releases before 0.9.0 do not say. They write one replica for a file that names none.
 			replicas, replicated := replicasOfSpec(svc.Spec)
 			return replicated && replicas != 1
 		}

@@ -21,7 +21,7 @@ func (c *cluster) forgetSecretOrigins() {
 	id := store.DependencyIDs(c.service("web").Spec)[0]
 	c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
 		tx.Add(histories.Put(id, histories.Get(tx, id).Value))
-		return forgetLevelRollouts(tx)
+		return storeAsFirstReleases(tx)
 	}))
 }
 

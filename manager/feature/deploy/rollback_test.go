@@ -219,7 +219,7 @@ func (c *cluster) playStep(words []string) {
 		latest := ask[project.Stack](c, "GET /skein/stacks/{id}", "shop", nil).Latest
 		c.must(c.call("POST /skein/deploys/{id}/cancel", latest, nil))
 	case "as-released":
-		c.must(c.store.Update(c.Context(), forgetLevelRollouts))
+		c.must(c.store.Update(c.Context(), storeAsFirstReleases))
 	default:
 		c.Fatalf("unknown step %q", words)
 	}
@@ -256,8 +256,8 @@ func scriptedFile(words []string, first bool) project.Project {
 	return file
 }
 
-// forgetLevelRollouts removes from the stack what managers below api.LevelRollouts did not store.
-func forgetLevelRollouts(tx store.WriteTx) error {
+// storeAsFirstReleases removes from the stack what releases before 0.9.0 did not store.
+func storeAsFirstReleases(tx store.WriteTx) error {
 	for _, rec := range history(tx, "shop") {
 		rec.Before, rec.Seen = nil, nil
 		rec.save(tx)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/orchestrator"
@@ -110,14 +109,12 @@ func (s *server) cancel(ctx context.Context, r feature.Request) (project.Deploy,
 }
 
 func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, error) {
-	out := project.Stack{Stack: r.Ref, TakesBinds: true}
+	// Clients of 0.15.0 leave out of a project whatever these fields do not offer.
+	out := project.Stack{
+		Stack:      r.Ref,
+		TakesBinds: true, TakesSeeds: true, TakesAddresses: true, TakesMaskingHooks: true, TakesBatches: true, TakesDefaultOrder: true, TakesSource: true,
+	}
 	err := s.Store.View(func(tx store.ReadTx) {
-		out.TakesAddresses = tx.Cluster().GetFeatureLevel() >= api.LevelGates
-		out.TakesMaskingHooks = takesMaskingHooks(tx)
-		out.TakesBatches = out.TakesAddresses
-		out.TakesSeeds = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
-		out.TakesDefaultOrder = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
-		out.TakesSource = out.TakesDefaultOrder
 		if removed := r.Query[project.RemovingQuery]; removed != nil {
 			removalOf(r).describe(tx, removed, r.Author, &out)
 		}

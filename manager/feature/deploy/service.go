@@ -116,7 +116,7 @@ func judgeServiceChange(tx store.ReadTx, svc *store.Service, change servicestatu
 
 	if later := outcome.Overtaken; later != nil {
 		v.OvertakenBy = later.Revision
-		v.Warnings = append(v.Warnings, later.Message) // Clients of 0.14.0 print it too.
+		v.Warnings = append(v.Warnings, later.Message)
 	}
 	return v, outcome.Wake
 }

@@ -69,14 +69,8 @@ func (r *record) stillAsPlanned(st *step, have *swarm.ServiceSpec) bool {
 	if digest(have) == st.Base {
 		return true
 	}
-	if r.Before == nil {
-		return false
-	}
 	unadjusted := r.Before.Services[st.Name].ApplyTo(have)
-	// The first comparison is for a step that an older manager has planned, without BaseRestarts.
-	isBase := func(spec *swarm.ServiceSpec) bool {
-		return digest(spec) == st.Base || digest(withRestarts(spec, st.BaseRestarts)) == st.Base
-	}
+	isBase := func(spec *swarm.ServiceSpec) bool { return digest(withRestarts(spec, st.BaseRestarts)) == st.Base }
 	return isBase(unadjusted) || isBase(withoutDeployerLabel(unadjusted))
 }
 

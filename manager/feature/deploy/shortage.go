@@ -65,7 +65,7 @@ func (p *pass) excusesShortage(st *step, svc *store.Service, status servicestatu
 	if !st.stake().isResponsible() {
 		return true
 	}
-	if svc.Job() || st.Footing == nil { // a job has to do all its work, and an older leader has noted no footing
+	if svc.Job() { // a job has to do all its work
 		return false
 	}
 	before := *st.Footing

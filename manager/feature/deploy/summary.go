@@ -76,7 +76,7 @@ func isDerivedGroup(group string, r revision) bool {
 	return group == ""
 }
 
-// summarizeService never returns an empty list, which clients would take for the answer of an older manager.
+// summarizeService never returns an empty list, since a service that is updated needs a reason.
 func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec, files map[string]file, hidden *redact.Values) []string {
 	summary := describeSecrets(before, after, files)
 	oldPorts, newPorts := strings.Join(describePorts(before), ", "), strings.Join(describePorts(after), ", ")

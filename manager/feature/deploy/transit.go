@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
 	"skein/manager/api/volume"
@@ -49,9 +48,6 @@ func policyLabels(r revision) map[string]map[string]string {
 
 // foundPolicies returns the value of record.Policies for the next deploy.
 func foundPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
-	if !revise.KeepsUnnamedPolicies(tx) {
-		return nil
-	}
 	found := policyLabels(capture(tx, stack))
 	maps.Copy(found, strandedPolicies(tx, stack))
 	return found
@@ -87,11 +83,11 @@ func (r *record) beginTransit(tx store.WriteTx, current revision) {
 	noteRoutes(tx, r.Stack, current, r.Source == project.FromDocker)
 }
 
-// noteRoutes stores the routes of a stack for formerRoutes. An older leader would never remove the note.
+// noteRoutes stores the routes of a stack for formerRoutes.
 func noteRoutes(tx store.WriteTx, stack string, current revision, sending bool) {
 	former := formerRoutes(tx, stack)
 	found := protection.RoutesOf(current.allSpecs()...).With(former)
-	if (found.Gated() || former != nil) && tx.Cluster().GetFeatureLevel() >= api.LevelRollouts {
+	if found.Gated() || former != nil {
 		tx.Add(revise.RoutesInTransit.Put(stack, revise.Transit{Found: found, Sending: sending}))
 	}
 }

@@ -3,7 +3,6 @@ package deploy
 import (
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/lineage"
@@ -20,9 +19,9 @@ type updateRules struct {
 }
 
 // planUpdateRules returns the rules for a service of the project, given its spec as it will be stored.
-func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *swarm.ServiceSpec) updateRules {
+func (p *planner) planUpdateRules(want project.Service, spec *swarm.ServiceSpec) updateRules {
 	startFirst := spec.UpdateConfig != nil && spec.UpdateConfig.Order == swarm.UpdateOrderStartFirst
-	if !startFirst || p.earlier != nil || tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
+	if !startFirst || p.earlier != nil {
 		return updateRules{}
 	}
 	// A canary keeps all old tasks by itself. Only "stack deploy" sets RunJobs, and that command keeps Docker's pace.
@@ -31,8 +30,8 @@ func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *s
 }
 
 // namesStopFirst returns the value of service.NamesStopFirst. Only a file can tell: all other requests are made of stored specs.
-func (p *planner) namesStopFirst(tx store.ReadTx, want project.Service) *bool {
-	if p.single || p.earlier != nil || tx.Cluster().GetFeatureLevel() < api.LevelData {
+func (p *planner) namesStopFirst(want project.Service) *bool {
+	if p.single || p.earlier != nil {
 		return nil
 	}
 	config := want.Spec.UpdateConfig

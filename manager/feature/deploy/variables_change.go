@@ -43,7 +43,7 @@ type variableChange struct {
 
 func (s *server) changeVariables(ctx context.Context, r feature.Request, body project.VariableChange) (out project.VariableOutcome, _ error) {
 	change := &variableChange{VariableChange: body, stack: r.Ref, author: r.Author, claimedBy: ClaimOf(r)}
-	if err := cmp.Or(needRecords(s.Store.Level()), checkOptions(r.Ref, body.Options), change.check()); err != nil {
+	if err := cmp.Or(checkOptions(r.Ref, body.Options), change.check()); err != nil {
 		return out, err
 	}
 	change.Message = change.describe()
@@ -63,13 +63,6 @@ func (s *server) changeVariables(ctx context.Context, r feature.Request, body pr
 	started, err := s.apply(ctx, rollout)
 	out.Deploy = &started
 	return out, err
-}
-
-func needRecords(level uint32) error {
-	if level < api.LevelRollouts {
-		return api.LevelTooLow("keeping the files and variables of a stack needs feature level %d, the cluster has %d", api.LevelRollouts, level)
-	}
-	return nil
 }
 
 func (c *variableChange) names() []string { return slices.Concat(keys(c.Set), c.Unset) }

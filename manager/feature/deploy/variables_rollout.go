@@ -102,9 +102,6 @@ func (p *planner) planVariables(context.Context) (err error) {
 
 // checkSource refuses a project whose client has read the record before its last change. Its images may be built with the earlier values.
 func (p *planner) checkSource(tx store.ReadTx, set appvars.Set) error {
-	if err := needRecords(tx.Cluster().GetFeatureLevel()); err != nil {
-		return err
-	}
 	if len(encode(p.Source)) > project.MaxSource {
 		return errkind.Invalid("the Compose files and variables of stack %s have more than %d bytes: split it", p.stack, project.MaxSource)
 	}
@@ -126,7 +123,7 @@ func (p *planner) noteOverridden(names []string) {
 	}
 }
 
-// imposeVariables applies the variables to the project of an older client, as far as the stored files tell where they go.
+// imposeVariables applies the variables to a project that comes without its source, as far as the stored files tell where they go.
 func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 	p.Services, p.Secrets, p.Configs = clone(p.Services), clone(p.Secrets), clone(p.Configs)
 	app := emptyApp(sourceInForce(tx, p.stack))
@@ -144,7 +141,7 @@ func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 	var overridden []string
 	for _, e := range app.Apply(set.Values(), keys(set.Values())) {
 		if e.Err != nil {
-			p.warn(fmt.Sprintf("%s may lack the value that was set for %s: this client does not read the stack's variables, so upgrade it", variables.Place(e.Use), e.Variable))
+			p.warn(fmt.Sprintf("%s may lack the value that was set for %s: this client does not read the stack's variables, so use \"skein deploy\"", variables.Place(e.Use), e.Variable))
 		} else if e.Changed {
 			overridden = withName(overridden, e.Variable)
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"skein/manager/api"
 	"skein/manager/api/variables"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -21,9 +20,6 @@ func (c *variableChange) findRecipients(tx store.ReadTx, before appvars.Set) err
 	c.recipients = before.Recipients()
 	if len(c.Services) == 0 {
 		return nil
-	}
-	if level := tx.Cluster().GetFeatureLevel(); level < api.LevelData {
-		return api.LevelTooLow("naming the services of a variable needs feature level %d, the cluster has %d", api.LevelData, level)
 	}
 	if len(c.Set) == 0 || len(c.Services) > maxVariables {
 		return errkind.Invalid("services can be named only for variables that are set, and at most %d", maxVariables)

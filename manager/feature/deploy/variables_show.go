@@ -16,17 +16,12 @@ import (
 )
 
 func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record, error) {
-	out := project.Record{Stack: r.Ref}
+	out := project.Record{Stack: r.Ref, TakesOrigins: true, TakesServices: true} // Clients of 0.15.0 ask for both.
 	err := s.Store.View(func(tx store.ReadTx) {
 		set := appvars.InForce(tx, r.Ref)
 		source := withoutUnset(appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions), set)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
-		for name := range set.Recipients() { // An older client would add it to the services that run the app's code.
-			out.Scopes[name] = cmp.Or(out.Scopes[name], project.ScopeKeys)
-		}
-		out.TakesOrigins = tx.Cluster().GetFeatureLevel() >= api.LevelData
-		out.TakesServices = out.TakesOrigins
 		out.TakesRemarks = tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)

@@ -128,7 +128,7 @@ func TestDeploysThatMissedAChange(t *testing.T) {
 		c.changeVariables(settingOf("PASS", "new"))
 		c.refuses("apply", planned, "have changed since")
 
-		planned.Source = nil // as an older client sends it
+		planned.Source = nil // as another program sends it
 		c.deploy(planned, project.Succeeded)
 		c.webHas("b x1 [URL=pg://new@db] new")
 		if !c.appRecord().Source.Outdated {

@@ -13,7 +13,6 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	loadapi "skein/manager/api/load"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
@@ -45,9 +44,6 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 		}
 
 		why := g.wantedApart()
-		if tx.Cluster().GetFeatureLevel() < api.LevelVolumeGroups {
-			why = fmt.Sprintf("keeping them together needs feature level %d: %s", api.LevelVolumeGroups, api.LevelAdvice)
-		}
 		if why == "" {
 			nodes, grouped := g.deployed(tx)
 			if len(nodes) > 1 {
@@ -70,7 +66,7 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 			groupReader(tx, s)
 		}
 	}
-	return slices.Concat(warnings, bindWarnings(binds), bindWarnings(sharedBoundFolders(tx, specs)))
+	return slices.Concat(warnings, bindWarnings(binds), bindWarnings(sharedBoundFolders(specs)))
 }
 
 func (g group) label() {

@@ -19,7 +19,7 @@ import (
 // groupReader gives a service that is in no group of its own stack the group of an external volume, if it is to follow one.
 // A group needs no member in the writer's stack, since its tasks go wherever the data of their volumes is.
 func groupReader(tx store.ReadTx, spec *swarm.ServiceSpec) {
-	if !mayFollowVolume(spec) || tx.Cluster().GetFeatureLevel() < api.LevelVolumeGroups {
+	if !mayFollowVolume(spec) {
 		return
 	}
 

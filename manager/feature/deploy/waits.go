@@ -16,7 +16,7 @@ func (p *pass) portWait(status servicestatus.Status) string {
 		report := p.tx.Task(id).Status
 		why := report.Why()
 
-		namesPort := why.Code == reason.RouteUnreachable && why.Name != "" // Nodes of 0.12.0 name none.
+		namesPort := why.Code == reason.RouteUnreachable && why.Name != "" // Only a task that is starting names one.
 		if namesPort && report.Err == status.Detail {
 			return "waiting for port " + why.Name
 		}

@@ -59,7 +59,7 @@ func TestLongestActivity(t *testing.T) {
 		want    string
 	}{
 		{name: "no report yet", reports: []*api.TaskReport{nil}},
-		{name: "an older node", reports: []*api.TaskReport{preparing(1, "preparing")}},
+		{name: "only the name of the state", reports: []*api.TaskReport{preparing(1, "preparing")}},
 		{name: "several", reports: []*api.TaskReport{preparing(3, "later"), preparing(2, "first"), preparing(1, "preparing")}, want: "first"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -8,12 +8,11 @@ import (
 	"skein/manager/api/project"
 )
 
-// TestVerdictsGoByCodes wants the same end of each deploy when every message has other words, and when an older leader has written no codes.
+// TestVerdictsGoByCodes wants the same end of each deploy when every message has other words.
 func TestVerdictsGoByCodes(t *testing.T) {
 	for edits, edit := range map[string]func(text, code *string){
 		"as they are": nil,
 		"reworded":    func(text, _ *string) { *text = fmt.Sprintf("%x", *text) },
-		"older":       func(_, code *string) { *code = "" },
 	} {
 		for _, c := range []struct {
 			image, onFailure string
