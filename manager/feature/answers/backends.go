@@ -81,7 +81,7 @@ func mayBeWithdrawn(svc *store.Service) bool {
 func (check *backendCheck) run(r *review) finding {
 	backends := r.rollingBackends()
 	isOver := r.callers.suspicion != nil || !check.deadline.IsZero() && !r.now.Before(check.deadline)
-	if len(backends) == 0 || isOver || r.wasDown() || !canChooseVersions(r.tx) {
+	if len(backends) == 0 || isOver || r.wasDown() {
 		check.comparison = nil
 		return finding{}
 	}

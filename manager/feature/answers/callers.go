@@ -37,7 +37,7 @@ type callerCheck struct {
 func (r *review) hasOldCaller(backends []string) bool {
 	// To go on gives up the old tasks, so a rollback must be able to bring them back.
 	isIrreversible := func(name string) bool { return r.change.RollsBackFor == nil || !r.change.RollsBackFor(name) }
-	if r.tx.Cluster().GetFeatureLevel() < api.LevelCallers || slices.ContainsFunc(backends, isIrreversible) {
+	if slices.ContainsFunc(backends, isIrreversible) {
 		return false
 	}
 

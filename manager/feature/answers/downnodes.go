@@ -12,13 +12,13 @@ import (
 // This file is for a routed service whose tasks are all on nodes that are down when a change begins. It counts as down already, so
 // errors of its new version fail the change and roll nothing back.
 
-// UnknownStatus stands in Record.Routes for a route that could not be asked. A refusal then does not count as new.
-const UnknownStatus = http.StatusBadRequest
+// unknownStatus stands in Record.Routes for a route that could not be asked. A refusal then does not count as new.
+const unknownStatus = http.StatusBadRequest
 
 // noteDownNodes is for a service without a serving task.
 func (s *Site) noteDownNodes(tx store.ReadTx, rec *Record, svc *store.Service) {
 	lost := lostWithNodes(tx, svc)
-	if lost.Tasks == 0 || tx.Cluster().GetFeatureLevel() < api.LevelCallers {
+	if lost.Tasks == 0 {
 		return
 	}
 
@@ -26,7 +26,7 @@ func (s *Site) noteDownNodes(tx store.ReadTx, rec *Record, svc *store.Service) {
 
 	testable, _ := s.source.targets(tx, svc.Id)
 	for _, r := range testable {
-		rec.Routes[r.String()] = UnknownStatus
+		rec.Routes[r.String()] = unknownStatus
 	}
 }
 

@@ -9,8 +9,7 @@ import (
 	"skein/manager/store/updatestate"
 )
 
-// Rotations has, by stack, the rotation that package secrets judges. A stack that is being deployed has none. It is written from
-// api.LevelData on.
+// Rotations has, by stack, the rotation that package secrets judges. A stack that is being deployed has none.
 const Rotations store.Collection[Rotation] = "rotation-answers"
 
 // Rotation is the rollout of new versions of secrets or configs in one stack.

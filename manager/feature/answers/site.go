@@ -52,7 +52,7 @@ type Fault struct {
 	Excuse string `json:",omitempty"`
 	// Uncompared says that the excuse is only a lack of proof. The change is not rolled back, but its version is no good one either.
 	Uncompared bool `json:",omitempty"`
-	// Down is what "skein status" shows. An older leader leaves it out for a service that only fails some requests.
+	// Down is what "skein status" shows.
 	Down *Down `json:",omitempty"`
 }
 
@@ -229,14 +229,8 @@ func (s *Site) newReview(tx store.ReadTx, rec *Record, change Change, svc *store
 		isNew = func(*store.Task) bool { return false }
 	}
 	r.next = VersionOf(tx, svc.Id, isNew)
-	if canChooseVersions(tx) && !hasCanary(svc.Spec) {
+	if !hasCanary(svc.Spec) {
 		r.old = VersionOf(tx, svc.Id, func(t *store.Task) bool { return !isNew(t) && slices.Contains(r.before.Old, t.Revision) })
 	}
 	return r
-}
-
-// canChooseVersions reports whether all managers and proxies know how to send requests to the old version or to the new one.
-func canChooseVersions(tx store.ReadTx) bool {
-	isOlder := func(n *store.Node) bool { return n.FeatureLevel < api.LevelData && !isDown(n) }
-	return tx.Cluster().GetFeatureLevel() >= api.LevelData && !slices.ContainsFunc(tx.Nodes(), isOlder)
 }
