@@ -9,21 +9,12 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
-	"skein/manager/store"
 )
 
 // This file keeps what belongs to a volume or an address, and so may move between services. Package protection has the pure rules.
 // It only ever sees one stack, so a preview gets nothing from production.
 
-// KeepsUnnamedPolicies is false while a file has no other way to end backups or standby copies than to leave them out.
-func KeepsUnnamedPolicies(tx store.ReadTx) bool {
-	return tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
-}
-
 func keepUnnamedPolicies(r *revision) {
-	if !KeepsUnnamedPolicies(r.tx) {
-		return
-	}
 	if r.Stage == AllSent {
 		for _, d := range r.drafts {
 			d.Spec = protection.AsSent(d.Spec, d.Mentions)
