@@ -150,7 +150,7 @@ func revisionObject(rev, before *api.Revision, hidden *redact.Values) endpoint.R
 
 // lastGoodNumber is the value of endpoint.Revision.LastGood.
 func lastGoodNumber(tx store.ReadTx, svc *store.Service) *uint64 {
-	if !lineage.KeepsLineage(tx, svc) {
+	if !lineage.KeepsLineage(svc) {
 		return nil
 	}
 	if target := lineage.LastGood(tx, svc); target != nil {

@@ -22,11 +22,9 @@ import (
 const maxChanges = 50
 
 // KeepsLineage reports whether the writes of a service are noted. A job has no version that works or fails, only executions.
-func KeepsLineage(tx store.ReadTx, svc *store.Service) bool {
-	return tx.Cluster().GetFeatureLevel() >= api.LevelRollouts && !svc.Job()
-}
+func KeepsLineage(svc *store.Service) bool { return !svc.Job() }
 
-// HasLineage reports whether the service's last change was noted. None is below api.LevelRollouts.
+// HasLineage reports whether the service's last change was noted. Releases before 0.9.0 noted none.
 func HasLineage(svc *store.Service) bool {
 	return svc.Lineage.GetRevision() == svc.Revision
 }
@@ -66,7 +64,7 @@ func continueUpdate(old *store.Service, rec *api.ServiceRecord) {
 // that still serve by those of a version that has failed. If none is left, or only an earlier rotation has failed, the new content may
 // be the fix and is rolled out.
 func HoldsRotations(tx store.ReadTx, svc *store.Service) bool {
-	if !KeepsLineage(tx, svc) || !UpdateFailed(tx, svc) {
+	if !KeepsLineage(svc) || !UpdateFailed(tx, svc) {
 		return false
 	}
 	failed := TaskVersionOf(svc.Spec)
@@ -110,7 +108,7 @@ func NoteRollback(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord, t
 func beginLineage(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) bool {
 	rec.Lineage = old.Lineage
 	unchanged := bytes.Equal(rec.SpecJson, old.SpecJson) && rec.ForceUpdate == old.ForceUpdate
-	if unchanged || !KeepsLineage(tx, old) {
+	if unchanged || !KeepsLineage(old) {
 		return false
 	}
 	next := old.Revision + 1
@@ -153,7 +151,7 @@ func Changes(tx store.ReadTx, svc *store.Service) []*api.SpecChange {
 	return slices.DeleteFunc(changes, (*api.SpecChange).GetSameVersion)
 }
 
-// changesFromHistory stands in for the lineage of a service that was last written below api.LevelRollouts. Nothing says which of its
+// changesFromHistory stands in for the lineage of a service that was last written before release 0.9.0. Nothing says which of its
 // versions worked, so it goes back by one version only.
 func changesFromHistory(tx store.ReadTx, svc *store.Service) (changes []*api.SpecChange) {
 	if svc.Previous == nil || stateOf(svc) == swarm.UpdateStateRollbackStarted || stateOf(svc) == swarm.UpdateStateRollbackCompleted {

@@ -40,10 +40,6 @@ func NoteSent(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 
 // IsRetryable reports whether an unchanged write would end the pause of an update.
 func IsRetryable(tx store.ReadTx, svc *store.Service) bool {
-	// An older leader would begin with a slot that serves.
-	if tx.Cluster().GetFeatureLevel() < api.LevelRetries {
-		return false
-	}
 	return UpdateFailed(tx, svc) && svc.UpdateStatus.Why().Code == reason.TaskFailed && !stillMissesPort(tx, svc)
 }
 
