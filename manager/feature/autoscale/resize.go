@@ -148,7 +148,7 @@ func restoreSize(tx store.ReadTx, o *observation) []*api.Change {
 	if from := doc.Value.From; doc.Value.To != from {
 		return []*api.Change{adjusted.Resizes.Put(o.svc.Id, adjusted.Resize{From: from, To: from})}
 	}
-	if o.refused != "" || o.starting || slices.ContainsFunc(o.running, func(t runningTask) bool { return !t.measured && !t.onOldNode }) {
+	if o.refused != "" || o.starting || slices.ContainsFunc(o.running, func(t runningTask) bool { return !t.measured }) {
 		return nil
 	}
 	return remove(tx, adjusted.Resizes, o.svc.Id)

@@ -1,6 +1,7 @@
 package autoscale
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -8,7 +9,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/load"
-	"skein/manager/feature/usage"
 )
 
 const auto = "resources.mode=auto resources.memory.max=900M resources.window=10m "
@@ -74,7 +74,7 @@ func TestResizeIsCautious(t *testing.T) {
 		w.memory = 100 * mib
 		w.put("web", auto+"freeze=on", sized(0, 400))
 		w.memoryAfter(11*minute, 0, 400, "frozen")
-		w.nodeErr = usage.ErrOldNode
+		w.nodeErr = errors.New("no response")
 		w.put("web", auto, sized(0, 400))
 		w.memoryAfter(minute, 115, 400, "data is missing")
 		w.nodeErr = nil

@@ -1,6 +1,7 @@
 package autoscale
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -8,7 +9,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/feature/usage"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
@@ -71,7 +71,7 @@ func TestNoisyLoadDoesNotFlap(t *testing.T) {
 func TestWhatKeepsReplicas(t *testing.T) {
 	newImage := func(s *swarm.ServiceSpec) { s.TaskTemplate.ContainerSpec.Image = "app:2" }
 	for says, c := range map[string]struct{ begin, end func(*world) }{
-		"older version":    {func(w *world) { w.nodeErr = usage.ErrOldNode }, func(w *world) { w.nodeErr = nil }},
+		"no response":      {func(w *world) { w.nodeErr = errors.New("no response") }, func(w *world) { w.nodeErr = nil }},
 		"frozen":           {func(w *world) { w.put("web", byCPU+"freeze=on") }, func(w *world) { w.put("web", byCPU) }},
 		"during an update": {func(w *world) { w.stuck = true; w.put("web", byCPU, newImage) }, func(w *world) { w.stuck = false }},
 	} {

@@ -2,7 +2,6 @@ package autoscale
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -137,8 +136,8 @@ type observation struct {
 
 type runningTask struct {
 	usage.Use
-	measured, onOldNode bool
-	age                 time.Duration
+	measured bool
+	age      time.Duration
 }
 
 func observe(tx store.ReadTx, svc *store.Service, used usage.Round, now time.Time) *observation {
@@ -166,7 +165,7 @@ func observe(tx store.ReadTx, svc *store.Service, used usage.Round, now time.Tim
 func (o *observation) addRunning(tx store.ReadTx, t store.TaskRef, used usage.Round) {
 	use, measured := used.Tasks[t.ID()]
 	err := used.Failed[t.NodeID()]
-	o.running = append(o.running, runningTask{use, measured, errors.Is(err, usage.ErrOldNode), o.now.Sub(time.Unix(0, t.Started()))})
+	o.running = append(o.running, runningTask{use, measured, o.now.Sub(time.Unix(0, t.Started()))})
 	switch {
 	case err != nil:
 		o.missing = fmt.Sprintf("node %s: %.200s", tx.Node(t.NodeID()).GetHostname(), err)
