@@ -29,9 +29,6 @@ type openSite struct {
 
 // openSites asks the sites of the stacks that restart for a secret or config how they answer. It returns them by stack.
 func (j *judge) openSites(ctx context.Context, kind, ref string) map[string]*openSite {
-	if j.store.Level() < api.LevelData {
-		return nil
-	}
 	sites := map[string]*openSite{}
 	j.store.View(func(tx store.ReadTx) {
 		d, err := tx.FindDependency(kind, ref)

@@ -45,10 +45,6 @@ func New(env feature.Env, isRestoring func(stack string) bool) feature.Feature {
 }
 
 func (s *server) stop(ctx context.Context, r feature.Request) (project.StopProgress, error) {
-	if level := s.Store.Level(); level < api.LevelStops {
-		return project.StopProgress{}, api.LevelTooLow("stopping a stack needs feature level %d, the cluster has %d", api.LevelStops, level)
-	}
-
 	isRestoring := s.isRestoring(r.Ref)
 	err := s.change(ctx, r.Ref, func(tx store.WriteTx, rec *stopstate.Record) error {
 		services := servicesOf(tx, r.Ref)

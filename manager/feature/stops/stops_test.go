@@ -8,11 +8,9 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rotation"
-	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/previewstate"
-	"skein/manager/store/storetest"
 )
 
 type file = []project.Service
@@ -161,17 +159,6 @@ func TestAStopIsRefused(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestAStopNeedsItsLevel(t *testing.T) {
-	s := &server{}
-	s.Store, _ = storetest.New()
-	storetest.Commit(t, s.Store, &api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-		Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: 10,
-	}}})
-
-	_, err := s.stop(t.Context(), feature.Request{Ref: "shop"})
-	wantRefusal(t, err, "needs feature level 11")
 }
 
 func TestChangesOfAStoppedStackAreRefused(t *testing.T) {
