@@ -27,8 +27,8 @@ type sourceValues struct {
 	Time   time.Time
 }
 
-// Confidential returns the values to hide in what is said about a stack. It reads the variables and the kept sources too, because
-// version 0.9.0 remembered only some of their values.
+// Confidential returns the values to hide in what is said about a stack. It reads the kept sources too: a value that a deploy took from
+// its shell becomes confidential when somebody sets that variable later.
 func Confidential(tx store.ReadTx, stack string) *redact.Values {
 	if stack == "" {
 		return &redact.Values{}

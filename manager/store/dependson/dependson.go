@@ -1,4 +1,4 @@
-// Package dependson holds the depends_on of the services in force. Deploys write it from api.LevelData on. It is no part of a spec, so a
+// Package dependson holds the depends_on of the services in force. Deploys write it. It is no part of a spec, so a
 // change of it restarts no task, runs no hook and makes no revision of a service.
 package dependson
 

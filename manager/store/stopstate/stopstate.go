@@ -1,4 +1,4 @@
-// Package stopstate says which stacks are stopped. Package stops writes it, from api.LevelStops on. It is no part of a spec, so a stop
+// Package stopstate says which stacks are stopped. Package stops writes it. It is no part of a spec, so a stop
 // makes no revision, and changes no slot.
 package stopstate
 

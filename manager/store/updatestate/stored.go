@@ -11,14 +11,10 @@ import (
 
 // The documents, by service id. Unless a comment says otherwise, only their presence counts.
 const (
-	paces store.Collection[Pace] = "update-batches"
-
-	// These are written from api.LevelRollouts on.
-	keepsFallback store.Collection[bool] = "update-keeps-fallback"
-	defaultOrder  store.Collection[bool] = "update-default-order"
-	forced        store.Collection[bool] = "update-forced"
-
-	// These are written from api.LevelData on.
+	paces          store.Collection[Pace]        = "update-batches"
+	keepsFallback  store.Collection[bool]        = "update-keeps-fallback"
+	defaultOrder   store.Collection[bool]        = "update-default-order"
+	forced         store.Collection[bool]        = "update-forced"
 	holds          store.Collection[bool]        = "update-awaits-answers" // true: HoldCapacity; false: HoldCompletion
 	recalls        store.Collection[route.Split] = "update-recalled"
 	namedStopFirst store.Collection[bool]        = "update-named-stop-first"

@@ -37,7 +37,7 @@ type version struct {
 	Number  uint64
 	Created time.Time
 	Author  string `json:",omitempty"`
-	// FromFiles: a deploy has read it from a project. Older managers did not note that, so their versions count as made by hand.
+	// FromFiles: a deploy has read it from a project. Releases before 0.9.0 did not note that, so their versions count as made by hand.
 	FromFiles bool `json:",omitempty"`
 	// Rotation: no deploy has made it, so the stack's history lists it by itself.
 	Rotation bool `json:",omitempty"`
@@ -150,9 +150,6 @@ func makeCurrent(tx store.WriteTx, d *store.Dependency, h history, number uint64
 
 // Forget removes all versions. It belongs into the transaction that removes the secret or config, before that change.
 func Forget(tx store.WriteTx, d *store.Dependency) {
-	if tx.Cluster().GetFeatureLevel() < api.LevelDeploys {
-		return
-	}
 	tx.Add(histories.Expect(d.Id, histories.Get(tx, d.Id).Version))
 	rememberRetired(tx, d)
 	discardNamesake(tx, d)
