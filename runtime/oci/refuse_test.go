@@ -279,8 +279,8 @@ func TestRefused(t *testing.T) {
 func TestRefusedDocument(t *testing.T) {
 	w := newWorld(t)
 	for doc, want := range map[string]string{
-		"":  "JSON ends",
-		"x": "JSON has",
+		"":  "unexpected end of JSON",
+		"x": "invalid character",
 		`{"ociVersion":"1.0.0","linux":{"resources":{"memory":{"limit":"1g"}}}}`: "linux.resources.memory.limit",
 		`{"ociVersion":"1.0.0","process":{"user":{"uid":-1}}}`:                   "process.user.uid",
 		`{"ociVersion":"1.0.0","process":{"noNewPrivileges":"yes"}}`:             "process.noNewPrivileges",
