@@ -52,7 +52,8 @@ func TestReadToken(t *testing.T) {
 	const token = "0123456789abcdef"
 	path := filepath.Join(t.TempDir(), "token")
 	for text, problem := range map[string]string{
-		"\ufeff" + token + "\r\n": "", "\xff\xfe0\x001\x00": "UTF-16", "": "one word", token + "\n" + token: "one word", strings.Repeat(token, 100): "one word",
+		"\ufeff" + token + "\r\n": "", "\xff\xfe" + strings.Join(strings.Split(token, ""), "\x00") + "\x00": "",
+		"": "one word", token + "\n" + token: "one word", strings.Repeat(token, 100): "one word",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

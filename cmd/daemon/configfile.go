@@ -7,12 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/spf13/pflag"
 
-	"skein/cmd/cli/stackfile"
+	"skein/runtime/textfile"
 )
 
 // configKey is a value of the config file.
@@ -23,12 +22,9 @@ type configKey struct {
 
 // readConfig reads the file, which need not be there unless it was asked for.
 func readConfig(f *pflag.FlagSet, file string, given bool) (map[string]configKey, error) {
-	b, err := os.ReadFile(file)
+	b, err := textfile.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) && !given {
 		return nil, nil
-	}
-	if err == nil {
-		b, err = stackfile.Text(file, bytes.NewReader(b))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("config file: %w", err)

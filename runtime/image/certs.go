@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"github.com/containerd/errdefs"
+
+	"skein/runtime/textfile"
 )
 
 // certs is a directory as docker's users have it, with one for each registry, HOST[:PORT]: *.crt are authorities that are trusted beside the
@@ -82,15 +84,11 @@ func readCerts(dir string, entries []fs.DirEntry) (*tls.Config, error) {
 		path := filepath.Join(dir, e.Name())
 		switch filepath.Ext(path) {
 		case ".crt":
-			pem, err := os.ReadFile(path)
-			if err != nil {
+			if err := textfile.AddCertificates(roots, path); err != nil {
 				return nil, err
 			}
-			if !roots.AppendCertsFromPEM(pem) {
-				return nil, fmt.Errorf("%s has no certificate in PEM", e.Name())
-			}
 		case ".cert":
-			pair, err := tls.LoadX509KeyPair(path, strings.TrimSuffix(path, ".cert")+".key")
+			pair, err := textfile.LoadKeyPair(path, strings.TrimSuffix(path, ".cert")+".key")
 			if err != nil {
 				return nil, err
 			}

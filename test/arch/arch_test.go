@@ -33,7 +33,7 @@ type rule struct {
 // leaves import nothing of ours and decide nothing: every part but the scheduler may use them.
 var leaves = []string{
 	"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/immutable", "skein/runtime/reason",
-	"skein/runtime/cloudmetadata", "skein/runtime/retryafter", "skein/runtime/instant",
+	"skein/runtime/cloudmetadata", "skein/runtime/textfile", "skein/runtime/retryafter", "skein/runtime/instant",
 	"skein/runtime/reason/older", "skein/runtime/diskfault", "skein/runtime/shellquote",
 }
 
@@ -45,6 +45,7 @@ var rules = []rule{
 	{pkg: "runtime/immutable", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/instant", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/retryafter", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/textfile", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/aligned", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/atomicfile", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/backoff", deny: []string{"ours"}, why: "every part may import it"},

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"math"
@@ -19,6 +21,7 @@ import (
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/record"
 	"skein/manager/api/remotelog"
+	"skein/runtime/textfile"
 )
 
 const (
@@ -104,12 +107,37 @@ func (s *sender) dial(ctx context.Context) (net.Conn, error) {
 		}
 		return conn, err
 	}
-	config, err := tlsconfig.Client(tlsconfig.Options{CAFile: s.opts["syslog-tls-ca-cert"], CertFile: s.opts["syslog-tls-cert"], KeyFile: s.opts["syslog-tls-key"],
-		InsecureSkipVerify: s.opts.flag("syslog-tls-skip-verify")})
+	config, err := s.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
 	return (&tls.Dialer{NetDialer: d, Config: config}).DialContext(ctx, s.addr.Network, s.addr.Addr)
+}
+
+// tlsConfig reads the files anew for each connection, so that renewed certificates are used.
+func (s *sender) tlsConfig() (*tls.Config, error) {
+	config := tlsconfig.ClientDefault()
+	config.InsecureSkipVerify = s.opts.flag("syslog-tls-skip-verify")
+
+	if caFile := s.opts["syslog-tls-ca-cert"]; caFile != "" && !config.InsecureSkipVerify {
+		roots, err := x509.SystemCertPool()
+		if err != nil {
+			return nil, err
+		}
+		if err := textfile.AddCertificates(roots, caFile); err != nil {
+			return nil, fmt.Errorf("syslog-tls-ca-cert: %w", err)
+		}
+		config.RootCAs = roots
+	}
+
+	if certFile, keyFile := s.opts["syslog-tls-cert"], s.opts["syslog-tls-key"]; certFile != "" || keyFile != "" {
+		pair, err := textfile.LoadKeyPair(certFile, keyFile)
+		if err != nil {
+			return nil, fmt.Errorf("syslog-tls-cert and syslog-tls-key: %w", err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
 }
 
 func (s *sender) connect(ctx context.Context) error {

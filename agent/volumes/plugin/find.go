@@ -6,13 +6,14 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"skein/runtime/textfile"
 )
 
 // Dirs are the directories in which a plugin has NAME.sock, NAME.spec with its address, or NAME.json, each also in a directory NAME.
@@ -65,7 +66,7 @@ func readAddress(path string) (address, error) {
 	if filepath.Ext(path) == ".sock" {
 		return address{network: "unix", at: path}, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return address{}, err
 	}
@@ -73,7 +74,7 @@ func readAddress(path string) (address, error) {
 		Addr      string
 		TLSConfig tlsFiles
 	}
-	if text = bytes.TrimPrefix(text, []byte("\ufeff")); filepath.Ext(path) == ".spec" {
+	if filepath.Ext(path) == ".spec" {
 		spec.Addr = string(bytes.TrimSpace(text))
 	} else if err := json.Unmarshal(text, &spec); err != nil {
 		return address{}, err
@@ -100,18 +101,15 @@ type tlsFiles struct {
 func (f tlsFiles) load(server string) (*tls.Config, error) {
 	c := &tls.Config{ServerName: server, InsecureSkipVerify: f.InsecureSkipVerify}
 	if f.CAFile != "" {
-		roots, err := os.ReadFile(f.CAFile)
-		if err != nil {
+		c.RootCAs = x509.NewCertPool()
+		if err := textfile.AddCertificates(c.RootCAs, f.CAFile); err != nil {
 			return nil, err
-		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(roots) {
-			return nil, fmt.Errorf("%s has no certificate in PEM", f.CAFile)
 		}
 	}
 	if f.CertFile == "" {
 		return c, nil
 	}
-	own, err := tls.LoadX509KeyPair(f.CertFile, f.KeyFile)
+	own, err := textfile.LoadKeyPair(f.CertFile, f.KeyFile)
 	c.Certificates = []tls.Certificate{own}
 	return c, err
 }

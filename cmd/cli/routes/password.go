@@ -13,8 +13,8 @@ import (
 	"golang.org/x/term"
 
 	"skein/cmd/cli/input"
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api/route"
+	"skein/runtime/textfile"
 )
 
 const maxPassword = 72 // bytes; bcrypt reads no more
@@ -35,7 +35,7 @@ func passwordCommand() *cobra.Command {
 		case err != nil:
 			return err
 		case !utf8.Valid(password) || bytes.ContainsAny(password, "\x00\r\n"):
-			return errors.New("the password is not one line of UTF-8: save it so, not as UTF-16")
+			return errors.New("the password is not one line of text: save it as UTF-8")
 		case len(password) == 0 || len(password) > maxPassword:
 			return fmt.Errorf("the password is empty or too long: want 1 to %d bytes", maxPassword)
 		}
@@ -56,7 +56,7 @@ func passwordCommand() *cobra.Command {
 // readPassword asks a terminal twice, and else reads the input.
 func readPassword(cmd *cobra.Command) ([]byte, error) {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		b, err := stackfile.Text("the password", cmd.InOrStdin())
+		b, err := textfile.Read("the password", cmd.InOrStdin())
 		return bytes.TrimRight(b, "\r\n"), err
 	}
 	var typed [2][]byte

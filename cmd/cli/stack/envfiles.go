@@ -37,7 +37,7 @@ type serviceEnvFile struct {
 // ReadVariables reads a file in the format of .env. It refuses a reference to a variable that the file does not define, which is more
 // likely a $ in a password, unless the reference says what holds then, as ${NAME:-default} does.
 func ReadVariables(name string, r io.Reader) (map[string]string, error) {
-	text, err := stackfile.Text(name, r)
+	text, err := stackfile.EnvText(name, r)
 	if err != nil {
 		return nil, err
 	}

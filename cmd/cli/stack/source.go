@@ -130,7 +130,7 @@ var registerEnvFormats = sync.OnceFunc(func() {
 })
 
 func parseRawEnv(r io.Reader, name string, vars map[string]string, lookup func(string) (string, bool)) error {
-	text, err := stackfile.Text(name, r)
+	text, err := stackfile.EnvText(name, r)
 	if err != nil {
 		return err
 	}

@@ -221,7 +221,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		{func(s string) string { return "# a comment\r" + strings.ReplaceAll(s, "\n", "\r") }, works[:2]},
 		{utf16(unicode.LittleEndian, unicode.UseBOM), works},
 		{utf16(unicode.BigEndian, unicode.UseBOM), works},
-		{utf16(unicode.LittleEndian, unicode.IgnoreBOM), []string{"refused: a.yml", "UTF-16"}},
+		{utf16(unicode.LittleEndian, unicode.IgnoreBOM), []string{"refused: a.yml", "control characters are not allowed"}},
 		{strings.NewReplacer("    env", "\tenv").Replace, []string{"a.yml:4: indented with a tab"}},
 		{strings.NewReplacer("image: ", "image:\u00a0").Replace, []string{"a.yml:3: a no-break space"}},
 		{strings.NewReplacer("services", "```yaml\nservices").Replace, []string{"a.yml:1: a code fence"}},

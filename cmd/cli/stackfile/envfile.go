@@ -11,14 +11,26 @@ import (
 	"unicode"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
+
+	"skein/runtime/textfile"
 )
 
 // errEnvLimit is the kind of error of an env file that is past a limit.
 var errEnvLimit = errors.New("that is past the limit for an env file")
 
+// EnvText reads an env file for the parsers, which end lines only at LF. They would take a file whose lines all end with CR for one
+// variable or one comment. Among other line ends, a CR may be part of a value.
+func EnvText(name string, r io.Reader) ([]byte, error) {
+	text, err := textfile.Read(name, r)
+	if !bytes.Contains(bytes.TrimRight(text, "\r\n"), []byte("\n")) {
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	}
+	return text, err
+}
+
 // ParseEnv adds the variables of an env file to vars. A reference takes its value from lookup, which may be nil, or else from vars.
 func ParseEnv(r io.Reader, name string, vars map[string]string, lookup func(string) (string, bool)) error {
-	text, err := Text(name, r)
+	text, err := EnvText(name, r)
 	if err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func FuzzParseEnv(f *testing.F) {
 		return "", false
 	}
 	f.Fuzz(func(t *testing.T, file string) {
-		text, err := Text("a.env", strings.NewReader(file))
+		text, err := EnvText("a.env", strings.NewReader(file))
 		if err != nil {
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"skein/manager/api/printable"
+	"skein/runtime/textfile"
 )
 
 // File is one Compose file.
@@ -25,7 +26,7 @@ type File struct {
 
 // Read reads the file that the user calls name.
 func Read(name string, r io.Reader) (File, error) {
-	text, err := Text(name, r)
+	text, err := textfile.Read(name, r)
 	if err != nil {
 		return File{}, err
 	}

@@ -3,30 +3,8 @@ package stackfile
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"os"
-
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
-
-const maxText = 64 << 20
-
-// Text reads a file as editors save it, and returns it as UTF-8 without a byte order mark. Lines that all end with CR get LF.
-func Text(name string, r io.Reader) ([]byte, error) {
-	text, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), maxText+1))
-	switch {
-	case err != nil:
-		return nil, err
-	case len(text) > maxText:
-		return nil, fmt.Errorf("%s is larger than %d MiB", name, maxText>>20)
-	case bytes.IndexByte(text, 0) >= 0:
-		return nil, fmt.Errorf("%s is no text, or UTF-16 without a byte order mark: save it as UTF-8", name)
-	case !bytes.Contains(bytes.TrimRight(text, "\r\n"), []byte("\n")): // among other line ends a CR may be part of a value
-		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-	}
-	return text, nil
-}
 
 // Open reads the Compose file at a path.
 func Open(name string) (File, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/runtime/textfile"
 )
 
 //go:generate libraries/install
@@ -84,9 +85,9 @@ func listen(addr, certFile, keyFile string) (net.Listener, *x509.Certificate, er
 		l, err := net.Listen("tcp", addr)
 		return l, nil, err
 	}
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := textfile.LoadKeyPair(certFile, keyFile)
 	if err != nil {
-		return nil, nil, fmt.Errorf("read certificate %s and key %s, as PEM without a byte order mark: %w", certFile, keyFile, err)
+		return nil, nil, fmt.Errorf("read certificate %s and key %s, as PEM: %w", certFile, keyFile, err)
 	}
 	if len(pair.Leaf.DNSNames)+len(pair.Leaf.IPAddresses) == 0 {
 		return nil, nil, fmt.Errorf("certificate %s names no host: make one with a subjectAltName", certFile)

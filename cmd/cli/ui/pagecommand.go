@@ -12,8 +12,8 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api/account"
+	"skein/runtime/textfile"
 )
 
 const pagePath = "/skein/page"
@@ -49,7 +49,7 @@ func enableCommand(c daemon.Client) *cobra.Command {
 	withSecret := f.Bool("oidc-secret-stdin", false, "Read the client's secret from standard input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if p.Host = args[0]; *withSecret {
-			secret, err := stackfile.Text("the secret", cmd.InOrStdin())
+			secret, err := textfile.Read("the secret", cmd.InOrStdin())
 			if err != nil {
 				return err
 			}

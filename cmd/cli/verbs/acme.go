@@ -6,13 +6,12 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/certificate"
 	"skein/manager/api/printable"
+	"skein/runtime/textfile"
 )
 
 const acmePath = "/skein/acme"
@@ -69,12 +68,10 @@ func acmeSetCommand(d daemon.Client) *cobra.Command {
 		}
 		if keyFile != "" {
 			key, err := readCertificateFile(cmd, keyFile)
-			if err == nil {
-				req.EABKey, _, err = transform.String(unicode.BOMOverride(transform.Nop), string(key))
-			}
 			if err != nil {
 				return fmt.Errorf("--eab-key-file: %w", err)
 			}
+			req.EABKey = string(textfile.Decode(key))
 		}
 		var a certificate.ACME
 		if err := d.Ask(cmd, http.MethodPost, acmePath, req, &a); err != nil {

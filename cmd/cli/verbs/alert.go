@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -15,10 +14,10 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api/alert"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
+	"skein/runtime/textfile"
 )
 
 const receiversPath = "/skein/receivers"
@@ -92,7 +91,7 @@ A webhook's format follows from its host. To choose one, end the URL with #forma
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(alert.Kinds(), cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if r.URL = args[1]; r.URL == "-" {
-			text, err := stackfile.Text("standard input", cmd.InOrStdin())
+			text, err := textfile.Read("standard input", cmd.InOrStdin())
 			if err != nil {
 				return err
 			}
@@ -121,12 +120,7 @@ A webhook's format follows from its host. To choose one, end the URL with #forma
 
 // readCertificates leaves out all else in a file, such as the server's key.
 func readCertificates(path string) (certificates string, _ error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := stackfile.Text(path, f)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return "", err
 	}

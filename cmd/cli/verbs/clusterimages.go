@@ -17,8 +17,8 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api/endpoint"
+	"skein/runtime/textfile"
 )
 
 // AddPullOn adds image pull --nodes.
@@ -160,8 +160,8 @@ func readPolicy(cmd *cobra.Command, file string) (json.RawMessage, error) {
 	}
 	defer saved.Close()
 
-	// Text stops at its size limit. The managers' lower limit does not count white space, so it cannot be applied to the file.
-	text, err := stackfile.Text(file, saved)
+	// Read stops at its size limit. The managers' lower limit does not count white space, so it cannot be applied to the file.
+	text, err := textfile.Read(file, saved)
 	if err != nil {
 		return nil, err
 	}

@@ -15,9 +15,9 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/input"
 	"skein/cmd/cli/output"
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/runtime/textfile"
 )
 
 const registriesPath = "/skein/registries"
@@ -90,7 +90,7 @@ func readPassword(cmd *cobra.Command, stdin bool) (string, error) {
 	var err error
 	switch {
 	case stdin:
-		b, err = stackfile.Text("the password", cmd.InOrStdin())
+		b, err = textfile.Read("the password", cmd.InOrStdin())
 	case term.IsTerminal(int(os.Stdin.Fd())):
 		fmt.Fprint(cmd.ErrOrStderr(), "Password: ")
 		b, err = input.Password(cmd.Context())

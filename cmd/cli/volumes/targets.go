@@ -16,11 +16,11 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
+	"skein/runtime/textfile"
 )
 
 var targetTable = output.Table[backup.Target]{
@@ -161,11 +161,11 @@ func addCredentials(t *backup.Target, names []string) (err error) {
 	}
 	password := os.Getenv("RESTIC_PASSWORD")
 	if file := os.Getenv("RESTIC_PASSWORD_FILE"); file != "" {
-		text, err := readText(file)
+		text, err := textfile.ReadFile(file)
 		if err != nil {
 			return fmt.Errorf("RESTIC_PASSWORD_FILE: %w", err)
 		}
-		password = strings.TrimSpace(text) // as restic reads the same file
+		password = strings.TrimSpace(string(text)) // as restic reads the same file
 	}
 	if password == "" {
 		return errors.New("a restic target needs a password: set RESTIC_PASSWORD or RESTIC_PASSWORD_FILE, and keep the password with the recovery key")
@@ -201,19 +201,9 @@ func PublicKey(key string) (string, error) {
 
 // ReadRecoveryKey returns the text of a key file, however an editor has saved it.
 func ReadRecoveryKey(path string) (string, error) {
-	text, err := readText(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return "", fmt.Errorf("read the recovery key: %w", err)
 	}
-	return text, nil
-}
-
-func readText(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := stackfile.Text(path, f)
-	return string(text), err
+	return string(text), nil
 }

@@ -10,11 +10,11 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode"
 
 	"filippo.io/age"
 
 	"skein/runtime/errkind"
+	"skein/runtime/textfile"
 )
 
 // NewKey makes a recovery key: the text to keep, a comment with the public half and a line with the secret one, and the public half.
@@ -27,12 +27,12 @@ func NewKey() (text, public string, err error) {
 	return fmt.Sprintf("# Recovery key of a skein cluster. Keep it outside of the cluster: whoever has it and a backup has everything.\n# public key: %s\n%s\n", public, id), public, nil
 }
 
-// keyLines returns the lines of a key's text without the spaces and byte order marks that editors and password managers put around them.
+// keyLines returns the lines of a key's text without the spaces that editors and password managers put around them.
 func keyLines(text string) []string {
-	isPadding := func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' }
+	isLineEnd := func(r rune) bool { return r == '\n' || r == '\r' }
 	var lines []string
-	for line := range strings.Lines(text) {
-		lines = append(lines, strings.TrimFunc(line, isPadding))
+	for line := range strings.FieldsFuncSeq(string(textfile.Decode([]byte(text))), isLineEnd) {
+		lines = append(lines, strings.TrimSpace(line))
 	}
 	return lines
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"skein/runtime/textfile"
 )
 
 const off = "off"
@@ -59,7 +61,7 @@ func (g *Gate) setPassword(v string) error {
 	if g.Users, g.PasswordOff = nil, v == off; g.PasswordOff {
 		return nil
 	}
-	entries := items(strings.TrimPrefix(v, "\ufeff"))
+	entries := items(string(textfile.Decode([]byte(v))))
 	if len(entries) == 0 || len(entries) > maxUsers {
 		return fmt.Errorf("want 1 to %d of USER:HASH, or off", maxUsers)
 	}

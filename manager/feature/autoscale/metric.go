@@ -1,7 +1,6 @@
 package autoscale
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"skein/manager/api/load"
+	"skein/runtime/textfile"
 )
 
 const (
@@ -90,7 +90,7 @@ func fetchMetric(ctx context.Context, client *http.Client, m load.Metric) (float
 // parseMetric finds the number in an answer. Its errors quote nothing of that, since readers of the service see them.
 func parseMetric(body []byte, field string) (float64, error) {
 	var v any
-	if json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), &v) != nil {
+	if json.Unmarshal(textfile.Decode(body), &v) != nil {
 		return 0, errors.New("the metric's answer is neither a number nor JSON in UTF-8")
 	}
 	for key := range strings.FieldsFuncSeq(field, func(r rune) bool { return r == '.' }) {

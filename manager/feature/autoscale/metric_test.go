@@ -18,7 +18,7 @@ func FuzzParseMetric(f *testing.F) {
 		{"\ufeff12.5\r\n", "", "12.5 <nil>"},
 		{`{"data":{"result":[{"value":[1,"42"]}]}}`, "data.result.0.value.1", "42 <nil>"},
 		{`{"result":[]}`, "result.0", `no field "0"`},
-		{`{"a":1}`, "", "no number"}, {`"NaN"`, "", "no number"}, {`-1`, "", "no number"}, {"\xff\xfe1\x00", "", "UTF-8"},
+		{`{"a":1}`, "", "no number"}, {`"NaN"`, "", "no number"}, {`-1`, "", "no number"}, {"\xff\xfe1\x00", "", "1 <nil>"}, {"1\x00", "", "UTF-8"},
 	} {
 		f.Add(c.body, c.field)
 		if got := fmt.Sprint(parseMetric([]byte(c.body), c.field)); !strings.Contains(got, c.want) {

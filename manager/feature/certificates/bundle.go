@@ -18,11 +18,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"skein/manager/api/certificate"
 	"skein/manager/api/route"
+	"skein/runtime/textfile"
 )
 
 const (
@@ -50,8 +48,7 @@ func (b *bundle) read(data []byte) error {
 	if b.add(certificateBlock, data) == nil || b.add("PRIVATE KEY", data) == nil { // DER
 		return nil
 	}
-	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), string(data))
-	text = strings.NewReplacer(`\n`, "\n", `\r`, "", "\x00", "").Replace(text) // copied from JSON; UTF-16 without a mark
+	text := strings.NewReplacer(`\n`, "\n", `\r`, "").Replace(string(textfile.Decode(data))) // copied from JSON
 	blocks := regexp.MustCompile(`(?s)-----BEGIN ([A-Z0-9 ]{1,40})-----(.*?)-----END `).FindAllStringSubmatch(text, -1)
 	if len(blocks) != strings.Count(text, "-----BEGIN ") {
 		return errors.New("a PEM block has no END line: the file is cut off")

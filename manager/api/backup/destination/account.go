@@ -18,6 +18,7 @@ import (
 	"gopkg.in/ini.v1"
 
 	"skein/manager/api/backup"
+	"skein/runtime/textfile"
 )
 
 const amazon = "https://s3.amazonaws.com"
@@ -112,7 +113,7 @@ func findHome() {
 }
 
 func readBundle(path string) (string, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(text) {
 		err = fmt.Errorf("%s has no certificate in PEM", path)
 	}
