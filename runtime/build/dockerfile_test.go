@@ -68,7 +68,10 @@ func TestDockerfile(t *testing.T) {
 		{name: "ignored files", files: files{"Dockerfile": "FROM base\nCOPY . /x\nRUN cd /x; echo *", ".dockerignore": "\ufeff*.log\r\n!keep.log\r\nDockerfile\r\n.dockerignore", "a.log": "", "keep.log": "", "b": ""}, says: []string{"b keep.log\n"}, lacks: "a.log"},
 		{name: "ignored files of one Dockerfile", o: client.Options{Context: two, Dockerfile: two + "/other"}, says: []string{"b\n"}, lacks: "a b"},
 		{name: "Windows line ends and BOM", files: files{"Dockerfile": "\ufeffFROM base\r\nRUN echo one \\\r\n  two\r\n"}, says: []string{"one two"}},
-		{name: "UTF-16", files: files{"Dockerfile": "\xff\xfeF\x00R\x00O\x00M\x00 \x00b\x00\n\x00"}, err: true, says: []string{"Dockerfile is written in UTF-16"}},
+		{name: "UTF-16", files: files{"Dockerfile": inUTF16("FROM base\r\nCOPY . /x\r\nRUN cd /x; echo has *; wc -c .dockerignore\r\n"), ".dockerignore": inUTF16("D*\r\n"), "a": ""},
+			says: []string{"has a\n", "10 .dockerignore"}},
+		{name: "UTF-16 that no client has decoded", o: client.Options{Context: "-", Stdin: strings.NewReader(tarOf(t, "Dockerfile", inUTF16("FROM base\r\n")))},
+			err: true, says: []string{"dockerfile parse error on line 1: unknown instruction"}},
 		{name: "further contexts", files: files{"Dockerfile": "FROM base\nCOPY --from=more f /\nRUN cat /f"}, o: client.Options{Contexts: files{"more": filepath.Dir(writeFile(t, "more"))}}, says: []string{"more"}},
 		{name: "syntax line", files: files{"Dockerfile": "# syntax=docker/dockerfile:1.7-labs\nFROM base\nRUN echo fine"}, says: []string{"fine"}},
 		{name: "foreign syntax", files: files{"Dockerfile": "# syntax=example.com/other\nFROM base"}, err: true, says: []string{"only docker/dockerfile is built in"}},
@@ -119,6 +122,11 @@ func TestDockerfile(t *testing.T) {
 // meets is a command that ends when the same one with exchanged names runs, too.
 func meets(me, other string) string {
 	return fmt.Sprintf("--mount=type=cache,id=meeting,target=/c touch /c/%s; until [ -e /c/%s ]; do sleep 0.01; done; echo met %[2]s >/%[1]s", me, other)
+}
+
+// inUTF16 is an ASCII text as Windows PowerShell saves it.
+func inUTF16(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
 }
 
 func writeFile(t *testing.T, text string) string {

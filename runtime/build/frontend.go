@@ -1,7 +1,6 @@
 package build
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 
@@ -12,7 +11,6 @@ import (
 	dockerfile "github.com/moby/buildkit/frontend/dockerfile/builder"
 	"github.com/moby/buildkit/frontend/gateway/client"
 	"github.com/moby/buildkit/session"
-	solvererrdefs "github.com/moby/buildkit/solver/errdefs"
 	"github.com/moby/buildkit/solver/pb"
 )
 
@@ -22,13 +20,7 @@ func buildDockerfile(ctx context.Context, c client.Client) (*client.Result, erro
 	if err != nil {
 		return nil, err
 	}
-	res, err := dockerfile.Build(ctx, c)
-	for _, s := range solvererrdefs.Sources(err) {
-		if data := s.GetInfo().GetData(); bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
-			return nil, fmt.Errorf("%s is written in UTF-16: save it as UTF-8: %w", s.Info.Filename, errdefs.ErrInvalidArgument)
-		}
-	}
-	return res, err
+	return dockerfile.Build(ctx, c)
 }
 
 // dockerfileFrontends are the images that a `# syntax=` line names for the language that is compiled in.

@@ -4,17 +4,19 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"strings"
 
 	"github.com/containerd/containerd/v2/defaults"
 	controlapi "github.com/moby/buildkit/api/services/control"
 	"github.com/moby/buildkit/util/grpcerrors"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 )
 
 // newServer makes the server of BuildKit's services.
 func newServer(b *Builder) *grpc.Server {
 	return grpc.NewServer(
-		grpc.ChainUnaryInterceptor(b.confineCalls, equalBuilds, grpcerrors.UnaryServerInterceptor),
+		grpc.ChainUnaryInterceptor(b.confineCalls, equalBuilds, errorsInUTF8, grpcerrors.UnaryServerInterceptor),
 		grpc.ChainStreamInterceptor(b.confineStreams, grpcerrors.StreamServerInterceptor),
 		grpc.MaxRecvMsgSize(defaults.DefaultMaxRecvMsgSize),
 		grpc.MaxSendMsgSize(defaults.DefaultMaxSendMsgSize),
@@ -45,4 +47,16 @@ func equalBuilds(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grp
 		maps.DeleteFunc(r.FrontendAttrs, func(k, v string) bool { return k == "attest:provenance" && v == provenanceByDefault })
 	}
 	return next(ctx, req)
+}
+
+// errorsInUTF8 mends an error that quotes a Dockerfile in another encoding. gRPC cannot send it, and would reset the stream without a cause.
+func errorsInUTF8(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	resp, err := next(ctx, req)
+	if err == nil {
+		return resp, nil
+	}
+
+	mended := status.Convert(err).Proto()
+	mended.Message = strings.ToValidUTF8(mended.Message, "\uFFFD")
+	return resp, status.ErrorProto(mended)
 }

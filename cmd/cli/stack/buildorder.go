@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"skein/runtime/build/dockerfile"
+	"skein/runtime/textfile"
 )
 
 // imageContext begins a context of a build that is an image.
@@ -41,7 +42,7 @@ func (c *converter) contexts() map[string]string {
 func (b build) findBases() map[string]string {
 	text := []byte(b.inline)
 	if st, err := os.Stat(b.Dockerfile); b.inline == "" && err == nil && st.Mode().IsRegular() && filepath.IsAbs(b.Dockerfile) {
-		text, _ = readData(b.Dockerfile) // the build reports what is wrong with it
+		text, _ = textfile.ReadFile(b.Dockerfile) // the build reports what is wrong with it
 	}
 	bases := map[string]string{}
 	for _, image := range dockerfile.Images(text, b.Args, b.Target) {

@@ -35,11 +35,10 @@ type Result struct {
 // Build builds and shows the progress on screen, in the mode "auto", "plain", "tty", "rawjson" or "quiet". An error that comes from a line of the Dockerfile has
 // been shown with that line already.
 func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode string) (Result, error) {
-	opt, release, err := solveOptions(o)
+	opt, err := solveOptions(o)
 	if err != nil {
 		return Result{}, err
 	}
-	defer release()
 	brief := mode == Brief
 	if brief {
 		mode = "auto"

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -14,32 +15,33 @@ import (
 
 	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/session/upload/uploadprovider"
+	"github.com/moby/buildkit/util/staticfs"
 	"github.com/tonistiigi/fsutil"
+	"github.com/tonistiigi/fsutil/types"
+
+	"skein/runtime/textfile"
 )
 
-// addContext has the build read its files: the context, the Dockerfile and further contexts. release removes what had to be written for that.
-func addContext(opt *client.SolveOpt, o Options) (release func(), err error) {
+const ignoreFile = ".dockerignore"
+
+// addContext has the build read its files: the context, the Dockerfile and further contexts.
+func addContext(opt *client.SolveOpt, o Options) (err error) {
 	s := sources{opt: opt, skipDir: o.SkipDir}
-	defer func() {
-		if err != nil {
-			s.release()
-		}
-	}()
 	opt.LocalMounts = map[string]fsutil.FS{}
 	dockerfile, in := o.Dockerfile, bufio.NewReader(orEmpty(o.Stdin))
 	switch {
 	case o.Context == "-" && dockerfile == "-":
-		return nil, errors.New("standard input can't be both the build context and the Dockerfile")
+		return errors.New("standard input can't be both the build context and the Dockerfile")
 	case o.Context == "-" && isArchive(in):
 		up := uploadprovider.New()
 		opt.FrontendAttrs["context"] = up.Add(io.NopCloser(in))
 		opt.Session = append(opt.Session, up)
 	case o.Context == "-":
 		if dockerfile != "" {
-			return nil, errors.New("standard input holds a Dockerfile, and --file names another: leave one out, or name a directory as the context")
+			return errors.New("standard input holds a Dockerfile, and --file names another: leave one out, or name a directory as the context")
 		}
 		dockerfile = "-"
-		err = s.empty("context")
+		opt.LocalMounts["context"] = staticfs.NewFS()
 	case isRemote(o.Context):
 		opt.FrontendAttrs["context"] = o.Context
 	default:
@@ -49,10 +51,10 @@ func addContext(opt *client.SolveOpt, o Options) (release func(), err error) {
 		opt.SharedKey = sharedKey(o.Context)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := s.dockerfile(o.Context, dockerfile, in); err != nil {
-		return nil, err
+		return err
 	}
 	for name, where := range o.Contexts {
 		if isRemote(where) || strings.Contains(where, "://") || strings.HasPrefix(where, "target:") {
@@ -60,14 +62,14 @@ func addContext(opt *client.SolveOpt, o Options) (release func(), err error) {
 			continue
 		}
 		if err := isDir(where); err != nil {
-			return nil, fmt.Errorf("--build-context %s: %w", name, err)
+			return fmt.Errorf("--build-context %s: %w", name, err)
 		}
 		if err := s.dir(name, where); err != nil {
-			return nil, err
+			return err
 		}
 		opt.FrontendAttrs["context:"+name] = "local:" + name
 	}
-	return s.release, nil
+	return nil
 }
 
 func orEmpty(r io.Reader) io.Reader {
@@ -80,14 +82,7 @@ func orEmpty(r io.Reader) io.Reader {
 // sources collects the directories that the session serves.
 type sources struct {
 	opt     *client.SolveOpt
-	temp    []string
 	skipDir func(name string) bool
-}
-
-func (s *sources) release() {
-	for _, d := range s.temp {
-		_ = os.RemoveAll(d) // a temporary directory
-	}
 }
 
 func (s *sources) dir(name, path string) error {
@@ -102,45 +97,67 @@ func (s *sources) dir(name, path string) error {
 	return nil
 }
 
-func (s *sources) empty(name string) error {
-	dir, err := os.MkdirTemp("", "skein-build-")
-	if err != nil {
-		return err
-	}
-	s.temp = append(s.temp, dir)
-	return s.dir(name, dir)
-}
-
-// dockerfile serves the Dockerfile. It may lie outside of the context.
+// dockerfile serves the Dockerfile as UTF-8. It may lie outside of the context.
 func (s *sources) dockerfile(context, file string, in io.Reader) error {
 	attrs := s.opt.FrontendAttrs
-	switch {
-	case file == "-":
-		b, err := io.ReadAll(in)
-		if err != nil {
-			return fmt.Errorf("read the Dockerfile from standard input: %w", err)
-		}
-		if err := s.empty("dockerfile"); err != nil {
-			return err
-		}
-		attrs["dockerfilekey"] = "dockerfile" // also with a remote context
-		return os.WriteFile(filepath.Join(s.temp[len(s.temp)-1], "Dockerfile"), b, 0o600)
-	case attrs["context"] != "" && !filepath.IsAbs(file): // within what the daemon fetches
+	isFetched := attrs["context"] != "" // by the daemon
+	if isFetched && file != "-" && !filepath.IsAbs(file) {
 		if file != "" {
 			attrs["filename"] = file
 		}
 		return nil
-	case file == "":
-		file = filepath.Join(context, "Dockerfile")
 	}
-	if _, err := os.Stat(file); err != nil {
-		return fmt.Errorf("find the Dockerfile: %w: write one, or name it with --file", err)
+
+	file = cmp.Or(file, filepath.Join(context, "Dockerfile"))
+	name, text, err := readDockerfile(file, in)
+	if err != nil {
+		return err
 	}
-	attrs["filename"] = filepath.Base(file)
-	if attrs["context"] != "" {
-		attrs["dockerfilekey"] = "dockerfile"
+	served := staticfs.NewFS()
+	served.Add(name, &types.Stat{}, text)
+	s.opt.LocalMounts["dockerfile"] = served
+	attrs["filename"] = name
+	attrs["dockerfilekey"] = "dockerfile" // also with a remote context
+	if isFetched || context == "-" {
+		return nil
 	}
-	return s.dir("dockerfile", filepath.Dir(file))
+
+	// BuildKit prefers the patterns beside the Dockerfile. So the context's own file need not be decoded, and COPY gets its bytes.
+	patterns, err := readIgnoreFile(context, file)
+	if err != nil {
+		return fmt.Errorf("read the list of ignored files: %w", err)
+	}
+	served.Add(name+ignoreFile, &types.Stat{}, patterns)
+	return nil
+}
+
+func readDockerfile(file string, in io.Reader) (name string, text []byte, err error) {
+	if file == "-" {
+		if text, err = textfile.Read("standard input", in); err != nil {
+			return "", nil, fmt.Errorf("read the Dockerfile from standard input: %w", err)
+		}
+		return "Dockerfile", text, nil
+	}
+
+	if text, err = textfile.ReadFile(file); err != nil {
+		return "", nil, fmt.Errorf("find the Dockerfile: %w: write one, or name it with --file", err)
+	}
+	return filepath.Base(file), text, nil
+}
+
+// readIgnoreFile reads the ignore file of a Dockerfile, or else that of the context. There need not be one.
+func readIgnoreFile(context, dockerfile string) ([]byte, error) {
+	paths := []string{dockerfile + ignoreFile, filepath.Join(context, ignoreFile)}
+	if dockerfile == "-" {
+		paths = paths[1:]
+	}
+
+	for _, path := range paths {
+		if text, err := textfile.ReadFile(path); !errors.Is(err, os.ErrNotExist) {
+			return text, err
+		}
+	}
+	return nil, nil
 }
 
 // sharedKey lets builds from one directory send only what changed since the last one.

@@ -58,35 +58,30 @@ var ErrNameless = errors.New("push the image: it has no name: give one with --ta
 // moby is the exporter into the daemon's images.
 const moby = "moby"
 
-// solveOptions translates the options for BuildKit. release gives back what was opened for them.
-func solveOptions(o Options) (opt client.SolveOpt, release func(), err error) {
+// solveOptions translates the options for BuildKit.
+func solveOptions(o Options) (opt client.SolveOpt, err error) {
 	if _, err := Names(strings.Join(o.Tags, ",")); err != nil { // BuildKit takes seconds to say that a build did not begin
-		return opt, nil, err
+		return opt, err
 	}
 	opt = client.SolveOpt{Frontend: "dockerfile.v0", FrontendAttrs: o.attrs()}
-	if release, err = addContext(&opt, o); err != nil {
-		return opt, nil, err
+	if err := addContext(&opt, o); err != nil {
+		return opt, err
 	}
-	defer func() {
-		if err != nil {
-			release()
-		}
-	}()
 	if opt.Exports, err = exports(o); err != nil {
-		return opt, release, err
+		return opt, err
 	}
 	if opt.CacheExports, err = build.ParseExportCache(cacheEntries(o.CacheTo)); err != nil {
-		return opt, release, fmt.Errorf("--cache-to: %w", err)
+		return opt, fmt.Errorf("--cache-to: %w", err)
 	}
 	if opt.CacheImports, err = build.ParseImportCache(cacheEntries(o.CacheFrom)); err != nil {
-		return opt, release, fmt.Errorf("--cache-from: %w", err)
+		return opt, fmt.Errorf("--cache-from: %w", err)
 	}
 	if o.Network == "host" {
 		opt.AllowedEntitlements = append(opt.AllowedEntitlements, string(entitlements.EntitlementNetworkHost))
 	}
 	served, err := attachables(o)
 	opt.Session = append(opt.Session, served...)
-	return opt, release, err
+	return opt, err
 }
 
 // cacheEntries writes the short form, an image's name, in full.
