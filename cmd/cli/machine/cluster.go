@@ -25,10 +25,19 @@ func (p *planner) cluster() daemonAPI { return p.via.daemon }
 
 // connect finds the selected cluster and locks it, so that the plan is made from what no other command changes.
 func (p *planner) connect(ctx context.Context, named ...*host) error {
-	find := func(ctx context.Context) error { return p.findManager(ctx, named) }
-	if err := find(ctx); err != nil {
+	if err := p.findManager(ctx, named); err != nil {
 		return err
 	}
+	if manager, _ := p.node(p.via.nodeID); isTooOld(manager) {
+		return fmt.Errorf(`manager %s runs version %s, which is too old for this command line: run "skein upgrade" first`,
+			nameOf(manager), manager.Description.Engine.EngineVersion)
+	}
+	return p.lockCluster(ctx, named)
+}
+
+// lockCluster comes after findManager.
+func (p *planner) lockCluster(ctx context.Context, named []*host) error {
+	find := func(ctx context.Context) error { return p.findManager(ctx, named) }
 	if err := p.awaitLock(ctx, find); err != nil {
 		return err
 	}

@@ -57,6 +57,7 @@ facts() {
 	case $(dpkg-query -Wf '${db:Status-Status}' skein 2>/dev/null) in
 	installed | '' | not-installed | config-files) ! has skein || echo installed=yes ;;
 	esac
+	! has skein || echo "version=$(skein --version 2>/dev/null | sed 's/.* //')"
 	! systemctl -q is-active skein 2>/dev/null || echo running=yes
 	! can_encrypt || echo encrypts=yes
 	has_memory_controller || echo nomemory=yes

@@ -11,6 +11,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
+	"skein/manager/api"
 )
 
 func TestLacks(t *testing.T) {
@@ -19,6 +20,7 @@ func TestLacks(t *testing.T) {
 		"": "", "kernel=5.15.0": "", "kernel=5.14.0-427.el9.x86_64": "", "format=\ninstalled=yes": "",
 		"kernel=5.14.21": "too old", "kernel=4.18.0-553.el8": "too old", "system=FreeBSD": "needs Linux", "arch=armv7l": "amd64 and arm64", "systemd=": "systemd",
 		"format=": "neither dpkg nor rpm", "free=1000 /var": "disk of /var is full", "port2377=yes": "Docker Swarm",
+		"installed=yes\nversion=0.13.0": "too old to join", "installed=yes\nversion=" + api.PreviousRelease: "",
 	} {
 		got := parseFacts(good + change).lacks()
 		if len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {

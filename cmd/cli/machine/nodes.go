@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/upgrade"
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
 )
@@ -43,6 +44,11 @@ func addressOf(n swarm.Node) netip.Addr {
 }
 
 func isReady(n swarm.Node) bool { return n.Status.State == swarm.NodeStateReady }
+
+func isTooOld(n swarm.Node) bool { return upgrade.IsTooOld(n.Description.Engine.EngineVersion) }
+
+// isHeldForAge reports whether a worker keeps its tasks, but gets no new ones until it is upgraded.
+func isHeldForAge(n swarm.Node) bool { return n.Status.State == swarm.NodeStateUnknown && isTooOld(n) }
 
 func isLeader(n swarm.Node) bool { return n.ManagerStatus != nil && n.ManagerStatus.Leader }
 

@@ -50,6 +50,8 @@ func unfinished(n swarm.Node) string {
 		return fmt.Sprintf(`the removal of %s was interrupted: finish it with "skein machine rm %s"`, name, shellquote.Word(name))
 	case !isReady(n) && isDrainedForReboot(n.Spec):
 		return fmt.Sprintf(`%s has not come back from its reboot yet. Once it has, run "skein machine reboot %s" to end its drain`, name, shellquote.Word(name))
+	case isHeldForAge(n):
+		return fmt.Sprintf(`%s is too old, and gets no new tasks: run "skein upgrade --node %s"`, name, shellquote.Word(name))
 	case !isReady(n):
 		return fmt.Sprintf(`%s is %s. If it comes back, add it again to update its firewall; if not, run "skein machine replace %s"`, name, n.Status.State, shellquote.Word(name))
 	case isDrainedForReboot(n.Spec):

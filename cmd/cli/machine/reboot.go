@@ -58,7 +58,7 @@ func (v *rebootVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	pl.describe("These machines are drained and rebooted, one at a time: %s", strings.Join(names, ", "))
 	volumes, err := p.cluster().volumes(ctx, "")
 	if err != nil {
-		// A cluster of an older version keeps no such list, and must be able to reboot all the same.
+		// The list only feeds a warning, and a reboot may be the repair of whatever has failed.
 		pl.describe("WARNING: could not find out which services have their data on these machines: %v", err)
 	}
 	warnOfOutages(pl, order, volumes)

@@ -32,9 +32,16 @@ type upgradeVerb struct {
 }
 
 func (v *upgradeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
-	if err := p.connect(ctx); err != nil {
+	if err := p.findManager(ctx, nil); err != nil {
 		return nil, err
 	}
+	if err := v.refuseSkip(ctx, p); err != nil {
+		return nil, err
+	}
+	if err := p.lockCluster(ctx, nil); err != nil {
+		return nil, err
+	}
+
 	cluster := upgradingCluster{planner: p, outside: v.outside}
 	nodeIDs, err := v.Plan(ctx, cluster)
 	if err != nil {
@@ -46,6 +53,19 @@ func (v *upgradeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 		pl.expect(p.runsVersion(id, v.Release.Version))
 	}
 	return pl, nil
+}
+
+// refuseSkip comes before the lock, which is a change of the cluster too.
+func (v *upgradeVerb) refuseSkip(ctx context.Context, p *planner) error {
+	var levels upgrade.Levels
+	err := await(ctx, electionLimit, func(ctx context.Context) (err error) {
+		levels, err = v.outside.levels(ctx, p.via)
+		return err
+	})
+	if err != nil {
+		return p.via.failed("read the feature level", err)
+	}
+	return v.Release.RefuseSkip(levels)
 }
 
 // runsVersion returns a check that a node is healthy on a version, unless it was removed meanwhile.
@@ -81,7 +101,7 @@ func (c upgradingCluster) Read(ctx context.Context) (s upgrade.Snapshot, err err
 	if s.Levels, err = c.outside.levels(ctx, c.via); err != nil {
 		return s, err
 	}
-	// A cluster without sets may be too old to list them.
+	// A cluster on its way to 0.15.0 may be too old to list sets, but then it has none.
 	if slices.ContainsFunc(s.Services, func(service swarm.Service) bool { return service.Spec.Labels[memberset.Label] != "" }) {
 		s.Sets, err = c.outside.memberSets(ctx, c.via)
 	}

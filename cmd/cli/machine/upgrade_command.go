@@ -27,7 +27,7 @@ type sshUpgradeWorld struct{}
 func (sshUpgradeWorld) levels(ctx context.Context, manager *host) (levels upgrade.Levels, _ error) {
 	err := manager.daemon.(httpDaemon).get(ctx, "/skein/upgrade", &levels)
 	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
-		return upgrade.Levels{}, nil
+		return upgrade.Levels{}, nil // the first release
 	}
 	return levels, err
 }

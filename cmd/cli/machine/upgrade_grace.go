@@ -52,7 +52,8 @@ func (c upgradingCluster) BeforeRestart(ctx context.Context, nodeID string) erro
 	}
 	c.restoreGraces(ctx)
 	n, _ := c.node(nodeID)
-	if !isReady(n) {
+	// A held worker is not ready, but has tasks to lose.
+	if !isReady(n) && !isHeldForAge(n) {
 		return nil
 	}
 	err := c.updateNode(ctx, nodeID, func(s *swarm.NodeSpec) { raiseGrace(s.Labels, c.swarm.Spec.Labels) })

@@ -128,7 +128,7 @@ type daemonAPI interface {
 	runningTasks(ctx context.Context, nodeID string) (int, error)
 	// drainObstacles says which missing members of sets a drain would wait for.
 	drainObstacles(ctx context.Context, nodeID string) ([]string, error)
-	// dependents returns what needs a node, or the roles of the others. Managers up to 0.12.0 name nothing.
+	// dependents returns what needs a node, or the roles of the others.
 	dependents(ctx context.Context, nodeID string) (endpoint.Removal, error)
 	// volumes returns the volumes that have a copy on a node, or all of them if nodeID is empty.
 	volumes(ctx context.Context, nodeID string) ([]volume.Volume, error)

@@ -8,17 +8,12 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api/checkup"
 )
 
 func (d httpDaemon) lostAddress(ctx context.Context) (*checkup.LostAddress, error) {
 	var report checkup.Report
 	err := d.get(ctx, checkup.Path, &report)
-	if errdefs.IsNotFound(err) {
-		return nil, nil // the daemon is too old to know
-	}
 	if err != nil || report.Member == nil {
 		return nil, err
 	}

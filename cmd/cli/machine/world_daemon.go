@@ -13,7 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
@@ -195,9 +194,6 @@ func (d httpDaemon) drainObstacles(ctx context.Context, nodeID string) ([]string
 
 func (d httpDaemon) dependents(ctx context.Context, nodeID string) (dependents endpoint.Removal, _ error) {
 	err := d.get(ctx, (*endpoint.Row)(endpoint.PlanRemoval).PathOf(nodeID), &dependents)
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
-		return endpoint.Removal{}, nil // the managers are too old to tell
-	}
 	return dependents, err
 }
 
@@ -213,9 +209,6 @@ func (d httpDaemon) volumeHistory(ctx context.Context, name string) (history vol
 
 func (d httpDaemon) backupTargets(ctx context.Context) (targets []backup.Target, _ error) {
 	err := d.get(ctx, endpoint.ListBackupTargets.Path, &targets)
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
-		return nil, nil // the cluster is too old to have targets
-	}
 	return targets, err
 }
 

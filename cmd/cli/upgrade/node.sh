@@ -72,14 +72,8 @@ binary)
 		sync "$file"
 		mv "$file" "$exe"
 	fi
-	# systemd would wait for ever for an earlier version to say that it is ready.
-	silent=/etc/systemd/system/skein.service.d/skein-upgrade.conf
-	if "$exe" daemon unit | grep -qx Type=notify; then
-		rm -f $silent
-	else
-		mkdir -p ${silent%/*}
-		printf '[Service]\nType=exec\n' >$silent
-	fi
+	# A downgrade to one of the first releases has left this, which turns off the wait for the daemon to be ready.
+	rm -f /etc/systemd/system/skein.service.d/skein-upgrade.conf
 	systemctl daemon-reload
 	systemctl restart skein.service
 	;;

@@ -51,7 +51,7 @@ func plan(s state, r *Release, sel selection) ([]node, error) {
 		steps = append(steps, n)
 	}
 	slices.SortFunc(steps, func(a, b node) int {
-		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(a.rank(r), b.rank(r)), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	if len(steps) > 0 && steps[0].Manager && steps[0].Problem == "" {
 		// One or two managers never have one to spare; warnings says so.
@@ -69,17 +69,19 @@ func plan(s state, r *Release, sel selection) ([]node, error) {
 }
 
 // rank puts the leader after the other managers, so that it changes once. Managers are first on the way back too: the first one of the former
-// version keeps the feature level from rising.
-func (n node) rank() int {
+// version keeps the feature level from rising. Only workers that are too old come before them, while the managers still serve those.
+func (n node) rank(r *Release) int {
 	switch {
 	case n.Problem != "":
 		return 0
-	case n.Leader:
-		return 2
-	case n.Manager:
+	case n.isTooOldFor(r):
 		return 1
+	case n.Leader:
+		return 3
+	case n.Manager:
+		return 2
 	}
-	return 3
+	return 4
 }
 
 func (s state) managers() (all, healthy int) {
@@ -101,6 +103,11 @@ func warnings(s state, r *Release, steps []node) (out []string) {
 	}
 	if all, _ := s.managers(); all < 3 {
 		out = append(out, "With fewer than three managers the cluster takes no changes while one restarts.")
+	}
+	for _, n := range s.nodes {
+		if n.isWorkerBelow(r.minLevel()) && !slices.Contains(steps, n) {
+			out = append(out, fmt.Sprintf("Node %s is too old for version %s, and is left out: it gets no new tasks until you upgrade it.", n.Name, r.Version))
+		}
 	}
 	if s.autolock {
 		out = append(out, "The cluster has autolock: run \"skein swarm unlock\" on each manager after its restart, within --timeout.")

@@ -44,7 +44,17 @@ func OpenRelease(ctx context.Context, path string) (*Release, error) {
 	if json.Unmarshal(b, r) != nil || r.Version == "" || r.FeatureLevel == 0 {
 		return nil, fmt.Errorf("%s is damaged: get the release again", manifestPath)
 	}
+	if IsTooOld(r.Version) {
+		return nil, tooOldError{path: path, version: r.Version}
+	}
 	return r, nil
+}
+
+// tooOldError refuses a release before the previous one, which neither this command line nor its daemons work beside.
+type tooOldError struct{ path, version string }
+
+func (e tooOldError) Error() string {
+	return fmt.Sprintf("%s has version %s, which is too old to install: name release %s or a later one", e.path, e.version, api.PreviousRelease)
 }
 
 func openBinary(ctx context.Context, path string) (*Release, error) {
@@ -61,13 +71,19 @@ func openBinary(ctx context.Context, path string) (*Release, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s is not a skein binary", path)
 	}
-	// Versions that cannot describe themselves know this level at most.
-	r := &Release{Manifest: manifest.Manifest{Version: version, FeatureLevel: api.LevelDeploys - 1}, dir: filepath.Dir(path)}
-	if out, err := exec.CommandContext(ctx, path, "upgrade", "--describe").Output(); err == nil {
-		if err := json.Unmarshal(out, r); err != nil {
-			return nil, fmt.Errorf("ask %s for its feature level: %w", path, err)
-		}
+	if IsTooOld(version) {
+		return nil, tooOldError{path: path, version: version}
 	}
+
+	r := &Release{dir: filepath.Dir(path)}
+	out, err = exec.CommandContext(ctx, path, "upgrade", "--describe").Output()
+	if err == nil {
+		err = json.Unmarshal(out, r)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("ask %s for its feature level: %w", path, err)
+	}
+
 	sum, err := manifest.Checksum(path)
 	arch := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[f.Machine]
 	r.Files = []manifest.File{{Name: filepath.Base(path), Arch: arch, Format: "binary", SHA256: sum}}
