@@ -42,12 +42,8 @@ func (f *figures) underLoad(ctx context.Context, o measureOptions) error {
 	if err != nil {
 		return err
 	}
-	args := []string{"burn", strconv.Itoa(o.percent)}
-	if os.Args[1] == "chaos" { // the executable is test/soak, not test/chaos
-		args = append([]string{"chaos"}, args...)
-	}
 	for range runtime.NumCPU() {
-		cmd := exec.CommandContext(ctx, self, args...)
+		cmd := exec.CommandContext(ctx, self, "chaos", "burn", strconv.Itoa(o.percent))
 		if err := cmd.Start(); err != nil {
 			return err
 		}
