@@ -13,13 +13,13 @@ import (
 	"skein/test/lib/lab"
 )
 
-// A cluster of the last release that cannot encrypt all traffic, with an encrypted network, is upgraded node by node, and switches encryption on, off and on.
+// A cluster of the last release, with an encrypted network, is upgraded node by node, and switches encryption on, off and on.
 func TestSwitch(t *testing.T) {
 	t.Parallel()
-	if lab.NeedRoot(t); os.Getenv("SKEIN_RELEASE_02e4915f") == "" {
+	if lab.NeedRoot(t); os.Getenv("SKEIN_FORMER_RELEASE") == "" {
 		t.Skip("needs the binary of a release: use test/run, which builds it")
 	}
-	r, former := &rig{lab.New(t, "as", 1, 0), t}, filepath.Join(os.Getenv("SKEIN_RELEASE_02e4915f"), "skein")
+	r, former := &rig{lab.New(t, "as", 1, 0), t}, filepath.Join(os.Getenv("SKEIN_FORMER_RELEASE"), "skein")
 	r.must(dev.Down(r.Name)) // the lab has made it with this version
 	var err error
 	r.Cluster, err = dev.Up(t.Context(), dev.Options{Name: r.Name, Managers: 1, Workers: 2, Binary: former})
@@ -39,7 +39,6 @@ func TestSwitch(t *testing.T) {
 	})
 	install(0, r.Binary)
 	r.says("skein swarm upgrade --finish && echo finished", "finished")
-	r.refused(0, "skein cluster set encryption=on", "node as-n3: its version of Skein is too old")
 	install(2, r.Binary)
 	r.says("skein cluster set --dry-run encryption=on", "Nothing was changed")
 	r.readable(r.allConnect)
@@ -58,10 +57,6 @@ func TestSwitch(t *testing.T) {
 		r.allConnect()
 		r.removed(2)
 	})
-	r.Cluster.Binary = former
-	if _, err := r.Add(t.Context(), "worker"); err == nil || !strings.Contains(err.Error(), "encrypts all traffic") {
-		t.Errorf("an older node joins: %v", err)
-	}
 }
 
 // removed removes a node that does not hear of it, and so keeps its keys and goes on sending.

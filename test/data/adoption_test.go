@@ -1,24 +1,26 @@
 package data
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-)
+	"testing"
 
-var adopt = flag.Bool("adopt", false, "have TestUpgrade adopt an app with a preview instead; -former must name release 76719064")
+	"skein/test/lib/lab"
+)
 
 // adoptedStacks has the arguments of plan and deploy for production and for its preview.
 var adoptedStacks = [][]string{{"shop"}, {"--preview", "pr-1", "--env-file", "preview.env", "shop"}}
 
-// adoptStacks has a release from before apps had a record deploy a stack and a preview. After the upgrade their unchanged files must give
-// empty plans, and no container may be replaced until somebody changes a variable.
-func (s *shop) adoptStacks(former, current string) {
-	t := s.t
+// TestAppsFromBeforeTheirRecords has the last release in which apps have no record deploy a stack and a preview. After the upgrade their
+// unchanged files must give empty plans, and no container may be replaced until somebody changes a variable.
+func TestAppsFromBeforeTheirRecords(t *testing.T) {
+	t.Parallel()
+	s := newShopOfBinary(t, releaseOfLevel8.binary(t), "ad", 1, 2)
+	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t), "base:1")
 	s.writeAdoptedProject()
 	s.do(manager, "", "cluster", "set", "node.down-grace=1h", "preview.domain=previews.test")
 	s.do(manager, "", "swarm", "recovery-key", "recovery.key")
@@ -33,20 +35,15 @@ func (s *shop) adoptStacks(former, current string) {
 			s.do(manager, "changes: []", append([]string{"plan", "--format", "changes: {{.Changes}}"}, stack...)...)
 			s.do(manager, "", append([]string{"deploy", "--yes"}, stack...)...)
 		}
-		if now := s.allContainers(); !slices.Equal(now, containers) {
-			t.Fatalf("%s, the containers are %v; before: %v", when, now, containers)
-		}
+		s.wantContainers(containers, when)
 	}
 
-	s.Binary = current
-	wantNoChange("with only a new command line", adoptedStacks...)
-	s.switchTo(current)
+	s.Binary = lab.Binary(t)
+	s.restartWith(s.Binary, s.Nodes...)
+	s.awaitNodes()
 	wantNoChange("with new daemons", adoptedStacks...)
 	s.until(manager, "", "swarm", "upgrade", "--finish")
 	wantNoChange("at the new feature level", adoptedStacks...)
-	s.Binary = former
-	wantNoChange("with a colleague's old command line", adoptedStacks...)
-	s.Binary = current
 
 	// The deploys that changed nothing have given the cluster the file and its variables.
 	s.must(os.Remove(filepath.Join(s.dir, ".env")))

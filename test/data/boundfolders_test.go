@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"skein/cmd/dev"
 	"skein/test/lib/lab"
 )
 
@@ -46,36 +47,42 @@ var pinnedServices = []string{"bound", "outside", "fixed"}
 // TestBoundFolders reads back the forms of mounts that TestEveryKindOfData leaves out. The last release starts them.
 func TestBoundFolders(t *testing.T) {
 	t.Parallel()
-	upgradeBoundFolders(newSiteBeforeUpgrade(t, lastRelease, "bf"))
+	upgradeBoundFolders(newSiteBeforeUpgrade(t, lastRelease, "bf"), []boundFoldersStep{
+		{"upgrade of the manager", func(s *site) { s.upgradeRecordsBoundFolder(s.Nodes[manager]) }},
+		{"deploy with an old worker", func(s *site) { s.deployVersion("2") }},
+		{"upgrade of the worker", func(s *site) { s.install(s.Binary, s.Nodes[lastReleaseWorker]) }},
+	})
 }
 
 // TestBoundFoldersFromFeatureLevel11 starts with 0.12.0, which kept no record of bound folders. So the first pin is that of a task
-// which has claimed nothing, on a worker of that release.
+// which has claimed nothing.
 func TestBoundFoldersFromFeatureLevel11(t *testing.T) {
 	t.Parallel()
-	upgradeBoundFolders(newSiteBeforeUpgrade(t, releaseOfLevel11, "bf11"))
+	upgradeBoundFolders(newSiteBeforeUpgrade(t, releaseOfLevel11, "bf11"), []boundFoldersStep{
+		{"upgrade", func(s *site) { s.upgradeRecordsBoundFolder(s.Nodes...) }},
+		{"deploy", func(s *site) { s.deployVersion("2") }},
+	})
 }
 
-func upgradeBoundFolders(s *site) {
+type boundFoldersStep struct {
+	name string
+	do   func(*site)
+}
+
+func upgradeBoundFolders(s *site, upgrade []boundFoldersStep) {
 	t := s.t
 	s.allowSlowRestarts()
 	s.deployBoundFoldersOnWorker()
 
 	s.Binary = lab.Binary(t)
-	for _, step := range []struct {
-		name string
-		do   func(*site)
-	}{
-		{"upgrade of the manager", (*site).upgradeRecordsBoundFolder},
-		{"deploy with an old worker", func(s *site) { s.deployVersion("2") }},
-		{"upgrade of the worker", func(s *site) { s.install(s.Binary, s.Nodes[lastReleaseWorker]) }},
+	for _, step := range slices.Concat(upgrade, []boundFoldersStep{
 		{"stop and start", (*site).stopAndStartShop},
 		{"backup status", (*site).backupStatusListsOtherStorage},
 		{"second stack", (*site).secondStackSeesSameFiles},
 		{"missing folder", (*site).missingFolderNamesOneNode},
 		{"dead node", (*site).onlyUnpinnedServicesFailOver},
 		{"scale", (*site).addedReplicasSeeSameFiles},
-	} {
+	}) {
 		passed := t.Run(step.name, func(t *testing.T) {
 			cell := s.forSubtest(t)
 			step.do(cell)
@@ -111,9 +118,9 @@ func (s *site) deployVersion(version string) {
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 }
 
-func (s *site) upgradeRecordsBoundFolder() {
+func (s *site) upgradeRecordsBoundFolder(nodes ...*dev.Node) {
 	before := s.allContainers()
-	s.install(s.Binary, s.Nodes[manager])
+	s.install(s.Binary, nodes...)
 	s.until(manager, "", "swarm", "upgrade", "--finish")
 	s.until(manager, `"Bound": true`, "volume", "inspect", "--cluster", filepath.Join(s.dir, "data"))
 

@@ -23,7 +23,7 @@ volumes:
 `
 
 // TestHookKeepsItsPasswordThroughAnUpgrade has 0.9.0 deploy a hook's password from .env. That release did not record where a value came
-// from. After the upgrade, a pipeline without .env still deploys with --strict, with either command line.
+// from. After the upgrade, a pipeline without .env still deploys with --strict.
 func TestHookKeepsItsPasswordThroughAnUpgrade(t *testing.T) {
 	t.Parallel()
 	former := releaseOfLevel9.binary(t)
@@ -47,7 +47,4 @@ func TestHookKeepsItsPasswordThroughAnUpgrade(t *testing.T) {
 
 	s.until(manager, "", "swarm", "upgrade", "--finish")
 	deploy(3, "keeps its deployed value")
-
-	s.Binary = former
-	deploy(4, "succeeded")
 }

@@ -35,15 +35,15 @@ var lastReleaseServices = []string{"db", "declared", "anonymous", "folder", "tra
 // unchanged file restarts nothing, and that backup can be restored.
 func TestDataOfLastRelease(t *testing.T) {
 	t.Parallel()
-	upgradeEachKind(newSiteBeforeUpgrade(t, lastRelease, "lr"))
+	upgradeEachKind(t, lastRelease, "lr")
 }
 
-func upgradeEachKind(s *site) {
-	t := s.t
+func upgradeEachKind(t *testing.T, from release, cluster string) {
+	s := newSiteBeforeUpgrade(t, from, cluster)
 	s.storeEachKind()
 
 	s.Binary = lab.Binary(t)
-	for _, stage := range s.upgradeStages() {
+	for _, stage := range s.upgradeStages(from) {
 		t.Logf("=== %s", stage.name)
 		containers := s.allContainers()
 		stage.reach()
@@ -70,17 +70,17 @@ func upgradeEachKind(s *site) {
 }
 
 // TestFromFeatureLevel9 repeats the tests of the last release with 0.9.0 in its place. That release recorded less about volumes, project
-// folders and profiles, and an upgrade from it always crosses a feature level.
+// folders and profiles.
 func TestFromFeatureLevel9(t *testing.T) {
 	t.Parallel()
 	t.Run("data", func(t *testing.T) {
 		t.Parallel()
-		upgradeEachKind(newSiteBeforeUpgrade(t, releaseOfLevel9, "lr9"))
+		upgradeEachKind(t, releaseOfLevel9, "lr9")
 	})
 	t.Run("stack", func(t *testing.T) {
 		t.Parallel()
 		// With EXPOSE, a service that was built before 0.11.0 restarts once, as the changelog says.
-		upgradeOperatedStack(newSiteBeforeUpgrade(t, releaseOfLevel9, "ls9"), operatedDockerfile)
+		upgradeOperatedStack(t, releaseOfLevel9, "ls9", operatedDockerfile)
 	})
 }
 
@@ -89,6 +89,7 @@ type release string
 
 const (
 	lastRelease      release = "SKEIN_FORMER_RELEASE"
+	releaseOfLevel8  release = "SKEIN_RELEASE_76719064" // the last 0.1.0-dev
 	releaseOfLevel9  release = "SKEIN_RELEASE_cf4e8699" // 0.9.0
 	releaseOfLevel11 release = "SKEIN_RELEASE_0fe49299" // 0.12.0
 	releaseOfLevel12 release = "SKEIN_RELEASE_30129a2a" // 0.13.0
@@ -119,12 +120,16 @@ type upgradeStage struct {
 	reach func()
 }
 
-// upgradeStages lead from the last release to the version of the site's command line.
-func (s *site) upgradeStages() []upgradeStage {
+// upgradeStages lead from a release to the version of the site's command line. Only the last release works beside that one.
+func (s *site) upgradeStages(from release) []upgradeStage {
+	finish := upgradeStage{"the new feature level", func() { s.until(manager, "", "swarm", "upgrade", "--finish") }}
+	if from != lastRelease {
+		return []upgradeStage{{"new daemons", func() { s.install(s.Binary, s.Nodes...) }}, finish}
+	}
 	return []upgradeStage{
 		{"a new manager and an old worker", func() { s.install(s.Binary, s.Nodes[manager]) }},
 		{"new daemons at the former feature level", func() { s.install(s.Binary, s.Nodes[lastReleaseWorker]) }},
-		{"the new feature level", func() { s.until(manager, "", "swarm", "upgrade", "--finish") }},
+		finish,
 	}
 }
 

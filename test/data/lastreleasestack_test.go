@@ -53,11 +53,11 @@ const staffPassword = "open sesame"
 func TestStackOfLastRelease(t *testing.T) {
 	t.Parallel()
 	// An update of BuildKit can reword EXPOSE in the history, which gives the same layers another image.
-	upgradeOperatedStack(newSiteBeforeUpgrade(t, lastRelease, "ls"), operatedDockerfile+"EXPOSE 8080\n")
+	upgradeOperatedStack(t, lastRelease, "ls", operatedDockerfile+"EXPOSE 8080\n")
 }
 
-func upgradeOperatedStack(s *site, dockerfile string) {
-	t := s.t
+func upgradeOperatedStack(t *testing.T, from release, cluster, dockerfile string) {
+	s := newSiteBeforeUpgrade(t, from, cluster)
 	s.writeFiles(s.dir, map[string]string{"built/Dockerfile": dockerfile})
 	s.operateStack()
 	containers := s.allContainers()
@@ -65,7 +65,7 @@ func upgradeOperatedStack(s *site, dockerfile string) {
 	s.Binary = lab.Binary(t)
 	// By then a deploy that changed nothing has told the cluster that the worker's profile comes from .env.
 	colleague := upgradeStage{"a folder without .env", func() { s.shell("", "rm .env") }}
-	for _, stage := range append(s.upgradeStages(), colleague) {
+	for _, stage := range append(s.upgradeStages(from), colleague) {
 		t.Logf("=== %s", stage.name)
 		stage.reach()
 		s.do(manager, "changes: []", "plan", "--format", "changes: {{.Changes}}")

@@ -85,7 +85,7 @@ func writeExecutable(path string, content []byte) error {
 	return os.WriteFile(path, content, 0o755)
 }
 
-func (s *site) awaitNodes() {
+func (s *shop) awaitNodes() {
 	s.t.Helper()
 	s.until(manager, strings.Repeat("Ready\n", len(s.Nodes)), "node", "ls", "--format", "{{.Status}}")
 }

@@ -1,10 +1,6 @@
 package data
 
-import (
-	"testing"
-
-	"skein/test/lib/lab"
-)
+import "testing"
 
 // oneOffStack runs on the worker, so all output crosses from one node to another.
 const oneOffStack = `x-app: &app
@@ -43,7 +39,7 @@ noise='head -c $0 /dev/urandom >/tmp/noise; md5sum </tmp/noise >&2; cat /tmp/noi
 
 type oneOffCase struct{ name, script, want string }
 
-var oneOffsOfAnyRelease = []oneOffCase{
+var oneOffsOfStreams = []oneOffCase{
 	{name: "binary output", script: `run -- sh -c "$noise" 3000000 2>out | md5sum >sum; cmp out sum`},
 	{name: "input", script: `seq 99999 | run -i -- cat | cmp - <(seq 99999)`},
 	{name: "terminal", script: `run -t -- tty`, want: "/dev/pts/0\r\n"},
@@ -75,7 +71,7 @@ func TestOneOffCommands(t *testing.T) {
 	s := newSite(t, "oo", 1)
 	s.deployOneOffStack()
 
-	s.playOneOffs(t, oneOffsOfAnyRelease...)
+	s.playOneOffs(t, oneOffsOfStreams...)
 	s.playOneOffs(t, []oneOffCase{
 		{name: "named volume", want: "migrated", script: `
 			run -- sh -c 'echo migrated >/files/schema'
@@ -161,18 +157,4 @@ func (s *site) restartDuringOneOff(t *testing.T) {
 		skein service logs --raw "$job" 2>&1 | grep '0 rows'
 		skein service rm "$job"
 		cat cut`})
-}
-
-func TestOneOffCommandsOnOlderNodes(t *testing.T) {
-	t.Parallel()
-	s := newSiteOfBinary(t, releaseOfLevel12.binary(t), "ol", 1)
-	s.Binary = lab.Binary(t)
-	s.deployOneOffStack()
-
-	s.playOneOffs(t, oneOffsOfAnyRelease...)
-	s.playOneOffs(t, []oneOffCase{
-		{name: "rotated log", want: "rotated", script: `exits 125 run -- head -c 200000000 /dev/zero | { sleep 5; wc -c; }`},
-		{name: "dropped reader", want: "not read for 30 seconds", script: `exits 125 run -i -- head -c 40000000 /dev/zero | { sleep 45; wc -c; }`},
-	}...)
-	s.restartDuringOneOff(t)
 }

@@ -56,13 +56,12 @@ func TestSystemPaths(t *testing.T) {
 		name string
 		do   func()
 	}{
-		{"upgrade of the manager", func() { s.install(s.Binary, s.Nodes[manager]) }},
-		{"deploy with old workers", func() {
+		{"upgrade", func() { s.install(s.Binary, s.Nodes...) }},
+		{"deploy", func() {
 			s.deployVersion("2")
 			s.awaitMove("overlapping", first)
 		}},
-		{"upgrade of the workers", func() { s.install(s.Binary, s.Nodes[1:]...) }},
-		{"deploy", func() { s.deployVersion("3") }},
+		{"deploy of another version", func() { s.deployVersion("3") }},
 		{"second deploy", s.deployChangesNothing},
 		{"rollback", func() { s.do(manager, "", "service", "rollback", "shop_dns") }},
 		{"stop and start", s.stopAndStartShop},

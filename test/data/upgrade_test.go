@@ -1,10 +1,7 @@
 package data
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,18 +12,17 @@ import (
 	"skein/test/lib/lab"
 )
 
-var formerFlag = flag.String("former", "", "binary of a former release, for TestUpgrade")
-
-// The stack has a single writer, a volume group, replicas with a copy on each node, a bind, and an image with a VOLUME. Each task leaves its
-// host name in a volume that it finds empty.
+// The stack has a single writer, a volume group, replicas with a copy on each node, a bind, a secret, and an image with a VOLUME. Each task
+// leaves its host name in a volume that it finds empty.
 const formerStack = `x-app: &app
   image: app:built
   init: true
-  command: [sh, -c, '[ -s /data/first ] || hostname >/data/first; [ -s /own/first ] || hostname >/own/first; exec sleep 99999']
+  command: [sh, -c, '[ -s /data/first ] || busybox hostname >/data/first; [ -s /own/first ] || busybox hostname >/own/first; exec sleep 99999']
   environment: [VERSION]
+  secrets: [token]
   deploy: &deploy
     labels: {skein.node.down-grace: 5m}
-    update_config: {monitor: 1s}
+    update_config: {monitor: 1s, parallelism: 0}
 services:
   db: {<<: *app, volumes: ["db:/data"]}
   web: {<<: *app, volumes: ["uploads:/data"]}
@@ -34,90 +30,82 @@ services:
   split: {<<: *app, volumes: ["split:/data"], deploy: {<<: *deploy, replicas: 3}}
   bound: {<<: *app, volumes: ["%s:/data"], deploy: {<<: *deploy, replicas: "${BOUND:-1}"}}
 volumes: {db: {}, uploads: {}, split: {}}
+secrets: {token: {file: token.txt}}
 `
 
-// TestUpgrade has a former release make a cluster, upgrades it node by node, and goes back.
+// storedFiles are what a task of formerStack has in its named volume or bind, its anonymous volume, and its secret.
+var storedFiles = []string{"/data/first", "/own/first", "/run/secrets/token"}
+
+// TestUpgrade has the last release make a cluster, upgrades it node by node under traffic, goes back, and upgrades it again.
 func TestUpgrade(t *testing.T) {
-	lab.NeedRoot(t)
 	t.Parallel()
-	former := *formerFlag
-	if former == "" {
-		former = lastRelease.binary(t)
-	}
-	current := lab.Binary(t)
-
-	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
-	var archive string
-	if *isFirstRelease {
-		s.Lab = lab.New(t, "pu", 1, 0) // The former release's cluster replaces this one.
-		archive = s.savedImage()
-	}
-
-	s.Lab = lab.NewOfRelease(t, former, "pu", 1, 2)
-	if *isFirstRelease {
-		s.upgradeFirstRelease(former, current, archive)
-		return
-	}
-	s.importBase()
-	if *adopt {
-		s.adoptStacks(former, current)
-		return
-	}
+	former, current := lastRelease.binary(t), lab.Binary(t)
+	s := newShopOfBinary(t, former, "pu", 1, 2)
 	s.buildApp()
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
-	data := s.firsts("/data/first", "/own/first")
+	s.createSite("--route", "site.test:8080", "--label", "skein.routes.https=off")
+	data := s.firsts(storedFiles...)
 
-	// Releases with volume groups keep the three replicas on one node.
-	splitNodes := strings.Fields(s.do(manager, "", "service", "ps", "--format", "{{.Node}}", "shop_split"))
-	splitCopies := len(slices.Compact(slices.Sorted(slices.Values(splitNodes))))
+	for i, binary := range []string{current, former, current} {
+		containers := s.allContainers()
+		stopTraffic := s.sendTraffic(s.Nodes, sitePort, routePort)
+		s.rollTo(binary)
+		stopTraffic()
+		s.wantContainers(containers, "after the switch to "+binary)
 
-	s.switchTo(current)
-	if splitCopies > 1 {
-		s.poll("doctor finds the split volume", func() (bool, string) {
-			out, err := s.try(manager, "doctor", "--offline")
-			return err != nil && strings.Contains(out, "each of 3 nodes has a copy"), out
-		})
+		for node := range s.Nodes {
+			s.do(node, "", "system", "prune", "--all", "--force")
+		}
+		s.redeploy(fmt.Sprint(i+2), data, storedFiles...)
 	}
-	const otherCopies = 10 // two named volumes, a bind, and seven anonymous volumes
-	s.until(manager, strings.Repeat("ready\n", otherCopies+splitCopies), "volume", "ls", "--cluster", "--format", "{{.State}}")
-	for node := range s.Nodes {
-		s.do(node, "", "system", "prune", "--all", "--force")
-	}
-	s.redeploy("2", data, "/data/first", "/own/first")
-
-	data = slices.DeleteFunc(s.firsts("/data/first"), func(line string) bool { return strings.HasPrefix(line, "shop_bound") })
-	s.switchTo(former)
-	s.Setenv("BOUND", "0") // the former release would move it
-	s.redeploy("3", data, "/data/first")
-	s.switchTo(current)
-	s.redeploy("4", data, "/data/first")
 }
 
-func (s *shop) importBase() {
-	s.t.Helper()
-	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(s.t), "base:1")
+// newShopOfBinary uses a binary for the daemons and as the command line.
+func newShopOfBinary(t *testing.T, binary, cluster string, managers, workers int) *shop {
+	t.Helper()
+	s := &shop{t: t, dir: t.TempDir()}
+	s.Lab = lab.NewOfRelease(t, binary, cluster, managers, workers)
+	return s
 }
 
 // buildApp writes the files of formerStack, and builds its image.
 func (s *shop) buildApp() {
 	s.t.Helper()
-	s.must(os.WriteFile(filepath.Join(s.dir, "Dockerfile"), []byte("FROM base:1\nVOLUME /own\n"), 0o600))
-	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, formerStack, s.t.TempDir()), 0o600))
+	s.importBusybox("base:1")
+	s.writeFiles(s.dir, map[string]string{
+		"Dockerfile":   "FROM base:1\nVOLUME /own\n",
+		"compose.yaml": fmt.Sprintf(formerStack, s.t.TempDir()),
+		"token.txt":    "sesame\n",
+	})
 	s.do(manager, "", "build", "-q", "-t", "app:built", ".")
 }
 
-// switchTo restarts the daemons with another binary, the manager's last. No container may notice.
-func (s *shop) switchTo(binary string) {
+// rollTo restarts one daemon after the other with another binary, the managers' first.
+func (s *shop) rollTo(binary string) {
 	s.t.Helper()
-	_, before := s.servers()
-	s.Binary, s.Cluster.Binary = binary, binary
-	for _, n := range slices.Backward(s.Nodes) {
+	s.Binary = binary
+	for _, n := range s.Nodes {
+		s.restartWith(binary, n)
+		s.awaitNodes()
+	}
+}
+
+// restartWith stops the daemons of some nodes, and then starts them with another binary.
+func (s *shop) restartWith(binary string, nodes ...*dev.Node) {
+	s.t.Helper()
+	s.Cluster.Binary = binary
+	for _, n := range nodes {
 		s.stop(n)
+	}
+	for _, n := range nodes {
 		s.must(s.Start(s.t.Context(), n))
 	}
-	s.until(manager, "Ready\nReady\nReady", "node", "ls", "--format", "{{.Status}}")
-	if _, after := s.servers(); !slices.Equal(before, after) {
-		s.t.Errorf("containers with %s: %v, before: %v", binary, after, before)
+}
+
+func (s *shop) wantContainers(want []string, when string) {
+	s.t.Helper()
+	if now := s.allContainers(); !slices.Equal(now, want) {
+		s.t.Fatalf("%s, the containers are %v; before: %v", when, now, want)
 	}
 }
 
@@ -130,11 +118,11 @@ func (s *shop) redeploy(version string, want []string, files ...string) {
 	}
 }
 
-// firsts returns the node of each replica, and what it has in some files.
+// firsts returns the node of each replica of the stack shop, and what it has in some files.
 func (s *shop) firsts(files ...string) (list []string) {
 	s.t.Helper()
 	for node := range s.Nodes {
-		for name := range strings.FieldsSeq(s.do(node, "", "ps", "--format", "{{.Names}}")) {
+		for name := range strings.FieldsSeq(s.do(node, "", "ps", "--filter", "name=shop_", "--format", "{{.Names}}")) {
 			text := s.do(node, "", append([]string{"exec", name, "cat"}, files...)...)
 			list = append(list, fmt.Sprint(name[:strings.LastIndex(name, ".")], " on ", node, strings.Fields(text)))
 		}

@@ -53,11 +53,11 @@ func TestBatchesAndNeeds(t *testing.T) {
 	}, {
 		tier:  tier.Release,
 		calls: "[skein/test/e2e skein/test/anywhere -run=^TestRemovedManagersReturn$|^TestLogsAreFollowed$|^TestUpdatesOfEveryShape$|^TestUpgradeAfterRecovery$|^TestSwitch$]",
-		needs: "base 02e4915f b6e72e8f",
+		needs: "base b6e72e8f last-release",
 	}, {
 		tier:  tier.All,
 		calls: "[skein/overlay/dns skein/test/e2e skein/test/anywhere skein/agent/proxy skein/agent]",
-		needs: "base 02e4915f b6e72e8f balancers plugins",
+		needs: "base b6e72e8f balancers last-release plugins",
 	}}
 	for _, test := range tests {
 		t.Run(string(test.tier), func(t *testing.T) {
