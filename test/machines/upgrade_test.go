@@ -39,7 +39,6 @@ func upgradeFromFormer(t *testing.T) {
 	r.writeApp()
 	r.ann("curl -fsS "+formerURL+"/install.sh | sh -s "+formerURL+"; skein --version", true, r.formerVersion())
 	r.ann("skein machine add -y root@a root@b root@c", true)
-	// Each machine needs a task, and an update by release 76719064 may leave one without. So the first deploy has the port.
 	r.ann(`cd shop; echo '    ports: ["8080:8080"]' >>compose.yaml; echo y | script -qec 'skein deploy' /dev/null`, true)
 	r.healthy()
 	r.requireEncryptedRequests("a")

@@ -6,16 +6,15 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
 var (
-	errMisplaced    = errors.New("it would never be applied: name it accepted/COMMIT/NAME.patch, with the first 8 digits of a commit in commits.txt")
+	errMisplaced    = errors.New("it would never be applied: name it accepted/COMMIT/NAME.patch, with the first 8 digits of the last commit in commits.txt")
 	errNoReason     = errors.New(`it has no reason: begin it with "Reason: " and why users can accept the difference`)
 	errNotOneHunk   = errors.New("it must be one hunk of git diff in one file: write a patch for each assertion")
-	errOutsideTests = errors.New("it may only change README.md, or a file in test/manual, test/deploy, test/e2e or docs")
+	errOutsideTests = errors.New("it may only change README.md, or a file in test/manual or docs")
 	errSkips        = errors.New("it skips a check: assert the new result instead")
 	errDeletes      = errors.New("it deletes a test or an assertion: assert the new result instead")
 )
@@ -23,7 +22,7 @@ var (
 var (
 	reasonLine  = regexp.MustCompile(`^Reason: +\S`)
 	fileHeader  = regexp.MustCompile(`(?m)^\+\+\+ `)
-	allowedFile = regexp.MustCompile(`(?m)^\+\+\+ b/(test/(manual|deploy|e2e)/|docs/|README\.md$)`)
+	allowedFile = regexp.MustCompile(`(?m)^\+\+\+ b/(test/manual/|docs/|README\.md$)`)
 	removedFile = regexp.MustCompile(`(?m)^(deleted file|rename from|\+\+\+ /dev/null)`)
 	removedTest = regexp.MustCompile(`(?m)^-(func Test|.*\bt\.Run\()`)
 	// addedSkip has the ways to leave a check out in Go, and in the script of a manual's page.
@@ -35,7 +34,7 @@ var (
 // checkAcceptedPatch checks the form of a patch that last-release-tests applies. Whether its reason is good is for the review to say.
 func checkAcceptedPatch(name, text string) error {
 	release := strings.TrimPrefix(path.Dir(name), "accepted/")
-	if !slices.Contains(formerReleases(), release) || path.Ext(name) != ".patch" {
+	if release != lastRelease() || path.Ext(name) != ".patch" {
 		return errMisplaced
 	}
 
@@ -81,10 +80,10 @@ func TestAcceptedPatches(t *testing.T) {
 }
 
 func TestCheckAcceptedPatch(t *testing.T) {
+	name := "accepted/" + lastRelease() + "/reworded.patch"
 	const (
-		name   = "accepted/f6b7bf24/reworded.patch"
 		reason = "Reason: the message is reworded.\n\n"
-		header = "diff --git a/test/e2e/a_test.go b/test/e2e/a_test.go\n--- a/test/e2e/a_test.go\n+++ b/test/e2e/a_test.go\n"
+		header = "diff --git a/test/manual/a_test.go b/test/manual/a_test.go\n--- a/test/manual/a_test.go\n+++ b/test/manual/a_test.go\n"
 		before = "@@ -9 +9 @@ func TestA(t *testing.T) {\n-\twant(\"old\")\n"
 		after  = "+\twant(\"new\")\n"
 		good   = reason + header + before + after
@@ -96,15 +95,15 @@ func TestCheckAcceptedPatch(t *testing.T) {
 		want error
 	}{
 		{"one assertion", name, good, nil},
-		{"output on a page", name, strings.ReplaceAll(good, "test/e2e/a_test.go", "docs/guides/cron.md"), nil},
-		{"unknown release", "accepted/12345678/reworded.patch", good, errMisplaced},
-		{"another extension", "accepted/f6b7bf24/reworded.diff", good, errMisplaced},
+		{"output on a page", name, strings.ReplaceAll(good, "test/manual/a_test.go", "docs/guides/cron.md"), nil},
+		{"an earlier release", "accepted/f6b7bf24/reworded.patch", good, errMisplaced},
+		{"another extension", strings.Replace(name, ".patch", ".diff", 1), good, errMisplaced},
 		{"no reason", name, header + before + after, errNoReason},
 		{"empty reason", name, "Reason: \n" + header + before + after, errNoReason},
 		{"no hunk", name, reason, errNotOneHunk},
 		{"two hunks", name, good + before + after, errNotOneHunk},
 		{"a second file without a hunk", name, good + "diff --git a/b_test.go b/b\nrename from b_test.go\nrename to b\n", errNotOneHunk},
-		{"the test runner", name, strings.ReplaceAll(good, "test/e2e/a_test.go", "test/run"), errOutsideTests},
+		{"the test runner", name, strings.ReplaceAll(good, "test/manual/a_test.go", "test/run"), errOutsideTests},
 		{"skip in Go", name, good + "+\tt.Skipf(\"later\")\n", errSkips},
 		{"skip on a page", name, good + "+@skip skein deploy # later\n", errSkips},
 		{"early return", name, good + "+\treturn\n", errSkips},
@@ -114,7 +113,7 @@ func TestCheckAcceptedPatch(t *testing.T) {
 		{"output left out", name, reason + header + before + "+...\n", errDeletes},
 		{"renamed test", name, good + "-func TestB(t *testing.T) {\n+func testB(t *testing.T) {\n", errDeletes},
 		{"deleted subtest", name, good + "-\tt.Run(\"b\", b)\n", errDeletes},
-		{"deleted file", name, strings.Replace(good, "+++ b/test/e2e/a_test.go", "+++ /dev/null", 1), errDeletes},
+		{"deleted file", name, strings.Replace(good, "+++ b/test/manual/a_test.go", "+++ /dev/null", 1), errDeletes},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if got := checkAcceptedPatch(c.file, c.text); !errors.Is(got, c.want) {

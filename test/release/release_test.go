@@ -181,7 +181,7 @@ func TestTheStepsThatTestEveryBinary(t *testing.T) {
 		}
 	}
 
-	want := []string{"suites", "last-release-tests", "upgrade-" + lastRelease(), "machines-upgrade"}
+	want := []string{"suites", "last-release-tests", "upgrade", "machines-upgrade"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

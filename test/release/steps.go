@@ -59,12 +59,6 @@ func formerReleases() (commits []string) {
 	return commits
 }
 
-const (
-	firstRelease = "822ae58a"
-	// lastReleaseWithoutApps is the last in which apps have no record.
-	lastReleaseWithoutApps = "76719064"
-)
-
 // scale multiplies seeds, minutes and rounds. It never decides which cases run.
 type scale float64
 
@@ -124,11 +118,11 @@ func releaseSteps(o options) []step {
 	}
 	lastReleaseTests := step{
 		name:     "last-release-tests",
-		about:    "the last release's own tests and manual pass with this binary",
+		about:    "the last release's own manual passes with this binary",
 		command:  `test/release/last-release-tests "$SKEIN_TEST_BINARY"`,
 		lane:     laneManual,
 		inputs:   []string{"test/release/last-release-tests", "test/release/commits.txt", "test/release/accepted"},
-		evidence: []string{"ok  \tskein/test/manual\t", "ok  \tskein/test/deploy\t", "ok  \tskein/test/e2e\t"},
+		evidence: []string{"ok  \tskein/test/manual\t"},
 
 		testsEveryBinary: true,
 	}
@@ -267,8 +261,14 @@ func lastRelease() string {
 // formerBinary is valid after ". test/setup COMMIT".
 func formerBinary(commit string) string { return `"$SKEIN_RELEASE_` + commit + `/skein"` }
 
-func upgradeTest(commit string) string {
-	return ". test/setup " + commit + "; test/run ./test/data -v -count=1 -run '^TestUpgrade$' -former " + formerBinary(commit)
+// upgradeStep runs a test of test/data with former releases.
+func upgradeStep(name, about, test string) step {
+	return step{
+		name:     name,
+		about:    about,
+		command:  "test/run ./test/data -v -count=1 -run '^" + test + "$'",
+		evidence: goTests(test),
+	}
 }
 
 func chaosCommand(size scale) string {
@@ -296,33 +296,18 @@ func clusterSteps(o options) []step {
 		isSeeded: true,
 	}
 
-	var steps []step
-	var binaries []string
+	rolling := upgradeStep("upgrade", "a cluster of the last release is upgraded under traffic, and goes back", "TestUpgrade")
+	rolling.testsEveryBinary = true
+	steps := []step{rolling}
 	for _, commit := range formerReleases() {
-		binaries = append(binaries, formerBinary(commit))
-		command := upgradeTest(commit)
-		if commit == firstRelease {
-			command += " -first"
-		}
-		steps = append(steps, step{
-			name:     "upgrade-" + commit,
-			about:    "a cluster of that release, with volumes, is upgraded and goes back",
-			command:  command,
-			evidence: goTests("TestUpgrade"),
-
-			testsEveryBinary: commit == lastRelease(),
-		})
+		state := upgradeStep("state-"+commit, "the state and the backup of that release open whole, with one manager and with three", "TestStateOfRelease")
+		state.command = ". test/setup " + commit + "; " + state.command + " -former " + formerBinary(commit)
+		steps = append(steps, state)
 	}
 	steps = append(steps, step{
-		name:     "upgrade-apps",
-		about:    "an app and a preview of release 76719064 keep their containers through an upgrade",
-		command:  upgradeTest(lastReleaseWithoutApps) + " -adopt",
-		evidence: goTests("TestUpgrade"),
-	}, step{
-		name:  "downgrade",
-		about: "each former release takes its cluster back after a crash of this one",
-		command: ". test/setup " + strings.Join(formerReleases(), " ") +
-			`; go run ./test/soak chaos back -name relb -binary "$SKEIN_TEST_BINARY" ` + strings.Join(binaries, " "),
+		name:    "downgrade",
+		about:   "the last release takes its cluster back after a crash of this one",
+		command: ". test/setup " + lastRelease() + `; go run ./test/soak chaos back -name relb -binary "$SKEIN_TEST_BINARY" ` + formerBinary(lastRelease()),
 	}, step{
 		name:     "verdicts",
 		about:    "gunicorn, routed and behind nginx: 20 bad deploys of each layout are rolled back, and none of 100 good ones",

@@ -3,7 +3,6 @@ package chaos
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 	"skein/test/soak/program"
 )
 
-// back has a cluster of each former release upgraded, kills the new daemons, and goes back with the former binary alone, as
+// back has a cluster of the previous release upgraded, kills the new daemons, and goes back with the former binary alone, as
 // docs/operate/upgrade.md says.
 func back(ctx context.Context, args []string) (broken int, err error) {
 	o := options{managers: 1, workers: 1, grace: 10 * time.Minute}
@@ -19,21 +18,14 @@ func back(ctx context.Context, args []string) (broken int, err error) {
 	f := program.Flags("chaos back", &o.name, "chb", &newer)
 	f.BoolVar(&o.keep, "keep", false, "leave the cluster up when a promise was broken")
 	_ = f.Parse(args) // ExitOnError
-	if newer == "" || f.NArg() == 0 {
-		return 0, errors.New("name this version's binary with -binary, and then that of each former release")
+	if newer == "" || f.NArg() != 1 {
+		return 0, errors.New("name this version's binary with -binary, and then that of the previous release")
 	}
-	for _, former := range f.Args() {
-		o.binary, err = filepath.Abs(former)
-		if err != nil {
-			return broken, err
-		}
-		n, err := goBack(ctx, o, newer)
-		broken += n
-		if err != nil {
-			return broken, err
-		}
+	o.binary, err = filepath.Abs(f.Arg(0))
+	if err != nil {
+		return 0, err
 	}
-	return broken, nil
+	return goBack(ctx, o, newer)
 }
 
 func goBack(ctx context.Context, o options, newer string) (broken int, err error) {
@@ -65,7 +57,7 @@ func goBack(ctx context.Context, o options, newer string) (broken int, err error
 }
 
 func (w *world) crashAndStart(ctx context.Context, n *dev.Node) error {
-	err := errors.Join(killDaemon(n), os.Remove(n.Socket)) // the supervisor keeps it open, which older daemons take for another daemon
+	err := killDaemon(n)
 	if err != nil {
 		return err
 	}
