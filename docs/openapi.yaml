@@ -5607,7 +5607,7 @@ components:
           description: 'Replaces: the copy takes the place of one that was missing, lost or away, or with Force of any.'
           type: boolean
         Spare:
-          description: Spare, in the answer of place, is the name to restore under before adopt switches it in. It is empty for a node of an older version.
+          description: Spare, in the answer of place, is the name to restore under before adopt switches it in. It is empty if nothing is replaced.
           type: string
         Together:
           description: Together lists the volumes that were switched with this one, because they had been replaced with it.

@@ -21,13 +21,8 @@ const freeServices store.Collection[freeService] = "volume-free-services"
 
 type freeService struct{ Folders []string }
 
-// KeepsBoundFolders reports whether the cluster is at a feature level at which bound folders count as binds.
-func KeepsBoundFolders(tx store.ReadTx) bool {
-	return tx.Cluster().GetFeatureLevel() >= api.LevelLocalData
-}
-
 func countsAsBind(tx store.ReadTx, svc *store.Service, folder string) bool {
-	return KeepsBoundFolders(tx) && !slices.Contains(freeServices.Get(tx, svc.Id).Value.Folders, folder)
+	return !slices.Contains(freeServices.Get(tx, svc.Id).Value.Folders, folder)
 }
 
 // hasBoundFolder reports whether one of some specs, which may be nil, has a path as a bound folder.
@@ -92,8 +87,8 @@ func (c *Catalog) forgetFreeServices() {
 // FolderUse says that a task has a bound folder, or a path below /etc, on a node.
 type FolderUse struct{ Task, Node, Folder string }
 
-// UnrecordedUses returns the bound folders of running tasks that have no record. Such a task has started below api.LevelLocalData or on
-// an older node, or its folder is on a network file system. It also returns those below /etc.
+// UnrecordedUses returns the bound folders of running tasks that have no record. Such a task has started under a release that
+// recorded none, or its folder is on a network file system. It also returns those below /etc.
 func (c *Catalog) UnrecordedUses() (uses []FolderUse) {
 	bindsFolder := func(m mount.Mount) bool { return volume.BoundFolder(m) != "" }
 	for _, svc := range c.tx.Services() {
@@ -184,7 +179,7 @@ func (c *Catalog) missingFolder(svc *store.Service, t *store.Task, boundFolders 
 	}
 	return &volumepb.MissingFolder{
 		Path:     path,
-		CreateOn: elsewhere[0].Hostname, // Older nodes ignore the advice, and must not name a second node.
+		CreateOn: elsewhere[0].Hostname,
 		Advice:   fmt.Sprintf("its data is on %s. To keep the replicas there, give the service %s", c.hosts(elsewhere), setting),
 	}
 }

@@ -13,22 +13,20 @@ import (
 func TestRunningTasksAreRecordedWithTheirBoundFolder(t *testing.T) {
 	for _, test := range []struct {
 		name     string
-		level    uint32
 		nodes    []string // of the replicas
 		readOnly bool
 		home     string
 		want     string // the node that the first replica waits for
 		claims   bool   // its next task claims the folder
 	}{
-		{name: "the released level", level: api.LevelStops, nodes: []string{"a"}},
-		{name: "one replica", level: api.LevelLocalData, nodes: []string{"a"}, want: "a", claims: true},
-		{name: "replicas on one node", level: api.LevelLocalData, nodes: []string{"a", "a"}, want: "a", claims: true},
-		{name: "replicas on two nodes", level: api.LevelLocalData, nodes: []string{"a", "b"}},
-		{name: "read-only", level: api.LevelLocalData, nodes: []string{"a"}, readOnly: true},
-		{name: "let go", level: api.LevelLocalData, nodes: []string{"a"}, home: "off", claims: true},
+		{name: "one replica", nodes: []string{"a"}, want: "a", claims: true},
+		{name: "replicas on one node", nodes: []string{"a", "a"}, want: "a", claims: true},
+		{name: "replicas on two nodes", nodes: []string{"a", "b"}},
+		{name: "read-only", nodes: []string{"a"}, readOnly: true},
+		{name: "let go", nodes: []string{"a"}, home: "off", claims: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			b := blog{emptyClusterAt(t, api.LevelStops)}
+			b := blog{emptyCluster(t)}
 			bound := volumeOn("none", "bind", "/srv/data")
 			bound.ReadOnly = test.readOnly
 			service := blogService("db", bound)
@@ -40,7 +38,6 @@ func TestRunningTasksAreRecordedWithTheirBoundFolder(t *testing.T) {
 				b.reach(tasks[i], api.TaskRunning)
 			}
 
-			b.raiseLevel(test.level)
 			b.recordUses()
 
 			for _, task := range tasks {

@@ -61,7 +61,7 @@ type Copy struct {
 	Moved Moved `json:",omitzero"`
 	// Before is the stamp that the data has until its node has stored the new one.
 	Before *Stamp `json:",omitempty"`
-	// Unchecked: whatever the node has of this name is the copy. So it is after a move, and on a node of an older version.
+	// Unchecked: whatever the node has of this name is the copy. So it is after a move, and for a record that was made of a home.
 	Unchecked bool `json:",omitempty"`
 	// Other: the copy is missing, and the node has other data of its name.
 	Other bool `json:",omitempty"`
@@ -145,9 +145,6 @@ func Open(tx store.ReadTx, fits Fits) *Catalog {
 		slots: map[string]*slots{}, started: map[string]bool{}, grants: map[string][]grant{}, programs: map[string]volume.Program{},
 	}
 }
-
-// Kept reports whether the cluster is at a feature level at which it keeps volumes.
-func Kept(tx store.ReadTx) bool { return tx.Cluster().GetFeatureLevel() >= api.LevelDeploys }
 
 // Concerns reports whether a changed object is a record of this package.
 func Concerns(k store.Key) bool {

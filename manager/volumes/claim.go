@@ -33,6 +33,9 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 	if c.isBehind(r.NodeId) {
 		return &volumepb.Answer{Wait: "its node has not reported its volumes since the cluster was recovered"}
 	}
+	if err := CheckNotTooOld(c.tx.Node(r.NodeId)); err != nil {
+		return &volumepb.Answer{Wait: err.Error()}
+	}
 	svc := c.tx.Service(t.ServiceID)
 	answer := &volumepb.Answer{BoundFolders: c.boundFoldersToRecord(svc, t)}
 	if KeepsUnnamed(svc.Spec) {

@@ -58,9 +58,12 @@ func (c *Catalog) copiesToReplace(r volume.Request, to string) ([]*Copy, error) 
 		}
 	}
 
-	// Its node would still rename such a copy, and a later deploy would find the replaced data under the other name.
 	for _, cp := range old {
+		// Its node would still rename such a copy, and a later deploy would find the replaced data under the other name.
 		if err := c.checkKeepsName(cp); err != nil {
+			return nil, err
+		}
+		if err := c.checkTasksCanStop(cp); err != nil {
 			return nil, err
 		}
 	}
@@ -127,7 +130,7 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 	if to == nil {
 		return volume.Outcome{}, errkind.Conflict("no node that its services may run on is free for volume %s: name one with --node", r.Name)
 	}
-	if err := c.CheckFolderNode(r.Name, to.Id); err != nil && !empty { // Any node can make an empty one.
+	if err := CheckNotTooOld(to); err != nil {
 		return volume.Outcome{}, err
 	}
 	return volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}, nil
@@ -159,10 +162,10 @@ func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Nod
 		wished = append(wished, n.Id)
 	}
 	for _, id := range wished {
-		// The copy that is replaced by force is put aside, which a node of an older version does only for a restore. So is the spare that
-		// a move has left of a folder. All other data of this name is in the way.
+		// The copy that is replaced by force is put aside, and so is the spare that a move has left of a folder. All other data of this
+		// name is in the way.
 		there := c.On(r.Name, id)
-		isReplaced := r.Force && (!empty || c.canSwitch(r.Name, id)) && slices.Contains(old, there)
+		isReplaced := r.Force && (!empty || !c.isOutsideProject(r.Name)) && slices.Contains(old, there)
 		isLeftByMove := len(old) > 0 && there != nil && there.State == volume.Spare && c.IsFolder(r.Name)
 		mayPutAside := isReplaced || isLeftByMove
 		if hasFiles(there) && !mayPutAside {
@@ -194,9 +197,7 @@ func (c *Catalog) Adopt(r volume.Request, now time.Time) (volume.Outcome, error)
 		return c.adoptWithOuter(r, outer)
 	}
 	here := c.On(r.Name, to.Id)
-	// A node of an older version reports nothing, so there the person's word must do.
-	isAbsent := here == nil || !here.present()
-	if isAbsent && c.hasEverReported(to.Id) {
+	if here == nil || !here.present() {
 		if c.isOutsideProject(r.Name) {
 			return volume.Outcome{}, errkind.NotFound("node %s has nothing at %.200s: copy the files there first", to.Hostname, r.Name)
 		}
@@ -205,9 +206,6 @@ func (c *Catalog) Adopt(r volume.Request, now time.Time) (volume.Outcome, error)
 	old, err := c.copiesToReplace(r, to.Id)
 	if err != nil {
 		return volume.Outcome{}, err
-	}
-	if len(old) == 0 && here == nil {
-		return volume.Outcome{}, errkind.NotFound("volume %.200s is not missing, so there is nothing to adopt", r.Name)
 	}
 	out := c.replace(r.Name, old, to, volume.Ready)
 	adopted := c.On(r.Name, to.Id)

@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -61,21 +60,13 @@ func (c *Catalog) CheckInProject(name string) error {
 	return nil
 }
 
-// CheckFolderNode refuses a node that is too old to send or take a name, if that is a folder.
-func (c *Catalog) CheckFolderNode(name, node string) error {
-	if n := c.tx.Node(node); kindOf(name) == volume.Bind && n.GetFeatureLevel() < api.LevelData {
-		return errkind.Conflict("node %s is of an older version, and cannot copy folder %s: upgrade it", n.GetHostname(), name)
-	}
-	return nil
-}
-
 // CheckFoldersMove refuses a move for what the records say of its folders. Their nodes know more reasons.
 func (c *Catalog) CheckFoldersMove(m *api.VolumeMove) error {
 	for _, name := range m.Volumes {
 		if kindOf(name) != volume.Bind {
 			continue
 		}
-		err := cmp.Or(c.CheckInProject(name), c.CheckFolderNode(name, m.FromNode), c.CheckFolderNode(name, m.ToNode))
+		err := c.CheckInProject(name)
 		if err != nil {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 	"skein/manager/store"
 )
 
-// The store gives each named volume of a slot a home where the slot's first task is placed, and refuses other nodes for it from then on. That
-// is all that older versions know, so homes are kept true, and are the source for nodes that report no volumes.
+// The store gives each named volume of a slot a home where the slot's first task is placed, and refuses other nodes for it from then on. So
+// homes are kept true. They are also all that the first releases stored of volumes, and stand in for a node's report until it sends one.
 
 // adoptHomes records the volumes of a slot whose home is a node that has not reported. It returns whether there was one that had no record.
 func (c *Catalog) adoptHomes(svc *store.Service, slot uint64) (adopted bool) {
@@ -62,7 +62,7 @@ func (c *Catalog) adoptHomesOn(node string) (adopted bool) {
 	return adopted
 }
 
-// homesOf returns stand-ins for the copies of a volume that has no record, as below the feature level of records.
+// homesOf returns stand-ins for the copies of a volume that has no record, such as one with a device.
 func (c *Catalog) homesOf(name string) (list []*Copy) {
 	if len(c.Data(name)) > 0 {
 		return nil
@@ -144,8 +144,8 @@ func addTiedVolumes(tx store.ReadTx, move *api.VolumeMove) map[string]bool {
 	return services
 }
 
-// Adopter is the controller that records the volumes on nodes of older versions, forgets removed nodes, and puts restored copies in the
-// place of theirs. It also sets Copy.HeldSingle where no report does: after an upgrade or a scale-down.
+// Adopter is the controller that records the homes on nodes that have never reported, forgets removed nodes, and puts restored copies in
+// the place of theirs. It also sets Copy.HeldSingle where no report does: after an upgrade or a scale-down.
 type Adopter struct {
 	// unfinished is set if the last step has stopped at the bound of a transaction.
 	unfinished bool
@@ -161,15 +161,12 @@ func (*Adopter) Kinds() []store.Kind {
 
 // Step implements loop.Controller.
 func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
-	if !Kept(tx) {
-		return nil, time.Time{}
-	}
 	c := Open(tx, nil)
 	gone := map[string]bool{} // by node
 	all := a.unfinished || dirty.All
 	for _, k := range dirty.Keys {
 		switch k.Kind {
-		case store.KindCluster: // its level may have risen, or a transaction was refused
+		case store.KindCluster: // a transaction was refused
 			all = true
 		case store.KindNode:
 			gone[k.ID] = tx.Node(k.ID) == nil

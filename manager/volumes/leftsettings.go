@@ -35,9 +35,6 @@ func (l LeftSettings) Forget() *api.Change { return leftSettings.Delete(prefixOf
 // LeaveSettings returns the changes that leave the backup settings of services with their data. They belong in the transaction that
 // removes the services.
 func LeaveSettings(tx store.ReadTx, removed ...*store.Service) (changes []*api.Change) {
-	if tx.Cluster().GetFeatureLevel() < api.LevelData {
-		return nil
-	}
 	byVolume := map[string]LeftSettings{}
 	for _, svc := range OldestFirst(removed) {
 		// A record that does not decode must not keep a service from being removed.

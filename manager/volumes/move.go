@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -138,6 +139,9 @@ func (c *Catalog) wholeMoveCommand(m *api.VolumeMove) string {
 
 // Move records that the caller has copied volumes to another node. It is refused while a task has one of them.
 func (c *Catalog) Move(m *api.VolumeMove) error {
+	if err := cmp.Or(CheckNotTooOld(c.tx.Node(m.FromNode)), CheckNotTooOld(c.tx.Node(m.ToNode))); err != nil {
+		return err
+	}
 	if err := c.tx.CheckVolumeMove(m); err != nil {
 		if len(c.wholeMove(m)) > len(m.Volumes) {
 			return fmt.Errorf("%w: %s", err, c.wholeMoveCommand(m))

@@ -183,14 +183,13 @@ func (c *Catalog) renamedBy(cp *Copy) *Copy {
 	return from
 }
 
-// renamable returns the copy of a volume that the slot of a naming has, nil if there is none or its node cannot rename it.
+// renamable returns the copy of a volume that the slot of a naming has, nil if there is none.
 func (c *Catalog) renamable(n naming, name string) *Copy {
 	data := c.Data(name)
 	for _, cp := range data {
 		isRestored := name == n.Anonymous && len(data) == 1 && len(cp.Users) == 0
 		isOfSlot := isRestored || slices.Contains(cp.Users[n.Service], n.Slot)
-		isTooOld := c.tx.Node(cp.Node) != nil && !c.canSwitch(name, cp.Node)
-		if isOfSlot && !isTooOld && cp.State != volume.New {
+		if isOfSlot && cp.State != volume.New {
 			return cp
 		}
 	}

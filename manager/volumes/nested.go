@@ -123,7 +123,7 @@ func (c *Catalog) switchInnerFolders(outer *Copy, inner map[string][]*Copy) erro
 	return nil
 }
 
-// switchInner gives an inner folder no Switch of its own, because a leader of an older version would have the node carry that out.
+// switchInner gives an inner folder no Switch of its own, because a report would have the node carry that out.
 func (c *Catalog) switchInner(outer *Copy, name string, old []*Copy) error {
 	to := c.tx.Node(outer.Node)
 	here := c.On(name, to.Id)
@@ -281,12 +281,4 @@ func (c *Catalog) checkInnerMove(m *api.VolumeMove) error {
 		}
 	}
 	return nil
-}
-
-// CheckKnowsInner refuses a node that has agreed to a switch or a move without having understood its inner folders.
-func CheckKnowsInner(check *volumepb.Switch, answer *volumepb.Done) error {
-	if len(check.GetInner()) == 0 || answer.GetKnowsInner() {
-		return nil
-	}
-	return errkind.Conflict("it is of an older version, and cannot move or replace folder %s with %s inside: upgrade it", check.Stamp.Name, check.Inner[0].Name)
 }

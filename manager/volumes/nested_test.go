@@ -56,9 +56,6 @@ func TestInnerFolderFollowsASwitch(t *testing.T) {
 			if isStopped != follows || order.TooEarly != follows || (len(order.Inner) == 1) != follows {
 				t.Errorf("its task is stopped: %v, and the node is told %v", isStopped, order)
 			}
-			if err := volumes.CheckKnowsInner(order, &volumepb.Done{}); (err != nil) != follows {
-				t.Errorf("with an older node: %v", err)
-			}
 
 			if test.calledOff {
 				adopt("")

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
@@ -14,7 +13,7 @@ import (
 
 func TestAdviceOnABoundFolder(t *testing.T) {
 	const folder = "/srv/data"
-	b := blog{emptyClusterAt(t, api.LevelLocalData)}
+	b := blog{emptyCluster(t)}
 	service := blogService("db", volumeOn("none", "bind", folder))
 	b.put(service)
 	b.run("db", "a", &volumepb.Found{Name: folder, Kind: string(volume.Bind), Id: "x", Generation: 1})
@@ -41,7 +40,7 @@ func TestAdviceOnABoundFolder(t *testing.T) {
 		{"a waiting task", wait, []string{":ro", "home=off"}},
 		{"removing its node", removal, []string{":ro", "home=off", "skein volume rm --node a /srv/data"}},
 		{"a node without it", missing.GetAdvice(), []string{"is on node a", "skein.volume.group=db"}},
-		{"an older node without it", missing.GetCreateOn(), []string{"a"}},
+		{"the node to create it on", missing.GetCreateOn(), []string{"a"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			for _, want := range test.want {

@@ -106,7 +106,7 @@ func (c *Copy) is(s Stamp) bool {
 	return c.Unchecked || s == c.Stamp || c.awaits(s)
 }
 
-// bindRunning adopts tasks that were started without a claim, by an older version or under a state that was replaced.
+// bindRunning adopts tasks that were started without a claim, under an earlier release or under a state that was replaced.
 func (c *Catalog) bindRunning(cp *Copy, tasks []string) {
 	for _, id := range tasks {
 		t := c.tx.Task(id)
@@ -180,9 +180,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	cp.Kind = volume.Kind(f.Kind)
 	cp.SingleFile = f.SingleFile
 	cp.WasAhead = f.WasAhead
-	if c.tx.Cluster().GetFeatureLevel() >= api.LevelCallers {
-		cp.EmptyFolder = cp.Kind == volume.Bind && f.Empty && !f.SingleFile
-	}
+	cp.EmptyFolder = cp.Kind == volume.Bind && f.Empty && !f.SingleFile
 	cp.Stack = cmp.Or(f.Stack, cp.Stack)
 	cp.Empty = f.Empty && len(cp.Users) == 0
 	if volume.IsUnnamedAt(f.Name, f.Target) {

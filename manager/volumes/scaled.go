@@ -6,7 +6,6 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
@@ -17,7 +16,7 @@ import (
 // markIfHoldingSingle sets HeldSingle. That happens while the replica is still alone, so no way of scaling up needs a step for it.
 func (c *Catalog) markIfHoldingSingle(cp *Copy) {
 	isCandidate := cp.Kind == volume.Unnamed && cp.Written && !cp.HeldSingle
-	if !isCandidate || c.tx.Cluster().GetFeatureLevel() < api.LevelCallers {
+	if !isCandidate {
 		return
 	}
 

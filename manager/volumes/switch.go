@@ -19,8 +19,7 @@ import (
 
 // Switch is a decision that the node of a copy has yet to carry out.
 //
-// Until it has, the copy is stored as Missing, with the stamp that the spare is to get. So no task starts on it and nothing copies it, even
-// under a leader of an older version, which knows no switches.
+// Until it has, the copy is stored as Missing, with the stamp that the spare is to get. So no task starts on it and nothing copies it.
 type Switch struct {
 	// Spare is the volume that takes the copy's place. If it is empty, the node makes an empty one.
 	Spare string `json:",omitempty"`
@@ -45,15 +44,10 @@ type InnerSwitch struct {
 	FormerIdentity string `json:",omitempty"`
 }
 
-// canSwitch reports whether a node can switch a spare in for a volume. Paths outside the project are their owner's business.
-func (c *Catalog) canSwitch(name, node string) bool {
-	isOurs := kindOf(name) != volume.Bind || c.IsFolder(name)
-	return isOurs && c.tx.Node(node).GetFeatureLevel() >= api.LevelData
-}
-
-// SpareName returns a free name under which a node is to get the data that will replace a volume; "" if it could not switch that in.
-func (c *Catalog) SpareName(name, node string, now time.Time) string {
-	if !c.canSwitch(name, node) {
+// SpareName returns a free name under which a node is to get the data that will replace a volume. It returns "" for a path outside the
+// project, which is its owner's business.
+func (c *Catalog) SpareName(name string, now time.Time) string {
+	if c.isOutsideProject(name) {
 		return ""
 	}
 	return volume.FreeName(volume.RestoredName, name, now, c.isKnown)
@@ -151,9 +145,7 @@ func (c *Catalog) checkReplaceable(name string, old []*Copy, to *store.Node, s S
 
 	here := c.On(name, to.Id)
 	switch {
-	case to.FeatureLevel < api.LevelData:
-		return errkind.Conflict("node %s is of an older version, and cannot put volume %s aside: upgrade it, or name another node", to.Hostname, name)
-	case !c.canSwitch(name, to.Id):
+	case c.isOutsideProject(name):
 		return errkind.Conflict(`%s on node %s is outside the project, so Skein does not replace it: move its files away yourself, or use them with "skein volume adopt"`, name, to.Hostname)
 	case here == nil:
 		return nil

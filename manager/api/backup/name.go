@@ -48,7 +48,7 @@ func OriginOf(stack, projectPath string) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(stack+"\x00"+projectPath)))
 }
 
-// Facts are what a backup of a volume says about its data, so that they survive the cluster. Backups from before feature level 9 have none.
+// Facts are what a backup of a volume says about its data, so that they survive the cluster. Backups from before 0.9.0 have none.
 type Facts struct {
 	Identity string // of the data
 	Unpacked int64  // bytes; -1 for a dump, whose name is needed before its size is known

@@ -125,7 +125,7 @@ type Outcome struct {
 	Users    []string `json:",omitempty"`
 	// Kept lists the host names of the nodes whose copies have become spare.
 	Kept []string `json:",omitempty"`
-	// Spare, in the answer of place, is the name to restore under before adopt switches it in. It is empty for a node of an older version.
+	// Spare, in the answer of place, is the name to restore under before adopt switches it in. It is empty if nothing is replaced.
 	Spare string `json:",omitempty"`
 	// Aside is the name under which the node keeps the data that a spare has replaced.
 	Aside string `json:",omitempty"`

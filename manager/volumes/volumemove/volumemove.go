@@ -61,9 +61,6 @@ func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.Volu
 		}
 		c := volumeCopy{name: name}
 		if err := c.run(ctx, streams, source, target); err != nil {
-			if errdefs.IsNotImplemented(err) || errdefs.IsPermissionDenied(err) { // an older node knows no rule for it
-				err = fmt.Errorf("%w: upgrade skein on both nodes", err)
-			}
 			return r, errors.Join(fmt.Errorf("move volume %s from %s to %s: %w", name, r.From, r.To, err), dropCopies(copies))
 		}
 		copies = append(copies, c)
@@ -118,11 +115,8 @@ func (m Manager) checkFolder(ctx context.Context, node, addr string, check *volu
 		return err
 	}
 	defer conn.Close()
-	answer, err := volumepb.NewNodeVolumesClient(conn).Refresh(ctx, &volumepb.RefreshRequest{Check: check})
-	if err != nil {
-		return api.FromGRPC(err)
-	}
-	return volumes.CheckKnowsInner(check, answer)
+	_, err = volumepb.NewNodeVolumesClient(conn).Refresh(ctx, &volumepb.RefreshRequest{Check: check})
+	return api.FromGRPC(err)
 }
 
 type volumeStream = grpc.BidiStreamingClient[api.VolumePart, api.VolumePart]

@@ -7,7 +7,6 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/volume"
@@ -85,13 +84,6 @@ func writableVolumes(catalog *volumes.Catalog, svc *store.Service, slot uint64) 
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-func checkCanLoad(node *store.Node) error {
-	if node.GetFeatureLevel() < api.LevelData {
-		return errkind.Conflict("node %s is of an older version, and cannot load a dump: upgrade it, or name another node with --node", node.GetHostname())
-	}
-	return nil
 }
 
 // prepareLoad returns the order to load the dump of a plan. Only the node finds out in which further volumes the database keeps data, so it

@@ -88,7 +88,7 @@ func pointsOnNodes(tx store.ReadTx, now time.Time) history.History {
 func momentOf(n backup.Name) string { return n.Host + " " + n.Time.UTC().Format(time.RFC3339Nano) }
 
 // pointsInTarget returns the backups of one cluster among the files of a target. proven are the files that the store knows as verified,
-// which is all there is to know of verifications from before feature level 9.
+// which is all there is to know of verifications by the first releases.
 func pointsInTarget(files []backup.Backup, cluster string, proven map[string]volume.Proof) history.History {
 	proofs := map[string]volume.Proof{}
 	for _, f := range files {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -133,7 +132,7 @@ func (b *Backups) prepare(r restoration, plan volume.Plan) (o order, err error) 
 	if loadsDump(plan) {
 		o, err = b.prepareLoad(r, plan)
 	} else {
-		o, err = b.prepareUnpacking(r, plan, stack)
+		o, err = b.prepareUnpacking(r, plan)
 	}
 	for i := range o.adoptions {
 		o.adoptions[i].Stack = stack
@@ -142,7 +141,7 @@ func (b *Backups) prepare(r restoration, plan volume.Plan) (o order, err error) 
 }
 
 // prepareUnpacking returns the order to restore a backup of files.
-func (b *Backups) prepareUnpacking(r restoration, plan volume.Plan, stack string) (o order, err error) {
+func (b *Backups) prepareUnpacking(r restoration, plan volume.Plan) (o order, err error) {
 	o.to, o.adoptions, err = b.destination(r, replacedMembers(plan))
 	if err != nil {
 		return o, err
@@ -150,12 +149,8 @@ func (b *Backups) prepareUnpacking(r restoration, plan volume.Plan, stack string
 	o.request = &backuppb.RestoreRequest{}
 	for _, name := range plan.Volumes {
 		restored := &backuppb.RestoredVolume{Name: cmp.Or(r.As, o.spareOf(name))}
-		if restored.Name == "" && path.IsAbs(name) {
-			return o, errkind.Conflict("%s is no folder of a deployed project, or node %s is of an older version: deploy or upgrade first, or restore it with --as", name, o.to.Node)
-		}
-		if restored.Name == "" { // A node of an older version switches no spare in, and replaces the volume by itself.
-			restored = &backuppb.RestoredVolume{Name: name, Stack: stack}
-			o.request.Replace = true
+		if restored.Name == "" {
+			return o, errkind.Conflict("%s is no folder of a deployed project: deploy first, or restore it with --as", name)
 		}
 		o.request.Volumes = append(o.request.Volumes, restored)
 	}
@@ -281,7 +276,7 @@ func (b *Backups) replacements(catalog *volumes.Catalog, saved volume.Point, nod
 			return to, nil, err
 		}
 		request.Node = to.NodeID
-		request.Spare = catalog.SpareName(name, to.NodeID, now)
+		request.Spare = catalog.SpareName(name, now)
 		adoptions = append(adoptions, request)
 	}
 	return to, adoptions, nil

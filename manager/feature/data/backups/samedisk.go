@@ -54,7 +54,7 @@ func (b *Backups) volumesOnSameDisk(ctx context.Context) (map[string][]string, e
 	var asking sync.WaitGroup
 	for at, names := range candidates {
 		asking.Go(func() {
-			// A node that is down or of an older version is a finding of its own.
+			// A node that is down or too old is a finding of its own.
 			_ = b.nodes.Call(ctx, at.node, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 				answer, err := c.FindOnSameDisk(ctx, &backuppb.SameDisk{Directory: at.directory, Volumes: names})
 				mu.Lock()

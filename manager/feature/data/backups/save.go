@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/volume"
@@ -60,14 +59,10 @@ func (b *Backups) record(ctx context.Context, j *job, verify bool, f func(contex
 type saver struct {
 	*Backups
 	openTarget
-	job       *job
-	run       *backup.Run
-	cluster   string
-	withFacts bool
+	job     *job
+	run     *backup.Run
+	cluster string
 }
-
-// recordsFacts reports whether the names of backups carry facts. An older manager would not find such backups.
-func recordsFacts(tx store.ReadTx) bool { return tx.Cluster().GetFeatureLevel() >= api.LevelRollouts }
 
 // save makes a job's backups, and removes those that are too old. The caller has the target's turn.
 func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run, error) {
@@ -85,7 +80,6 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 		}
 		s.cluster = tx.Cluster().GetId()
 		before = states.Get(tx, j.keys()[0]).Value
-		s.withFacts = recordsFacts(tx)
 
 		isStopped = j.isStopped(tx)
 		if isStopped && j.Dump != nil {
@@ -188,10 +182,6 @@ func (s *saver) places() (byNode map[string]*place, err error) {
 					err = errors.Join(err, errkind.Unavailable(`volume %s on node %s is %s: see "skein volume ls --cluster"`, name, cp.Hostname, state))
 					continue
 				}
-				if cp.Kind == volume.Bind && tx.Node(cp.Node).GetFeatureLevel() < api.LevelData {
-					err = errors.Join(err, errkind.Conflict("node %s runs a version that cannot back up the folder %s: upgrade it", cp.Hostname, name))
-					continue
-				}
 				byNode[cp.Node] = cmp.Or(byNode[cp.Node], &place{host: cp.Hostname})
 				byNode[cp.Node].add(cp)
 			}
@@ -215,7 +205,7 @@ func (s *saver) places() (byNode map[string]*place, err error) {
 // anonymousVolumes returns those that the job's tasks have. Where a named volume is mounted just above a VOLUME of the image, the data is
 // in one of these.
 func (s *saver) anonymousVolumes(c *volumes.Catalog) []*volumes.Copy {
-	if !s.withFacts || !s.job.takesAnonymous {
+	if !s.job.takesAnonymous {
 		return nil
 	}
 	svc := s.job.service
@@ -252,10 +242,7 @@ func (s *saver) saveSnapshot(ctx context.Context, c backuppb.NodeBackupsClient, 
 	asked := time.Now()
 	request := &backuppb.SaveRequest{
 		Volumes: p.volumes, Freeze: int64(s.job.Freeze), Time: asked.UnixNano(), Repository: s.repository(), Cluster: s.cluster, Host: p.host,
-	}
-	if s.withFacts {
-		request.Identities = p.identities
-		request.Revision = s.job.service.Revision
+		Identities: p.identities, Revision: s.job.service.Revision,
 	}
 	stream, err := c.SaveVolumes(ctx, request)
 	if err != nil {
@@ -293,9 +280,7 @@ func (s *saver) saveDump(ctx context.Context, c backuppb.NodeBackupsClient, p *p
 		return errkind.Conflict(`no task of service %s runs, so nothing can dump volume %s: see "skein why %[1]s"`, s.job.service.Name, s.job.Volume)
 	}
 	name := backup.Name{Kind: backup.Dump, Subject: s.job.Volume, Host: p.host, Time: time.Now(), Cluster: s.cluster}
-	if s.withFacts {
-		name.Facts = backup.Facts{Identity: p.identities[0], Unpacked: -1, Members: 1, Revision: s.job.service.Revision}
-	}
+	name.Facts = backup.Facts{Identity: p.identities[0], Unpacked: -1, Members: 1, Revision: s.job.service.Revision}
 	stream, err := c.SaveDump(ctx, &backuppb.DumpRequest{TaskId: p.task, Command: s.job.Dump})
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
@@ -127,9 +126,6 @@ func checkTarget(t *backup.Target) (err error) {
 
 // setTarget tries the target while the admin waits, so that wrong settings are refused and never stored.
 func (b *Backups) setTarget(ctx context.Context, r feature.Request, asked backup.Target) (none struct{}, err error) {
-	if level := b.Store.Level(); level < api.LevelGates {
-		return none, api.LevelTooLow("backups need feature level %d, the cluster has %d", api.LevelGates, level)
-	}
 	if len(r.Body) > maxTargetBytes {
 		return none, errkind.Invalid("a target has at most %d bytes", maxTargetBytes)
 	}

@@ -233,8 +233,7 @@ func (b *Backups) rehearseOn(ctx context.Context, node *store.Node, j *job, foun
 		request.Rehearsal.Check = r.Check
 	}
 	answer, err := b.send(ctx, node.Id, found, point, request, r.Key)
-	how := volume.StrongerProof(volume.ProofStarted, volume.Proof(answer.GetHow())) // An older node does not say how.
-	return proof{how, decision.OneLine(answer.GetProof(), maxError)}, err
+	return proof{volume.Proof(answer.GetHow()), decision.OneLine(answer.GetProof(), maxError)}, err
 }
 
 // maxStages bounds the nodes that are asked for room.
@@ -269,7 +268,7 @@ func (b *Backups) markVerified(ctx context.Context, found survey, point volume.P
 	s := found.opened[point.Target]
 	mayWrite := false
 	err := b.Store.View(func(tx store.ReadTx) {
-		mayWrite = recordsFacts(tx) && !s.held(tx) && found.cluster == tx.Cluster().GetId()
+		mayWrite = !s.held(tx) && found.cluster == tx.Cluster().GetId()
 	})
 	if err != nil || !mayWrite {
 		return err
@@ -288,9 +287,6 @@ func (b *Backups) markVerified(ctx context.Context, found survey, point volume.P
 func rehearsal(tx store.ReadTx, j *job, node *store.Node, point volume.Point) (_ *backuppb.Rehearsal, err error) {
 	r := &backuppb.Rehearsal{Check: j.Check, Timeout: int64(j.CheckTimeout)}
 	if point.Kind == volume.DumpPoint {
-		if err := checkCanLoad(node); err != nil {
-			return nil, err
-		}
 		r.Load = j.Load
 	}
 	spec := j.service.Spec

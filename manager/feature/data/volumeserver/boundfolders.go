@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skein/manager/api/volumepb"
-	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/backoff"
@@ -26,9 +25,6 @@ const (
 
 // recordBoundFolders records running tasks where they are, until ctx ends.
 func (s *Server) recordBoundFolders(ctx context.Context) error {
-	if err := feature.Await(ctx, s.env.Store, volumes.KeepsBoundFolders, store.KindCluster); err != nil {
-		return err
-	}
 	watcher := s.env.Store.Watch(store.KindTask)
 	defer watcher.Close()
 

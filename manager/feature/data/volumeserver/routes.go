@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sync/errgroup"
 
@@ -20,7 +19,6 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
-	"skein/runtime/shellquote"
 )
 
 // refreshTimeout bounds the wait for nodes that are asked what they have. What they said last counts for those that take longer.
@@ -32,17 +30,7 @@ func (s *Server) view(f func(store.ReadTx, *volumes.Catalog)) error {
 	return s.env.Store.View(func(tx store.ReadTx) { f(tx, volumes.Open(tx, placement.Fits)) })
 }
 
-func (s *Server) needLevel() error {
-	if s.kept() {
-		return nil
-	}
-	return api.LevelTooLow("the cluster keeps track of volumes from feature level %d", api.LevelDeploys)
-}
-
 func (s *Server) list(ctx context.Context, r feature.Request) ([]volume.Volume, error) {
-	if err := s.needLevel(); err != nil {
-		return nil, err
-	}
 	list, nodes, err := s.selected(r)
 	if err != nil || r.Query.Get("measure") != "1" {
 		return list, err
@@ -101,6 +89,10 @@ func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*sto
 
 // call has a node do something with its volumes.
 func (s *Server) call(n *store.Node, f func(volumepb.NodeVolumesClient) error) error {
+	if err := volumes.CheckNotTooOld(n); err != nil {
+		return err
+	}
+
 	client, done, err := s.Node(n)
 	if err != nil {
 		return fmt.Errorf("node %s: %w", n.Hostname, err)
@@ -116,11 +108,8 @@ func (s *Server) refresh(ctx context.Context, n *store.Node, r *volumepb.Refresh
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	return s.call(n, func(c volumepb.NodeVolumesClient) error {
-		answer, err := c.Refresh(ctx, r)
-		if err != nil {
-			return err
-		}
-		return api.ToGRPC(volumes.CheckKnowsInner(r.Check, answer))
+		_, err := c.Refresh(ctx, r)
+		return err
 	})
 }
 
@@ -128,9 +117,6 @@ func (s *Server) handle(f verb) func(context.Context, feature.Request, volume.Re
 	return func(ctx context.Context, _ feature.Request, req volume.Request) (volume.Outcome, error) {
 		if req.Name == "" || len(req.Name) > maxName {
 			return volume.Outcome{}, errkind.Invalid("name a volume, in at most %d bytes", maxName)
-		}
-		if err := s.needLevel(); err != nil {
-			return volume.Outcome{}, err
 		}
 		return f(ctx, req)
 	}
@@ -188,9 +174,6 @@ func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outco
 			_, err := c.Remove(ctx, &volumepb.RemoveRequest{Name: r.Name})
 			return err
 		})
-	}
-	if errdefs.IsNotImplemented(err) {
-		return out, errkind.NotBuilt("node %s is of an older version: upgrade it, or run \"docker volume rm %s\" there", out.Node, shellquote.Word(r.Name))
 	}
 	if err == nil {
 		s.env.Log.Info("volume removed", "volume", r.Name, "node", out.Node, "author", api.AuthorFrom(ctx).String())

@@ -83,11 +83,6 @@ func (s *Server) decide(ctx context.Context, f func(*volumes.Catalog) error) err
 	return err
 }
 
-func (s *Server) kept() (kept bool) {
-	s.env.Store.View(func(tx store.ReadTx) { kept = volumes.Kept(tx) })
-	return kept
-}
-
 // Report takes in all that a node has.
 func (s *Server) Report(ctx context.Context, r *volumepb.ReportRequest) (answer *volumepb.Answer, err error) {
 	if err := s.admit(ctx, r.Found, len(r.Removed)+len(r.Anonymous)+len(r.Cleared)); err != nil {
@@ -96,9 +91,6 @@ func (s *Server) Report(ctx context.Context, r *volumepb.ReportRequest) (answer 
 	untracked := r.Untracked.GetNames()
 	if len(untracked) > volumepb.MaxUntracked || slices.ContainsFunc(untracked, func(name string) bool { return len(name) > maxWord }) {
 		return nil, errkind.Invalid("a node may report at most %d volumes with a driver or a device, with names of at most %d bytes", volumepb.MaxUntracked, maxWord)
-	}
-	if !s.kept() {
-		return &volumepb.Answer{Again: true}, nil
 	}
 	for done := false; !done && err == nil; {
 		err = s.decide(ctx, func(c *volumes.Catalog) error {
@@ -116,9 +108,6 @@ func (s *Server) Claim(ctx context.Context, r *volumepb.ClaimRequest) (answer *v
 	}
 	if err := s.admit(ctx, r.Found, len(r.Removed)+len(r.Running)); err != nil {
 		return nil, err
-	}
-	if !s.kept() {
-		return &volumepb.Answer{}, nil
 	}
 	err = s.decide(ctx, func(c *volumes.Catalog) error {
 		answer = c.Claim(r)

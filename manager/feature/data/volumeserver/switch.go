@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
@@ -30,7 +28,7 @@ func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome,
 		}
 		out, err = c.Target(r, false)
 		if out.Replaces {
-			out.Spare = c.SpareName(r.Name, out.NodeID, time.Now())
+			out.Spare = c.SpareName(r.Name, time.Now())
 		}
 	})
 	return out, cmp.Or(undecodable, err)
@@ -110,7 +108,7 @@ func (s *Server) lookFor(ctx context.Context, r volume.Request) (err error) {
 	if isUnmounted(name, err) && r.Spare == "" {
 		return s.adoptMountPoint(ctx, r, node)
 	}
-	if err != nil && !errdefs.IsNotImplemented(err) { // The person's word must do for an older node.
+	if err != nil {
 		return fmt.Errorf("look for volume %s: %w", name, err)
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
@@ -36,7 +35,7 @@ func (s *Server) adoptMountPoint(ctx context.Context, r volume.Request, node *st
 func (s *Server) acceptRoot(ctx context.Context, name, nodeID string) error {
 	var node *store.Node
 	s.env.Store.View(func(tx store.ReadTx) { node = tx.Node(nodeID) })
-	if !path.IsAbs(name) || node.GetFeatureLevel() < api.LevelData {
+	if !path.IsAbs(name) || node == nil {
 		return nil
 	}
 	if err := s.refresh(ctx, node, &volumepb.RefreshRequest{Name: name, OnRoot: true}); err != nil {
