@@ -30,8 +30,8 @@ type ownImage struct {
 	behind, inUse bool
 }
 
-// readCatalog takes images that have no record for the cluster's own if they have, or are needed under, one of its names: they were made while
-// an older version led.
+// readCatalog takes images that have no record for the cluster's own if they have, or are needed under, one of its names: they were made under
+// a release that kept no records.
 func readCatalog(tx store.ReadTx, needs *memo[[]need], decoded *memo[record]) *catalog {
 	c := &catalog{version: tx.Version(), needed: map[string]need{}, own: map[string]*ownImage{}}
 	decoded.turn()

@@ -180,7 +180,7 @@ func copyWeight(node, repository string) string {
 	return string(sum[:])
 }
 
-// accepts reports whether a node has offered room for a copy. Nodes of an older version report neither room nor sizes.
+// accepts reports whether a node has offered room for a copy.
 func (r *report) accepts(c failoverCopy) bool {
 	if r == nil || !r.offer.GetTakesCopies() || slices.Contains(r.offer.Except, c.digest) {
 		return false

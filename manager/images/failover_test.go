@@ -90,7 +90,7 @@ func TestFailoverCopies(t *testing.T) {
 		{name: "drained", availability: "drain", want: "m1"},
 		{name: "another architecture", arch: "aarch64", want: "m1"},
 		{name: "too little room", lacks: 1, want: "m1"},
-		{name: "an older node offers no room", lacks: hubSize, want: "m1"},
+		{name: "a node offers no room", lacks: hubSize, want: "m1"},
 		{name: "held by a volume", edit: withVolume},
 		{name: "a standby", edit: withVolume, standby: "m1", alsoOn: "w2", want: "m1"},
 		{name: "a cron job", edit: cron, want: "w2"},

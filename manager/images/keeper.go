@@ -14,7 +14,7 @@ import (
 const (
 	wantedCopies = 2
 	unusedFor    = time.Hour        // until an image without name or need is old: a deploy may have pinned it and not be stored yet
-	reportLasts  = 10 * time.Minute // a node that is silent for longer may run an older version again
+	reportLasts  = 10 * time.Minute // the report of a node that is silent for longer says nothing of its images
 	firstReports = 30 * time.Second // for which a new leader waits for all nodes before it orders copies
 	maxWrites    = 500              // records in one transaction
 )

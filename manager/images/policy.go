@@ -28,9 +28,6 @@ func (s *Server) SetImagePolicy(ctx context.Context, r *api.Object) (*api.Empty,
 	}
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		c := tx.Cluster()
-		if c.GetFeatureLevel() < api.LevelImages {
-			return api.LevelTooLow("an image policy needs feature level %d, the cluster has %d", api.LevelImages, c.GetFeatureLevel())
-		}
 		next := proto.Clone(c).(*api.ClusterRecord)
 		if next.ImagePolicy = r.Json; len(p.Rules) == 0 {
 			next.ImagePolicy = nil

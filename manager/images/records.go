@@ -43,7 +43,7 @@ func (r record) repository() string {
 
 // remember notes that an image has got a name.
 func remember(tx store.WriteTx, name *store.ImageName, now time.Time) {
-	if tx.Cluster().GetFeatureLevel() < api.LevelDeploys || digestOf(name).Validate() != nil {
+	if digestOf(name).Validate() != nil {
 		return
 	}
 	doc := records.Get(tx, name.Digest)
@@ -127,7 +127,7 @@ func (s *Server) FindBaseImage(ctx context.Context, r *api.ImageNameRequest) (*a
 	switch {
 	case err != nil:
 		return nil, err
-	case refusal != nil: // not "denied", which is what a leader of an older version may say of the whole call
+	case refusal != nil:
 		return nil, errkind.Precondition("%s", refusal)
 	}
 	return out, nil

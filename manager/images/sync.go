@@ -54,7 +54,7 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 	s.mu.Unlock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now, hasDocuments := s.cfg.Now(), false
+	now := s.cfg.Now()
 	var nodeIndex uint32
 	err := s.cfg.Store.View(func(tx store.ReadTx) {
 		k.read(tx, now)
@@ -62,7 +62,6 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 		if node := tx.Node(r.NodeId); node != nil {
 			nodeIndex = node.Index
 		}
-		hasDocuments = tx.Cluster().GetFeatureLevel() >= api.LevelDeploys
 	})
 	if err != nil {
 		return nil, nil, err // nobody knows which images are needed
@@ -82,9 +81,6 @@ func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Ch
 		reply.Copy = k.nextFailoverCopy(r.NodeId)
 	}
 
-	if !hasDocuments {
-		return reply, nil, nil
-	}
 	return reply, k.changes(now), nil
 }
 
