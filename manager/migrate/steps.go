@@ -14,6 +14,7 @@ var steps = []step{
 	resolvedAlertsWithoutArguments,
 
 	// Volumes, backups and images.
+	standbySources,
 
 	// Alerts and certificates.
 }

@@ -109,7 +109,7 @@ func (s *Server) planPlugins(tx store.ReadTx) (jobs []feature.Job) {
 // isProbed reports whether the record of a plugin is complete, and is that of a task which is to go on running.
 func isProbed(tx store.ReadTx, p disks.Plugin) bool {
 	if p.Controller != nil && p.Controller.Fence == "" {
-		return false // An older version has stored it.
+		return false // An earlier release has stored it, and only the driver can say what it is.
 	}
 	t := tx.Task(p.Task)
 	return t != nil && t.State == api.TaskRunning && t.Desired == api.TaskRunning

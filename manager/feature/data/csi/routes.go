@@ -11,7 +11,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	docker "github.com/moby/moby/api/types/volume"
 
-	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -79,9 +78,7 @@ func (s *Server) create(ctx context.Context, _ feature.Request, r docker.CreateR
 		return docker.Volume{}, err
 	}
 	err := s.commit(ctx, func(tx store.WriteTx) error {
-		switch level := tx.Cluster().GetFeatureLevel(); {
-		case level < api.LevelGates:
-			return api.LevelTooLow("cluster volumes need feature level %d, the cluster has %d", api.LevelGates, level)
+		switch {
 		case disks.Disks.Get(tx, r.Name).Version != 0:
 			return errkind.Conflict("there is a cluster volume %s already", r.Name)
 		case len(disks.Disks.Names(tx, "")) >= maxDisks:

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
@@ -120,7 +118,7 @@ func (s *Server) uptime(ctx context.Context, node string) time.Duration {
 	return time.Duration(answer.GetRunning())
 }
 
-// silence returns nil for a witness of an older version, which cannot say. It may have renewed the lease just now.
+// silence asks the witness of a lease for how long it has not renewed that.
 func (s *Server) silence(ctx context.Context, node string, l lease) (answer *volumepb.Fenced, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
 	defer cancel()
@@ -128,9 +126,6 @@ func (s *Server) silence(ctx context.Context, node string, l lease) (answer *vol
 		answer, err = c.Silence(ctx, &volumepb.LeaseList{NodeId: node, Leases: []*volumepb.Lease{{Id: l.ID}}})
 		return err
 	})
-	if errdefs.IsNotImplemented(err) {
-		return nil, nil
-	}
 	return answer, err
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/placement"
@@ -50,13 +49,13 @@ func (s NewerSpare) String() string {
 		s.Volume, name, shellquote.Word(s.Volume), shellquote.Word(s.Hostname), name)
 }
 
-// countedVolumes returns the stamps of some volumes by their node, as far as that counts its rounds.
+// countedVolumes returns the stamps of some volumes by their node, unless that was removed.
 func countedVolumes(tx store.ReadTx, names []string) map[string][]*volumepb.Stamp {
 	catalog := volumes.Open(tx, placement.Fits)
 	byNode := map[string][]*volumepb.Stamp{}
 	for _, name := range names {
 		for _, cp := range catalog.Shared(name) {
-			if tx.Node(cp.Node).GetFeatureLevel() >= api.LevelLocalData {
+			if tx.Node(cp.Node) != nil {
 				byNode[cp.Node] = append(byNode[cp.Node], wireStamp(name, cp.Stamp))
 			}
 		}

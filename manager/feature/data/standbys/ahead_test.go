@@ -80,18 +80,16 @@ func (n *droppingNodes) Drop(_ context.Context, r *volumepb.DropRequest, _ ...gr
 func TestDropBringsTheCountsOfTheSource(t *testing.T) {
 	for _, row := range []struct {
 		name       string
-		level      uint32
 		countError error
 		wantCalls  []string
 		wantCounts int
 	}{
-		{name: "it counts", level: api.LevelLocalData, wantCalls: []string{"seal", "count", "drop"}, wantCounts: 2},
-		{name: "it does not respond", level: api.LevelLocalData, countError: errors.New("away"), wantCalls: []string{"seal", "count"}},
-		{name: "it is older", level: api.LevelLocalData - 1, wantCalls: []string{"drop"}},
+		{name: "it counts", wantCalls: []string{"seal", "count", "drop"}, wantCounts: 2},
+		{name: "it does not respond", countError: errors.New("away"), wantCalls: []string{"seal", "count"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			c := newCluster(t, "data", "log")
-			c.putNode("source", api.RoleWorker, row.level)
+			c.putNode("source", api.RoleWorker, api.FeatureLevel)
 			c.runTask(1, "source", "data", "log")
 			c.copyTo("b")
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
@@ -46,7 +45,6 @@ func TestPlanOfAFolderMove(t *testing.T) {
 		{name: "by the volume", named: "data", want: both},
 		{name: "back to a spare", named: uploads, prepare: func(c *cluster) { c.putUploads("b", 0) }, want: both},
 		{name: "onto other files", named: uploads, prepare: func(c *cluster) { c.putUploads("b", 1) }},
-		{name: "to an older node", named: uploads, prepare: func(c *cluster) { c.putNode("old", api.RoleWorker, api.LevelData-1) }},
 		{name: "outside the project", named: uploads, isOutside: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -58,12 +56,8 @@ func TestPlanOfAFolderMove(t *testing.T) {
 				test.prepare(c)
 			}
 			c.must(c.store.View(func(tx store.ReadTx) {
-				to := "b"
-				if tx.Node("old") != nil {
-					to = "old"
-				}
 				var got string
-				m, err := indexSlots(tx).setToMove(test.named).planFolderMove(test.named, to, c.now)
+				m, err := indexSlots(tx).setToMove(test.named).planFolderMove(test.named, "b", c.now)
 				if err == nil {
 					got = strings.Join(m.source.names(), " ")
 				}

@@ -100,9 +100,6 @@ func (s *volumeSet) orphanStuckTasks(nodeID string) (changes []*api.Change) {
 // keepPreviousSnapshot has the standby's node duplicate its copies. A failing disk may send garbage without any read error, and the last round
 // would write that over the only good copy.
 func (s *Server) keepPreviousSnapshot(ctx context.Context, m *move, covered primary) (spares []string, _ error) {
-	if m.to.FeatureLevel < api.LevelRollouts {
-		return nil, errkind.NotBuilt("node %s is of an older version, and cannot keep the previous snapshot", m.to.Hostname)
-	}
 	err := withLimit(ctx, duplicateLimit, func(ctx context.Context) (err error) {
 		spares, err = s.callKeep(ctx, m.to.Id, &volumepb.KeepRequest{Names: covered.names(), Duplicate: true})
 		return err

@@ -1,6 +1,7 @@
 package standbys
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,43 @@ func TestFailoverGivesUpTheTaskOfAHeldNode(t *testing.T) {
 			c.store.View(func(tx store.ReadTx) {
 				if got := tx.Task(task); got.State != tt.want || got.Desired <= api.TaskRunning {
 					t.Errorf("the old task is %s and should be %s, want %s", got.State, got.Desired, tt.want)
+				}
+			})
+		})
+	}
+}
+
+// holdAsTooOld does to a node what a leader does to one of a release before the previous one.
+func (c *cluster) holdAsTooOld(node string) {
+	c.putNode(node, api.RoleWorker, api.MinLevel-1)
+	c.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: node, State: "unknown", HeldUntil: int64(time.Hour)}}})
+}
+
+func TestNothingFailsOverFromANodeThatIsTooOld(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		isDown bool
+		want   string // in the reason why a person must decide
+	}{
+		{name: "it is held back", want: "skein upgrade --node a"},
+		{name: "it has fallen silent", isDown: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newProtectedCluster(t)
+			c.lease("30s")
+			c.holdAsTooOld("a")
+			if test.isDown {
+				c.mark("a", "down")
+			}
+			c.tidy()
+
+			c.change("data", func(set *volumeSet, source primary) {
+				if set.leaseOf(source) == 0 {
+					t.Error("it has lost its lease")
+				}
+				got := set.manualFailoverReason(source, set.writesUntil(source, c.now))
+				if !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
+					t.Errorf("got the reason %q, want %q", got, test.want)
 				}
 			})
 		})

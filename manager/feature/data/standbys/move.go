@@ -245,13 +245,5 @@ func (s *volumeSet) leftBehind(m *move) string {
 	if len(m.otherData) > 0 {
 		return fmt.Sprintf("the tasks had data at %s in a volume that no other task gets, and start empty there. Give that volume a name", strings.Join(m.otherData, ", "))
 	}
-	if s.tx.Node(m.source.nodeID()).GetFeatureLevel() >= api.LevelRollouts {
-		return ""
-	}
-	for _, svc := range s.services {
-		if !svc.Job() && !volumes.KeepsUnnamed(svc.Spec) {
-			return fmt.Sprintf("node %s is of an older version, and cannot tell whether service %s had anonymous volumes. Those start empty", m.source.hostname(), svc.Name)
-		}
-	}
 	return ""
 }

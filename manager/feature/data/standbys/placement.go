@@ -28,8 +28,6 @@ func (s *volumeSet) unfitReason(n *store.Node, source primary) string {
 		return "is not up"
 	case n.Availability != "active":
 		return "takes no tasks"
-	case n.FeatureLevel < api.LevelGates:
-		return "is of an older version"
 	}
 	for _, svc := range s.services {
 		if !placement.Fits(svc.Spec, n) {

@@ -164,7 +164,6 @@ func (s *volumeSet) addTie(t tie) {
 	case volumeTie:
 		s.names = append(s.names, t.name)
 		s.records[t.name] = new(records.Get(s.tx, t.name).Value)
-		s.adoptOlderRecord(t.name)
 	case bindTie:
 		s.binds = append(s.binds, t.name)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"skein/manager/api"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -13,22 +12,6 @@ import (
 )
 
 // A standby copy whose source a person has removed or replaced may have the only copy of the newest writes. It becomes a spare volume.
-
-// unknownData is continued by no copy, so a standby copy of it is kept.
-var unknownData = volumes.Stamp{ID: "unknown"}
-
-// adoptOlderRecord says of which data a standby copy is that an older version has recorded. The next round would say so too, but there is
-// none while the source's node is dead, when the copy matters most.
-func (s *volumeSet) adoptOlderRecord(name string) {
-	r := s.records[name]
-	if r.Node == "" || r.Of != (volumes.Stamp{}) {
-		return
-	}
-	r.Of = unknownData
-	if sources := s.catalog.Shared(name); len(sources) > 0 {
-		r.Of = sources[0].Stamp
-	}
-}
 
 // replacedVolumes returns those whose standby copy is of data that tasks no longer start on. A source that is only missing or out of reach
 // is not replaced: its standby copy stays ready for a failover.
@@ -97,11 +80,6 @@ func (s *volumeSet) retireReplaced() {
 	}
 }
 
-// canKeep reports whether a node can make spare volumes now. Until then its copies stay as they are, and it gets no round.
-func (s *volumeSet) canKeep(nodeID string) bool {
-	return s.isUp(nodeID) && s.tx.Node(nodeID).FeatureLevel >= api.LevelRollouts
-}
-
 // copiesOnOneNode returns the first node that nodesOf names for any volume of the set, and all volumes for which it names that node.
 func (s *volumeSet) copiesOnOneNode(nodesOf func(*record) []string, isDue func(nodeID string) bool) (nodeID string, names []string) {
 	for _, name := range s.names {
@@ -118,7 +96,7 @@ func (s *volumeSet) copiesOnOneNode(nodesOf func(*record) []string, isDue func(n
 }
 
 func (s *Server) keepJob(set *volumeSet) feature.Job {
-	nodeID, names := set.copiesOnOneNode(func(r *record) []string { return r.ToKeep }, set.canKeep)
+	nodeID, names := set.copiesOnOneNode(func(r *record) []string { return r.ToKeep }, set.isUp)
 	if nodeID == "" || set.isHeld() {
 		return feature.Job{}
 	}
@@ -159,10 +137,10 @@ func (s *volumeSet) pendingSpare(name string) string {
 		switch {
 		case s.isHeld():
 			when = `after "skein backup resume"`
+		case n.IsTooOld():
+			when = "when that node is upgraded"
 		case !s.isUp(nodeID):
 			when = "when that node is back"
-		case !s.canKeep(nodeID):
-			when = "when that node is upgraded"
 		}
 		return fmt.Sprintf("the standby copy of its former data is kept on node %s, and becomes a spare volume %s", n.Hostname, when)
 	}

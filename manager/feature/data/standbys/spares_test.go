@@ -20,14 +20,6 @@ func (c *cluster) forgetData() {
 	c.decide(func(k *volumes.Catalog) error { return k.Forget(k.On("data", "a"), true) })
 }
 
-func (c *cluster) recordAsOlderVersion() {
-	c.change("data", func(set *volumeSet, _ primary) {
-		for _, r := range set.records {
-			r.Of = volumes.Stamp{}
-		}
-	})
-}
-
 func (c *cluster) deleteOnNode(name string) {
 	c.takeAway("a", name)
 	c.report("a", &volumepb.Stamp{Name: name, Id: name, Generation: 1})
@@ -81,12 +73,6 @@ func TestFateOfStandbyCopy(t *testing.T) {
 		}, "standby"},
 		{"the dead copy is removed", func(c *cluster) {
 			c.mark("a", "down")
-			c.forgetData()
-		}, "spare"},
-		{"an older version has recorded it", (*cluster).recordAsOlderVersion, "standby"},
-		{"an older version has recorded it, and the dead copy is removed", func(c *cluster) {
-			c.mark("a", "down")
-			c.recordAsOlderVersion()
 			c.forgetData()
 		}, "spare"},
 		{"the source is deleted on its node", func(c *cluster) { c.deleteOnNode("data") }, "spare"},
@@ -148,7 +134,7 @@ func TestSourceDiesAfterItsSettingHasEnded(t *testing.T) {
 func TestCopyWaitsForItsNode(t *testing.T) {
 	for want, hinder := range map[string]func(*cluster){
 		"when that node is back":     func(c *cluster) { c.mark("b", "down") },
-		"when that node is upgraded": func(c *cluster) { c.putNode("b", api.RoleWorker, api.LevelGates) },
+		"when that node is upgraded": func(c *cluster) { c.holdAsTooOld("b") },
 	} {
 		t.Run(want, func(t *testing.T) {
 			c := newProtectedCluster(t)
@@ -158,7 +144,7 @@ func TestCopyWaitsForItsNode(t *testing.T) {
 				if set.beginRound(source, set.tx.Node("b")) == nil {
 					t.Error("a round may overwrite it")
 				}
-				if set.canKeep("b") {
+				if new(Server).keepJob(set).Run != nil {
 					t.Error("the node is asked to keep it")
 				}
 			})

@@ -135,17 +135,12 @@ func (s *Server) runExclusively(ctx context.Context, name string, run func(conte
 		return errkind.Invalid("name a volume")
 	}
 	job := feature.Job{Run: run}
-	var level uint32
 	err := s.env.Store.View(func(tx store.ReadTx) {
 		set := indexSlots(tx).setToMove(name)
 		job.Names = slices.Concat(set.names, set.binds)
-		level = tx.Cluster().GetFeatureLevel()
 	})
 	if err != nil {
 		return err
-	}
-	if level < api.LevelGates {
-		return api.LevelTooLow("this needs feature level %d, the cluster has %d", api.LevelGates, level)
 	}
 	return s.jobs.Do(ctx, job)
 }
