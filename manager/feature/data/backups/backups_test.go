@@ -383,7 +383,7 @@ func (n *node) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backuppb.
 		return errors.New("the health check has failed")
 	}
 	n.restored = string(content)
-	return from.SendAndClose(&backuppb.Restored{})
+	return from.SendAndClose(&backuppb.Restored{How: string(volume.ProofStarted)})
 }
 
 func (n *node) MarkDirectory(context.Context, *backuppb.File) (*backuppb.Done, error) {
