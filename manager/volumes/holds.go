@@ -2,7 +2,6 @@ package volumes
 
 import (
 	"path"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/route"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 )
@@ -19,16 +17,6 @@ import (
 
 // holds reports whether the task of a service runs only on the node of a copy, and so waits for that node.
 func (c *Catalog) holds(svc *store.Service, cp *Copy) bool {
-	if !c.holdsDuringReboot(svc, cp) {
-		return false
-	}
-	// An upgrade alone must not end the failover of a running service, but a node that reboots is about to return.
-	isRebooting := c.tx.Node(cp.Node).GetLabels()[route.LabelRebooting] != ""
-	return cp.Kind != volume.Unnamed || isRebooting || c.deployOf(svc) != nil
-}
-
-// holdsDuringReboot is holds without its exception for stacks that were last deployed under an older version.
-func (c *Catalog) holdsDuringReboot(svc *store.Service, cp *Copy) bool {
 	switch {
 	case roams(svc), isGlobal(svc.Spec), c.IsUnwritten(cp):
 		return false
@@ -49,15 +37,14 @@ func (c *Catalog) holding(svc *store.Service, list []*Copy) []*Copy {
 	return slices.DeleteFunc(slices.Clone(list), func(cp *Copy) bool { return !c.holds(svc, cp) })
 }
 
-// deployedStacks has a document for each stack whose file was deployed at api.LevelData. A label would make an unchanged file a change.
+// deployedStacks has a document for each stack whose file was deployed by 0.10.0 or later. A label would make an unchanged file a change.
 const deployedStacks store.Collection[deployedStack] = "volume-stacks"
 
 type deployedStack struct {
 	Namings []naming `json:",omitempty"`
 }
 
-// RecordFile returns the change from which on the anonymous volumes of a stack hold its tasks. It also notes the names that the services
-// of the deployed file give to anonymous volumes.
+// RecordFile returns the change that notes the deploy of a stack's file, with the names that its services give to anonymous volumes.
 func (c *Catalog) RecordFile(stack string, specs []*swarm.ServiceSpec) *api.Change {
 	var deployed deployedStack
 	for _, spec := range specs {
@@ -77,11 +64,6 @@ func ForgetDeploy(tx store.ReadTx, stack string) []*api.Change {
 		return nil
 	}
 	return []*api.Change{deployedStacks.Delete(stack)}
-}
-
-// deployOf returns the document of RecordFile for the stack of a service, nil if there is none.
-func (c *Catalog) deployOf(svc *store.Service) *api.Document {
-	return c.tx.Document(deployedStacks.ID(svc.Spec.Labels[api.StackLabel]))
 }
 
 // isCache reports whether an anonymous volume of a service is a cache.
@@ -119,44 +101,6 @@ func isCovered(spec *swarm.ServiceSpec, anonymous string) bool {
 
 // isAnonymous reports whether a mount asks for an anonymous volume that its slot can keep.
 func isAnonymous(m mount.Mount) bool { return m.Source == "" && !m.ReadOnly && volume.IsLocal(m) }
-
-// Use describes the newest task that has started on an anonymous volume.
-type Use struct {
-	Created  int64
-	Revision uint64
-}
-
-func (c *Copy) noteUse(u Use) {
-	if u.Created > c.LastUse.Created {
-		c.LastUse = u
-	}
-}
-
-// isAbandoned reports whether the present version of a service no longer mounts an anonymous volume. Managers do not know what an image
-// declares, so the proof is a task of that version which has run without claiming the volume.
-func (c *Catalog) isAbandoned(svc *store.Service, cp *Copy) bool {
-	if isCovered(svc.Spec, cp.Name) {
-		return true
-	}
-	deploy := c.deployOf(svc)
-	if deploy == nil {
-		return false
-	}
-	// Before that deploy, a leader of an older version may have answered a claim without noting the use.
-	since := cp.LastUse
-	since.Created = max(since.Created, deploy.GetMeta().GetCreated())
-	return slices.ContainsFunc(cp.Users[svc.Name], func(slot uint64) bool { return c.hasRunSince(svc, slot, since) })
-}
-
-// hasRunSince reports whether a slot has run its service's present image and mounts, in a later task and another revision than a use.
-func (c *Catalog) hasRunSince(svc *store.Service, slot uint64, since Use) bool {
-	present := containerOf(svc.Spec)
-	return slices.ContainsFunc(c.tx.TasksBySlot(svc.Id, slot, ""), func(t *store.Task) bool {
-		ranLater := t.Started != 0 && t.Created > since.Created && t.Revision != since.Revision
-		its := containerOf(svc.Revs[t.Revision])
-		return ranLater && its.Image == present.Image && reflect.DeepEqual(its.Mounts, present.Mounts)
-	})
-}
 
 // HoldingAnonymous returns the names of the anonymous volumes that hold the task of a service.
 func (c *Catalog) HoldingAnonymous(svc *store.Service) (names []string) {

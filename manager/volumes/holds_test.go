@@ -13,7 +13,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/api/route"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
@@ -129,7 +128,7 @@ func TestWhichAnonymousVolumesHoldATask(t *testing.T) {
 	for name, test := range map[string]struct {
 		image, args, target, home                 string
 		replicas                                  uint64
-		unwritten, notDeployed, reboots, onlyName bool
+		unwritten, notDeployed, noStack, onlyName bool
 		holds, oneWriter                          bool
 	}{
 		"written":                {holds: true, oneWriter: true},
@@ -149,8 +148,8 @@ func TestWhichAnonymousVolumesHoldATask(t *testing.T) {
 		"restored beside /tmp":   {target: "/tmp-data", onlyName: true, holds: true, oneWriter: true},
 		"several replicas":       {replicas: 2, oneWriter: true},
 		"let go":                 {home: "off", oneWriter: true},
-		"before the next deploy": {notDeployed: true, oneWriter: true},
-		"a reboot before that":   {notDeployed: true, reboots: true, holds: true, oneWriter: true},
+		"an old stack":           {notDeployed: true, holds: true, oneWriter: true},
+		"outside any stack":      {notDeployed: true, noStack: true, holds: true, oneWriter: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBlog(t)
@@ -159,6 +158,9 @@ func TestWhichAnonymousVolumesHoldATask(t *testing.T) {
 			db.TaskTemplate.ContainerSpec.Args = strings.Fields(test.args)
 			db.Mode.Replicated.Replicas = new(max(1, test.replicas))
 			db.Labels[store.LabelVolumeHome] = test.home
+			if test.noStack {
+				delete(db.Labels, api.StackLabel)
+			}
 			if !test.notDeployed {
 				b.beginDeploy(db)
 			}
@@ -172,17 +174,13 @@ func TestWhichAnonymousVolumesHoldATask(t *testing.T) {
 			if test.home == "" {
 				b.wantNext("db", "a")
 			}
-			if test.reboots {
-				node := &api.NodeRecord{Id: "a", Hostname: "a", Availability: "drain", Labels: map[string]string{route.LabelRebooting: "active"}}
-				b.commit(&api.Change{Kind: &api.Change_PutNode{PutNode: node}})
-			}
 			b.play("down a")
 			b.wantNext("db", map[bool]string{true: "a"}[test.holds])
 			b.read(func(tx store.ReadTx, k *volumes.Catalog) {
 				if stays := k.Stays(tx.Service("db"), tx.Task(task)); stays != test.holds || (len(k.Waiting()) > 0) != test.holds {
 					t.Errorf("stays: %v; waits: %v", stays, k.Waiting())
 				}
-				if bound := k.List()[0].Copies[0].Bound; bound != (test.holds || test.notDeployed) {
+				if bound := k.List()[0].Copies[0].Bound; bound != test.holds {
 					t.Errorf("a reboot warns: %v", bound)
 				}
 				if sole := k.SoleWriter(db); (sole != "") != test.oneWriter {

@@ -50,7 +50,7 @@ func (c *Catalog) List() []volume.Volume {
 
 // IsBound reports whether a service runs nowhere without a copy.
 func (c *Catalog) IsBound(cp *Copy) bool {
-	return slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return c.holdsDuringReboot(svc, cp) })
+	return slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return c.holds(svc, cp) })
 }
 
 // Split returns the host names of the nodes on which services have different copies of a volume without having asked for that; nil if they do not.

@@ -21,8 +21,6 @@ type Outlook struct {
 	c       *Catalog
 	volumes map[string]*prospect
 	renamed []*Copy // whose data goes on under another name
-	// BeginsHolding is set if this deploy is the first after which the anonymous volumes of the stack hold its tasks.
-	BeginsHolding bool
 	// Former has the specs that the services of the plan have before the deploy.
 	Former []*swarm.ServiceSpec
 }
@@ -79,7 +77,6 @@ func (o *Outlook) Add(svc *store.Service, changes bool) {
 			if n.Kind == volume.Unnamed {
 				p.holds = o.willHold(svc, n.Name)
 				p.image = containerOf(svc.Spec).Image
-				p.changes = p.changes || p.holds && o.BeginsHolding
 			}
 			if r := o.c.renamingTo(svc, svc.Spec, n.Name); r != nil {
 				o.renamed = append(o.renamed, r.from)

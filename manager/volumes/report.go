@@ -34,6 +34,9 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		listed[f.Name] = f
 		cp := c.observe(r.NodeId, f)
 		c.bindRunning(cp, f.Tasks)
+		if len(f.Tasks) == 0 {
+			c.settleLastUse(cp)
+		}
 		c.markIfHoldingSingle(cp)
 		if cp.Restore == RestoreWaiting {
 			c.useRestored(cp.Name)
@@ -331,7 +334,7 @@ func (c *Catalog) succeed(next, old *Copy) {
 		}
 	}
 	next.Stack = cmp.Or(next.Stack, old.Stack)
-	next.noteUse(old.LastUse)
+	next.noteUse(c.lastUse(old))
 	next.HeldSingle = next.HeldSingle || old.HeldSingle
 	next.Target = cmp.Or(next.Target, old.Target)
 	// The data keeps its identity. A reset that came after the successor's generation did not empty that one.

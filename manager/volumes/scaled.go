@@ -21,7 +21,7 @@ func (c *Catalog) markIfHoldingSingle(cp *Copy) {
 	}
 
 	for _, svc := range c.Users(cp) {
-		if c.holdsDuringReboot(svc, cp) && c.isAlone(svc, cp.SlotOf(svc)) {
+		if c.holds(svc, cp) && c.isAlone(svc, cp.SlotOf(svc)) {
 			cp.HeldSingle = true
 			c.put(cp)
 		}

@@ -66,7 +66,6 @@ type planner struct {
 	relabelled     map[string]service // as they were sent, if only the deployer's label differs
 	ofProject      map[string]bool    // paths of the nodes that the files bind by a relative path
 	placeholderIDs map[string]string  // by name
-	beginsHolding  bool               // see volumes.Outlook
 	couldFailOver  []string           // the ids of the services that could before this deploy
 
 	isGated bool                         // false for rollbacks, changes of variables, updates of one service and previews, which always pass

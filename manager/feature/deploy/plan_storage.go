@@ -27,7 +27,6 @@ func (p *planner) recordStorage(ctx context.Context) error {
 	folders := p.writableFolders()
 	var changes []*api.Change
 	p.view(func(tx store.ReadTx) {
-		p.beginsHolding = !volumes.IsDeployRecorded(tx, p.stack)
 		catalog := volumes.Open(tx, nil)
 		changes = append(changes, catalog.RecordFile(p.stack, specs))
 		if _, isPreview := previewstate.Get(tx, p.stack); isPreview {

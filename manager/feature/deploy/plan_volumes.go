@@ -49,13 +49,12 @@ func (p *planner) groupVolumes() []project.Service {
 func (p *planner) planVolumes(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		outlook := volumes.Open(tx, placement.Fits).Outlook()
-		outlook.BeginsHolding = p.beginsHolding
 		outlook.Former = p.before.allSpecs()
 		var services []*store.Service
 		for _, name := range keys(p.target.Services) {
 			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {
 				outlook.Add(svc, st.Action != "")
-				if volumes.IsDeployRecorded(tx, p.stack) && volumes.WaitsForAnonymous(svc.Spec) {
+				if volumes.WaitsForAnonymous(svc.Spec) {
 					p.plan.WaitForAnonymous = append(p.plan.WaitForAnonymous, name)
 				}
 				if st.Action != "" {

@@ -166,7 +166,7 @@ func TestARemovedStackReturnsWhole(t *testing.T) {
 		c.sees("web", "/conf=2")
 		c.store.View(func(tx store.ReadTx) {
 			if !volumes.IsDeployRecorded(tx, "shop") {
-				c.Error("anonymous volumes would hold no task")
+				c.Error("the deploy of its file is not recorded")
 			}
 		})
 
