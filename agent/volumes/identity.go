@@ -23,9 +23,29 @@ func (v Volume) identified() Volume {
 	return v
 }
 
-// Identify returns a volume with its identity. One from an older version or from Docker gets it here.
-func (s *Store) Identify(name string) (Volume, error) {
-	return s.update(name, Volume.identified)
+// identify stores an identity with a volume that has come without one: from an earlier release, from Docker, or on a disk that was
+// mounted late. If that fails the volume stays usable, and the next Reload or Rescan tries again. The caller has the lock.
+func (s *Store) identify(name string) error {
+	found := s.m[name]
+	v := found.identified()
+	if v.ID == found.ID {
+		return nil
+	}
+
+	if err := writeRecord(filepath.Join(s.dir, name), v); err != nil {
+		return fmt.Errorf("store the identity of volume %s: %w", name, err)
+	}
+	s.m[name] = v
+	return nil
+}
+
+// identifyAll calls identify for each volume. The caller has the lock.
+func (s *Store) identifyAll() {
+	for name := range s.m {
+		if err := s.identify(name); err != nil {
+			s.log.Warn("the cluster cannot keep track of a volume yet", "volume", name, "err", err)
+		}
+	}
 }
 
 // Stamp stores another identity with a volume's data.
@@ -83,10 +103,12 @@ func (s *Store) Reload(name string) error {
 	if err != nil || v.Name != name {
 		v, err = s.adopt(name, v, err)
 	}
-	if err == nil {
-		s.m[name] = v
+	if err != nil {
+		return err
 	}
-	return err
+
+	s.m[name] = v
+	return s.identify(name)
 }
 
 // Rescan finds the volumes that have come to the disk with their record.
@@ -102,4 +124,5 @@ func (s *Store) Rescan() {
 			s.m[v.Name] = v
 		}
 	}
+	s.identifyAll()
 }

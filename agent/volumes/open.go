@@ -57,6 +57,8 @@ func New(dir string, log *slog.Logger) (*Store, error) {
 			log.Warn("a volume is half filled: the next start of a container with it tries again", "volume", v.Name, "err", err)
 		}
 	}
+
+	s.identifyAll()
 	return s, nil
 }
 

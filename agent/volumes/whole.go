@@ -115,6 +115,7 @@ func (s *Store) Rename(name string, to Volume) error {
 func (s *Store) PromoteSpare(spare string, v Volume) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	v = v.identified()
 	dir := filepath.Join(s.dir, spare)
 	if err := writeRecord(dir, v); err != nil {
 		return fmt.Errorf("volume %s: %w", spare, err)

@@ -58,7 +58,7 @@ func (d *disk) List(rescan, measure bool) (list []*volumepb.Found) {
 	}
 	names := d.vs.cfg.Binds.Paths()
 	for name := range tasks {
-		// An older version may have started the task. Shares are not reported, so a report need not wait for their servers.
+		// An earlier release may have started the task. Shares are not reported, so a report need not wait for their servers.
 		if path.IsAbs(name) && !slices.Contains(names, name) && !d.vs.cfg.Binds.IsShare(name) {
 			names = append(names, name)
 		}
@@ -143,7 +143,7 @@ func (d *disk) look(name string, measure bool) (f *volumepb.Found, err error) {
 
 func (d *disk) lookAtVolume(name string) (*volumepb.Found, error) {
 	f := &volumepb.Found{Name: name, Kind: string(volume.Named)}
-	v, err := d.vs.cfg.Store.Identify(name)
+	v, err := d.vs.cfg.Store.Get(name)
 	if err == nil && v.ID == "" {
 		return nil, nil
 	}

@@ -54,7 +54,7 @@ func (s folderStorage) Get(name string) (volumes.Volume, error) {
 	return volumes.Volume{Name: name, ID: b.ID, Generation: b.Generation}, err
 }
 
-func (s folderStorage) Identify(name string) (volumes.Volume, error) {
+func (s folderStorage) getIdentified(name string) (volumes.Volume, error) {
 	v, err := s.Get(name)
 	if err == nil && v.ID == "" {
 		return v, errkind.NotFound(`%s is no volume of this node, or its disk is not mounted: see "skein volume ls --cluster"`, name)
@@ -90,7 +90,7 @@ func (s folderStorage) locate(name string) (volumes.Volume, string, error) {
 	if st, err := os.Stat(dir); err == nil && !st.IsDir() {
 		return volumes.Volume{}, "", singleFileError(name)
 	}
-	v, err := s.Identify(name)
+	v, err := s.getIdentified(name)
 	return v, dir, err
 }
 
@@ -153,7 +153,7 @@ func (s folderStorage) createEmpty(v volumes.Volume, former string) error {
 // giveUp leaves the files where they are, with the generation of a spare.
 func (s folderStorage) giveUp(name string) (func() error, error) {
 	for _, folder := range append(s.bindsInside(name), name) {
-		v, err := s.Identify(folder)
+		v, err := s.getIdentified(folder)
 		if err != nil {
 			return nil, err
 		}
@@ -219,7 +219,7 @@ type stagedFolder struct {
 func (f stagedFolder) Publish() error { return f.storage.putAt(f.data, f.want) }
 
 func (f stagedFolder) PublishOverEmpty() error {
-	if empty, err := f.storage.Identify(f.want.Name); err == nil {
+	if empty, err := f.storage.getIdentified(f.want.Name); err == nil {
 		return f.storage.putAt(f.data, empty)
 	}
 	return f.Publish()

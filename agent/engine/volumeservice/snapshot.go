@@ -41,9 +41,6 @@ func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Dura
 	var sources []snapshot.Source
 	var before []volumes.Volume
 	for _, name := range names {
-		if _, err := vs.storageOf(name).Identify(name); err != nil {
-			return nil, err
-		}
 		v, dir, err := vs.storageOf(name).locate(name)
 		if err != nil {
 			return nil, err

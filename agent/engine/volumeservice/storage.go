@@ -15,7 +15,6 @@ import (
 type storage interface {
 	Reload(name string) error
 	Get(name string) (volumes.Volume, error)
-	Identify(name string) (volumes.Volume, error)
 	Has(name string) bool
 	Empty(name string) (bool, error)
 	Rename(name string, to volumes.Volume) error
