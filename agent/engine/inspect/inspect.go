@@ -16,7 +16,6 @@ import (
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/files"
-	"skein/agent/engine/localnet"
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
@@ -119,7 +118,7 @@ func portMap(r record.Container) network.PortMap {
 	}
 	for _, hp := range r.Published() {
 		if p, ok := network.PortFrom(hp.Target, network.IPProtocol(hp.Protocol)); ok {
-			b := network.PortBinding{HostIP: localnet.HostIP(hp.HostIP)}
+			b := network.PortBinding{HostIP: shownHostIP(hp.HostIP)}
 			if hp.Published != 0 { // 0: it is reached at the container's address
 				b.HostPort = strconv.Itoa(int(hp.Published))
 			}

@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/containers"
-	"skein/agent/engine/localnet"
 	"skein/agent/engine/record"
 	"skein/runtime/shellquote"
 )
@@ -73,7 +73,7 @@ func (in *Inspector) Summary(c *containers.Entry, r record.Container) container.
 	published := map[portKey]bool{}
 	for _, hp := range r.Published() {
 		published[portKey{hp.Protocol, hp.Target}] = true
-		s.Ports = append(s.Ports, container.PortSummary{IP: localnet.HostIP(hp.HostIP), PrivatePort: hp.Target, PublicPort: hp.Published, Type: hp.Protocol})
+		s.Ports = append(s.Ports, container.PortSummary{IP: shownHostIP(hp.HostIP), PrivatePort: hp.Target, PublicPort: hp.Published, Type: hp.Protocol})
 	}
 	for p := range r.Config.ExposedPorts {
 		if !published[portKey{string(p.Proto()), p.Num()}] {
@@ -114,4 +114,12 @@ func statusText(s record.State, h *container.Health) string {
 		return fmt.Sprintf("Restarting (%d) %s ago", s.ExitCode, units.HumanDuration(time.Since(s.FinishedAt)))
 	}
 	return fmt.Sprintf("Exited (%d) %s ago", s.ExitCode, units.HumanDuration(time.Since(s.FinishedAt)))
+}
+
+// shownHostIP returns the address of a published port. The port of a task has none, which stands for all addresses.
+func shownHostIP(a netip.Addr) netip.Addr {
+	if !a.IsValid() {
+		return netip.IPv4Unspecified()
+	}
+	return a
 }

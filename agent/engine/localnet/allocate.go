@@ -87,7 +87,7 @@ func (n *Networks) Adopt(r record.Container) {
 	for _, ep := range r.Sandbox.Bridges {
 		for _, p := range ep.Ports {
 			if p.Published != 0 {
-				n.ports.reserve(portKey{p.Protocol, p.Published}, HostIP(p.HostIP), r.ID)
+				n.ports.reserve(portKey{p.Protocol, p.Published}, p.HostIP, r.ID)
 			}
 		}
 		if l, err := n.Find(ep.BridgeID); err == nil {

@@ -67,7 +67,7 @@ func TestRetainedPortIsReleasedLater(t *testing.T) {
 			}
 		}
 	}
-	ports.retain("web", []overlay.HostPort{{Protocol: "tcp", Published: 80}})
+	ports.retain("web", []overlay.HostPort{{HostIP: all, Protocol: "tcp", Published: 80}})
 	holders("web", "", "other")
 	ports.retain("web", nil)
 	holders("", "", "other")

@@ -79,7 +79,7 @@ func (t *portTable) retain(id string, ports []overlay.HostPort) {
 	for _, k := range t.taken[id] {
 		t.drop(k, func(a netip.Addr, h string) bool {
 			return h == id && !slices.ContainsFunc(ports, func(p overlay.HostPort) bool {
-				return p.Protocol == k.proto && p.Published == k.port && HostIP(p.HostIP) == a
+				return p.Protocol == k.proto && p.Published == k.port && p.HostIP == a
 			})
 		})
 	}
@@ -87,12 +87,4 @@ func (t *portTable) retain(id string, ports []overlay.HostPort) {
 	for _, p := range ports {
 		t.taken[id] = append(t.taken[id], portKey{p.Protocol, p.Published})
 	}
-}
-
-// HostIP returns where a port is published: older records leave "all addresses" of IPv4 out.
-func HostIP(a netip.Addr) netip.Addr {
-	if !a.IsValid() {
-		return netip.IPv4Unspecified()
-	}
-	return a
 }

@@ -204,7 +204,7 @@ func (n *Networks) reservePort(k portKey, target uint16, at []netip.Addr, id str
 	var got []netip.Addr
 	for _, a := range at {
 		i := slices.IndexFunc(left, func(h overlay.HostPort) bool {
-			return h.Protocol == k.proto && h.Published == k.port && h.Target == target && HostIP(h.HostIP) == a
+			return h.Protocol == k.proto && h.Published == k.port && h.Target == target && h.HostIP == a
 		})
 		if i >= 0 {
 			left = slices.Delete(left, i, i+1)
