@@ -21,8 +21,8 @@ type settings struct {
 	RPCAddr  string   // host:port as others reach it
 	Underlay string   // address of VXLAN packets
 	Seeds    []string // managers to begin with
-	// Flag is the daemon's --advertise-addr when the addresses were chosen; nil: an older version did not note it.
-	Flag *string `json:",omitempty"`
+	// Flag is the daemon's --advertise-addr when the addresses were chosen.
+	Flag string
 	// Home is zero until the address of RPCAddr has been seen on a device.
 	Home addressHome `json:",omitzero"`
 }
@@ -53,7 +53,7 @@ func (m *Member) settingsFor(listen, advertise, dataPath string) (settings, erro
 	if port == "" {
 		_, port, _ = net.SplitHostPort(l) // checked by listenAddress
 	}
-	s := settings{Listen: l, RPCAddr: net.JoinHostPort(a.String(), port), Underlay: d.String(), Flag: &m.cfg.AdvertiseAddr}
+	s := settings{Listen: l, RPCAddr: net.JoinHostPort(a.String(), port), Underlay: d.String(), Flag: m.cfg.AdvertiseAddr}
 	s.Home = s.judge(0).home
 	return s, nil
 }
@@ -74,7 +74,7 @@ func (m *Member) moved(s settings) (settings, error) {
 	if err != nil || was.Addr().Unmap() == now.Unmap() && (port == "" || port == strconv.Itoa(int(was.Port()))) {
 		return s, err
 	}
-	if same := s.Flag == nil || *s.Flag == wish; same && ownAddress(was.Addr()) {
+	if s.Flag == wish && ownAddress(was.Addr()) {
 		return s, nil
 	}
 	next, err := m.settingsFor("", "", "")
@@ -106,7 +106,7 @@ func (m *Member) loadSettings() (settings, error) {
 	fix := "restore the file, or " + m.files().advice()
 	var s settings
 	damage, err := statefile.Read(m.settingsFile(), func(b []byte) error {
-		s = settings{}
+		s = settings{Flag: m.cfg.AdvertiseAddr} // The first release did not note the flag, which then counts as unchanged.
 		if err := statefile.Decode(b, settingsFormat, &s); err != nil {
 			return err
 		}
