@@ -61,7 +61,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Conditions: d.conditions.Current, Warnings: d.setupWarnings, MemoryUsers: d.engine.Memory.Users, RollbackBytes: d.images.RollbackBytes,
 	}
 	return gateway.New(gateway.Config{
-		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,
+		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName, Version: d.version,
 		Hostname: d.cfg.Hostname, Emit: d.engine.Bus.ClusterEvent, ExecAuthor: d.engine.API().ExecAuthor, TaskOf: d.engine.API().TaskOf,
 		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: self.Answer, Examine: self.Examine,
 		DialContainer: machine.Inspect(d.engine.API().ContainerInspect).Dial,

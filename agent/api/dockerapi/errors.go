@@ -15,6 +15,10 @@ import (
 // ErrNotModified says that a container already is as asked: started, or stopped. Docker's 304.
 var ErrNotModified = errdefs.ErrNotModified
 
+// ErrClientTooOld gets the status 426. Old skein clients take 400, 403, 404, 412 and 501 for a daemon that lacks a route, and would then
+// deploy without the managers.
+var ErrClientTooOld = errors.New("the client is too old")
+
 // Docker's texts for a node that cannot answer for a cluster. Clients match them.
 var (
 	// ErrNoSwarm is the answer of a node that belongs to no cluster.
@@ -52,6 +56,8 @@ func fromKind(err error) int {
 	switch {
 	case errors.As(err, &tooLarge):
 		return http.StatusRequestEntityTooLarge
+	case errors.Is(err, ErrClientTooOld):
+		return http.StatusUpgradeRequired
 	case errdefs.IsNotModified(err):
 		return http.StatusNotModified
 	case errdefs.IsNotFound(err):

@@ -130,7 +130,7 @@ func (h *handlers) front(next http.Handler) http.Handler {
 		w := &response{ResponseWriter: rw}
 		defer h.recover(w, r)
 		hd := w.Header()
-		hd.Set("Server", "Skein/"+h.Version+" (linux)")
+		hd.Set("Server", whois.Product(h.Version, "linux"))
 		hd.Set("Api-Version", MaxAPIVersion)
 		hd.Set("Ostype", "linux")
 		hd.Set("Docker-Experimental", "false")

@@ -28,6 +28,7 @@ type Config struct {
 	API      http.Handler
 	Handlers skeinapi.Handlers
 	Hostname string
+	Version  string // of this program
 	// Audit may be nil. With it, NameOf returns the name of the object of a route, "" for none.
 	Audit  AuditLog
 	NameOf func(ctx context.Context, kind, ref string) string

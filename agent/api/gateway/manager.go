@@ -160,7 +160,7 @@ func (c *call) serveOnNode(t *api.TaskContainer) error {
 	}
 	conn, err := c.cluster.DialNode(c.r.Context(), t.NodeID, t.NodeAddr)
 	if err != nil {
-		return errkind.Unavailable("container %s is on node %s, which is down, cut off, or of an older version: %v", t.Name, t.Node, err)
+		return errkind.Unavailable("container %s is on node %s, which is down or cut off: %v", t.Name, t.Node, err)
 	}
 	return c.relay(conn, "node "+t.Node, http.Header{taskHeader: {t.Task}, authorHeader: {string(author)}, volumesHeader: {string(volumes)}})
 }

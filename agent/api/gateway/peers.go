@@ -44,7 +44,7 @@ func (c *call) fromPeer() error {
 	switch {
 	case c.r.ProtoMajor != 1:
 		return errkind.Denied("nodes relay requests in HTTP/1.1 only")
-	case fromManager && c.by() == endpoint.NodeInPath: // a manager of an older version names no author
+	case fromManager && c.by() == endpoint.NodeInPath: // needs neither author nor task
 		return c.answerRow()
 	case fromManager && c.by() == endpoint.NodeInQuery: // needs the author, and no task
 	case task == "":
@@ -75,6 +75,12 @@ func (c *call) fromWorker(node string) error {
 		return err
 	}
 	c.via = node
+
+	// A worker that is too old itself passes on the requests of old clients.
+	if err := c.refuseOldClient(); err != nil {
+		return err
+	}
+
 	c.route.Apply(c.r)
 	if token := c.token(); token != nil {
 		return c.serveUser(token)

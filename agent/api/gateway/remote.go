@@ -27,6 +27,10 @@ func (g *Gateway) Remote(l net.Listener, certificate func(*tls.ClientHelloInfo) 
 }
 
 func (c *call) fromRemote() error {
+	if err := c.refuseOldClient(); err != nil {
+		return err
+	}
+
 	state := dockerapi.Conn(c.r).(tlsConn).Conn.(*tls.Conn).ConnectionState()
 	return c.serveUser(api.NewProof(api.ProofCertificate, state.PeerCertificates[0].Raw))
 }

@@ -20,6 +20,10 @@ func (g *Gateway) Socket() http.Handler { return g.handler((*call).fromSocket) }
 
 func (c *call) fromSocket() error {
 	c.setAuthor(api.Author{Node: c.Hostname, UID: peerUID(dockerapi.Conn(c.r))})
+	if err := c.refuseOldClient(); err != nil {
+		return err
+	}
+
 	token := c.token()
 	switch {
 	case c.cluster == nil && token != nil: // nobody can check it

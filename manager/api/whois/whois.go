@@ -1,5 +1,5 @@
 // Package whois has the header by which a daemon tells its node and cluster in each answer to /_ping.
-// The daemon needs no leader for it, and every user may read it.
+// The daemon needs no leader for it, and every user may read it. The package also has the rule by which clients and daemons judge each other's version.
 package whois
 
 import (
