@@ -90,6 +90,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	replaceBuild(root, d)
 	adaptDocker(root, docker)
 	markExperimental(root)
+	ofDocker := commandsOf(root)
 	extendServices(root, d, docker)
 	extendContainers(root, d)
 	extendImages(child(root, "image"), d)
@@ -108,6 +109,9 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	// Docker's verbs expect their client to be set up. Ours ask for it when they need it.
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		d.SetScope(scopeOf(cmd))
+		if needsCurrentDaemon(cmd, ofDocker) {
+			d.RefuseOldDaemon()
+		}
 		afterRun(cmd, func(_ *cobra.Command, _ []string, err error) error { return d.Explain(err) })
 		for c := cmd; c != nil; c = c.Parent() {
 			if slices.Contains(own, c) {

@@ -35,8 +35,9 @@ type connector struct {
 	load  func() error    // sets search, once
 	save  func(change func(*Context)) error
 
-	spares spares
-	ahead  earlyResponses
+	versions *versionCheck
+	spares   spares
+	ahead    earlyResponses
 
 	mu       sync.Mutex // held during a search
 	search   search
@@ -47,7 +48,7 @@ type connector struct {
 }
 
 // connect has Docker's client use a connector. It returns nil for a daemon that is dialled directly.
-func connect(ctx context.Context, docker *command.DockerCli, scope Scope) (*connector, error) {
+func connect(ctx context.Context, docker *command.DockerCli, scope Scope, versions *versionCheck) (*connector, error) {
 	name := docker.CurrentContext()
 	stored, err := readStored(docker, name)
 	if err != nil {
@@ -60,7 +61,7 @@ func connect(ctx context.Context, docker *command.DockerCli, scope Scope) (*conn
 	if behindProxyPath || name == command.DefaultContextName && !bySSH {
 		return nil, nil
 	}
-	c := &connector{ctx: ctx, notes: docker.Err()}
+	c := &connector{ctx: ctx, notes: docker.Err(), versions: versions}
 	c.save = func(change func(*Context)) error { return UpdateContext(docker, name, change) }
 	c.load = sync.OnceValue(func() (err error) {
 		c.search, err = newSearch(docker, name, scope)
@@ -139,8 +140,20 @@ func (c *connector) dialDaemon(ctx context.Context) (net.Conn, *attempt, error) 
 	var lost *attempt
 	for {
 		s, current, conn, err := c.choose(lost)
-		if conn != nil || err != nil {
-			return conn, current, err
+		if err != nil {
+			return nil, nil, err
+		}
+
+		c.versions.server.Store(current.identity.Server)
+		if err := c.versions.refusal(); err != nil {
+			if conn != nil {
+				_ = conn.Close()
+			}
+			return nil, nil, refuseToSend(err)
+		}
+
+		if conn != nil {
+			return conn, current, nil
 		}
 		if conn := c.spares.take(ctx, current); conn != nil {
 			return conn, current, nil

@@ -13,14 +13,12 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/config"
 	"github.com/docker/cli/cli/flags"
-	"github.com/docker/cli/cli/version"
 	"github.com/spf13/cobra"
 
 	"skein/manager/api/account"
@@ -54,6 +52,7 @@ type session struct {
 	scope     Scope
 	connector *connector    // nil before the first use, and for a daemon that is dialled directly
 	guard     *contextGuard // nil unless DOCKER_CONTEXT may mislead the user
+	versions  versionCheck
 }
 
 // SetScope limits which daemons of a context are used. It must come before the client's first use.
@@ -97,8 +96,7 @@ func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, opti
 		options.Hosts, options.Context = []string{host}, ""
 	}
 	options.SetDefaultOptions(cmd.Root().Flags())
-	agent := "Skein/" + version.Version + " (" + runtime.GOOS + ")"
-	if err := docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(agent), withClaim()); err != nil {
+	if err := docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(UserAgent()), withClaim()); err != nil {
 		return err
 	}
 
@@ -110,8 +108,11 @@ func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, opti
 	}
 
 	// The verb's own context may have the deadline of one request.
-	s.connector, err = connect(cmd.Root().Context(), docker, s.scope)
-	return err
+	s.connector, err = connect(cmd.Root().Context(), docker, s.scope, &s.versions)
+	if err != nil || s.connector != nil {
+		return err
+	}
+	return s.versions.watchDockerClient(docker)
 }
 
 // Get reads the JSON at a path.
@@ -190,6 +191,7 @@ func newRequest(ctx context.Context, docker command.Cli, method, path string, he
 
 	maps.Copy(req.Header, header)
 	req.Header.Set("Content-Type", contentType)
+	req.Header.Set("User-Agent", UserAgent())
 	req.Header.Set(project.ClaimHeader, OwnClaim())
 	if token, ok := Token(docker); ok {
 		req.Header.Set(account.TokenHeader, token)
@@ -205,7 +207,12 @@ func (c Client) send(docker command.Cli, path string, req *http.Request) (*http.
 			return early.Response, nil
 		}
 	}
-	return (&http.Client{Transport: c.transport(docker, req.Method)}).Do(req)
+
+	transport := c.transport(docker, req.Method) // This has Docker's client ping a daemon that is dialled directly.
+	if err := c.oldDaemonRefusal(); err != nil {
+		return nil, refuseToSend(err)
+	}
+	return (&http.Client{Transport: transport}).Do(req)
 }
 
 // transport lets reads share connections, each of which costs a check and, over SSH, a process on the machine. A write gets a new one:

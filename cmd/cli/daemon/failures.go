@@ -22,12 +22,14 @@ import (
 // connectError says why a command has no daemon to talk to. Its request was not sent.
 type connectError struct {
 	text    string
-	refusal error // the home node's own answer, as to a token that is revoked
+	refusal error // the home node's own answer, as to a token that is revoked, or why the client refuses the daemon
 	when    time.Time
 }
 
 func (e *connectError) Error() string { return e.text }
 func (e *connectError) Unwrap() error { return e.refusal }
+
+func refuseToSend(why error) *connectError { return &connectError{text: why.Error(), refusal: why} }
 
 // shortHost is a host as a person would type it.
 func shortHost(host string) string {
@@ -153,6 +155,9 @@ func (c Client) Explain(err error) error {
 	}
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
+	}
+	if refusal := c.oldDaemonRefusal(); refusal != nil {
+		return refusal
 	}
 	if connector := c.connector(); connector != nil {
 		err = connector.explain(err)

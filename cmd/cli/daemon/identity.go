@@ -41,6 +41,7 @@ type Identity struct {
 	NodeID  string
 	State   swarm.LocalNodeState
 	Manager bool
+	Server  string   // that header of its ping
 	Peers   []string // the node ids of its managers, from a daemon of a former release
 }
 
@@ -76,6 +77,7 @@ func (p probe) get(ctx context.Context, path string, into any) (_ http.Header, e
 	if err != nil {
 		return nil, err
 	}
+	req.Header.Set("User-Agent", UserAgent())
 	if p.token != "" {
 		req.Header.Set(account.TokenHeader, p.token)
 	}
@@ -104,10 +106,14 @@ func (p probe) identify(ctx context.Context) (Identity, error) {
 	}
 	node, told := whois.Read(headers)
 	if !told {
-		return p.identifyFormerRelease(ctx)
+		id, err := p.identifyFormerRelease(ctx)
+		id.Server = headers.Get("Server")
+		return id, err
 	}
 	state, role, _ := strings.Cut(headers.Get("Swarm"), "/")
 	id := Identity{Cluster: Cluster{ID: node.ClusterID}, NodeID: node.ID, State: swarm.LocalNodeState(state), Manager: role == "manager"}
+	id.Server = headers.Get("Server")
+
 	// A worker has no state of the cluster: it is the same machine whichever copy it follows.
 	if id.Manager {
 		id.Cluster.Recovered = recoveredAt(recoverypb.TimeOf(node.Generation))
@@ -115,6 +121,7 @@ func (p probe) identify(ctx context.Context) (Identity, error) {
 	return id, nil
 }
 
+// identifyFormerRelease is for a daemon whose ping does not name its node. "skein upgrade" and Docker's verbs must reach that one too.
 func (p probe) identifyFormerRelease(ctx context.Context) (Identity, error) {
 	var info struct{ Swarm swarm.Info }
 	if _, err := p.get(ctx, "/info", &info); err != nil {

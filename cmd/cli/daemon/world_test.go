@@ -187,7 +187,7 @@ func (w *fakeWorld) command(t *testing.T, record *Context, scope Scope) fakeComm
 		change(record)
 		return nil
 	}
-	return fakeCommand{&connector{ctx: t.Context(), notes: notes, save: save, search: search{record: loaded, scope: scope, dial: w.dial}}, notes}
+	return fakeCommand{&connector{ctx: t.Context(), notes: notes, versions: &versionCheck{}, save: save, search: search{record: loaded, scope: scope, dial: w.dial}}, notes}
 }
 
 func (c fakeCommand) write() error {

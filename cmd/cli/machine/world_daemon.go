@@ -36,7 +36,7 @@ type httpDaemon struct {
 }
 
 func daemonAt(login remote.Machine) httpDaemon {
-	api, err := client.New(client.WithHost("http://skein"), client.WithDialContext(login.Dial))
+	api, err := client.New(client.WithHost("http://skein"), client.WithDialContext(login.Dial), client.WithUserAgent(daemon.UserAgent()))
 	if err != nil {
 		panic(err) // options that cannot fail
 	}
@@ -52,6 +52,7 @@ func daemonAt(login remote.Machine) httpDaemon {
 			return err
 		}
 		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("User-Agent", daemon.UserAgent())
 
 		resp, err := transportFor(login, method).RoundTrip(req)
 		if err != nil {

@@ -53,6 +53,7 @@ func (s *server) ask(ctx context.Context, method, path string, header http.Heade
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("User-Agent", daemon.UserAgent())
 	if s.token != "" {
 		req.Header.Set(account.TokenHeader, s.token)
 	} else {
