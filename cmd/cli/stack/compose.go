@@ -33,7 +33,7 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 		return m, err
 	}
 	for _, f := range s.files {
-		m.details.ConfigFiles = append(m.details.ConfigFiles, types.ConfigFile{Filename: f.Name, Content: hideDevelopExtension(f.Text)})
+		m.details.ConfigFiles = append(m.details.ConfigFiles, types.ConfigFile{Filename: f.Name, Content: f.Text})
 	}
 	m.tree, err = loader.LoadModelWithContext(ctx, m.details, func(o *loader.Options) {
 		o.SetProjectName(cmp.Or(loader.NormalizeProjectName(cmp.Or(name, filepath.Base(s.dir))), "stack"), name != "")
@@ -53,7 +53,6 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 		}
 		m.options = o
 	})
-	restoreDevelopExtension(m.tree)
 	return m, err
 }
 

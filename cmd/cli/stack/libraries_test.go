@@ -46,10 +46,8 @@ func TestKeysOfNewerCompose(t *testing.T) {
 		{name: "job", keys: "\njobs: {report: {image: web, triggers: {manual: true}}}", wantIgnored: "jobs.report"},
 		{name: "files of pre_start are not read", keys: "pre_start: [{command: a, env_file: absent, label_file: absent}]", wantIgnored: "pre_start"},
 		{name: "develop", keys: "develop: {watch: [{path: ., action: rebuild}]}", wantIgnored: "develop"},
-		{name: "x-develop", keys: "x-develop: {watch: [{path: ., action: rebuild}]}"},
-		{name: "x-develop of another tool", keys: `<<: {user: x-develop, "x-develop": [a]}`, wantInSpec: `"User":"x-develop"`},
+		{name: "x-develop", keys: "x-develop: {watch: [{path: ., action: rebuild}]}", wantIgnored: "develop"},
 		{name: "x-develop as a label", keys: "labels: [x-develop=a]", wantInSpec: `"x-develop":"a"`},
-		{name: "any key for a network", keys: "networks: [my net]\nnetworks: {my net: {name: mine}}", wantInSpec: `"Target":"mine"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, err := sourceOfText(t, webService+c.keys).ReadCompose(t.Context(), "shop")

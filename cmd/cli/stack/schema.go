@@ -22,11 +22,6 @@ var adaptSchema = sync.OnceValue(func() error {
 	// As a key of the schema, routes works with anchors, extends, include and merging.
 	object(service["properties"])["routes"] = map[string]any{}
 
-	// Released versions take any key in these sections, such as ${NETWORK}, which is not interpolated.
-	for _, section := range []string{"networks", "models"} {
-		delete(object(object(root["properties"])[section]), "additionalProperties")
-	}
-
 	text, err := json.Marshal(root)
 	schema.Schema = string(text)
 	return err
