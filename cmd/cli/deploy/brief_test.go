@@ -29,7 +29,6 @@ func TestWhatABriefPlanShows(t *testing.T) {
 		shown bool
 		grave int
 	}{
-		"fields of an older manager":   {change(project.Change{Fields: fields}), true, 0},
 		"fields with a summary":        {change(project.Change{Fields: fields, Summary: []string{"edited"}}), false, 0},
 		"an internal change":           {change(project.Change{Name: marker, Internal: true}), false, 0},
 		"a task that does not fit":     {change(project.Change{Tasks: []project.TaskChange{{Count: 1, Unfit: marker}}}), true, 0},

@@ -121,11 +121,6 @@ func changesMounts(c project.Change) bool {
 func printBriefChanges(w io.Writer, changes []project.Change) {
 	changes = slices.DeleteFunc(slices.Clone(changes), func(c project.Change) bool { return c.Internal })
 	for _, c := range joinNewFiles(changes) {
-		fromOlderManager := len(c.Summary) == 0 && len(c.Fields) > 0 && c.Image == ""
-		if fromOlderManager {
-			printChanges(w, []project.Change{c})
-			continue
-		}
 		printFacts(w, cmp.Or(signs[c.Action], "~")+" "+c.Kind+" "+c.Name, factsOf(c))
 		for _, t := range c.Tasks {
 			if t.Unfit != "" {

@@ -17,7 +17,6 @@ import (
 	"skein/cmd/cli/folder"
 	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
-	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
@@ -56,13 +55,11 @@ func (t *envTarget) find() (err error) {
 	if t.stack == "" || strings.Contains(t.stack, "/") {
 		return fmt.Errorf("invalid stack name: %q", t.stack)
 	}
-	var leader project.Stack
-	err = t.read(http.MethodGet, "/skein/stacks/"+url.PathEscape(t.stack), nil, &leader)
+
+	// A wrong host should fail at once, which the request for a change would not.
+	err = t.read(http.MethodGet, "/skein/stacks/"+url.PathEscape(t.stack), nil, nil)
 	if errdefs.IsPermissionDenied(err) {
 		return nil // This refusal names the role read. That of the next request names the role which variables need.
-	}
-	if err == nil && !leader.TakesSource {
-		return api.LevelTooLow("variables need feature level %d", api.LevelRollouts)
 	}
 	return err
 }
@@ -70,15 +67,6 @@ func (t *envTarget) find() (err error) {
 func (t *envTarget) change(change project.VariableChange) error {
 	if err := t.find(); err != nil {
 		return err
-	}
-	if len(change.Services) > 0 {
-		var record project.Record
-		if err := t.read(http.MethodGet, stackPath(t.stack, "record"), nil, &record); err != nil {
-			return err
-		}
-		if !record.TakesServices {
-			return api.LevelTooLow("--service needs feature level %d", api.LevelData)
-		}
 	}
 	change.Previews, change.Options = t.previews, t.startOptions()
 	var outcome project.VariableOutcome

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"net/http"
 	"net/url"
 	"os"
@@ -11,7 +10,6 @@ import (
 
 	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
-	"skein/manager/api"
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
 )
@@ -94,9 +92,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 		return p, err
 	}
 	r.readStackAhead(f.Name)
-	if err := r.probe(f.Name); tooOld(err) {
-		return p, fmt.Errorf("%w\nthis needs a daemon and a cluster of feature level %d; \"skein stack deploy\" works without", err, api.LevelDeploys)
-	} else if err != nil {
+	if err := r.probe(f.Name); err != nil {
 		return p, err
 	}
 	ofName, err := r.nameRisks(f.Name, source)
@@ -106,7 +102,8 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	if f.Build = mode; f.noBuild {
 		f.Build = stack.BuildNone
 	}
-	f.Quiet, f.RunFlags, f.Managed, f.ComposeFirst = r.quiet, true, true, true
+	f.Quiet = r.quiet
+	f.ComposeFirst = true
 	f.Brief = !r.verbose
 	f.Verbose = r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
@@ -139,7 +136,7 @@ func (r *run) build(o builder.Options, progress string) error {
 	return err
 }
 
-// probe fails if the managers do not carry out deploys.
+// probe is a deploy's first request. Unlike those of Docker's client, its error keeps the reason why the managers cannot be reached.
 func (r *run) probe(stack string) error {
 	return r.read(http.MethodGet, deploysPath+"?stack="+url.QueryEscape(stack), nil, nil)
 }

@@ -35,7 +35,7 @@ func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.
 		return result, err
 	}
 	if len(newest) == 0 || newest[0].LastGood == nil {
-		// Jobs, and clusters with older managers, only know the previous spec.
+		// A job has no last good version, only its previous spec.
 		return c.APIClient.ServiceUpdate(ctx, id, o)
 	}
 	request := endpoint.RollbackRequest{To: *newest[0].LastGood, Version: o.Version.Index, LastGood: true}

@@ -90,7 +90,7 @@ func (r *run) testRoutes(names []string) routeFaults {
 			var answer checkup.Answer
 			err := r.Get(r.cmd, endpoint.Why.Path+"?name="+url.QueryEscape("address/"+name), &answer)
 
-			// An older daemon does not know this kind, and one without a leader explains that instead.
+			// A daemon without a leader explains that instead.
 			if err == nil && answer.Kind == "address" && len(answer.Findings) > 0 {
 				mu.Lock()
 				defer mu.Unlock()

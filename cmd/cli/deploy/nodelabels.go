@@ -43,7 +43,7 @@ func (r *run) announceLabels(nodeRef string, added, removed []string) {
 	}
 
 	warnings, err := r.labelWarnings(node.ID, labels)
-	if err != nil && !tooOld(err) && !errdefs.IsPermissionDenied(err) {
+	if err != nil && !errdefs.IsPermissionDenied(err) {
 		warnings = append(warnings, "warning: cannot tell which services the new labels will stop: "+err.Error())
 	}
 	r.warn(warnings)

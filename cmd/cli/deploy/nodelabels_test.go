@@ -26,7 +26,8 @@ func TestLabelsNameLastReplicas(t *testing.T) {
 		{name: "the same value", added: []string{"edge=true"}, plan: stops},
 		{name: "the update will be refused", removed: []string{"edge", "absent"}, plan: stops},
 		{name: "no service needs it", removed: []string{"edge"}, plan: project.Plan{}},
-		{name: "older managers", removed: []string{"edge"}, plan: errdefs.ErrNotFound},
+		{name: "no right to plan", removed: []string{"edge"}, plan: errdefs.ErrPermissionDenied},
+		{name: "a node that is gone", removed: []string{"edge"}, plan: errdefs.ErrNotFound, want: "warning: cannot tell which services the new labels will stop: Error response from daemon: not found\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r, printed := script{

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -59,9 +58,6 @@ func (f *previewFlags) open(r *run, name string) (*preview.Preview, error) {
 	var p preview.Preview
 	// A second request only renews the preview, so it can be repeated like a read.
 	err := r.read(http.MethodPost, previewPath(name)+"/open", f.Request, &p)
-	if errdefs.IsNotFound(err) {
-		err = fmt.Errorf("%w\n--preview needs this version on the daemon and the leader: upgrade them", err)
-	}
 	return &p, err
 }
 

@@ -63,7 +63,7 @@ func filterBy(key, value string) string {
 func (w *serviceWait) awaitReplicas() error {
 	ctx := w.run.cmd.Context()
 	err := w.ask("")
-	if hasNoVerdict(err) || err == nil && !w.isJudged() {
+	if w.run.getsNoVerdict(err) {
 		bars := startBars(ctx, w.docker, w.write.id, true)
 		defer bars.close()
 		return bars.decide()
@@ -106,7 +106,7 @@ func (w *serviceWait) explainTimeout() error {
 	var verdict project.ServiceVerdict
 	err := w.run.Get(&cmd, w.write.verdictPath(), &verdict)
 	switch {
-	case err != nil || verdict.Change != w.write.kind:
+	case err != nil:
 		return errors.New("not all of its tasks run yet")
 	case verdict.Ready >= verdict.Wanted:
 		return nil

@@ -93,7 +93,6 @@ func TestWhenARestartedServiceIsBack(t *testing.T) {
 // Docker's bars watch for signals, so they cannot run in virtual time.
 func TestDockersBarsJudgeARestartWithoutAVerdict(t *testing.T) {
 	paused := tasklessService{state: swarm.UpdateStatePaused}
-	olderVerdict := project.Verdict{State: project.Succeeded}
 
 	tests := []struct {
 		name    string
@@ -103,7 +102,6 @@ func TestDockersBarsJudgeARestartWithoutAVerdict(t *testing.T) {
 	}{
 		{name: "no right, and they converge", verdict: errdefs.ErrPermissionDenied, isBack: true},
 		{name: "no right, and they fail", verdict: errdefs.ErrPermissionDenied, bars: paused},
-		{name: "a manager that judges no scaling", verdict: olderVerdict, bars: paused},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

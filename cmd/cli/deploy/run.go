@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -155,9 +156,12 @@ func (r *run) result(object any, id string) (err error) {
 	return err
 }
 
-// tooOld reports whether an error is that of a daemon or cluster without deploys.
-func tooOld(err error) bool {
-	return errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsFailedPrecondition(err) || errdefs.IsInvalidArgument(err)
+// isFinalResponse reports whether the daemon would respond to the same request with the same error again.
+func isFinalResponse(err error) bool {
+	kinds := []func(error) bool{
+		errdefs.IsNotFound, errdefs.IsNotImplemented, errdefs.IsFailedPrecondition, errdefs.IsInvalidArgument, errdefs.IsConflict, errdefs.IsPermissionDenied,
+	}
+	return slices.ContainsFunc(kinds, func(is func(error) bool) bool { return is(err) })
 }
 
 // persist repeats a request while there is no leader or no daemon. It is not for the first request of a command: a wrong host should fail at once.
@@ -166,7 +170,7 @@ func (r *run) persist(method, path string, body, into any) error {
 	for since := (time.Time{}); ; {
 		err := r.Repeatable().Ask(r.cmd, method, path, body, into)
 		switch {
-		case err == nil, tooOld(err), errdefs.IsConflict(err), errdefs.IsPermissionDenied(err):
+		case err == nil, isFinalResponse(err):
 			return err
 		case ctx.Err() != nil:
 			return ctx.Err()

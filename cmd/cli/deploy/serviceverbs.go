@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
@@ -149,7 +150,7 @@ func Restart(c daemon.Client, cmd *cobra.Command, id string) error {
 		w.write.kind = "" // Nothing would show its crashes here, so they fail it as in a deploy.
 	}
 	err = w.askUntilDone()
-	if hasNoVerdict(err) {
+	if errdefs.IsPermissionDenied(err) { // The restart has begun, but the user may not read its verdict.
 		return nil
 	}
 	if err != nil {

@@ -27,38 +27,24 @@ type serviceWait struct {
 func (r *run) awaitService(docker command.Cli, write serviceWrite, ref string) error {
 	w := &serviceWait{run: r, docker: docker, write: write}
 
-	// The first request returns at once, and tells whether these managers judge such a write.
+	// The first request returns at once.
 	err := w.ask("")
 	if w.verdict.Stopping > 0 {
 		r.announceRemovedTasks(write.name)
 	}
 
-	quiet := r.quiet
-	lacksVerdict := hasNoVerdict(err) || err == nil && !w.isJudged()
-	if write.kind == project.ServiceScale && lacksVerdict {
-		confirmed, err := r.awaitScaleDown(write.name)
-		if err != nil {
-			return err
-		}
-		quiet = quiet || !confirmed
+	bars := startBars(r.cmd.Context(), docker, ref, r.quiet)
+	defer bars.close()
+	if r.getsNoVerdict(err) {
+		return bars.decide()
 	}
 
-	bars := startBars(r.cmd.Context(), docker, ref, quiet)
-	defer bars.close()
-
-	for err == nil && w.isJudged() && !w.verdict.State.Done() {
+	for err == nil && !w.verdict.State.Done() {
 		err = w.ask("&wait=1")
 		bars.showWait(w.verdict.Waiting)
 	}
-
-	wasRemoved := w.isJudged() && errdefs.IsNotFound(err)
-	switch {
-	case hasNoVerdict(err) && !wasRemoved:
-		return bars.decide()
-	case err != nil:
+	if err != nil {
 		return err
-	case !w.isJudged():
-		return w.followOlderManager(bars)
 	}
 
 	if w.hasConverged() {
@@ -74,10 +60,11 @@ func (w *serviceWait) hasConverged() bool {
 	return isInForce && w.verdict.State == project.Succeeded && w.verdict.Unconfirmed == 0
 }
 
-func hasNoVerdict(err error) bool { return tooOld(err) || errdefs.IsPermissionDenied(err) }
-
-// isJudged reports whether the manager has understood what kind of write it is asked about.
-func (w *serviceWait) isJudged() bool { return w.verdict.Change == w.write.kind }
+// getsNoVerdict reports whether Docker's bars have to judge a write, after the first request for its verdict has ended with err. They are
+// also the ones to report a service that is gone.
+func (r *run) getsNoVerdict(err error) bool {
+	return errdefs.IsPermissionDenied(err) || errdefs.IsNotFound(err) || r.DaemonIsTooOld()
+}
 
 func (w *serviceWait) ask(moreQuery string) error {
 	var verdict project.ServiceVerdict
@@ -94,32 +81,6 @@ func (w *serviceWait) askUntilDone() error {
 			return err
 		}
 	}
-}
-
-// followOlderManager leaves the end to Docker's bars. Such a manager judges only updates, and may do so too early unless they were
-// rolled back: it waits neither for restarts nor for removed tasks.
-func (w *serviceWait) followOlderManager(bars *progressBars) error {
-	if w.write.kind != project.ServiceUpdate {
-		return bars.decide()
-	}
-
-	err := w.askUntilDone()
-	if err == nil && w.verdict.State != project.RolledBack {
-		<-bars.ended
-		err = w.askUntilDone()
-	}
-	if hasNoVerdict(err) {
-		return bars.decide()
-	}
-	if err != nil {
-		return err
-	}
-
-	if w.verdict.State == project.Succeeded {
-		bars.showOwnEnd()
-	}
-	bars.close()
-	return w.report()
 }
 
 // report prints the warnings of a final verdict, and returns the command's error.

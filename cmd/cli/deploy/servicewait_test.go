@@ -55,8 +55,6 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 		return fields{"Change": kind, "State": state}
 	}
 	overtaken := fields{"Change": update, "State": project.Succeeded, "OvertakenBy": 3, "Warnings": []string{"revision 3 has overtaken it"}}
-	var scaledToZero swarm.Service
-	scaledToZero.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64)}
 	endless := tasklessService{replicas: 1}
 	paused := tasklessService{state: swarm.UpdateStatePaused}
 
@@ -92,19 +90,10 @@ func TestWhatEndsTheWaitForAService(t *testing.T) {
 		{name: "the service is removed", kind: update, verdicts: []any{says(update, project.Running), errdefs.ErrNotFound}, code: 1, not: converged},
 		{name: "forbidden", kind: update, verdicts: []any{errdefs.ErrPermissionDenied}, want: converged},
 		{name: "no such route", kind: update, bars: paused, verdicts: []any{errdefs.ErrNotFound}, code: 1, want: "service update paused"},
-		{name: "an older manager does not judge scaling", kind: scale, verdicts: []any{says("", project.Failed)}, want: converged},
-		{name: "removed tasks under an older manager", kind: scale, verdicts: []any{says("", project.Succeeded)}, want: "Waiting for the removed"},
-		{name: "an older manager rolls back", kind: update, bars: endless, verdicts: []any{says("", project.RolledBack)}, code: 2},
-		{name: "an older manager pauses", kind: update, bars: paused, verdicts: []any{says("", project.Failed)},
-			code: 1, want: "skein service rollback web", not: "skein service update"},
+		{name: "a refused request", kind: update, verdicts: []any{errdefs.ErrInvalidArgument}, code: 1, want: "invalid argument", not: converged},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r, printed := script{
-				"/skein/updates/id": test.verdicts,
-				"/services/web":     {scaledToZero},
-				"/nodes":            {[]swarm.Node{}},
-				"/tasks":            {[]swarm.Task{taskOn("a", "starting", "remove")}, []swarm.Task{}},
-			}.run(t)
+			r, printed := script{"/skein/updates/id": test.verdicts}.run(t)
 			r.quiet = test.quiet
 			var drawn strings.Builder
 			docker := redirectedCli{Cli: cliOfService{service: test.bars}, out: streams.NewOut(&drawn)}

@@ -8,12 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/stack"
-	"skein/manager/api"
 	"skein/manager/api/project"
 )
 
@@ -84,17 +82,8 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 	}
 
 	r.readStackAhead(o.Name)
-	switch err := r.probe(o.Name); {
-	case err == nil:
-		o.Managed, o.RunFlags = true, true
-	case !tooOld(err) && !errdefs.IsPermissionDenied(err): // an older daemon keeps routes that it does not know to admins
+	if err := r.probe(o.Name); err != nil {
 		return err
-	case r.options != project.Options{}:
-		return fmt.Errorf("--message, --timeout and --no-rollback need feature level %d: %w", api.LevelDeploys, err)
-	default:
-		var cluster struct{ Level uint32 }
-		err := r.Get(r.cmd, "/skein/upgrade", &cluster)
-		o.RunFlags = cluster.Level >= api.LevelTasks || errdefs.IsPermissionDenied(err) // a cluster with users has the level
 	}
 	r.connect(&o)
 	d, err := stack.Prepare(ctx, docker, source, o)
@@ -103,9 +92,6 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 	}
 	r.printNotices(d.Notices())
 	r.rememberName(source, o.Name)
-	if !o.Managed {
-		return d.Apply(ctx)
-	}
 	p, err := d.Project(ctx)
 	if err != nil {
 		return err

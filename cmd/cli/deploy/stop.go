@@ -5,21 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/folder"
-	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/runtime/backoff"
-	"skein/runtime/reason"
 )
 
 // This file has "stack stop" and "stack start". After one request the leader does the work, and the command only watches.
@@ -132,27 +128,13 @@ func (r *run) requestSwitch(stack, verb string) (progress project.StopProgress, 
 	if stack == "" {
 		return progress, errors.New(`the name of the stack is empty: "skein status" lists the apps`)
 	}
-	// A path would lead to no route, which looks like older managers.
+	// A path would lead to no route, and so to the error "page not found".
 	if strings.Contains(stack, "/") || stack == "." || stack == ".." {
 		return progress, fmt.Errorf(`%q is a path, not the name of a stack: "skein status" lists the apps`, stack)
 	}
 
 	err := r.retryRead(func() error { return r.Ask(r.cmd, http.MethodPost, stackPath(stack, verb), nil, &progress) })
-	if r.lacksStops(stack, err) {
-		return progress, fmt.Errorf("the managers are too old to %s stack %s: %s", verb, stack, api.LevelAdvice)
-	}
 	return progress, err
-}
-
-// lacksStops reports whether a request has failed because the daemon or the leader does not know its route.
-func (r *run) lacksStops(stack string, err error) bool {
-	if !errdefs.IsPermissionDenied(err) {
-		return reason.Is(err, reason.NoRoute) || errdefs.IsNotImplemented(err)
-	}
-
-	// An older daemon keeps routes that it does not know to admins. A newer one shows the progress to all who may read the stack.
-	mayRead := r.Get(r.cmd, "/skein/stacks/"+url.PathEscape(stack), nil) == nil
-	return mayRead && errdefs.IsPermissionDenied(r.Get(r.cmd, stackPath(stack, "stop"), nil))
 }
 
 func (r *run) nextProgress(stack string) (progress project.StopProgress, _ error) {

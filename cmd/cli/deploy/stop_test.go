@@ -64,12 +64,6 @@ func TestStopAndStart(t *testing.T) {
 			answers: []any{starting(project.Running, "no suitable node")},
 			once:    []string{"after 10m", "shop_web: no suitable node", "roll it back"},
 		},
-		{
-			name: "older managers", command: stopCommand, fails: true,
-			answers: []any{errdefs.ErrNotFound.WithMessage("page not found")},
-			once:    []string{"too old"},
-		},
-		{name: "a deployer of older managers", command: stopCommand, fails: true, answers: []any{denied, nil, denied}, once: []string{"too old"}},
 		{name: "a reader", command: stopCommand, fails: true, answers: []any{denied, nil}, once: []string{"deploy:shop"}},
 		{name: "a stranger", command: stopCommand, fails: true, answers: []any{denied}, once: []string{"deploy:shop"}},
 		{name: "no such stack", command: startCommand, fails: true, answers: []any{errdefs.ErrNotFound}, once: []string{"not found"}},

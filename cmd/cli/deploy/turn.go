@@ -64,9 +64,7 @@ func (r *run) whenInTurn(stack string, start func() error) error {
 func (p place) inTurn(start func() error) error {
 	var turn project.Turn
 	err := p.read(http.MethodGet, p.path(""), nil, &turn)
-	if tooOld(err) {
-		return fmt.Errorf("%w\n--wait-turn needs this version on the daemon and the leader: upgrade them, or deploy without it", err)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	defer func() { _ = p.Get(p.cmd, p.path("&leave"), nil) }() // or the place expires

@@ -32,7 +32,6 @@ func TestWaitTurn(t *testing.T) {
 		"overtaken":         {[]any{free, overtaken, project.Turn{Latest: "shop.2"}}, []error{errdefs.ErrConflict}, 0, "turn prepare apply turn wait prepare apply leave", ""},
 		"refused":           {[]any{free}, []error{errdefs.ErrConflict}, 0, "turn prepare apply turn leave", "conflict"},
 		"too long":          {[]any{busy}, nil, 0, "turn wait leave", "has not got its turn within 1m0s: deploy shop.1 is in progress"},
-		"an older leader":   {[]any{errdefs.ErrNotFound}, nil, 0, "turn", "upgrade them"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			steps := make(chan string, 100)

@@ -219,7 +219,7 @@ func (s *Stack) writerOf(source string) string {
 }
 
 // addBinds reads the files that may travel. "stack deploy" leaves binds to the nodes, as Docker's does, unless the stack has asked otherwise.
-func (d *Deployment) addBinds(ctx context.Context) error {
+func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 	s := d.stack
 	if len(s.bound) == 0 {
 		return nil
@@ -235,34 +235,17 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 	if len(s.Refused) > 0 {
 		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)))
 	}
-	if len(binds) > 0 && d.Managed && d.TakesSeeds != nil {
-		takes, err := d.TakesSeeds()
-		if err != nil {
-			return err
-		}
-		if takes {
-			s.addSeeds(ctx, binds)
-		}
+	if source.edited == nil { // Files from the web UI have no folder on this machine.
+		s.addSeeds(ctx, binds)
 	}
 	d.markLiveData(ctx, binds)
 	if err := d.refuseOutgrownFolders(ctx, binds); err != nil {
 		return err
 	}
 	s.adviseOnBinds(binds)
-	if len(binds) > 0 && d.Managed && d.TakesBinds != nil {
-		takes, err := d.TakesBinds()
-		if err != nil || takes {
-			for _, b := range binds {
-				b.Source = nodePath(b.Source)
-				s.binds = append(s.binds, b)
-			}
-			return err
-		}
-	}
 	for _, b := range binds {
-		if b.Decided != project.BindNode && !b.Data {
-			s.ignore(b.Path+" stays a path of the nodes, empty where it is missing: upgrade the managers to have project files uploaded", "services", s.bound[b.Source].services[0], "volumes")
-		}
+		b.Source = nodePath(b.Source)
+		s.binds = append(s.binds, b)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // pullWithoutDockerfile drops the builds that have no Dockerfile, if a registry has their image. Otherwise it fails before any build starts.
-func (d *Deployment) pullWithoutDockerfile(ctx context.Context, record project.Record) error {
+func (d *Deployment) pullWithoutDockerfile(ctx context.Context) error {
 	if d.Build == BuildMissing || d.Build == BuildNone {
 		return nil // These build no service that has an image.
 	}
@@ -33,7 +33,7 @@ func (d *Deployment) pullWithoutDockerfile(ctx context.Context, record project.R
 			continue
 		}
 
-		if err := d.checkPull(ctx, b, record); err != nil {
+		if err := d.checkPull(ctx, b); err != nil {
 			return fmt.Errorf("%s%w. The image is not pulled instead: %w. Add the Dockerfile, or %s if the right image exists already",
 				d.stack.place("services", key, "build"), missing, err, d.howToSkipBuilds())
 		}
@@ -73,7 +73,7 @@ func (b build) forbidsPull() bool {
 }
 
 // checkPull says why a registry's image cannot replace a build. A Dockerfile may also be missing because of a typo or an empty submodule.
-func (d *Deployment) checkPull(ctx context.Context, b build, record project.Record) error {
+func (d *Deployment) checkPull(ctx context.Context, b build) error {
 	image := tagged(b.Tags[0])
 	switch {
 	case d.Preview != nil:
@@ -84,8 +84,6 @@ func (d *Deployment) checkPull(ctx context.Context, b build, record project.Reco
 		return errors.New("its pull_policy is " + b.pullPolicy)
 	case !strings.Contains(b.Tags[0], "/"):
 		return errors.New(b.Tags[0] + " has no slash, so a public image of that name may be another program")
-	case !record.TakesOrigins: // That came with the same release as project.AnnotationClusterImage.
-		return errors.New("the managers are too old to say whether it is a build of this cluster")
 	}
 
 	for key, other := range sorted(d.stack.builds) {

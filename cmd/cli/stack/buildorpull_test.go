@@ -23,13 +23,13 @@ func TestBuildOrPull(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		name, services              string
-		mode                        BuildMode
-		flag, old, buildTakesSecret bool
-		preview                     *preview.Preview
-		annotations                 map[string]string
-		lookupErr                   error
-		want                        []string
+		name, services         string
+		mode                   BuildMode
+		flag, buildTakesSecret bool
+		preview                *preview.Preview
+		annotations            map[string]string
+		lookupErr              error
+		want                   []string
 	}{
 		{name: "no Dockerfile", want: pulled},
 		{name: "a plan", mode: BuildForPlan, want: pulled},
@@ -53,7 +53,6 @@ func TestBuildOrPull(t *testing.T) {
 		{name: "a preview", preview: &preview.Preview{}, want: refused("preview")},
 		{name: "a sibling builds it", services: vendor + ", b: {image: 'acme/app:latest', build: {dockerfile: Own}}", want: refused("service b builds")},
 		{name: "built in the cluster", annotations: map[string]string{project.AnnotationClusterImage: "build"}, want: refused("its own")},
-		{name: "older managers", old: true, want: refused("too old")},
 		{name: "a failed pull", lookupErr: errors.New("access denied"), want: refused("access denied")},
 		{
 			name:        "only a node's copy",
@@ -66,7 +65,7 @@ func TestBuildOrPull(t *testing.T) {
 			said := &terminal{}
 			d := &Deployment{cluster: testCluster(), cli: said, built: map[string]string{}}
 			d.Options = Options{Name: "compose", Quiet: true, Strict: true, ComposeFirst: !c.flag, Preview: c.preview, Build: cmp.Or(c.mode, BuildAll)}
-			d.Record = func() (*project.Record, error) { return &project.Record{TakesOrigins: !c.old}, nil }
+			d.Record = func() (*project.Record, error) { return &project.Record{}, nil }
 			d.LookUpImage = func(string, string) (found client.DistributionInspectResult, _ error) {
 				found.Descriptor.Annotations = c.annotations
 				return found, c.lookupErr

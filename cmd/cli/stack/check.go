@@ -17,25 +17,22 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
-	"skein/manager/api"
 	"skein/manager/api/oneoff"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
-	"skein/manager/api/runflags"
 )
 
 // cluster is what a stack is checked against.
 type cluster struct {
 	client.APIClient
-	services          []swarm.Service
-	runFlags, managed bool // see Options
-	refusals          func(project.Check) (project.Refusals, error)
-	lookUpAhead       func(Lookups) // may be nil
+	services    []swarm.Service
+	refusals    func(project.Check) (project.Refusals, error)
+	lookUpAhead func(Lookups) // may be nil
 }
 
 func inspectCluster(ctx context.Context, c client.APIClient, o Options) (*cluster, error) {
 	list, err := c.ServiceList(ctx, client.ServiceListOptions{})
-	return &cluster{c, list.Items, o.RunFlags, o.Managed, o.Check, o.LookUpAhead}, err
+	return &cluster{c, list.Items, o.Check, o.LookUpAhead}, err
 }
 
 // deployed returns the services of a stack by name. One that only has a placeholder is not deployed yet.
@@ -59,11 +56,7 @@ func (c *cluster) stored(stack string) map[string]swarm.Service {
 // check returns all that would stop the deploy half way, as far as a client can know.
 func (c *cluster) check(ctx context.Context, s *Stack) error {
 	s.reviewLabels()
-	if c.managed {
-		c.makeJobs(s)
-	} else {
-		s.withoutManagers()
-	}
+	c.makeJobs(s)
 	if err := c.askManagers(s); err != nil {
 		return unanswered{err}
 	}
@@ -87,7 +80,7 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 			if d.External && !s.uses(d.Name) {
 				continue
 			}
-			err := kind.check(ctx, d, c.managed)
+			err := kind.check(ctx, d)
 			if isOutage(err) {
 				return unanswered{err}
 			}
@@ -107,8 +100,7 @@ type unanswered struct{ error }
 
 func isOutage(err error) bool { return errdefs.IsUnavailable(err) || client.IsErrConnectionFailed(err) }
 
-// checkBatch bounds the specs of one request, in bytes. A stack may be larger than any request, and a daemon that does not know the route
-// answers only if it can drop the body, which Go's server does up to 256 KiB.
+// checkBatch bounds the specs of one request, in bytes. A stack may be larger than any request.
 const checkBatch = 128 << 10
 
 // askManagers adds what the managers would refuse of each service and network.
@@ -160,9 +152,6 @@ func (c *cluster) checkNetwork(ctx context.Context, n Network) error {
 
 func (c *cluster) checkServices(s *Stack) {
 	for key, spec := range s.Services {
-		if flags := spec.TaskTemplate.ContainerSpec.Labels[runflags.Label]; flags != "" && !c.runFlags && spec.Labels[readerLabel] != "" {
-			s.refuse(fmt.Sprintf("%s needs feature level %d: %s", flags, api.LevelTasks, api.LevelAdvice), "services", key)
-		}
 		for _, other := range c.services {
 			switch {
 			case other.Spec.Name != spec.Name:

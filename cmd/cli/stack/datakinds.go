@@ -1,7 +1,6 @@
 package stack
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -55,16 +54,14 @@ func dataKinds(c client.APIClient, s *Stack) []dataKind {
 	}}
 }
 
-func (k dataKind) check(ctx context.Context, d Data, versions bool) error {
-	have, err := k.inspect(ctx, d.Name)
+func (k dataKind) check(ctx context.Context, d Data) error {
+	_, err := k.inspect(ctx, d.Name)
 	switch {
 	case d.External:
 	case errdefs.IsNotFound(err) && len(d.Data) == 0 && d.Driver == nil:
 		return fmt.Errorf("%s %s is empty: give it at least one byte", k.name, d.Name)
 	case errdefs.IsNotFound(err):
 		return nil
-	case !versions && len(have.Spec.Data) > 0 && len(d.Data) > 0 && !bytes.Equal(have.Spec.Data, d.Data): // a secret's is not shown
-		return fmt.Errorf("%s %s exists, and its content cannot change: give the new content another name", k.name, d.Name)
 	}
 	return err
 }

@@ -19,7 +19,7 @@ import (
 	"skein/manager/api/protection"
 )
 
-// Apply creates or updates the stack by Docker's API, for managers that do not take its Project.
+// Apply creates or updates the stack by Docker's API, if it is too large for one deploy.
 func (d *Deployment) Apply(ctx context.Context) error {
 	// Secrets go first: only managers can tell that one has changed. Pruned services free their ports.
 	for _, step := range []func(context.Context) error{d.keepProtection, d.applyData, d.createNetworks, d.prune, d.applyServices} {
@@ -32,17 +32,6 @@ func (d *Deployment) Apply(ctx context.Context) error {
 
 // keepProtection adds the policies of volumes and the gates of routes that the files leave out, as managers do for a Project.
 func (d *Deployment) keepProtection(context.Context) error {
-	decide := protection.DeployGates
-	if d.Managed && d.TakesDefaultOrder != nil {
-		// Managers answer yes from the feature level on that also lets a file end a policy.
-		canEnd, err := d.TakesDefaultOrder()
-		if err != nil {
-			return err
-		}
-		if canEnd {
-			decide = protection.Deploy
-		}
-	}
 	change := protection.Change{After: slices.Collect(maps.Values(d.stack.Services))}
 	for name, s := range d.deployed(d.Name) {
 		change.Before = append(change.Before, &s.Spec)
@@ -50,7 +39,7 @@ func (d *Deployment) keepProtection(context.Context) error {
 			change.Untouched = append(change.Untouched, &s.Spec)
 		}
 	}
-	decision := decide(change)
+	decision := protection.Deploy(change)
 	for _, spec := range d.stack.Services {
 		spec.Labels = decision.ApplyTo(spec).Labels
 	}

@@ -33,7 +33,7 @@ func (t *terminal) Out() *streams.Out { return t.Err() }
 // prepared reads a.yml as the stack "compose", and returns the builds as "TAG", with "(CONTEXT=SOURCE)" and "(pull)".
 func prepared(t *testing.T, c *cluster, o Options) (_ *Deployment, builds []string, said *terminal) {
 	t.Helper()
-	o.Name, o.Quiet, o.Managed, o.ComposeFirst, c.managed, said = "compose", true, true, true, true, &terminal{}
+	o.Name, o.Quiet, o.ComposeFirst, said = "compose", true, true, &terminal{}
 	o.Builder = func(b builder.Options, _ string) error {
 		text := b.Tags[0]
 		for name, source := range sorted(b.Contexts) {

@@ -29,7 +29,6 @@ func TestSettings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inDir(t, "a.yml", c.file, "b.yml", "services: {base: {image: base, routes: [base.test]}}", "tab.yml", "services:\n\tdb: {}")
 			cluster := testCluster()
-			cluster.managed = true
 			contains(t, outcome(t, cluster, "new", Input{}), c.want...)
 		})
 	}
@@ -38,8 +37,8 @@ func TestSettings(t *testing.T) {
 func TestSettingsAreNeverDropped(t *testing.T) {
 	for _, key := range []string{"routes: [a.test]", "x-skein: {routes: [a.test]}"} {
 		inDir(t, "a.yml", "services: {web: {image: web, "+key+"}}")
-		contains(t, outcome(t, testCluster(), "new", Input{}), "refused: ", "feature level 6")
-		contains(t, outcome(t, testCluster(), "docker", Input{}), "refused: ")
+		contains(t, outcome(t, testCluster(), "new", Input{}), `"skein.routes":"a.test"`)
+		contains(t, outcome(t, testCluster(), "docker", Input{Reader: readerDocker}), "refused: ")
 		merged := must(must(Open(Input{Files: []string{"a.yml"}})).Config(t.Context(), false))
 		again := must(Open(Input{Files: []string{"-"}, Stdin: strings.NewReader(string(merged))}))
 		contains(t, asJSON(must(again.ReadCompose(t.Context(), "new"))), `"skein.routes":"a.test"`)
@@ -63,9 +62,9 @@ func TestSplitVolumes(t *testing.T) {
   d: *pinned
 volumes: {shared: , own: , pinned: , nfs: {driver_opts: {type: nfs}}}
 `)
-	s := must(must(Open(Input{Files: []string{"a.yml"}})).ReadCompose(t.Context(), "new"))
-	notes := s.splitVolumes(false)
-	if len(notes) != 1 || len(s.splitVolumes(true)) != 0 {
+	source := must(Open(Input{Files: []string{"a.yml"}}))
+	notes := must(source.ReadDocker("new")).splitVolumes()
+	if len(notes) != 1 || len(must(source.ReadCompose(t.Context(), "new")).splitVolumes()) != 0 {
 		t.Fatal(notes)
 	}
 	contains(t, notes[0].String(), "a.yml:2: ", "new_shared", "a, b")

@@ -66,8 +66,8 @@ func emptyKeyAdvice(label string, value any) string {
 	return ""
 }
 
-// reviewLabels brings the settings among the labels into their stored form, so that a plan compares like with like and older managers
-// take them. It reports those that the managers would pass over.
+// reviewLabels brings the settings among the labels into their stored form, so that a plan compares like with like.
+// It reports those that the managers would pass over.
 func (s *Stack) reviewLabels() {
 	for _, n := range s.Networks {
 		setting.Normalize(setting.Network, n.Labels)

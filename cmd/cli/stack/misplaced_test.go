@@ -36,7 +36,6 @@ func TestSpellingsAndMistakesInSettings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inDir(t, "a.yml", c.file)
 			cluster := testCluster()
-			cluster.managed = true
 			contains(t, outcome(t, cluster, "new", Input{}), c.want...)
 		})
 	}

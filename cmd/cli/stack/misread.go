@@ -31,7 +31,7 @@ func (d *Deployment) judgeMisreadKeys(source *Source) {
 	for _, key := range d.stack.misreadKeys {
 		warning := stackfile.At(d.stack.files, "warning: "+key.cause+": "+key.fix, key.path...)
 		isNew := d.addsService(source, key.path[1]) || source.edits(key.path...)
-		if !isNew || !d.Managed || d.Preview != nil {
+		if !isNew || d.Preview != nil {
 			d.stack.warnings = append(d.stack.warnings, warning)
 			continue
 		}

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/preview"
 	"skein/manager/api/project"
 )
 
-// warningsOfMisreadKeys returns what a deploy prints that no gate judges.
+// warningsOfMisreadKeys returns what the deploy of a preview prints, which no gate judges.
 func warningsOfMisreadKeys(source *Source, s *Stack) string {
-	d := &Deployment{cluster: testCluster(), stack: s}
+	d := &Deployment{cluster: testCluster(), stack: s, Options: Options{Preview: &preview.Preview{}}}
 	d.judgeMisreadKeys(source)
 	return stackfile.Format(s.warnings)
 }

@@ -1,11 +1,8 @@
 package stack
 
 import (
-	"fmt"
-
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/project"
 )
 
@@ -46,19 +43,5 @@ func (c *cluster) makeJobs(s *Stack) {
 				spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
 			}
 		}
-	}
-}
-
-// withoutManagers lists what is lost where the client has to carry out the deploy.
-func (s *Stack) withoutManagers() {
-	why := fmt.Sprintf("it needs feature level %d: %s", api.LevelDeploys, api.LevelAdvice)
-	for key := range s.dependsOn {
-		s.ignore(why, "services", key, "depends_on")
-	}
-	for _, settings := range s.settings {
-		s.refuse(why, settings[0].path...)
-	}
-	if len(s.notify) > 0 {
-		s.ignore(why, extension, "notify")
 	}
 }

@@ -17,7 +17,6 @@ func TestTheOverrideForATakenPortCanBePasted(t *testing.T) {
 		others = `"127.0.0.1:81:81", "[::1]:81:81", "53:53/udp", "9000", {mode: host, target: 22, published: "2222", host_ip: 10.0.0.1}`
 	)
 	cluster := testCluster()
-	cluster.managed = true
 	cluster.services[2].Spec.Labels = map[string]string{convert.LabelNamespace: "blog"}
 	cluster.services[2].Endpoint.Ports = []swarm.PortConfig{{PublishedPort: 80}, {PublishedPort: 443}}
 

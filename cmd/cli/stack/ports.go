@@ -12,7 +12,6 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 )
 
@@ -99,43 +98,4 @@ func (s *Source) addDockerAddresses(stack *Stack, files []docker.ConfigFile) {
 			}
 		}
 	}
-}
-
-// checkAddresses takes the host addresses out of a stack if the cluster does not know them. A port that is open already stays so, since
-// clients may depend on it; no other is opened.
-func (d *Deployment) checkAddresses() error {
-	bound := false
-	for _, spec := range d.stack.Services {
-		bound = bound || hostaddr.Keys(spec.Labels) != nil
-	}
-	if !bound {
-		return nil
-	}
-	if d.Managed && d.TakesAddresses != nil {
-		if takes, err := d.TakesAddresses(); takes || err != nil {
-			return err
-		}
-	}
-	for name, spec := range sorted(d.stack.Services) {
-		before := orZero(d.Before()[spec.Name].Spec.EndpointSpec).Ports
-		spec.EndpointSpec.Ports = slices.DeleteFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool {
-			key := hostaddr.Key(p)
-			addrs, ok := spec.Labels[key]
-			if !ok {
-				return false
-			}
-			open := slices.ContainsFunc(before, func(old swarm.PortConfig) bool { return hostaddr.Key(old) == key })
-			result := "is NOT published"
-			if open {
-				result = "stays published on ALL addresses"
-			}
-			d.stack.ignore(fmt.Sprintf("the address %s: port %d %s; an address needs feature level %d: %s", addrs, p.TargetPort, result, api.LevelGates, api.LevelAdvice),
-				"services", name, "ports")
-			return !open
-		})
-		for _, key := range hostaddr.Keys(spec.Labels) {
-			delete(spec.Labels, key)
-		}
-	}
-	return nil
 }

@@ -27,27 +27,15 @@ type Options struct {
 	RegistryAuth, Prune, Detach, Quiet bool
 	Strict                             bool // refuse what would be ignored
 	Build                              BuildMode
-	// RunFlags: the cluster takes options of docker run in a service. Managed: its managers carry out deploys.
-	RunFlags, Managed bool
 	// Brief names the ignored keys that need no action in one line.
 	Brief bool
 	// Verbose repeats the warnings and ignored keys that the stack's last deploy has printed.
 	Verbose bool
 	// ComposeFirst: a new stack is never read as by docker stack deploy unasked.
 	ComposeFirst bool
-	// TakesBinds asks whether the leader takes the files of binds, and TakesAddresses whether it takes the host addresses of ports.
-	TakesBinds, TakesAddresses func() (bool, error)
-	// TakesSeeds asks whether managers take the files that git tracks in writable folders. It may be nil.
-	TakesSeeds func() (bool, error)
-	// TakesMaskingHooks asks whether managers can be told which hooks are only for previews. It may be nil.
-	TakesMaskingHooks func() (bool, error)
-	// TakesBatches asks whether updates can grow. It may be nil.
-	TakesBatches func() (bool, error)
-	// TakesDefaultOrder asks whether managers can be told that Skein chose an update order. It may be nil.
-	TakesDefaultOrder func() (bool, error)
-	// Check asks what the managers would refuse. Those of an older version name nothing.
+	// Check asks what the managers would refuse.
 	Check func(project.Check) (project.Refusals, error)
-	// Record returns the stack's, with its values, or nil if the cluster keeps none. It may be nil.
+	// Record returns the stack's, with its values. It may be nil.
 	Record func() (*project.Record, error)
 	// RestoreSecrets is that of project.Project.
 	RestoreSecrets []string
@@ -110,11 +98,9 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", d.confidential(source).Error(err), o.Name)
 	}
 
-	if o.Managed {
-		lookups := d.imageLookups()
-		d.expect(lookups)
-		d.warnOfHiddenImages(ctx, lookups.Images)
-	}
+	lookups := d.imageLookups()
+	d.expect(lookups)
+	d.warnOfHiddenImages(ctx, lookups.Images)
 	return d, nil
 }
 
@@ -129,7 +115,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		d.AfterReading()
 	}
 	if err == nil {
-		err = cmp.Or(d.pullWithoutDockerfile(ctx, source.app.Record), d.addBinds(ctx), d.checkAddresses())
+		err = cmp.Or(d.pullWithoutDockerfile(ctx), d.addBinds(ctx, source))
 		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
 	}
 	if d.stack != nil {
@@ -150,7 +136,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		source.preview.replaceBinds(d.stack)
 	}
 	source.recordValues(d.stack)
-	if notes := d.stack.splitVolumes(d.Managed); len(notes) > 0 {
+	if notes := d.stack.splitVolumes(); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
 			fmt.Fprint(notices, stackfile.Format(d.shownOf(notes)))
 		}

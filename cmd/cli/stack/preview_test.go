@@ -28,7 +28,6 @@ func TestMaskingHooksOutsidePreviews(t *testing.T) {
 	} {
 		inDir(t, "a.yml", "services: {web: {image: web}, mask: {image: web, "+c.keys+"}}")
 		cluster := testCluster()
-		cluster.managed = true
 		got := outcome(t, cluster, "new", c.in)
 		contains(t, got, c.want)
 		if c.want != refused {

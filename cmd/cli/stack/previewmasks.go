@@ -47,15 +47,3 @@ func (s *Source) confineMaskingHooks(p *types.Project) ([]string, error) {
 	}
 	return hooks, nil
 }
-
-// declareMaskingHooks tells the managers of the hooks. An empty list is sent too, since it says that the files have none any more.
-func (d *Deployment) declareMaskingHooks(p *project.Project) error {
-	if d.TakesMaskingHooks == nil {
-		return nil
-	}
-	takes, err := d.TakesMaskingHooks()
-	if takes {
-		p.MaskingHooks = append([]string{}, d.stack.maskingHooks...)
-	}
-	return err
-}

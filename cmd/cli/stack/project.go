@@ -31,10 +31,8 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			p.Networks = append(p.Networks, n.request())
 		}
 	}
-	if err := d.declareMaskingHooks(&p); err != nil {
-		return p, err
-	}
-	keptTags := map[string]bool{} // the services whose digest is not what the registry says now
+	p.MaskingHooks = append([]string{}, s.maskingHooks...) // An empty list says that the files have none any more.
+	keptTags := map[string]bool{}                          // the services whose digest is not what the registry says now
 	var notes []stackfile.Note
 	defer func() { fmt.Fprint(output.Wrapped(d.cli.Err()), stackfile.Format(notes)) }()
 	for key, spec := range sorted(s.Services) {
@@ -42,16 +40,8 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		for other, condition := range s.dependsOn[key] {
 			service.DependsOn[s.Services[other].Name] = condition
 		}
-		if d.ComposeFirst && d.TakesBatches != nil && slices.Contains(s.unpaced, key) {
-			if service.Batches, err = d.TakesBatches(); err != nil {
-				return p, err
-			}
-		}
-		if d.TakesDefaultOrder != nil && slices.Contains(s.unordered, key) {
-			if service.DefaultOrder, err = d.TakesDefaultOrder(); err != nil {
-				return p, err
-			}
-		}
+		service.Batches = d.ComposeFirst && slices.Contains(s.unpaced, key)
+		service.DefaultOrder = slices.Contains(s.unordered, key)
 		task, have := &service.Spec.TaskTemplate, deployed[spec.Name].Spec
 		task.ContainerSpec, task.Placement = new(*task.ContainerSpec), new(orZero(task.Placement)) // the stack stays as it was read
 		image := task.ContainerSpec.Image

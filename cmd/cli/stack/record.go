@@ -41,7 +41,7 @@ type reading struct {
 	cutCommands []cutCommand
 }
 
-// useRecord lets the files be read with the stack's variables. The record is nil in a cluster that keeps none.
+// useRecord lets the files be read with the stack's variables.
 func (s *Source) useRecord(record *project.Record) {
 	s.app = appRecord{Record: orZero(record), takesSource: record != nil, set: map[string]string{}}
 	s.app.deployedFrom = orZero(s.app.Source)

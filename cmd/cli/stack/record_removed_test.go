@@ -35,7 +35,7 @@ func TestStrictRefusesABlankPasswordAfterRemoval(t *testing.T) {
 
 			inDir(t, "a.yml", webWith(test.keys))
 			d := &Deployment{cluster: tm.cluster, cli: &terminal{}, Options: Options{
-				Name: "compose", Managed: true, ComposeFirst: true, Build: BuildNone, Strict: !test.lenient,
+				Name: "compose", ComposeFirst: true, Build: BuildNone, Strict: !test.lenient,
 				Record: func() (*project.Record, error) { return &tm.record, nil },
 			}}
 			err := d.prepare(t.Context(), must(Open(Input{Files: []string{"a.yml"}, Env: test.shell})))

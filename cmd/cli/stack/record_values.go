@@ -28,9 +28,7 @@ func (s *Source) recordValues(stack *Stack) {
 			}
 		}
 	}
-	if s.app.TakesOrigins {
-		source.Origins = s.origins(stack)
-	}
+	source.Origins = s.origins(stack)
 	s.recordProfiles(source)
 	for name, value := range sorted(source.Values) {
 		if kept, isKept := s.reading.kept[name]; isKept && kept == value {

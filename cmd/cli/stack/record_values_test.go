@@ -16,7 +16,7 @@ import (
 type checkout struct {
 	shell, dotEnv, profiles string
 	webUI, preview          bool
-	older                   bool // the managers take no origins
+	older                   bool // the record is stored without origins, as by an early release
 }
 
 // deployFrom returns the specs, secrets and configs that a checkout would send.
@@ -27,8 +27,6 @@ func (tm *team) deployFrom(from checkout, file string) string {
 		files = append(files, ".env", from.dotEnv)
 	}
 	inDir(tm.T, files...)
-	tm.record.TakesOrigins = !from.older
-	tm.cluster.managed = true
 	source := must(Open(Input{Files: []string{"a.yml"}, Env: strings.Fields(from.shell), Profiles: strings.Fields(from.profiles), Reader: readerCompose}))
 	if from.webUI {
 		var err error
@@ -40,7 +38,7 @@ func (tm *team) deployFrom(from checkout, file string) string {
 	if from.preview {
 		source.preview = &previewer{Preview: preview.Preview{Stack: "app", Of: "shop", Name: "pr", Domain: "pv.test"}}
 	}
-	options := Options{Name: "app", Managed: true, Build: BuildNone, Record: func() (*project.Record, error) { return &tm.record, nil }}
+	options := Options{Name: "app", Build: BuildNone, Record: func() (*project.Record, error) { return &tm.record, nil }}
 	d := &Deployment{cluster: tm.cluster, Options: options, cli: &terminal{}}
 	if err := d.prepare(tm.Context(), source); err != nil {
 		tm.Fatal(err)
@@ -53,6 +51,9 @@ func (tm *team) deployFrom(from checkout, file string) string {
 		tm.cluster.services = append(tm.cluster.services, swarm.Service{Spec: *spec})
 	}
 	tm.record.Source = d.stack.source
+	if from.older {
+		tm.record.Source.Origins = nil
+	}
 	return asJSON([]any{tm.cluster.services, d.stack.Secrets, d.stack.Configs})
 }
 
@@ -76,7 +77,6 @@ func TestWhichValuesAreKept(t *testing.T) {
 		"from .env":             {seedHook, checkout{dotEnv: "X=value"}, project.ValueFromFile},
 		".env is exported":      {seedHook, checkout{shell: "X=value", dotEnv: "X=value"}, project.ValueFromFile},
 		"typed into the web UI": {seedHook, checkout{shell: "X=value", webUI: true}, ""},
-		"older record":          {seedHook, checkout{shell: "X=value", older: true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, later := range []checkout{{}, {webUI: true}} {
@@ -114,7 +114,7 @@ func TestWhichProfilesAreKept(t *testing.T) {
 		want    string
 	}{
 		"no .env":               {[]checkout{{dotEnv: jobs}, {}, {}}, "app_worker"},
-		"older managers":        {[]checkout{{dotEnv: jobs, older: true}, {older: true}, {}}, "app_worker"},
+		"older record":          {[]checkout{{dotEnv: jobs, older: true}, {}}, "app_worker"},
 		"web UI":                {[]checkout{{dotEnv: jobs}, {webUI: true}, {webUI: true, shell: jobs}, {}}, "app_worker"},
 		"flag beside .env":      {[]checkout{{dotEnv: jobs, profiles: "jobs debug"}, {}}, "app_worker"},
 		"flag":                  {[]checkout{{profiles: "jobs"}, {}}, "!app_worker"},

@@ -11,11 +11,11 @@ import (
 )
 
 // splitVolumes lists the local volumes that several services share under docker compose, and that may become one per node here. Where all
-// those services have constraints, the user has seen to it. Managers that carry out deploys see to those of the reader "compose".
-func (s *Stack) splitVolumes(managed bool) (notes []stackfile.Note) {
+// those services have constraints, the user has seen to it. The managers see to those of the reader "compose".
+func (s *Stack) splitVolumes() (notes []stackfile.Note) {
 	users := map[string][]string{}
 	for key, spec := range sorted(s.Services) {
-		if managed && spec.Labels[readerLabel] == readerCompose {
+		if spec.Labels[readerLabel] == readerCompose {
 			continue
 		}
 		for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {

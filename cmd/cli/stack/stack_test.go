@@ -74,7 +74,7 @@ func managersRules(c project.Check) (project.Refusals, error) {
 
 // testCluster has a global service "agent" in the stacks docker and compose, named after their readers, and one that publishes port 80.
 func testCluster() *cluster {
-	c := &cluster{APIClient: fakeDaemon{}, runFlags: true, refusals: managersRules, services: make([]swarm.Service, 3)}
+	c := &cluster{APIClient: fakeDaemon{}, refusals: managersRules, services: make([]swarm.Service, 3)}
 	for i, stack := range []string{"docker", "compose"} {
 		s := &c.services[i].Spec
 		s.Name, s.Labels, s.Mode.Global = stack+"_agent", map[string]string{convert.LabelNamespace: stack}, &swarm.GlobalService{}
@@ -131,7 +131,6 @@ func TestAStackKeepsItsReader(t *testing.T) {
 	asCompose := []string{"web:2", "A=b", `"skein.run":"--privileged"`, "!ignored"}
 	for name, c := range map[string]struct {
 		stack, reader, more string
-		oldLevel            bool
 		want                []string
 	}{
 		"new":                    {stack: "new", more: "    command: get /?a&b", want: append(asCompose, "A has another value", ":6: services.web.command: has other words")},
@@ -142,13 +141,10 @@ func TestAStackKeepsItsReader(t *testing.T) {
 		"with a key of compose":  {stack: "docker", more: "    mem_limit: 1g", want: append(asCompose, "--reader docker refuses")},
 		"that only docker takes": {stack: "new", more: "    depends_on: [gone]", want: append(asDocker, "--reader compose refuses")},
 		"with a new mistake":     {stack: "compose", more: "    depends_on: [gone]", want: []string{"refused: a.yml:2: ", "gone"}},
-		"during an upgrade":      {stack: "new", oldLevel: true, want: append(asDocker, "feature level 5")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inDir(t, "a.yml", file+c.more, ".env", "TAG=2", "env", `A="b"`)
-			cluster := testCluster()
-			cluster.runFlags = !c.oldLevel
-			contains(t, outcome(t, cluster, c.stack, Input{Reader: c.reader}), c.want...)
+			contains(t, outcome(t, testCluster(), c.stack, Input{Reader: c.reader}), c.want...)
 		})
 	}
 }
@@ -192,9 +188,9 @@ services:
 volumes: {data: }
 secrets: {key: {environment: KEY}}
 `, "b.yml", "services: {web: {ports: !override [81]}}", "base.yml", "services: {base: {image: 'web:${TAG}', mac_address: a}}",
-		"db.yml", "services:\n  db:\n    image: db\n    depends_on: [web]", "raw", "A='$b'", "vars", "TAG=7\nKEY=sesame")
+		"db.yml", "services:\n  db:\n    image: db\n    mac_address: b", "raw", "A='$b'", "vars", "TAG=7\nKEY=sesame")
 	in := Input{Files: []string{"b.yml"}, EnvFiles: []string{"vars"}}
-	contains(t, outcome(t, testCluster(), "new", in), "web:7", `"TargetPort":81`, "A='$b'", "db.yml:4: services.db.depends_on: ignored", "a.yml:4: services.web.mac_address: ignored", "!debug")
+	contains(t, outcome(t, testCluster(), "new", in), "web:7", `"TargetPort":81`, "A='$b'", "db.yml:4: services.db.mac_address: ignored", "a.yml:4: services.web.mac_address: ignored", "!debug")
 	in.Env = []string{"COMPOSE_PROFILES=debug", "TAG=8"}
 	contains(t, outcome(t, testCluster(), "new", in), "new_debug", "web:8")
 
@@ -252,6 +248,6 @@ configs: {conf: {file: conf}}
 `)
 	for _, stack := range []string{"compose", "docker"} {
 		contains(t, outcome(t, testCluster(), stack, Input{}), "refused: a.yml:4: services.web.ports: port 80/tcp is published by service proxy", ":8: services.db.deploy.placement: ",
-			":9: services.agent.deploy.mode: ", ":11: networks.default: ", ":13: networks.edge: ", ":14: secrets.key: ", ":15: configs.conf: ", "!unused")
+			":9: services.agent.deploy.mode: ", ":11: networks.default: ", ":13: networks.edge: ", ":14: secrets.key: ", "!configs.conf", "!unused")
 	}
 }

@@ -46,7 +46,6 @@ volumes:
 				return
 			}
 			cluster := testCluster()
-			cluster.managed = true
 			contains(t, outcome(t, cluster, "new", Input{}), c.want...)
 		})
 	}

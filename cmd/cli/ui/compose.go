@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/moby/moby/client"
 	"github.com/sirupsen/logrus"
@@ -73,11 +72,7 @@ func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
 	if err != nil {
 		return c, err
 	}
-	options, err := s.deployOptions(ctx, f.Stack)
-	if err != nil {
-		return c, err
-	}
-	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, f.Text, options)
+	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, f.Text, s.deployOptions(ctx, f.Stack))
 	if err != nil {
 		return c, err
 	}
@@ -99,35 +94,23 @@ type connected struct {
 func (c connected) Client() client.APIClient { return c.docker }
 
 // deployOptions are the defaults of skein deploy.
-func (s *server) deployOptions(ctx context.Context, name string) (stack.Options, error) {
-	var leader project.Stack
+func (s *server) deployOptions(ctx context.Context, name string) stack.Options {
 	path := "/skein/stacks/" + url.PathEscape(name)
-	err := s.get(ctx, path, &leader)
 	return stack.Options{
-		Name: name, ResolveImage: "always", Prune: true, RunFlags: true, Managed: true, ComposeFirst: true,
+		Name: name, ResolveImage: "always", Prune: true, ComposeFirst: true,
 		Record: sync.OnceValues(func() (record *project.Record, _ error) {
-			if !leader.TakesSource {
-				return nil, nil
-			}
 			err := s.get(ctx, path+"/record?"+redact.Query+"=true", &record)
 			return record, err
 		}),
-		TakesBatches:      func() (bool, error) { return leader.TakesBatches, nil },
-		TakesMaskingHooks: func() (bool, error) { return leader.TakesMaskingHooks, nil },
-		TakesBinds:        func() (bool, error) { return leader.TakesBinds, nil },
-		TakesDefaultOrder: func() (bool, error) { return leader.TakesDefaultOrder, nil },
-		TakesAddresses:    func() (bool, error) { return leader.TakesAddresses, nil },
 		Check: func(c project.Check) (refused project.Refusals, _ error) {
 			body, _ := json.Marshal(c) // plain data
 			answer, err := s.ask(ctx, http.MethodPost, path+"/check", nil, bytes.NewReader(body))
-			if errdefs.IsNotFound(err) { // an older daemon: the plan will tell
-				return refused, nil
-			} else if err != nil {
+			if err != nil {
 				return refused, err
 			}
 			defer answer.Close()
 			err = json.NewDecoder(answer).Decode(&refused)
 			return refused, err
 		},
-	}, err
+	}
 }

@@ -40,7 +40,7 @@ func (s Severity) rank() int {
 	return slices.Index([]Severity{Breaks, Exposes, Warns, Informs}, s)
 }
 
-// RankedNotices returns all that a plan has to say, each text once and the gravest first. Older managers send only Warnings.
+// RankedNotices returns all that a plan has to say, each text once and the gravest first. The plan of a drain has only Warnings.
 func (p Plan) RankedNotices() (ranked []PlanNotice) {
 	ranked = slices.Clone(p.Notices)
 	for _, text := range p.Warnings {
