@@ -187,7 +187,7 @@ func forStrangers(err error) error {
 // clientAddress returns the browser's address. Only the proxies of nodes reach the page, and those of every release drop the header that
 // the browser has sent.
 func clientAddress(r *http.Request) netip.Addr {
-	address, _ := netip.ParseAddr(r.Header.Get("X-Forwarded-For")) // older nodes send none
+	address, _ := netip.ParseAddr(r.Header.Get("X-Forwarded-For")) // the zero address stands for an unknown one
 	return address
 }
 

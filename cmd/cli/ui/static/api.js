@@ -38,16 +38,8 @@ export async function request(method, path, body, signal) {
   if (answer.ok) return answer;
   const {message, code} = await answer.json().catch(() => ({message: answer.status === 502 ? 'no manager answers' : answer.statusText || `status ${answer.status}`}));
   if (answer.status === 401 && login === logins) session.ended ||= message; // a late answer says nothing of the next session
-  const text = code === 'no-route' ? 'the daemon is of an older version, which does not have this' : message;
-  throw Object.assign(new Error(text), {status: answer.status, code});
+  throw Object.assign(new Error(message), {status: answer.status, code});
 }
-
-/**
- * Whether a request has failed because the daemon or the cluster is of an older version.
- * @param {RequestError} error
- */
-export const isTooOld = error =>
-  error.status === 501 || ['no-route', 'old-leader', 'feature-level'].includes(error.code);
 
 /**
  * @template {string} Path

@@ -26,7 +26,7 @@ export function canBackUp(v, statuses) {
 const nameInPath = name => (name.startsWith('/') ? encodeURIComponent(name) : name);
 
 /**
- * A cluster that is too old for targets has none.
+ * A download must work even while the leader cannot name the target.
  * @param {volume.Volume} v
  * @returns {Promise<string | undefined>}
  */
@@ -115,7 +115,7 @@ async function fromFile({Name, Stack = ''}, file, From) {
   /** @type {volume.Outcome} */
   const to = await post('/api/skein/clustervolumes/place', {Name, From, Force: true});
 
-  // A node of an older version takes no spare, and replaces the volume by itself.
+  // There is a spare only if the volume has data to replace.
   const address = to.Spare ?
     url`/api/skein/volumes/${nameInPath(to.Spare)}/restore?node=${to.NodeID}` :
     url`/api/skein/volumes/${nameInPath(Name)}/restore?node=${to.NodeID}&replace=1&stack=${Stack}`;

@@ -1,5 +1,5 @@
 // The leader's table of machines, which the Nodes page, a node's page and the Map share. A measurement can take seconds, can be refused,
-// and has fewer figures if the leader is older. So views never wait for it, and every figure may be missing.
+// so views never wait for it, and every figure may be missing.
 
 import {h} from '../dom.js';
 import {valuesOf} from '../figures.js';

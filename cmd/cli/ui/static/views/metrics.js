@@ -15,7 +15,7 @@ const byteSteps = Array.from({length: 50}, (_, power) => 2 ** power);
 const spans = [['15m', 'Last 15 minutes'], ['1h', 'Last hour'], ['6h', 'Last 6 hours']];
 const chosen = () => state('charts', {span: '1h'});
 
-// Nothing, where the daemon is too old or the user may not see them.
+// Nothing, where the user may not see them.
 export function clusterCharts() {
   /** @type {series.Series[]} */
   const [series] = optional(url`/api/skein/series?since=${chosen().span}`, {slow: true});

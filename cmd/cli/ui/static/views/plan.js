@@ -1,6 +1,5 @@
 // The managers' plan for a change, and the cause of a failed one.
 
-import {isTooOld} from '../api.js';
 import {h} from '../dom.js';
 import {count, plain, sentence, shortID} from '../format.js';
 import {badge, code, facts, lines, link, note, output} from '../parts.js';
@@ -20,7 +19,7 @@ function taskChange(t) {
 }
 
 /**
- * An older manager sends no summary, so its fields are all there is to show.
+ * Only the changes of stacks have a summary. The plan of a single service's update has just its fields.
  * @param {project.Change} change
  */
 function differences({Summary, Fields}) {
@@ -101,7 +100,7 @@ export const atStake = ({Notices = []}) => [...new Set(Notices.filter(n => n.All
 const allowBox = name => h('label.check', h('input', {type: 'checkbox', name: 'allow', required: true}), h('span', 'Allow ', code(plain(name))));
 
 /**
- * The step of a dialog that shows a plan, which is a promise. An older cluster makes none, and the change is still possible.
+ * The step of a dialog that shows a plan, which is a promise.
  * @param {Promise<project.Plan>} planning
  * @param {string} verb
  * @param {(plan: project.Plan) => Promise<unknown>} submit
@@ -109,19 +108,15 @@ const allowBox = name => h('label.check', h('input', {type: 'checkbox', name: 'a
  * @returns {Promise<Step>}
  */
 export async function planStep(planning, verb, submit, {warnings = [], none = 'Nothing would change.'} = {}) {
-  /** @type {project.Plan} */
-  const plan = await planning.catch(error => {
-    if (isTooOld(error)) return {Warnings: [`There is no plan: ${error.message}`]};
-    throw error;
-  });
+  const plan = await planning;
   const notices = rankedNotices(plan, warnings);
   const asks = plan.Notices?.some(n => n.Asks || n.Refuses || n.Severity === 'breaks');
   const danger = asks || plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
   return {
     body: [
-      plan.Changes && h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
+      h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
       notices.map(drawNotice),
-      plan.Changes && (plan.Changes.length ? changes(plan.Changes) : h('p', none)),
+      plan.Changes?.length ? changes(plan.Changes) : h('p', none),
       plan.Rollout && h('p.muted', `Rollout: ${plain(plan.Rollout)}`),
       atStake(plan).map(allowBox),
     ],

@@ -30,7 +30,7 @@ const ports = s => s.Endpoint?.Ports?.map(p => `${p.PublishedPort ?? '*'} → ${
 const updateWords = {updating: 'updating', paused: 'paused', rollback_started: 'rolling back', rollback_paused: 'paused'};
 
 /**
- * The word of the health report. Where the managers are too old to make one, the count of tasks decides.
+ * The word of the health report. Until that has the service, the count of tasks decides.
  * @param {docker.Service} s
  */
 export function health(s) {

@@ -1,4 +1,4 @@
-// What stops if a node is lost. An empty list is not shown as "nothing": an older leader sends none.
+// What stops if a node is lost. An empty list is not shown as "nothing": a node that is lost already has none.
 
 import {h} from '../dom.js';
 import {link, muted} from '../parts.js';

@@ -1,7 +1,7 @@
 // Deploying a stack from Compose files that are edited or pasted in the browser.
 
 import {exact, get, post, request} from '../../api.js';
-import {dialog, field, notify} from '../../dialog.js';
+import {dialog, field} from '../../dialog.js';
 import {plain} from '../../format.js';
 import {muted, note} from '../../parts.js';
 import {go} from '../../route.js';
@@ -20,13 +20,13 @@ const variablesHint = 'NAME=VALUE, one a line, as in .env. Those that are set in
  * @returns {Promise<(project.Source & {Variables?: string[]}) | undefined>}
  */
 async function deployedSource(stack) {
-  /** @type {project.Stack} */
-  const {TakesSource, Latest} = await get(stackPath(stack));
-  const source = TakesSource && /** @type {project.Record} */ (await get(recordPath(stack))).Source;
+  const source = /** @type {project.Record} */ (await get(recordPath(stack))).Source;
   if (source?.Files) return source;
   /** @type {account.StackFile} */
   const {Text, Profiles, Deploy, Author, Saved, Variables} = await get(`${stackPath(stack)}/file`);
   if (!Text) return undefined;
+  /** @type {project.Stack} */
+  const {Latest} = await get(stackPath(stack));
   return {
     Files: [{Name: defaultName, Text}],
     Profiles: Profiles ? [Profiles] : [],
@@ -95,18 +95,6 @@ async function propose(edit) {
     for (const name of atStake(plan)) query.append('allow', name);
     /** @type {project.Deploy} */
     const {ID} = await post(`${path}/apply?${query}`, {...Project, ...options});
-    if (!Project.Source) await saveWithoutRecord(edit, ID);
     go('deploys', ID);
   }, {warnings});
-}
-
-/**
- * For a cluster that keeps no records until its upgrade is finished.
- * @param {Edit} edit
- * @param {string} Deploy
- */
-function saveWithoutRecord({stack, files: [{Text}], variables}, Deploy) {
-  const {[profilesVariable]: Profiles, ...others} = variables;
-  return post(`${stackPath(stack)}/file`, {Text, Deploy, Profiles, Variables: Object.keys(others)})
-    .catch(error => notify(`The deploy has begun, but its file was not kept: ${error.message}`, 'warn'));
 }

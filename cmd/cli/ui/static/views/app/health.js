@@ -10,25 +10,13 @@ import {appsPath, shortName} from './model.js';
 const indexes = new WeakMap(); // a table asks for each of its rows
 
 /**
- * The judgement of a service; none if the managers are too old for it.
+ * The judgement of a service; none until the report has arrived.
  * @param {string} id
  */
 export function judgement(id) {
   const list = optional(appsPath);
   if (!indexes.has(list)) indexes.set(list, new Map(list.flatMap(app => app.Services.map(s => [s.ID, s]))));
   return indexes.get(list).get(id);
-}
-
-/**
- * An older leader sends only the reasons of each service.
- * @param {health.App} app
- * @returns {health.Condition[]}
- */
-function conditionsOf(app) {
-  /** @param {health.Service} service */
-  const ofService = ({Name, State, Reasons = []}) =>
-    Reasons.map(reason => ({State, ...reason, ObjectType: 'service', Object: Name}));
-  return app.Conditions ?? app.Services.flatMap(ofService);
 }
 
 /**
@@ -66,7 +54,7 @@ export function closedPortsNote(service) {
 }
 
 /** @param {health.App} app */
-export const healthCard = app => conditionsCard('Health', conditionsOf(app), app.Stack);
+export const healthCard = app => conditionsCard('Health', app.Conditions ?? [], app.Stack);
 
 /**
  * @param {string} title
@@ -111,7 +99,7 @@ function manyLostNodes(conditions, loss) {
  * @param {health.App} app
  */
 export function firstCause(app) {
-  const [first, ...others] = separateCauses(conditionsOf(app).filter(c => c.State !== 'healthy')).causes;
+  const [first, ...others] = separateCauses((app.Conditions ?? []).filter(c => c.State !== 'healthy')).causes;
   return first && [
     h('div.brief', plain(`${shortName(app.Stack, first.Object)}: ${first.Text}`)),
     others.length > 0 && muted(`and ${others.length} more`),

@@ -90,8 +90,8 @@ function sumTable(by, sums) {
     Requests: s => amount(s.Requests),
     Errors: s => amount(s.Errors),
     Overload: s => amount(s.Shed),
-    'At task': s => timeAtTask(s.TotalAtTask),
-    'Mean at task': s => timeAtTask(s.MeanAtTask),
+    'At task': s => elapsed(s.TotalAtTask),
+    'Mean at task': s => elapsed(s.MeanAtTask),
     'Total time': s => elapsed(s.Total),
     Mean: s => elapsed(s.Mean),
     Longest: s => elapsed(s.Longest),
@@ -108,9 +108,6 @@ function statusBadge({Status, Shed, BrokeOff}) {
 
 /** @param {number} value */
 const amount = value => h('data', {value}, number(value));
-
-/** @param {number | null} [nanoseconds] An older leader reports none. */
-const timeAtTask = nanoseconds => (typeof nanoseconds === 'number' ? elapsed(nanoseconds) : muted('-'));
 
 /** @param {number} nanoseconds */
 function elapsed(nanoseconds) {

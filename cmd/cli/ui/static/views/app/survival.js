@@ -11,7 +11,7 @@ const title = 'If a machine is lost';
 const mostListed = 5;
 
 /**
- * An older leader sends no forecast, and there is no card then.
+ * There is no card until the forecast has arrived.
  * @param {health.App} app
  */
 export function survivalCard(app) {
