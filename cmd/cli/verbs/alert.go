@@ -3,19 +3,16 @@ package verbs
 import (
 	"cmp"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/alert"
-	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 	"skein/runtime/textfile"
 )
@@ -101,12 +98,6 @@ A webhook's format follows from its host. To choose one, end the URL with #forma
 			var err error
 			if r.Root, err = readCertificates(*root); err != nil {
 				return fmt.Errorf("--ca-root: %w", err)
-			}
-		}
-		if len(r.Stacks) > 0 {
-			// A leader that lacks this route would ignore the field, and send the receiver the alerts of all stacks.
-			if err := d.Get(cmd, endpoint.ListConditions.Path, new(any)); errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
-				return errors.New(`the managers are too old for --stack: run "skein upgrade"`)
 			}
 		}
 		if err := d.Ask(cmd, http.MethodPost, receiversPath+"/"+url.PathEscape(args[0])+"/set", r, nil); err != nil {

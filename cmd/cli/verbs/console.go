@@ -85,10 +85,6 @@ func (c *jobConsole) connect(job string) error {
 	case err != nil:
 	case found == nil:
 		c.lost = errors.New("its container is gone, or its node cannot be reached")
-	case found.Config.Labels[console.ReceiptLabel] == "" && c.keepsLog():
-		c.lost = c.showLog(ctx, job, nameOfContainer(found))
-	case found.Config.Labels[console.ReceiptLabel] == "":
-		err = c.attachOnOlderNode(ctx, job, found)
 	case found.State.Status != container.StateCreated && c.keepsLog():
 		// The log is better than nothing, but a node with a full disk drops lines of it.
 		c.lost = cmp.Or(c.showLog(ctx, job, nameOfContainer(found)), errMissedStart)
@@ -115,7 +111,7 @@ func (c *jobConsole) attach(ctx context.Context, job, name string) error {
 	}
 
 	var receipt console.Receipt
-	err = c.carry(ctx, job, name, client.NewHijackedResponse(conn, ""), lastOutput, func(output io.Reader) (err error) {
+	err = c.carry(ctx, job, name, client.NewHijackedResponse(conn, ""), func(output io.Reader) (err error) {
 		receipt, err = console.Copy(c.stdout, c.stderr, output)
 		return err
 	})
@@ -184,7 +180,7 @@ func (c *jobConsole) followSize(ctx context.Context, job, containerName string) 
 }
 
 // carry connects the input and the terminal to a stream until copyOutput returns. Once the task has ended, it bears only so much silence.
-func (c *jobConsole) carry(ctx context.Context, job, name string, stream client.HijackedResponse, silence time.Duration, copyOutput func(io.Reader) error) error {
+func (c *jobConsole) carry(ctx context.Context, job, name string, stream client.HijackedResponse, copyOutput func(io.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, stream.Close)
@@ -208,7 +204,7 @@ func (c *jobConsole) carry(ctx context.Context, job, name string, stream client.
 	output := &watchedReader{from: stream.Reader}
 	go func() {
 		defer cancel()
-		output.awaitSilence(ctx, silence, func() bool {
+		output.awaitSilence(ctx, lastOutput, func() bool {
 			tasks, _ := tasksOf(ctx, c.cli.Client(), job) // A command goes on without managers.
 			return slices.ContainsFunc(tasks, taskEnded)
 		})

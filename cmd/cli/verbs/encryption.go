@@ -33,8 +33,8 @@ func meshRows(rows []endpoint.NetStatusRow) []endpoint.NetStatusRow {
 func readNodes(cmd *cobra.Command, d daemon.Client) ([]endpoint.NetStatusRow, error) {
 	var rows []endpoint.NetStatusRow
 	err := d.Get(cmd, endpoint.GetNetStatus.Path, &rows)
-	if rows = meshRows(rows); err == nil && (len(rows) == 0 || rows[0].Encryption == "") {
-		err = errors.New("the managers are too old to encrypt all traffic: " + api.LevelAdvice)
+	if rows = meshRows(rows); err == nil && len(rows) == 0 {
+		err = errors.New("the leader knows of no node yet: try again")
 	}
 	return rows, err
 }

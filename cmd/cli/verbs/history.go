@@ -16,7 +16,6 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/manager/api/jsondiff"
 	"skein/manager/api/printable"
 	"skein/manager/api/redact"
 )
@@ -116,25 +115,12 @@ func showDiff(d daemon.Client, cmd *cobra.Command, args []string, diff, format s
 	if err := d.Get(cmd, fmt.Sprintf("%s%d,%d", path, numbers[0], numbers[1]), &pair); err != nil {
 		return err
 	}
-	specs := map[uint64]json.RawMessage{}
-	for _, r := range pair {
-		if r.Number == numbers[1] && r.FromOther != nil {
-			return printChanges(cmd.OutOrStdout(), format, r.FromOther)
-		}
-		specs[r.Number] = r.Spec
-	}
-	// An older manager does not compare the two. Without the stack's variables, credentials can only be guessed.
-	var hidden *redact.Values
-	if !show {
-		hidden = &redact.Values{}
-	}
-	found, err := jsondiff.Compare(specs[numbers[0]], specs[numbers[1]], hidden)
-	if err != nil {
-		return err
-	}
+
 	changes := []revisionChange{}
-	for _, c := range found {
-		changes = append(changes, revisionChange(c))
+	for _, r := range pair {
+		if r.Number == numbers[1] {
+			changes = append(changes, r.FromOther...)
+		}
 	}
 	return printChanges(cmd.OutOrStdout(), format, changes)
 }

@@ -33,9 +33,9 @@ func printPaths(cmd *cobra.Command, d daemon.Client, o *output.Options, nodes []
 	return pathTable.Print(cmd.OutOrStdout(), o, paths)
 }
 
-// printUnderlay ends "net status". Older daemons say nothing of it.
+// printUnderlay ends "net status".
 func printUnderlay(cmd *cobra.Command, d daemon.Client, o *output.Options, nodes []endpoint.NetStatusRow) error {
-	if len(nodes) == 0 || nodes[0].Encryption == "" {
+	if len(nodes) == 0 {
 		return nil
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "\nEncryption between nodes is %s.%s\n", nodes[0].Encryption, waiting(nodes))

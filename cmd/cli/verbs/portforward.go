@@ -83,7 +83,7 @@ func (f *forwarder) run(args []string) (err error) {
 	listeners := make([]*net.TCPListener, len(pairs))
 	for i, p := range pairs {
 		if err := f.Ask(f.cmd, http.MethodPost, forwardPath(f.container, p.remote), nil, nil); errdefs.IsNotFound(err) {
-			return fmt.Errorf("%w: container %s is gone, or a node on the way to it is of a version without port-forward", err, f.container)
+			return fmt.Errorf("%w: container %s is gone", err, f.container)
 		} else if err != nil {
 			return err
 		}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -58,12 +57,9 @@ func RebalanceCommand(d daemon.Client) *cobra.Command {
 				return err
 			}
 
-			switch {
-			case errdefs.IsNotFound(balanceErr), errdefs.IsNotImplemented(balanceErr):
-				fmt.Fprintln(cmd.ErrOrStderr(), "The manager's version does not say which tasks stay. Single replicas and tasks with data usually do.")
-			case balanceErr != nil:
+			if balanceErr != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "Could not ask which tasks stay:", balanceErr)
-			default:
+			} else {
 				printBalance(cmd.ErrOrStderr(), balance, len(rows) > 0)
 			}
 

@@ -10,18 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/manager/api"
-	"skein/manager/api/account"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 	"skein/manager/api/requestspb"
-	"skein/runtime/errkind"
-	"skein/runtime/reason"
 )
 
 // RequestsCommand is `skein requests`.
@@ -57,9 +52,6 @@ func RequestsCommand(d daemon.Client) *cobra.Command {
 		fetch := func(cursor string) (result requestspb.Result, _ error) {
 			query.Set("after", cursor)
 			err := d.Get(cmd, endpoint.ListRequests.Path+"?"+query.Encode(), &result)
-			if lacksRequests(cmd, d, err) {
-				err = errkind.NotBuilt("the managers are too old to list requests: %s", api.LevelAdvice)
-			}
 			return result, err
 		}
 
@@ -94,20 +86,6 @@ func (f *statusFlag) String() string { return f.last }
 
 // Type implements pflag.Value.
 func (f *statusFlag) Type() string { return "string" }
-
-// lacksRequests reports whether a call has failed because the daemon or the leader does not know its route.
-func lacksRequests(cmd *cobra.Command, d daemon.Client, err error) bool {
-	if !errdefs.IsPermissionDenied(err) {
-		return reason.Is(err, reason.NoRoute) || errdefs.IsNotImplemented(err)
-	}
-
-	// An older daemon keeps routes that it does not know to admins. A newer one refuses this call to no deployer.
-	var user account.User
-	if d.Get(cmd, "/skein/whoami", &user) != nil {
-		return false
-	}
-	return slices.ContainsFunc(user.Roles, func(role string) bool { return strings.HasPrefix(role, api.UserDeploy) })
-}
 
 func printRequests(cmd *cobra.Command, o *output.Options, search requestSearch, result requestspb.Result) (err error) {
 	var shown int
@@ -181,7 +159,7 @@ func requestSumTable(by string, sums []requestspb.Sum) output.Table[requestspb.S
 	}
 }
 
-// timeAtTask shows a dash if the leader is too old to report that time.
+// timeAtTask shows a dash for a time that is missing.
 func timeAtTask(d *time.Duration) string {
 	if d == nil {
 		return "-"

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -88,11 +87,6 @@ func (t *historyTop) run(cmd *cobra.Command) error {
 func (t *historyTop) read(cmd *cobra.Command, service string) (list []series.Series, _ error) {
 	query := url.Values{"kind": {t.by}, "ref": {service}, "since": {t.since.String()}}
 	err := t.daemon.Get(cmd, "/skein/series?"+query.Encode(), &list)
-
-	// With a valid duration, only the kind can have been refused.
-	if t.by == series.Stack && t.since >= 0 && errdefs.IsInvalidArgument(err) {
-		return nil, errors.New("the leader runs an older version of skein, which does not sum by stack: upgrade the managers, or use --by service")
-	}
 	if err == nil && service != "" && len(list) == 0 {
 		return nil, fmt.Errorf("service %q is unknown or runs no task: see \"skein service ls\"", service)
 	}

@@ -103,7 +103,7 @@ func stopsCell(s series.Series, limit int) string {
 	case s.Newest().AvailableMemoryBytes > 0:
 		return "nothing"
 	}
-	return noValue // The node is lost already, or its leader is too old to say.
+	return noValue // The node is lost already.
 }
 
 func percentOfCore(cpus float64) string { return fmt.Sprintf("%.0f%%", 100*cpus) }
