@@ -19,6 +19,8 @@ import (
 	"skein/agent/api/dockerapi/dockerapitest"
 	"skein/agent/api/skeinapi"
 	"skein/cmd/cli"
+	"skein/manager/api/endpoint"
+	"skein/runtime/errkind"
 )
 
 // TestMain lets the test binary be the program: docker's verbs write to the process's own streams and read its environment.
@@ -70,6 +72,8 @@ func serve(t *testing.T) string {
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // as a daemon that lacks the leader's routes
 		if route := access.RouteOf(r); own[route.Row] != nil {
 			own[route.Row](skeinapi.Request{Ref: route.Ref, Query: r.URL.Query(), HTTP: r, Writer: w})
+		} else if r.URL.Path == endpoint.PlaceVolume.Path {
+			dockerapi.WriteError(w, errkind.Unavailable("there is no leader"))
 		} else {
 			docker.ServeHTTP(w, r)
 		}

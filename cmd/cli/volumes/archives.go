@@ -173,8 +173,8 @@ func (r *restorer) target(cmd *cobra.Command) (to volume.Outcome, query url.Valu
 	}
 	r.request.Near = own.NodeID
 	err = r.Ask(cmd, http.MethodPost, volume.Path+"/place", r.request, &to)
-	if err != nil && !asksCluster && (errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsFailedPrecondition(err) || errdefs.IsUnavailable(err)) {
-		return to, query, nil // an older cluster, or no leader: a service that misses the volume names the command that is left
+	if err != nil && !asksCluster && errdefs.IsUnavailable(err) {
+		return to, query, nil // no leader: a service that misses the volume names the command that is left
 	}
 	if err != nil {
 		return to, nil, err

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"path"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -44,9 +42,6 @@ func backupCommand(d daemon.Client) *cobra.Command {
 			}
 			pause.begin(cmd, query)
 			content, err := d.Request(cmd, http.MethodGet, archivePath(args[0], "backup", query), nil, nil)
-			if errdefs.IsNotFound(err) && path.IsAbs(args[0]) {
-				return fmt.Errorf("%w (a node that is older than 0.10.0 exports no folder: upgrade it)", err)
-			}
 			if err != nil {
 				return err
 			}

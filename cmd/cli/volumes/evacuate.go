@@ -9,8 +9,6 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api/endpoint"
 	"skein/manager/api/memberset"
 	"skein/manager/api/printable"
@@ -109,11 +107,11 @@ func (e Evacuation) planAll(ctx context.Context, toMove []volume.Volume) (map[st
 	return plans, errors.Join(refusals...)
 }
 
-// Plan asks whether a volume can leave the node. Older managers refuse nothing here, but only in the move itself.
+// Plan asks whether a volume can leave the node.
 func (e Evacuation) Plan(ctx context.Context, name string) (plan volume.Plan, _ error) {
 	request := volume.PlanRequest{Action: volume.Move, Name: name, Node: e.Node}
 	err := e.Ask(ctx, http.MethodPost, endpoint.PlanVolume.Path, request, &plan)
-	if err != nil && !isUnknownRoute(err) {
+	if err != nil {
 		return plan, fmt.Errorf("find out whether volume %s can move: %w", printable.Line(name), err)
 	}
 	return plan, nil
@@ -127,13 +125,8 @@ func (e Evacuation) checkMembers(ctx context.Context, nodeID string) error {
 
 	var sets []memberset.Set
 	err := e.Ask(ctx, http.MethodGet, endpoint.ListMemberSets.Path, nil, &sets)
-	if isUnknownRoute(err) { // Older managers have no sets.
-		return nil
-	}
 	if holds := memberset.LastingHolds(sets, nodeID); len(holds) > 0 {
 		return fmt.Errorf("%s: bring it back first, or use --force", printable.Line(holds[0].String()))
 	}
 	return err
 }
-
-func isUnknownRoute(err error) bool { return errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) }

@@ -66,7 +66,6 @@ func ExtendPrune(c daemon.Client, cmd *cobra.Command) {
 		filters := client.Filters{}
 		maps.Copy(filters, cmd.Flags().Lookup("filter").Value.(*opts.FilterOpt).Value())
 		all, _ := cmd.Flags().GetBool("all")
-		// An older daemon refuses the filter, and so deletes nothing.
 		would, err := docker.Client().VolumePrune(cmd.Context(), client.VolumePruneOptions{All: all, Filters: filters.Add(volume.FilterDryRun, "true")})
 		if names := would.Report.VolumesDeleted; len(names) > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "This deletes %s in:\n  %s\n", printable.Bytes(int64(would.Report.SpaceReclaimed)), printable.Text(strings.Join(names, "\n  ")))

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -24,7 +23,7 @@ import (
 func review(d daemon.Client, cmd *cobra.Command, request volume.PlanRequest, decided bool) error {
 	var plan volume.Plan
 	if err := d.Ask(cmd, http.MethodPost, endpoint.PlanVolume.Path, request, &plan); err != nil {
-		// An older daemon makes no plan, and a missing plan must not stand in the way of a failover. The action reports what else is wrong.
+		// A missing plan must not stand in the way of a failover. The action reports what else is wrong.
 		return cmd.Context().Err()
 	}
 	printPlan(cmd.ErrOrStderr(), plan)
@@ -38,14 +37,7 @@ func review(d daemon.Client, cmd *cobra.Command, request volume.PlanRequest, dec
 // reviewRestore prints what a restore would do, and asks on a terminal. It returns the plans, and the files of the backups that a person has
 // agreed to.
 func reviewRestore(d daemon.Client, cmd *cobra.Command, request backup.Restore, decided bool) (plans []volume.Plan, confirmed []string, _ error) {
-	err := d.Ask(cmd, http.MethodPost, endpoint.PlanRestore.Path, request, &plans)
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) { // The daemon is older, or the restore will say what is not there.
-		if request.Together {
-			return nil, nil, fmt.Errorf("plan the restore: %w", err)
-		}
-		return nil, nil, nil
-	}
-	if err != nil {
+	if err := d.Ask(cmd, http.MethodPost, endpoint.PlanRestore.Path, request, &plans); err != nil {
 		return nil, nil, err
 	}
 	for _, plan := range plans {

@@ -90,7 +90,7 @@ type stackRemoval struct {
 	cmd         *cobra.Command
 	stack       string
 	deletesData bool
-	// oneByOne is Docker's stack rm, for managers that lack the route.
+	// oneByOne is Docker's stack rm, for a daemon that is too old to have the route.
 	oneByOne func(*cobra.Command, []string) error
 
 	state           project.Stack
@@ -117,18 +117,14 @@ func (r *stackRemoval) listOwn(path string, into any) error {
 	return r.Get(r.cmd, path+"?filters="+url.QueryEscape(string(filters)), into)
 }
 
-// lacksRoute reports whether an error may be that of an older daemon or leader. Those keep unknown routes to admins.
-func lacksRoute(err error) bool {
-	return errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsFailedPrecondition(err) ||
-		errdefs.IsInvalidArgument(err) || errdefs.IsPermissionDenied(err)
-}
-
-// check refuses a locked stack before a volume is announced as deleted. With older managers it is the only check.
-// It also reads what the removal means for the services outside all stacks of the command. Older managers do not say.
+// check refuses a locked stack before a volume is announced as deleted.
+// It also reads what the removal means for the services outside all stacks of the command.
 func (r *stackRemoval) check(stacks []string) error {
 	query := r.query()
 	query[project.RemovingQuery] = stacks
-	if err := r.Get(r.cmd, r.path()+"?"+query.Encode(), &r.state); err != nil && !lacksRoute(err) {
+	err := r.Get(r.cmd, r.path()+"?"+query.Encode(), &r.state)
+	// A refusal would name the role for reading. That of the removal names the right one.
+	if err != nil && !errdefs.IsPermissionDenied(err) && !r.DaemonIsTooOld() {
 		return err
 	}
 	if r.state.Lock != nil {
@@ -164,7 +160,7 @@ func (r *stackRemoval) removeObjects() error {
 	var outcome endpoint.StackRemoval
 	path := strings.TrimSuffix(r.path()+"?"+r.query().Encode(), "?")
 	err := r.Ask(r.cmd, http.MethodDelete, path, nil, &outcome)
-	if lacksRoute(err) {
+	if errdefs.IsNotFound(err) && r.DaemonIsTooOld() {
 		return r.oneByOne(r.cmd, []string{r.stack})
 	}
 	if err != nil {

@@ -52,7 +52,7 @@ func (r *stackRemoval) secretFates() (fates []fate) {
 	return fates
 }
 
-// removesSomething also looks at the services, since older managers do not count what is removable.
+// removesSomething also looks at the services, since a daemon that is too old does not count what is removable.
 func (r *stackRemoval) removesSomething() bool {
 	return r.state.Removable > 0 || len(r.services) > 0 || len(r.volumesToDelete) > 0
 }
