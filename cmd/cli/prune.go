@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/go-units"
 	"github.com/moby/moby/client"
@@ -37,9 +36,6 @@ func (p prunesEndedTasks) ContainerPrune(ctx context.Context, options client.Con
 
 	options.Filters = options.Filters.Clone().Add(api.FilterEndedTasks, "true")
 	ofTasks, err := p.APIClient.ContainerPrune(ctx, options)
-	if errdefs.IsInvalidArgument(err) {
-		return result, nil // An older daemon does not know the filter.
-	}
 
 	// Docker's command prints this list, and counts the space only if it has an entry.
 	if freed := ofTasks.Report.SpaceReclaimed; freed > 0 {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -28,10 +27,6 @@ type causes struct {
 func readCauses(d daemon.Client, cmd *cobra.Command) (causes, error) {
 	var conditions []health.Condition
 	err := d.Get(cmd, endpoint.ListConditions.Path, &conditions)
-	// Older managers have no such list, and they keep the routes that they do not know to admins.
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsPermissionDenied(err) {
-		return causes{}, nil
-	}
 
 	var volumes []volume.Volume
 	if slices.ContainsFunc(conditions, func(c health.Condition) bool { return c.ObjectType == "volume" || c.Code == health.NodeDown }) {

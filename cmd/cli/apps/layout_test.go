@@ -43,6 +43,8 @@ func TestStatusFitsItsWidth(t *testing.T) {
 			switch r.URL.Path {
 			case "/services":
 				return []swarm.Service{web}, nil
+			case endpoint.ListConditions.Path:
+				return nil, nil
 			case endpoint.ListApps.Path:
 				return []health.App{{Name: "shop", Stack: "shop", Deploy: c.deploy, Services: []health.Service{judged}}}, nil
 			}

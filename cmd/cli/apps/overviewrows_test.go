@@ -43,7 +43,7 @@ func newFleet() *fleet {
 	}
 
 	nodes := []swarm.Node{{Status: swarm.NodeStatus{State: swarm.NodeStateReady}}, {Status: swarm.NodeStatus{State: swarm.NodeStateUnknown}}}
-	f.byPath = map[string]any{endpoint.ListApps.Path: f.Apps, "/services": f.specs, "/nodes": nodes}
+	f.byPath = map[string]any{endpoint.ListApps.Path: f.Apps, endpoint.ListConditions.Path: nil, "/services": f.specs, "/nodes": nodes}
 	return f
 }
 

@@ -2,7 +2,6 @@ package apps
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -10,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 	"github.com/spf13/cobra"
@@ -230,9 +228,7 @@ func read(d daemon.Client, cmd *cobra.Command, forecastFor string) (apps []app, 
 	if err := d.Get(cmd, "/services", &specs); err != nil {
 		return nil, err
 	}
-	if err := d.Get(cmd, appsPath(forecastFor), &apps); errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
-		return nil, errors.New(`the managers are too old to tell the health of apps: run "skein upgrade", or use "skein service ls"`)
-	} else if err != nil {
+	if err := d.Get(cmd, appsPath(forecastFor), &apps); err != nil {
 		return nil, err
 	}
 	// Without these two, addresses are only less exact.

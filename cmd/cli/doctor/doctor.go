@@ -18,7 +18,6 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
-	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -71,18 +70,10 @@ func examine(cmd *cobra.Command, d daemon.Client, offline, bundle bool) (e check
 	case reason.Is(err, reason.UnknownToken):
 		e.Findings = []checkup.Finding{checkup.RefusedToken(err)}
 	default:
-		return e, orOlder(err)
+		return e, err
 	}
 	e.Bundle, err = json.Marshal(e)
 	return e, err
-}
-
-// orOlder explains the refusal of a daemon that does not have the route.
-func orOlder(err error) error {
-	if reason.Is(err, reason.NoRoute) {
-		return errkind.NotBuilt("the daemon is of an older version: upgrade and restart it, or ask it with the skein of its version")
-	}
-	return err
 }
 
 func verdict(found []checkup.Finding, err error) error {

@@ -34,7 +34,7 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 	o := output.ListFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var a checkup.Answer
-		err := orOlder(d.Get(cmd, endpoint.Why.Path+"?name="+url.QueryEscape(args[0]), &a))
+		err := d.Get(cmd, endpoint.Why.Path+"?name="+url.QueryEscape(args[0]), &a)
 		if reason.Is(err, reason.UnknownToken) {
 			a, err = checkup.Answer{Kind: "cluster", State: "does not answer", Findings: []checkup.Finding{checkup.RefusedToken(err)}}, nil
 		}

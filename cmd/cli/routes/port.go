@@ -76,8 +76,7 @@ func exposedBySpec(spec *swarm.ServiceSpec) []uint16 {
 	return tcp(ports)
 }
 
-// exposedByImage reads the daemon's copy of an image, or else what its registry says. An image that only another node has is pulled, and so
-// is any image if the daemon is too old to name the ports.
+// exposedByImage reads the daemon's copy of an image, or else what its registry says. An image that only another node has is pulled.
 func (c PortChooser) exposedByImage(ctx context.Context, image string) ([]uint16, error) {
 	if !strings.Contains(image, "@") { // what the nodes will run, and no tag of the daemon moves
 		if found, err := c.Daemon.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: c.Auth}); err == nil {
