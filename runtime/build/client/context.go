@@ -16,6 +16,7 @@ import (
 	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/session/upload/uploadprovider"
 	"github.com/moby/buildkit/util/staticfs"
+	"github.com/moby/patternmatcher/ignorefile"
 	"github.com/tonistiigi/fsutil"
 	"github.com/tonistiigi/fsutil/types"
 
@@ -64,8 +65,8 @@ func addContext(opt *client.SolveOpt, o Options) (err error) {
 		if err := isDir(where); err != nil {
 			return fmt.Errorf("--build-context %s: %w", name, err)
 		}
-		if err := s.dir(name, where); err != nil {
-			return err
+		if err := s.furtherContext(name, where); err != nil {
+			return fmt.Errorf("--build-context %s: %w", name, err)
 		}
 		opt.FrontendAttrs["context:"+name] = "local:" + name
 	}
@@ -97,6 +98,25 @@ func (s *sources) dir(name, path string) error {
 	return nil
 }
 
+// furtherContext serves a directory without what its .dockerignore lists. BuildKit would read that file itself, but only as UTF-8.
+func (s *sources) furtherContext(name, path string) error {
+	if err := s.dir(name, path); err != nil {
+		return err
+	}
+
+	text, err := readIgnoreFile(filepath.Join(path, ignoreFile))
+	if err != nil {
+		return err
+	}
+	patterns, err := ignorefile.ReadAll(bytes.NewReader(text))
+	if err != nil {
+		return err
+	}
+
+	s.opt.LocalMounts[name], err = fsutil.NewFilterFS(s.opt.LocalMounts[name], &fsutil.FilterOpt{ExcludePatterns: patterns})
+	return err
+}
+
 // dockerfile serves the Dockerfile as UTF-8. It may lie outside of the context.
 func (s *sources) dockerfile(context, file string, in io.Reader) error {
 	attrs := s.opt.FrontendAttrs
@@ -123,7 +143,11 @@ func (s *sources) dockerfile(context, file string, in io.Reader) error {
 	}
 
 	// BuildKit prefers the patterns beside the Dockerfile. So the context's own file need not be decoded, and COPY gets its bytes.
-	patterns, err := readIgnoreFile(context, file)
+	candidates := []string{file + ignoreFile, filepath.Join(context, ignoreFile)}
+	if file == "-" {
+		candidates = candidates[1:]
+	}
+	patterns, err := readIgnoreFile(candidates...)
 	if err != nil {
 		return fmt.Errorf("read the list of ignored files: %w", err)
 	}
@@ -145,13 +169,8 @@ func readDockerfile(file string, in io.Reader) (name string, text []byte, err er
 	return filepath.Base(file), text, nil
 }
 
-// readIgnoreFile reads the ignore file of a Dockerfile, or else that of the context. There need not be one.
-func readIgnoreFile(context, dockerfile string) ([]byte, error) {
-	paths := []string{dockerfile + ignoreFile, filepath.Join(context, ignoreFile)}
-	if dockerfile == "-" {
-		paths = paths[1:]
-	}
-
+// readIgnoreFile reads the first of some ignore files that exists. There need not be one.
+func readIgnoreFile(paths ...string) ([]byte, error) {
 	for _, path := range paths {
 		if text, err := textfile.ReadFile(path); !errors.Is(err, os.ErrNotExist) {
 			return text, err
