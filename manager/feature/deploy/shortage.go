@@ -65,7 +65,7 @@ func (p *pass) excusesShortage(st *step, svc *store.Service, status servicestatu
 	if !st.stake().isResponsible() {
 		return true
 	}
-	if svc.Job() { // a job has to do all its work
+	if svc.Job() || st.Footing == nil { // A job has to do all its work, and without a footing nothing shows an excuse.
 		return false
 	}
 	before := *st.Footing
