@@ -88,7 +88,7 @@ func (m *Manager) startParts(ctx context.Context, node *consensus.Node) (stop fu
 	part("group", func() error { return m.keepGroup(ctx, node) })
 	part("tokens", func() error { return m.srv.users.RecordUses(ctx, m.log) })
 	for _, f := range m.features {
-		part(f.Name, func() error { return f.Run(ctx, m.store) })
+		part(f.Name, func() error { return f.Run(ctx) })
 	}
 	m.setLeading(true)
 	m.log.Info("leading", "version", m.store.Version())

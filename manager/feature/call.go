@@ -5,18 +5,17 @@ import (
 	"errors"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/shellquote"
 )
 
 var (
-	errNodeDown  = errors.New("it is down")
-	errSlowNode  = errors.New("it did not respond in time")
-	errOlderNode = errors.New("it runs an older version of skein: upgrade it")
+	errNodeDown = errors.New("it is down")
+	errSlowNode = errors.New("it did not respond in time")
 )
 
 // Nodes reaches one gRPC service of the nodes.
@@ -36,7 +35,7 @@ func NodesOf[C any](env Env, client func(grpc.ClientConnInterface) C) Nodes[C] {
 	}}
 }
 
-// Call has a node of at least api.LevelGates do something. Streams that f leaves open end with it. An error names the node.
+// Call has a node do something. Streams that f leaves open end with it. An error names the node.
 func (s Nodes[C]) Call(ctx context.Context, nodeID string, f func(context.Context, C) error) error {
 	var n *store.Node
 	s.Store.View(func(tx store.ReadTx) { n = tx.Node(nodeID) })
@@ -44,39 +43,35 @@ func (s Nodes[C]) Call(ctx context.Context, nodeID string, f func(context.Contex
 		return errkind.Unavailable("node %s was removed", nodeID)
 	}
 
-	switch err := s.reach(ctx, n, api.LevelGates, f); {
+	switch err := s.reach(ctx, n, f); {
 	case err == nil:
 		return nil
 	case errors.Is(err, errNodeDown):
 		return errkind.Unavailable("node %s is down", n.Hostname)
-	case errors.Is(err, errOlderNode):
-		return errkind.NotBuilt("node %s is of an older version: upgrade it", n.Hostname)
 	default:
 		return errkind.Reword(err, "node %s: %v", n.Hostname, err)
 	}
 }
 
-// Ask is Call for a question that nodes know from a feature level on. Its error is for a list of nodes, and so names none.
-func (s Nodes[C]) Ask(ctx context.Context, n *store.Node, level uint32, timeout time.Duration, f func(context.Context, C) error) error {
+// Ask is Call for a question to many nodes. Its error is for a list of nodes, and so does not begin with the node's name.
+func (s Nodes[C]) Ask(ctx context.Context, n *store.Node, timeout time.Duration, f func(context.Context, C) error) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	switch err := s.reach(ctx, n, level, f); {
-	case errdefs.IsNotImplemented(err):
-		return errOlderNode
-	case err == nil, errors.Is(err, errNodeDown), errors.Is(err, errOlderNode), ctx.Err() == nil:
+	err := s.reach(ctx, n, f)
+	if err == nil || errors.Is(err, errNodeDown) || ctx.Err() == nil {
 		return err
 	}
 	return errSlowNode
 }
 
 // reach need not check who responds: the TLS handshake of Env.DialNode refuses any other node.
-func (s Nodes[C]) reach(ctx context.Context, n *store.Node, level uint32, f func(context.Context, C) error) error {
+func (s Nodes[C]) reach(ctx context.Context, n *store.Node, f func(context.Context, C) error) error {
 	if n.Status.GetState() == "down" {
 		return errNodeDown
 	}
-	if n.FeatureLevel < level {
-		return errOlderNode
+	if n.IsTooOld() { // It would ignore the parts of a request that it does not know.
+		return errkind.Unavailable("it runs a version before %s: upgrade it with: skein upgrade --node %s", api.PreviousRelease, shellquote.Word(n.Hostname))
 	}
 
 	client, done, err := s.Connect(n)

@@ -2,34 +2,28 @@ package feature
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
 	"skein/manager/store"
 )
 
 func TestAsk(t *testing.T) {
-	const level = 12
-
 	tests := []struct {
-		name     string
-		state    string
-		level    uint32
-		takes    time.Duration
-		response error
-		want     error
+		name  string
+		state string
+		level uint32
+		takes time.Duration
+		want  string
 	}{
-		{name: "it responds", level: level},
-		{name: "down", state: "down", level: level, want: errNodeDown},
-		{name: "a lower level", level: level - 1, want: errOlderNode},
-		{name: "an unknown method", level: level, response: status.Error(codes.Unimplemented, "unknown"), want: errOlderNode},
-		{name: "too slow", level: level, takes: time.Minute, want: errSlowNode},
+		{name: "it responds", level: api.FeatureLevel, want: "<nil>"},
+		{name: "the previous release", level: api.MinLevel, want: "<nil>"},
+		{name: "down", state: "down", level: api.FeatureLevel, want: "it is down"},
+		{name: "too old", level: api.MinLevel - 1, want: "it runs a version before " + api.PreviousRelease + ": upgrade it with: skein upgrade --node n1"},
+		{name: "too slow", level: api.FeatureLevel, takes: time.Minute, want: "it did not respond in time"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -39,17 +33,17 @@ func TestAsk(t *testing.T) {
 					open++
 					return nil, func() { open-- }, nil
 				}}
-				node := &store.Node{FeatureLevel: test.level, Status: &api.NodeStatus{State: test.state}}
+				node := &store.Node{Hostname: "n1", FeatureLevel: test.level, Status: &api.NodeStatus{State: test.state}}
 
-				err := nodes.Ask(t.Context(), node, level, time.Second, func(ctx context.Context, _ any) error {
+				err := nodes.Ask(t.Context(), node, time.Second, func(ctx context.Context, _ any) error {
 					select {
 					case <-time.After(test.takes):
-						return test.response
+						return nil
 					case <-ctx.Done():
 						return ctx.Err()
 					}
 				})
-				if !errors.Is(err, test.want) || open != 0 {
+				if fmt.Sprint(err) != test.want || open != 0 {
 					t.Errorf("got %v and %d open connections, want %v", err, open, test.want)
 				}
 			})

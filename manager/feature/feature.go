@@ -32,20 +32,16 @@ type Feature struct {
 	Name string
 	// Routes, made by the function Routes, answer rows of manager/api/endpoint.
 	Routes map[string]Handler
-	// Lead runs for one term of this manager, from the moment when the cluster is at api.LevelDeploys until ctx is done.
+	// Lead runs for one term of this manager, until ctx is done.
 	Lead func(ctx context.Context) error
 	// Services are offered to nodes. Their methods need rows in manager/auth/authz, and in manager/auth/forward to run on the leader.
 	Services map[*grpc.ServiceDesc]any
 }
 
-// Run calls Lead once the cluster's feature level allows it.
-func (f Feature) Run(ctx context.Context, s *store.Store) error {
+// Run calls Lead, if the feature has one.
+func (f Feature) Run(ctx context.Context) error {
 	if f.Lead == nil {
 		return nil
-	}
-	ready := func(tx store.ReadTx) bool { return tx.Cluster().GetFeatureLevel() >= api.LevelDeploys }
-	if err := Await(ctx, s, ready, store.KindCluster); err != nil {
-		return err
 	}
 	return f.Lead(ctx)
 }

@@ -150,7 +150,7 @@ func (w *world) lead() {
 	w.feature = New(feature.Env{Store: w.store, Log: slog.New(slog.NewTextHandler(w.Output(), nil))}, w.cfg, w)
 	ctx, cancel := context.WithCancel(context.Background())
 	var term sync.WaitGroup
-	term.Go(func() { _ = w.feature.Run(ctx, w.store) })
+	term.Go(func() { _ = w.feature.Run(ctx) })
 	w.stop = func() { cancel(); term.Wait() }
 }
 

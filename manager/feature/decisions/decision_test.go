@@ -23,7 +23,7 @@ func TestEachIsOneEventAndTheNewestAreKept(t *testing.T) {
 		defer cancel()
 		var reasons []string
 		go Publish(ctx, s, func(e events.Message) { reasons = append(reasons, e.Actor.Attributes["reason"]) })
-		go func() { _ = New(feature.Env{Store: s}).Run(ctx, s) }()
+		go func() { _ = New(feature.Env{Store: s}).Run(ctx) }()
 		synctest.Wait()
 		storetest.Commit(t, s, decision.Record(api.Decision{Time: time.Now().Add(-time.Hour), Object: "quiet", Reason: "replayed"}))
 		const n = kept + kept/10

@@ -98,10 +98,10 @@ func (c *cluster) elect() {
 	}}, cfg, c.answers)
 	ctx, cancel := context.WithCancel(c.Context())
 	var term sync.WaitGroup
-	term.Go(func() { _ = f.Run(ctx, c.store) })
+	term.Go(func() { _ = f.Run(ctx) })
 	rotations := secrets.New(feature.Env{Store: c.store}, c.answers, Idle)
 	maps.Copy(f.Routes, rotations.Routes)
-	term.Go(func() { _ = rotations.Run(ctx, c.store) })
+	term.Go(func() { _ = rotations.Run(ctx) })
 	for _, ctl := range orchestrator.Controllers(c.meter.Room) {
 		term.Go(func() { _ = loop.Run(ctx, c.store, ctl) })
 	}

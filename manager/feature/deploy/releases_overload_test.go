@@ -181,7 +181,7 @@ func (r limitedRelease) answer(sinceDeploy time.Duration, v visit) reply {
 
 func (r limitedRelease) play(q *queueingProxies, seed uint64) {
 	canaries := canary.New(feature.Env{Store: q.store}, q.traffic)
-	go func() { _ = canaries.Run(q.Context(), q.store) }()
+	go func() { _ = canaries.Run(q.Context()) }()
 
 	q.deploy(shop(r.layout("v1")...), project.Succeeded)
 	begins := time.Now().Add(20*time.Second + time.Duration(seed)*137*time.Millisecond)

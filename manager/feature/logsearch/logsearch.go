@@ -92,10 +92,8 @@ func (s *search) merge(n *store.Node, found *logspb.Found) {
 }
 
 func ask(ctx context.Context, env feature.Env, n *store.Node, q *logspb.Query) (found *logspb.Found, err error) {
-	const anyLevel = 0
-
 	nodes := feature.NodesOf(env, logspb.NewLogsClient)
-	err = nodes.Ask(ctx, n, anyLevel, nodeTimeout, func(ctx context.Context, c logspb.LogsClient) (err error) {
+	err = nodes.Ask(ctx, n, nodeTimeout, func(ctx context.Context, c logspb.LogsClient) (err error) {
 		found, err = c.Search(ctx, q)
 		return err
 	})

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/requestspb"
 	"skein/manager/feature"
@@ -92,7 +91,7 @@ func eachNode(nodes []*store.Node, visit func(*store.Node)) {
 
 func (s server) askNode(ctx context.Context, n *store.Node, q *requestspb.Query) (reply *requestspb.Reply, err error) {
 	nodes := feature.NodesOf(s.Env, requestspb.NewRequestsClient)
-	err = nodes.Ask(ctx, n, api.LevelQueues, nodeTimeout, func(ctx context.Context, c requestspb.RequestsClient) (err error) {
+	err = nodes.Ask(ctx, n, nodeTimeout, func(ctx context.Context, c requestspb.RequestsClient) (err error) {
 		reply, err = c.Recent(ctx, q, grpc.MaxCallRecvMsgSize(maxReplyBytes))
 		return err
 	})

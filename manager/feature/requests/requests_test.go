@@ -147,7 +147,7 @@ func TestRepliesAreNotTrusted(t *testing.T) {
 func TestTheCursorOutlastsAFailure(t *testing.T) {
 	result := resultOf(t, "after=0.a.5-1.b.7-9.c.1", 3, func(ctx context.Context, n *store.Node, q *requestspb.Query) (*requestspb.Reply, error) {
 		if n.Index == 1 {
-			n.FeatureLevel = api.LevelQueues - 1
+			n.FeatureLevel = api.MinLevel - 1
 			return server{}.askNode(ctx, n, q)
 		}
 		return &requestspb.Reply{Position: &requestspb.Position{Run: 0xa, Sequence: q.After.GetSequence() + 1}, Missed: n.Index == 0}, nil
@@ -156,7 +156,7 @@ func TestTheCursorOutlastsAFailure(t *testing.T) {
 	expect(t, "cursor", result.Cursor, "0.a.6-1.b.7-2.a.1")
 	expect(t, "nodes", result.Nodes, "[n0 n2]")
 	expect(t, "missed", result.Missed, "[n0]")
-	expect(t, "problems", result.Problems, "[node n1: it runs an older version of skein: upgrade it]")
+	expect(t, "problems", result.Problems, "[node n1: it runs a version before "+api.PreviousRelease+": upgrade it with: skein upgrade --node n1]")
 }
 
 func TestSumsOfAllNodes(t *testing.T) {

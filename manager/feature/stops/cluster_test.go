@@ -92,7 +92,7 @@ func (c *cluster) elect() {
 		secrets.New(env, answers.Source{}, deploy.Idle),
 	} {
 		maps.Copy(c.routes, f.Routes)
-		term.Go(func() { _ = f.Run(ctx, c.store) })
+		term.Go(func() { _ = f.Run(ctx) })
 	}
 	for _, controller := range orchestrator.Controllers(nil) {
 		term.Go(func() { _ = loop.Run(ctx, c.store, controller) })

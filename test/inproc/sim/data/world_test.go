@@ -222,7 +222,7 @@ func (w *world) elect() {
 	}
 	for _, f := range features {
 		maps.Copy(t.routes, f.Routes)
-		parts.Go(func() { _ = f.Run(ctx, t.store) })
+		parts.Go(func() { _ = f.Run(ctx) })
 	}
 	for _, c := range orchestrator.Controllers(nil) {
 		parts.Go(func() { _ = loop.Run(ctx, t.store, w.defect.controller(c)) })
