@@ -29,17 +29,15 @@ const (
 	Unhealthy    = "unhealthy"
 	NodeUnfit    = "node-unfit"
 	NodeTooOld   = "node-too-old"
-	Dependency   = "dependency" // from api.LevelConditions on
+	Dependency   = "dependency"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode, NodeUnfit, NodeTooOld, Dependency}, NewerKinds()...)
-}
-
-// NewerKinds are those that managers know from api.LevelGates on.
-func NewerKinds() []string {
-	return []string{ServiceDown, Requests, Cron, Memory, VolumeSplit, Unhealthy}
+	return []string{
+		NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode,
+		NodeUnfit, NodeTooOld, Dependency, ServiceDown, Requests, Cron, Memory, VolumeSplit, Unhealthy,
+	}
 }
 
 // The states of an alert, which are also the actions of its events.

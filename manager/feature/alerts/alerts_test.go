@@ -12,9 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/events"
-	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/api/alert"
@@ -255,22 +253,6 @@ func TestReceiversKeepTheirSecrets(t *testing.T) {
 		list, _ := s.listReceivers(t.Context(), feature.Request{})
 		if got := fmt.Sprint(err, list); !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%s: got %s, want %s", body, got, want)
-		}
-	}
-}
-
-func TestOlderManagersGetNoSettingThatTheyWouldIgnore(t *testing.T) {
-	s := server{Env: feature.Env{Store: storetest.NewCluster(t, nil)}}
-	var cluster *api.ClusterRecord
-	s.Store.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
-	cluster.FeatureLevel = api.LevelGates - 1
-	s.Store, _ = storetest.New()
-	storetest.Commit(t, s.Store, &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
-	for body, refused := range map[string]bool{
-		`{"URL":"https://discord.com/T"}`: false, `{"URL":"https://h.test#format=teams"}`: true, `{"URL":"smtp://h.test","From":"a@x","To":["b@x"],"Insecure":true}`: true,
-	} {
-		if _, err := endpoint.BindBody(endpoint.SetReceiver, s.setReceiver).Handle(t.Context(), feature.Request{Ref: "ops", Body: []byte(body)}); (err != nil) != refused || errdefs.IsFailedPrecondition(err) != refused {
-			t.Errorf("%s: %v", body, err)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/health"
 	"skein/manager/feature/apps"
@@ -140,7 +139,7 @@ func (e *evaluator) due(tx store.ReadTx, active map[string]alert.Alert, now time
 		a := e.found.raised[name]
 		fired, fires := active[name]
 		switch {
-		case silenced(a, quiet) || tx.Cluster().GetFeatureLevel() < levelOf(a.Kind):
+		case silenced(a, quiet):
 		case fires && fired.PartOf.ID != "" && !activeIDs[fired.PartOf.ID]:
 			// It outlasts what was taken for its cause, and people have been told that all is well.
 			disagree(name, timerOf(a), patienceFor(a))
@@ -150,17 +149,6 @@ func (e *evaluator) due(tx store.ReadTx, active map[string]alert.Alert, now time
 		}
 	}
 	return names
-}
-
-// levelOf returns the feature level from which a kind fires. An older leader would never resolve a kind that it does not know.
-func levelOf(kind string) uint32 {
-	switch {
-	case kind == alert.Dependency:
-		return api.LevelConditions
-	case slices.Contains(alert.NewerKinds(), kind):
-		return api.LevelGates
-	}
-	return 0
 }
 
 // patienceFor returns how long a condition must hold before its alert fires.

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/feature"
 	"skein/manager/feature/webhook"
@@ -53,17 +52,10 @@ func (s server) setReceiver(ctx context.Context, req feature.Request, r alert.Re
 	if err := check(r); err != nil {
 		return struct{}{}, err
 	}
-	format, err := webhook.ChosenFormat(r.URL)
-	if err != nil {
+	if _, err := webhook.ChosenFormat(r.URL); err != nil {
 		return struct{}{}, err
 	}
-	_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
-		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates && (format != "" || r.Root != "" || r.Insecure || r.Heartbeat != 0) {
-			return api.LevelTooLow("receiver %s: #format=, --heartbeat, --ca-root and --insecure need feature level %d, the cluster has %d", r.Name, api.LevelGates, level)
-		}
-		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelConditions && len(r.Stacks) > 0 {
-			return api.LevelTooLow("receiver %s: --stack needs feature level %d, the cluster has %d", r.Name, api.LevelConditions, level)
-		}
+	_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
 		if names := receivers.Names(tx, ""); len(names) >= maxReceivers && !slices.Contains(names, r.Name) {
 			return errkind.Conflict("the cluster has %d receivers, which is the limit: remove one", len(names))
 		}

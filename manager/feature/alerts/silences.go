@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -73,13 +72,6 @@ func (s server) addSilence(ctx context.Context, req feature.Request, r alert.Sil
 	now := time.Now().UTC()
 	added := alert.Silence{ID: silenceID(r), Object: r.Object, Kind: r.Kind, Stack: r.Stack, Until: now.Add(r.For), Author: req.Author.String()}
 	_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
-		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
-			return api.LevelTooLow("a silence needs feature level %d, the cluster has %d", api.LevelGates, level)
-		}
-		// An older leader would apply the silence beyond its stack.
-		if level := tx.Cluster().GetFeatureLevel(); r.Stack != "" && level < api.LevelRollouts {
-			return api.LevelTooLow("a deployer's silence needs feature level %d, the cluster has %d", api.LevelRollouts, level)
-		}
 		kept := map[string]bool{added.ID: true}
 		others := 0
 		for _, other := range inForce(tx, now) {
