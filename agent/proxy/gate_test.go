@@ -20,7 +20,12 @@ func (r *rig) echoing(id, text, proxies string) {
 	var record route.Service
 	r.must(json.Unmarshal(r.mesh.Services.Get(id).RoutesJson, &record))
 	record.ClusterProxies, _ = route.ParseProxies(proxies)
-	route.CloseOnOlderNodes(record.Routes, route.GatedHosts(record.Routes))
+	for i := range record.Routes {
+		if sent := &record.Routes[i]; sent.Gated() && !sent.Maintenance { // as a leader of 0.15.0 sends it
+			sent.Maintenance = true
+			sent.ClosedOnOlderNodes = true
+		}
+	}
 	b, _ := json.Marshal(record)
 	r.mesh.Services = r.mesh.Services.With(id, &api.ServiceEndpoint{ServiceId: id, Name: id, RoutesJson: b})
 	r.task(id, id, 1, func(w http.ResponseWriter, req *http.Request) {

@@ -24,7 +24,7 @@ func (t trial) covers(b *backend) bool {
 	case t.comparison != nil:
 		return !slices.Contains(t.comparison.OldRevisions, b.revision)
 	default:
-		// The table can be a second ahead of the advice, and a leader of an older release gives none.
+		// The table can be a second ahead of the advice.
 		return s.Updating && !b.since.Before(s.updatingSince)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/feature"
 	"skein/manager/store"
 )
 
@@ -68,7 +69,7 @@ func (t *term) othersServe(tx store.ReadTx, nodeID string) bool {
 		if id == nodeID || !alive || !sound {
 			continue
 		}
-		if n := tx.Node(id); hasProxy(n) && !rebooting(n) && !route.Excluded(n.Labels, cluster) {
+		if n := tx.Node(id); feature.IsReady(n) && !rebooting(n) && !route.Excluded(n.Labels, cluster) {
 			return true
 		}
 	}

@@ -22,8 +22,8 @@ func TestListShowsGatesButNoHash(t *testing.T) {
 		for name, want := range map[string]string{"": `"Users":{"ann":"(hidden)"}`, "all": `"ann"`, "web": `"PasswordOf":["*.test"]`} {
 			list, err := p.list(t.Context(), feature.Request{Query: url.Values{"name": {name}}})
 			b, _ := json.Marshal(list)
-			if got := string(b); err != nil || !strings.Contains(got, want) || !strings.Contains(got, "a, b: an older version knows no basic auth") || strings.Contains(got, "$2y") {
-				t.Errorf("%q: got %s, %v; want %s, the older nodes and no hash", name, got, err, want)
+			if got := string(b); err != nil || !strings.Contains(got, want) || strings.Contains(got, "$2y") {
+				t.Errorf("%q: got %s, %v; want %s and no hash", name, got, err, want)
 			}
 		}
 	})

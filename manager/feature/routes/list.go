@@ -17,7 +17,7 @@ import (
 // list returns the status of all routes. With ?name= it returns only those of one route, host or service, and includes their traffic
 // and maintenance page.
 func (p *Proxies) list(_ context.Context, r feature.Request) ([]route.Status, error) {
-	t := cmp.Or(p.term.Load(), &term{}) // There is no term below the feature level of routes.
+	t := cmp.Or(p.term.Load(), &term{}) // A new leader may be asked before its term has begun.
 	var list []route.Status
 	err := p.view(t, func(tx store.ReadTx) { list = t.allStatuses(tx) })
 	if err != nil {
@@ -61,9 +61,6 @@ func (t *term) allStatuses(tx store.ReadTx) []route.Status {
 			if owner != svc.Name {
 				status.AddProblem(reason.RouteTaken, "the older service "+owner+" gets the requests")
 			}
-			if status.Host == route.AnyHost && slices.ContainsFunc(tx.Nodes(), routestate.BeforeGates) {
-				status.Problems = append(status.Problems, "nodes of an older version do not answer it")
-			}
 
 			status.Problems = append(status.Problems, nodeProblems...)
 			status.ServedOn = servingNodes
@@ -72,8 +69,7 @@ func (t *term) allStatuses(tx store.ReadTx) []route.Status {
 		}
 	}
 
-	showGates(tx, list)
-	showIgnoredOptions(tx, list)
+	showGates(list)
 	return list
 }
 
@@ -107,11 +103,7 @@ func countTask(status *route.Status, task store.TaskRef, node *store.Node) {
 	if task.State() != api.TaskRunning || task.Desired() > api.TaskRunning {
 		return
 	}
-	if node.GetFeatureLevel() < api.LevelDeploys {
-		status.Problems = []string{"tasks on nodes of an older version get no requests: move them with service update --force"}
-		return
-	}
-	if node.Status.GetState() == "down" {
+	if node == nil || node.Status.GetState() == "down" {
 		return
 	}
 

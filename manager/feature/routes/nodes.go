@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"skein/manager/api/route"
+	"skein/manager/feature"
 	"skein/manager/store"
-	"skein/manager/store/routestate"
 )
 
 // maxNamed bounds lists of nodes and of their problems, because the status of every route repeats them.
@@ -20,7 +20,7 @@ func serving(tx store.ReadTx) (nodes []*store.Node, limited bool) {
 	for _, n := range tx.Nodes() {
 		if route.Excluded(n.Labels, cluster) {
 			limited = true
-		} else if hasProxy(n) {
+		} else if feature.IsReady(n) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -49,7 +49,11 @@ func (t *term) nodeProblems(tx store.ReadTx) (lines []string) {
 	clusterLabels := store.ClusterLabels(tx)
 	hostnamesByProblem := map[string][]string{}
 	for _, n := range tx.Nodes() {
-		for _, problem := range t.problemsOfNode(n, clusterLabels) {
+		latest := t.reports[n.Id]
+		if !latest.fresh() || route.Excluded(n.Labels, clusterLabels) {
+			continue
+		}
+		for _, problem := range latest.Problems {
 			hostnamesByProblem[problem] = append(hostnamesByProblem[problem], n.Hostname)
 		}
 	}
@@ -60,24 +64,6 @@ func (t *term) nodeProblems(tx store.ReadTx) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s: %.200s", strings.Join(abbreviate(hostnames), ", "), problem))
 	}
 	return abbreviate(lines)
-}
-
-// problemsOfNode returns what a node's proxy has reported, or what its version is too old to do.
-func (t *term) problemsOfNode(n *store.Node, clusterLabels map[string]string) []string {
-	if route.Excluded(n.Labels, clusterLabels) {
-		if routestate.BeforeGates(n) {
-			return []string{"an older version answers HTTP in spite of " + route.LabelNodes + "=off"}
-		}
-		return nil
-	}
-
-	if latest := t.reports[n.Id]; latest.fresh() {
-		return latest.Problems
-	}
-	if n.Status.GetState() == "ready" && !hasProxy(n) {
-		return []string{"an older version answers no routes"}
-	}
-	return nil
 }
 
 // abbreviate replaces the end of a long list by "N more", in place. A single further item stays, since "1 more" would save nothing.

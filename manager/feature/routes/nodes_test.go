@@ -57,7 +57,7 @@ func TestExcludedNodes(t *testing.T) {
 
 		changeNode(t, s, nodeB, func(n *api.NodeRecord) { n.Labels = labelled("off") })
 		wantText(t, <-delivered, "<nil>")
-		wantText(t, shown(), `"a" [b: an older version answers HTTP in spite of`)
+		wantText(t, shown(), `"a" []`)
 		for _, has := range []map[string]uint64{has, nil} {
 			if got, err := p.FollowCertificates(t.Context(), &api.CertificateVersions{NodeId: nodeB, Versions: has}); err != nil || len(got.Set) > 0 || len(got.Removed) != len(has) {
 				t.Errorf("node b has %v and gets %v, %v", has, got, err)
@@ -71,19 +71,5 @@ func TestExcludedNodes(t *testing.T) {
 		wantText(t, shown(), "no ready node serves routes")
 		changeNode(t, s, nodeB, func(n *api.NodeRecord) { n.Labels = labelled("on") })
 		wantText(t, shown(), `"b"`)
-	})
-}
-
-func TestOlderNodesCannotBeExcluded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, _ := leading(t)
-		changeNode(t, p.env.Store, nodeA, func(n *api.NodeRecord) { n.FeatureLevel = api.LevelGates })
-		p.env.Store.View(func(tx store.ReadTx) {
-			wantText(t, routestate.CheckNodeLabels(tx, tx.Node(nodeA), labelled("off")), "<nil>")
-			wantText(t, routestate.CheckNodeLabels(tx, tx.Node(nodeB), labelled("off")), "node b has an older version")
-			wantText(t, routestate.CheckClusterLabels(tx, labelled("off")), "node b has an older version")
-		})
-		changeNode(t, p.env.Store, nodeB, func(n *api.NodeRecord) { n.Labels = labelled("on") })
-		p.env.Store.View(func(tx store.ReadTx) { wantText(t, routestate.CheckClusterLabels(tx, labelled("off")), "<nil>") })
 	})
 }

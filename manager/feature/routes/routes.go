@@ -115,11 +115,6 @@ func errNotLeading() error {
 	return errkind.Unavailable("routes: this manager is not the leader")
 }
 
-// hasProxy reports whether a node is expected to report, and unless a label excludes it, to answer for routes.
-func hasProxy(n *store.Node) bool {
-	return n.GetStatus().GetState() == "ready" && n.FeatureLevel >= api.LevelDeploys
-}
-
 // Host is a name that is to be served by HTTPS.
 type Host struct{ Name, ServiceID, Stack string }
 

@@ -19,11 +19,11 @@ import (
 
 var nodeA, nodeB, serviceID = api.NewID(), api.NewID(), api.NewID()
 
-// leading has two nodes, a third of an older version, and a service with a route.
+// leading has two nodes, and a service with a route.
 func leading(t *testing.T) (p *Proxies, depose func()) {
 	s := storetest.NewCluster(t, nil)
 	for _, n := range []*api.NodeRecord{
-		{Id: nodeA, Hostname: "a", FeatureLevel: api.LevelDeploys}, {Id: nodeB, Hostname: "b", FeatureLevel: api.LevelDeploys}, {Id: api.NewID(), Hostname: "old"},
+		{Id: nodeA, Hostname: "a", FeatureLevel: api.FeatureLevel}, {Id: nodeB, Hostname: "b", FeatureLevel: api.FeatureLevel},
 	} {
 		n.Role, n.Availability, n.Status = api.RoleWorker, "active", &api.NodeStatus{State: "ready"}
 		storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutNode{PutNode: n}})
@@ -99,7 +99,7 @@ func TestReportsAreAddedUp(t *testing.T) {
 			}
 		}
 		list, _ := p.list(t.Context(), feature.Request{})
-		if got, want := fmt.Sprint(list[0].Problems), "[old: an older version answers no routes a, b: port 80 is taken]"; got != want {
+		if got, want := fmt.Sprint(list[0].Problems), "[a, b: port 80 is taken]"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	})

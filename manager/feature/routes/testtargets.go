@@ -16,7 +16,7 @@ func TestTargets(tx store.ReadTx, serviceID string) (testable []route.Route, nod
 			all = append(all, route.Status{Name: r.String(), Route: r, ServiceID: svc.Id})
 		}
 	}
-	showGates(tx, all)
+	showGates(all)
 	for _, s := range all {
 		if s.ServiceID == serviceID && s.Testable() && len(testable) < route.MaxTested {
 			testable = append(testable, s.Route)

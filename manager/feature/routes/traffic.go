@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -49,7 +50,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 			if svc := tx.Service(id); svc != nil {
 				t.count(svc, s.Revisions)
 				t.traffic[id].addFailures(s.Failures)
-				t.traffic[id].addArrivals(s, rep.CountsArrivals)
+				t.traffic[id].addArrivals(s)
 				if t.traffic[id].noteAwaitedDrain(s, rep.at) {
 					advice.AwaitedDrains = append(advice.AwaitedDrains, id)
 				}
@@ -116,18 +117,10 @@ func (t *tally) moveMark(now time.Time) {
 	t.markRequests = requests
 }
 
-// addArrivals goes by the ended attempts of an older node.
-func (t *tally) addArrivals(s route.ServiceReport, areCounted bool) {
-	if areCounted {
-		t.Total.Arrivals += s.Arrivals
-		t.Total.LimitedArrivals += s.LimitedArrivals
-		t.Total.Lanes = t.Total.Lanes.Add(s.Lanes)
-		return
-	}
-
-	for _, attempts := range s.Revisions {
-		t.Total.Arrivals += attempts.Requests
-	}
+func (t *tally) addArrivals(s route.ServiceReport) {
+	t.Total.Arrivals += s.Arrivals
+	t.Total.LimitedArrivals += s.LimitedArrivals
+	t.Total.Lanes = t.Total.Lanes.Add(s.Lanes)
 }
 
 // addFailures makes a new list, since readers share the old one.
@@ -147,7 +140,7 @@ func (t *tally) addFailures(reported []route.Failure) {
 // silenceOf returns for how long a ready node has not reported. One that has stayed ready beyond the life of a report is alive.
 func (t *term) silenceOf(n *store.Node) time.Duration {
 	silence := time.Since(cmp.Or(t.reports[n.Id].at, t.since))
-	if !hasProxy(n) || silence >= reportLife {
+	if !feature.IsReady(n) || silence >= reportLife {
 		return 0
 	}
 	return silence
@@ -194,7 +187,7 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 				sum.Occupied += r.Services[serviceID].Occupied
 				sum.OpenBodies += r.Services[serviceID].OpenBodies
 				sum.LimitedInFlight += r.Services[serviceID].LimitedInFlight
-			} else if hasProxy(n) {
+			} else if feature.IsReady(n) {
 				sum.Complete = false
 			}
 		}
