@@ -89,8 +89,7 @@ type Sum struct {
 	Mean    time.Duration
 	Longest time.Duration
 
-	// TotalAtTask is the part of Total that was spent at tasks, without the wait in the queue. An older node counts with its Total, and an
-	// older leader leaves the field out.
+	// TotalAtTask is the part of Total that was spent at tasks, without the wait in the queue.
 	TotalAtTask *time.Duration `json:",omitempty"`
 	// MeanAtTask is the mean of that time among the requests that reached a task.
 	MeanAtTask *time.Duration `json:",omitempty"`

@@ -61,10 +61,6 @@ func (m *merger) add(n *store.Node, reply *requestspb.Reply, err error) {
 		m.addProblem(node, err)
 		return
 	}
-	if m.query.onlyCut && !reply.KnowsCuts { // It has listed all its requests.
-		m.addProblem(node, errNoCuts)
-		return
-	}
 
 	m.result.Nodes = append(m.result.Nodes, node)
 	m.completeSince[node] = instant.Latest(m.completeSince[node], time.Unix(0, reply.CompleteSince))
@@ -93,11 +89,6 @@ func (m *merger) addProblem(node string, err error) {
 func (m *merger) addGroups(reply *requestspb.Reply) {
 	withOther := m.rowsOfANode + 1
 	for _, g := range reply.Groups[:min(len(reply.Groups), withOther)] {
-		// An older node knows only the total, which is right while nothing queues. With no time at all, its slow paths would come last.
-		if !reply.HasTaskTimes {
-			g.AtTask = g.Total
-			g.ReachedTask = g.Requests
-		}
 		m.groups.Add(safeText(g.Key), g)
 	}
 }

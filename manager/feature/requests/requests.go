@@ -26,10 +26,7 @@ const (
 	maxReplyBytes = 1 << 20
 )
 
-var (
-	errFull   = errors.New("it has no room for the requests of so many services")
-	errNoCuts = errors.New("it runs an older version of skein, which does not record cut responses: upgrade it")
-)
+var errFull = errors.New("it has no room for the requests of so many services")
 
 // New returns the feature.
 func New(env feature.Env) feature.Feature {

@@ -162,9 +162,9 @@ func TestTheCursorOutlastsAFailure(t *testing.T) {
 func TestSumsOfAllNodes(t *testing.T) {
 	result := resultOf(t, "by=path&since=1h", 2, func(_ context.Context, n *store.Node, _ *requestspb.Query) (*requestspb.Reply, error) {
 		return &requestspb.Reply{CompleteSince: int64(n.Index) * now.UnixNano(), Groups: []*requestspb.Group{
-			{Key: "/frequent", Requests: 10, Shed: 2, Total: 10, Longest: 1, CutWebsockets: 1, CutStreams: 1, CutResponses: 1},
-			{Key: "/slow", Requests: 1, Errors: 1, Total: 50, Longest: 50},
-			{Requests: 100, Total: 100, Longest: 1},
+			{Key: "/frequent", Requests: 10, Shed: 2, Total: 10, AtTask: 10, ReachedTask: 10, Longest: 1, CutWebsockets: 1, CutStreams: 1, CutResponses: 1},
+			{Key: "/slow", Requests: 1, Errors: 1, Total: 50, AtTask: 50, ReachedTask: 1, Longest: 50},
+			{Requests: 100, Total: 100, AtTask: 100, ReachedTask: 100, Longest: 1},
 		}}, nil
 	})
 
@@ -175,17 +175,16 @@ func TestSumsOfAllNodes(t *testing.T) {
 
 func TestSumsRankByTheTimeAtTasks(t *testing.T) {
 	replies := []*requestspb.Reply{
-		{HasTaskTimes: true, Groups: []*requestspb.Group{
+		{Groups: []*requestspb.Group{
 			{Key: "/shed", Requests: 9, Shed: 9, Total: 900},
 			{Key: "/slow", Requests: 2, Shed: 1, Total: 80, AtTask: 50, ReachedTask: 1},
 		}},
-		{Groups: []*requestspb.Group{{Key: "/older-node", Requests: 2, Total: 20}}},
 	}
 	result := resultOf(t, "by=path", len(replies), func(_ context.Context, n *store.Node, _ *requestspb.Query) (*requestspb.Reply, error) {
 		return replies[n.Index], nil
 	})
 
-	expect(t, "sums", result.Sums, "[{/slow 2 0 1 80ns 40ns 0s 50ns 50ns 0} {/older-node 2 0 0 20ns 10ns 0s 20ns 10ns 0} {/shed 9 0 9 900ns 100ns 0s 0s 0s 0}]")
+	expect(t, "sums", result.Sums, "[{/slow 2 0 1 80ns 40ns 0s 50ns 50ns 0} {/shed 9 0 9 900ns 100ns 0s 0s 0s 0}]")
 }
 
 func TestThePeriodOfCuts(t *testing.T) {
@@ -213,28 +212,24 @@ func TestThePeriodOfCuts(t *testing.T) {
 	}
 }
 
-func TestCutsBesideAnOlderNode(t *testing.T) {
-	ask := func(_ context.Context, n *store.Node, _ *requestspb.Query) (*requestspb.Reply, error) {
-		if n.Index == 2 {
-			return &requestspb.Reply{Records: []*requestspb.Record{{ServiceId: "web"}}}, nil
-		}
+func TestCutsOfAllNodes(t *testing.T) {
+	ask := func(context.Context, *store.Node, *requestspb.Query) (*requestspb.Reply, error) {
 		return &requestspb.Reply{
-			KnowsCuts: true,
-			Records:   []*requestspb.Record{{ServiceId: "web", Cut: requestspb.Cut_RESPONSE}},
-			Cuts:      []*requestspb.Group{{Key: "/socket", Requests: 900, CutWebsockets: 900}, {Key: "/download", Requests: 7, CutResponses: 1}},
+			Records: []*requestspb.Record{{ServiceId: "web", Cut: requestspb.Cut_RESPONSE}},
+			Cuts:    []*requestspb.Group{{Key: "/socket", Requests: 900, CutWebsockets: 900}, {Key: "/download", Requests: 7, CutResponses: 1}},
 		}, nil
 	}
 
-	all := resultOf(t, "", 3, ask)
+	all := resultOf(t, "", 2, ask)
 	expect(t, "cuts", all.Cuts, "[{/download 0 0 2} {/socket 1800 0 0}]")
-	expect(t, "requests", len(all.Requests), "3")
+	expect(t, "requests", len(all.Requests), "2")
 	expect(t, "problems", len(all.Problems), "0")
 
-	onlyCut := resultOf(t, "status=cut", 3, ask)
+	onlyCut := resultOf(t, "status=cut", 2, ask)
 	expect(t, "cut requests", len(onlyCut.Requests), "2")
 	expect(t, "kind", onlyCut.Requests[0].Cut, "response")
 	expect(t, "nodes that are covered", onlyCut.Nodes, "[n0 n1]")
-	expect(t, "problems", len(onlyCut.Problems), "1")
+	expect(t, "problems", len(onlyCut.Problems), "0")
 }
 
 func TestAThousandBusyNodes(t *testing.T) {

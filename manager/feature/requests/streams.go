@@ -92,12 +92,12 @@ func (c streamCensus) take(ctx context.Context, ask askFunc) requestspb.Streams 
 
 		mu.Lock()
 		defer mu.Unlock()
-		if err != nil || reply.OpenStreams == nil {
+		if err != nil {
 			streams.Uncounted = append(streams.Uncounted, safeText(n.Hostname))
 			return
 		}
 		for _, t := range c.readyTasks {
-			streams.ByTask[t.ID] += int(reply.OpenStreams.ByTask[t.ID])
+			streams.ByTask[t.ID] += int(reply.OpenStreams.GetByTask()[t.ID])
 		}
 	})
 

@@ -19,7 +19,6 @@ func TestStreamsOfAllNodes(t *testing.T) {
 	idle := func(context.Context) (*requestspb.Reply, error) {
 		return &requestspb.Reply{OpenStreams: &requestspb.OpenStreams{}}, nil
 	}
-	older := func(context.Context) (*requestspb.Reply, error) { return &requestspb.Reply{}, nil }
 	dead := func(ctx context.Context) (*requestspb.Reply, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -36,10 +35,9 @@ func TestStreamsOfAllNodes(t *testing.T) {
 	}{
 		{name: "it has streams too", respond: counts, byTask: "map[empty:0 full:40]", notCounted: "[]"},
 		{name: "it has none", respond: idle, byTask: "map[empty:0 full:20]", notCounted: "[]"},
-		{name: "it is older", respond: older, byTask: "map[empty:0 full:20]", notCounted: "[n1]"},
 		{name: "it has just died", respond: dead, byTask: "map[empty:0 full:20]", notCounted: "[n1]", waits: streamsTimeout},
 		{name: "it is marked down", respond: dead, state: "down", byTask: "map[empty:0 full:20]", notCounted: "[]"},
-		{name: "it serves no routes", respond: older, labels: map[string]string{route.LabelNodes: "off"}, byTask: "map[empty:0 full:20]", notCounted: "[]"},
+		{name: "it serves no routes", respond: dead, labels: map[string]string{route.LabelNodes: "off"}, byTask: "map[empty:0 full:20]", notCounted: "[]"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
