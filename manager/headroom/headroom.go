@@ -22,7 +22,7 @@ const (
 	freshFor = 2 * time.Second
 )
 
-// Reading is what one node has measured. TotalMemory is 0 if it runs an older version.
+// Reading is what one node has measured. TotalMemory is 0 if it could not measure its memory.
 type Reading struct {
 	AvailableMemory, TotalMemory int64
 	DiskPercent                  int

@@ -19,7 +19,7 @@ func TestSettle(t *testing.T) {
 		{name: "an empty small node", readings: []Reading{memory(800, 1000)}},
 		{name: "a small node with a database", readings: []Reading{memory(280, 1000)}, short: true},
 		{name: "a busy large node", readings: []Reading{memory(2000, 16000)}},
-		{name: "an older node", readings: []Reading{memory(280, 1000), {}}},
+		{name: "no figures", readings: []Reading{memory(280, 1000), {}}},
 		{name: "a little down", readings: []Reading{memory(510, 1000), memory(490, 1000)}},
 		{name: "a little up", readings: []Reading{memory(490, 1000), memory(510, 1000)}, short: true},
 		{name: "small changes add up", readings: []Reading{memory(510, 1000), memory(470, 1000), memory(430, 1000)}, short: true},
@@ -42,7 +42,7 @@ func TestSettle(t *testing.T) {
 
 func TestShortage(t *testing.T) {
 	use := memoryUse{
-		nodes:   map[string]Reading{"a": {AvailableMemory: 250, TotalMemory: 1000}, "b": {AvailableMemory: 900, TotalMemory: 1000}, "older": {}},
+		nodes:   map[string]Reading{"a": {AvailableMemory: 250, TotalMemory: 1000}, "b": {AvailableMemory: 900, TotalMemory: 1000}, "blind": {}},
 		perTask: map[string]int64{"web": 100, "api": 200, "search": 300},
 	}
 	adds := func(service, node string, count int) Growth {
@@ -64,7 +64,7 @@ func TestShortage(t *testing.T) {
 		{"two at once", []Growth{{ServiceID: "api", Overlaps: map[string]int{"a": 2}}}, "[a] need 400, have 250"},
 		{"updates may take turns", []Growth{overlaps("web"), overlaps("api")}, fits},
 		{"a service without measurements", []Growth{adds("new", "a", 99)}, fits},
-		{"nodes without measurements", []Growth{adds("web", "older", 99), adds("web", "silent", 99)}, fits},
+		{"nodes without measurements", []Growth{adds("web", "blind", 99), adds("web", "silent", 99)}, fits},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -54,6 +54,7 @@ func (s *limitedSite) serve(arrivals int) {
 		Completed:       uint64(completed),
 		TaskMicros:      uint64(completed) * uint64(atTask.Microseconds()),
 	}
+	counted = inOneLane(counted)
 	for range completed {
 		counted.Observe(200, atTask, false)
 	}
@@ -126,10 +127,16 @@ func TestLatencyFollowsAnOverloadedQueue(t *testing.T) {
 	}
 }
 
+// inOneLane counts all requests in the lane of the site, which adds no demand for the pages that visitors did not get.
+func inOneLane(c route.Counters) route.Counters {
+	c.Lanes[route.LaneSite] = route.LaneCounters{Arrivals: c.LimitedArrivals, Completed: c.Completed, TaskMicros: c.TaskMicros}
+	return c
+}
+
 func TestConcurrency(t *testing.T) {
 	const have = 9
-	tenth := route.Counters{LimitedArrivals: 200, Completed: 200, TaskMicros: 200 * 100_000}
-	none := route.Counters{LimitedArrivals: 200}
+	tenth := inOneLane(route.Counters{LimitedArrivals: 200, Completed: 200, TaskMicros: 200 * 100_000})
+	none := inOneLane(route.Counters{LimitedArrivals: 200})
 
 	for _, c := range []struct {
 		name        string

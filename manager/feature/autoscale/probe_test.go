@@ -315,7 +315,7 @@ func TestProbeWaitsForASteadyMeasurement(t *testing.T) {
 }
 
 func TestVerdictOfAProbe(t *testing.T) {
-	completing := func(n uint64) route.Counters { return route.Counters{Completed: n, TaskMicros: n * 1000} }
+	completing := func(n uint64) route.Counters { return inOneLane(route.Counters{Completed: n, TaskMicros: n * 1000}) }
 
 	for _, c := range []struct {
 		name          string

@@ -30,8 +30,8 @@ func Of(c route.Counters, queued int) Estimate {
 	unsent := unsentRequests(c, queued, times)
 
 	work := unsent * times[route.LaneSite]
-	for class, counted := range classesOf(c) {
-		work += float64(counted.Arrivals) * times[class]
+	for lane, counted := range c.Lanes {
+		work += float64(counted.Arrivals) * times[lane]
 	}
 	return Estimate{Work: work, Unsent: unsent}
 }
@@ -51,30 +51,16 @@ func unsentRequests(c route.Counters, queued int, times Times) float64 {
 	return perPage * min(keptOut, (maxFactor-1)*served)
 }
 
-// classesOf returns the lanes, and after them what older nodes have counted in none.
-func classesOf(c route.Counters) (classes [route.LaneCount + 1]route.LaneCounters) {
-	rest := route.LaneCounters{Arrivals: c.LimitedArrivals, Completed: c.Completed, TaskMicros: c.TaskMicros}
-	for lane, counted := range c.Lanes {
-		classes[lane] = counted
-		rest.Arrivals -= min(rest.Arrivals, counted.Arrivals)
-		rest.Completed -= min(rest.Completed, counted.Completed)
-		rest.TaskMicros -= min(rest.TaskMicros, counted.TaskMicros)
-	}
-
-	classes[route.LaneCount] = rest
-	return classes
-}
-
-// Times has the mean seconds at the task for each lane, and last for the requests in none.
-type Times [route.LaneCount + 1]float64
+// Times has the mean seconds at the task for each lane.
+type Times [route.LaneCount]float64
 
 // TimesOf gives a lane that has completed nothing the mean of all requests.
 func TimesOf(c route.Counters) (times Times) {
-	for class, counted := range classesOf(c) {
+	for lane, counted := range c.Lanes {
 		if counted.Completed == 0 {
 			counted = route.LaneCounters{Completed: max(c.Completed, 1), TaskMicros: c.TaskMicros}
 		}
-		times[class] = float64(counted.TaskMicros) / 1e6 / float64(counted.Completed)
+		times[lane] = float64(counted.TaskMicros) / 1e6 / float64(counted.Completed)
 	}
 	return times
 }
@@ -82,8 +68,8 @@ func TimesOf(c route.Counters) (times Times) {
 // Completed returns the seconds of work that the responses in c are worth at these times. That makes two spans comparable, although
 // requests have waited inside the app in one of them.
 func (t Times) Completed(c route.Counters) (work float64) {
-	for class, counted := range classesOf(c) {
-		work += float64(counted.Completed) * t[class]
+	for lane, counted := range c.Lanes {
+		work += float64(counted.Completed) * t[lane]
 	}
 	return work
 }

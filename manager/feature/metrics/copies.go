@@ -56,7 +56,7 @@ func (h *History) Follow(ctx context.Context, leader api.FeaturesClient) {
 	}
 }
 
-// copyFrom keeps what it has if there is no leader, an older one, or one that has measured nothing yet.
+// copyFrom keeps what it has if there is no leader, or one that has measured nothing yet.
 func (h *History) copyFrom(ctx context.Context, leader api.FeaturesClient) {
 	ctx, cancel := context.WithTimeout(ctx, roundWait)
 	defer cancel()

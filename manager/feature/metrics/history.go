@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/route"
 	"skein/manager/api/series"
@@ -110,10 +109,6 @@ func (h *History) lead(ctx context.Context) error {
 const roundWait = 15 * time.Second
 
 func (h *History) current(ctx context.Context) (*round, error) {
-	var level uint32
-	if h.store.View(func(tx store.ReadTx) { level = tx.Cluster().GetFeatureLevel() }); level < api.LevelDeploys {
-		return nil, api.LevelTooLow("the cluster is at feature level %d, a history needs %d", level, api.LevelDeploys)
-	}
 	if r := h.latest.Load(); time.Since(r.time) >= r.interval/watchedSpeedup {
 		select {
 		case h.wanted <- struct{}{}:

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"errors"
 	"math"
 	"net/url"
 	"strings"
@@ -36,7 +37,7 @@ func TestHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, began := storetest.NewCluster(t, nil), time.Now()
 		storetest.Commit(t, s,
-			&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: "old", Role: api.RoleWorker, Availability: "active"}}},
+			&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: "silent", Role: api.RoleWorker, Availability: "active"}}},
 			&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "s", SpecJson: []byte(`{"Name":"web","Labels":{"skein.routes":"a.test"}}`)}}})
 		h := NewHistory(feature.Env{Store: s}, func(string) route.Traffic {
 			return route.Traffic{Total: route.Counters{Requests: 7 * uint64(time.Since(began).Seconds())}}
@@ -44,7 +45,7 @@ func TestHistory(t *testing.T) {
 		var rounds atomic.Int32
 		h.survey = func(context.Context, map[string][]string) map[string]usage.Report {
 			rounds.Add(1)
-			return map[string]usage.Report{"old": {Err: usage.ErrOldNode}}
+			return map[string]usage.Report{"silent": {Err: errors.New("it does not respond")}}
 		}
 		go func() { _ = h.lead(t.Context()) }()
 		ask := func(query string) []series.Series {
@@ -59,8 +60,8 @@ func TestHistory(t *testing.T) {
 		if p := ask("kind=service&ref=web&since=3m")[0].Points; len(p) != 4 || p[3].RequestsPerSecond != 7 || !p[3].Time.Equal(time.Now()) {
 			t.Errorf("three minutes of web: %+v", p)
 		}
-		if n := ask("kind=node")[0]; len(n.Points) != 1 || !strings.Contains(n.Problem, "older version") {
-			t.Errorf("the old node: %+v", n)
+		if n := ask("kind=node")[0]; len(n.Points) != 1 || !strings.Contains(n.Problem, "does not respond") {
+			t.Errorf("the silent node: %+v", n)
 		}
 		if rounds.Load() != 11 {
 			t.Errorf("%d rounds, want one a minute and one for both clients", rounds.Load())

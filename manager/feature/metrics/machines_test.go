@@ -29,7 +29,7 @@ func TestMergeKeepsTheLowOfAvailableMemory(t *testing.T) {
 	}{
 		{name: "it falls", earlier: 9, later: 5, want: 5},
 		{name: "it rises", earlier: 5, later: 9, want: 5},
-		{name: "an older leader came before", later: 9, want: 9},
+		{name: "the node did not answer before", later: 9, want: 9},
 		{name: "the node stopped answering", earlier: 9, want: 9},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

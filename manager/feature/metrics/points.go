@@ -52,7 +52,7 @@ func merge(a, b point) point {
 	b.ErrorsPerSecond += (a.ErrorsPerSecond - b.ErrorsPerSecond) * share
 	b.MemoryBytes, b.P95Seconds = max(a.MemoryBytes, b.MemoryBytes), max(a.P95Seconds, b.P95Seconds)
 
-	// 0 is no low: the node did not answer, or a leader of an older version made the point.
+	// 0 is no low: the node did not answer.
 	if a.AvailableMemoryBytes > 0 && (b.AvailableMemoryBytes == 0 || a.AvailableMemoryBytes < b.AvailableMemoryBytes) {
 		b.AvailableMemoryBytes = a.AvailableMemoryBytes
 	}

@@ -138,7 +138,7 @@ func (s Previews) open(ctx context.Context, r feature.Request, asked preview.Req
 
 func admit(tx store.ReadTx, stack string, doc store.Document[previewstate.Record]) error {
 	switch {
-	case store.ClusterLabels(tx)[preview.LabelDomain] == "": // the label waits for the feature level
+	case store.ClusterLabels(tx)[preview.LabelDomain] == "":
 		return errkind.Conflict(`previews have no domain for their hosts: an admin names one with "skein cluster set preview.domain=preview.example.com"`)
 	case doc.Value.Removing:
 		return errkind.Conflict(`preview %s is being removed: deploy it again when "skein preview ls" no longer has it`, stack)

@@ -9,11 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
 	"skein/manager/api/usagepb"
 	"skein/manager/auth/authz"
@@ -30,9 +27,6 @@ const (
 
 // MaxLookups bounds the failed look-ups that are kept of a task or a service.
 const MaxLookups = 16
-
-// ErrOldNode says that a node can neither measure tasks nor change their limits.
-var ErrOldNode = errors.New("it runs an older version of skein, which does not measure tasks: upgrade it")
 
 // Task names a task to measure.
 type Task struct {
@@ -124,9 +118,6 @@ func (s *Sampler) call(ctx context.Context, id string, n *node, tasks []*usagepb
 	}
 	var from peer.Peer
 	reply, err := usagepb.NewUsageClient(n.conn).Sample(ctx, &usagepb.SampleRequest{Tasks: tasks}, grpc.Peer(&from))
-	if status.Code(err) == codes.Unimplemented || errdefs.IsNotImplemented(err) {
-		return nil, ErrOldNode
-	}
 	if err == nil && !authz.IsNode(from, id) {
 		err = fmt.Errorf("another node answers at %s", rec.RpcAddr)
 	}
