@@ -17,4 +17,5 @@ var steps = []step{
 	standbySources,
 
 	// Alerts and certificates.
+	certificatePauses,
 }

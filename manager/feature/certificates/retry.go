@@ -26,7 +26,6 @@ type failure struct {
 	AccountVersion uint64
 
 	// AllowedFrom is when the CA's rate of failures allows another attempt. Each failureGap since then allows one more.
-	// It is zero if a release before 0.13.0 stored the failure.
 	AllowedFrom time.Time `json:",omitzero"`
 	// RefusedUntil is the end of the pause that the CA has asked for.
 	RefusedUntil time.Time   `json:",omitzero"`
@@ -67,9 +66,8 @@ func (f failure) under(a store.Document[account]) failure {
 
 // takesEarlyOrders reports whether visitors may end the host's pause. Customers' domains have bounds of their own.
 func (r record) takesEarlyOrders(a store.Document[account], now time.Time) bool {
-	// A pause that an older release stored may be the CA's Retry-After, so it is waited out.
-	knowsLimits := !r.Failure.under(a).AllowedFrom.IsZero()
-	return knowsLimits && !r.Domain && now.After(r.Issued.NotAfter)
+	hasFailed := r.Failure.under(a).Count > 0
+	return hasFailed && !r.Domain && now.After(r.Issued.NotAfter)
 }
 
 // retryAfterVisit returns when a visited host gets its next attempt, which is no later than without the visit.

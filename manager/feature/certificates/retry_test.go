@@ -65,7 +65,6 @@ func TestTakesEarlyOrders(t *testing.T) {
 		{name: "a valid certificate", change: func(r *record) { r.Issued.NotAfter = day(1) }},
 		{name: "no record", change: func(r *record) { *r = record{} }},
 		{name: "a customer's domain", change: func(r *record) { r.Domain = true }},
-		{name: "a pause of an older release", change: func(r *record) { r.Failure.AllowedFrom = time.Time{} }},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/route"
 	"skein/manager/feature"
@@ -47,9 +46,7 @@ func (k *keeper) orderWildcard(ctx context.Context, r feature.Request) (certific
 	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
 		doc, a := records.Get(tx, r.Ref), accounts.Get(tx, accountName)
 		trial := job{keeper: k, host: host{name: r.Ref}, settings: a}
-		switch level := tx.Cluster().GetFeatureLevel(); {
-		case level < api.LevelGates:
-			return api.LevelTooLow("a wildcard without a route needs feature level %d, the cluster has %d", api.LevelGates, level)
+		switch {
 		case !a.Value.Enabled:
 			return errkind.Conflict("ACME is off: %s", adviceEnable)
 		case len(trial.challengeTypes()) == 0:
