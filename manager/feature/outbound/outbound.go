@@ -55,16 +55,10 @@ func plain(a netip.Addr) netip.Addr {
 
 func internal(tx store.ReadTx, a netip.Addr) bool {
 	ours := append([]string{tx.Cluster().GetMeshPool()}, reserved...)
-	nodes := tx.Nodes()
-	for _, n := range nodes {
+	for _, n := range tx.Nodes() {
 		host, _, _ := net.SplitHostPort(n.RpcAddr)
-		ours = append(append(ours, host, n.UnderlayAddr), n.Addrs...)
-	}
-
-	// The public address of a lone machine behind NAT is its own. Larger clusters on private addresses have always been able to
-	// call their apps at the public ones, and adding a machine must not cut off such a webhook.
-	if len(nodes) == 1 {
-		ours = append(ours, site.NotedAddress(nodes[0].Labels))
+		ours = append(ours, host, n.UnderlayAddr, site.NotedAddress(n.Labels))
+		ours = append(ours, n.Addrs...)
 	}
 
 	for _, n := range tx.Networks() {

@@ -35,18 +35,21 @@ func TestCheck(t *testing.T) {
 }
 
 func TestPublicAddressBehindNAT(t *testing.T) {
+	const public = "203.0.113.5"
+
 	tests := []struct {
 		name        string
 		nodes       []string
+		allowed     string
 		wantRefused bool
 	}{
 		{name: "a lone machine", nodes: []string{"a"}, wantRefused: true},
-		{name: "a larger cluster", nodes: []string{"a", "b"}},
+		{name: "a larger cluster", nodes: []string{"a", "b"}, wantRefused: true},
+		{name: "an admin has allowed it", nodes: []string{"a", "b"}, allowed: public},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			const public = "203.0.113.5"
-			s := storetest.NewCluster(t, nil)
+			s := storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: test.allowed})
 			for i, id := range test.nodes {
 				node := &api.NodeRecord{Id: id, Index: uint32(i + 1), Labels: map[string]string{site.LabelPublicAddress: public}}
 				storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutNode{PutNode: node}})
