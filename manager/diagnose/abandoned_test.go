@@ -29,7 +29,7 @@ func TestCrashBesideAnOlderTask(t *testing.T) {
 			w.web.Spec.Mode = tt.mode
 			w.web.UpdateStatus = &swarm.UpdateStatus{State: tt.update}
 			w.tasks[0].Status.State = tt.older
-			w.task(swarm.TaskStateFailed, "task: non-zero exit (1)", time.Minute)
+			w.crash(time.Minute)
 			w.tasks[1].Status.ContainerStatus = &swarm.ContainerStatus{ExitCode: 1}
 
 			answer, err := Why(t.Context(), w.get, nil, "web")

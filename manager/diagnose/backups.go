@@ -10,13 +10,12 @@ import (
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
-	"skein/manager/api/volume"
 )
 
 // checkBackups finds backups and standby copies that fail, and data in use that has none.
 func (c *cluster) checkBackups() (found []Finding) {
 	statuses := c.backups()
-	if statuses == nil { // an older cluster makes none
+	if statuses == nil { // they could not be read
 		return nil
 	}
 	for _, s := range statuses {
@@ -45,14 +44,6 @@ func (c *cluster) checkBackups() (found []Finding) {
 // checkUnprotected finds data in use that nothing backs up.
 func (c *cluster) checkUnprotected() (found []Finding) {
 	statuses := list[backup.Status](c, endpoint.GetBackupStatus.Path+"?unprotected=true")
-	// A leader of an older version lists no such data, and its silence must not pass for an all-clear.
-	for _, v := range c.volumes() {
-		isListed := slices.ContainsFunc(statuses, func(s backup.Status) bool { return s.Name == v.Name })
-		isUsed := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return len(cp.Users) > 0 })
-		if v.Kind == volume.Named && isUsed && !isListed {
-			statuses = append(statuses, backup.Status{Name: v.Name, Unprotected: backup.OutsideStack})
-		}
-	}
 	for _, gap := range backup.Gaps {
 		if names := gap.NamesIn(statuses); names != nil {
 			fix := Fix{}.WithNote("%s", gap.AdviceFor(statuses))

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -85,8 +86,8 @@ func redactor(services []swarm.Service, tasks []api.Task) func(string) string {
 	for _, t := range tasks {
 		values = append(values, private(t.Spec)...)
 		values = append(values, activityOf(t)) // It may quote the output of a health check.
-		if code := t.Why().Code; t.Status.Err != "" && (code.Ran() || code == reason.Leaving || code == reason.CheckFails || code == reason.Template) {
-			codes[t.Status.Err] = code
+		if t.Status.Err != "" && mayQuoteApp(t) {
+			codes[t.Status.Err] = cmp.Or(t.Reason.Code, reason.Other)
 		}
 	}
 	slices.Sort(values)
@@ -119,4 +120,16 @@ func private(t swarm.TaskSpec) []string {
 		}
 	}
 	return values
+}
+
+// mayQuoteApp reports whether a task's error can contain the app's output or a template.
+func mayQuoteApp(t api.Task) bool {
+	switch code := t.Reason.Code; code {
+	case reason.Leaving, reason.CheckFails, reason.Template:
+		return true
+	case "": // The first releases stored no reason, so the error can be of any kind.
+		return failed(t)
+	default:
+		return code.Ran()
+	}
 }

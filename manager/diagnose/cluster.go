@@ -28,7 +28,6 @@ import (
 	"skein/manager/api/memberset"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
-	"skein/runtime/reason"
 )
 
 const (
@@ -116,10 +115,10 @@ func (s Source) get(ctx context.Context, wait time.Duration, path string, into a
 
 func (c *cluster) get(path string, into any) error { return c.src.get(c.ctx, answerWait, path, into) }
 
-// list reads an array. A failure becomes a finding, unless the cluster is too old to have such objects.
+// list reads an array. A failure becomes a finding.
 func list[T any](c *cluster, path string) (items []T) {
 	err := c.get(path, &items)
-	if err == nil || errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || reason.Is(err, reason.LevelTooLow) {
+	if err == nil {
 		return items
 	}
 	f := problem("unchecked", Fix{}, "%s was not checked: %v", path, err)

@@ -17,19 +17,16 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/checkup"
-	"skein/runtime/errkind"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // world is the API of three healthy managers a, b and c, with one task of the service web on a.
 type world struct {
-	nodes    []swarm.Node
-	reports  map[string]*checkup.Report
-	web      swarm.Service
-	tasks    []api.Task
-	reworded bool
-	paths    map[string]any // an error, JSON in a string, or what to encode
+	nodes   []swarm.Node
+	reports map[string]*checkup.Report
+	web     swarm.Service
+	tasks   []api.Task
+	paths   map[string]any // an error, JSON in a string, or what to encode
 }
 
 func set(into any, text string) {
@@ -56,6 +53,16 @@ func newWorld() *world {
 	return w
 }
 
+// crash adds a task whose program has exited with an error.
+func (w *world) crash(age time.Duration) {
+	w.taskWithReason(swarm.TaskStateFailed, "task: non-zero exit (1)", reason.Reason{Code: reason.Exited}, age)
+}
+
+func (w *world) taskWithReason(state swarm.TaskState, err string, why reason.Reason, age time.Duration) {
+	w.task(state, err, age)
+	w.tasks[len(w.tasks)-1].Reason = why
+}
+
 func (w *world) task(state swarm.TaskState, err string, age time.Duration) {
 	t := swarm.Task{ID: fmt.Sprint("t", len(w.tasks)), ServiceID: "web", Slot: 1, Spec: w.web.Spec.TaskTemplate, DesiredState: "running"}
 	if t.CreatedAt = time.Now().Add(-age); state != "pending" {
@@ -67,34 +74,21 @@ func (w *world) task(state swarm.TaskState, err string, age time.Duration) {
 
 func (w *world) get(_ context.Context, path string) (io.ReadCloser, error) {
 	path, _, _ = strings.Cut(path, "?")
-	switch answer := w.paths[path].(type) {
+	planted, isPlanted := w.paths[path]
+	if !isPlanted && strings.HasPrefix(path, "/skein/") {
+		planted = "null" // an empty list
+	}
+
+	switch answer := planted.(type) {
 	case nil:
 		return nil, errdefs.ErrNotFound
 	case error:
-		return nil, w.received(answer)
+		return nil, answer
 	case string:
 		return io.NopCloser(strings.NewReader(answer)), nil
 	default:
 		b, err := json.Marshal(answer)
 		return io.NopCloser(bytes.NewReader(b)), err
-	}
-}
-
-// received is an error as it comes from a node: an older one sends the text alone, a newer one a code and any text.
-func (w *world) received(err error) error {
-	if err = older.Received(err, reason.Reason{}); w.reworded {
-		return errkind.Reword(err, "%x", err)
-	}
-	return err
-}
-
-// reword gives each task its code, and other words.
-func (w *world) reword() {
-	w.reworded = true
-	for i, t := range w.tasks {
-		w.tasks[i].Reason = t.Why()
-		w.tasks[i].Reason.Cause = t.Cause()
-		w.tasks[i].Status.Err = fmt.Sprintf("%x", t.Status.Err)
 	}
 }
 
@@ -118,12 +112,12 @@ func summary(found []Finding) string {
 func TestWhyNamesAPausedTask(t *testing.T) {
 	w := newWorld()
 	set(&w.tasks[0].Status, `{"Err":"its container is paused","ContainerStatus":{"ContainerID":"c1"}}`)
+	w.tasks[0].Reason.Code = reason.Paused
 	for _, name := range []string{"web", "web.1"} {
 		a, err := Why(t.Context(), w.get, nil, name)
 		if got := summary(a.Findings); err != nil || got != "problem paused a$ skein unpause c1" {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
-		w.reword()
 	}
 }
 
@@ -151,8 +145,8 @@ func TestDoctor(t *testing.T) {
 	crashes := func(ago time.Duration) func(*world) {
 		return func(w *world) {
 			w.tasks = nil
-			w.task("failed", "task: non-zero exit (3)", ago+20*time.Second)
-			w.task("failed", "task: non-zero exit (3)", ago+10*time.Second)
+			w.crash(ago + 20*time.Second)
+			w.crash(ago + 10*time.Second)
 			w.task("running", "", ago)
 			if ago < time.Minute {
 				w.paths["/skein/apps"] = `[{"Services":[{"ID":"web","Reasons":[{"Code":"crash-loop"}]}]}]`
@@ -162,10 +156,11 @@ func TestDoctor(t *testing.T) {
 	reboots := func(w *world) {
 		crashes(time.Second)(w)
 		for i := range w.tasks[:2] {
-			w.tasks[i].Status.Err = "task: non-zero exit (255): exit code unknown: nobody saw the process end"
+			w.tasks[i].Reason.Cause = reason.ByNode
 		}
 	}
-	const blocked = `"Differences":[{"Table":"paths","Object":"c (fd00::3)","State":"let UDP port 4790 in"}]`
+	unreachable := reason.HostUnreachable.About("c:2377").Mark(errdefs.ErrUnavailable)
+	const blocked = `"Differences":[{"Table":"paths","Object":"c (fd00::3)","Reason":{"Code":"tunnel-blocked","Name":"[fd00::3]:4790","Node":"c"}}]`
 	for name, c := range map[string]struct {
 		plant func(*world)
 		want  string
@@ -192,13 +187,12 @@ func TestDoctor(t *testing.T) {
 		"two reboots":        {reboots, ""},
 		"crashes long ago":   {crashes(time.Hour), ""},
 		"no limit":           {func(w *world) { w.web.Spec.TaskTemplate.Resources = nil }, `advice no-limit $ skein service update --limit-memory "${SIZE:?}" web`},
-		"old node":           {answers(checkup.Path+"/id-c", errkind.Denied("GET is not answered for other nodes")), "advice unchecked $"},
-		"daemon just ended":  {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: dial tcp: connection refused")), "problem refused c$ systemctl restart skein"},
-		"port closed":        {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: dial tcp: i/o timeout")), "problem firewall c$ iptables -I INPUT -p tcp --dport 2377 -j ACCEPT"},
-		"wrong clock":        {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: tls: expired certificate")), "problem unchecked c$ timedatectl set-ntp true"},
-		"no leader":          {answers("/nodes", errkind.Unavailable("the cluster has no leader")), "problem quorum $"},
-		"level too low":      {answers("/skein/tokens", api.LevelTooLow("users need feature level 5")), ""},
+		"daemon just ended":  {answers(checkup.Path+"/id-c", reason.ConnectionRefused.About("c:2377").Mark(errdefs.ErrUnavailable)), "problem refused c$ systemctl restart skein"},
+		"port closed":        {answers(checkup.Path+"/id-c", unreachable), "problem firewall c$ iptables -I INPUT -p tcp --dport 2377 -j ACCEPT"},
+		"wrong clock":        {answers(checkup.Path+"/id-c", reason.CertificateExpired.Mark(errdefs.ErrUnavailable)), "problem unchecked c$ timedatectl set-ntp true"},
+		"no leader":          {answers("/nodes", reason.NoLeader.Mark(errdefs.ErrUnavailable)), "problem quorum $"},
 		"no tunnels":         {func(w *world) { w.web.Endpoint.Ports = nil }, "advice unchecked $"},
+		"list is not found":  {answers("/skein/tokens", errdefs.ErrNotFound), "problem unchecked $"},
 		"list fails":         {answers("/tasks", io.ErrUnexpectedEOF), "problem unchecked $"},
 		"image is gone":      {answers("/distribution/r.test/web/json", nil), `advice image-pull $ skein service update --image "${IMAGE:?}" web`},
 		"locked":             {answers("/info", `{"Swarm":{"LocalNodeState":"locked"}}`), "problem locked $ skein swarm unlock"},
@@ -213,7 +207,7 @@ func TestDoctor(t *testing.T) {
 			"advice node-availability $ skein node update --availability active id-c"},
 		"manager switched off": {func(w *world) {
 			set(&w.nodes[2], `{"Status":{"State":"down"},"ManagerStatus":{"Reachability":"unreachable"}}`)
-			w.paths[checkup.Path+"/id-c"] = errkind.Unavailable("no connection to c:2377: dial tcp: i/o timeout")
+			w.paths[checkup.Path+"/id-c"] = unreachable
 		}, "problem node-down $\nproblem quorum-margin $"},
 		"manager down": {func(w *world) {
 			set(&w.nodes[2], `{"Status":{"State":"down"},"ManagerStatus":{"Reachability":"unreachable"}}`)
@@ -223,76 +217,77 @@ func TestDoctor(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld()
 			c.plant(w)
-			for range 2 {
-				if got := summary(w.doctor(t, false).Findings); got != c.want {
-					t.Errorf("%s, reworded %v: got %q, want %q", name, w.reworded, got, c.want)
-				}
-				w.reword()
+			if got := summary(w.doctor(t, false).Findings); got != c.want {
+				t.Errorf("%s: got %q, want %q", name, got, c.want)
 			}
 		})
 	}
 }
 
 func TestWhy(t *testing.T) {
-	for _, c := range []struct{ spec, state, err, want string }{
-		{`{"Resources":{"Reservations":{"NanoCPUs":3000000000}}}`, "pending", "no suitable node (insufficient resources on 3 nodes: 3 CPU)", "--reserve-cpu 2 web"},
-		{`{"Resources":{"Reservations":{"MemoryBytes":2147483648}}}`, "pending", "no suitable node (insufficient resources on 3 nodes: 2 GiB memory)", "--reserve-memory 1024M web"},
-		{`{"Placement":{"Constraints":["node.hostname == z"]}}`, "pending", "no suitable node (x)", "--constraint-rm 'node.hostname == z' web"},
-		{`{"Placement":{"Constraints":["node.hostname==b","node.labels.x==$y"]}}`, "pending", "no suitable node (x)", "skein node update --label-add 'x=$y' b"},
-		{`{}`, "pending", "no suitable node (its volume group has x on a and y on b: bring them to one node)", "skein volume mv --from a x b"},
-		{`{}`, "pending", "no suitable node (insufficient resources on 3 nodes: 1 gpu)", "--generic-resource-rm gpu web"},
-		{`{}`, "pending", "no suitable node (host-mode port already in use on 3 nodes: 80/tcp)", "problem host-port"},
-		{`{"Placement":{"MaxReplicas":1}}`, "pending", "no suitable node (max replicas per node limit exceed on 3 nodes: 1)", "--replicas-max-per-node 2 web"},
-		{`{}`, "pending", "no suitable node (1 node not available for new tasks: down; unsupported platform on 2 nodes)", "problem platform"},
-		{`{}`, "pending", "no suitable node (missing plugin on 3 nodes: nfs)", "problem plugin a$"},
-		{`{}`, "pending", "no suitable node (missing plugin on 3 nodes: Cgroup memory)", "problem cgroups $ skein service update --limit-memory 0 web"},
-		{`{}`, "pending", "no suitable node (needs a newer Skein on 3 nodes: upgrade them)", "problem version"},
-		{`{}`, "pending", "network n is full: all addresses of 10.0.0.0/29 are taken", "problem network-full"},
-		{`{"Placement":{"Constraints":["node.hostname==b"]}}`, "pending",
-			"no suitable node (x; volume v of this task lives on node a and would be empty elsewhere: y)", "skein volume mv --from a v b"},
-		{`{"ContainerSpec":{"Mounts":[{"Source":"/a b"}]}}`, "rejected", "bind source path does not exist: /a b", "a$ mkdir -p -- '/a b'"},
-		{`{"ContainerSpec":{"Sysctls":{"net.x":"1"}}}`, "rejected", "set sysctl net/x to 1: no such file or directory", "--sysctl-rm net.x web"},
-		{`{}`, "rejected", "host-mode port 80/tcp of this node: address already in use", "problem port-taken"},
-		{`{}`, "rejected", "unable to find user x: no matching entries in passwd file", "--user 65534:65534 web"},
-		{`{}`, "rejected", "range of CPUs is from 0.01 to 2.00", "--limit-cpu 2 web"},
-		{`{}`, "rejected", "failed to initialize logging driver: refused", "--log-driver json-file web"},
-		{`{}`, "rejected", "error gathering device information while adding custom device", "problem device"},
-		{`{}`, "rejected", "no command specified: image x has neither CMD nor ENTRYPOINT", "problem command"},
-		{`{"ContainerSpec":{"Command":["x"]}}`, "rejected", `exec: "x": executable file not found in $PATH`, "--entrypoint '' web"},
-		{`{}`, "rejected", `exec: "/x": permission denied`, "problem command"},
-		{`{}`, "rejected", "No such image: x: image is for linux/arm64, not for linux/amd64: build", "problem platform"},
-		{`{}`, "rejected", "No such image: x: pull access denied for x", "problem registry-login"},
-		{`{}`, "rejected", "No such image: x: not found in registry r.test", "problem image-missing"},
-		{`{}`, "preparing", "registry r.test speaks plain HTTP and is not declared insecure", "problem registry-tls a$"},
-		{`{}`, "failed", "task: unhealthy container: last probe exited with -1: Health check exceeded timeout (1s)", "--health-timeout 2m0s web"},
-		{`{}`, "failed", "task: non-zero exit (137): out of memory", "--limit-memory 128M web"},
-		{`{}`, "failed", "task: unhealthy container: last probe exited with 1: out of memory", "--health-start-period 1m0s web"},
-		{`{}`, "failed", "task: unhealthy container: last probe exited with 127: curl: not found", "problem health-command"},
-		{`{}`, "failed", "start task: exec /app: exec format error", "problem platform"},
-		{`{}`, "preparing", "registry r.test has a certificate that is not trusted", "/etc/docker/certs.d/r.test/ca.crt"},
-		{`{}`, "preparing", "registry r.test is unreachable", "problem registry $"},
-		{`{}`, "preparing", "pull r.test/web: no space left on device", "problem disk a$"},
-		{`{}`, "failed", "task: non-zero exit (255): exit code unknown: nobody saw the process end", "problem interrupted"},
-		{`{}`, "preparing", "", "advice slow-start"},
-		{`{"ContainerSpec":{"Ulimits":[{"Name":"nofile"}]}}`, "rejected", "ulimit nofile: the hard limit 9 is above", "--ulimit-rm nofile web"},
-		{`{}`, "rejected", "bind source path does not exist: /not/in/the/spec", "problem start $"},
+	code := func(c reason.Code) reason.Reason { return reason.Reason{Code: c} }
+	for _, c := range []struct {
+		spec, state string
+		why         reason.Reason
+		want        string
+	}{
+		{`{"Resources":{"Reservations":{"NanoCPUs":3000000000}}}`, "pending", code(reason.NoCPU), "--reserve-cpu 2 web"},
+		{`{"Resources":{"Reservations":{"MemoryBytes":2147483648}}}`, "pending", code(reason.NoMemory), "--reserve-memory 1024M web"},
+		{`{"Placement":{"Constraints":["node.hostname == z"]}}`, "pending", code(reason.NoNode), "--constraint-rm 'node.hostname == z' web"},
+		{`{"Placement":{"Constraints":["node.hostname==b","node.labels.x==$y"]}}`, "pending", code(reason.NoNode), "skein node update --label-add 'x=$y' b"},
+		{`{}`, "pending", reason.Reason{Code: reason.VolumesApart, Volume: "x", Node: "a", Other: "b"}, "skein volume mv --from a x b"},
+		{`{}`, "pending", reason.NoResource.About("gpu"), "--generic-resource-rm gpu web"},
+		{`{}`, "pending", reason.NoHostPort.About("80/tcp"), "problem host-port"},
+		{`{"Placement":{"MaxReplicas":1}}`, "pending", code(reason.MaxReplicas), "--replicas-max-per-node 2 web"},
+		{`{}`, "pending", code(reason.NoPlatform), "problem platform"},
+		{`{}`, "pending", reason.NoPlugin.About("nfs"), "problem plugin a$"},
+		{`{}`, "pending", reason.NoPlugin.About("Cgroup memory"), "problem cgroups $ skein service update --limit-memory 0 web"},
+		{`{}`, "pending", code(reason.NetworkIsFull), "problem network-full"},
+		{`{"Placement":{"Constraints":["node.hostname==b"]}}`, "pending", reason.Reason{Code: reason.NoNode, Volume: "v", Node: "a"}, "skein volume mv --from a v b"},
+		{`{"ContainerSpec":{"Mounts":[{"Source":"/a b"}]}}`, "rejected", reason.BindSource.About("/a b"), "a$ mkdir -p -- '/a b'"},
+		{`{"ContainerSpec":{"Sysctls":{"net.x":"1"}}}`, "rejected", reason.Sysctl.About("net/x"), "--sysctl-rm net.x web"},
+		{`{}`, "rejected", reason.PortTaken.About("80/tcp"), "problem port-taken"},
+		{`{}`, "rejected", code(reason.UnknownUser), "--user 65534:65534 web"},
+		{`{}`, "rejected", code(reason.CPULimit), "--limit-cpu 2 web"},
+		{`{}`, "rejected", code(reason.LogDriver), "--log-driver json-file web"},
+		{`{}`, "rejected", code(reason.Device), "problem device"},
+		{`{}`, "rejected", code(reason.NoCommand), "problem command"},
+		{`{"ContainerSpec":{"Command":["x"]}}`, "rejected", code(reason.CommandNotFound), "--entrypoint '' web"},
+		{`{}`, "rejected", code(reason.CommandNotRun), "problem command"},
+		{`{}`, "rejected", reason.ImagePlatform.About("linux/arm64"), "problem platform"},
+		{`{}`, "rejected", code(reason.RegistryLogin), "problem registry-login"},
+		{`{}`, "rejected", code(reason.ImageMissing), "problem image-missing"},
+		{`{}`, "preparing", code(reason.RegistryPlain), "problem registry-tls a$"},
+		{`{}`, "failed", code(reason.ProbeTimeout), "--health-timeout 2m0s web"},
+		{`{}`, "failed", code(reason.OutOfMemory), "--limit-memory 128M web"},
+		{`{}`, "failed", code(reason.Unhealthy), "--health-start-period 1m0s web"},
+		{`{}`, "failed", code(reason.ProbeNotRun), "problem health-command"},
+		{`{}`, "failed", code(reason.CommandPlatform), "problem platform"},
+		{`{}`, "preparing", code(reason.RegistryCA), "/etc/docker/certs.d/r.test/ca.crt"},
+		{`{}`, "preparing", code(reason.RegistryTrouble), "problem registry $"},
+		{`{}`, "preparing", code(reason.DiskFull), "problem disk a$"},
+		{`{}`, "failed", reason.Reason{Code: reason.Exited, Cause: reason.ByNode}, "problem interrupted"},
+		{`{}`, "preparing", reason.Reason{}, "advice slow-start"},
+		{`{"ContainerSpec":{"Ulimits":[{"Name":"nofile"}]}}`, "rejected", reason.Ulimit.About("nofile"), "--ulimit-rm nofile web"},
+		{`{}`, "rejected", reason.BindSource.About("/not/in/the/spec"), "problem start $"},
 	} {
 		w := newWorld()
 		set(&w.web.Spec.TaskTemplate, c.spec)
 		w.tasks = nil
-		w.task(swarm.TaskState(c.state), c.err, time.Minute)
+		text := ""
+		if c.why.Code != "" {
+			text = "any words"
+		}
+		w.taskWithReason(swarm.TaskState(c.state), text, c.why, time.Minute)
 		w.paths["/tasks/t0"] = &w.tasks[0]
-		for range 2 {
-			for _, name := range []string{"web", "service/web", "web.1", "web.1.t0", "t0"} {
-				a, err := Why(t.Context(), w.get, nil, name)
-				if err != nil || len(a.Findings) != 1 || !strings.Contains(summary(a.Findings), c.want) {
-					t.Fatalf("%s, %q, reworded %v: got %q, %v; want %q", name, c.err, w.reworded, summary(a.Findings), err, c.want)
-				}
-				if cause := Cause(w.web, w.tasks[0], w.nodes[0]); failed(w.tasks[0]) && cause != a.Findings[0].Cause {
-					t.Errorf("%q: an alert says %q, and why says %q", c.err, cause, a.Findings[0].Cause)
-				}
+		for _, name := range []string{"web", "service/web", "web.1", "web.1.t0", "t0"} {
+			a, err := Why(t.Context(), w.get, nil, name)
+			if err != nil || len(a.Findings) != 1 || !strings.Contains(summary(a.Findings), c.want) {
+				t.Fatalf("%s, %+v: got %q, %v; want %q", name, c.why, summary(a.Findings), err, c.want)
 			}
-			w.reword()
+			if cause := Cause(w.web, w.tasks[0], w.nodes[0]); failed(w.tasks[0]) && cause != a.Findings[0].Cause {
+				t.Errorf("%+v: an alert says %q, and why says %q", c.why, cause, a.Findings[0].Cause)
+			}
 		}
 	}
 	for _, name := range []string{"", "..", "node/", "x/web", "node/web", "web.2", ".1", "nothing"} {
@@ -315,18 +310,25 @@ func TestCommandsKeepTextAsText(t *testing.T) {
 }
 
 func TestBundleKeepsNothingPrivate(t *testing.T) {
-	for err, left := range map[string]string{
-		"unhealthy container: last probe exited with 1: hush-file": "unhealthy", `exec: "hush-\"command": not found`: "exec:",
-		"cannot use hush-env": "cannot use", `template "hush{{" cannot be expanded`: "template",
-		"mount with password=hush-mount failed": "mount with", "task: non-zero exit (1): hush-output": "exited",
+	for _, c := range []struct {
+		code      reason.Code
+		err, left string
+	}{
+		{reason.Unhealthy, "unhealthy container: last probe exited with 1: hush-file", "unhealthy"},
+		{reason.CommandNotFound, `exec: "hush-\"command": not found`, "exec:"},
+		{reason.Other, "cannot use hush-env", "cannot use"},
+		{reason.Template, `template "hush{{" cannot be expanded`, "template"},
+		{reason.Other, "mount with password=hush-mount failed", "mount with"},
+		{reason.Exited, "task: non-zero exit (1): hush-output", "exited"},
+		{"", "task: non-zero exit (1): hush-output", "other"},
 	} {
 		w := newWorld()
 		set(&w.web, `{"UpdateStatus":{"State":"rollback_completed","Message":"hush-old"},"Spec":{"Labels":{"a":"hush-label"},"TaskTemplate":{"LogDriver":{"Options":{"token":"hush-log"}},
 			"ContainerSpec":{"TTY":true,"Env":["PASSWORD=hush-env"],"Command":["hush-\"command"],"Mounts":[{"VolumeOptions":{"DriverConfig":{"Options":{"o":"rw,password=hush-mount"}}}}]}}}}`)
-		w.task("failed", err, 0)
+		w.taskWithReason("failed", c.err, reason.Reason{Code: c.code}, 0)
 		w.paths["/tasks/t1/logs"] = "hush-line"
-		if b := w.doctor(t, true).Bundle; bytes.Contains(b, []byte("hush")) || !bytes.Contains(b, []byte("PASSWORD")) || !bytes.Contains(b, []byte(`"Error":"`+left)) {
-			t.Errorf("%s: %s", err, b)
+		if b := w.doctor(t, true).Bundle; bytes.Contains(b, []byte("hush")) || !bytes.Contains(b, []byte("PASSWORD")) || !bytes.Contains(b, []byte(`"Error":"`+c.left)) {
+			t.Errorf("%s: %s", c.err, b)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestAFailedJobIsNoPausedUpdate(t *testing.T) {
 			w.web.Spec.Mode = test.mode
 			w.web.PreviousSpec = &w.web.Spec
 			w.tasks = nil
-			w.task(swarm.TaskStateFailed, "task: non-zero exit (1)", time.Minute)
+			w.crash(time.Minute)
 			w.tasks[0].Status.ContainerStatus = &swarm.ContainerStatus{ExitCode: 1}
 
 			want, err := Why(t.Context(), w.get, nil, "web")

@@ -21,7 +21,7 @@ import (
 
 // exitFailure explains a task whose process ran. Its log, in lower case, may choose among fixes, and never becomes part of one.
 func (s *service) exitFailure(t api.Task, log string) Finding {
-	why, spec, limit := t.Why().Code, orZero(t.Spec.ContainerSpec), limits(t.Spec)
+	why, spec, limit := t.Reason.Code, orZero(t.Spec.ContainerSpec), limits(t.Spec)
 	code := orZero(t.Status.ContainerStatus).ExitCode
 	switch {
 	case t.Status.State == swarm.TaskStateComplete:
@@ -37,7 +37,7 @@ func (s *service) exitFailure(t api.Task, log string) Finding {
 		}
 		return problem("unhealthy", fix, "the health check failed, %s after the task was created", printable.Duration(t.Status.Timestamp.Sub(t.CreatedAt)))
 	case why == reason.OutOfMemory:
-		return s.outOfMemory("out-of-memory", "it", t, t.Why().Node != "")
+		return s.outOfMemory("out-of-memory", "it", t, t.Reason.Node != "")
 	case spec.ReadOnly && strings.Contains(log, "read-only file system"):
 		return problem("read-only", s.writableRoot(), "the program tried to write to its read-only root file system, and crashed (exit code %d)", code)
 	case limit.Pids > 0 && containsAny(log, "resource temporarily unavailable", "can't fork", "cannot fork"):
@@ -52,7 +52,7 @@ func (s *service) exitFailure(t api.Task, log string) Finding {
 
 // startFailure explains a task that its node could not start. A name that the node sends counts only if the spec has it too.
 func (s *service) startFailure(t api.Task) Finding {
-	why, spec, host := t.Why(), orZero(t.Spec.ContainerSpec), s.hostOf(t.NodeID)
+	why, spec, host := t.Reason, orZero(t.Spec.ContainerSpec), s.hostOf(t.NodeID)
 	switch why.Code {
 	case reason.BindSource:
 		if f, found := s.dataElsewhere(t, why.Name); found {
@@ -140,7 +140,7 @@ func Cause(svc swarm.Service, t api.Task, node swarm.Node) string {
 	s.byID[node.ID] = node
 
 	switch {
-	case t.Why().Code == reason.RouteUnreachable:
+	case t.Reason.Code == reason.RouteUnreachable:
 		return s.unreachable(t).Cause
 	case interrupted(t):
 		return s.interruption(t).Cause

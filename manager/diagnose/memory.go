@@ -10,7 +10,7 @@ import (
 	"skein/runtime/reason"
 )
 
-// outOfMemory explains a kill by the kernel. An older node does not say belowLimit, so there a task that has a limit is taken to have reached it.
+// outOfMemory explains a kill by the kernel.
 func (s *service) outOfMemory(check, victim string, t api.Task, belowLimit bool) Finding {
 	if limit := limits(t.Spec).MemoryBytes; limit > 0 && !belowLimit {
 		return problem(check, s.update("--limit-memory {}", mebibytes(2*limit)), "the kernel killed %s at its memory limit of %s", victim, printable.Bytes(limit))
@@ -34,7 +34,7 @@ func (s *service) recentMemoryKill(r health.Reason) Finding {
 	const check = "memory-kill"
 
 	if last, found := s.lastKilled(); found {
-		return s.outOfMemory(check, s.taskName(last), last, last.Why().Node != "")
+		return s.outOfMemory(check, s.taskName(last), last, last.Reason.Node != "")
 	}
 
 	for _, t := range s.samples() {
@@ -48,7 +48,7 @@ func (s *service) recentMemoryKill(r health.Reason) Finding {
 // pastShortage reports that a node ran out although the service is healthy again, as after a start-first update without room for two.
 func (s *service) pastShortage() []Finding {
 	last, found := s.lastKilled()
-	if !found || last.Why().Node == "" {
+	if !found || last.Reason.Node == "" {
 		return nil
 	}
 
@@ -61,7 +61,7 @@ func (s *service) pastShortage() []Finding {
 // lastKilled returns the latest task that the kernel has killed for lack of memory, if that was recently.
 func (s *service) lastKilled() (_ api.Task, found bool) {
 	killed := where(slices.Concat(s.slots...), func(t api.Task) bool {
-		return t.Why().Code == reason.OutOfMemory && s.now.Sub(t.Status.Timestamp) <= health.KillNotice
+		return t.Reason.Code == reason.OutOfMemory && s.now.Sub(t.Status.Timestamp) <= health.KillNotice
 	})
 	if len(killed) == 0 {
 		return api.Task{}, false

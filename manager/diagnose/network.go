@@ -13,7 +13,6 @@ import (
 
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
-	"skein/runtime/reason/older"
 )
 
 // minPathMTU is what encrypted networks need of a path that carries less than its devices.
@@ -62,7 +61,7 @@ func (c *cluster) checkNetworks() (found []Finding) {
 		var drift []string
 		for _, d := range n.Differences {
 			if d.Table == "paths" {
-				why := cmp.Or(d.Reason, older.FromPathText(d.Object, d.State))
+				why := d.Reason
 				if c.hasLostAddress(host) || c.hasLostAddress(why.Node) {
 					continue
 				}

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 	"skein/runtime/shellquote"
 )
 
@@ -182,7 +180,7 @@ func (r report) check(host string, diskPercent int) (found []Finding) {
 		}
 		found = append(found, checkTailscale(host, m)...)
 		if m.SessionError != "" {
-			found = append(found, problem("session", sessionFix(host, cmp.Or(m.SessionReason, older.FromErrorText(m.SessionError)).Code), "no session with the leader: %s", m.SessionError))
+			found = append(found, problem("session", sessionFix(host, m.SessionReason.Code), "no session with the leader: %s", m.SessionError))
 		}
 		if health.RenewalIsOverdue(m.NotAfter.Sub(r.Ended), m.NotAfter.Sub(m.NotBefore)) {
 			fix := restart(host).WithNote("Once the certificate has expired, the node must leave and join again.")
@@ -196,8 +194,6 @@ func (r report) check(host string, diskPercent int) (found []Finding) {
 func unanswered(host string, err error) Finding {
 	text, why := err.Error(), reason.Of(err)
 	switch addr := why.Name; {
-	case errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || why.Code == reason.OldNode:
-		return advice("unchecked", Fix{}.WithNote("Upgrade it."), "disks, clock and kernel were not checked: the daemon is of an older version")
 	case errdefs.IsPermissionDenied(err):
 		return advice("unchecked", Fix{}, "disks, clock and kernel are only checked for admins")
 	case why.Code == reason.ConnectionRefused:

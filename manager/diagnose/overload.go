@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -42,8 +41,7 @@ func (s *service) explainOverload(r health.Reason) Finding {
 	case rates.Completed == 0 && rates.Unplaced > 0:
 		fix = s.addCapacity(2)
 	case rates.Unplaced > 0:
-		demand := cmp.Or(rates.Demand, rates.LimitedArrivals/rates.Completed) // An older leader reports none.
-		fix = s.addCapacity(demand / advisedLoad)
+		fix = s.addCapacity(rates.Demand / advisedLoad)
 	case rates.Arrivals > 0:
 		fix = fix.WithNote("No request was shed in the last seconds.")
 	}
@@ -109,7 +107,7 @@ func (s *service) adviseLimit() Finding {
 // failsHealthChecks takes any failure, since a command such as curl may give up before the timeout of its check.
 func (s *service) failsHealthChecks() bool {
 	return slices.ContainsFunc(slices.Concat(s.slots...), func(t api.Task) bool {
-		why := t.Why()
+		why := t.Reason
 		if runs(t) {
 			return why.Check != reason.CheckPassing
 		}

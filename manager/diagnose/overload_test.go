@@ -34,7 +34,7 @@ func loadedService(t *testing.T, judged health.Service, open route.Traffic, labe
 }
 
 func TestOverloadIsExplained(t *testing.T) {
-	shedding := health.Traffic{Rates: health.Rates{Arrivals: 24, Responses: 8, LimitedArrivals: 24, Completed: 8, Unplaced: 16}}
+	shedding := health.Traffic{Rates: health.Rates{Arrivals: 24, Responses: 8, LimitedArrivals: 24, Completed: 8, Unplaced: 16, Demand: 3}}
 	behind := health.Traffic{Requests: 100, Rates: health.Rates{Arrivals: 24, Responses: 8}}
 	abandoned := health.Traffic{Requests: 100, Statuses: map[int]uint64{route.ClientGone: 95}, Rates: health.Rates{Arrivals: 12, Responses: 0.1}}
 	steady := health.Traffic{Requests: 100, Rates: health.Rates{Arrivals: 8, Responses: 8}}

@@ -18,7 +18,7 @@ import (
 
 // unplaced explains count tasks that wait for a node.
 func (s *service) unplaced(t api.Task, count int) Finding {
-	why, nodes := t.Why(), s.eligible()
+	why, nodes := t.Reason, s.eligible()
 	if why.Code == reason.VolumesApart {
 		fix := run("skein volume mv --from {} {} {}", why.Node, why.Volume, why.Other).WithNote("Scale the services that use it to 0 first.")
 		return problem("volume", fix, "its volume group needs one node, but has volumes on %s and %s", why.Node, why.Other)
@@ -71,8 +71,6 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 			return problem("cgroups", fix, "it has a memory limit, and node %s has no memory cgroup controller", hostname(usable[0]))
 		}
 		return problem("plugin", restart(hostname(usable[0])).WithNote("Install the plugin there first."), "no suitable node has the plugin %s", why.Name)
-	case reason.NodesTooOld:
-		return problem("version", Fix{}.WithNote("Upgrade Skein on %s.", hostname(usable[0])), "the service needs a newer version than the suitable nodes (%d) have", len(usable))
 	}
 	return problem("pending", Fix{}, "%d of %d tasks wait for a node", count, len(s.slots))
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/runtime/reason"
 )
 
 func TestAGlobalServiceOfAnotherPlatform(t *testing.T) {
@@ -25,7 +27,7 @@ func TestAGlobalServiceOfAnotherPlatform(t *testing.T) {
 			w.web.Spec.Mode = swarm.ServiceMode{Global: &swarm.GlobalService{}}
 			w.web.Spec.TaskTemplate.Placement = &swarm.Placement{Platforms: []swarm.Platform{{OS: "linux", Architecture: "arm64"}}}
 
-			w.task("pending", "no suitable node (unsupported platform on 1 node)", time.Minute)
+			w.taskWithReason("pending", "no suitable node (unsupported platform on 1 node)", reason.Reason{Code: reason.NoPlatform}, time.Minute)
 			for i := range w.tasks {
 				w.tasks[i].Slot = 0
 				w.tasks[i].NodeID = "id-a"

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -16,7 +15,6 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/route"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // listenWait is how long a running task may take to listen at all.
@@ -59,7 +57,7 @@ func (s *service) checkListeners() (found []Finding) {
 	t := slices.MaxFunc(s.running, func(a, b api.Task) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	sockets, err := s.listeners(t)
 	if err != nil {
-		if why := t.Why().Code; why == reason.RouteUnreachable {
+		if why := t.Reason.Code; why == reason.RouteUnreachable {
 			found = append(found, s.unreachable(t).With(t.Status.Err))
 		} else if why == reason.NotListening {
 			found = append(found, advice("target-port", Fix{}, "at the start of %s: %s", s.taskName(t), t.Status.Message))
@@ -124,8 +122,8 @@ func (s *service) checkRoutes() (found []Finding) {
 			found = append(found, advice("maintenance", s.update("--route {}", r.Name+",maintenance=off"), "route %s shows its maintenance page", r.Name))
 		}
 		for _, text := range r.Problems {
-			fix := Fix{}.WithNote("Routes need ports 80 and 443 free, and this version, on each node.")
-			switch cmp.Or(r.Codes[text], older.FromErrorText(text).Code) {
+			fix := Fix{}.WithNote("Routes need ports 80 and 443 free on each node.")
+			switch r.Codes[text] {
 			case reason.RouteUnreachable: // checkListeners has that
 				continue
 			case reason.RouteTaken:

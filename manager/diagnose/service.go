@@ -78,7 +78,7 @@ func failed(t api.Task) bool {
 
 // exited reports whether a task's program ran and ended by itself.
 func exited(t api.Task) bool {
-	return t.Cause() == reason.ByApp && (t.Status.State == swarm.TaskStateComplete || t.Why().Code.Ran())
+	return t.Cause() == reason.ByApp && (t.Status.State == swarm.TaskStateComplete || t.Reason.Code.Ran())
 }
 
 // interrupted reports whether a task's node or an operator has ended it, which says nothing about its program.
@@ -206,7 +206,7 @@ func (s *service) witness(slot []api.Task) (api.Task, bool) {
 		if n, ok := s.byID[t.NodeID]; ok && n.Status.State != swarm.NodeStateReady && !s.awaitsUpgrade(n.ID) {
 			return t, runs(t)
 		}
-		if t.Why().Code == reason.Paused {
+		if t.Reason.Code == reason.Paused {
 			return t, true
 		}
 		if len(slot) > 1 && exited(slot[1]) && s.health().Has(health.CrashLoop) {
@@ -269,7 +269,7 @@ func activityOf(t api.Task) string {
 
 // explain finds the cause for a task that stands for count alike.
 func (s *service) explain(t api.Task, count int) Finding {
-	switch why := t.Why().Code; {
+	switch why := t.Reason.Code; {
 	case why == reason.Paused && s.byID[t.NodeID].Status.State == swarm.NodeStateReady:
 		fix := run("skein unpause {}", orZero(t.Status.ContainerStatus).ContainerID).WithNote("A pause for a backup ends by itself; ending it early fails the backup.")
 		return problem("paused", fix.On(s.hostOf(t.NodeID)), "%s is paused, so it answers nothing", s.taskName(t))

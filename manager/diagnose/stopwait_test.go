@@ -16,7 +16,7 @@ func TestWhyExplainsAWaitForAStop(t *testing.T) {
 		wantFindings int
 		wantProposal bool
 	}{
-		{name: "no wait, or an older leader"},
+		{name: "no wait"},
 		{name: "start-first helps", wait: &health.StopWait{Tasks: 4, StartFirstHelps: true}, wantFindings: 1, wantProposal: true},
 		{name: "start-first does not help", wait: &health.StopWait{Tasks: 1}, wantFindings: 1},
 	} {

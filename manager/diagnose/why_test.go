@@ -20,7 +20,7 @@ import (
 func (w *world) whyAfterACrash(t *testing.T) string {
 	t.Helper()
 	w.tasks = nil
-	w.task("failed", "task: non-zero exit (1)", time.Second)
+	w.crash(time.Second)
 	answer, err := Why(t.Context(), w.get, nil, "web")
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestWhyRepeatsTheHealthOfStatus(t *testing.T) {
 		if c.hookFailed {
 			w.web.Spec.Labels = map[string]string{project.LabelHook: "before"}
 			w.tasks = nil
-			w.task("failed", "task: non-zero exit (1)", time.Second)
+			w.crash(time.Second)
 		}
 		w.paths[endpoint.ListApps.Path] = []health.App{{Stack: "shop", State: c.State, Services: []health.Service{judged}}}
 		answer, err := Why(t.Context(), w.get, nil, "shop")

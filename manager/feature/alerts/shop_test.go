@@ -230,10 +230,11 @@ func (w *world) apiWith(report apps.Report) diagnose.Source {
 	})
 	return func(_ context.Context, path string) (io.ReadCloser, error) {
 		path, _, _ = strings.Cut(path, "?")
-		if answers[path] == nil {
-			return nil, errdefs.ErrNotFound
+		if strings.HasPrefix(path, checkup.Path) {
+			return nil, errdefs.ErrPermissionDenied // Only admins get the nodes' reports.
 		}
-		body, err := json.Marshal(answers[path])
+
+		body, err := json.Marshal(answers[path]) // All other lists are empty.
 		return io.NopCloser(bytes.NewReader(body)), err
 	}
 }

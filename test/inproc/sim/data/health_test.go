@@ -154,7 +154,10 @@ func (r *rollouts) apiWith(status []health.App) diagnose.Source {
 				return array(r.term.control.ListTasks(ctx, &api.ListRequest{Filters: map[string]*api.StringList{"service": {Values: []string{svc.ID}}}}))
 			}
 		}
-		return nil, errdefs.ErrNotFound
+		if strings.HasPrefix(path, checkup.Path) {
+			return nil, errdefs.ErrPermissionDenied // Only admins get the nodes' reports.
+		}
+		return []byte("null"), nil // All other lists are empty.
 	}
 	return func(ctx context.Context, address string) (io.ReadCloser, error) {
 		body, err := get(ctx, address)
