@@ -10,7 +10,6 @@ import (
 
 	"skein/manager/api"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // errRetired is the failure of a task that the managers still want. Its own exit code of 0 would pass for the end of its work.
@@ -73,7 +72,7 @@ func (w *worker) retire() {
 	w.mu.Unlock()
 	if serves && last != nil {
 		r := proto.CloneOf(last)
-		r.Time, r.Message, r.Err, r.Reason = time.Now().UnixNano(), older.MessageLeaving, "its node shuts down", reason.Reason{Code: reason.Leaving}.Encode()
+		r.Time, r.Message, r.Err, r.Reason = time.Now().UnixNano(), messageLeaving, "its node shuts down", reason.Reason{Code: reason.Leaving}.Encode()
 		w.publish(r)
 	}
 }

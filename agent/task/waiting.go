@@ -7,7 +7,6 @@ import (
 
 	"skein/runtime/backoff"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // Waiting is an error of Controller.Prepare and Start that says why the task may not use a volume yet. It is asked again, without a bound.
@@ -30,7 +29,7 @@ func (w *worker) patient(f func(context.Context) error) func(context.Context) er
 			if !errors.As(err, new(Waiting)) {
 				return err
 			}
-			w.report(w.state(), older.MessageWaiting, reason.WaitsForVolume.Mark(err))
+			w.report(w.state(), messageWaiting, reason.WaitsForVolume.Mark(err))
 			if err := backoff.Sleep(ctx, pauses.Next()); err != nil {
 				return err
 			}

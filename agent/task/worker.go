@@ -12,7 +12,6 @@ import (
 	"skein/manager/api"
 	"skein/runtime/backoff"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // worker carries out one task. Its fields besides the intent belong to its goroutine.
@@ -33,6 +32,13 @@ type worker struct {
 
 // errLost ends a task that ran before the daemon or the machine was restarted.
 var errLost = endedByNode.Mark(errors.New("task: its container is gone from this node"))
+
+// The messages of a task that has a problem. Programs read the reason that comes with them.
+const (
+	messageLeaving     = "unhealthy: leaves rotation"
+	messageWaiting     = "waiting for a volume"
+	messageUnreachable = "a route cannot reach it"
+)
 
 // endedByNode is the reason of a task that its node has ended or lost, and whose exit code says nothing.
 var endedByNode = reason.Reason{Code: reason.Other, Cause: reason.ByNode}
@@ -172,7 +178,7 @@ func (w *worker) serve(ctx context.Context) stage {
 			if !ok || u.Final {
 				return err
 			}
-			w.report(api.TaskStarting, older.MessageUnreachable, reason.RouteUnreachable.About(u.AwaitedPort).Mark(err))
+			w.report(api.TaskStarting, messageUnreachable, reason.RouteUnreachable.About(u.AwaitedPort).Mark(err))
 		}
 	})
 	stopShowing()
@@ -205,7 +211,7 @@ func (w *worker) unready(ctx context.Context, cause error) stage {
 		return nil
 	}
 	if errors.As(cause, new(Unreachable)) {
-		w.report(api.TaskFailed, older.MessageUnreachable, reason.RouteUnreachable.Mark(cause))
+		w.report(api.TaskFailed, messageUnreachable, reason.RouteUnreachable.Mark(cause))
 		return nil
 	}
 	return w.fail(fmt.Errorf("wait until ready: %w", cause))
@@ -243,7 +249,7 @@ func (w *worker) observe(ctx context.Context) stage {
 			continue
 		}
 		if errors.As(err, new(Unreachable)) {
-			w.report(api.TaskRunning, older.MessageUnreachable, reason.RouteUnreachable.Mark(err))
+			w.report(api.TaskRunning, messageUnreachable, reason.RouteUnreachable.Mark(err))
 			continue
 		}
 		// The container's state is not known: that is no reason to end it.
@@ -270,7 +276,7 @@ func (w *worker) sick(cause Exit) stage {
 	return func(w *worker, ctx context.Context) stage {
 		w.unhealthySince = time.Now()
 		if w.inRotation() {
-			w.report(api.TaskRunning, older.MessageLeaving, reason.Leaving.Mark(errors.New(cause.Err)))
+			w.report(api.TaskRunning, messageLeaving, reason.Leaving.Mark(errors.New(cause.Err)))
 			bounded, cancel := context.WithTimeout(ctx, sickBound)
 			if w.await(bounded, w.outOfRotation) {
 				_ = backoff.Sleep(bounded, drainMargin) // its end is looked at below
@@ -456,7 +462,7 @@ func (w *worker) newReport(state api.TaskState, message string, err error) *api.
 	r := &api.TaskReport{TaskId: w.id, State: uint32(state), Time: time.Now().UnixNano(), Message: message, NodeId: w.assignment().NodeId}
 	if err != nil && err.Error() != "" {
 		r.Err = err.Error()
-		r.Reason = cmp.Or(reason.Of(err), reason.Reason{Code: reason.Other}).Encode() // without any, the managers would read the text
+		r.Reason = cmp.Or(reason.Of(err), reason.Reason{Code: reason.Other}).Encode() // without any, managers of 0.15.0 would read the text
 	}
 	w.status.addCheck(r)
 	if w.ctl != nil {

@@ -12,7 +12,6 @@ import (
 
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // kinds maps error kinds to codes; the first match wins in both directions.
@@ -59,7 +58,7 @@ func ToGRPC(err error) error {
 			break
 		}
 	}
-	why := cmp.Or(ReasonOf(err), reason.Reason{Code: reason.Other})                     // without any, the other side would read the text
+	why := cmp.Or(ReasonOf(err), reason.Reason{Code: reason.Other})                     // without any, 0.15.0 would read the text
 	st, _ := status.New(code, err.Error()).WithDetails(wrapperspb.String(why.Encode())) // JSON is valid UTF-8, and the code is not OK
 	return st.Err()
 }
@@ -86,7 +85,7 @@ func FromGRPC(err error) error {
 			sent = reason.Decode(encoded.Value)
 		}
 	}
-	return older.Received(errkind.New(kind, "%s", st.Message()), sent)
+	return sent.Mark(errkind.New(kind, "%s", st.Message()))
 }
 
 // ReasonOf is reason.Of for an error that may hold a status.

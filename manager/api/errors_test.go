@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"skein/runtime/errkind"
@@ -25,8 +24,7 @@ func TestReasonsCrossTheWire(t *testing.T) {
 		{"passed on", ToGRPC(fmt.Errorf("leader: %w", ToGRPC(refused.Mark(errkind.Denied("any words"))))), refused},
 		{"an errno", ToGRPC(errkind.Denied("write: %w", syscall.ENOSPC)), reason.Reason{Code: reason.DiskFull}},
 		{"joined with another error", ToGRPC(errors.Join(reason.PauseLimit.Mark(errkind.Denied("any words")), nil)), reason.Reason{Code: reason.PauseLimit}},
-		{"the text of a newer node is not read", ToGRPC(errkind.Denied("service no leader")), reason.Reason{Code: reason.Other}},
-		{"an older node", status.Error(codes.PermissionDenied, `image web:1: the cluster's image policy (rule "*") refuses it`), refused},
+		{"the text is not read", ToGRPC(errkind.Denied("service no leader")), reason.Reason{Code: reason.Other}},
 	} {
 		got := FromGRPC(c.sent)
 		if reason.Of(got) != c.want || got.Error() != status.Convert(c.sent).Message() {

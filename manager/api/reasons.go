@@ -4,7 +4,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // Task is a task as the API shows it: Docker's fields, and the reason for its status.
@@ -13,26 +12,12 @@ type Task struct {
 	Reason reason.Reason `json:",omitzero"`
 }
 
-// Why returns the reason for the task's status, also if an older leader has listed it.
-func (t Task) Why() reason.Reason {
-	if t.Reason.Code != "" {
-		return t.Reason
-	}
-	placed := t.Status.State != swarm.TaskStateNew && t.Status.State != swarm.TaskStatePending
-	return older.FromTaskText(placed, t.Status.Message, t.Status.Err)
-}
-
-// Why returns the reason of a report, also if an older node has sent it. The report may be nil.
-func (r *TaskReport) Why() reason.Reason {
-	if r.GetReason() != "" {
-		return reason.Decode(r.Reason)
-	}
-	return older.FromTaskText(TaskState(r.GetState()) >= TaskAssigned, r.GetMessage(), r.GetErr())
-}
+// Why returns the reason of a report. The report may be nil.
+func (r *TaskReport) Why() reason.Reason { return reason.Decode(r.GetReason()) }
 
 // Cause returns who ended the task, or "" if it has not ended.
 func (t Task) Cause() reason.Cause {
-	return endCause(t.Status.State, t.Reason, t.Status.Err)
+	return endCause(t.Status.State, t.Reason)
 }
 
 // Cause returns who ended the report's task, or "" if it has not ended. The report may be nil.
@@ -41,16 +26,16 @@ func (r *TaskReport) Cause() reason.Cause {
 	if !state.Terminal() {
 		return ""
 	}
-	return endCause(swarm.TaskState(state.String()), reason.Decode(r.Reason), r.Err)
+	return endCause(swarm.TaskState(state.String()), r.Why())
 }
 
-func endCause(state swarm.TaskState, why reason.Reason, errText string) reason.Cause {
+func endCause(state swarm.TaskState, why reason.Reason) reason.Cause {
 	switch state {
 	case swarm.TaskStateComplete, swarm.TaskStateFailed, swarm.TaskStateRejected:
 		if why.Cause == reason.ByNode || why.Cause == reason.ByOperator {
 			return why.Cause
 		}
-		return older.CauseFromTaskText(errText)
+		return reason.ByApp
 	case swarm.TaskStateShutdown, swarm.TaskStateRemove:
 		return reason.ByOperator
 	case swarm.TaskStateOrphaned:
@@ -59,10 +44,5 @@ func endCause(state swarm.TaskState, why reason.Reason, errText string) reason.C
 	return ""
 }
 
-// Why returns the reason of a status, also if an older leader has written it. The status may be nil.
-func (s *UpdateStatus) Why() reason.Reason {
-	if s.GetReason() != "" || s.GetMessage() == "" {
-		return reason.Decode(s.GetReason())
-	}
-	return older.FromUpdateText(s.State == string(swarm.UpdateStateUpdating), s.Message)
-}
+// Why returns the reason of a status. The status may be nil.
+func (s *UpdateStatus) Why() reason.Reason { return reason.Decode(s.GetReason()) }

@@ -12,7 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
-	"skein/runtime/reason/older"
+	"skein/runtime/reason"
 )
 
 // endpointIn waits until a table tells a state of an endpoint, and returns the table's version.
@@ -64,7 +64,8 @@ func TestLeavingTaskGetsNoClients(t *testing.T) {
 		p.report(running(tasks[0]))
 		endpointIn(p, "ready", tasks[0])
 		sick := running(tasks[0])
-		sick.Message, sick.Err = older.MessageLeaving, "unhealthy container"
+		sick.Err = "unhealthy container"
+		sick.Reason = reason.Reason{Code: reason.Leaving}.Encode()
 		p.report(sick)
 		version := endpointIn(p, "draining", tasks[0])
 		p.ack(id("net"), version)

@@ -51,7 +51,6 @@ func TestWhatATaskProves(t *testing.T) {
 		{name: "older node, too soon", node: "old", status: running(0), monitor: 90},
 		{name: "older node that is down", node: "old-down", status: running(0), monitor: 5},
 		{name: "crash on an older node", node: "old", status: ended(0, "", "task: non-zero exit (255)"), monitor: 90, failed: true},
-		{name: "reboot of an older node", node: "old", status: ended(0, "", "task: non-zero exit (255): exit code unknown: nobody saw the process end"), monitor: 90},
 	} {
 		task := &store.Task{
 			ServiceID: "web", Revision: 1, Slot: tc.slot, NodeID: tc.node, Restarts: &api.Restarts{Updated: tc.updated},

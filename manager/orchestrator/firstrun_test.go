@@ -1,6 +1,10 @@
 package orchestrator
 
-import "testing"
+import (
+	"testing"
+
+	"skein/runtime/reason"
+)
 
 func TestUpdateCompletesOnlyAfterItsVersionHasRun(t *testing.T) {
 	// A route is an edit that begins a new update.
@@ -57,7 +61,7 @@ func TestEditHidesNoFailureOfARunningUpdate(t *testing.T) {
 func TestUpdateThatMissesItsPortStaysPaused(t *testing.T) {
 	const (
 		single     = "replicas=1 volume=d"
-		missesPort = "nothing listens on port 80/tcp"
+		missesPort = string(reason.NotListening)
 		prepared   = "service web image=v2; agents; agents; agents;"
 		fails      = "status web.1 failed " + missesPort + "; advance 10s;"
 		runsAnyway = "status web.1 running " + missesPort + "; wait;"

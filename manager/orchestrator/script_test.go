@@ -372,7 +372,10 @@ func (sc *script) rollback(name string) {
 	var prev swarm.ServiceSpec
 	sc.view(func(tx store.ReadTx) { _ = json.Unmarshal(tx.Service(name).PreviousSpecJson, &prev) })
 	sc.specs[name] = &prev
-	st := &api.UpdateStatus{State: string(swarm.UpdateStateRollbackStarted), Started: sc.now.UnixNano(), Message: "manually requested rollback"}
+	st := &api.UpdateStatus{
+		State: string(swarm.UpdateStateRollbackStarted), Started: sc.now.UnixNano(), Message: "manually requested rollback",
+		Reason: reason.Reason{Code: reason.Requested}.Encode(),
+	}
 	if err := sc.putService(name, &prev, st); err != nil {
 		sc.t.Fatal(err)
 	}

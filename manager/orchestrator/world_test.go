@@ -17,6 +17,7 @@ import (
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/runtime/reason"
 )
 
 // world is a control plane without network, disk and clock: a store, its controllers, and a time that tests move.
@@ -223,9 +224,11 @@ func (w *world) putService(id string, spec *swarm.ServiceSpec, status *api.Updat
 	return w.try(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 }
 
+// report sends text both as the error and as its code, so a test can name a code.
 func (w *world) report(t *store.Task, state api.TaskState, text string) {
 	w.t.Helper()
 	w.do(&api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{
 		TaskId: t.ID, State: uint32(state), Time: w.now.UnixNano(), Err: text, NodeId: t.NodeID,
+		Reason: reason.Reason{Code: reason.Code(text)}.Encode(),
 	}}})
 }

@@ -78,8 +78,6 @@ const (
 	NoDaemon           Code = "no-daemon" // the client gets no answer
 	NoRoute            Code = "no-route"  // the daemon does not know the path
 	NoLeader           Code = "no-leader"
-	OldLeader          Code = "old-leader" // it does not know the call
-	OldNode            Code = "old-node"   // it does not answer the route for other nodes
 	LevelTooLow        Code = "feature-level"
 	UnknownToken       Code = "unknown-token"
 	OutOfSequence      Code = "out-of-sequence"    // Name, where it is known: kind and id of the object that has changed

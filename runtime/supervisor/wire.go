@@ -20,7 +20,6 @@ import (
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // A connection carries one request at a time, {kind, length, payload} frames both ways. Descriptors travel with the frame's first byte.
@@ -106,9 +105,9 @@ func (r *response) err() error {
 		return nil
 	}
 	if k, ok := kinds()[r.Kind]; ok {
-		return older.Received(errkind.New(k, "%s", r.Error), r.Reason)
+		return r.Reason.Mark(errkind.New(k, "%s", r.Error))
 	}
-	return older.Received(errors.New(r.Error), r.Reason)
+	return r.Reason.Mark(errors.New(r.Error))
 }
 
 // wire is a framed connection. One goroutine reads; writes are serialized.

@@ -34,7 +34,7 @@ type rule struct {
 var leaves = []string{
 	"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/immutable", "skein/runtime/reason",
 	"skein/runtime/cloudmetadata", "skein/runtime/textfile", "skein/runtime/retryafter", "skein/runtime/instant",
-	"skein/runtime/reason/older", "skein/runtime/diskfault", "skein/runtime/shellquote",
+	"skein/runtime/diskfault", "skein/runtime/shellquote",
 }
 
 var rules = []rule{

@@ -9,11 +9,12 @@ import (
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/runtime/errkind"
-	"skein/runtime/reason"
 )
 
 // maxFeatureBody is that of a project with its secrets and configs.
@@ -45,8 +46,9 @@ func askLeader(ctx context.Context, c *call) (any, error) {
 	default:
 		reply, err = m.Features.Write(ctx, req)
 	}
-	if api.ReasonOf(err).Code == reason.OldLeader {
-		return nil, reason.OldLeader.Mark(errkind.NotBuilt("the leader is of an older version: %s", api.LevelAdvice))
+	// An error without a reason is gRPC's own: the leader lacks the whole service.
+	if status.Code(err) == codes.Unimplemented && api.ReasonOf(err).Code == "" {
+		return nil, errkind.NotBuilt("the leader is of an older version: %s", api.LevelAdvice)
 	}
 	return json.RawMessage(reply.GetJson()), err
 }

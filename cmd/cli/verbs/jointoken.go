@@ -12,7 +12,6 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 // JoinTokensPath lists the join tokens that are limited.
@@ -66,9 +65,16 @@ const joinTokenGood = "good"
 func RepeatOutOfSequence(command *cobra.Command) {
 	run := command.RunE
 	command.RunE = func(cmd *cobra.Command, args []string) error {
-		// Docker's client drops the reason that came with the error.
-		return untilInSequence(func() error { return older.Received(run(cmd, args), reason.Reason{}) })
+		return untilInSequence(func() error { return markOutOfSequence(run(cmd, args)) })
 	}
+}
+
+// markOutOfSequence restores the reason that Docker's client has dropped. In Docker's API, only these words mark the error for a stale version.
+func markOutOfSequence(err error) error {
+	if err != nil && strings.Contains(err.Error(), "update out of sequence") {
+		return reason.OutOfSequence.Mark(err)
+	}
+	return err
 }
 
 // WarnOfLimitedTokens has "swarm join-token --rotate" list the tokens that it leaves valid. It revokes none: machines may still need them.

@@ -120,7 +120,7 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 	if s := task.Status.ContainerStatus; s != nil && s.ExitCode > 0 {
 		ended := api.Task{Task: task}
 		_ = d.Get(cmd, "/tasks/"+task.ID, &ended) // for its reason, which Docker's client drops
-		if code := ended.Why().Code; code != reason.Exited && code != reason.OutOfMemory {
+		if code := ended.Reason.Code; code != reason.Exited && code != reason.OutOfMemory {
 			fmt.Fprintln(cli.Err(), cmp.Or(task.Status.Err, "the command was stopped"))
 		} else if lost != nil {
 			keepsJob = console.hasUnreadLog()

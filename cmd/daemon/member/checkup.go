@@ -2,7 +2,9 @@ package member
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -15,6 +17,18 @@ import (
 // checkupProbes bounds the wait for other nodes.
 const checkupProbes = 5 * time.Second
 
+// alertExpired is how TLS tells the other side that its certificate has expired, or is not valid yet (RFC 8446).
+const alertExpired = tls.AlertError(45)
+
+// sessionReason finds a manager's refusal of this node's certificate in the error of a session, of which gRPC keeps only the text.
+// No probe sees that refusal, because it comes after the client's part of the handshake.
+func sessionReason(text string) reason.Reason {
+	if strings.Contains(text, alertExpired.Error()) {
+		return reason.Reason{Code: reason.CertificateExpired}
+	}
+	return reason.Reason{}
+}
+
 // Checkup probes the way to managers and other nodes (machine.Cluster). The report is nil unless the node takes part in a cluster.
 func (c *Cluster) Checkup(ctx context.Context) (m *checkup.Member, underlay string, manages bool) {
 	n := c.current()
@@ -25,6 +39,7 @@ func (c *Cluster) Checkup(ctx context.Context) (m *checkup.Member, underlay stri
 	m.NotBefore, m.NotAfter = n.id.Validity()
 	if st := n.agent.Status(); !st.Connected {
 		m.SessionError = st.Err
+		m.SessionReason = sessionReason(st.Err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkupProbes)
 	defer cancel()

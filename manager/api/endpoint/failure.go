@@ -13,7 +13,6 @@ import (
 
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
-	"skein/runtime/reason/older"
 )
 
 const maxFailure = 1 << 20
@@ -23,7 +22,7 @@ const ReasonHeader = "Skein-Reason"
 
 // SetReason puts the reason of an error into the header of its answer.
 func SetReason(h http.Header, why reason.Reason) {
-	why.Code = cmp.Or(why.Code, reason.Other) // without any, the other side would read the text
+	why.Code = cmp.Or(why.Code, reason.Other) // without any, 0.15.0 would read the text
 	h.Set(ReasonHeader, url.QueryEscape(why.Encode()))
 }
 
@@ -37,5 +36,5 @@ func ReadFailure(resp *http.Response) error {
 		kind = errdefs.ErrPermissionDenied
 	}
 	why, _ := url.QueryUnescape(resp.Header.Get(ReasonHeader))
-	return older.Received(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)), reason.Decode(why))
+	return reason.Decode(why).Mark(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)))
 }

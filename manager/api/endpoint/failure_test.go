@@ -16,14 +16,14 @@ func TestReasonsCrossHTTP(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		sent, want reason.Reason
-		older      bool
+		noHeader   bool
 	}{
 		{name: "a code with a field", sent: reason.ImageRefused.About("a \"b\"\x7f\n"), want: reason.ImageRefused.About("a \"b\"\x7f\n")},
 		{name: "no code: the text is not read", want: reason.Reason{Code: reason.Other}},
-		{name: "an older daemon", older: true, want: reason.Reason{Code: reason.NoLeader}},
+		{name: "a response of something else than a daemon", noHeader: true},
 	} {
 		w := httptest.NewRecorder()
-		if !c.older {
+		if !c.noHeader {
 			SetReason(w.Header(), c.sent)
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)

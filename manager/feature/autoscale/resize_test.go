@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/load"
+	"skein/runtime/reason"
 )
 
 const auto = "resources.mode=auto resources.memory.max=900M resources.window=10m "
@@ -82,7 +83,7 @@ func TestResizeIsCautious(t *testing.T) {
 		w.memoryAfter(minute, 64, 400, "too much memory for a limit of 64MiB")
 		w.put("web", auto, sized(0, 400))
 		w.memoryAfter(minute, 115, 150, "")
-		w.report(w.running("web")[0], api.TaskFailed, "task: non-zero exit (137): out of memory")
+		w.report(w.running("web")[0], api.TaskFailed, reason.OutOfMemory)
 		w.memoryAfter(minute, 173, 225, "")
 		young := w.limits.MemoryBytes / mib
 		if w.pass(startupTime); young != 400 || w.limits.MemoryBytes != 225*mib {

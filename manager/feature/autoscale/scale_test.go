@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/runtime/reason"
 )
 
 const (
@@ -158,7 +159,7 @@ func TestFailingServiceDoesNotGoToZero(t *testing.T) {
 			for range 100 {
 				w.pass(3 * second)
 				for _, id := range w.running("web") {
-					w.report(id, api.TaskFailed, "exit 1")
+					w.report(id, api.TaskFailed, reason.Exited)
 				}
 			}
 		})

@@ -25,6 +25,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/store/storetest"
+	"skein/runtime/reason"
 )
 
 const mib = 1 << 20
@@ -136,8 +137,9 @@ func (w *world) put(name, labels string, edits ...func(*swarm.ServiceSpec)) {
 	storetest.Commit(w.t, w.Store, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: name, SpecJson: b}}})
 }
 
-func (w *world) report(id string, state api.TaskState, err string) {
-	storetest.Commit(w.t, w.Store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: id, NodeId: "n1", State: uint32(state), Err: err}}})
+func (w *world) report(id string, state api.TaskState, why reason.Code) {
+	report := &api.TaskReport{TaskId: id, NodeId: "n1", State: uint32(state), Err: string(why), Reason: reason.Reason{Code: why}.Encode()}
+	storetest.Commit(w.t, w.Store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
 }
 
 // pass lets time go by. A replica answers up to 100 requests a second quickly.

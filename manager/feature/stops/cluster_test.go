@@ -151,7 +151,7 @@ func (c *cluster) nextReport(tx store.ReadTx, t *store.Task) *api.TaskReport {
 	case fault == hangs:
 		return nil
 	case fault == crashes && t.Desired == api.TaskRunning:
-		return &api.TaskReport{State: uint32(api.TaskFailed), ExitCode: 3, Err: "non-zero exit (3)"}
+		return &api.TaskReport{State: uint32(api.TaskFailed), ExitCode: 3, Err: "non-zero exit (3)", Reason: reason.Reason{Code: reason.Exited}.Encode()}
 	case t.State < t.Desired:
 		return &api.TaskReport{State: uint32(t.Desired)}
 	case svc.Job():

@@ -22,6 +22,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/manager/api/endpoint"
+	"skein/runtime/reason"
 )
 
 // Client gets what answer returns as JSON, or its error with the status of its kind. Docker's versioned routes are unavailable.
@@ -64,6 +66,7 @@ func serve(conn net.Conn, answer func(*http.Request) (any, error)) {
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
+		endpoint.SetReason(w.Header(), reason.Of(err))
 		w.WriteHeader(errhttp.ToHTTP(err))
 		body = common.ErrorResponse{Message: err.Error()}
 	}

@@ -24,7 +24,7 @@ func (w *World) pauseTasks() {
 		n := w.nodes[name]
 		for _, id := range keys(n.tasks) {
 			if t := n.tasks[id]; w.chance(0.1) {
-				t.notice("its container is paused")
+				t.notice(errPaused)
 				w.after(w.between(0, slowestCommit), func() { t.notice("") })
 			}
 		}
@@ -40,6 +40,7 @@ func (t *task) notice(err string) {
 
 	t.last = proto.CloneOf(t.last)
 	t.last.Err = err
+	t.last.Reason = reasons[err].Encode()
 	t.n.report(t.last)
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // As in package agent/task.
@@ -171,7 +172,7 @@ func (t *task) accept() {
 	case c != nil && c.running:
 		t.stage, t.until = serving, t.n.w.now+t.luck.ready
 	case t.at >= api.TaskRunning:
-		t.say(api.TaskFailed, "failed", "task: its container is gone from this node")
+		t.say(api.TaskFailed, "failed", errLost)
 		t.stage = over
 	case t.stopWanted() && c == nil:
 		t.say(api.TaskShutdown, "shutdown before it was started", "")
@@ -340,13 +341,26 @@ func (t *task) exited(c *container) {
 	case t.stopWanted():
 		t.say(api.TaskShutdown, "shutdown", "")
 	case c == nil:
-		t.say(api.TaskFailed, "failed", "task: its container is gone from this node")
+		t.say(api.TaskFailed, "failed", errLost)
 	case c.code == 0:
 		t.say(api.TaskComplete, "finished", "")
 	default:
-		t.say(api.TaskFailed, "failed", "task: non-zero exit")
+		t.say(api.TaskFailed, "failed", errExited)
 	}
 	t.stage = over
+}
+
+const (
+	errLost   = "task: its container is gone from this node"
+	errExited = "task: non-zero exit"
+	errPaused = "its container is paused"
+)
+
+// reasons are those that a real node sends with these errors, and on which the managers act.
+var reasons = map[string]reason.Reason{
+	errLost:   {Code: reason.Other, Cause: reason.ByNode},
+	errExited: {Code: reason.Exited},
+	errPaused: {Code: reason.Paused},
 }
 
 // say reports a state, unless a later one was.
@@ -356,5 +370,6 @@ func (t *task) say(state api.TaskState, message, err string) {
 	}
 	t.at = state
 	t.last = &api.TaskReport{TaskId: t.a.id, State: uint32(state), Time: t.n.clock().UnixNano(), Message: message, Err: err, NodeId: t.n.name}
+	t.last.Reason = reasons[err].Encode()
 	t.n.report(t.last)
 }
