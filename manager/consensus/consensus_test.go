@@ -817,7 +817,7 @@ func testMixedVersions(t *testing.T, h *hub) {
 	}
 	old := func(c *Config) {
 		calm(c)
-		c.Store = store.NewAt(nil, api.LevelPacked-1)
+		c.Store = store.NewAt(nil, api.MinLevel)
 	}
 	ms := []*manager{h.bootstrapped(t, "m1", calm), h.open(t, "m2", t.TempDir(), calm)}
 	write := func(txns ...*api.Txn) {
@@ -838,7 +838,7 @@ func testMixedVersions(t *testing.T, h *hub) {
 		}
 		return one(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: c}})
 	}
-	write(level(api.LevelPacked-1), one(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "s1", SpecJson: []byte(`{"Name":"s1"}`)}}}), tasks(1, 50))
+	write(level(api.MinLevel), one(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "s1", SpecJson: []byte(`{"Name":"s1"}`)}}}), tasks(1, 50))
 	if err := ms[0].raft.Snapshot().Error(); err != nil { // what the others join from
 		t.Fatal(err)
 	}
@@ -854,7 +854,7 @@ func testMixedVersions(t *testing.T, h *hub) {
 	if m3.fatal.Load() != 0 {
 		t.Fatalf("the older manager stopped with exit code %d", m3.fatal.Load())
 	}
-	write(level(api.LevelPacked))
+	write(level(api.FeatureLevel))
 	eventually(t, "the older manager's exit code", func() bool { return m3.fatal.Load() == ExitTooOld })
 	write(tasks(101, 150))
 	_ = m3.Close()

@@ -33,8 +33,6 @@ func TestSubnets(t *testing.T) {
 	c.do(subnet("e", ""))
 	c.refused(errdefs.IsResourceExhausted, []string{`"f"`, "10.0.0.0/18", "/20", "remove unused networks"}, subnet("f", ""))
 	for cidr, parts := range map[string][]string{
-		"10.0.5.0/24":     {"10.0.0.0/20", `network "a"`},
-		"172.20.9.0/24":   {`network "d"`},
 		"10.192.7.0/24":   {"mesh pool 10.192.0.0/16"},
 		"10.128.0.1/24":   {"did you mean 10.128.0.0/24"},
 		"127.0.0.0/24":    {"reserved"},
@@ -81,7 +79,7 @@ func TestPorts(t *testing.T) {
 
 func TestAddressesRest(t *testing.T) {
 	c := newCluster(t)
-	c.do(putNode("n1", "host1"), putNetwork(&api.NetworkRecord{Id: "net", Name: "small", Subnet4: "192.168.1.0/29"}))
+	c.do(putNode("n1", "host1"), putNetwork(&api.NetworkRecord{Id: "net", Name: "small", Subnet4: "192.168.1.0/29", NoGrowth: true}))
 	c.do(putService("s1", spec("app", on("net")))) // .2 is its VIP, .3 to .6 are for tasks
 	run := func(slot uint64, gen uint32) (string, error) {
 		id := api.TaskID("s1", slot, "", gen)
@@ -291,7 +289,7 @@ func TestClusterPools(t *testing.T) {
 func TestNodesOfAPool(t *testing.T) {
 	for pool, room := range map[string]int{"10.128.0.0/20": 3, "10.0.0.0/10": 4094, "10.0.0.0/9": 8190} {
 		c := newCluster(t)
-		c.do(putCluster(&api.ClusterRecord{Id: "c1", OverlayPool: "100.64.0.0/10", MeshPool: pool, FeatureLevel: api.LevelMembers}))
+		c.do(putCluster(&api.ClusterRecord{Id: "c1", OverlayPool: "100.64.0.0/10", MeshPool: pool, FeatureLevel: api.FeatureLevel}))
 		var join []*api.Change
 		for i := range room {
 			join = append(join, putNode(fmt.Sprint("n", i), fmt.Sprint("h", i)))
@@ -307,7 +305,7 @@ func TestNodesOfAPool(t *testing.T) {
 // TestManyTasksOfANode: a node whose block of the mesh pool is full gets a further one from the pool's end, and leaves it when it goes.
 func TestManyTasksOfANode(t *testing.T) {
 	c := newCluster(t)
-	c.do(putCluster(&api.ClusterRecord{Id: "c1", OverlayPool: "100.64.0.0/10", MeshPool: "10.128.0.0/17", UlaPrefix: "fd12:3456:789a::/48", FeatureLevel: api.LevelNetworks}), putNode("a", "alpha"), putNode("b", "beta"))
+	c.do(putCluster(&api.ClusterRecord{Id: "c1", OverlayPool: "100.64.0.0/10", MeshPool: "10.128.0.0/17", UlaPrefix: "fd12:3456:789a::/48", FeatureLevel: api.FeatureLevel}), putNode("a", "alpha"), putNode("b", "beta"))
 	c.do(putService("s", spec("web", publish(80, 8080, ""))))
 	const many = 2*1022 + 300
 	seen := map[string]string{}
@@ -338,20 +336,4 @@ func TestManyTasksOfANode(t *testing.T) {
 	}
 	c.do(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: "a"}})
 	c.sameAfterRestore()
-}
-
-// TestNodesOfOldClusters: managers of older versions know 4,094 indexes, so there are no more before all are upgraded.
-func TestNodesOfOldClusters(t *testing.T) {
-	c := newCluster(t)
-	old := &api.ClusterRecord{Id: "c1", OverlayPool: "100.64.0.0/10", MeshPool: "10.0.0.0/9", FeatureLevel: api.LevelMembers - 1}
-	c.do(putCluster(old))
-	var join []*api.Change
-	for i := range 4094 {
-		join = append(join, putNode(fmt.Sprint("n", i), fmt.Sprint("h", i)))
-	}
-	c.do(join...)
-	c.refused(errdefs.IsResourceExhausted, []string{"4094", "upgrade all managers"}, putNode("more", "more"))
-	next := proto.Clone(old).(*api.ClusterRecord)
-	next.FeatureLevel = api.LevelMembers
-	c.do(putCluster(next), putNode("more", "more"))
 }

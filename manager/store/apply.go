@@ -57,7 +57,7 @@ func (s *Store) Apply(index uint64, entry []byte) []error {
 	if err := proto.Unmarshal(entry, &e); err != nil {
 		return []error{errkind.DataLoss("log entry %d is damaged: %v", index, err)}
 	}
-	if e.Format != api.FormatV1 || e.Level > s.highest {
+	if e.Format != api.FormatV1 || e.Level > s.highest || isBeforeFirstRelease(&e) {
 		return []error{&LevelError{What: fmt.Sprintf("log entry %d", index), Format: e.Format, Level: e.Level, Known: s.highest}}
 	}
 	s.mu.Lock()

@@ -29,11 +29,11 @@ func (s *state) putCluster(c *api.ClusterRecord) error {
 		return errkind.Precondition("cluster %s exists already and cannot become cluster %s", s.cluster.Id, c.Id)
 	}
 	if c.FeatureLevel == 0 {
-		c.FeatureLevel = max(1, s.cluster.GetFeatureLevel())
+		c.FeatureLevel = s.level()
 	}
-	if c.FeatureLevel > api.FeatureLevel || c.FeatureLevel < s.cluster.GetFeatureLevel() {
+	if c.FeatureLevel > api.FeatureLevel || c.FeatureLevel < s.level() {
 		return errkind.Invalid("cluster %s: feature level %d is not in %d..%d: it only grows, with the versions of all managers", c.Id, c.FeatureLevel,
-			s.cluster.GetFeatureLevel(), api.FeatureLevel)
+			s.level(), api.FeatureLevel)
 	}
 	if err := s.alloc.SetPools(c); err != nil {
 		return err
@@ -57,11 +57,7 @@ func (s *state) putNode(n *api.NodeRecord) error {
 	}
 	old := s.nodes.get(n.Id)
 	if old == nil {
-		most := uint32(allocator.MaxNodeIndex)
-		if s.level() < api.LevelMembers {
-			most = allocator.OldMaxNodeIndex
-		}
-		if err := s.alloc.AddNode(n, most); err != nil {
+		if err := s.alloc.AddNode(n); err != nil {
 			return err
 		}
 	} else {
@@ -82,12 +78,9 @@ func (s *state) putNode(n *api.NodeRecord) error {
 
 // stampStatus notes since when a node has its state.
 func (s *state) stampStatus(old, st *api.NodeStatus) {
-	st.Since = 0
-	switch {
-	case old != nil && old.State == st.State:
+	st.Since = s.time
+	if old != nil && old.State == st.State {
 		st.Since = old.Since
-	case s.level() >= api.LevelHistory:
-		st.Since = s.time
 	}
 }
 
@@ -158,19 +151,14 @@ func (s *state) applyService(rec *api.ServiceRecord) error {
 			return errkind.NotFound("service %s: network %s not found", rec.Name, id)
 		}
 	}
-	if s.level() >= api.LevelNetworks {
-		if err := s.alloc.Apart(networkTargets(spec)); err != nil {
-			return errkind.Invalid("service %s: %v", rec.Name, err)
-		}
+	if err := s.alloc.Apart(networkTargets(spec)); err != nil {
+		return errkind.Invalid("service %s: %v", rec.Name, err)
 	}
 	if err := s.checkDependencies(rec.Name, spec); err != nil {
 		return err
 	}
 	if err := s.revise(rec, old, IsJob(spec)); err != nil {
 		return err
-	}
-	if s.level() < api.LevelNetworks {
-		rec.Avoid = nil
 	}
 	vips, ports := old.held()
 	if rec.Vips, rec.Ports, err = s.alloc.SetService(serviceRequest(rec, spec), vips, ports, s.time); err != nil {
@@ -198,16 +186,13 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 	rec.Meta = nextMeta(nil, s.version, s.time)
 	rec.Revision, rec.Previous, rec.PreviousSpecJson = 1, 0, nil
 	rec.Revisions = nil
-	if s.level() < api.LevelRollouts {
+	if s.level() < levelLineage {
 		rec.Lineage = nil
 	}
 	if rec.UpdateStatus != nil {
 		rec.UpdateStatus.ServiceId = rec.Id
 	}
-	fresh := &api.Revision{Number: 1, SpecJson: rec.SpecJson, Created: s.time}
-	if s.level() >= api.LevelHistory {
-		fresh.Author, fresh.Note = rec.Author, rec.Note
-	}
+	fresh := &api.Revision{Number: 1, SpecJson: rec.SpecJson, Created: s.time, Author: rec.Author, Note: rec.Note}
 	if len(fresh.Author) > maxAuthor || len(fresh.Note) > maxNote {
 		return errkind.Invalid("service %s: its author has %d bytes, its note %d: the limits are %d and %d", rec.Name, len(fresh.Author), len(fresh.Note), maxAuthor, maxNote)
 	}
@@ -215,7 +200,7 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 	if fresh.RegistryAuth, err = s.credentials(rec, old); err != nil {
 		return err
 	}
-	forget := rec.ForgetPrevious && s.level() >= api.LevelHistory
+	forget := rec.ForgetPrevious
 	rec.Author, rec.Note, rec.ForgetPrevious, rec.RegistryAuth = "", "", false, nil
 	if old == nil {
 		rec.Revisions = []*api.Revision{fresh}
@@ -231,9 +216,7 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 			rec.Previous, rec.PreviousSpecJson = old.Revision, old.SpecJson
 		}
 		fresh.Number = rec.Revision
-		if s.level() >= api.LevelHistory {
-			s.remember(old, rec.SpecJson)
-		}
+		s.remember(old, rec.SpecJson)
 	}
 	if forget {
 		rec.Previous, rec.PreviousSpecJson = 0, nil
@@ -407,7 +390,7 @@ func (s *state) deleteNetwork(id string) error {
 	if users := s.servicesUsing(id); len(users) > 0 {
 		return errkind.Precondition("network %s is in use by service %s: remove the service or detach it first", n.Name, s.services.get(users[0]).Name)
 	}
-	if n.Ingress && s.level() >= api.LevelNetworks && s.alloc.Published() > 0 {
+	if n.Ingress && s.alloc.Published() > 0 {
 		return errkind.Precondition("ingress network %s cannot be removed: services publish ports through it", n.Name)
 	}
 	if err := s.leaveNetwork(n); err != nil {

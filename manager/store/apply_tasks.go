@@ -62,7 +62,7 @@ func (s *state) createTask(svc *Service, revision uint64, it *api.TaskCreate_Ite
 		ServiceID: svc.Id, Slot: slot, NodeID: node, Generation: generation, Revision: revision, Desired: api.TaskState(desired),
 		StartAfter: it.StartAfter, Restarts: it.Restarts,
 	}, s.stamp())
-	if node != "" && !(later && s.level() >= api.LevelPlacement) {
+	if node != "" && !later {
 		if err := s.place(t, node); err != nil {
 			s.tasks.SetStatus(t, s.waiting(t, refusalOf(err)), nil, s.stamp())
 		}
@@ -79,7 +79,7 @@ func refusalOf(err error) refusal { return refusal{err.Error(), reason.Of(err).E
 func (s *state) waiting(id tasktable.Row, why refusal) *api.TaskReport {
 	r := s.tasks.Ref(id)
 	status := &api.TaskReport{TaskId: r.ID(), State: uint32(r.State()), Time: s.time, Message: tasktable.PendingMessage, Err: why.text}
-	if s.level() >= api.LevelGates { // an older manager drops the code, and all must reach the same state
+	if s.level() >= levelWaitReasons {
 		status.Reason = why.code
 	}
 	return status
@@ -246,7 +246,7 @@ func (s *state) desireTasks(d *api.TaskDesire) error {
 	}
 	for _, id := range d.TaskIds {
 		if t := s.tasks.Lookup(id); t != 0 {
-			if d.Reason != "" && s.level() >= api.LevelPlacement && d.Desired > uint32(s.tasks.Ref(t).Desired()) {
+			if d.Reason != "" && d.Desired > uint32(s.tasks.Ref(t).Desired()) {
 				s.changeExtra(id, func(x *api.TaskExtra) { x.Reason = d.Reason })
 			}
 			s.desire(t, d.Desired)

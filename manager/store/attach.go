@@ -23,9 +23,6 @@ const (
 
 // putAttachment makes a container's record what the wish says; what stays keeps its addresses.
 func (s *state) putAttachment(w *api.AttachmentWish) error {
-	if s.level() < api.LevelNetworks {
-		return api.LevelTooLow("containers cannot be attached to networks of the cluster yet: the cluster is at feature level %d, this needs %d", s.level(), api.LevelNetworks)
-	}
 	old := s.attachments.get(w.Id)
 	if err := s.checkWish(w, old); err != nil {
 		return err

@@ -136,13 +136,6 @@ func TestAttachRefused(t *testing.T) {
 	c.sameAfterRestore()
 }
 
-// TestAttachBelowLevel: an older manager would not know the change.
-func TestAttachBelowLevel(t *testing.T) {
-	c := newCluster(t)
-	c.do(putCluster(&api.ClusterRecord{Id: "c1", FeatureLevel: api.LevelNetworks - 1}), putNode("n1", "host1"), attachable("web", "10.7.0.0/24"))
-	c.refused(errdefs.IsFailedPrecondition, []string{"feature level"}, attach("k1", "n1", true, onNet("web")))
-}
-
 func (g *generator) attachment() *api.Change {
 	id := g.id("k", 12)
 	node := "n" + id[1:2]

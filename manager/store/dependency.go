@@ -29,7 +29,7 @@ func (s *state) storeDependency(d *Dependency) {
 	s.changedObject(KindDependency, d.Id)
 }
 
-// putDependency makes a secret or config, or changes its labels or, from api.LevelDeploys on, its content.
+// putDependency makes a secret or config, or changes its labels or, from levelDocuments on, its content.
 func (s *state) putDependency(d *api.DependencyRecord) error {
 	if err := checkID(d.Kind, d.Id); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (s *state) putDependency(d *api.DependencyRecord) error {
 	switch {
 	case d.Kind != KindSecret && d.Kind != KindConfig:
 		return errkind.Invalid("dependency %s is of unknown kind %q", d.Id, d.Kind)
-	case old != nil && (old.Kind != d.Kind || old.Name != d.Name || s.level() < api.LevelDeploys && !bytes.Equal(old.Data, d.Data)):
+	case old != nil && (old.Kind != d.Kind || old.Name != d.Name || s.level() < levelDocuments && !bytes.Equal(old.Data, d.Data)):
 		return errkind.Precondition("%s %s: only labels can change: make a new one and update the services", old.Kind, old.Name)
 	case d.Name == "":
 		return errkind.Invalid("%s %s: name must be provided", d.Kind, d.Id)

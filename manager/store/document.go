@@ -114,8 +114,8 @@ func (c Collection[T]) Expect(name string, version uint64) *api.Change {
 }
 
 func needDocuments(s *state) error {
-	if s.level() < api.LevelDeploys {
-		return api.LevelTooLow("the cluster is at feature level %d, this needs %d", s.level(), api.LevelDeploys)
+	if s.level() < levelDocuments {
+		return api.LevelTooLow("the cluster is at feature level %d, this needs %d", s.level(), levelDocuments)
 	}
 	return nil
 }

@@ -18,13 +18,13 @@ const notes store.Collection[note] = "notes"
 
 func TestDocuments(t *testing.T) {
 	c := newCluster(t)
-	c.do(putCluster(&api.ClusterRecord{Id: "c1", FeatureLevel: api.LevelDeploys - 1}))
+	c.do(putCluster(&api.ClusterRecord{Id: "c1", FeatureLevel: store.LevelDocuments - 1}))
 	for _, change := range []*api.Change{notes.Put("a", note{}), notes.Delete("a"), notes.Expect("a", 0)} {
 		if err := c.try(change); !errdefs.IsFailedPrecondition(err) { // as a manager that does not know them refuses them
 			t.Errorf("%v below the level: %v", change, err)
 		}
 	}
-	c.do(putCluster(&api.ClusterRecord{Id: "c1", FeatureLevel: api.LevelDeploys}))
+	c.do(putCluster(&api.ClusterRecord{Id: "c1", FeatureLevel: store.LevelDocuments}))
 	c.do(notes.Put("b", note{"2"}), notes.Put("a", note{"1"}), store.Collection[note]("notes2").Put("c", note{}))
 	version := c.Version()
 	c.do(notes.Put("a", note{"1"}))

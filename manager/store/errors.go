@@ -7,8 +7,8 @@ import (
 	"skein/manager/api"
 )
 
-// LevelError says that an entry or snapshot was written by a newer version of Skein. Whoever applies must stop the process: going on
-// would let this manager's state part from the others'.
+// LevelError says that an entry or snapshot was written by a newer version of Skein, or before the first release. Whoever applies must
+// stop the process: going on would let this manager's state part from the others'.
 type LevelError struct {
 	What          string // "log entry 17", "snapshot"
 	Format, Level uint32
@@ -16,6 +16,10 @@ type LevelError struct {
 }
 
 func (e *LevelError) Error() string {
+	if e.Format == api.FormatV1 && e.Level < levelFirstRelease {
+		return fmt.Sprintf("%s has feature level %d, so a development build from before the first release wrote it, and skein reads level %d or higher: "+
+			"start that build on this node, or make a new cluster", e.What, e.Level, levelFirstRelease)
+	}
 	return fmt.Sprintf("%s has format %d and feature level %d, this version of skein reads format %d and level %d: start a newer version on this node",
 		e.What, e.Format, e.Level, api.FormatV1, e.Known)
 }

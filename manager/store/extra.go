@@ -76,7 +76,7 @@ func GenericOffer(n *Node) []*api.GenericResource {
 
 // claimSpecial gives a task what only few ask for: generic resources, a home for its volumes. Refused, the caller goes back to where it was.
 func (s *state) claimSpecial(t tasktable.Row, service, node string, req *allocator.TaskRequest) error {
-	if len(req.Generic)+len(req.Volumes) == 0 || s.level() < api.LevelPlacement {
+	if len(req.Generic)+len(req.Volumes) == 0 {
 		return nil
 	}
 	id, slot := s.tasks.Ref(t).ID(), s.tasks.Ref(t).Slot()
@@ -115,9 +115,6 @@ func (s *state) dropExtra(r TaskRef) {
 
 // moveTasks marks running tasks as to be replaced elsewhere. One that is gone or told to end needs nothing.
 func (s *state) moveTasks(m *api.TaskMove) error {
-	if s.level() < api.LevelPlacement {
-		return api.LevelTooLow("tasks cannot move yet: the cluster is at feature level %d, this needs %d", s.level(), api.LevelPlacement)
-	}
 	for _, id := range m.TaskIds {
 		t := s.tasks.Lookup(id)
 		if t == 0 {

@@ -41,7 +41,7 @@ func (c *cluster) holds(task string) string {
 // TestGenericResources: each task gets ids of its own, in order; what does not suffice is refused, and an end frees it, also after a restore.
 func TestGenericResources(t *testing.T) {
 	c := newCluster(t)
-	c.do(putCluster(&api.ClusterRecord{Id: "c", FeatureLevel: api.LevelPlacement}))
+	c.do(putCluster(&api.ClusterRecord{Id: "c", FeatureLevel: api.FeatureLevel}))
 	c.gpuNode("n1")
 	c.do(putService("g", spec("g", reserve("gpu", 2))))
 	c.do(putService("d", spec("d", reserve("ssd", 2))))
@@ -82,7 +82,7 @@ func TestGenericResources(t *testing.T) {
 // TestVolumeHomes: the first placement decides where a slot's volume lives, until the service goes or gives up homes.
 func TestVolumeHomes(t *testing.T) {
 	c := newCluster(t)
-	c.do(putCluster(&api.ClusterRecord{Id: "c", FeatureLevel: api.LevelPlacement}), putNode("n1", "n1"), putNode("n2", "n2"))
+	c.do(putCluster(&api.ClusterRecord{Id: "c", FeatureLevel: api.FeatureLevel}), putNode("n1", "n1"), putNode("n2", "n2"))
 	volume := func(s *swarm.ServiceSpec) {
 		s.Mode.Replicated = &swarm.ReplicatedService{}
 		s.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Mounts: []mount.Mount{
@@ -120,7 +120,7 @@ func TestVolumeHomes(t *testing.T) {
 // TestVolumeMove: volumes live elsewhere when no task can notice, all of a slot at once.
 func TestVolumeMove(t *testing.T) {
 	c := newCluster(t)
-	c.do(putCluster(&api.ClusterRecord{Id: "c1", UlaPrefix: "fd12:3456:789a::/48", FeatureLevel: api.LevelPlacement}), putNode("n1", "n1"), putNode("n2", "n2"))
+	c.do(putCluster(&api.ClusterRecord{Id: "c1", UlaPrefix: "fd12:3456:789a::/48", FeatureLevel: store.LevelVolumeMoves - 1}), putNode("n1", "n1"), putNode("n2", "n2"))
 	mounts := func(names ...string) func(*swarm.ServiceSpec) {
 		return func(s *swarm.ServiceSpec) {
 			s.Mode.Replicated = &swarm.ReplicatedService{}
@@ -150,7 +150,7 @@ func TestVolumeMove(t *testing.T) {
 		}
 	}
 	refused("feature level", move("n1", "n2", "data", "log"))
-	c.level(api.LevelRecovery)
+	c.level(store.LevelVolumeMoves)
 	refused("db.1 has volume log beside data", move("n1", "n2", "data"))
 	refused("docker service scale", move("n1", "n2", "data", "log"))
 	c.do(report(db, "n1", api.TaskShutdown))
@@ -176,7 +176,7 @@ func TestVolumeMove(t *testing.T) {
 // TestMoveAndDefer: a task is marked once, reasons stay with their tasks, and tasks of nodes wait for the controller when they are told to.
 func TestMoveAndDefer(t *testing.T) {
 	c := newCluster(t)
-	c.do(putCluster(&api.ClusterRecord{Id: "c", FeatureLevel: api.LevelPlacement}), putNode("n1", "n1"))
+	c.do(putCluster(&api.ClusterRecord{Id: "c", FeatureLevel: api.FeatureLevel}), putNode("n1", "n1"))
 	c.do(putService("s", spec("s")))
 	c.do(createTask("s", 1, 1, "", 1))
 	id := api.TaskID("s", 1, "", 1)

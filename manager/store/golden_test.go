@@ -34,7 +34,7 @@ func TestGolden(t *testing.T) {
 		writeGolden(t, dir)
 	}
 	var levels []string
-	for level := 1; level <= api.FeatureLevel; level++ {
+	for level := 4; level <= api.FeatureLevel; level++ {
 		levels = append(levels, fmt.Sprint("v", level))
 	}
 	for _, name := range slices.Concat(levels, storetest.GoldenReleases) {

@@ -16,8 +16,6 @@ const (
 	pastOverhead     = 160 // of one revision in memory
 )
 
-func (s *state) level() uint32 { return max(1, s.cluster.GetFeatureLevel()) }
-
 // remember keeps the current revision of a service, which the one with the given spec follows.
 func (s *state) remember(old *Service, next []byte) {
 	r := old.ServiceRecord.Revisions[len(old.ServiceRecord.Revisions)-1] // the current one is always the last
@@ -120,7 +118,7 @@ func (v *Service) RegistryAuth(revision uint64) []byte {
 func (s *state) credentials(rec *api.ServiceRecord, old *Service) ([]byte, error) {
 	given := rec.RegistryAuth
 	switch {
-	case s.level() < api.LevelHistory || string(given) == "{}":
+	case string(given) == "{}":
 		return nil, nil
 	case len(given) > maxRegistryAuth:
 		return nil, errkind.Invalid("service %s: its registry credentials have %d bytes, %d are possible", rec.Name, len(given), maxRegistryAuth)

@@ -79,33 +79,6 @@ func TestRevisionsAreBoundedBySize(t *testing.T) {
 	c.sameAfterRestore()
 }
 
-func TestNoHistoryBelowItsLevel(t *testing.T) {
-	c := newCluster(t)
-	c.level(1)
-	c.do(putNode("n1", "host1"))
-	c.do(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: "n1", State: "ready"}}})
-	for i := range 4 {
-		rec := put("n", "note", "s1", spec("app", image(fmt.Sprint("v", i))))
-		rec.GetPutService().ForgetPrevious = true
-		c.do(rec)
-	}
-	got := c.revisions("s1")
-	if len(got) != 1 || got[0].Author != "" || c.service("s1").Previous == nil {
-		t.Errorf("a manager of before could not follow: %v", got)
-	}
-	var since int64
-	c.View(func(tx store.ReadTx) { since = tx.Node("n1").Status.Since })
-	if since != 0 {
-		t.Errorf("a manager of before does not know since when the node is ready")
-	}
-	c.level(api.FeatureLevel)
-	c.do(put("n", "note", "s1", spec("app", image("v9"))))
-	if got := c.revisions("s1"); len(got) != 2 || got[0].Author != "n" {
-		t.Errorf("revisions %v", got)
-	}
-	c.sameAfterRestore()
-}
-
 // A refused transaction leaves no revision behind.
 func TestRefusedRevision(t *testing.T) {
 	c := newCluster(t)

@@ -85,10 +85,10 @@ func (v view) EachVolumeHome(service string, f func(slot uint64, volume, node st
 	})
 }
 
-// home is where a volume lives. Below LevelRecovery it lives on a removed node for ever: all managers must agree on that.
+// home is where a volume lives. One on a removed node has no home.
 func (s *state) home(k homeKey) string {
 	node := s.homes.get(k)
-	if node != "" && s.level() >= api.LevelRecovery && s.nodes.get(node) == nil {
+	if node != "" && s.level() >= levelVolumeMoves && s.nodes.get(node) == nil {
 		return ""
 	}
 	return node
@@ -164,8 +164,8 @@ func (s *state) movable(m *api.VolumeMove) ([]homeKey, error) {
 		}
 		return true
 	})
-	if len(keys) > 0 && s.level() < api.LevelRecovery {
-		return nil, api.LevelTooLow("volumes of services cannot move yet: the cluster is at feature level %d, this needs %d", s.level(), api.LevelRecovery)
+	if len(keys) > 0 && s.level() < levelVolumeMoves {
+		return nil, api.LevelTooLow("volumes of services cannot move yet: the cluster is at feature level %d, this needs %d", s.level(), levelVolumeMoves)
 	}
 	for _, k := range keys {
 		svc := s.services.get(k.service)

@@ -23,8 +23,8 @@ type ImageName = api.ImageNameRecord
 
 // putImageName gives a name another meaning. A worker's word replaces only another worker's.
 func (s *state) putImageName(n *api.ImageNameRecord) error {
-	if s.level() < api.LevelImages {
-		return api.LevelTooLow("image %s cannot get a name in the cluster yet: the cluster is at feature level %d, this needs %d", n.Name, s.level(), api.LevelImages)
+	if s.level() < levelImages {
+		return api.LevelTooLow("image %s cannot get a name in the cluster yet: the cluster is at feature level %d, this needs %d", n.Name, s.level(), levelImages)
 	}
 	if err := checkImageName(n); err != nil {
 		return err

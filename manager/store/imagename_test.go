@@ -32,7 +32,7 @@ func (c *cluster) meaning(name string) (digit string) {
 
 func TestImageNames(t *testing.T) {
 	c := newCluster(t)
-	c.level(api.LevelImages)
+	c.level(store.LevelImages)
 	const web = "docker.io/library/web:1"
 	for i, step := range []struct {
 		change *api.Change
@@ -78,7 +78,7 @@ func TestImageNames(t *testing.T) {
 // TestImageNamesAreBounded: the name that was set longest ago makes room.
 func TestImageNamesAreBounded(t *testing.T) {
 	c := newCluster(t)
-	c.level(api.LevelImages)
+	c.level(store.LevelImages)
 	c.do(imageName("first:1", "1", true))
 	c.do(imageName("second:1", "1", true))
 	var rest []*api.Change

@@ -35,7 +35,7 @@ func stateOf(s *Store) *state { return s.state.(*state) }
 // New returns an empty store. The proposer may be nil and set later: until then writes are unavailable.
 func New(p Proposer) *Store { return NewAt(p, api.FeatureLevel) }
 
-// NewAt returns a store that knows feature levels up to the given one only, as those of older versions of Skein do.
+// NewAt returns a store that knows feature levels up to the given one only, as that of an earlier release does.
 func NewAt(p Proposer, level uint32) *Store {
 	return &Store{highest: level, state: newState(), proposer: p, watchers: map[*Watcher]struct{}{}}
 }

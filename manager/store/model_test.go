@@ -327,14 +327,14 @@ func (g modelGen) report(t *store.Task) *api.TaskReport {
 	return r
 }
 
-// TestModel: random changes do to the store what they do to a plain list of tasks, at the level before packed changes and from it on;
+// TestModel: random changes do to the store what they do to a plain list of tasks;
 // refused transactions do nothing; and a copy restored from a snapshot half-way goes on as the original.
 func TestModel(t *testing.T) {
 	for seed := range tier.Sample(t, *modelRounds) {
 		c := newCluster(t)
 		g := modelGen{rand.New(rand.NewPCG(uint64(seed), 3))}
 		m := &model{services: map[string]bool{}, nodes: map[string]bool{}}
-		c.do(putCluster(&api.ClusterRecord{Id: "c1", FeatureLevel: api.LevelPacked - uint32(seed%2)}))
+		c.do(putCluster(&api.ClusterRecord{Id: "c1", FeatureLevel: api.FeatureLevel}))
 		for i := range 5 {
 			c.do(putNode(fmt.Sprint("n", i), fmt.Sprint("host", i)))
 			c.do(putService(fmt.Sprint("s", i), spec(fmt.Sprint("service", i), on(store.NetworkNone))))

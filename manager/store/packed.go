@@ -7,7 +7,7 @@ import (
 	"skein/manager/store/tasktable"
 )
 
-// packer turns plain changes into packed ones, when the cluster has agreed on them. Results come back in the form of what was given.
+// packer turns plain changes into packed ones. Results come back in the form of what was given.
 type packer struct {
 	s    *state
 	out  []*api.Txn
@@ -22,9 +22,6 @@ type place struct {
 
 // pack returns what to propose for txns, and what turns its results into theirs.
 func (s *state) pack(txns []*api.Txn) ([]*api.Txn, func([]error) []error) {
-	if s.level() < api.LevelPacked {
-		return txns, func(r []error) []error { return r }
-	}
 	k := packer{s: s, back: make([]place, len(txns))}
 	for i := 0; i < len(txns); {
 		if n := k.reports(txns[i:], i); n > 0 {

@@ -8,15 +8,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// Packed kinds of changes say what plain ones say in a few bytes a task. Each is a kind of its own, from api.LevelPacked.
-
-// needs refuses a kind of change that the cluster has not agreed on yet.
-func (s *state) needs(level uint32) error {
-	if s.level() < level {
-		return errkind.Precondition("change of a kind of feature level %d: the cluster is at %d", level, s.level())
-	}
-	return nil
-}
+// Packed kinds of changes say what plain ones say in a few bytes a task. Each is a kind of its own.
 
 // slots walks through the tasks that runs name: f gets each one's slot, or its node's index and id, and its generation.
 func (s *state) slots(r *api.TaskRuns, f func(slot uint64, node string, generation uint32) error) error {
@@ -56,9 +48,6 @@ func (s *state) slots(r *api.TaskRuns, f func(slot uint64, node string, generati
 const maxRun = 1 << 20
 
 func (s *state) createPacked(c *api.PackedCreate) error {
-	if err := s.needs(api.LevelPacked); err != nil {
-		return err
-	}
 	svc, err := s.creating(c.Tasks.GetServiceId(), c.Revision)
 	if err != nil {
 		return err
@@ -72,9 +61,6 @@ func (s *state) createPacked(c *api.PackedCreate) error {
 
 // placePacked places each task or refuses it alone.
 func (s *state) placePacked(p *api.PackedPlacement) ([]ItemError, error) {
-	if err := s.needs(api.LevelPacked); err != nil {
-		return nil, err
-	}
 	var refused []ItemError
 	i, reasons := 0, p.Reasons
 	service := p.Tasks.GetServiceId()
@@ -126,9 +112,6 @@ func (s *state) named(all []*api.TaskRuns, f func(tasktable.Row)) error {
 }
 
 func (s *state) deletePacked(d *api.PackedDelete) ([]ItemError, error) {
-	if err := s.needs(api.LevelPacked); err != nil {
-		return nil, err
-	}
 	var refused []ItemError
 	err := s.named(d.Tasks, func(t tasktable.Row) {
 		id := s.tasks.Ref(t).Num()
@@ -140,9 +123,6 @@ func (s *state) deletePacked(d *api.PackedDelete) ([]ItemError, error) {
 }
 
 func (s *state) desirePacked(d *api.PackedDesire) error {
-	if err := s.needs(api.LevelPacked); err != nil {
-		return err
-	}
 	if err := checkDesired(d.Desired); err != nil {
 		return err
 	}
@@ -151,9 +131,6 @@ func (s *state) desirePacked(d *api.PackedDesire) error {
 
 // reportPacked takes many observations in; each may be refused alone.
 func (s *state) reportPacked(p *api.PackedReports) ([]ItemError, error) {
-	if err := s.needs(api.LevelPacked); err != nil {
-		return nil, err
-	}
 	c, err := newReportColumns(p)
 	if err != nil {
 		return nil, err

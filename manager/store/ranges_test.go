@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
-	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/store"
@@ -17,7 +16,7 @@ import (
 func networksCluster(t *testing.T, pools ...string) *cluster {
 	c := newCluster(t)
 	c.do(putCluster(&api.ClusterRecord{Id: "c1", OverlayPool: pools[0], OverlayPools: pools, MeshPool: "10.192.0.0/16", OverlayBits: 28,
-		UlaPrefix: "fd12:3456:789a::/48", FeatureLevel: api.LevelNetworks}))
+		UlaPrefix: "fd12:3456:789a::/48", FeatureLevel: api.FeatureLevel}))
 	c.do(putNode("n1", "host1"))
 	return c
 }
@@ -89,27 +88,6 @@ func TestNetworkThatMayNotGrow(t *testing.T) {
 	}
 	c.do(putNetwork(&api.NetworkRecord{Id: "a", Name: "a"}), putNetwork(&api.NetworkRecord{Id: "b", Name: "b"}))
 	c.refused(errdefs.IsResourceExhausted, []string{"10.0.0.0/27", "/28"}, putNetwork(&api.NetworkRecord{Id: "c", Name: "c"}))
-}
-
-// TestNoGrowthInOldClusters: managers of older versions would not follow.
-func TestNoGrowthInOldClusters(t *testing.T) {
-	c := newCluster(t)
-	old := &api.ClusterRecord{Id: "c1", OverlayPool: "10.0.0.0/18", MeshPool: "10.192.0.0/16", FeatureLevel: api.LevelNetworks - 1}
-	c.do(putCluster(proto.Clone(old).(*api.ClusterRecord)), putNode("n1", "host1"))
-	c.do(putNetwork(&api.NetworkRecord{Id: "net", Name: "small", Subnet4: "192.168.1.0/29", Ranges: []*api.NetworkRange{{Subnet4: "1.2.3.0/24"}}}))
-	fill(t, c, 4)
-	id := api.TaskID("s1", 5, "", 1)
-	c.do(createTask("s1", 1, 5, "", 1))
-	if err := c.try(place(id, "n1")); !errdefs.IsResourceExhausted(err) {
-		t.Errorf("it grew: %v", err)
-	}
-	c.refused(errdefs.IsConflict, []string{"small"}, putNetwork(&api.NetworkRecord{Id: "twin", Name: "twin", Subnet4: "192.168.1.0/29"}))
-	old.FeatureLevel = api.LevelNetworks
-	c.do(putCluster(old), place(id, "n1"))
-	if a := c.task(id).Attachments[0].Addr4; a != "10.0.0.1/20" {
-		t.Errorf("after the upgrade it got %s", a)
-	}
-	c.sameAfterRestore()
 }
 
 func TestRangesAndOptions(t *testing.T) {

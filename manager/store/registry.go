@@ -19,8 +19,8 @@ type Registry = api.RegistryRecord
 func (s *state) putRegistry(r *api.RegistryRecord) error {
 	old := s.registries.get(r.Host)
 	switch {
-	case s.level() < api.LevelImages:
-		return api.LevelTooLow("the cluster cannot keep credentials for registries yet: it is at feature level %d, this needs %d", s.level(), api.LevelImages)
+	case s.level() < levelImages:
+		return api.LevelTooLow("the cluster cannot keep credentials for registries yet: it is at feature level %d, this needs %d", s.level(), levelImages)
 	case r.Host == "" || len(r.Host) > maxRegistryHost:
 		return errkind.Invalid("registry %.100q: 1 to %d bytes are allowed", r.Host, maxRegistryHost)
 	case len(r.Auth)+len(r.Username)+len(r.Helper) > maxRegistryAuth:

@@ -18,11 +18,11 @@ func registry(host, user string) *api.Change {
 
 func TestRegistries(t *testing.T) {
 	c := newCluster(t)
-	c.level(api.LevelImages - 1)
+	c.level(store.LevelImages - 1)
 	if err := c.try(registry("r.example", "a")); !errdefs.IsFailedPrecondition(err) {
 		t.Errorf("with managers of an older version: %v", err)
 	}
-	c.level(api.LevelImages)
+	c.level(store.LevelImages)
 	c.do(registry("r.example", "a"))
 	c.do(registry("r.example", "b"), registry("s.example", "c"))
 	for _, bad := range []*api.Change{registry("", "a"), registry(strings.Repeat("r", 400), "a"), registry("r.example", strings.Repeat("a", 20_000))} {

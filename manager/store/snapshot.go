@@ -72,11 +72,7 @@ func (f *frozen) write(w io.Writer) error {
 			return true
 		})
 	})
-	if f.header.Level >= api.LevelPacked {
-		f.tasks.WriteColumns(cw.Put)
-	} else {
-		f.tasks.WriteRecords(cw.Put)
-	}
+	f.tasks.WriteColumns(cw.Put)
 	each(f.extra, func(x *api.TaskExtra) { cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_TaskExtra{TaskExtra: x}}) })
 	f.homes.from(homeKey{}, func(k homeKey, node string) bool {
 		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_VolumeHome{VolumeHome: &api.VolumeHome{ServiceId: k.service, Slot: k.slot, Volume: k.volume, NodeId: node}}})
@@ -148,6 +144,10 @@ func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
 		s.alloc.SetNextVNI(h.NextVni)
 		s.alloc.SetTime(h.TimeUnixNano)
 	case *api.SnapshotChunk_Cluster:
+		// The header does not tell: earlier releases wrote level 1 into that of an empty store.
+		if level := k.Cluster.FeatureLevel; level < levelFirstRelease {
+			return &LevelError{What: "raft snapshot", Format: api.FormatV1, Level: level, Known: l.highest}
+		}
 		s.cluster = k.Cluster
 		return s.alloc.SetPools(k.Cluster)
 	case *api.SnapshotChunk_Node:
@@ -171,8 +171,6 @@ func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
 			return snapshot.Damaged("chunk %d: a revision of service %s, which does not exist", n, k.Revision.ServiceId)
 		}
 		s.putPast(k.Revision)
-	case *api.SnapshotChunk_Task:
-		return l.tasks.Record(k.Task)
 	case *api.SnapshotChunk_TaskNames:
 		return l.tasks.Names(k.TaskNames)
 	case *api.SnapshotChunk_TaskColumns:

@@ -23,9 +23,7 @@ const (
 
 	// MaxNodeIndex is the highest index in the largest mesh pool; see State.maxIndex for a smaller one.
 	MaxNodeIndex = 16382
-	// OldMaxNodeIndex is the highest that versions before api.LevelMembers know.
-	OldMaxNodeIndex = 4094
-	nodeBits        = 22 // a node's block of the mesh pool
+	nodeBits     = 22 // a node's block of the mesh pool
 
 	firstVNI = 4097
 	maxVNI   = 1<<24 - 1
@@ -44,7 +42,6 @@ type State struct {
 	j       *Journal
 	onGrow  func(network string, r *api.NetworkRange)
 	onBlock func(node string, index uint32)
-	level   uint32 // feature level
 	overlay []netip.Prefix
 	mesh    netip.Prefix
 	ula     netip.Prefix // invalid: no IPv6
@@ -86,7 +83,6 @@ func New(j *Journal, onGrow func(network string, r *api.NetworkRange), onBlock f
 		j:        j,
 		onGrow:   onGrow,
 		onBlock:  onBlock,
-		level:    1,
 		overlay:  []netip.Prefix{netip.MustParsePrefix(DefaultOverlayPool)},
 		mesh:     netip.MustParsePrefix(DefaultMeshPool),
 		bits:     DefaultOverlayBits,
@@ -161,22 +157,16 @@ func (s *State) SetPools(c *api.ClusterRecord) error {
 	}
 	old := *s
 	s.j.Add(func() {
-		s.level, s.overlay, s.mesh, s.ula, s.bits = old.level, old.overlay, old.mesh, old.ula, old.bits
+		s.overlay, s.mesh, s.ula, s.bits = old.overlay, old.mesh, old.ula, old.bits
 	})
-	s.level, s.overlay, s.mesh, s.ula, s.bits = max(1, c.FeatureLevel), overlay, mesh, ula, bits
-	if old.level < api.LevelNetworks && s.level >= api.LevelNetworks {
-		for _, p := range s.pools { // those of the versions before may grow now; none of them was told not to
-			p.grows = true
-			s.j.Add(func() { p.grows = false })
-		}
-	}
+	s.overlay, s.mesh, s.ula, s.bits = overlay, mesh, ula, bits
 	return nil
 }
 
 // overlayPools are what networks are cut from.
 func overlayPools(c *api.ClusterRecord) ([]netip.Prefix, error) {
 	all := c.OverlayPools
-	if len(all) == 0 || c.FeatureLevel < api.LevelNetworks {
+	if len(all) == 0 {
 		all = []string{c.OverlayPool}
 	}
 	if all[0] != c.OverlayPool {

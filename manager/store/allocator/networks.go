@@ -9,20 +9,16 @@ import (
 	"skein/runtime/errkind"
 )
 
-// AddNode gives a new node its index of at most so much, and with it its block of the mesh pool.
-func (s *State) AddNode(n *api.NodeRecord, most uint32) error {
+// AddNode gives a new node its index, and with it its block of the mesh pool.
+func (s *State) AddNode(n *api.NodeRecord) error {
 	resting := s.restingIndexes()
-	limit := min(s.maxIndex(), most)
+	limit := min(s.maxIndex(), MaxNodeIndex)
 	for i := uint32(1); i <= limit; i++ {
 		if s.indexTaken(i) || resting[i] {
 			continue
 		}
 		n.Index, n.Blocks = i, nil
 		return s.RestoreNode(n)
-	}
-	if limit < s.maxIndex() {
-		return errkind.Exhausted("add node %q: all %d node indexes that older versions of Skein know are taken, %d of them are quarantined for %s after their node was removed: "+api.LevelAdvice,
-			n.Hostname, limit, len(resting), IndexRest)
 	}
 	return errkind.Exhausted("add node %q: all %d blocks of mesh pool %s are taken, %d of them are quarantined for %s after their node was removed: a larger cluster needs a larger mesh pool at init",
 		n.Hostname, limit, s.mesh, len(resting), IndexRest)
@@ -138,7 +134,7 @@ func (s *State) RestoreNetwork(n *api.NetworkRecord) error {
 	if other, used := s.vnis[n.Vni]; used {
 		return errkind.DataLoss("network %s: VNI %d is held by network %s", n.Id, n.Vni, other)
 	}
-	p := &pool{title: fmt.Sprintf("network %q", n.Name), network: n.Id, grows: s.level >= api.LevelNetworks && !n.NoGrowth}
+	p := &pool{title: fmt.Sprintf("network %q", n.Name), network: n.Id, grows: !n.NoGrowth}
 	nw := network{name: n.Name}
 	for i, r := range rangesOf(n) {
 		part, err := partOf(r, i == 0)

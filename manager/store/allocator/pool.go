@@ -344,7 +344,7 @@ func offset(p netip.Prefix, a netip.Addr) (uint32, bool) {
 // maxOffsets bounds the addresses of one network.
 const maxOffsets = math.MaxInt32
 
-// rangesOf are the ranges of a record, as it says itself or, of one from before api.LevelNetworks, as its subnets say.
+// rangesOf are the ranges of a record, as it says itself or, if it names none, as its subnets say.
 func rangesOf(n *api.NetworkRecord) []*api.NetworkRange {
 	if len(n.Ranges) > 0 {
 		return n.Ranges

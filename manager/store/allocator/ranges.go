@@ -89,12 +89,9 @@ func (r *part) bar(rec *api.NetworkRange, first bool) error {
 	return nil
 }
 
-// chooseRanges completes the ranges of a new network. Those that it names may be another network's, too, from api.LevelNetworks on: each
+// chooseRanges completes the ranges of a new network. Those that it names may be another network's, too: each
 // network is a world of its own, and nothing can be on both.
 func (s *State) chooseRanges(n *api.NetworkRecord) error {
-	if s.level < api.LevelNetworks {
-		n.Ranges, n.NoIpv6, n.NoGrowth, n.PathMtu, n.Avoid = nil, false, false, 0, nil
-	}
 	if len(n.Ranges) > maxRanges {
 		return errkind.Invalid("create network %q: it has %d ranges, %d are possible", n.Name, len(n.Ranges), maxRanges)
 	}
@@ -168,28 +165,8 @@ func (s *State) chooseSubnet4(n *api.NetworkRecord, r *api.NetworkRange, own []s
 			return errkind.Invalid("create network %q: its subnets %s and %s overlap", n.Name, o.v4, p)
 		}
 	}
-	if s.level < api.LevelNetworks {
-		if o, v4 := s.overlapping(p); v4.IsValid() {
-			return errkind.Conflict("create network %q: subnet %s overlaps %s of network %q: choose another subnet", n.Name, p, v4, o)
-		}
-	}
 	r.Subnet4 = p.String()
 	return nil
-}
-
-// overlapping finds the network, and its range, that a prefix overlaps.
-func (s *State) overlapping(p netip.Prefix) (name string, of netip.Prefix) {
-	for _, id := range slices.Sorted(maps.Keys(s.networks)) {
-		for _, r := range s.networks[id].ranges {
-			if r.v4.Overlaps(p) {
-				return s.networks[id].name, r.v4
-			}
-			if r.v6.IsValid() && r.v6.Overlaps(p) {
-				return s.networks[id].name, r.v6
-			}
-		}
-	}
-	return "", netip.Prefix{}
 }
 
 // Apart refuses networks with addresses in common to something that wants to be on all of them.
@@ -332,20 +309,12 @@ func (s *State) chooseSubnet6(n *api.NetworkRecord, before []*api.NetworkRange, 
 			return errkind.Invalid("create network %q: its subnets %s and %s overlap", n.Name, q, p)
 		}
 	}
-	if s.level < api.LevelNetworks {
-		if o, v6 := s.overlapping(p); v6.IsValid() {
-			return errkind.Conflict("create network %q: subnet %s overlaps %s of network %q: choose another subnet", n.Name, p, v6, o)
-		}
-	}
 	r.Subnet6 = p.String()
 	return s.chooseBase6(n, r, v4, p)
 }
 
 // chooseBase6 has the addresses begin at the range that was asked for.
 func (s *State) chooseBase6(n *api.NetworkRecord, r *api.NetworkRange, v4, v6 netip.Prefix) error {
-	if s.level < api.LevelNetworks {
-		return nil
-	}
 	r.Base6 = v6.Addr().String()
 	if r.Range6 == "" {
 		return nil
@@ -420,13 +389,13 @@ func (s *State) grow(p *pool) error {
 		err := errkind.Exhausted("%s is full: all %d addresses of %s are taken or quarantined for %s after their release: %s", p.title, p.capacity(), p.prefixes(), AddressRest, why)
 		return reason.NetworkIsFull.Mark(err)
 	}
-	if p.node != "" && s.level >= api.LevelNetworks {
+	if p.node != "" {
 		if !s.growNode(p) {
 			return full("wait, run fewer tasks on the node, or use a larger mesh pool at init")
 		}
 		return nil
 	}
-	if p.network == "" || s.level < api.LevelNetworks {
+	if p.network == "" {
 		return full("wait, run fewer tasks, or use a network with a larger subnet")
 	}
 	if !p.grows {

@@ -35,7 +35,7 @@ func (t *Table) Create(n *NewTask, at Stamp) Row {
 		state: uint16(api.TaskPending), desired: uint32(n.Desired), version: at.Version, created: at.Time, updated: at.Time,
 	}, n.ServiceID, t.lists.node(n.NodeID))
 	if n.StartAfter != 0 || n.Restarts != nil {
-		t.scratch = t.forms.appendFixed(t.scratch[:0], n.StartAfter, extraOf(&api.TaskRecord{Restarts: n.Restarts}), nil)
+		t.scratch = t.forms.appendFixed(t.scratch[:0], n.StartAfter, extraOf(n.Restarts), nil)
 		t.storeScratch(row)
 	}
 	return row

@@ -50,7 +50,7 @@ type columnWriter struct {
 	hexed   []byte
 }
 
-// WriteColumns writes all tasks in the format of api.LevelPacked. What is equal is written equally: numbers of this process do not show.
+// WriteColumns writes all tasks as columns. What is equal is written equally: numbers of this process do not show.
 func (s Snapshot) WriteColumns(put func(*api.SnapshotChunk)) {
 	t := s.t
 	w := &columnWriter{t: t, put: put, offsets: map[uint32]int64{}}

@@ -137,11 +137,11 @@ func (x *formTable) appendFixed(b []byte, startAfter int64, extra []byte, g *all
 }
 
 // extraOf encodes what few tasks have: those fields of their records that have no place of their own. readExtra decodes it.
-func extraOf(r *api.TaskRecord) []byte {
-	if r.Restarts == nil {
+func extraOf(restarts *api.Restarts) []byte {
+	if restarts == nil {
 		return nil
 	}
-	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(&api.TaskRecord{Restarts: r.Restarts})
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(&api.TaskRecord{Restarts: restarts})
 	if err != nil {
 		panic(err) // its strings were decoded from the log, which takes valid ones only
 	}

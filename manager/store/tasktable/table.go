@@ -334,11 +334,3 @@ func (t *Table) each(f func(id Row, p *taskPage, r *taskRow)) {
 		}
 	}
 }
-
-// sorted lists all rows in order of their ids, without the index.
-func (t *Table) sorted() []Row {
-	out := make([]Row, 0, t.count)
-	t.each(func(id Row, _ *taskPage, _ *taskRow) { out = append(out, id) })
-	slices.SortFunc(out, func(a, b Row) int { return t.row(a).id().Compare(t.row(b).id()) })
-	return out
-}

@@ -181,29 +181,26 @@ func chunks(write func(func(*api.SnapshotChunk))) (out []*api.SnapshotChunk) {
 	return out
 }
 
-// checkSnapshot loads both formats. The copies have other histories than the original, and must write the same.
+// checkSnapshot loads a snapshot. The copy has another history than the original, and must write the same.
 func (w *world) checkSnapshot(s tasktable.Snapshot, model []tasktable.Task) {
-	for format, list := range map[string][]*api.SnapshotChunk{"records": chunks(s.WriteRecords), "columns": chunks(s.WriteColumns)} {
-		table := tasktable.New()
-		l := tasktable.NewLoader(table, func(tasktable.Ref) error { return nil })
-		for _, c := range list {
-			var err error
-			switch k := c.Kind.(type) {
-			case *api.SnapshotChunk_Task:
-				err = l.Record(k.Task)
-			case *api.SnapshotChunk_TaskNames:
-				err = l.Names(k.TaskNames)
-			case *api.SnapshotChunk_TaskColumns:
-				err = l.Columns(k.TaskColumns)
-			}
-			if err != nil {
-				w.Fatalf("entry %d, %s: %v", w.now.Version, format, err)
-			}
+	table := tasktable.New()
+	l := tasktable.NewLoader(table, func(tasktable.Ref) error { return nil })
+	for _, c := range chunks(s.WriteColumns) {
+		var err error
+		switch k := c.Kind.(type) {
+		case *api.SnapshotChunk_TaskNames:
+			err = l.Names(k.TaskNames)
+		case *api.SnapshotChunk_TaskColumns:
+			err = l.Columns(k.TaskColumns)
 		}
-		w.check(format, table, model)
-		if !slices.EqualFunc(chunks(table.Snapshot().WriteColumns), chunks(s.WriteColumns), equalMessage) {
-			w.Fatalf("entry %d: the table loaded from %s writes another snapshot", w.now.Version, format)
+		if err != nil {
+			w.Fatalf("entry %d: %v", w.now.Version, err)
 		}
+	}
+
+	w.check("snapshot", table, model)
+	if !slices.EqualFunc(chunks(table.Snapshot().WriteColumns), chunks(s.WriteColumns), equalMessage) {
+		w.Fatalf("entry %d: the loaded table writes another snapshot", w.now.Version)
 	}
 }
 
