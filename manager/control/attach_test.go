@@ -23,7 +23,6 @@ func (f *fixture) attachments(node string) (ids []string) {
 // TestAttach: a node sets the places of its containers; a full set takes back what it does not name, and what cannot be met spoils nothing.
 func TestAttach(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	net := f.network(`{"Name":"web","Driver":"overlay","Attachable":true}`)
 	closed := f.network(`{"Name":"closed","Driver":"overlay"}`)
 	worker := f.node[1]
@@ -68,7 +67,6 @@ func TestAttach(t *testing.T) {
 // TestListNodeNetworks: a node sees networks that it may attach to, and those that something on it is on.
 func TestListNodeNetworks(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	f.network(`{"Name":"open","Driver":"overlay","Attachable":true}`)
 	f.network(`{"Name":"hidden","Driver":"overlay"}`)
 	f.network(`{"Name":"used","Driver":"overlay"}`)

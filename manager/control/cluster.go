@@ -18,10 +18,8 @@ import (
 	"skein/manager/api/setting"
 	"skein/manager/auth/ca"
 	"skein/manager/consensus/keyring"
-	"skein/manager/control/check"
 	"skein/manager/store"
 	"skein/manager/store/encryption"
-	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
 )
 
@@ -197,7 +195,7 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.Update
 		if old = tx.Cluster(); old == nil {
 			return errkind.Unavailable("the cluster's state is not there yet; try again")
 		}
-		if err := cmp.Or(check.LabelLevel(setting.Cluster, want.Labels, old.FeatureLevel), routestate.CheckClusterLabels(tx, want.Labels), encryption.CheckClusterLabels(tx, want.Labels)); err != nil {
+		if err := encryption.CheckClusterLabels(tx, want.Labels); err != nil {
 			return err
 		}
 		return checkVersion("the cluster", r.Version, old.Meta.GetVersion())

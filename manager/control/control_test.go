@@ -86,7 +86,8 @@ func setup(t testing.TB) *fixture {
 	spec, err := json.Marshal(control.DefaultClusterSpec())
 	f.ok(err)
 	f.put(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{Id: api.NewID(), SpecJson: spec, CaCertPem: root.CertPEM(), CaKeyPem: keyPEM,
-		WorkerToken: root.NewToken(), ManagerToken: root.NewToken(), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789}}})
+		WorkerToken: root.NewToken(), ManagerToken: root.NewToken(), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789,
+		FeatureLevel: api.FeatureLevel}}})
 	for i, role := range []string{api.RoleManager, api.RoleWorker} {
 		f.node[i] = api.NewID()
 		f.put(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: f.node[i], Hostname: "host-" + role, Role: role, Availability: "active",
@@ -556,25 +557,51 @@ func TestNodes(t *testing.T) {
 	}
 }
 
+func TestPromotionNeedsTheLevelOfTheCluster(t *testing.T) {
+	for _, test := range []struct {
+		name      string
+		level     uint32
+		isRefused bool
+	}{
+		{name: "this release", level: api.FeatureLevel},
+		{name: "the previous release, after the level has risen", level: api.MinLevel, isRefused: true},
+		{name: "too old", level: api.MinLevel - 1, isRefused: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			f := setup(t)
+			var worker *api.NodeRecord
+			f.st.View(func(tx store.ReadTx) { worker = proto.CloneOf(tx.Node(f.node[1])) })
+			worker.FeatureLevel = test.level
+			f.put(&api.Change{Kind: &api.Change_PutNode{PutNode: worker}})
+
+			o, err := f.srv.GetNode(t.Context(), &api.GetRequest{Ref: "host-worker"})
+			version := get[swarm.Node](f, o, err).Version.Index
+			_, err = f.srv.UpdateNode(t.Context(), &api.UpdateRequest{Ref: "host-worker", Version: version, SpecJson: []byte(`{"Availability":"active","Role":"manager"}`)})
+
+			if !test.isRefused {
+				f.ok(err)
+			} else if err == nil || !strings.Contains(err.Error(), "skein upgrade --node host-worker") {
+				t.Errorf("got %v, want a refusal with the step to take", err)
+			}
+		})
+	}
+}
+
 func TestFormerManager(t *testing.T) {
 	for _, test := range []struct {
 		name           string
 		wasManager     bool
-		level          uint32
 		wantRemembered int
 	}{
-		{name: "a plain worker", level: api.LevelCallers},
-		{name: "it has not followed", wasManager: true, level: api.LevelCallers, wantRemembered: 1},
-		{name: "beside older managers", wasManager: true, level: api.LevelCallers - 1},
+		{name: "a plain worker"},
+		{name: "it has not followed", wasManager: true, wantRemembered: 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			f := setup(t)
 			_, err := f.st.Update(t.Context(), func(tx store.WriteTx) error {
-				c := proto.CloneOf(tx.Cluster())
-				c.FeatureLevel = test.level
 				n := proto.CloneOf(tx.Node(f.node[1]))
 				n.WasManager = test.wasManager
-				tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}}, &api.Change{Kind: &api.Change_PutNode{PutNode: n}})
+				tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: n}})
 				return nil
 			})
 			f.ok(err)
@@ -648,20 +675,17 @@ func TestNetworks(t *testing.T) {
 		t.Errorf("network is %+v", n)
 	}
 	for spec, want := range map[string]string{
-		`{"Name":"front"}`:                                               "network with name front already exists",
-		`{"Name":""}`:                                                    "invalid network name",
-		`{"Name":"a/b"}`:                                                 "invalid network name",
-		`{"Name":"host"}`:                                                "every node has",
-		`{"Name":"n","Driver":"bridge"}`:                                 "use overlay",
-		`{"Name":"n","Scope":"local"}`:                                   "scope",
-		`{"Name":"n","Ingress":true}`:                                    "ingress",
-		`{"Name":"n","ConfigOnly":true}`:                                 "config-only",
-		`{"Name":"n","Options":{"encrypted":"aes"}}`:                     "true or false",
-		`{"Name":"n","EnableIPv6":false}`:                                "feature level",
-		`{"Name":"n","Options":{"x":"y"}}`:                               "option",
-		`{"Name":"n","IPAM":{"Driver":"dhcp"}}`:                          "IPAM driver",
-		`{"Name":"n","IPAM":{"Config":[{"Subnet":"192.168.7.128/25"}]}}`: "overlaps",
-		`{"Name":"n","IPAM":{"Config":[{"Subnet":"10.0.0.0/24","Gateway":"10.0.0.1"}]}}`: "feature level",
+		`{"Name":"front"}`:                           "network with name front already exists",
+		`{"Name":""}`:                                "invalid network name",
+		`{"Name":"a/b"}`:                             "invalid network name",
+		`{"Name":"host"}`:                            "every node has",
+		`{"Name":"n","Driver":"bridge"}`:             "use overlay",
+		`{"Name":"n","Scope":"local"}`:               "scope",
+		`{"Name":"n","Ingress":true}`:                "ingress",
+		`{"Name":"n","ConfigOnly":true}`:             "config-only",
+		`{"Name":"n","Options":{"encrypted":"aes"}}`: "true or false",
+		`{"Name":"n","Options":{"x":"y"}}`:           "option",
+		`{"Name":"n","IPAM":{"Driver":"dhcp"}}`:      "IPAM driver",
 	} {
 		if _, err := f.srv.CreateNetwork(t.Context(), &api.CreateRequest{SpecJson: []byte(spec)}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", spec, err, want)

@@ -26,13 +26,10 @@ func encryptedOption(a at, value string) (bool, error) {
 	return on, nil
 }
 
-// mayEncrypt refuses an encrypted network while managers or agents of an older version could take it for a plain one.
-func mayEncrypt(tx store.ReadTx, rec *api.NetworkRecord) error {
+// mayEncrypt refuses an encrypted ingress network.
+func mayEncrypt(rec *api.NetworkRecord) error {
 	if rec.Encrypted && rec.Ingress {
 		return errkind.NotBuilt(`network %s: the routing mesh cannot be encrypted alone: leave the option out, and run "skein cluster set encryption=on"`, rec.Name)
-	}
-	if level := tx.Cluster().GetFeatureLevel(); rec.Encrypted && level < api.LevelNetworks {
-		return api.LevelTooLow("encrypted networks need feature level %d, the cluster has %d", api.LevelNetworks, level)
 	}
 	return nil
 }

@@ -5,14 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
-	"skein/manager/store"
 )
 
 func TestGatesAreChecked(t *testing.T) {
-	f := setupRoutes(t)
+	f := setup(t)
 	create := func(name, labels, more, want string) {
 		t.Helper()
 		spec := fmt.Sprintf(`{"Name":%q,"Labels":{"skein.routes.0":"%[1]s.test/admin",%s},"TaskTemplate":{"ContainerSpec":{"Image":"web"}}%s}`, name, labels, more)
@@ -22,12 +19,6 @@ func TestGatesAreChecked(t *testing.T) {
 		}
 	}
 	const gate = `"skein.routes.0.allow":"::1"`
-	create("a", gate, "", "needs feature level 8")
-	create("a", `"skein.routes.password":"off"`, "", "needs feature level 8") // an older manager would read no route at all
-	var c *api.ClusterRecord
-	f.st.View(func(tx store.ReadTx) { c = proto.CloneOf(tx.Cluster()) })
-	c.FeatureLevel = api.LevelGates
-	f.put(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 	create("a", gate+`,"skein.routes":"a.test,other.a.test:81","skein.routes.1":"www.a.test","skein.routes.1.redirect":"a.test"`, "", "[] <nil>")
 	create("b", gate+`,"skein.routes":"www.b.test"`, "", "www.b.test/admin leads to the same pages")
 	create("c", gate+`,"skein.routes.1":"c.test/v1","skein.routes.1.strip-path":"on"`, "", "c.test/v1/admin leads to the same pages")

@@ -14,15 +14,6 @@ import (
 	"skein/manager/store/storetest"
 )
 
-func setupRoutes(t *testing.T) *fixture {
-	f := setup(t)
-	var c *api.ClusterRecord
-	f.st.View(func(tx store.ReadTx) { c = proto.CloneOf(tx.Cluster()) })
-	c.FeatureLevel = api.LevelDeploys
-	f.put(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
-	return f
-}
-
 // routedSpec is of the stack that its name begins with.
 func routedSpec(name, routes, more string) []byte {
 	stack, _, _ := strings.Cut(name, "_")
@@ -39,7 +30,7 @@ func (f *fixture) routed(name, routes, more, want string) {
 }
 
 func TestHTTPRoutesAreChecked(t *testing.T) {
-	f := setupRoutes(t)
+	f := setup(t)
 	f.network(`{"Name":"closed","Driver":"overlay","Internal":true}`)
 	f.facts = []dispatcher.NodeFacts{{Hostname: "n1", NodeFacts: &api.NodeFacts{Ports: []*api.FactPort{{Protocol: "tcp", Port: 443, Holder: "nginx"}}}}}
 	f.routed("old", "", `,"EndpointSpec":{"Ports":[{"PublishedPort":80,"TargetPort":80}]}`, "[] <nil>")
@@ -58,7 +49,7 @@ func TestHTTPRoutesAreChecked(t *testing.T) {
 }
 
 func TestHostIsKeptWhileAnUpdateMayRollBack(t *testing.T) {
-	f := setupRoutes(t)
+	f := setup(t)
 	f.routed("a_web", "a.test", "", "<nil>")
 	_, err := f.srv.UpdateService(t.Context(), &api.UpdateRequest{Ref: "a_web", Version: f.service("a_web").Version.Index, SpecJson: routedSpec("a_web", "b.test", "")})
 	f.ok(err)
@@ -90,7 +81,7 @@ func (o *overtaking) Propose(ctx context.Context, txns []*api.Txn) (uint64, []er
 }
 
 func TestRaceForAHost(t *testing.T) {
-	f := setupRoutes(t)
+	f := setup(t)
 	o := &overtaking{Loopback: f.log}
 	f.st.SetProposer(o)
 	o.first = func() { f.routed("a_web", "a.test", "", "<nil>") }

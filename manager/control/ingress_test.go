@@ -12,7 +12,6 @@ import (
 // TestIngressNetwork: it goes only without published ports, ports are published only with it, and there is one at most.
 func TestIngressNetwork(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	remove := func(name string) error {
 		_, err := f.srv.RemoveNetwork(t.Context(), &api.RemoveRequest{Ref: name})
 		return err

@@ -41,7 +41,6 @@ func TestAJobThatFailedForGoodIsShownAsPaused(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			f := setup(t)
-			f.level(api.FeatureLevel)
 			spec := fmt.Sprintf(`{"Name":"migrate","TaskTemplate":{"ContainerSpec":{"Image":"i:1"}},%s}`, test.mode)
 			id := f.create(spec)
 			for i, state := range test.attempts {
@@ -108,7 +107,6 @@ func TestAGlobalJobThatWasStoppedWithItsNode(t *testing.T) {
 	for condition, wantPaused := range map[string]bool{"none": true, "on-failure": false} {
 		t.Run(condition, func(t *testing.T) {
 			f := setup(t)
-			f.level(api.FeatureLevel)
 			const spec = `{"Name":"prune","TaskTemplate":{"ContainerSpec":{"Image":"i:1"},"RestartPolicy":{"Condition":%q}},"Mode":{"GlobalJob":{}}}`
 			id := f.create(fmt.Sprintf(spec, condition))
 			f.attempt(id, true, 1, api.TaskShutdown)

@@ -33,9 +33,6 @@ func (s *Server) CreateJoinToken(ctx context.Context, r *api.JoinTokenRequest) (
 	}
 	var out *api.TokenInfo
 	err := s.changeCluster(ctx, func(c *api.ClusterRecord) error {
-		if c.FeatureLevel < api.LevelMembers { // a manager of an older version would refuse the token, or count no uses
-			return api.LevelTooLow("limited join tokens need feature level %d, the cluster has %d", api.LevelMembers, c.FeatureLevel)
-		}
 		now := s.cfg.Now()
 		root, _ := pem.Decode(c.CaCertPem)
 		if root == nil {

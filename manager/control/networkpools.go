@@ -101,7 +101,7 @@ func rangeOf(a at, c network.IPAMConfig) (*api.NetworkRange, error) {
 	return &api.NetworkRange{Subnet6: c.Subnet.String(), Range6: text(c.IPRange.Masked()), Gateway6: text(c.Gateway), Aux6: aux}, nil
 }
 
-// setRanges pairs the families. A network of one plain IPv4 subnet is as older versions know it.
+// setRanges pairs the families. A network of one plain IPv4 subnet needs no ranges.
 func setRanges(rec *api.NetworkRecord, four, six []*api.NetworkRange) {
 	if len(four) == 0 && len(six) == 0 {
 		return
@@ -124,15 +124,6 @@ func setRanges(rec *api.NetworkRecord, four, six []*api.NetworkRange) {
 // fail if it had some unasked: many servers listen on 0.0.0.0 alone. The ingress network serves clients of published ports over both.
 func wantsIPv6(rec *api.NetworkRecord) bool {
 	return rec.Ingress || rec.Subnet6 != "" || slices.ContainsFunc(rec.Ranges, func(r *api.NetworkRange) bool { return r.Subnet6 != "" })
-}
-
-// mayHave refuses what managers of older versions would not follow.
-func mayHave(tx store.ReadTx, rec *api.NetworkRecord) error {
-	if level := tx.Cluster().GetFeatureLevel(); level < api.LevelNetworks && (len(rec.Ranges) > 0 || rec.NoIpv6 || rec.NoGrowth) {
-		return api.LevelTooLow("network %s: IP ranges, gateways, auxiliary addresses, several subnets, IPv6 subnets and networks without IPv6 need feature level %d, the cluster has %d",
-			rec.Name, api.LevelNetworks, level)
-	}
-	return nil
 }
 
 // subnetsOf are the subnets that a record names, of both families.

@@ -23,7 +23,6 @@ func (f *fixture) inspect(name string) network.Inspect {
 // What was asked for is shown again, in docker's words.
 func TestNetworkRanges(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	f.network(`{"Name":"n","Driver":"overlay","IPAM":{"Config":[
 		{"Subnet":"172.28.0.0/16","IPRange":"172.28.5.0/24","Gateway":"172.28.5.254","AuxiliaryAddresses":{"printer":"172.28.5.5"}},
 		{"Subnet":"172.29.0.0/16"},{"Subnet":"fd00:9::/64","Gateway":"fd00:9::99"}]}}`)
@@ -62,7 +61,6 @@ func TestNetworkRanges(t *testing.T) {
 // A service may not be on two networks that look alike.
 func TestServiceOnTwinNetworks(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	for _, name := range []string{"left", "right"} {
 		f.network(`{"Name":"` + name + `","IPAM":{"Config":[{"Subnet":"172.28.0.0/24"}]}}`)
 	}
@@ -74,7 +72,6 @@ func TestServiceOnTwinNetworks(t *testing.T) {
 
 func TestSubnetOfANodesRoute(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	f.facts = []dispatcher.NodeFacts{
 		{NodeID: "a", Hostname: "alpha", NodeFacts: &api.NodeFacts{Routes: []*api.FactRoute{{Prefix: "192.0.2.0/24", Device: "eth0"}, {Prefix: "10.0.0.0/19", Device: "vpn0"}}}},
 		{NodeID: "b", Hostname: "beta", NodeFacts: &api.NodeFacts{Routes: []*api.FactRoute{{Prefix: "172.28.3.0/24", Device: "vpn0"}, {Prefix: "fd00:1::/32"}}}},
@@ -104,7 +101,6 @@ func TestSubnetOfANodesRoute(t *testing.T) {
 
 func TestPortOfAHostProcess(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	f.facts = []dispatcher.NodeFacts{{NodeID: "a", Hostname: "alpha", NodeFacts: &api.NodeFacts{Ports: []*api.FactPort{
 		{Protocol: "tcp", Port: 8080, Holder: "nginx", Pid: 77}, {Protocol: "udp", Port: 53, Holder: "container abc"}, {Protocol: "tcp", Port: 30000, Holder: "x"}}}}}
 	spec := func(ports string) []byte {

@@ -48,21 +48,16 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := onlyIngress(tx, rec); err != nil {
 			return err
 		}
-		if err := mayEncrypt(tx, rec); err != nil {
+		if err := mayEncrypt(rec); err != nil {
 			return err
 		}
-		if tx.Cluster().GetFeatureLevel() >= api.LevelNetworks && req.EnableIPv6 == nil {
+		if req.EnableIPv6 == nil {
 			rec.NoIpv6 = !wantsIPv6(rec)
-		}
-		if err := mayHave(tx, rec); err != nil {
-			return err
 		}
 		if err := check.HostRoutes(tx.Cluster(), rec, subnetsOf(rec), facts); err != nil {
 			return err
 		}
-		if tx.Cluster().GetFeatureLevel() >= api.LevelNetworks {
-			rec.PathMtu = dispatcher.FitsBetween(facts)
-		}
+		rec.PathMtu = dispatcher.FitsBetween(facts)
 		tx.Add(api.Expecting("network", rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: rec}})
 		return nil

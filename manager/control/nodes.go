@@ -14,12 +14,10 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/memberset"
 	"skein/manager/api/setting"
-	"skein/manager/api/site"
 	"skein/manager/auth/ca"
 	"skein/manager/store"
 	"skein/manager/store/encryption"
 	"skein/manager/store/removedmanagers"
-	"skein/manager/store/routestate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
@@ -94,8 +92,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()), routestate.CheckNodeLabels(tx, old, spec.Labels),
-			encryption.CheckLevel(tx, spec.Labels, site.Label)); err != nil {
+		if err := checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()); err != nil {
 			return err
 		}
 		role = cmp.Or(string(spec.Role), old.Role)
@@ -104,14 +101,15 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 				return err
 			}
 		}
-		if uses := tx.Cluster().GetFeatureLevel(); role == api.RoleManager && old.Role != role && old.FeatureLevel > 0 && old.FeatureLevel < uses {
+		isPromoted := role == api.RoleManager && old.Role != role
+		if uses := tx.Cluster().GetFeatureLevel(); isPromoted && old.FeatureLevel > 0 && old.FeatureLevel < uses {
 			return errkind.Precondition("promote node %s: its version of skein knows feature level %d, the cluster uses level %d: "+
-				"install the version of the managers on it first", old.Hostname, old.FeatureLevel, uses)
+				`run "skein upgrade --node %s" first`, old.Hostname, old.FeatureLevel, uses, old.Hostname)
 		}
 		n := proto.Clone(old).(*api.NodeRecord)
 		n.Name, n.Labels, n.Availability, n.Role = spec.Name, spec.Labels, string(spec.Availability), role
-		// Force is meant for one drain. Below that level there is nothing to force, and an older manager would refuse the label later.
-		if spec.Availability != swarm.NodeAvailabilityDrain || tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
+		// Force is meant for one drain.
+		if spec.Availability != swarm.NodeAvailabilityDrain {
 			delete(n.Labels, memberset.LabelForceDrain)
 		}
 		if n.Availability != old.Availability && spec.Availability == swarm.NodeAvailabilityActive {

@@ -28,7 +28,6 @@ func (c cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 // Of a cloud's key a node gets a password that was made with it, and never the key.
 func TestCloudKey(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	const host, user, key = "123456789012.dkr.ecr.eu-west-1.amazonaws.com", "AKIAIOSFODNN7EXAMPLE", "hunter2"
 	made := 0
 	aws := cloud(func(r *http.Request) (int, string) {
@@ -63,7 +62,6 @@ func TestCloudKey(t *testing.T) {
 // The cluster's credential for a registry goes only to nodes with a task whose image is from there, and no list shows it.
 func TestRegistryLogin(t *testing.T) {
 	f := setup(t)
-	f.level(api.FeatureLevel)
 	set := func(r *api.RegistryRecord) error { _, err := f.srv.SetRegistry(t.Context(), r); return err }
 	secret := []byte(`{"username":"deploy","password":"hunter2"}`)
 	f.ok(set(&api.RegistryRecord{Host: "https://R.example:5000/v2/", Auth: secret}))

@@ -18,9 +18,6 @@ func (s *Server) AddRegistryToken(ctx context.Context, t *api.RegistryToken) (*a
 		return nil, errkind.Invalid("registry token: want an id, the SHA-256 digest of a secret, and at most %d printable bytes of description", maxTokenText)
 	}
 	err := s.changeCluster(ctx, func(c *api.ClusterRecord) error {
-		if c.FeatureLevel < api.LevelImages {
-			return api.LevelTooLow("registry tokens of the cluster need feature level %d, it has %d", api.LevelImages, c.FeatureLevel)
-		}
 		now := s.cfg.Now().UnixNano()
 		c.RegistryTokens = slices.DeleteFunc(c.RegistryTokens, func(o *api.RegistryToken) bool { return o.Expires != 0 && o.Expires <= now })
 		if len(c.RegistryTokens) >= maxRegistryTokens {

@@ -14,10 +14,6 @@ func TestRegistryTokens(t *testing.T) {
 	token := func() *api.RegistryToken {
 		return &api.RegistryToken{Id: api.NewID(), SecretSha256: make([]byte, 32), Created: 1}
 	}
-	if _, err := f.srv.AddRegistryToken(t.Context(), token()); !errdefs.IsFailedPrecondition(err) || !strings.Contains(err.Error(), "upgrade all managers") {
-		t.Errorf("with managers of an older version: %v", err)
-	}
-	f.level(api.FeatureLevel)
 	for name, change := range map[string]func(*api.RegistryToken){
 		"no id":            func(k *api.RegistryToken) { k.Id = "" },
 		"a secret":         func(k *api.RegistryToken) { k.SecretSha256 = []byte("secret") },

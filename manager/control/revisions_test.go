@@ -16,15 +16,6 @@ import (
 	"skein/manager/store"
 )
 
-func (f *fixture) raiseLevel() {
-	f.t.Helper()
-	var c *api.ClusterRecord
-	f.st.View(func(tx store.ReadTx) { c = tx.Cluster() })
-	next := &api.ClusterRecord{Id: c.Id, SpecJson: c.SpecJson, CaCertPem: c.CaCertPem, CaKeyPem: c.CaKeyPem, WorkerToken: c.WorkerToken, ManagerToken: c.ManagerToken,
-		OverlayPool: c.OverlayPool, MeshPool: c.MeshPool, UlaPrefix: c.UlaPrefix, OverlayBits: c.OverlayBits, DataPort: c.DataPort, FeatureLevel: api.FeatureLevel}
-	f.put(&api.Change{Kind: &api.Change_PutCluster{PutCluster: next}})
-}
-
 func (f *fixture) revisions(r *api.RevisionsRequest) (out []endpoint.Revision) {
 	f.t.Helper()
 	list, err := f.srv.ListRevisions(f.t.Context(), r)
@@ -39,7 +30,6 @@ func (f *fixture) revisions(r *api.RevisionsRequest) (out []endpoint.Revision) {
 
 func TestRevisions(t *testing.T) {
 	f := setup(t)
-	f.raiseLevel()
 	ctx := authz.WithCaller(t.Context(), authz.Caller{NodeIdentity: api.NodeIdentity{NodeID: "n1"}})
 	version := func() uint64 {
 		o, err := f.srv.GetService(ctx, &api.GetRequest{Ref: "web"})
@@ -80,7 +70,6 @@ func TestRevisions(t *testing.T) {
 
 func TestRollbackToRevision(t *testing.T) {
 	f := setup(t)
-	f.raiseLevel()
 	id := f.create(`{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"web:1"}}}`)
 	version := func() (v uint64) {
 		f.st.View(func(tx store.ReadTx) { v = tx.Service(id).Meta.Version })

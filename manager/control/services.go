@@ -52,19 +52,13 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if tx.ServiceByName(spec.Name) != nil {
 			return errkind.Exists("name conflicts with an existing object: service %s already exists", spec.Name)
 		}
-		if err := mayKeep(tx, auth); err != nil {
-			return err
-		}
 		if err := resolveNetworks(tx, spec); err != nil {
 			return err
 		}
 		if warnings, err = images.Admit(tx, spec, nil, r.CheckedImage); err != nil {
 			return err
 		}
-		if err := checkLevel(tx, spec); err != nil {
-			return err
-		}
-		if idle, err = checkPreferences(tx, spec); err != nil {
+		if idle, err = checkPreferences(spec); err != nil {
 			return err
 		}
 		volumes.Open(tx, nil).WithholdDatabase(spec)
@@ -125,13 +119,6 @@ func (s *Server) decodeService(specJSON []byte) (*swarm.ServiceSpec, error) {
 	if spec.Labels == nil { // as it is shown: what is shown and sent back must be no other spec
 		spec.Labels = map[string]string{}
 	}
-	var level uint32
-	if err := s.cfg.Store.View(func(tx store.ReadTx) { level = tx.Cluster().GetFeatureLevel() }); err != nil {
-		return nil, err
-	}
-	if err := check.RouteSpelling(spec.Labels, level); err != nil {
-		return nil, err
-	}
 	if err := validateService(spec); err != nil {
 		return nil, err
 	}
@@ -180,9 +167,6 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		if err := stopstate.Refuse(tx, old.Spec.Labels[api.StackLabel]); err != nil {
 			return err
 		}
-		if err := mayKeep(tx, auth); err != nil {
-			return err
-		}
 		if err := checkVersion("service "+old.Name, r.Version, old.Meta.GetVersion()); err != nil {
 			return err
 		}
@@ -191,10 +175,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			if warnings, err = images.Admit(tx, spec, old.Spec, r.CheckedImage); err != nil {
 				return err
 			}
-			if err := checkLevel(tx, spec); err != nil {
-				return err
-			}
-			if idle, err = checkPreferences(tx, spec); err != nil {
+			if idle, err = checkPreferences(spec); err != nil {
 				return err
 			}
 			var notices []string
@@ -257,15 +238,6 @@ func (s *Server) checkServers(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 		return nil
 	}
 	return volumes.CheckServers(tx, placement.Fits, map[string]*swarm.ServiceSpec{spec.Name: spec})
-}
-
-// mayKeep refuses credentials that a manager of an older version would drop.
-func mayKeep(tx store.ReadTx, auth []byte) error {
-	if len(auth) <= len("{}") || tx.Cluster().GetFeatureLevel() >= api.LevelHistory {
-		return nil
-	}
-	return api.LevelTooLow("registry credentials of a service (--with-registry-auth) need feature level %d, the cluster has %d",
-		api.LevelHistory, tx.Cluster().GetFeatureLevel())
 }
 
 // updated is the write of a new spec.

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -58,16 +57,4 @@ func validateTemplates(a at, spec *swarm.ServiceSpec) error {
 		}
 	}
 	return nil
-}
-
-// checkTextLevel refuses variables with {{ as text while there is an older manager: it would refuse each change of the service, and place its
-// tasks on nodes that take the text for a template.
-func checkTextLevel(spec *swarm.ServiceSpec, level uint32) error {
-	if level >= api.LevelGates || !envtext.In(spec) {
-		return nil
-	}
-	env := spec.TaskTemplate.ContainerSpec.Env
-	name, _, _ := strings.Cut(env[slices.IndexFunc(env, envtext.Is)], "=")
-	return api.LevelTooLow("service %s: the variable %.100s is no template: "+asText+". Without that it needs feature level %d, the cluster has %d",
-		spec.Name, name, api.LevelGates, level)
 }

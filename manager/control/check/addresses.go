@@ -8,20 +8,15 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
 
 // checkAddresses refuses host addresses of ports that would not keep clients out.
-func checkAddresses(c *store.Cluster, spec *swarm.ServiceSpec) error {
+func checkAddresses(spec *swarm.ServiceSpec) error {
 	if spec == nil {
 		return nil
-	}
-	if keys, level := hostaddr.Keys(spec.Labels), c.GetFeatureLevel(); keys != nil && level < api.LevelGates {
-		return api.LevelTooLow("service %s: a port with a host address (label %.100q) needs feature level %d, the cluster has %d",
-			spec.Name, keys[0], api.LevelGates, level)
 	}
 	if keys := hostaddr.Unused(spec); len(keys) > 0 {
 		return errkind.Invalid("service %s: label %.100q names no published port: want %s.PUBLISHED:TARGET/PROTOCOL, or remove the label with its port",
@@ -43,10 +38,6 @@ func AddressWarnings(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []strin
 		return nil
 	}
 	nodes := tx.Nodes()
-	if i := slices.IndexFunc(nodes, func(n *store.Node) bool { return n.FeatureLevel < api.LevelGates }); i >= 0 {
-		warnings = append(warnings, fmt.Sprintf("service %s: ports with a host address stay closed on nodes of an older version, such as %s, and lead to no task there: upgrade these nodes",
-			spec.Name, nodes[i].Hostname))
-	}
 	slices.Sort(addrs)
 	for _, text := range slices.Compact(addrs) {
 		has := func(n *store.Node) bool { return n.UnderlayAddr == text || slices.Contains(n.Addrs, text) }

@@ -8,8 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/cronjob"
@@ -22,7 +20,6 @@ import (
 	"skein/manager/api/setting"
 	"skein/manager/api/site"
 	"skein/manager/api/volume"
-	"skein/runtime/errkind"
 )
 
 // serviceRules have what the table of settings cannot say: rules between the labels of a group, and grammars of one feature. Each gets all
@@ -98,51 +95,6 @@ func clusterLabels(labels map[string]string) error {
 				return setting.BadValue(label, labels[label], err)
 			}
 		}
-	}
-	return nil
-}
-
-// LabelLevel refuses labels while an older manager may lead, which would ignore them.
-func LabelLevel(on setting.Object, labels map[string]string, level uint32) error {
-	for label := range labels {
-		m, known := setting.Find(on, label)
-		if !known {
-			continue
-		}
-		needed := m.Level
-		// An older manager would take a template for the name of a volume.
-		if m.Owner == setting.Data && volume.IsTemplate(m.Item) {
-			needed = api.LevelRollouts
-		}
-		if level < needed {
-			return api.LevelTooLow("label %.100q needs feature level %d, the cluster has %d", label, needed, level)
-		}
-	}
-	return nil
-}
-
-// RouteSpelling refuses the options of routes that are not in their stored form while an older manager may have passed the request on.
-// That manager finds no route in labels that it cannot read, so it has not checked whether the user may have their hosts.
-func RouteSpelling(labels map[string]string, level uint32) error {
-	if level >= api.LevelRollouts {
-		return nil
-	}
-	for label, value := range labels {
-		if m, known := setting.Find(setting.Service, label); known && route.IsLabel(label) && m.Stored(value) != value {
-			return errkind.Invalid("label %.100s=%.100q: write %q until the cluster has feature level %d", label, value, m.Stored(value), api.LevelRollouts)
-		}
-	}
-	return nil
-}
-
-// ClusterVolumeLevel refuses cluster volumes and their drivers while an older manager may lead, which would place their tasks anywhere.
-func ClusterVolumeLevel(spec *swarm.ServiceSpec, level uint32) error {
-	if level < api.LevelGates && volume.NeedsCSI(spec.TaskTemplate.ContainerSpec) {
-		return api.LevelTooLow("service %s: cluster volumes and their drivers need feature level %d, the cluster has %d", spec.Name, api.LevelGates, level)
-	}
-	// An older manager would ignore this label, and refuse every later update of the service.
-	if level < api.LevelRollouts && volume.DriverOf(spec.TaskTemplate.ContainerSpec).Fence != "" {
-		return api.LevelTooLow("service %s: label %s needs feature level %d, the cluster has %d", spec.Name, volume.LabelDriverFence, api.LevelRollouts, level)
 	}
 	return nil
 }

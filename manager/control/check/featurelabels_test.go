@@ -8,7 +8,6 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/load"
@@ -18,23 +17,6 @@ import (
 	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 )
-
-func TestLevelsOfLabels(t *testing.T) {
-	for label, level := range map[string]uint32{
-		"skein.routes.0":                     api.LevelDeploys,
-		"skein.routes.trusted-proxies":       api.LevelDeploys,
-		"skein.volume.group":                 api.LevelVolumeGroups,
-		"skein.routes.0.password":            api.LevelGates,
-		"skein.backup.db.to":                 api.LevelGates,
-		"skein.backup.db.enabled":            api.LevelRollouts,
-		"skein.standby.{{.Task.Slot}}.every": api.LevelRollouts,
-	} {
-		labels := map[string]string{label: ""}
-		if LabelLevel(setting.Service, labels, level) != nil || LabelLevel(setting.Service, labels, level-1) == nil {
-			t.Errorf("%s should need exactly level %d", label, level)
-		}
-	}
-}
 
 // The table's owners must be those by which deploys and rollbacks keep labels.
 func TestOwnersAreThoseThatDeploysRespect(t *testing.T) {
@@ -49,18 +31,6 @@ func TestOwnersAreThoseThatDeploysRespect(t *testing.T) {
 		}
 		if s.Owner != want {
 			t.Errorf("%s has the owner %s, but is treated as one of %s", s.Name, s.Owner, want)
-		}
-	}
-}
-
-func TestRoutesThatAnOlderManagerCannotHaveChecked(t *testing.T) {
-	for _, c := range []struct {
-		timeout string
-		level   uint32
-		refused bool
-	}{{"1d", api.LevelGates, true}, {"24h", api.LevelGates, false}, {"1d", api.LevelRollouts, false}} {
-		if err := RouteSpelling(map[string]string{"skein.routes.0.timeout": c.timeout}, c.level); (err != nil) != c.refused {
-			t.Errorf("%+v: got %v", c, err)
 		}
 	}
 }

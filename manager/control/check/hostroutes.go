@@ -31,9 +31,6 @@ func HostRoutes(c *store.Cluster, rec *api.NetworkRecord, subnets []netip.Prefix
 			}
 		}
 	}
-	if c.GetFeatureLevel() < api.LevelNetworks {
-		return nil
-	}
 	pools := c.OverlayPools
 	if len(pools) == 0 {
 		pools = []string{c.OverlayPool}

@@ -33,11 +33,11 @@ func NewPorts(spec *swarm.ServiceSpec, old *store.Service) []swarm.PortConfig {
 // Ports refuses ports that others have, and tells Apply which ones not to choose. A rollback has no spec here: its ports were the
 // service's before.
 func Ports(tx store.ReadTx, rec *api.ServiceRecord, spec *swarm.ServiceSpec, old *store.Service, hosts []dispatcher.NodeFacts) error {
-	if err := checkAddresses(tx.Cluster(), spec); err != nil {
+	if err := checkAddresses(spec); err != nil {
 		return err
 	}
 	added := NewPorts(spec, old)
-	rec.Avoid = avoided(tx.Cluster(), added, hosts)
+	rec.Avoid = avoided(added, hosts)
 	if len(added) == 0 {
 		return nil
 	}
@@ -96,8 +96,8 @@ func holderText(u *api.FactPort) string {
 const firstChosen, lastChosen = 30000, 32767
 
 // avoided are the ports that are not to be chosen for a spec that leaves the choice.
-func avoided(c *store.Cluster, ports []swarm.PortConfig, hosts []dispatcher.NodeFacts) []*api.PortConfig {
-	if c.GetFeatureLevel() < api.LevelNetworks || !slices.ContainsFunc(ports, func(p swarm.PortConfig) bool { return p.PublishedPort == 0 }) {
+func avoided(ports []swarm.PortConfig, hosts []dispatcher.NodeFacts) []*api.PortConfig {
+	if !slices.ContainsFunc(ports, func(p swarm.PortConfig) bool { return p.PublishedPort == 0 }) {
 		return nil
 	}
 	seen := map[string]bool{}

@@ -119,10 +119,6 @@ func previewHost(p preview.Preview, spec *swarm.ServiceSpec) error {
 func maskingHook(tx store.ReadTx, spec *swarm.ServiceSpec, inPreview bool) error {
 	stack, hook := stackOf(spec), spec.Labels[project.LabelHook]
 	if inPreview {
-		// An older manager would start the app without waiting for the hook.
-		if level := tx.Cluster().GetFeatureLevel(); hook == project.HookMask && level < api.LevelRollouts {
-			return api.LevelTooLow("service %s: \"hook: mask\" needs feature level %d, the cluster has %d", spec.Name, api.LevelRollouts, level)
-		}
 		return nil
 	}
 	isJob := hook != "" || spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil

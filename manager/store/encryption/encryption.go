@@ -5,7 +5,6 @@
 package encryption
 
 import (
-	"cmp"
 	"slices"
 
 	"skein/manager/api"
@@ -43,17 +42,14 @@ func wanted(tx store.ReadTx) bool {
 
 // Obstacle says why a node cannot take part; empty if it can, or has not said yet.
 func Obstacle(n *store.Node) string {
-	if n.FeatureLevel != 0 && !n.Crypt.GetAllTraffic() {
+	if n.IsTooOld() {
 		return `its version of Skein is too old: upgrade it, or remove it with "skein node rm"`
 	}
 	return n.Crypt.GetErr()
 }
 
-// CheckClusterLabels refuses labels that a manager or node would not follow.
+// CheckClusterLabels refuses labels that a node would not follow.
 func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
-	if err := cmp.Or(CheckLevel(tx, labels, site.LabelEncryption), CheckLevel(tx, labels, site.LabelPlain)); err != nil {
-		return err
-	}
 	if labels[site.LabelEncryption] != "on" || Of(tx) != api.Encryption_OFF {
 		return nil
 	}
@@ -61,14 +57,6 @@ func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
 		if why := Obstacle(n); why != "" {
 			return errkind.Precondition("cannot turn encryption on: node %s: %s", n.Hostname, why)
 		}
-	}
-	return nil
-}
-
-// CheckLevel refuses one of package site's labels while an older manager could lead.
-func CheckLevel(tx store.ReadTx, labels map[string]string, label string) error {
-	if level := tx.Cluster().GetFeatureLevel(); labels[label] != "" && level < api.LevelGates {
-		return api.LevelTooLow("%s needs feature level %d, the cluster has %d", label, api.LevelGates, level)
 	}
 	return nil
 }

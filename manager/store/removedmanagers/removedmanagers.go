@@ -7,7 +7,6 @@ package removedmanagers
 import (
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/store"
 )
 
@@ -21,7 +20,7 @@ type record struct {
 
 // Remember adds to the removal of a node what must outlive its record, if it is such a manager.
 func Remember(tx store.WriteTx, n *store.Node) {
-	if n.GetWasManager() && tx.Cluster().GetFeatureLevel() >= api.LevelCallers {
+	if n.GetWasManager() {
 		tx.Add(records.Put(n.Id, record{Hostname: n.Hostname, RPCAddr: n.RpcAddr}))
 	}
 }

@@ -1,4 +1,4 @@
-// Package routestate has what is stored for the proxies, and the rules that changes of services, nodes and the cluster must keep for them.
+// Package routestate has what is stored for the proxies, and the rules that changes of services must keep for them.
 package routestate
 
 import (
@@ -53,9 +53,6 @@ func CheckAnyHost(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	}
 	c := FindCatchAll(tx)
 	if slices.ContainsFunc(wanted, func(r route.Route) bool { return r.Host == route.AnyHost }) {
-		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
-			return api.LevelTooLow("service %s: route * needs feature level %d, the cluster has %d", spec.Name, api.LevelGates, level)
-		}
 		if c.Service != nil && c.Service.Name != spec.Name {
 			return errkind.Conflict("service %s: route *: service %s has it, and only one may: remove it there first", spec.Name, c.Service.Name)
 		}
@@ -77,32 +74,4 @@ func OlderFirst(a, b *store.Service) int {
 // BeforeGates reports whether a node's version answers routes, and knows neither route.LabelNodes nor route.AnyHost.
 func BeforeGates(n *store.Node) bool {
 	return n.FeatureLevel >= api.LevelDeploys && n.FeatureLevel < api.LevelGates
-}
-
-// CheckNodeLabels refuses new labels of a node that turn routes off where an older version would not follow.
-func CheckNodeLabels(tx store.ReadTx, n *store.Node, labels map[string]string) error {
-	cluster := store.ClusterLabels(tx)
-	return checkExclusion(tx, n, route.Excluded(n.Labels, cluster), route.Excluded(labels, cluster))
-}
-
-// CheckClusterLabels is the same for new labels of the cluster.
-func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
-	old := store.ClusterLabels(tx)
-	for _, n := range tx.Nodes() {
-		if err := checkExclusion(tx, n, route.Excluded(n.Labels, old), route.Excluded(n.Labels, labels)); err != nil {
-			return err
-		}
-	}
-	return checkExclusion(tx, &store.Node{}, route.Excluded(nil, old), route.Excluded(nil, labels)) // one that joins later
-}
-
-func checkExclusion(tx store.ReadTx, n *store.Node, before, after bool) error {
-	switch level := tx.Cluster().GetFeatureLevel(); {
-	case before || !after:
-	case level < api.LevelGates:
-		return api.LevelTooLow("label %s=off needs feature level %d, the cluster has %d", route.LabelNodes, api.LevelGates, level)
-	case BeforeGates(n):
-		return errkind.Precondition("label %s=off: node %s has an older version, which would go on answering routes: upgrade it first", route.LabelNodes, n.Hostname)
-	}
-	return nil
 }
