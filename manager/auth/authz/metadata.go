@@ -17,7 +17,7 @@ const (
 	mdAddr = "skein-forwarded-addr"
 )
 
-// mdUser may come with them; older managers do not send it.
+// mdUser may come with them.
 const mdUser = "skein-forwarded-user"
 
 // Outgoing puts the caller into the metadata of a request that this manager passes on. Nothing of the incoming metadata goes along.

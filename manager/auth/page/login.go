@@ -20,7 +20,7 @@ func (s *server) withLogin(handle loginHandler) feature.Handler {
 		if err := r.Decode(&l); err != nil {
 			return nil, err
 		}
-		l.Client, _ = netip.ParseAddr(r.Ref) // older nodes send none
+		l.Client, _ = netip.ParseAddr(r.Ref) // invalid if the request names no client
 		p, err := s.settings()
 		if err != nil {
 			return nil, err
@@ -32,7 +32,7 @@ func (s *server) withLogin(handle loginHandler) feature.Handler {
 // rateLimited refuses a client that has failed too often, before its request costs a round to the other managers or to the provider.
 func (s *server) rateLimited(handle loginHandler) loginHandler {
 	return func(ctx context.Context, p account.Page, l account.Login) (any, error) {
-		// Older nodes do not name the client, and one shared limit would let a stranger lock out all their clients.
+		// Clients without an address share no limit, since a stranger could then lock them all out.
 		// A link is too long to be guessed, so it also works from an address that is shared with a stranger.
 		if !l.Client.IsValid() || s.usesValidLink(l) {
 			return handle(ctx, p, l)

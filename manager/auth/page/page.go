@@ -79,7 +79,7 @@ func (s *server) enable(ctx context.Context, r feature.Request, p account.Page) 
 	for {
 		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
 			tx.Add(routestate.Pages.Put(routestate.PageName, p))
-			return cmp.Or(needLevel(tx), check.ClaimForPage(tx, p.Host))
+			return check.ClaimForPage(tx, p.Host)
 		})
 		if !check.Overtaken(err) {
 			break
@@ -111,13 +111,6 @@ func (s *server) validate(ctx context.Context, p account.Page) error {
 	}
 	_, err := s.discover(ctx, p.Issuer)
 	return err
-}
-
-func needLevel(tx store.ReadTx) error {
-	if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
-		return api.LevelTooLow("the page needs feature level %d for this, the cluster has %d", api.LevelGates, level)
-	}
-	return nil
 }
 
 func (s *server) disable(ctx context.Context, _ feature.Request) (struct{}, error) {

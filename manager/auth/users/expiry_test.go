@@ -15,7 +15,6 @@ func TestWhichTokensAreExpiring(t *testing.T) {
 	for _, tc := range []struct {
 		name            string
 		kind            string        // empty: a secret
-		level           uint32        // 0: LevelTokenAlerts
 		life            time.Duration // 0: no end
 		usedAt, askedAt time.Duration
 		want            bool
@@ -35,11 +34,10 @@ func TestWhichTokensAreExpiring(t *testing.T) {
 		{name: "no end", usedAt: 45 * day, askedAt: 81 * day},
 		{name: "a session", kind: api.ProofSession, life: 90 * day, usedAt: 45 * day, askedAt: 81 * day},
 		{name: "of a removed node", kind: api.ProofNode, life: 90 * day, usedAt: 45 * day, askedAt: 81 * day},
-		{name: "older managers", level: api.LevelTokenAlerts - 1, life: 90 * day, usedAt: 45 * day, askedAt: 81 * day},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newServer(t, cmp.Or(tc.level, api.LevelTokenAlerts))
+				s := newServer(t)
 				go s.RecordUses(t.Context(), slog.Default())
 				created := time.Now()
 				token := setOnlyToken(t, s, cmp.Or(tc.kind, api.ProofSecret), tc.life)

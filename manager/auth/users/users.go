@@ -167,9 +167,6 @@ func (s *Server) change(ctx context.Context, f func(store.ReadTx, *api.AccessRec
 		}
 		_, err := s.store.Update(ctx, func(tx store.WriteTx) error {
 			old := tx.Cluster()
-			if level := old.GetFeatureLevel(); level < api.LevelUsers {
-				return api.LevelTooLow("users need feature level %d, the cluster has %d", api.LevelUsers, level)
-			}
 			c := proto.CloneOf(old)
 			if c.Access == nil {
 				c.Access = &api.AccessRecord{}

@@ -12,22 +12,11 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
-	"skein/manager/store"
 	"skein/manager/store/storetest"
 )
 
-func newServer(t *testing.T, level uint32) *Server {
-	st, _ := storetest.New()
-	_, err := st.Update(t.Context(), func(tx store.WriteTx) error {
-		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-			Id: api.NewID(), SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789, FeatureLevel: level,
-		}}})
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return New(st, func(context.Context) error { return nil })
+func newServer(t *testing.T) *Server {
+	return New(storetest.NewCluster(t, nil), func(context.Context) error { return nil })
 }
 
 // expect checks the error of a call.
@@ -43,8 +32,7 @@ func expect(t *testing.T, want error) func(any, error) {
 var ann = &api.UserChange{Name: "ann", Create: true, AddRoles: []string{"read"}}
 
 func TestUsers(t *testing.T) {
-	s, ctx := newServer(t, api.LevelUsers), t.Context()
-	expect(t, errdefs.ErrFailedPrecondition)(newServer(t, api.LevelUsers-1).ChangeUser(ctx, ann))
+	s, ctx := newServer(t), t.Context()
 	expect(t, nil)(s.ChangeUser(ctx, ann))
 	expect(t, errdefs.ErrAlreadyExists)(s.ChangeUser(ctx, ann))
 	for _, c := range []*api.UserChange{
@@ -115,7 +103,7 @@ func TestTheOldestSessionMakesRoom(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	s, ctx := newServer(t, api.LevelUsers), t.Context()
+	s, ctx := newServer(t), t.Context()
 	ok, refused := expect(t, nil), expect(t, errdefs.ErrUnauthenticated)
 	add := func(kind, content string, expires int64) (*api.Proof, *api.AddTokenReply) {
 		p := api.NewProof(kind, []byte(content))

@@ -32,10 +32,7 @@ func (s *Server) noteUse(t *api.UserToken) {
 	}
 
 	var isNews bool
-	s.store.View(func(tx store.ReadTx) {
-		// An older manager would show the token's alert to readers.
-		isNews = tx.Cluster().GetFeatureLevel() >= api.LevelTokenAlerts && !isInUse(tx, t.Id)
-	})
+	s.store.View(func(tx store.ReadTx) { isNews = !isInUse(tx, t.Id) })
 	if !isNews {
 		return
 	}
