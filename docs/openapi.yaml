@@ -4584,7 +4584,7 @@ components:
         BufferUploads:
           type: boolean
         ClosedOnOlderNodes:
-          description: Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this tells the others to disregard it.
+          description: ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist.
           type: boolean
         Codes:
           additionalProperties:

@@ -57,7 +57,7 @@ type genericKey struct {
 	kind string
 }
 
-// class is a compiled set of constraints, platforms, plugins and a version, shared by all services that have the same: the nodes that satisfy it.
+// class is a compiled set of constraints, platforms and plugins, shared by all services that have the same: the nodes that satisfy it.
 type class struct {
 	req   *Requirements
 	nodes bitset
@@ -282,7 +282,7 @@ func (s *Scheduler) RemoveService(id string) {
 	}
 }
 
-// class compiles constraints, platforms, plugins and the version, or finds them compiled.
+// class compiles constraints, platforms and plugins, or finds them compiled.
 func (s *Scheduler) class(req *Requirements) *class {
 	key := req.classKey()
 	if c := s.classes[key]; c != nil {
@@ -304,11 +304,10 @@ func (s *Scheduler) class(req *Requirements) *class {
 
 // classKey is equal for requirements whose classes are.
 func (r *Requirements) classKey() string {
-	if len(r.Constraints)+len(r.Platforms)+len(r.Plugins) == 0 && r.Version == 0 {
+	if len(r.Constraints)+len(r.Platforms)+len(r.Plugins) == 0 {
 		return ""
 	}
 	var key strings.Builder
-	key.WriteString(strconv.Itoa(int(r.Version)))
 	for _, c := range r.Constraints {
 		key.WriteString(c.String())
 		key.WriteByte(0)

@@ -25,7 +25,6 @@ const (
 	IsPaused
 	OtherPlatform
 	LacksPlugin
-	TooOld
 	Violates
 )
 
@@ -52,8 +51,6 @@ func (s *Scheduler) refusal(i int32, req *Requirements, ofService int32) Rule {
 		return OtherPlatform
 	case !req.hasPlugins(n):
 		return LacksPlugin
-	case n.Version < req.Version:
-		return TooOld
 	}
 	return s.lacking(i, req, ofService)
 }
@@ -208,12 +205,6 @@ func (r Refusal) sentence() string {
 		return "unsupported platform on " + nodes
 	case LacksPlugin:
 		return "missing plugin on " + nodes + ": " + r.Name
-	case TooOld:
-		it := "them"
-		if r.Nodes == 1 {
-			it = "it"
-		}
-		return "needs a newer Skein on " + nodes + ": upgrade " + it
 	}
 	return "scheduling constraints not satisfied on " + nodes + ": " + r.Name
 }

@@ -27,8 +27,7 @@ type Node struct {
 	Generic      []Count  // of each kind what the node has in all
 	Plugins      []Plugin // drivers it has
 	State        State
-	Version      uint32 // of what it can do for tasks; grows with new versions of its agent
-	Unfit        bool   // although Ready, it gets only tasks that no other node can take
+	Unfit        bool // although Ready, it gets only tasks that no other node can take
 }
 
 // Count is a number of things of one kind, as in "two GPUs".
@@ -69,7 +68,6 @@ type Requirements struct {
 	Ports       []Port
 	MaxPerNode  int      // tasks of the service on one node, 0 unlimited
 	Spread      []string // labels to spread over, outermost first: "node.labels.zone"
-	Version     uint32   // the least that a node must have; 0: any
 }
 
 // Strategy says which of the nodes that may take a task is the best.

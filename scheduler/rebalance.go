@@ -47,25 +47,6 @@ func (s *Scheduler) PlanMoves(services []Replicas, limit int) [][]Move {
 	return moves
 }
 
-// Level is PlanMoves for one service, whose moves it then holds as if they were done. It plans again with the room that they have freed,
-// so after all of them the list is empty. movable is how many tasks may leave a node, and is counted down. There are at most limit moves.
-func (s *Scheduler) Level(g Group, movable map[string]int, limit int) (moves []Move) {
-	for len(moves) < limit {
-		more := s.PlanMoves([]Replicas{{Service: g.Service, Req: g.Req, Movable: movable}}, limit-len(moves))[0]
-		if len(more) == 0 {
-			break
-		}
-
-		for _, m := range more {
-			s.Release(Holding{Service: g.Service, Node: m.From, Req: g.Req, Meant: true})
-			s.Hold(Holding{Service: g.Service, Node: m.To, Req: g.Req, Meant: true})
-			movable[m.From]--
-		}
-		moves = append(moves, more...)
-	}
-	return moves
-}
-
 // draft is where PlanMoves has put the tasks of one service so far. The scheduler holds them there.
 type draft struct {
 	s     *Scheduler

@@ -37,7 +37,10 @@ func TestLevel(t *testing.T) {
 		for round := range 20 {
 			moves := 0
 			for _, g := range groups {
-				for _, m := range s.Level(g, at[g.Service], 1000) {
+				for _, m := range s.PlanMoves([]Replicas{{Service: g.Service, Req: g.Req, Movable: at[g.Service]}}, 1000)[0] {
+					s.Release(Holding{Service: g.Service, Node: m.From, Req: g.Req, Meant: true})
+					s.Hold(Holding{Service: g.Service, Node: m.To, Req: g.Req, Meant: true})
+					at[g.Service][m.From]--
 					at[g.Service][m.To]++
 					moves++
 				}

@@ -14,9 +14,9 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 
 // TestScripts runs testdata/*.txt: blocks of commands, "----", expected output, an empty line.
 //
-//	nodes NAME{cpu=2 mem=1G label.zone=x engine.disk=ssd drained|paused|down|unknown role=manager os=linux arch=arm64 ip=10.0.0.1 version=5} ...
+//	nodes NAME{cpu=2 mem=1G label.zone=x engine.disk=ssd drained|paused|down|unknown role=manager os=linux arch=arm64 ip=10.0.0.1} ...
 //	hold SERVICE NODE...                 tasks that run already
-//	schedule NAME{n=3 cpu=1 mem=1G constraint="..." spread=node.labels.zone port=80/tcp max=2 platform=linux/amd64 node=a version=5}
+//	schedule NAME{n=3 cpu=1 mem=1G constraint="..." spread=node.labels.zone port=80/tcp max=2 platform=linux/amd64 node=a}
 //	end SERVICE NODE                     one task of the last schedule ends
 //	fail SERVICE NODE N                  recent failures
 func TestScripts(t *testing.T) {
@@ -130,8 +130,6 @@ func (sc *script) schedule(name string, attrs [][2]string) string {
 		case "platform":
 			osName, arch, _ := strings.Cut(v, "/")
 			g.Req.Platforms = append(g.Req.Platforms, Platform{osName, arch})
-		case "version":
-			g.Req.Version = version(v)
 		case "port":
 			n, proto, _ := strings.Cut(v, "/")
 			number, _ := strconv.Atoi(n)
@@ -207,8 +205,6 @@ func node(t *testing.T, name string, attrs [][2]string) Node {
 			n.Platform.OS = a[1]
 		case "arch":
 			n.Platform.Arch = a[1]
-		case "version":
-			n.Version = version(a[1])
 		case "ip":
 			n.Addr = a[1]
 		case "hostname":
@@ -218,11 +214,6 @@ func node(t *testing.T, name string, attrs [][2]string) Node {
 		}
 	}
 	return n
-}
-
-func version(s string) uint32 {
-	n, _ := strconv.ParseUint(s, 10, 32)
-	return uint32(n)
 }
 
 func setResource(r *Resources, a [2]string) {

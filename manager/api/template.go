@@ -26,7 +26,7 @@ const (
 // language: conditions, comparisons, print, printf with fixed widths, join, and the functions given. Loops, variables and templates within
 // templates, which make much out of little, are refused.
 func ExpandTemplate(text string, values map[string]any, funcs map[string]func(name string) (string, error)) (string, error) {
-	return expandTemplate(text, values, funcs, append(slices.Clone(oldFunctions), "join"))
+	return expandTemplate(text, values, funcs, append(slices.Clone(commonFunctions), "join"))
 }
 
 // ExpandLogTag fills in the log option tag. A tag is short, so it may also have variables, with, a loop over the container's labels, and
@@ -35,11 +35,11 @@ func ExpandLogTag(text string, values map[string]any) (string, error) {
 	if len(text) > maxLogTag && strings.Contains(text, "{{") {
 		return "", fmt.Errorf("it is longer than %d bytes", maxLogTag)
 	}
-	return expandTemplate(text, values, nil, slices.Concat(oldFunctions, []string{"slice", "println", "html", "js", "urlquery", "$", "with", "range"}))
+	return expandTemplate(text, values, nil, slices.Concat(commonFunctions, []string{"slice", "println", "html", "js", "urlquery", "$", "with", "range"}))
 }
 
-// oldFunctions are those that nodes below LevelTasks know.
-var oldFunctions = []string{"and", "or", "not", "eq", "ne", "lt", "le", "gt", "ge", "len", "index", "print", "printf"}
+// commonFunctions are those that every kind of template may use.
+var commonFunctions = []string{"and", "or", "not", "eq", "ne", "lt", "le", "gt", "ge", "len", "index", "print", "printf"}
 
 func expandTemplate(text string, values map[string]any, funcs map[string]func(name string) (string, error), allowed []string) (string, error) {
 	if !strings.Contains(text, "{{") {

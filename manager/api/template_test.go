@@ -50,17 +50,6 @@ func TestExpandTemplate(t *testing.T) {
 	}
 }
 
-func TestOldNodesExpand(t *testing.T) {
-	for text, want := range map[string]bool{
-		"plain": true, "{{.Task.Slot}}": true, "{{.Task.Name}}-{{.Node.Hostname}}": true, `{{printf "%03d" .Task.Slot}}`: true, "{{if eq .Task.Slot 1}}x{{end}}": true,
-		`{{if eq .Task.Slot "1"}}x{{end}}`: false, `{{index .Service.Labels "a"}}`: false, `{{join "-" .Service.Name "x"}}`: false,
-	} {
-		if got := OldNodesExpand(text); got != want {
-			t.Errorf("%s: %v, want %v", text, got, want)
-		}
-	}
-}
-
 func TestTemplatesAreRefusedBeforeTheyGrow(t *testing.T) {
 	labels := map[string]string{"big": strings.Repeat("x", 20_000)}
 	values := (&TemplateTask{ServiceLabels: labels}).Values()

@@ -94,14 +94,3 @@ func numericOperands(operands []parse.Node) []bool {
 	}
 	return out
 }
-
-// OldNodesExpand reports whether nodes below LevelTasks can expand a template: they know neither the labels of services nor join, and the slot
-// only as a number.
-func OldNodesExpand(text string) bool {
-	values := (&TemplateTask{Slot: 1}).Values()
-	delete(values["Service"].(map[string]any), "Labels")
-	task := values["Task"].(map[string]any)
-	task["Slot"] = task[slotNumber]
-	_, err := expandTemplate(text, values, nil, oldFunctions)
-	return err == nil
-}

@@ -41,7 +41,7 @@ func (p *pass) endedAsMeant(t *store.Task) bool {
 	}
 
 	// Servers have such restart policies too. If one exits at once, the update must not go on to its other replicas.
-	return p.marksPredecessors && !ReplacedRunningTask(t)
+	return !ReplacedRunningTask(t)
 }
 
 // ReplacedRunningTask reports whether a task was made to take the place of one that was still running.
@@ -79,7 +79,7 @@ func PassedMonitor(view store.ReadTx, t *store.Task, monitor, now int64) (passed
 		return false, 0 // its node has more to report
 	}
 
-	// No further report will come: the node is older, the task is not monitored, or the monitor time was raised after it was made.
+	// No further report will come: the node is gone, the task is not monitored, or the monitor time was raised after it was made.
 	if t.State.Terminal() {
 		return EndCause(t) != reason.ByNode && lifetime(t) >= monitor, 0
 	}
@@ -105,8 +105,8 @@ func MonitorPeriods(view store.ReadTx, t *store.Task) []int64 {
 	if t.Slot > monitoredSlots && !t.Restarts.GetUpdated() {
 		return nil
 	}
-	if !ConfirmsMonitors(view, t.NodeID) {
-		return nil
+	if view.Node(t.NodeID).GetFeatureLevel() == 0 {
+		return nil // The node was removed, or has never connected.
 	}
 	svc := view.Service(t.ServiceID)
 	if svc == nil || svc.Job() || svc.Revs[t.Revision] == nil {

@@ -36,7 +36,7 @@ func FailUpdate(tx store.WriteTx, svc *store.Service, because string, refused er
 	if swarm.UpdateState(svc.UpdateStatus.GetState()) != swarm.UpdateStateUpdating || cfg.FailureAction == swarm.UpdateFailureActionContinue {
 		return false
 	}
-	p := &pass{view: tx, svc: svc, now: now.UnixNano(), counts: true}
+	p := &pass{view: tx, svc: svc, now: now.UnixNano()}
 	rollsBack := p.reactTo(&cfg, svc.UpdateStatus, swarm.UpdateStateUpdating, reason.Reason{Code: reason.DeployFailed}, because)
 	tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
 	if rollsBack && refused != nil {

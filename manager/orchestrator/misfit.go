@@ -64,10 +64,6 @@ func (p *pass) hasFoundNode() (found bool) {
 }
 
 func (p *pass) lastGoodCanRun() bool {
-	// An older leader would start a successor beside an old task that has yet to run.
-	if p.view.Cluster().GetFeatureLevel() < api.LevelRetries {
-		return false
-	}
 	return p.canCreate(p.svc.Revs[p.lastGood()]) && p.room().FitsAlone(p.lastGood())
 }
 

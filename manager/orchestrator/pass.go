@@ -30,22 +30,20 @@ type pass struct {
 	loaded  int
 	match   *lineage.Matcher // nil until it is needed
 	opts    serviceOptions
-	counts  bool // the log takes what tasks inherit
 	paused  bool // a rolling update stands still
 	data    dataRules
 	monitor int64
 	out     writer
 	wake    int64 // for the service as such
 
-	marksPredecessors bool               // all managers know Restarts.Predecessor
-	isMember          bool               // the service belongs to a member set
-	phase             policy.Phase       // as rollout has found it
-	delaying          int                // see policy.Slots
-	updateRules       *updatestate.Rules // nil until they are needed
-	inPlace           *placement.InPlace // nil until it is needed
-	misfit            *bool              // the same
-	triaged           *Triage            // the same
-	startups          []startup          // of its dependencies; nil until they are needed
+	isMember    bool               // the service belongs to a member set
+	phase       policy.Phase       // as rollout has found it
+	delaying    int                // see policy.Slots
+	updateRules *updatestate.Rules // nil until they are needed
+	inPlace     *placement.InPlace // nil until it is needed
+	misfit      *bool              // the same
+	triaged     *Triage            // the same
+	startups    []startup          // of its dependencies; nil until they are needed
 }
 
 // slot is the place of one replica, or of a global service's task on one node.
@@ -69,8 +67,6 @@ type slot struct {
 func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summary, now int64) *pass {
 	p := &pass{o: o, view: view, svc: svc, stored: svc, sum: sum, now: now, opts: o.facts(svc.Spec).opts}
 	p.data = dataRules{view: view, svc: svc}
-	p.counts = view.Cluster().GetFeatureLevel() >= api.LevelHistory
-	p.marksPredecessors = view.Cluster().GetFeatureLevel() >= api.LevelRollouts
 	p.isMember = memberstate.IsMember(svc)
 	p.out.expect = &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.Version}
 	return p
@@ -329,13 +325,10 @@ func (p *pass) createOf(revision uint64, s *slot, startAfter int64, inherited *a
 		item.Restarts = &api.Restarts{Predecessor: predecessor}
 		proto.Merge(item.Restarts, inherited)
 	}
-	if !p.counts {
-		item.Restarts = nil
-	}
 	spec := p.svc.Revs[revision]
 	if req := p.o.facts(spec).req; s.node != "" && req != nil {
 		n := p.o.node(p.view, s.node)
-		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, spec) != (scheduler.Resources{}) || len(req.Generic) > 0 || n != nil && n.node.Version < api.FeatureLevel
+		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, spec) != (scheduler.Resources{}) || len(req.Generic) > 0
 		if p.sum.lacksPlatform || n != nil && placement.LacksMemoryController(&n.node) {
 			p.out.later = true // Only the placement controller knows which tasks such a node can start.
 		}

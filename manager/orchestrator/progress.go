@@ -117,7 +117,7 @@ func (p *pass) isStranded(s *slot) bool {
 	if s.state == slotOccupied {
 		return p.isLockedOut(s)
 	}
-	if s.state != slotWithoutNode || !p.marksPredecessors || p.leaving(s) {
+	if s.state != slotWithoutNode || p.leaving(s) {
 		return false
 	}
 	next := s.wanted[0]

@@ -24,7 +24,7 @@ const lookAgain = time.Second
 func (p *pass) untilPrepared(s *slot) *store.Task {
 	all := slices.Concat(s.wanted, s.leave)
 	i := slices.IndexFunc(all, func(t *store.Task) bool { return t.State == api.TaskRunning })
-	if i < 0 || !p.counts {
+	if i < 0 {
 		return nil
 	}
 	old := all[i]

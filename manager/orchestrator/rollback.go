@@ -58,16 +58,15 @@ func (p *pass) rollBack(target *lineage.RollbackTarget, st *api.UpdateStatus, wh
 	target.WriteTo(rec)
 	put, others, warnings := lineage.Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.WriteSpec(p.view, p.svc, rec)
 	rec.PendingRollback = ""
-	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
-		rec.Author, rec.Note, rec.ForgetPrevious = lineage.AuthorSkein, message, true
-	}
+	rec.Author, rec.Note = lineage.AuthorSkein, message
+	rec.ForgetPrevious = true // as with Swarm: what failed is not what a rollback by hand returns to
 	rec.UpdateStatus = &api.UpdateStatus{
 		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),
 	}
 	p.out.last = append([]*api.Change{put}, others...)
 	othersUnchanged := slices.DeleteFunc(others, func(c *api.Change) bool { return c.GetExpect() == nil })
 	explanation := strings.Join(append([]string{message}, warnings...), "; ")
-	p.out.last = append(p.out.last, decision.RecordAbout(p.view, p.svc, time.Unix(0, p.now), "rollback", explanation)...)
+	p.out.last = append(p.out.last, decision.RecordAbout(p.svc, time.Unix(0, p.now), "rollback", explanation)...)
 	p.out.instead = func(refused error) []*api.Change { // a secret of that spec was removed, say
 		pause := p.status(st, swarm.UpdateStatePaused, why, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
 		// If only another service has changed meanwhile, the pause is refused too, and the next pass rolls back.

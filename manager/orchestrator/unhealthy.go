@@ -103,16 +103,14 @@ func (p *pass) triage() *Triage {
 	return tr
 }
 
-// countChecks counts the slot with these tasks. One that lacks a node, or is on a node too old to report its checks, says nothing.
+// countChecks counts the slot with these tasks. One that lacks a node says nothing.
 func (p *pass) countChecks(tr *Triage, tasks []*store.Task) {
 	newest := tasks[len(tasks)-1]
-	passing := slices.IndexFunc(tasks, func(t *store.Task) bool { return p.serves(t) && checkOf(t.Status) == reason.CheckPassing })
+	passing := slices.ContainsFunc(tasks, func(t *store.Task) bool { return p.serves(t) && checkOf(t.Status) == reason.CheckPassing })
 	coming := newest.Desired <= api.TaskRunning && !noRoom(newest) && !OnDownNode(p.view, newest)
 	switch {
-	case passing >= 0:
-		if ReportsChecks(p.view, tasks[passing].NodeID) {
-			tr.Passing++
-		}
+	case passing:
+		tr.Passing++
 	case slices.ContainsFunc(tasks, p.serves):
 		tr.Failing++
 	case coming || slices.ContainsFunc(tasks, tr.failedInOutage):

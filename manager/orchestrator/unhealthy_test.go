@@ -27,7 +27,6 @@ func TestUnhealthyReplicas(t *testing.T) {
 		{"one of two", "replicas=2", "unhealthy 2", "1#1, 2#1 end"},
 		{"the only one", "replicas=1 u.order=start-first", "unhealthy 1", "1#1 now"},
 		{"the others have no node", "replicas=3 maxpernode=1 constraint=node.id==a", "unhealthy 1", "1#1 now, 2#1 new, 3#1 new"},
-		{"older nodes report nothing", startFirst, "node b level=8; node c level=8; unhealthy 1", "1#1 now, 2#1, 3#1"},
 		{"out of phase", startFirst, "failing 1 3; unhealthy 2", "1#1, 2#1 keep, 2#2 new, 3#1"},
 		{"one trial, under any leader", startFirst, all + "leader; advance 1h", "1#1 keep, 1#2 new, 2#1 keep, 3#1 keep"},
 		{"a failed trial is repeated in its slot", startFirst, all + "status web.1 failed; advance 1m", "1#1 keep, 1#3 new, 2#1 keep, 3#1 keep"},

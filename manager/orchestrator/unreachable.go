@@ -59,7 +59,7 @@ func Unreachable(view store.ReadTx, t store.TaskRef, now time.Time) bool {
 
 // mayComeBack reports whether a lost task may go on if its node returns.
 func (p *pass) mayComeBack(t *store.Task) bool {
-	if !p.marksPredecessors || p.svc.Job() || t.State != api.TaskRunning {
+	if p.svc.Job() || t.State != api.TaskRunning {
 		return false
 	}
 	node, spec := p.view.Node(t.NodeID), p.svc.Revs[t.Revision]
@@ -126,8 +126,6 @@ func (p *pass) predecessorOf(s *slot) api.Predecessor {
 		return t.Started == 0 && !p.ownEnd(t) && t.Restarts.GetPredecessor() == api.Predecessor_SERVING
 	}
 	switch {
-	case !p.marksPredecessors:
-		return api.Predecessor_NOT_RUNNING
 	case s.unreachable != nil:
 		return api.Predecessor_UNREACHABLE
 	case slices.ContainsFunc(s.wanted, leavesRoom), slices.ContainsFunc(s.leave, leavesRoom), slices.ContainsFunc(s.lost, hadClaim):

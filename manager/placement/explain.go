@@ -24,7 +24,6 @@ var codes = map[scheduler.Rule]reason.Code{
 	scheduler.TooManyReplicas: reason.MaxReplicas,
 	scheduler.OtherPlatform:   reason.NoPlatform,
 	scheduler.LacksPlugin:     reason.NoPlugin,
-	scheduler.TooOld:          reason.NodesTooOld,
 }
 
 // explain has the code of what the most suitable nodes lack, which the scheduler names first.

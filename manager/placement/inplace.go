@@ -28,7 +28,7 @@ func NewInPlace(view store.ReadTx, svc *store.Service) *InPlace {
 	return &InPlace{
 		view:      view,
 		svc:       svc,
-		placement: &Placement{reqs: map[revision]*requirements{}, endless: endlessLogs(view)},
+		placement: &Placement{reqs: map[revision]*requirements{}},
 		catalog:   volumes.Open(view, Fits),
 		promised:  map[string]bool{},
 	}

@@ -112,8 +112,6 @@ func (p *Placement) levelJoins(view store.ReadTx, dirty loop.Keys, now time.Time
 	j := &p.joins
 	j.note(view, dirty)
 	switch {
-	case j.cluster.GetFeatureLevel() < api.LevelPlacement:
-		return nil, time.Time{}
 	case len(j.services) == 0:
 		if j.until == 0 {
 			return nil, time.Time{}
@@ -170,7 +168,7 @@ func (p *Placement) planJoins(view store.ReadTx, since int64, now time.Time) (ch
 			move.TaskIds = append(move.TaskIds, m.Task.ID)
 		}
 		txn := &api.Txn{Changes: []*api.Change{{Kind: &api.Change_MoveTasks{MoveTasks: move}}}}
-		txn.Changes = append(txn.Changes, decision.RecordAbout(view, svc, now, "rebalance", fmt.Sprintf("%d of its tasks %s", len(moves), move.Reason))...)
+		txn.Changes = append(txn.Changes, decision.RecordAbout(svc, now, "rebalance", fmt.Sprintf("%d of its tasks %s", len(moves), move.Reason))...)
 		changes = append(changes, loop.Change{Txn: txn, Key: store.Key{Kind: store.KindService, ID: svc.Id}})
 	}
 	return changes, busy

@@ -58,7 +58,6 @@ type Placement struct {
 	decided  []string                       // by the last Step; whether they were placed is seen in the next
 	refused  map[string]refusal             // by task
 	reqs     map[revision]*requirements
-	endless  bool                            // logs of tasks whose service names no log driver have no bound
 	failures map[string]map[string][]failure // by service and node
 
 	successors map[string]slotID // placed tasks because of which an older one of their slot does not count for the spread
@@ -164,7 +163,7 @@ func (p *Placement) reset(view store.ReadTx) {
 	*p = Placement{
 		sched: scheduler.New(), held: map[string]holding{}, pending: map[string]map[string]struct{}{},
 		reqs: map[revision]*requirements{}, failures: map[string]map[string][]failure{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
-		endless: endlessLogs(view), successors: map[string]slotID{}, moves: newMoves(), firstReplicaDue: map[string]time.Time{},
+		successors: map[string]slotID{}, moves: newMoves(), firstReplicaDue: map[string]time.Time{},
 		expected: p.expected, room: p.room, arrivals: p.arrivals,
 	}
 	for _, n := range view.Nodes() {
@@ -197,10 +196,6 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 		switch k.Kind {
 		case store.KindCluster:
 			p.changed = p.changed || p.mixed // a freeze may have ended
-			if now := endlessLogs(view); now != p.endless {
-				p.endless, p.changed = now, true
-				clear(p.reqs)
-			}
 		case store.KindService:
 			p.waits.open[k.ID] = struct{}{}
 			p.forget(view, k.ID)
@@ -333,7 +328,6 @@ func (p *Placement) requirements(view store.ReadTx, t *store.Task) *requirements
 		r.err = err
 	} else {
 		req.Reserve, r.err = reserved(view, svc, svc.Revs[t.Revision])
-		req.Version = p.needing(view, svc.Revs[t.Revision])
 		encrypting(view, svc.Revs[t.Revision], req)
 		r.Requirements = req
 	}

@@ -254,7 +254,7 @@ func TestRequirements(t *testing.T) {
 		Platforms: []swarm.Platform{{OS: "linux", Architecture: "amd64"}}, Preferences: []swarm.PlacementPreference{{Spread: &swarm.SpreadOver{SpreadDescriptor: "node.labels.dc"}}}}
 	good.EndpointSpec = &swarm.EndpointSpec{Ports: []swarm.PortConfig{{PublishedPort: 80, PublishMode: swarm.PortConfigPublishModeHost}, {PublishedPort: 81}}}
 	req, err := RequirementsOf(&good)
-	if err != nil || fmt.Sprint(*req) != "{{0 5242880} [{gpu 2}] [node.role == manager] [{linux amd64}] [{Log local} {Volume nfs}] [{tcp 80}] 2 [node.labels.dc] 0}" {
+	if err != nil || fmt.Sprint(*req) != "{{0 5242880} [{gpu 2}] [node.role == manager] [{linux amd64}] [{Log local} {Volume nfs}] [{tcp 80}] 2 [node.labels.dc]}" {
 		t.Errorf("requirements %v, %v", req, err)
 	}
 	for want, change := range map[string]func(*swarm.ServiceSpec){

@@ -65,7 +65,7 @@ func (m *preemption) end(id string, g *group, node string) {
 		api.Expecting("task", id, t.Version),
 		{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{id}, Desired: uint32(api.TaskShutdown), Reason: reason}}},
 	}}
-	txn.Changes = append(txn.Changes, decision.RecordAbout(m.view, m.view.Service(t.ServiceID), m.now, "preempt", "task "+id+" "+reason)...)
+	txn.Changes = append(txn.Changes, decision.RecordAbout(m.view.Service(t.ServiceID), m.now, "preempt", "task "+id+" "+reason)...)
 	m.w.changes = append(m.w.changes, loop.Change{Txn: txn, Key: store.Key{Kind: store.KindService, ID: t.ServiceID}})
 	h := m.p.held[id]
 	h.Meant = false

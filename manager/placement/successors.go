@@ -28,7 +28,7 @@ type Prospect struct {
 
 // NewSuccessors returns the answers for one view.
 func NewSuccessors(view store.ReadTx) *Successors {
-	p := &Placement{sched: scheduler.New(), reqs: map[revision]*requirements{}, endless: endlessLogs(view)}
+	p := &Placement{sched: scheduler.New(), reqs: map[revision]*requirements{}}
 	for _, n := range view.Nodes() {
 		p.sched.SetNode(NodeOf(n))
 	}

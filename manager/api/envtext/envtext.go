@@ -4,11 +4,8 @@ package envtext
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
-
-	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 )
@@ -26,10 +23,4 @@ func Is(variable string) bool {
 	}
 	_, err := api.ExpandTemplate(variable, (&api.TemplateTask{Slot: 1}).Values(), nil)
 	return err != nil
-}
-
-// In reports whether a service has such a variable. Managers and nodes below api.LevelGates refuse it.
-func In(spec *swarm.ServiceSpec) bool {
-	c := spec.TaskTemplate.ContainerSpec
-	return c != nil && slices.ContainsFunc(c.Env, Is)
 }

@@ -57,8 +57,7 @@ type Route struct {
 
 	ResponseHeaders map[string]string `json:",omitempty"` // by canonical name; an empty value removes the header
 
-	// Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this
-	// tells the others to disregard it.
+	// ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist.
 	ClosedOnOlderNodes bool `json:",omitempty"`
 }
 
@@ -87,7 +86,7 @@ type Service struct {
 	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
 	Updating bool `json:",omitempty"`
 	// FormerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision
-	// of the same version. A leader of an older release sends none.
+	// of the same version.
 	FormerVersions map[uint64]uint64 `json:",omitempty"`
 }
 

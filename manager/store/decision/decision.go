@@ -30,9 +30,9 @@ func OneLine(s string, limit int) string {
 	return strings.Join(strings.FieldsFunc(fmt.Sprintf("%.*s", limit, s), func(r rune) bool { return !unicode.IsPrint(r) }), " ")
 }
 
-// RecordAbout is Record for controllers that also run below api.LevelDeploys, where it gives no change; nor for a service that is gone.
-func RecordAbout(tx store.ReadTx, s *store.Service, now time.Time, action, reason string) []*api.Change {
-	if s == nil || tx.Cluster().GetFeatureLevel() < api.LevelDeploys {
+// RecordAbout is Record for a decision about a service. It gives no change for one that is gone.
+func RecordAbout(s *store.Service, now time.Time, action, reason string) []*api.Change {
+	if s == nil {
 		return nil
 	}
 	return []*api.Change{Record(About(s, now, action, reason))}
