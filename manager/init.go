@@ -6,14 +6,12 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/netip"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/setting"
 	"skein/manager/api/site"
 	"skein/manager/auth/ca"
 	"skein/manager/consensus/keyring"
@@ -155,10 +153,6 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 	if err != nil {
 		return nil, err
 	}
-
-	labels := map[string]string{setting.DownGrace.Name: setting.InitialDownGrace}
-	maps.Copy(labels, spec.Labels)
-	spec.Labels = labels
 
 	spec.CAConfig.SigningCACert, spec.CAConfig.SigningCAKey = "", "" // the seed has them
 	c := &api.ClusterRecord{OverlayPool: DefaultOverlayPool, MeshPool: DefaultMeshPool}

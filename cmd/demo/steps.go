@@ -168,7 +168,7 @@ func (s *show) killNode(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s killed; %s\n    A real cluster waits %s longer, in case the node has only paused.", victim.Name, where, setting.InitialDownGrace), nil
+	return fmt.Sprintf("%s killed; %s\n    A real cluster waits %s longer, in case the node has only paused.", victim.Name, where, setting.DownGrace.Default), nil
 }
 
 func (s *show) nodeID(ctx context.Context, n *dev.Node) (string, error) {

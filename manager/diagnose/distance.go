@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"skein/manager/api/endpoint"
-	"skein/manager/api/setting"
 	"skein/manager/api/site"
 )
 
@@ -27,14 +26,4 @@ func checkSites(rows []endpoint.NetStatusRow) []Finding {
 	fix := run("skein node update --label-add "+site.Label+"={} {}", need("SITE"), farthest.Hostname).WithNote("Give each node the name of its data centre.")
 	return about("cluster", advice("sites", fix, "node %s and the leader are %d ms apart, and no node has a site, so requests go to distant replicas too",
 		farthest.Hostname, farthest.DelayMillis))
-}
-
-// checkDownGrace is for a cluster from before new ones got the setting. Any value, also 0, is its owner's choice.
-func (c *cluster) checkDownGrace() []Finding {
-	if len(c.nodes) < 2 || setting.DownGrace.Lookup(c.labels()) != nil {
-		return nil
-	}
-
-	fix := run("skein cluster set node.down-grace=" + setting.InitialDownGrace).WithNote("The tasks of a dead machine are then replaced that much later.")
-	return about("cluster", advice("down-grace", fix, "a machine that pauses for five seconds, as in a provider's maintenance, loses its tasks"))
 }

@@ -40,9 +40,10 @@ func TestEndAfterIsTold(t *testing.T) {
 		l.node("w2")
 		_, leave := l.live("w2")
 		defer leave()
-		after(24 * time.Hour)
+		const grace = 10 * time.Second
+		after(24*time.Hour + grace)
 		l.relabel("web", map[string]string{setting.EndAfter.Name: "90s"})
-		after(90 * time.Second)
+		after(90*time.Second + grace)
 		l.relabel("web", map[string]string{setting.EndAfter.Name: "off"})
 		after(0)
 	})

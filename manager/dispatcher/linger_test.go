@@ -22,6 +22,7 @@ func TestTheLastEndpointLingers(t *testing.T) {
 		otherServes int // in which second after the node was marked down
 		want        int // seconds
 	}{
+		{name: "the default grace", otherServes: never, want: 10},
 		{name: "no grace", grace: "0s", otherServes: never},
 		{name: "a short grace", grace: "4s", otherServes: never, want: 4},
 		{name: "a long grace", grace: "1h", otherServes: never, want: 10},
@@ -33,9 +34,11 @@ func TestTheLastEndpointLingers(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble(t, func(l *lab) {
-				l.changeCluster(func(c *api.ClusterRecord) {
-					c.SpecJson = fmt.Appendf(nil, `{"Labels":{"skein.node.down-grace":%q}}`, tt.grace)
-				})
+				if tt.grace != "" {
+					l.changeCluster(func(c *api.ClusterRecord) {
+						c.SpecJson = fmt.Appendf(nil, `{"Labels":{"skein.node.down-grace":%q}}`, tt.grace)
+					})
+				}
 				l.node("w1", "w2")
 				tasks := l.tasks("web", "w1", "w2")
 

@@ -121,7 +121,7 @@ func (r *EndRules) EndAfter(tx store.ReadTx, t *store.Task) time.Duration {
 		return 0
 	}
 	end := *cmp.Or(rev.opts.endAfter, n.opts.endAfter, r.cluster.endAfter, new(defaultEndAfter))
-	grace := *cmp.Or(rev.opts.downGrace, n.opts.downGrace, r.cluster.downGrace, new(time.Duration))
+	grace := *cmp.Or(rev.opts.downGrace, n.opts.downGrace, r.cluster.downGrace, new(setting.DownGrace.DefaultValue()))
 	if end == 0 {
 		return 0
 	}

@@ -50,6 +50,9 @@ func cluster() view {
 		service: &store.Service{Spec: spec, Revs: map[uint64]*swarm.ServiceSpec{1: spec}}}
 }
 
+// defaultGrace is added to the time, since a task is not replaced before it is over.
+const defaultGrace = 10 * time.Second
+
 func TestEndAfter(t *testing.T) {
 	constrained := func(by string) func(*view) {
 		return func(v *view) { v.service.Spec.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{by}} }
@@ -60,10 +63,10 @@ func TestEndAfter(t *testing.T) {
 		task   store.Task
 		want   time.Duration
 	}{
-		"a replica of a worker": {want: defaultEndAfter},
+		"a replica of a worker": {want: defaultEndAfter + defaultGrace},
 		"a global task":         {task: store.Task{NodeID: "w1"}},
 		"the only manager's":    {task: store.Task{NodeID: "m", Slot: 1}},
-		"of three managers one's": {task: store.Task{NodeID: "m", Slot: 1}, want: defaultEndAfter, change: func(v *view) {
+		"of three managers one's": {task: store.Task{NodeID: "m", Slot: 1}, want: defaultEndAfter + defaultGrace, change: func(v *view) {
 			v.nodes = append(v.nodes, machine("m2", "manager", "ready"), machine("m3", "manager", "ready"))
 		}},
 		"of two managers that are left": {task: store.Task{NodeID: "m", Slot: 1}, change: func(v *view) {
@@ -74,12 +77,12 @@ func TestEndAfter(t *testing.T) {
 			v.nodes[0], v.nodes[2] = machine("m", "manager", "down"), machine("w2", "worker", "down")
 		}},
 		"bound to its node":  {change: constrained("node.hostname==w1")},
-		"bound to two nodes": {change: constrained("node.role==worker"), want: defaultEndAfter},
+		"bound to two nodes": {change: constrained("node.role==worker"), want: defaultEndAfter + defaultGrace},
 		"one on each of all nodes": {change: func(v *view) {
 			constrained("node.role==worker")(v)
 			v.service.Spec.TaskTemplate.Placement.MaxReplicas = 1
 		}},
-		"one on each, and a node is free": {change: func(v *view) { v.service.Spec.TaskTemplate.Placement = &swarm.Placement{MaxReplicas: 1} }, want: defaultEndAfter},
+		"one on each, and a node is free": {change: func(v *view) { v.service.Spec.TaskTemplate.Placement = &swarm.Placement{MaxReplicas: 1} }, want: defaultEndAfter + defaultGrace},
 		"a node's port on each of all": {change: func(v *view) {
 			constrained("node.role==worker")(v)
 			v.service.Spec.EndpointSpec = &swarm.EndpointSpec{Ports: []swarm.PortConfig{{PublishMode: "host", PublishedPort: 80, TargetPort: 80}}}
@@ -88,18 +91,19 @@ func TestEndAfter(t *testing.T) {
 			v.service.Spec.TaskTemplate.Resources = &swarm.ResourceRequirements{Reservations: &swarm.Resources{MemoryBytes: 1 << 30}}
 		}},
 		"never replaced": {change: func(v *view) { v.service.Spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: "none"} }},
-		"set by the service": {want: time.Minute, change: func(v *view) {
+		"set by the service": {want: time.Minute + defaultGrace, change: func(v *view) {
 			v.service.Spec.Labels, v.nodes[1].Labels, v.labels = label(setting.EndAfter.Name, "1m"), label(setting.EndAfter.Name, "2m"), label(setting.EndAfter.Name, "3m")
 		}},
-		"set by the node": {want: 2 * time.Minute, change: func(v *view) {
+		"set by the node": {want: 2*time.Minute + defaultGrace, change: func(v *view) {
 			v.nodes[1].Labels, v.labels = label(setting.EndAfter.Name, "2m"), label(setting.EndAfter.Name, "3m")
 		}},
-		"set by the cluster":  {want: 3 * time.Minute, change: func(v *view) { v.labels = label(setting.EndAfter.Name, "3m") }},
+		"set by the cluster":  {want: 3*time.Minute + defaultGrace, change: func(v *view) { v.labels = label(setting.EndAfter.Name, "3m") }},
 		"off for the cluster": {change: func(v *view) { v.labels = label(setting.EndAfter.Name, "off") }},
-		"off, but not for the service": {want: time.Minute, change: func(v *view) {
+		"off, but not for the service": {want: time.Minute + defaultGrace, change: func(v *view) {
 			v.service.Spec.Labels, v.labels = label(setting.EndAfter.Name, "1m"), label(setting.EndAfter.Name, "off")
 		}},
 		"replaced late":                   {want: defaultEndAfter + 2*time.Hour, change: func(v *view) { v.labels = label("skein.node.down-grace", "2h") }},
+		"replaced at once":                {want: defaultEndAfter, change: func(v *view) { v.labels = label("skein.node.down-grace", "0s") }},
 		"of a revision that nobody knows": {task: store.Task{NodeID: "w1", Slot: 1, Revision: 7}},
 	} {
 		v := cluster()
@@ -135,15 +139,15 @@ func TestRefresh(t *testing.T) {
 		changed bool
 		want    time.Duration
 	}{
-		{"nothing", func() {}, false, defaultEndAfter},
-		{"a node goes, one is left beside", func() { v.nodes[2] = machine("w2", "worker", "down") }, false, defaultEndAfter},
+		{"nothing", func() {}, false, defaultEndAfter + defaultGrace},
+		{"a node goes, one is left beside", func() { v.nodes[2] = machine("w2", "worker", "down") }, false, defaultEndAfter + defaultGrace},
 		{"the other goes, too", func() { v.nodes[0] = machine("m", "manager", "down") }, true, 0},
-		{"a node joins", func() { v.nodes = append(v.nodes, machine("w3", "worker", "ready")) }, true, defaultEndAfter},
+		{"a node joins", func() { v.nodes = append(v.nodes, machine("w3", "worker", "ready")) }, true, defaultEndAfter + defaultGrace},
 		{"a label of the service", func() {
 			spec := *v.service.Spec
 			spec.Labels = map[string]string{setting.EndAfter.Name: "1m"}
 			v.service = &store.Service{Spec: &spec, Revs: v.service.Revs}
-		}, true, time.Minute},
+		}, true, time.Minute + defaultGrace},
 		{"the service goes", func() { v.service = nil }, true, 0},
 	} {
 		c.change()

@@ -93,7 +93,7 @@ func (p *pass) downGrace(n *knownNode) time.Duration {
 	if set := cmp.Or(p.opts.downGrace, n.opts.downGrace, p.o.cluster.downGrace); set != nil {
 		return *set
 	}
-	return 0
+	return setting.DownGrace.DefaultValue()
 }
 
 // replaceRate is how many tasks of the service may be replaced in a second, 0 any number.

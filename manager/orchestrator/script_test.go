@@ -30,7 +30,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 // TestScripts runs testdata/*.txt: blocks of commands, "----", expected output, an empty line. All controllers run, with a store and a
 // virtual clock. Commands:
 //
-//	node NAME [ready|down|active|pause|drain|arch=arm64|cpu=2|mem=1G|level=4|unfit=DISK_FULL|label.zone=x|remove]...
+//	node NAME [ready|down|active|pause|drain|arch=arm64|cpu=2|mem=1G|unfit=DISK_FULL|label.zone=x|remove]...
 //	service NAME [image=|secret=|volume=|bind=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|spread=|arch=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|addlabel=|priority=]...  create or change
 //	lineage              note later changes of services, as control does
 //	rollback NAME        as control does it by hand
@@ -138,14 +138,19 @@ func (sc *script) command(line string) {
 		n, _ := strconv.ParseInt(args[1], 10, 64)
 		var rec *api.ClusterRecord
 		sc.view(func(tx store.ReadTx) { rec = tx.Cluster() })
-		text, _ := json.Marshal(swarm.Spec{Orchestration: swarm.OrchestrationConfig{TaskHistoryRetentionLimit: &n}})
+		text, _ := json.Marshal(swarm.Spec{Annotations: swarm.Annotations{Labels: noGrace()}, Orchestration: swarm.OrchestrationConfig{TaskHistoryRetentionLimit: &n}})
 		sc.do(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
 			Id: rec.Id, SpecJson: text, OverlayPool: rec.OverlayPool, MeshPool: rec.MeshPool, UlaPrefix: rec.UlaPrefix, OverlayBits: rec.OverlayBits, DataPort: rec.DataPort}}})
-	case "cluster": // a label of the cluster: NAME=VALUE
+	case "cluster": // a label of the cluster: NAME=VALUE, or NAME to remove it
 		name, value, _ := strings.Cut(args[1], "=")
 		var rec *api.ClusterRecord
 		sc.view(func(tx store.ReadTx) { rec = tx.Cluster() })
-		text, _ := json.Marshal(swarm.Spec{Annotations: swarm.Annotations{Labels: map[string]string{name: value}}})
+		labels := noGrace()
+		labels[name] = value
+		if value == "" {
+			delete(labels, name)
+		}
+		text, _ := json.Marshal(swarm.Spec{Annotations: swarm.Annotations{Labels: labels}})
 		sc.do(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
 			Id: rec.Id, SpecJson: text, OverlayPool: rec.OverlayPool, MeshPool: rec.MeshPool, UlaPrefix: rec.UlaPrefix, OverlayBits: rec.OverlayBits, DataPort: rec.DataPort}}})
 	case "status":
@@ -208,9 +213,6 @@ func (sc *script) node(name string, args []string) {
 		case key == "unfit":
 			kind := api.NodeCondition_Kind(api.NodeCondition_Kind_value[value])
 			n.Status = &api.NodeStatus{NodeId: name, State: "ready", Conditions: api.Conditions{{Kind: kind}}}
-		case key == "level":
-			level, _ := strconv.ParseUint(value, 10, 32)
-			n.FeatureLevel = uint32(level)
 		case key == "arch":
 			d.Platform.Architecture = value
 		case key == "mem":
@@ -492,3 +494,6 @@ func (sc *script) rebalance() {
 		sc.do(&api.Change{Kind: &api.Change_MoveTasks{MoveTasks: &api.TaskMove{TaskIds: ids, Reason: "level"}}})
 	}
 }
+
+// noGrace returns the labels of a script's cluster.
+func noGrace() map[string]string { return map[string]string{"skein.node.down-grace": "0s"} }

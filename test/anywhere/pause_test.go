@@ -84,7 +84,7 @@ func (r *rig) deployForPauses() {
 		skein service create -q -d --name web --replicas 4 --network net -p 8080:8080 %[2]s
 		skein service create -q -d --name job --mode replicated-job --replicas 4 %[2]s
 		skein service create -q -d --name db --network net -p 5432:8080 --route web.test:8080 --mount src=data,dst=/data --constraint node.hostname==%[3]s %[2]s`,
-		setting.InitialDownGrace, r.Image("v1"), r.name(databaseNode))
+		setting.DownGrace.Default, r.Image("v1"), r.name(databaseNode))
 
 	r.says("skein service ps --format '{{.CurrentState}}' web job db | grep -c Running", "9")
 }

@@ -62,7 +62,7 @@ func TestPowerCuts(t *testing.T) {
 // deployForPowerCuts adds small apps with a network each. Their tasks move in a power cut, so nodes boot with tables that they no longer need.
 func (r *rig) deployForPowerCuts() {
 	r.deploy(0, "")
-	r.run(0, "skein cluster set encryption=on node.down-grace=%s", setting.InitialDownGrace)
+	r.run(0, "skein cluster set encryption=on node.down-grace=%s", setting.DownGrace.Default)
 	for app := range 4 {
 		r.run(0, `skein network create -d overlay app%[1]d
 			skein service create -q -d --name app%[1]d --replicas 2 --network app%[1]d app /webapp`, app)

@@ -44,7 +44,7 @@ func TestSettingsPage(t *testing.T) {
 			page, _, _ := strings.Cut(s.Section.Page, "#")
 			title, _, _ := strings.Cut(strings.TrimPrefix(read(t, "../../docs/"+page), "# "), "\n")
 			fmt.Fprintf(&b, "\n## %s\n\nSee [%s](../%s).\n\n", s.Section.Title, title, s.Section.Page)
-			b.WriteString("| setting | on | values | default | owner | level | what it does |\n|---|---|---|---|---|---|---|\n")
+			b.WriteString("| setting | on | values | default | owner | what it does |\n|---|---|---|---|---|---|\n")
 		}
 		b.WriteString(settingRow(s))
 	}
@@ -56,12 +56,9 @@ func settingRow(s *setting.Setting) string {
 	if s.On == setting.File || s.On == setting.VolumeInFile {
 		name = "x-" + strings.Replace(name, ".VOLUME", "", 1)
 	}
-	var defaultValue, level string
+	var defaultValue string
 	if s.Default != "" {
 		defaultValue = "`" + s.Default + "`"
-	}
-	if s.Level > 0 {
-		level = fmt.Sprint(s.Level)
 	}
 	help := s.Help
 	for _, alias := range s.Aliases {
@@ -70,5 +67,5 @@ func settingRow(s *setting.Setting) string {
 	if s.NeedsGrant {
 		help += " Needs a grant."
 	}
-	return fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s | %s |\n", name, s.On, s.Want, defaultValue, s.Owner, level, help)
+	return fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", name, s.On, s.Want, defaultValue, s.Owner, help)
 }

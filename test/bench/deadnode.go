@@ -22,7 +22,7 @@ func (b *bench) newClusterDefaults() map[string]string {
 	if b.opts.binary == b.opts.old { // It is taken for a release whose clusters began without a grace.
 		return nil
 	}
-	return map[string]string{setting.DownGrace.Name: setting.InitialDownGrace}
+	return map[string]string{setting.DownGrace.Name: setting.DownGrace.Default}
 }
 
 // deadNode measures what a machine costs that dies without closing a connection, in turns with the build that -old names.

@@ -61,7 +61,7 @@ const (
 	Operator Owner = "operator"
 )
 
-// Section is the settings of one feature. Its rows inherit On, Owner and Level.
+// Section is the settings of one feature. Its rows inherit On and Owner.
 type Section struct {
 	Title string
 	Page  string // the page that explains the feature, relative to docs/
@@ -72,7 +72,6 @@ type Section struct {
 
 	On    Object
 	Owner Owner
-	Level uint32
 }
 
 // Setting is a row of the table.
@@ -88,7 +87,6 @@ type Setting struct {
 
 	On    Object
 	Owner Owner
-	Level uint32 // the feature level below which managers refuse it
 	// NeedsGrant marks a setting that reaches beyond its own stack. A deployer may only set it with a grant.
 	NeedsGrant bool
 	// Secret keeps the value out of messages.
@@ -120,7 +118,6 @@ func add[T any](section *Section, key string, t valueType[T], row Setting) Of[T]
 		return ok
 	}
 	row.On = cmp.Or(row.On, section.On)
-	row.Level = cmp.Or(row.Level, section.Level)
 	row.Owner = cmp.Or(row.Owner, section.Owner, Revision)
 	if row.On&^(Node|Cluster) == 0 {
 		row.Owner = Operator // No deploy reaches these objects.

@@ -14,16 +14,16 @@ var deploys = &Section{Title: "Deploys", Page: "reference/deploy.md", On: Servic
 // Deploys.
 var (
 	_ = add(deploys, "hook", oneOf("before", "after", "mask"), Setting{
-		Title: "hook", Level: 6,
-		Help: "Runs the service once in each deploy that changes something. `mask` is like `before`, but runs only in previews, and needs feature level 9."})
+		Title: "hook",
+		Help:  "Runs the service once in each deploy that changes something. `mask` is like `before`, but runs only in previews."})
 	CompareAnswers = add(deploys, "compare-answers", boolean(), Setting{
-		Title: "comparison of answers", Default: "on", Level: 6,
+		Title: "comparison of answers", Default: "on",
 		Help: "Fails a deploy whose new version answers requests worse than the old one."})
 	_ = add(deploys, "comment", textUpTo(1024), Setting{
 		Title: "comment",
 		Help:  "Why the service was changed. `skein service history` shows it."})
 	_ = add(deploys, "freeze", boolean(), Setting{
-		Title: "freeze", Default: "off", On: Service | Cluster, Level: 6,
+		Title: "freeze", Default: "off", On: Service | Cluster,
 		Help: "Stops automatic changes, such as scaling and cron runs."})
 )
 
@@ -50,8 +50,8 @@ var (
 		Title: "priority", Default: "0", NeedsGrant: true,
 		Help: "Tasks with a higher priority are placed first. One that fits nowhere preempts the fewest, least important tasks of a lower priority."})
 	_ = add(placement, "volume.group", textUpTo(255).except(""), Setting{
-		Title: "volume group", Level: 7,
-		Help: "The stack's services with this value get one node, and so share their local volumes. A replica whose volumes are elsewhere stays there. Not for global services."})
+		Title: "volume group",
+		Help:  "The stack's services with this value get one node, and so share their local volumes. A replica whose volumes are elsewhere stays there. Not for global services."})
 	_ = add(placement, "volume.home", boolean(), Setting{
 		Title: "staying with the data", Default: "on",
 		Help: "A replica with a local volume or a writable bind runs where its data is, or waits. Written out, `on` also keeps a deploy from grouping the service. With `off` it runs anywhere, with whatever is there."})
@@ -62,8 +62,8 @@ var (
 		Title: "rebalancing", On: Service | Cluster,
 		Help: "`off`: tasks stay when nodes are rebalanced. `on`: a single replica moves too. `join`: as `on`, and automatically when a node joins."})
 	_ = add(placement, "member-of", name(`\w`, 63), Setting{
-		Title: "member set", Level: 9,
-		Help: "The replicas of a stack's services with this value run on different nodes, and stop one at a time."})
+		Title: "member set",
+		Help:  "The replicas of a stack's services with this value run on different nodes, and stop one at a time."})
 )
 
 var draining = &Section{Title: "Draining and replacing", Page: "reference/nodes.md#draining-and-replacing", On: Service | Cluster}
@@ -80,7 +80,7 @@ var (
 		Title: "drain timeout", Default: "15s",
 		Help: "How long a task that is to stop may keep its open connections."})
 	HoldTimeout = add(draining, "hold.timeout", duration(0, 30*time.Second), Setting{
-		Title: "connection hold", Default: "30s", On: Service, Level: 11,
+		Title: "connection hold", Default: "30s", On: Service,
 		Help: "How long new connections wait while the only replica is replaced. After that they are refused. It also limits their wait for a node that is down."})
 	_ = add(draining, "drain.force", boolean(), Setting{
 		Title: "forced drain", Default: "off", On: Node,
@@ -89,10 +89,6 @@ var (
 		Title: "replacement rate",
 		Help:  "How many tasks of a service are replaced per second; 0: no limit. The default is 500, or a tenth of the replicas."})
 )
-
-// InitialDownGrace is the DownGrace that a new cluster is given: rented machines pause more often than they die. It is a label and not
-// the default, so that an upgrade changes no cluster's behaviour.
-const InitialDownGrace = "10s"
 
 var silentNodes = &Section{Title: "Nodes that do not answer", Page: "reference/nodes.md#nodes-that-do-not-answer", On: Cluster}
 
@@ -105,8 +101,8 @@ var (
 		Title: "wait for silent nodes", Default: "10m",
 		Help: "After this time, which must be above zero, silent nodes are marked down in any case."})
 	DownGrace = add(silentNodes, "node.down-grace", duration(0, noLimit), Setting{
-		Title: "wait for a node that is down", Default: "0s", On: Service | Node | Cluster,
-		Help: "How long tasks stay on a node after it was marked down. A new cluster begins with " + InitialDownGrace + "."})
+		Title: "wait for a node that is down", Default: "10s", On: Service | Node | Cluster,
+		Help: "How long tasks stay on a node after it was marked down. Rented machines pause more often than they die."})
 	OrphanAfter = add(silentNodes, "node.orphan-after", duration(0, noLimit), Setting{
 		Title: "time until tasks are given up", Default: "24h", On: Node | Cluster,
 		Help: "After this time the tasks of a node that is down are given up."})
@@ -126,11 +122,11 @@ var (
 		Title: "overlap with host routes", NeedsGrant: true,
 		Help: "Accepts a subnet to which nodes have other routes. The network's containers cannot reach what is behind those routes."})
 	_ = add(networks, "ports.PORT", list("addresses such as 127.0.0.1,::1"), Setting{
-		Title: "host addresses", On: Service, Level: 6,
+		Title: "host addresses", On: Service,
 		Help: "The only addresses on which a published port answers. PORT is `PUBLISHED:TARGET/PROTOCOL`. A deploy makes it of `ports`."})
 )
 
-var remoteAccess = &Section{Title: "Access over TCP", Page: "operate/access.md", On: Cluster, Level: 9}
+var remoteAccess = &Section{Title: "Access over TCP", Page: "operate/access.md", On: Cluster}
 
 // APIPort is 0 while it is off.
 var APIPort = add(remoteAccess, "api.port", apiPort(), Setting{
@@ -152,7 +148,7 @@ var (
 		Help:  "The nodes of each of these sites talk to each other in plain text."})
 )
 
-var monitoring = &Section{Title: "Alerts and webhooks", Page: "operate/monitoring.md#send-alerts-to-a-chat", On: Cluster, Level: 6}
+var monitoring = &Section{Title: "Alerts and webhooks", Page: "operate/monitoring.md#send-alerts-to-a-chat", On: Cluster}
 
 // Alerts and webhooks.
 var (
@@ -169,14 +165,14 @@ var serving = &Section{Title: "Nodes that serve routes", Page: "guides/certifica
 // Nodes that serve routes.
 var (
 	_ = add(serving, "node.routes", boolean(), Setting{
-		Title: "serving of routes", Default: "on", On: Node | Cluster, Level: 6,
+		Title: "serving of routes", Default: "on", On: Node | Cluster,
 		Help: "A node that is `off` does not listen for routes, and gets no keys of certificates."})
 	_ = add(serving, "routes.trusted-proxies", list("up to 64 addresses or networks"), Setting{
-		Title: "trusted proxies", Level: 8,
-		Help: "The load balancers in front of all routes."})
+		Title: "trusted proxies",
+		Help:  "The load balancers in front of all routes."})
 )
 
-var previews = &Section{Title: "Previews", Page: "guides/previews.md", On: Cluster, Level: 8}
+var previews = &Section{Title: "Previews", Page: "guides/previews.md", On: Cluster}
 
 // Previews.
 var (
@@ -193,19 +189,19 @@ var containers = &Section{Title: "Containers", Page: "reference/labels.md#option
 // Containers.
 var (
 	_ = add(containers, "run", text("options of docker run"), Setting{
-		Title: "options of docker run", Level: 5, NeedsGrant: true,
+		Title: "options of docker run", NeedsGrant: true,
 		Help: "Options that a service has no field for, quoted as in a shell."})
 	_ = add(containers, "cloud.metadata", oneOf("allow"), Setting{
 		Title: "access to cloud metadata", NeedsGrant: true,
 		Help: "Lets the containers call their machine's metadata service."})
 )
 
-var clusterVolumes = &Section{Title: "Cluster volumes", Page: "guides/cluster-volumes.md", On: Container, ItemNoun: "cluster volume", Level: 8}
+var clusterVolumes = &Section{Title: "Cluster volumes", Page: "guides/cluster-volumes.md", On: Container, ItemNoun: "cluster volume"}
 
 // Cluster volumes.
 var (
 	ClusterVolume = add(clusterVolumes, "cluster-volume.VOLUME.spec", text("a request to create a volume, in JSON"), Setting{
-		Title: "definition", On: Service, Level: 6, NeedsGrant: true,
+		Title: "definition", On: Service, NeedsGrant: true,
 		Help: "Creates a cluster volume that the service mounts. A deploy makes it of `x-cluster-spec`."})
 	_ = add(clusterVolumes, "csi.driver", name(letterOrDigit, 128).except("local"), Setting{
 		Title: "CSI driver", NeedsGrant: true,
@@ -217,7 +213,7 @@ var (
 		Title: "CSI socket", Default: "/csi/csi.sock", NeedsGrant: true,
 		Help: "Where the driver listens in its container."})
 	DriverFence = add(clusterVolumes, "csi.fence", oneOf("detach", "lease"), Setting{
-		Title: "CSI fencing", Level: 9, NeedsGrant: true,
+		Title: "CSI fencing", NeedsGrant: true,
 		Help: "How a volume is taken from a node that does not answer."})
 )
 

@@ -12,7 +12,7 @@ const (
 	MaxCronRetries = 10
 )
 
-var routes = &Section{Title: "Routes", Page: "guides/routes.md", Group: routesGroup, ItemNoun: "route", On: Service, Level: 6}
+var routes = &Section{Title: "Routes", Page: "guides/routes.md", Group: routesGroup, ItemNoun: "route", On: Service}
 
 // Routes.
 var (
@@ -41,7 +41,7 @@ var (
 		Title: "sticky sessions", Default: "off",
 		Help: "A cookie keeps a client with one task."})
 	RouteCompress = add(routes, "compress", boolean().storingTrueAndFalse(), Setting{
-		Title: "compression", Default: "off", Level: 8,
+		Title: "compression", Default: "off",
 		Help: "Sends text responses in gzip."})
 	RouteLog = add(routes, "log", boolean().storingTrueAndFalse(), Setting{
 		Title: "request log", Default: "off",
@@ -56,17 +56,17 @@ var (
 		Title: "wait for a ready task", Default: "30s",
 		Help: "How long a request waits for a ready task."})
 	RouteMaxConcurrency = add(routes, "max-concurrency", integer(0, noLimit), Setting{
-		Title: "concurrency limit", Default: "0", Level: 12,
+		Title: "concurrency limit", Default: "0",
 		Help: "How many requests each node may have open at one task. A streamed page counts until it ends. Further requests wait in a queue; 0: no limit."})
 	RouteQueueTimeout = add(routes, "queue-timeout", duration(0, noLimit), Setting{
-		Title: "wait in the queue", Default: "5s", Level: 12,
+		Title: "wait in the queue", Default: "5s",
 		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503; 0: it gets 503 at once. Unless it is set, the site's own scripts and styles may wait three times as long."})
 	RouteBufferUploads = add(routes, "buffer-uploads", boolean().storingTrueAndFalse(), Setting{
-		Title: "upload buffering", Default: "off", Level: 12,
+		Title: "upload buffering", Default: "off",
 		Help: "The node reads the whole body of a request before a task gets it."})
 	RouteResponseHeader = add(routes, "response-headers.NAME", text("one line of text"), Setting{
-		Title: "response header", Level: 12,
-		Help: "Sets this header on the route's responses, in place of the app's. An empty value removes the header."})
+		Title: "response header",
+		Help:  "Sets this header on the route's responses, in place of the app's. An empty value removes the header."})
 	RouteRetries = add(routes, "retries", integer(0, 10), Setting{
 		Title: "request retries", Default: "2",
 		Help: "How many further tasks are tried for a request that is safe to repeat."})
@@ -74,16 +74,16 @@ var (
 		Title: "trusted proxies",
 		Help:  "The proxies whose `X-Forwarded` headers are believed."})
 	RouteIdentityHeaders = add(routes, "identity-headers", list("up to 16 names of headers, or off"), Setting{
-		Title: "identity headers", Default: "off", Level: 8,
+		Title: "identity headers", Default: "off",
 		Help: "The headers in which trusted proxies name the user."})
 	RouteRedirect = add(routes, "redirect", text("[https://]HOST[:PORT][/PATH], or off"), Setting{
-		Title: "redirect", Default: "off", Level: 8,
+		Title: "redirect", Default: "off",
 		Help: "Redirects the route's requests to another address."})
 	RoutePassword = add(routes, "password", list("up to 32 of USER:HASH, or off"), Setting{
-		Title: "password", Owner: Operator, Level: 8, Secret: true,
+		Title: "password", Owner: Operator, Secret: true,
 		Help: "Basic auth, with bcrypt hashes. The default is that of the route above."})
 	RouteAllow = add(routes, "allow", list("up to 64 addresses or networks, or off"), Setting{
-		Title: "IP allowlist", Owner: Operator, Level: 8,
+		Title: "IP allowlist", Owner: Operator,
 		Help: "Other clients get 403. The default is that of the route above."})
 	RouteAsk = add(routes, "ask", text("a path"), Setting{
 		Title: "approval path",
@@ -96,7 +96,7 @@ var (
 		Help:  "The page that is shown during maintenance."})
 )
 
-var cron = &Section{Title: "Cron jobs", Page: "guides/cron.md", Group: "skein.cron", On: Service, Level: 6}
+var cron = &Section{Title: "Cron jobs", Page: "guides/cron.md", Group: "skein.cron", On: Service}
 
 // Cron jobs.
 var (
@@ -123,7 +123,7 @@ var (
 		Help: "How many runs of each outcome are kept."})
 )
 
-var autoscale = &Section{Title: "Autoscaling", Page: "guides/scaling.md", Group: "skein.autoscale", ItemNoun: "scaling window", On: Service, Level: 6}
+var autoscale = &Section{Title: "Autoscaling", Page: "guides/scaling.md", Group: "skein.autoscale", ItemNoun: "scaling window", On: Service}
 
 // Autoscaling.
 var (
@@ -180,7 +180,7 @@ var (
 		Help:  "The most replicas during the window."})
 )
 
-var resources = &Section{Title: "Automatic limits and reservations", Page: "guides/scaling.md", Group: "skein.resources", On: Service, Level: 6}
+var resources = &Section{Title: "Automatic limits and reservations", Page: "guides/scaling.md", Group: "skein.resources", On: Service}
 
 // Automatic limits and reservations.
 var (
@@ -204,7 +204,7 @@ var (
 		Help: "How long a peak is remembered."})
 )
 
-var backups = &Section{Title: "Backups", Page: "reference/backups.md#settings-of-a-volume", Group: "skein.backup", ItemNoun: "volume", On: Service, Owner: Data, Level: 8}
+var backups = &Section{Title: "Backups", Page: "reference/backups.md#settings-of-a-volume", Group: "skein.backup", ItemNoun: "volume", On: Service, Owner: Data}
 
 // Backups.
 var (
@@ -227,7 +227,7 @@ var (
 		Title: "dump command", NeedsGrant: true,
 		Help: "Its output is saved in place of a snapshot. It runs in the service's container."})
 	BackupLoad = add(backups, "VOLUME.load", command(), Setting{
-		Title: "load command", Level: 10, NeedsGrant: true,
+		Title: "load command", NeedsGrant: true,
 		Help: "Reads a dump from standard input, to restore or verify it. It runs in a copy of the service that has started on empty volumes."})
 	BackupVerify = add(backups, "VOLUME.verify", cronSchedule().orOff(off), Setting{
 		Title: "verification schedule", NeedsGrant: true,
@@ -239,14 +239,14 @@ var (
 		Title: "verification timeout", Default: "5m", NeedsGrant: true,
 		Help: "The time that the restored service has to pass."})
 	_ = add(backups, "VOLUME.enabled", oneOf(off).storingTrueAndFalse(), Setting{
-		Title: "backups", Level: 9,
-		Help: "Ends the backups. A deploy makes it of `backup: off`."})
+		Title: "backups",
+		Help:  "Ends the backups. A deploy makes it of `backup: off`."})
 	_ = add(backups, "VOLUME.service", text("the name of a service"), Setting{
 		Title: "service for backups", On: VolumeInFile,
 		Help: "Whose container runs `dump` and is verified. The default is the first that keeps running and writes to the volume."})
 )
 
-var standbys = &Section{Title: "Standby copies", Page: "guides/standby.md", Group: "skein.standby", ItemNoun: "volume", On: Service, Owner: Data, Level: 8}
+var standbys = &Section{Title: "Standby copies", Page: "guides/standby.md", Group: "skein.standby", ItemNoun: "volume", On: Service, Owner: Data}
 
 // Standby copies.
 var (
@@ -263,16 +263,16 @@ var (
 		Title: "largest loss in a failover",
 		Help:  "The most that a failover may lose without asking. The default is 10 times `every`, at least 1m, plus twice `failover`."})
 	_ = add(standbys, "VOLUME.enabled", oneOf(off).storingTrueAndFalse(), Setting{
-		Title: "standby copy", Level: 9,
-		Help: "Ends the standby copy. A deploy makes it of `standby: off`."})
+		Title: "standby copy",
+		Help:  "Ends the standby copy. A deploy makes it of `standby: off`."})
 	_ = add(standbys, "VOLUME.service", text("the name of a service"), Setting{
 		Title: "service for the standby copy", On: VolumeInFile,
 		Help: "Which of the services that mount the volume gets the labels."})
 )
 
 var (
-	canary    = &Section{Title: "Canary updates", Page: "guides/canary.md", Group: "skein.canary", On: Service, Level: 6}
-	blueGreen = &Section{Title: "Blue/green updates", Page: "guides/canary.md", Group: "skein.blue-green", On: Service, Level: 6}
+	canary    = &Section{Title: "Canary updates", Page: "guides/canary.md", Group: "skein.canary", On: Service}
+	blueGreen = &Section{Title: "Blue/green updates", Page: "guides/canary.md", Group: "skein.blue-green", On: Service}
 )
 
 // Canary and blue/green updates.
@@ -337,7 +337,7 @@ type Rotation struct {
 }
 
 func addRotation(title, kind string) Rotation {
-	section := &Section{Title: title, Page: "guides/secrets.md", Group: Prefix + kind + "s", ItemNoun: kind, On: Service, Level: 6}
+	section := &Section{Title: title, Page: "guides/secrets.md", Group: Prefix + kind + "s", ItemNoun: kind, On: Service}
 	return Rotation{
 		OnChange: add(section, "on-change", oneOf("restart", "signal", "file"), Setting{
 			Title: "reaction to a new " + kind, Default: "restart",

@@ -2,7 +2,7 @@ package setting
 
 import "strings"
 
-var stackBackups = &Section{Title: "Backups of a whole stack", Page: "reference/backups.md#settings-of-a-volume", On: File, Owner: Data, Level: 10}
+var stackBackups = &Section{Title: "Backups of a whole stack", Page: "reference/backups.md#settings-of-a-volume", On: File, Owner: Data}
 
 // The backups of a whole stack. Commands are not among its keys, because each belongs to one service.
 var (

@@ -35,7 +35,7 @@ func TestScripts(t *testing.T) {
 		"history":        "history=1 1m failed 1m complete 1m complete =failed1,succeeded1:0/2",
 		"outage":         "overlap=allow stop 1h lead =running1:1/1",
 		"start deadline": "start-deadline=10s stop 80s lead =skipped0:0/0",
-		"node down":      "1m down =failed1:1/1",
+		"node down":      "1m down 9s =running1:1/1 1s =failed1:1/1",
 		"changed":        "1m history=5 =running1:1/1 complete schedule=@hourly 58m =succeeded1:0/1",
 		"mended":         "down 1m history=5 =running1:0/1",
 		"frozen":         "freeze 1m =skipped0:0/0 run =skipped0,running1:1/1 run =skipped0,running1,skipped0:1/1",

@@ -86,7 +86,7 @@ sed -i 's/alertmanager:0.29/alertmanager:0.28/' compose.yaml
 prints 'container_name: ignored' skein plan --verbose
 refused 'container_name: ignored' skein plan --strict
 
-skein cluster unset node.down-grace
+skein cluster set node.down-grace=0s
 dev kill n2
 await 'shop_pg .*away' skein volume ls --cluster
 await down skein node inspect -f '{{.Status.State}}' "$CLUSTER-n2"

@@ -118,7 +118,7 @@ has_standby_since() {
 }
 
 # Each machine dies once: that of the database, unless it has had its turn.
-skein cluster unset node.down-grace
+skein cluster set node.down-grace=0s
 PATIENCE=$((PATIENCE + 300)) # the first failover waits until the new machines have run for five minutes
 remaining=$'n1\nn2\nn3'
 last_write=$SECONDS

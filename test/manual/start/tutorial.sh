@@ -50,7 +50,7 @@ said "$both_orders"
 @run skein deploy
 @run backup run
 
-skein cluster unset node.down-grace
+skein cluster set node.down-grace=0s
 @run dev kill
 await 'shop_pg .*away' skein volume ls --cluster
 await '^5$' eval 'running shop_web | grep -vc "$DB_NODE"'

@@ -50,7 +50,8 @@ func playWorld(t *testing.T, seed uint64, planted defect, counts map[string]int,
 		w.slowestCommit = slowestCommitOf(seed)
 		w.state = w.newStore()
 		if err := commit(ctx, w.state, &api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-			Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.FeatureLevel,
+			Id: "c", SpecJson: []byte(`{"Labels":{"skein.node.down-grace":"0s"}}`), // a history that wants a grace sets one
+			OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.FeatureLevel,
 		}}}); err != nil {
 			t.Fatal(err)
 		}

@@ -50,7 +50,7 @@ func (r *rollouts) pauseMachine(host string, length time.Duration) error {
 		}
 	})
 
-	labels := map[string]string{setting.DownGrace.Name: setting.InitialDownGrace}
+	labels := map[string]string{setting.DownGrace.Name: setting.DownGrace.Default}
 	cluster.SpecJson = encode(swarm.Spec{Annotations: swarm.Annotations{Labels: labels}})
 	_, err := r.term.store.Update(r.ctx, func(tx store.WriteTx) error {
 		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})

@@ -20,6 +20,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
 	"skein/manager/api/redact"
+	"skein/manager/api/setting"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
@@ -166,7 +167,7 @@ func (t *team) options() project.Options { return project.Options{Supersede: t.s
 func (t *team) setPreviewDomain() error {
 	var cluster *api.ClusterRecord
 	t.state.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
-	cluster.SpecJson = encode(swarm.Annotations{Labels: map[string]string{preview.LabelDomain: "previews.example"}})
+	cluster.SpecJson = encode(swarm.Annotations{Labels: map[string]string{preview.LabelDomain: "previews.example", setting.DownGrace.Name: "0s"}})
 	return commit(t.ctx, t.state, &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
 }
 

@@ -32,15 +32,17 @@ func newLog(w *World) *log {
 	return l
 }
 
-// init writes the cluster's record. Some clusters come from an older version, and are raised to what this one can do on the way.
+// init writes the cluster's record. Some clusters come from the previous release, and are raised to what this one can do on the way.
 func (l *log) init() {
 	level := uint32(api.FeatureLevel)
 	if l.w.r.IntN(4) == 0 {
-		level = 1 + uint32(l.w.r.IntN(api.FeatureLevel))
+		// Without this draw, every recorded seed would play another history.
+		level = max(api.MinLevel, 1+uint32(l.w.r.IntN(api.FeatureLevel)))
 		l.w.after(l.w.between(0, 2*l.w.cfg.Busy), l.raise)
 	}
 	l.append(epoch.UnixNano(), []*api.Txn{{Changes: []*api.Change{{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-		Id: "c1", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, DataPort: 4789,
+		Id: "c1", SpecJson: []byte(`{"Labels":{"skein.node.down-grace":"0s"}}`),
+		OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, DataPort: 4789,
 		CaCertPem: []byte("none"), FeatureLevel: level,
 	}}}}}})
 }
