@@ -77,7 +77,7 @@ func run(t *testing.T, f func(c *cluster)) {
 	s, loop := storetest.New()
 	c := &cluster{t: t, store: s, loop: loop, services: map[string]*host{}, agents: map[string]*testAgent{}}
 	c.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
-		Id: id("c"), SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789, FeatureLevel: 1,
+		Id: id("c"), SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789, FeatureLevel: api.FeatureLevel,
 	}}})
 	for i := 1; i <= 3; i++ {
 		c.manager(fmt.Sprintf("m%d", i))

@@ -7,21 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/agent"
 	"skein/agent/task"
 	"skein/manager/api"
-	"skein/manager/store"
 )
-
-// useNewestLevel lets the cluster store keys.
-func (c *cluster) useNewestLevel() {
-	var record *api.ClusterRecord
-	c.store.View(func(tx store.ReadTx) { record = proto.CloneOf(tx.Cluster()) })
-	record.FeatureLevel = api.FeatureLevel
-	c.apply(&api.Change{Kind: &api.Change_PutCluster{PutCluster: record}})
-}
 
 // newKey gives a node another WireGuard key, as a boot does.
 func (a *testAgent) newKey(number byte) {
@@ -59,7 +48,6 @@ func TestKeysReachAllNodesAfterAPowerCut(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			bubble(t, func(c *cluster) {
 				random := rand.New(rand.NewPCG(seed, 0))
-				c.useNewestLevel()
 				for i, name := range names {
 					w := c.worker(name)
 					w.halt()

@@ -193,6 +193,8 @@ func TestLeaderChangeReplacesNothing(t *testing.T) {
 		}
 		tasks := c.service("web", slices.Repeat(names, 4)...)
 		c.eventually("tasks run", 5*time.Second, func() bool { return c.running(tasks...) })
+		isUnconfirmed := func(id string) bool { return c.task(id).Status.GetRan() == 0 }
+		c.eventually("nodes confirm the monitor time", 10*time.Second, func() bool { return !slices.ContainsFunc(tasks, isUnconfirmed) })
 		before := map[string]uint64{}
 		for _, id := range tasks {
 			before[id] = c.task(id).Version

@@ -113,10 +113,6 @@ func (c *Checker) created(t *store.Task) *seen {
 
 // attempts is I11: a task of a revision is not started again more often than the policy allows.
 func (c *Checker) attempts(slot *slotSeen, s *seen, t *store.Task) {
-	if c.level < api.LevelHistory {
-		return // a cluster of that level does not count restarts
-	}
-
 	if slot.wasRemoved() {
 		clear(slot.replaced) // A scale-up begins anew, also while the last task of the removed slot still stops.
 	}
@@ -215,11 +211,6 @@ func (c *Checker) placement(s *seen) {
 	}
 	cpu, memory := c.reserved(n)
 	r := reserve(s.spec)
-	for _, t := range n.tasks {
-		if c.level < api.LevelPlacement && live(t.Task) && t.Slot == 0 {
-			return // with managers of older versions tasks of global services get their nodes without a look at reservations
-		}
-	}
 	if (r.NanoCPUs > 0 && cpu > n.total.NanoCPUs) || (r.MemoryBytes > 0 && memory > n.total.MemoryBytes) {
 		if c.now.Sub(n.changed) > notice {
 			c.bad("I6", "node %s: %d nano CPUs of %d and %d bytes of %d are reserved since task %s is there", s.NodeID, cpu, n.total.NanoCPUs, memory, n.total.MemoryBytes, s.ID)

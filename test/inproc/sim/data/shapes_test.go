@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
 	"skein/manager/loop"
 	"skein/manager/store"
@@ -228,6 +226,9 @@ func (c misledController) Step(view store.ReadTx, dirty loop.Keys, now time.Time
 
 	for _, proposed := range changes {
 		for _, part := range proposed.Txn.GetChanges() {
+			if create := part.GetCreateTasks(); c.defect == onlyNewest && create.GetServiceId() == svc.Id {
+				create.Revision = svc.Revision
+			}
 			for _, item := range part.GetCreateTasks().GetItems() {
 				if c.defect == startsAtOnce {
 					item.Desired = uint32(api.TaskRunning)
@@ -247,15 +248,6 @@ func (c misledController) Step(view store.ReadTx, dirty loop.Keys, now time.Time
 type misleadingView struct {
 	store.ReadTx
 	defect defect
-}
-
-func (v misleadingView) Cluster() *api.ClusterRecord {
-	cluster := v.ReadTx.Cluster()
-	if v.defect == onlyNewest {
-		cluster = proto.CloneOf(cluster)
-		cluster.FeatureLevel = api.LevelRetries - 1
-	}
-	return cluster
 }
 
 func (v misleadingView) TasksByService(id string) []*store.Task {
