@@ -342,7 +342,7 @@ func (o *outgoing) add(tx store.ReadTx, t *store.Task, e *taskEntry) {
 		e.sent, e.templated = s, false
 	}
 	e.desired, e.startAfter, e.saidDrain, e.endAfter = t.Desired, t.StartAfter, e.drained, o.d.endAfter(tx, t, e)
-	e.ifUnhealthy = o.d.spread.unhealthy.of(tx, t)
+	e.ifUnhealthy = o.d.spread.unhealthy.of(t)
 	e.oomRank = o.d.oomRankOf(t, e)
 	e.graphChanged = false
 	a := o.d.assignment(tx, t, e)
@@ -374,7 +374,7 @@ func (d *Dispatcher) sendChanged(tx store.ReadTx, n *node) {
 		if t == nil {
 			continue
 		}
-		sameOrders := e.desired == t.Desired && e.startAfter == t.StartAfter && e.saidDrain == e.drained && e.ifUnhealthy == d.spread.unhealthy.of(tx, t)
+		sameOrders := e.desired == t.Desired && e.startAfter == t.StartAfter && e.saidDrain == e.drained && e.ifUnhealthy == d.spread.unhealthy.of(t)
 		sameOrders = sameOrders && e.oomRank == d.oomRankOf(t, e)
 		if e.sent == n.session && sameOrders && !e.graphChanged && e.endAfter == d.endAfter(tx, t, e) {
 			continue

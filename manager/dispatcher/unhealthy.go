@@ -20,10 +20,7 @@ func (u unhealthyOrders) note(t *store.Task) {
 }
 
 // of returns what the node of a task is told.
-func (u unhealthyOrders) of(tx store.ReadTx, t *store.Task) api.UnhealthyOrder {
-	if !orchestrator.ReportsChecks(tx, t.NodeID) {
-		return api.UnhealthyOrder_END_AT_ONCE
-	}
+func (u unhealthyOrders) of(t *store.Task) api.UnhealthyOrder {
 	if order, decided := u[t.ServiceID][t.ID]; decided {
 		return order
 	}

@@ -94,11 +94,6 @@ func OnDownNode(view store.ReadTx, t *store.Task) bool {
 	return view.Node(t.NodeID).GetStatus().GetState() == string(swarm.NodeStateDown)
 }
 
-// ConfirmsMonitors reports whether a node and all managers are new enough for TaskReport.Ran.
-func ConfirmsMonitors(view store.ReadTx, nodeID string) bool {
-	return min(view.Cluster().GetFeatureLevel(), view.Node(nodeID).GetFeatureLevel()) >= api.LevelRollouts
-}
-
 // MonitorPeriods returns the running times, in ascending nanoseconds, that a task's node has to confirm with a report. They are all
 // that an update, a rollback or a deploy may ask for; with default settings that is one. It returns nil for a task that is not monitored.
 func MonitorPeriods(view store.ReadTx, t *store.Task) []int64 {

@@ -50,11 +50,6 @@ func checkOf(status *api.TaskReport) reason.Check {
 	return status.Why().Check
 }
 
-// ReportsChecks reports whether a node and all managers are new enough for api.UnhealthyOrder.
-func ReportsChecks(view store.ReadTx, nodeID string) bool {
-	return min(view.Cluster().GetFeatureLevel(), view.Node(nodeID).GetFeatureLevel()) >= api.LevelConditions
-}
-
 // TriageOf reads all tasks of a service, so ask only when one of them is Unhealthy.
 func TriageOf(view store.ReadTx, svc *store.Service, now time.Time) *Triage {
 	return New().newPass(view, svc, newSummary(svc, nil), now.UnixNano()).triage()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -94,26 +93,4 @@ func (g *Gate) setAllow(v string) (err error) {
 		return errors.New("want addresses or networks like 192.0.2.0/24, or off")
 	}
 	return err
-}
-
-// GatedHosts returns the hosts of those routes that have a gate.
-func GatedHosts(routes []Route) (hosts []string) {
-	for _, r := range routes {
-		if r.Gated() && !slices.Contains(hosts, r.Host) {
-			hosts = append(hosts, r.Host)
-		}
-	}
-	return hosts
-}
-
-// CloseOnOlderNodes marks those of a service's routes that an older node would serve wrongly. gated are the GatedHosts of all services:
-// such a node passes //admin to the route for /, so no route of these hosts is safe there.
-func CloseOnOlderNodes(routes []Route, gated []string) {
-	believesHeaders := slices.ContainsFunc(routes, func(r Route) bool { return len(r.IdentityHeaders) > 0 })
-	for i, r := range routes {
-		overlaps := func(host string) bool { return host == r.Host || host == Wildcard(r.Host) || Wildcard(host) == r.Host }
-		if !r.Maintenance && (believesHeaders || r.Redirect != "" || slices.ContainsFunc(gated, overlaps)) {
-			routes[i].Maintenance, routes[i].ClosedOnOlderNodes = true, true
-		}
-	}
 }

@@ -2,7 +2,6 @@ package route
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -67,21 +66,6 @@ func TestGuards(t *testing.T) {
 			if strings.Join(got, " ") != want {
 				t.Errorf("%q: got %q, want %q", path, got, want)
 			}
-		}
-	}
-}
-
-func TestCloseOnOlderNodes(t *testing.T) {
-	for text, want := range map[string][]bool{
-		"=a.test,gated.test/x,*.test,a.wild.test,b.a.wild.test":            {false, true, true, true, false},
-		"=a.test|.0=www.a.test|.0.redirect=a.test":                         {false, true},
-		"=a.test|.0=b.test|.0.identity-headers=Who|.0.trusted-proxies=::1": {true, true},
-		"=gated.test|.maintenance=on":                                      {false}, // or newer nodes would disregard it
-	} {
-		routes := Of(labelsOf(text))
-		CloseOnOlderNodes(routes, []string{"gated.test", "*.wild.test"})
-		if !slices.EqualFunc(routes, want, func(r Route, closed bool) bool { return r.ClosedOnOlderNodes == closed && (r.Maintenance || !closed) }) {
-			t.Errorf("%s: want closed %v", text, want)
 		}
 	}
 }

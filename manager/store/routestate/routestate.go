@@ -70,8 +70,3 @@ func CheckAnyHost(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 func OlderFirst(a, b *store.Service) int {
 	return cmp.Or(cmp.Compare(a.Meta.GetCreated(), b.Meta.GetCreated()), cmp.Compare(a.Id, b.Id))
 }
-
-// BeforeGates reports whether a node's version answers routes, and knows neither route.LabelNodes nor route.AnyHost.
-func BeforeGates(n *store.Node) bool {
-	return n.FeatureLevel >= api.LevelDeploys && n.FeatureLevel < api.LevelGates
-}
