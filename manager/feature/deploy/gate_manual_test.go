@@ -139,11 +139,9 @@ func (c *cluster) readManualFile(text string) (project.Project, project.Review) 
 	source, err := composefile.Open(composefile.Input{Files: []string{filepath.Join(dir, "compose.yaml")}, Env: env})
 	c.must(nil, err)
 
-	yes := func() (bool, error) { return true, nil }
 	deployment, err := composefile.Prepare(c.Context(), terminalOfManual{}, source, composefile.Options{
 		Name: "shop", ResolveImage: "never", Prune: true, Quiet: true, Build: composefile.BuildNone,
-		RunFlags: true, Managed: true, ComposeFirst: true,
-		TakesBinds: yes, TakesAddresses: yes, TakesBatches: yes, TakesDefaultOrder: yes,
+		ComposeFirst: true,
 		Check: func(project.Check) (project.Refusals, error) { return project.Refusals{}, nil },
 	})
 	c.must(nil, err)

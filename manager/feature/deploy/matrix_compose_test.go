@@ -20,11 +20,9 @@ func (c *cluster) readCompose(text string) project.Project {
 	source, err := composefile.Open(composefile.Input{Files: []string{"-"}, Stdin: strings.NewReader(text)})
 	c.must(nil, err)
 
-	yes := func() (bool, error) { return true, nil }
 	deployment, err := composefile.Prepare(c.Context(), silentTerminal{}, source, composefile.Options{
 		Name: "shop", ResolveImage: "never", Prune: true, Quiet: true, Strict: true,
-		RunFlags: true, Managed: true, ComposeFirst: true,
-		TakesBinds: yes, TakesAddresses: yes, TakesBatches: yes, TakesDefaultOrder: yes,
+		ComposeFirst: true,
 		Check: func(project.Check) (project.Refusals, error) { return project.Refusals{}, nil },
 	})
 	c.must(nil, err)
