@@ -75,3 +75,20 @@ func TestNothingFailsOverFromANodeThatIsTooOld(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusNamesANodeThatIsTooOld(t *testing.T) {
+	for _, test := range []struct{ name, node string }{
+		{"the source", "a"},
+		{"the standby", "b"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newProtectedCluster(t)
+			c.holdAsTooOld(test.node)
+
+			got := c.status("data").Problem
+			if !strings.HasPrefix(got, "its standby copy is not brought up to date") || !strings.Contains(got, "skein upgrade --node "+test.node) {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}

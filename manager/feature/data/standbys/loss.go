@@ -90,6 +90,9 @@ func (s *volumeSet) manualFailoverReason(source primary, writesUntil time.Time) 
 	if s.isHeld() {
 		return feature.HeldAdvice
 	}
+	if why := s.whyTooOld(source.nodeID()); why != "" {
+		return why
+	}
 	if slices.ContainsFunc(source, func(cp *volumes.Copy) bool { return cp.State == volume.Conflict }) {
 		return "it is not known which copy is the newest"
 	}
@@ -107,10 +110,6 @@ func (s *volumeSet) manualFailoverReason(source primary, writesUntil time.Time) 
 	}
 	if s.tx.Node(source.nodeID()).GetAvailability() == "drain" && !s.hasFailedDisk(source) {
 		return fmt.Sprintf("node %s is drained, so it is expected back with all writes", source.hostname())
-	}
-	// Such a node is not ready, but it runs its tasks and has all their writes. Once it falls silent it is marked down like any other.
-	if node := s.tx.Node(source.nodeID()); node.IsTooOld() && node.IsHeld() {
-		return volumes.CheckNotTooOld(node).Error()
 	}
 	if s.leaseOf(source) == 0 {
 		return fmt.Sprintf("node %s has no lease for it, and may still be writing: switch that machine off first", source.hostname())

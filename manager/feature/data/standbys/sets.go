@@ -298,6 +298,16 @@ func (s *volumeSet) primary() (primary, error) {
 
 func (s *volumeSet) isUp(nodeID string) bool { return feature.IsReady(s.tx.Node(nodeID)) }
 
+// whyTooOld returns the way out for a node that is held back for its version, and "" for any other. Such a node is not up, but it runs its
+// tasks and has all their writes. Once it falls silent it is marked down like any other.
+func (s *volumeSet) whyTooOld(nodeID string) string {
+	node := s.tx.Node(nodeID)
+	if err := volumes.CheckNotTooOld(node); err != nil && node.IsHeld() {
+		return err.Error()
+	}
+	return ""
+}
+
 // inOrder reports whether the node of some copies is up, and has them as their records say.
 func (s *volumeSet) inOrder(copies primary) bool {
 	for _, cp := range copies {

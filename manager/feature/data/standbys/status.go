@@ -107,6 +107,8 @@ func (s *volumeSet) problem(source primary, now time.Time) string {
 		return s.records[source[0].Name].Error
 	case s.policy == nil:
 		return ""
+	case s.whyTooOld(source.nodeID()) != "":
+		return "its standby copy is not brought up to date: " + s.whyTooOld(source.nodeID())
 	case !s.isUp(source.nodeID()):
 		return s.outageProblem(source, "node "+source.hostname()+" is gone", now)
 	case s.hasFailedDisk(source):
@@ -144,6 +146,8 @@ func (s *volumeSet) copyProblem(source primary, now time.Time) string {
 		return "it has no new standby copy yet: " + s.pendingSpare(source[0].Name)
 	case err != nil:
 		return "its standby copy has no place: " + err.Error()
+	case s.whyTooOld(next.Id) != "":
+		return "its standby copy is not brought up to date: " + s.whyTooOld(next.Id)
 	case !s.isUp(next.Id):
 		return fmt.Sprintf("node %s, which has its standby copy, is down", next.Hostname)
 	case s.mayBeHalfReplaced(source):
