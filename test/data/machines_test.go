@@ -61,13 +61,19 @@ func (s *site) separateDisks() {
 // install restarts the daemons of some nodes with a binary, on separate disks.
 func (s *site) install(binary string, nodes ...*dev.Node) {
 	s.t.Helper()
-	s.Cluster.Binary = filepath.Join(s.disks, "launcher")
-	s.must(writeExecutable(s.Cluster.Binary, fmt.Appendf(nil, launcher, s.srv, s.disks, binary)))
+	s.launchWith(binary)
 	for _, n := range nodes {
 		s.stop(n)
 		s.must(s.Start(s.t.Context(), n))
 	}
 	s.awaitNodes()
+}
+
+// launchWith has the daemons that start from now on run a binary, on separate disks.
+func (s *site) launchWith(binary string) {
+	s.t.Helper()
+	s.Cluster.Binary = filepath.Join(s.disks, "launcher")
+	s.must(writeExecutable(s.Cluster.Binary, fmt.Appendf(nil, launcher, s.srv, s.disks, binary)))
 }
 
 // allowSlowRestarts stands in for the grace period of "skein upgrade". A test's cluster has none, so a daemon that takes three seconds to
