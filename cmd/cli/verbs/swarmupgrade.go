@@ -45,7 +45,7 @@ func printUpgrade(w io.Writer, st endpoint.UpgradeStatus) error {
 	fmt.Fprintf(w, "The cluster has feature level %d", st.Level)
 	switch {
 	case st.RisesAt != nil:
-		fmt.Fprintf(w, ". It goes to level %d on %s, or now with \"skein swarm upgrade --finish\".\nUntil then the managers' former version can return.\n",
+		fmt.Fprintf(w, ". It goes to level %d on %s, or now with \"skein swarm upgrade --finish\".\nUntil then you can go back to the previous release.\n",
 			st.Known, st.RisesAt.Format("2006-01-02 15:04 MST"))
 	case st.Known > st.Level:
 		fmt.Fprintf(w, " and is about to wait for level %d.\n", st.Known)
