@@ -59,7 +59,7 @@ type oldCluster struct {
 	objects []string
 }
 
-// isFirstRelease tells a release that can neither build, nor deploy by itself, nor back up.
+// isFirstRelease tells a release that can neither build, nor deploy by itself, nor back up. It ignores an image's VOLUME.
 func (c *oldCluster) isFirstRelease() bool { return c.level == 0 }
 
 // levelOfBinary returns 0 for the first release, which cannot say.
@@ -166,10 +166,13 @@ func (s *shop) clusterVersion() uint64 {
 func (c *oldCluster) upgradeAllAtOnce() {
 	c.Binary = lab.Binary(c.t)
 	containers := c.allContainers()
-	data := c.firsts(storedFiles...)
-	const replicas = 7
-	if len(data) != replicas {
-		c.t.Fatalf("the release runs %v, want %d replicas", data, replicas)
+	files := storedFiles
+	if c.isFirstRelease() {
+		files = []string{"/data/first", "/run/secrets/token"}
+	}
+	data := c.firsts(files...)
+	if len(data) != formerStackReplicas {
+		c.t.Fatalf("the release runs %v, want %d replicas", data, formerStackReplicas)
 	}
 
 	c.restartWith(c.Binary, c.Nodes...)
@@ -188,7 +191,7 @@ func (c *oldCluster) upgradeAllAtOnce() {
 		c.do(node, "", "system", "prune", "--all", "--force")
 	}
 	c.do(manager, "", "swarm", "upgrade", "--finish")
-	c.redeploy("2", data, storedFiles...)
+	c.redeploy("2", data, files...)
 }
 
 // awaitVolumes waits until the cluster knows each copy of formerStack's volumes.
@@ -203,8 +206,11 @@ func (c *oldCluster) awaitVolumes() {
 		})
 	}
 
-	const otherCopies = 10 // two named volumes, a bind, and seven anonymous volumes
-	c.until(manager, strings.Repeat("ready\n", otherCopies+splitCopies), "volume", "ls", "--cluster", "--format", "{{.State}}")
+	copies := splitCopies + 3 // two more named volumes, and a bind
+	if !c.isFirstRelease() {
+		copies += formerStackReplicas // their anonymous volumes
+	}
+	c.until(manager, strings.Repeat("ready\n", copies), "volume", "ls", "--cluster", "--format", "{{.State}}")
 }
 
 // restoreBackup has all machines die, and restores the release's backup on a new one.

@@ -20,6 +20,10 @@ const (
 	routePort = "80"
 )
 
+// callOfAnotherTask has a task of the site call the site by its name, which tries the encrypted network. Traffic does not use it:
+// without WireGuard in the kernel, that network pauses with each daemon.
+const callOfAnotherTask = "/fetch?url=http://site:8080/"
+
 // createSite runs a web app on every node, on an encrypted network and with a published port. Every release can do that.
 func (s *shop) createSite(flags ...string) {
 	s.t.Helper()
@@ -37,7 +41,7 @@ func (s *shop) awaitSite(nodes []*dev.Node, ports ...string) {
 		for _, port := range ports {
 			s.Eventually(lab.Patience, n.Name+" serves the site at port "+port, func() (bool, string) {
 				for range 2 * len(s.Nodes) {
-					if err := requestSite(n, port); err != nil {
+					if err := requestSite(n, port, callOfAnotherTask); err != nil {
 						return false, err.Error()
 					}
 				}
@@ -70,9 +74,9 @@ func (s *shop) sendTraffic(nodes []*dev.Node, ports ...string) (stop func()) {
 
 func (s *shop) visitSite(ctx context.Context, n *dev.Node, port string) {
 	sent := 0
-	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
+	for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
 		sent++
-		if err := requestSite(n, port); err != nil {
+		if err := requestSite(n, port, "/"); err != nil {
 			s.t.Errorf("request %d to port %s of %s has failed at %s: %v", sent, port, n.Name, time.Now().Format(time.StampMilli), err)
 			return
 		}
@@ -80,9 +84,8 @@ func (s *shop) visitSite(ctx context.Context, n *dev.Node, port string) {
 	s.t.Logf("%d requests to port %s of %s have succeeded", sent, port, n.Name)
 }
 
-// requestSite has a task of the site call another by its name, so it tries the network inside too.
-func requestSite(n *dev.Node, port string) error {
-	request, err := http.NewRequest(http.MethodGet, "http://"+net.JoinHostPort(n.Address, port)+"/fetch?url=http://site:8080/", nil)
+func requestSite(n *dev.Node, port, path string) error {
+	request, err := http.NewRequest(http.MethodGet, "http://"+net.JoinHostPort(n.Address, port)+path, nil)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ volumes: {db: {}, uploads: {}, split: {}}
 secrets: {token: {file: token.txt}}
 `
 
+const formerStackReplicas = 7
+
 // storedFiles are what a task of formerStack has in its named volume or bind, its anonymous volume, and its secret.
 var storedFiles = []string{"/data/first", "/own/first", "/run/secrets/token"}
 
