@@ -173,7 +173,7 @@ const (
 	forgetsAttempt defect = "an update knows nothing of the attempt before it"
 	completesEarly defect = "an update is complete when one task has passed"
 	seesNoCrashes  defect = "an update takes crashing slots for sound ones"
-	onlyNewest     defect = "each task gets the newest version"
+	onlyNewest     defect = "no task gets an earlier version"
 	checksLate     defect = "nodes check mounts only at the start"
 	startsAtOnce   defect = "no task waits for the one before it"
 )
@@ -226,15 +226,20 @@ func (c misledController) Step(view store.ReadTx, dirty loop.Keys, now time.Time
 
 	for _, proposed := range changes {
 		for _, part := range proposed.Txn.GetChanges() {
-			if create := part.GetCreateTasks(); c.defect == onlyNewest && create.GetServiceId() == svc.Id {
-				create.Revision = svc.Revision
-			}
 			for _, item := range part.GetCreateTasks().GetItems() {
 				if c.defect == startsAtOnce {
 					item.Desired = uint32(api.TaskRunning)
 				}
 			}
 		}
+	}
+
+	if c.defect == onlyNewest {
+		createsEarlier := func(part *api.Change) bool {
+			create := part.GetCreateTasks()
+			return create.GetServiceId() == svc.Id && create.Revision < svc.Revision
+		}
+		changes = slices.DeleteFunc(changes, func(proposed loop.Change) bool { return slices.ContainsFunc(proposed.Txn.GetChanges(), createsEarlier) })
 	}
 
 	hasPassed := func(t *store.Task) bool { return t.Revision == svc.Revision && t.Status.GetRan() >= int64(monitorTime) }
