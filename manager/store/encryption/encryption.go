@@ -40,10 +40,14 @@ func wanted(tx store.ReadTx) bool {
 		!slices.ContainsFunc(nodes, func(n *store.Node) bool { return Obstacle(n) != "" })
 }
 
-// Obstacle says why a node cannot take part; empty if it can, or has not said yet.
+// Obstacle says why a node cannot take part; empty if it can, or has only just joined.
 func Obstacle(n *store.Node) string {
 	if n.IsTooOld() {
 		return `its version of Skein is too old: upgrade it, or remove it with "skein node rm"`
+	}
+	// A new cluster must not begin to encrypt before its first node has said whether it can.
+	if n.FeatureLevel != 0 && n.Crypt == nil {
+		return "it has not yet reported whether it has WireGuard"
 	}
 	return n.Crypt.GetErr()
 }
