@@ -49,7 +49,8 @@ func newCluster(t testing.TB) *cluster {
 	spec, err := json.Marshal(control.DefaultClusterSpec())
 	ok(t, err)
 	c.put(t, &api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{Id: api.NewID(), SpecJson: spec, CaCertPem: root.CertPEM(), CaKeyPem: key,
-		WorkerToken: root.NewToken(), ManagerToken: root.NewToken(), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789}}})
+		WorkerToken: root.NewToken(), ManagerToken: root.NewToken(), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", OverlayBits: 20, DataPort: 4789,
+		FeatureLevel: api.FeatureLevel}}})
 	c.put(t, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: dockerapitest.NodeID[:24] + "1", Hostname: "a", Role: api.RoleWorker, Availability: "active", UnderlayAddr: "192.0.2.1",
 		Status: &api.NodeStatus{State: "ready"}}}})
 	c.put(t, &api.Change{Kind: &api.Change_PutNetwork{PutNetwork: &api.NetworkRecord{Id: api.NewID(), Name: "net", Driver: "overlay"}}})

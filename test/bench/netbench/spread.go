@@ -139,7 +139,7 @@ func (f *fleet) start(ctx context.Context, b *bench, d *overlay.Driver) error {
 	f.store, _ = storetest.New()
 	err := f.apply(ctx,
 		&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{Id: objectID("c"), SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9",
-			MeshPool: meshPool.String(), OverlayBits: 20, DataPort: dataPort, FeatureLevel: 1}}},
+			MeshPool: meshPool.String(), OverlayBits: 20, DataPort: dataPort, FeatureLevel: api.FeatureLevel}}},
 		&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: &api.NetworkRecord{Id: objectID(spreadNetwork), Name: spreadNetwork, Driver: "overlay", SpecJson: []byte("{}"), Subnet4: "10.64.0.0/16"}}})
 	if err != nil {
 		return err
