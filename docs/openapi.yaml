@@ -431,7 +431,7 @@ components:
           type: string
       type: object
     backup.Facts:
-      description: Facts are what a backup of a volume says about its data, so that they survive the cluster. Backups from before feature level 9 have none.
+      description: Facts are what a backup of a volume says about its data, so that they survive the cluster. Backups from before 0.9.0 have none.
       properties:
         Identity:
           description: of the data
@@ -4334,7 +4334,7 @@ components:
           description: 'StartsFirst is set if a restart would start each new task before it stops the old one: the update order says so, the service''s data allows it, and there is room for an extra task.'
           type: boolean
         Uncounted:
-          description: 'Uncounted are the nodes that may pass streams on, and have not said how many: they are slow, or of an older version.'
+          description: 'Uncounted are the nodes that may pass streams on, and have not said how many: they have not responded in time, or are too old.'
           items:
             type: string
           type:
@@ -4371,7 +4371,7 @@ components:
           format: nanoseconds
           type: integer
         TotalAtTask:
-          description: TotalAtTask is the part of Total that was spent at tasks, without the wait in the queue. An older node counts with its Total, and an older leader leaves the field out.
+          description: TotalAtTask is the part of Total that was spent at tasks, without the wait in the queue.
           format: nanoseconds
           type: integer
       type: object
