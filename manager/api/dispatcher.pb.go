@@ -77,7 +77,7 @@ func (Statefulness) EnumDescriptor() ([]byte, []int) {
 type UnhealthyOrder int32
 
 const (
-	UnhealthyOrder_END_AT_ONCE     UnhealthyOrder = 0 // the only one below feature level LevelConditions
+	UnhealthyOrder_END_AT_ONCE     UnhealthyOrder = 0
 	UnhealthyOrder_ASK_LEADER      UnhealthyOrder = 1 // report how the check goes, and wait for one of the others
 	UnhealthyOrder_KEEP_SERVING    UnhealthyOrder = 2 // most replicas fail their check
 	UnhealthyOrder_END_UNLESS_WELL UnhealthyOrder = 3 // end it, once its siblings have had the time to fail too, and it has had the time to recover
@@ -2409,7 +2409,7 @@ type TableUpdate struct {
 	Part             uint32                 `protobuf:"varint,13,opt,name=part,proto3" json:"part,omitempty"`      // of a full table, from 0
 	Digest           uint64                 `protobuf:"fixed64,14,opt,name=digest,proto3" json:"digest,omitempty"` // names the content after this update, for Hello; with the last part
 	Same             bool                   `protobuf:"varint,15,opt,name=same,proto3" json:"same,omitempty"`
-	Underlay         *Underlay              `protobuf:"bytes,16,opt,name=underlay,proto3" json:"underlay,omitempty"` // with each update of the mesh table, from feature level LevelGates
+	Underlay         *Underlay              `protobuf:"bytes,16,opt,name=underlay,proto3" json:"underlay,omitempty"` // with each update of the mesh table
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }

@@ -752,7 +752,7 @@ type Change_MoveTasks struct {
 }
 
 type Change_PackedCreate struct {
-	PackedCreate *PackedCreate `protobuf:"bytes,30,opt,name=packed_create,json=packedCreate,proto3,oneof"` // 30 and up: from feature level LevelPacked
+	PackedCreate *PackedCreate `protobuf:"bytes,30,opt,name=packed_create,json=packedCreate,proto3,oneof"` // 30 and up: from feature level 3
 }
 
 type Change_PackedPlacement struct {
@@ -772,7 +772,7 @@ type Change_PackedDesire struct {
 }
 
 type Change_PutAttachment struct {
-	PutAttachment *AttachmentWish `protobuf:"bytes,40,opt,name=put_attachment,json=putAttachment,proto3,oneof"` // 40 and 41: from feature level LevelNetworks
+	PutAttachment *AttachmentWish `protobuf:"bytes,40,opt,name=put_attachment,json=putAttachment,proto3,oneof"` // 40 and 41: from feature level 4
 }
 
 type Change_DeleteAttachment struct {
@@ -780,7 +780,7 @@ type Change_DeleteAttachment struct {
 }
 
 type Change_PutImageName struct {
-	PutImageName *ImageNameRecord `protobuf:"bytes,50,opt,name=put_image_name,json=putImageName,proto3,oneof"` // 50 and 51: from feature level LevelImages
+	PutImageName *ImageNameRecord `protobuf:"bytes,50,opt,name=put_image_name,json=putImageName,proto3,oneof"` // 50 and 51: from feature level 5
 }
 
 type Change_DeleteImageName struct {
@@ -788,7 +788,7 @@ type Change_DeleteImageName struct {
 }
 
 type Change_PutRegistry struct {
-	PutRegistry *RegistryRecord `protobuf:"bytes,52,opt,name=put_registry,json=putRegistry,proto3,oneof"` // 52 and 53: from feature level LevelImages
+	PutRegistry *RegistryRecord `protobuf:"bytes,52,opt,name=put_registry,json=putRegistry,proto3,oneof"` // 52 and 53: from feature level 5
 }
 
 type Change_DeleteRegistry struct {
@@ -796,11 +796,11 @@ type Change_DeleteRegistry struct {
 }
 
 type Change_MoveVolumes struct {
-	MoveVolumes *VolumeMove `protobuf:"bytes,54,opt,name=move_volumes,json=moveVolumes,proto3,oneof"` // from feature level LevelRecovery
+	MoveVolumes *VolumeMove `protobuf:"bytes,54,opt,name=move_volumes,json=moveVolumes,proto3,oneof"` // from feature level 5
 }
 
 type Change_PutDocument struct {
-	PutDocument *Document `protobuf:"bytes,60,opt,name=put_document,json=putDocument,proto3,oneof"` // 60 and 61: from feature level LevelDeploys
+	PutDocument *Document `protobuf:"bytes,60,opt,name=put_document,json=putDocument,proto3,oneof"` // 60 and 61: from feature level 6
 }
 
 type Change_DeleteDocument struct {
@@ -1285,13 +1285,13 @@ type ClusterRecord struct {
 	ForceRotate     uint64                 `protobuf:"varint,18,opt,name=force_rotate,json=forceRotate,proto3" json:"force_rotate,omitempty"` // the spec's CAConfig.ForceRotate that was followed last
 	LimitedTokens   []*LimitedToken        `protobuf:"bytes,19,rep,name=limited_tokens,json=limitedTokens,proto3" json:"limited_tokens,omitempty"`
 	GossipRotation  *GossipRotation        `protobuf:"bytes,20,opt,name=gossip_rotation,json=gossipRotation,proto3" json:"gossip_rotation,omitempty"`       // under way; absent: gossip_key alone is good
-	OverlayPools    []string               `protobuf:"bytes,22,rep,name=overlay_pools,json=overlayPools,proto3" json:"overlay_pools,omitempty"`             // from feature level LevelNetworks: all of them, the first being overlay_pool; empty: that one
-	ImagePolicy     []byte                 `protobuf:"bytes,23,opt,name=image_policy,json=imagePolicy,proto3" json:"image_policy,omitempty"`                // from feature level LevelImages: JSON of the trust policy for images; empty: none
-	Generation      uint64                 `protobuf:"varint,24,opt,name=generation,proto3" json:"generation,omitempty"`                                    // from feature level LevelRecovery: unix seconds of the last recovery without a majority; 0: there was none
-	RegistryTokens  []*RegistryToken       `protobuf:"bytes,25,rep,name=registry_tokens,json=registryTokens,proto3" json:"registry_tokens,omitempty"`       // from feature level LevelImages
-	Access          *AccessRecord          `protobuf:"bytes,26,opt,name=access,proto3" json:"access,omitempty"`                                             // from feature level LevelUsers
+	OverlayPools    []string               `protobuf:"bytes,22,rep,name=overlay_pools,json=overlayPools,proto3" json:"overlay_pools,omitempty"`             // from feature level 4: all of them, the first being overlay_pool; empty: that one
+	ImagePolicy     []byte                 `protobuf:"bytes,23,opt,name=image_policy,json=imagePolicy,proto3" json:"image_policy,omitempty"`                // from feature level 5: JSON of the trust policy for images; empty: none
+	Generation      uint64                 `protobuf:"varint,24,opt,name=generation,proto3" json:"generation,omitempty"`                                    // from feature level 5: unix seconds of the last recovery without a majority; 0: there was none
+	RegistryTokens  []*RegistryToken       `protobuf:"bytes,25,rep,name=registry_tokens,json=registryTokens,proto3" json:"registry_tokens,omitempty"`       // from feature level 5
+	Access          *AccessRecord          `protobuf:"bytes,26,opt,name=access,proto3" json:"access,omitempty"`                                             // from feature level 5
 	LevelHold       *LevelHold             `protobuf:"bytes,30,opt,name=level_hold,json=levelHold,proto3" json:"level_hold,omitempty"`                      // absent: all managers know no higher level than feature_level
-	Encrypted       bool                   `protobuf:"varint,31,opt,name=encrypted,proto3" json:"encrypted,omitempty"`                                      // from feature level LevelGates: all live nodes have reached each other through WireGuard, see manager/store/encryption
+	Encrypted       bool                   `protobuf:"varint,31,opt,name=encrypted,proto3" json:"encrypted,omitempty"`                                      // from feature level 8: all live nodes have reached each other through WireGuard, see manager/store/encryption
 	EncryptIfPublic bool                   `protobuf:"varint,32,opt,name=encrypt_if_public,json=encryptIfPublic,proto3" json:"encrypt_if_public,omitempty"` // it was founded by a version that encrypts as soon as a node has a public address
 	LevelledUntil   int64                  `protobuf:"varint,21,opt,name=levelled_until,json=levelledUntil,proto3" json:"levelled_until,omitempty"`         // services that wish so were levelled for nodes that joined until then (unix nanos); 0: none wishes it
 	unknownFields   protoimpl.UnknownFields
@@ -2341,11 +2341,11 @@ type NodeRecord struct {
 	Tls             *NodeTLS               `protobuf:"bytes,14,opt,name=tls,proto3" json:"tls,omitempty"`                                        // as its agent said last
 	FeatureLevel    uint32                 `protobuf:"varint,15,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest its binary knows, as its agent said last; 0: not said, which is what those of level 1 do
 	ActiveSince     int64                  `protobuf:"varint,17,opt,name=active_since,json=activeSince,proto3" json:"active_since,omitempty"`    // unix nanos: when its availability was changed to active; 0: it was not
-	Addrs           []string               `protobuf:"bytes,19,rep,name=addrs,proto3" json:"addrs,omitempty"`                                    // those that a client on it may have, as its agent said last; from level LevelNetworks
-	Crypt           *NodeCrypt             `protobuf:"bytes,18,opt,name=crypt,proto3" json:"crypt,omitempty"`                                    // as its agent said last; from level LevelNetworks; absent: it cannot carry encrypted networks
-	WasManager      bool                   `protobuf:"varint,21,opt,name=was_manager,json=wasManager,proto3" json:"was_manager,omitempty"`       // from level LevelRecovery: the cluster was recovered without it. It gets the role again when it has returned as a worker
-	Blocks          []uint32               `protobuf:"varint,20,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`                          // indexes of further blocks of the mesh pool, set by Apply when the others are full; from level LevelNetworks
-	Delay           *NodeDelay             `protobuf:"bytes,22,opt,name=delay,proto3" json:"delay,omitempty"`                                    // as its agent said last; from level LevelGates
+	Addrs           []string               `protobuf:"bytes,19,rep,name=addrs,proto3" json:"addrs,omitempty"`                                    // those that a client on it may have, as its agent said last; from level 4
+	Crypt           *NodeCrypt             `protobuf:"bytes,18,opt,name=crypt,proto3" json:"crypt,omitempty"`                                    // as its agent said last; from level 4; absent: it cannot carry encrypted networks
+	WasManager      bool                   `protobuf:"varint,21,opt,name=was_manager,json=wasManager,proto3" json:"was_manager,omitempty"`       // from level 5: the cluster was recovered without it. It gets the role again when it has returned as a worker
+	Blocks          []uint32               `protobuf:"varint,20,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`                          // indexes of further blocks of the mesh pool, set by Apply when the others are full; from level 4
+	Delay           *NodeDelay             `protobuf:"bytes,22,opt,name=delay,proto3" json:"delay,omitempty"`                                    // as its agent said last; from level 8
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2870,8 +2870,8 @@ type ServiceRecord struct {
 	// Of a write: what nodes authenticate with at the image's registry, JSON of moby registry.AuthConfig; "{}" for none. Apply moves it into the
 	// revision. Not given: those of the newest revision with the same spec, else of the current one.
 	RegistryAuth  []byte        `protobuf:"bytes,17,opt,name=registry_auth,json=registryAuth,proto3" json:"registry_auth,omitempty"`
-	Avoid         []*PortConfig `protobuf:"bytes,18,rep,name=avoid,proto3" json:"avoid,omitempty"`     // of a write: ports that something else on some node holds, not to be chosen. From feature level LevelNetworks
-	Lineage       *Lineage      `protobuf:"bytes,19,opt,name=lineage,proto3" json:"lineage,omitempty"` // set by the writer, from feature level LevelRollouts
+	Avoid         []*PortConfig `protobuf:"bytes,18,rep,name=avoid,proto3" json:"avoid,omitempty"`     // of a write: ports that something else on some node holds, not to be chosen. From feature level 4
+	Lineage       *Lineage      `protobuf:"bytes,19,opt,name=lineage,proto3" json:"lineage,omitempty"` // set by the writer, from feature level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3598,7 +3598,7 @@ type NetworkRecord struct {
 	Ingress    bool                   `protobuf:"varint,11,opt,name=ingress,proto3" json:"ingress,omitempty"`
 	Mtu        uint32                 `protobuf:"varint,12,opt,name=mtu,proto3" json:"mtu,omitempty"`
 	Labels     map[string]string      `protobuf:"bytes,13,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// From feature level LevelNetworks:
+	// From feature level 4:
 	Ranges        []*NetworkRange `protobuf:"bytes,14,rep,name=ranges,proto3" json:"ranges,omitempty"`                      // all its ranges, the first being subnet4 and subnet6; empty: that one, with nothing else said of it
 	NoIpv6        bool            `protobuf:"varint,15,opt,name=no_ipv6,json=noIpv6,proto3" json:"no_ipv6,omitempty"`       // no IPv6 addresses
 	NoGrowth      bool            `protobuf:"varint,16,opt,name=no_growth,json=noGrowth,proto3" json:"no_growth,omitempty"` // no further range when it is full
@@ -3966,7 +3966,7 @@ type TaskPlacement struct {
 	TaskIds       []string               `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
 	NodeIds       []string               `protobuf:"bytes,2,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"` // parallel to task_ids
 	Refused       []string               `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`                // parallel or empty: the reason why no node was found; sets the task's message instead of placing it
-	Codes         []string               `protobuf:"bytes,4,rep,name=codes,proto3" json:"codes,omitempty"`                    // parallel to refused, or empty: encoded reason.Reasons; kept from feature level LevelGates
+	Codes         []string               `protobuf:"bytes,4,rep,name=codes,proto3" json:"codes,omitempty"`                    // parallel to refused, or empty: encoded reason.Reasons; kept from feature level 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4044,7 +4044,7 @@ type TaskReport struct {
 	NodeId      string                 `protobuf:"bytes,10,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"` // who says so; refused when it is not the task's node
 	Reason      string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`               // message and err for programs: an encoded reason.Reason
 	// Nanoseconds for which the task has run at least since it became RUNNING, by its node's clock. 0: not said. A node says it only of
-	// a task whose assignment has monitors, so from feature level LevelRollouts.
+	// a task whose assignment has monitors, so from feature level 9.
 	Ran           int64 `protobuf:"varint,13,opt,name=ran,proto3" json:"ran,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4174,7 +4174,7 @@ type Restarts struct {
 	Failed        bool                   `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`                                         // one of this revision failed within the update's monitor period
 	Up            int64                  `protobuf:"varint,6,opt,name=up,proto3" json:"up,omitempty"`                                                 // when the first one of this revision came up, unix nanos; 0: none did yet
 	Moved         int64                  `protobuf:"varint,7,opt,name=moved,proto3" json:"moved,omitempty"`                                           // since when the slot is being moved off a node, unix nanos; 0: it is not, or its new task runs
-	Predecessor   Predecessor            `protobuf:"varint,8,opt,name=predecessor,proto3,enum=skein.api.v1.Predecessor" json:"predecessor,omitempty"` // of this task alone, not inherited; from feature level LevelRollouts
+	Predecessor   Predecessor            `protobuf:"varint,8,opt,name=predecessor,proto3,enum=skein.api.v1.Predecessor" json:"predecessor,omitempty"` // of this task alone, not inherited; from feature level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5217,7 +5217,7 @@ type SnapshotChunk_VolumeHome struct {
 }
 
 type SnapshotChunk_TaskNames struct {
-	TaskNames *TaskNames `protobuf:"bytes,30,opt,name=task_names,json=taskNames,proto3,oneof"` // from feature level LevelPacked, in place of task
+	TaskNames *TaskNames `protobuf:"bytes,30,opt,name=task_names,json=taskNames,proto3,oneof"` // in place of task, which no release has written
 }
 
 type SnapshotChunk_TaskColumns struct {
@@ -5684,7 +5684,7 @@ type PackedReports struct {
 	Bare          []uint32               `protobuf:"varint,9,rep,packed,name=bare,proto3" json:"bare,omitempty"`     // reports without container, by number, from 0
 	Pids          []int32                `protobuf:"zigzag32,10,rep,packed,name=pids,proto3" json:"pids,omitempty"`
 	Exits         []int32                `protobuf:"zigzag32,11,rep,packed,name=exits,proto3" json:"exits,omitempty"`
-	Ran           []int64                `protobuf:"varint,12,rep,packed,name=ran,proto3" json:"ran,omitempty"` // from feature level LevelRollouts
+	Ran           []int64                `protobuf:"varint,12,rep,packed,name=ran,proto3" json:"ran,omitempty"` // from feature level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6087,7 +6087,7 @@ type TaskColumns struct {
 	Exits         []int32                `protobuf:"zigzag32,24,rep,packed,name=exits,proto3" json:"exits,omitempty"`
 	Statuses      [][]byte               `protobuf:"bytes,25,rep,name=statuses,proto3" json:"statuses,omitempty"` // TaskReport, where the columns have no place for all of it
 	Extras        [][]byte               `protobuf:"bytes,26,rep,name=extras,proto3" json:"extras,omitempty"`     // TaskRecord, of fields that have no column
-	Ran           []int64                `protobuf:"zigzag64,27,rep,packed,name=ran,proto3" json:"ran,omitempty"` // runs; from feature level LevelRollouts
+	Ran           []int64                `protobuf:"zigzag64,27,rep,packed,name=ran,proto3" json:"ran,omitempty"` // runs; from feature level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -236,7 +236,7 @@ type SaveRequest struct {
 	Repository    *Repository            `protobuf:"bytes,4,opt,name=repository,proto3" json:"repository,omitempty"`
 	Cluster       string                 `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"` // for names in the repository
 	Host          string                 `protobuf:"bytes,6,opt,name=host,proto3" json:"host,omitempty"`
-	Identities    []string               `protobuf:"bytes,7,rep,name=identities,proto3" json:"identities,omitempty"` // of each volume; none below feature level LevelRollouts, whose names carry no facts
+	Identities    []string               `protobuf:"bytes,7,rep,name=identities,proto3" json:"identities,omitempty"` // of each volume; none below feature level 9, whose names carry no facts
 	Revision      uint64                 `protobuf:"varint,8,opt,name=revision,proto3" json:"revision,omitempty"`    // of the service
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -574,7 +574,7 @@ type Rehearsal struct {
 	Dependencies  [][]byte               `protobuf:"bytes,2,rep,name=dependencies,proto3" json:"dependencies,omitempty"` // skein.api.v1.DependencyRecord
 	Check         []string               `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
 	Timeout       int64                  `protobuf:"varint,4,opt,name=timeout,proto3" json:"timeout,omitempty"` // nanoseconds
-	Load          []string               `protobuf:"bytes,5,rep,name=load,proto3" json:"load,omitempty"`        // reads a dump into the service, which starts on empty volumes; only for nodes of level LevelData
+	Load          []string               `protobuf:"bytes,5,rep,name=load,proto3" json:"load,omitempty"`        // reads a dump into the service, which starts on empty volumes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
