@@ -2708,7 +2708,7 @@ type NodeStatus struct {
 	State      string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // "unknown" | "down" | "ready" | "disconnected"
 	Message    string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	Since      int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`          // entry time at which the state became this; set by Apply
-	Conditions []*NodeCondition       `protobuf:"bytes,5,rep,name=conditions,proto3" json:"conditions,omitempty"` // of a ready node, at most one of each kind; from level LevelConditions
+	Conditions []*NodeCondition       `protobuf:"bytes,5,rep,name=conditions,proto3" json:"conditions,omitempty"` // of a ready node, at most one of each kind; from level 9
 	// Set with the state "unknown" for a node that fell silent together with many others: when the leader means to mark it down, in Unix
 	// nanoseconds. Older managers keep it and ignore it.
 	HeldUntil     int64 `protobuf:"varint,6,opt,name=held_until,json=heldUntil,proto3" json:"held_until,omitempty"`
