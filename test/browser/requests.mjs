@@ -46,7 +46,7 @@ export function recentRequests({deployer, reader, node}) {
       const json = {
         Since: now, Until: now, Nodes: [markup], Problems: [`node ${markup}: it is down`],
         Requests: [{Time: now, Duration: 5e9, Status: 503, Shed: true, Method: markup, Host: markup, Path: long, Client: markup, Task: markup}],
-        Sums: [long, ''].map(Key => ({Key, Requests: 1, Errors: 0, Shed: 1, Total: 5e9, Mean: 5e9, Longest: 5e9})),
+        Sums: [long, ''].map(Key => ({Key, Requests: 1, Errors: 0, Shed: 1, Total: 5e9, Mean: 5e9, Longest: 5e9, TotalAtTask: 0, MeanAtTask: 0})),
       };
       await deployer.page.route(path, route => route.fulfill({json}));
 
