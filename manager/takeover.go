@@ -15,7 +15,7 @@ import (
 )
 
 // An elected manager brings the cluster to what its controllers take for granted, before it starts them: at least api.MinLevel, no ready
-// node below that level, and today's formats.
+// worker below that level, and today's formats.
 
 // handBackWithin bounds the attempts to leave the cluster to a manager that is too old. One that answers pings may still be unable to
 // lead, and no controller runs meanwhile.

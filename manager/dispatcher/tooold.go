@@ -24,11 +24,13 @@ func tooOldStatus(rec *store.Node) *api.NodeStatus {
 	return &api.NodeStatus{NodeId: rec.Id, State: nodeUnknown, Message: message, HeldUntil: api.HeldUntilUpgraded}
 }
 
-// HoldTooOld returns the changes that hold back the nodes which an earlier leader has left ready, although they are too old for this
-// one. A new leader writes them before it places any task. The hello of a node that has been upgraded meanwhile ends its hold.
+// HoldTooOld returns the changes that hold back the workers which an earlier leader has left ready, although they are too old for this
+// one. A new leader writes them before it places any task. The hello of a worker that has been upgraded meanwhile ends its hold.
+//
+// A manager with such a record has either been upgraded, like the leader itself, or is about to be marked down.
 func HoldTooOld(tx store.ReadTx) (changes []*api.Change) {
 	for _, rec := range tx.Nodes() {
-		if rec.IsTooOld() && rec.Status.GetState() == nodeReady {
+		if rec.IsTooOld() && rec.Role == api.RoleWorker && rec.Status.GetState() == nodeReady {
 			changes = append(changes, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: tooOldStatus(rec)}})
 		}
 	}

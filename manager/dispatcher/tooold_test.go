@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 	"testing"
@@ -204,9 +205,11 @@ func TestHoldTooOld(t *testing.T) {
 		name     string
 		level    uint32
 		state    string
+		role     string
 		wantHeld bool
 	}{
 		{name: "too old", level: tooOldLevel, state: "ready", wantHeld: true},
+		{name: "a manager whose hello is yet to come", level: tooOldLevel, state: "ready", role: api.RoleManager},
 		{name: "too old and down", level: tooOldLevel, state: "down"},
 		{name: "of the previous release", level: api.MinLevel, state: "ready"},
 		{name: "never heard of", state: "unknown"},
@@ -217,6 +220,7 @@ func TestHoldTooOld(t *testing.T) {
 				l.changeNode("n", func(n *api.NodeRecord) {
 					n.FeatureLevel = tt.level
 					n.Status = &api.NodeStatus{State: tt.state}
+					n.Role = cmp.Or(tt.role, api.RoleWorker)
 				})
 
 				l.store.View(func(tx store.ReadTx) {
