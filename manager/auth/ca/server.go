@@ -13,7 +13,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/auth/authz"
 	"skein/manager/store"
-	"skein/manager/store/encryption"
 	"skein/runtime/errkind"
 )
 
@@ -89,9 +88,6 @@ func (s *Server) IssueCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 	rec, err := nodeRecord(r, g.role)
 	if err != nil {
 		return nil, err
-	}
-	if c.Encrypted && !r.Encrypts {
-		return nil, encryption.TooOld(rec.Hostname)
 	}
 	rec.Id = api.NodeIDFor(c.Id, csr.RawSubjectPublicKeyInfo)
 	if err := s.register(ctx, rec, g); err != nil {

@@ -64,8 +64,3 @@ func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
 	}
 	return nil
 }
-
-// TooOld is the refusal of a node that would send in plain.
-func TooOld(hostname string) error {
-	return errkind.Invalid("this cluster encrypts all traffic between nodes, which the version of Skein on %s cannot: upgrade it", hostname)
-}
