@@ -163,38 +163,24 @@ func (q *request) checkBackupsOfProject(stored project.Stored, p *project.Projec
 	if p.Prune {
 		change.Untouched = nil
 	}
-	switch {
-	case p == stored.Target: // The project is an earlier revision, so this is a rollback.
-		return q.checkBackups(change, decideRollback(stored, change))
-	case stored.KeepsPolicies:
-		return q.checkBackups(change, protection.Deploy(change))
+	if p == stored.Target { // The project is an earlier revision, so this is a rollback.
+		return q.checkBackups(change, decideRollback(change))
 	}
-	return q.checkBackups(change, protection.Decision{})
+	return q.checkBackups(change, protection.Deploy(change))
 }
 
 // checkBackupsOfReturn is for the specs that come back when a deploy fails or is cancelled, or a canary is aborted.
 func (q *request) checkBackupsOfReturn(stored project.Stored, specs []swarm.ServiceSpec) error {
 	change := changeOfStack(stored, specs)
-	return q.checkBackups(change, decideRollback(stored, change))
+	return q.checkBackups(change, decideRollback(change))
 }
 
-func (q *request) checkBackupsOfServiceRollback(stack string, current, earlier *swarm.ServiceSpec) error {
+func (q *request) checkBackupsOfServiceRollback(current, earlier *swarm.ServiceSpec) error {
 	change := replacement(current, earlier)
-	// The leader is asked only if its rules matter. A cluster without deploys could not answer.
-	if q.checkBackups(change, protection.Decision{}) == nil {
-		return nil
-	}
-	stored, err := q.storedStack(stack, "")
-	if err != nil {
-		return err
-	}
-	return q.checkBackups(change, decideRollback(stored, change))
+	return q.checkBackups(change, decideRollback(change))
 }
 
-func decideRollback(stored project.Stored, change protection.Change) protection.Decision {
-	if !stored.KeepsPolicies {
-		return protection.Decision{}
-	}
+func decideRollback(change protection.Change) protection.Decision {
 	// The history only lengthens the retention of backups that come back, and those need their grants anyway.
 	noHistory := func(func(*swarm.ServiceSpec) bool) {}
 	return protection.RollBack(change, noHistory)

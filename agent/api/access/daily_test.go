@@ -95,7 +95,6 @@ type oneService struct {
 	api.ControlClient
 	api.FeaturesClient
 	current, next swarm.ServiceSpec
-	olderLevel    bool
 	// The settings of the whole stack, as they are stored and as the file has them, and those left with volumes.
 	stackBackup, fileBackup map[string]string
 	leftBackups             map[string]map[string]string
@@ -120,7 +119,7 @@ func (s oneService) ListRevisions(context.Context, *api.RevisionsRequest, ...grp
 
 func (s oneService) Read(context.Context, *api.FeatureRequest, ...grpc.CallOption) (*api.FeatureReply, error) {
 	return &api.FeatureReply{Json: toJSON(project.Stored{
-		Specs: []swarm.ServiceSpec{s.current}, Target: s.project(), Return: project.Return{Specs: []swarm.ServiceSpec{s.next}}, KeepsPolicies: !s.olderLevel,
+		Specs: []swarm.ServiceSpec{s.current}, Target: s.project(), Return: project.Return{Specs: []swarm.ServiceSpec{s.next}},
 		Backup: s.stackBackup, LeftBackups: s.leftBackups,
 	})}, nil
 }
@@ -157,25 +156,22 @@ func TestGrantsForBackupSettings(t *testing.T) {
 	for name, tc := range map[string]struct {
 		current, next    string
 		edit             func(*swarm.ServiceSpec)
-		olderLevel       bool
 		allowed, refused string // kinds of requests
 		grants           string // the settings whose grants allow the refused ones
 	}{
-		"unchanged":             {next: usual, allowed: "deploy update rollback exec env"},
-		"unchanged, at level 8": {next: usual, olderLevel: true, allowed: "deploy update rollback exec env"},
-		"left out":              {allowed: "deploy rollback", refused: "update", grants: usual},
-		"left out, at level 8":  {olderLevel: true, refused: "deploy update rollback", grants: usual},
-		"turned off":            {next: "enabled=off", allowed: "rollback", refused: "deploy update", grants: usual},
-		"turned on":             {current: "enabled=off", next: usual, refused: "deploy update rollback create", grants: usual},
-		"kept shorter":          {next: "to=s3 keep=1d", allowed: "rollback", refused: "deploy update", grants: "keep=1d keep=90d"},
-		"kept by default":       {next: "to=s3", allowed: "rollback", refused: "deploy update", grants: "keep=90d"},
-		"another target":        {next: "to=nas keep=90d", allowed: "rollback", refused: "deploy update", grants: "to=s3 to=nas"},
-		"with a command":        {next: usual + " dump=id", refused: "deploy update", grants: "dump=id"},
-		"no longer mounted":     {edit: unmount, refused: "deploy update rollback", grants: usual},
-		"moved as a whole":      {next: usual, edit: rename, allowed: "deploy", refused: "create", grants: usual},
-		"moved in part":         {next: "to=s3", edit: rename, refused: "deploy", grants: usual},
+		"unchanged":         {next: usual, allowed: "deploy update rollback exec env"},
+		"left out":          {allowed: "deploy rollback", refused: "update", grants: usual},
+		"turned off":        {next: "enabled=off", allowed: "rollback", refused: "deploy update", grants: usual},
+		"turned on":         {current: "enabled=off", next: usual, refused: "deploy update rollback create", grants: usual},
+		"kept shorter":      {next: "to=s3 keep=1d", allowed: "rollback", refused: "deploy update", grants: "keep=1d keep=90d"},
+		"kept by default":   {next: "to=s3", allowed: "rollback", refused: "deploy update", grants: "keep=90d"},
+		"another target":    {next: "to=nas keep=90d", allowed: "rollback", refused: "deploy update", grants: "to=s3 to=nas"},
+		"with a command":    {next: usual + " dump=id", refused: "deploy update", grants: "dump=id"},
+		"no longer mounted": {edit: unmount, refused: "deploy update rollback", grants: usual},
+		"moved as a whole":  {next: usual, edit: rename, allowed: "deploy", refused: "create", grants: usual},
+		"moved in part":     {next: "to=s3", edit: rename, refused: "deploy", grants: usual},
 	} {
-		stack := oneService{current: database("shop_db", cmp.Or(tc.current, usual)), next: database("shop_db", tc.next), olderLevel: tc.olderLevel}
+		stack := oneService{current: database("shop_db", cmp.Or(tc.current, usual)), next: database("shop_db", tc.next)}
 		if tc.edit != nil {
 			tc.edit(&stack.next)
 		}

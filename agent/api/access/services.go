@@ -86,7 +86,7 @@ func (q *request) checkUpdatedSpec(o owned, current, next *swarm.ServiceSpec) er
 
 // checkEarlierSpec allows a spec that a service rolls back to.
 func (q *request) checkEarlierSpec(o owned, current, earlier *swarm.ServiceSpec) error {
-	if err := q.checkBackupsOfServiceRollback(o.stack, current, earlier); err != nil {
+	if err := q.checkBackupsOfServiceRollback(current, earlier); err != nil {
 		return err
 	}
 	return q.checkNextSpec(o, earlier)
