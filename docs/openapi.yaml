@@ -32,7 +32,7 @@ components:
       description: NewToken is the answer to a TokenRequest.
       properties:
         APIAddr:
-          description: APIAddr is the ADDRESS:PORT at which the manager that answered takes certificates. It is empty if it takes none, and nil from older versions.
+          description: APIAddr is the ADDRESS:PORT at which the manager that answered takes certificates. It is empty if it takes none.
           type: string
         Authority:
           contentEncoding: base64
@@ -1138,7 +1138,7 @@ components:
             - object
             - "null"
         MeshPool:
-          description: MeshPool is the range of the routing mesh. Older nodes do not report it.
+          description: MeshPool is the range of the routing mesh.
           type: string
         NotAfter:
           description: of its certificate
@@ -2003,7 +2003,7 @@ components:
         Current:
           type: boolean
         FromOther:
-          description: FromOther has the changes against the other revision, if exactly two were asked for. Older managers leave it out.
+          description: FromOther has the changes against the other revision, if exactly two were asked for.
           items:
             $ref: '#/components/schemas/jsondiff.Change'
           type:
@@ -3122,7 +3122,7 @@ components:
           description: 'Relative: the Compose file has Path, so Source depends on where the project is checked out.'
           type: boolean
         Seeds:
-          description: Seeds are the files that git tracks in a writable folder, for managers that take them (Stack.TakesSeeds). The folder stays a path of the node, which copies them there.
+          description: Seeds are the files that git tracks in a writable folder. The folder stays a path of the node, which copies them there.
           items:
             $ref: '#/components/schemas/project.File'
           type:
@@ -3220,7 +3220,7 @@ components:
           description: 'StopFirst: the order is start-first, but tasks stop before their successors start, since there is no room for an extra one.'
           type: boolean
         Summary:
-          description: 'Summary says what Fields says in the words of the Compose file, such as "image 1.21 → 1.22". Older managers leave it empty: show Fields then.'
+          description: Summary says what Fields says in the words of the Compose file, such as "image 1.21 → 1.22". Where it is empty, show Fields.
           items:
             type: string
           type:
@@ -3501,7 +3501,7 @@ components:
             - object
             - "null"
         Binds:
-          description: Binds are the paths of the project that services bind, for managers that take them (Stack.TakesBinds).
+          description: Binds are the paths of the project that services bind.
           items:
             $ref: '#/components/schemas/project.Bind'
           type:
@@ -3523,7 +3523,7 @@ components:
           description: 'Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.'
           type: string
         MaskingHooks:
-          description: MaskingHooks has the keys of the files' services that may run only in previews, whether or not they are among Services. It is nil if the client does not say, and only for managers that take it (Stack.TakesMaskingHooks).
+          description: MaskingHooks has the keys of the files' services that may run only in previews, whether or not they are among Services. It is nil if the client does not say.
           items:
             type: string
           type:
@@ -3581,7 +3581,7 @@ components:
             - "null"
         Source:
           $ref: '#/components/schemas/project.Source'
-          description: Source becomes part of the stack's Record, for managers that take it (Stack.TakesSource).
+          description: Source becomes part of the stack's Record.
         StrictBinds:
           description: StrictBinds refuses a new bind that may be files or data, instead of warning.
           type: boolean
@@ -3616,13 +3616,13 @@ components:
         Stack:
           type: string
         TakesOrigins:
-          description: 'TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.'
+          description: These are always true. Clients of 0.15.0 ask for both.
           type: boolean
         TakesRemarks:
           description: 'TakesRemarks: all managers know Source.Remarks.'
           type: boolean
         TakesServices:
-          description: 'TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.'
+          description: These are always true. Clients of 0.15.0 ask for both.
           type: boolean
         Variables:
           description: Variables are those that were set for the stack and those that its last deploy took from a folder, by name. A preview has those that were set for previews here, and never production's.
@@ -3641,7 +3641,7 @@ components:
         Labels:
           additionalProperties:
             type: string
-          description: Labels has, for each service that is refused because of a setting, its label or group. Older managers leave it out.
+          description: Labels has, for each service that is refused because of a setting, its label or group.
           type:
             - object
             - "null"
@@ -3696,10 +3696,10 @@ components:
       description: Service is a service of a project. Its spec names networks, secrets and configs; managers fill in their ids, and keep ForceUpdate.
       properties:
         Batches:
-          description: Batches lets a start-first update replace more and more tasks at once, for managers that take it (Stack.TakesBatches).
+          description: Batches lets a start-first update replace more and more tasks at once.
           type: boolean
         DefaultOrder:
-          description: 'DefaultOrder: the files name no update order, so start-first may give way to stop-first where there is no room (Stack.TakesDefaultOrder).'
+          description: 'DefaultOrder: the files name no update order, so start-first may give way to stop-first where there is no room.'
           type: boolean
         DependsOn:
           additionalProperties:
@@ -3720,7 +3720,7 @@ components:
         Cause:
           $ref: '#/components/schemas/project.Cause'
         Change:
-          description: 'Change is the kind that was judged. Managers up to 0.13.0 know none: they judge every write as an update, and fill in only Verdict.'
+          description: Change is the kind that was judged.
           type: string
         OvertakenBy:
           description: OvertakenBy is the revision that has given a third value to a field of an update, before its version was out. State then tells how the later rollout stands.
@@ -3789,7 +3789,7 @@ components:
         Origins:
           additionalProperties:
             type: string
-          description: Origins says where Values came from, as far as that is known. It is nil if the client does not say (Record.TakesOrigins).
+          description: Origins says where Values came from, as far as that is known. It is nil if the client does not say.
           type:
             - object
             - "null"
@@ -3885,25 +3885,25 @@ components:
         Stopped:
           $ref: '#/components/schemas/project.Stop'
         TakesAddresses:
-          description: 'TakesAddresses: published ports may have host addresses.'
+          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
           type: boolean
         TakesBatches:
-          description: 'TakesBatches: all managers know Service.Batches.'
+          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
           type: boolean
         TakesBinds:
-          description: 'TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.'
+          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
           type: boolean
         TakesDefaultOrder:
-          description: 'TakesDefaultOrder: all managers know Service.DefaultOrder.'
+          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
           type: boolean
         TakesMaskingHooks:
-          description: 'TakesMaskingHooks: all nodes know Project.MaskingHooks.'
+          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
           type: boolean
         TakesSeeds:
-          description: 'TakesSeeds: all managers know Bind.Seeds.'
+          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
           type: boolean
         TakesSource:
-          description: 'TakesSource: all managers know Project.Source, and keep variables.'
+          description: These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
           type: boolean
       type: object
     project.Stop:

@@ -49,64 +49,6 @@ const (
 	MinLevel = FeatureLevel - 1
 	// PreviousRelease is the version that goes with MinLevel: the oldest client or daemon that this binary talks to.
 	PreviousRelease = "0.15.0"
-	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
-	// have their status, and restarts are counted on tasks.
-	LevelHistory = 2
-	// LevelPacked is the level from which changes of many tasks are packed in the log, and tasks are columns of snapshots.
-	LevelPacked = 3
-	// LevelPlacement is the level from which placements claim generic resources and give volumes a home, tasks are asked to move, and
-	// desires have reasons.
-	LevelPlacement = 3
-	// LevelMembers is the level from which the root certificate can be replaced, join tokens be limited, and clusters have more than 4,094 nodes.
-	LevelMembers = 3
-	// LevelNetworks is the level from which networks have further ranges, address options and an MTU, standalone containers have addresses on
-	// them, and nodes have keys of encrypted networks.
-	LevelNetworks = 4
-	// LevelImages is the level from which the cluster has names of images of its own and a trust policy for images.
-	LevelImages = 5
-	// LevelTasks is the level of nodes that run tasks with an image that only other nodes of the cluster have, keep logs without a bound, and
-	// know the labels of services in templates.
-	LevelTasks = 5
-	// LevelRecovery is the level from which a cluster that lost its majority of managers can be recovered, which gives it a new generation.
-	LevelRecovery = 5
-	// LevelPreferences is the level from which placement preferences spread over other attributes than labels.
-	LevelPreferences = 5
-	// LevelUsers is the level from which the cluster has users and their tokens.
-	LevelUsers = 5
-	// LevelDeploys is the level from which the cluster keeps documents: deploys, routes, certificates, schedules and its own decisions.
-	LevelDeploys = 6
-	// LevelVolumeGroups is the level from which all managers keep services that share local volumes on one node.
-	LevelVolumeGroups = 7
-	// LevelGates is the level of managers and nodes that keep clients out where a spec says so: published ports have host addresses, and
-	// routes have passwords, lists of addresses, redirects and customers' domains. An older one would ignore these, and let everybody in.
-	// From it on the cluster can encrypt all traffic, and nodes have sites.
-	LevelGates = 8
-	// LevelRollouts is the level of managers that keep what a true verdict and a safe rollback need, and of nodes that say why a task ended
-	// and confirm that one still runs.
-	LevelRollouts = 9
-	// LevelConditions is the level of managers that keep and heed the conditions of nodes.
-	LevelConditions = 9
-	// LevelData is the level of managers that treat anonymous volumes and project folders as volumes of their stack, and of nodes that
-	// switch spares in, copy project folders and report what is unwritten.
-	LevelData = 10
-	// LevelCallers is the level of managers that heed skein.hold.timeout, and whose verdicts allow for a caller that changes with its
-	// backends and for nodes that were down.
-	LevelCallers = 11
-	// LevelStops is the level of managers that keep a stopped stack stopped.
-	LevelStops = 11
-	// LevelLocalData is the level of managers and nodes that keep a task with the folder that its volume binds, and a standby copy that is
-	// ahead of its volume.
-	LevelLocalData = 12
-	// LevelQueues is the level of managers and nodes that queue requests, buffer uploads and list recent requests.
-	LevelQueues = 12
-	// LevelTokenAlerts is the level of managers that record which tokens are in use, and show the alerts of tokens only to admins.
-	LevelTokenAlerts = 12
-	// LevelRetries is the level of managers that retry an update in the slots where it has failed, and that keep the last good version
-	// running while an update fits no node.
-	LevelRetries = 13
-	// LevelTargets is the level of managers and nodes that give each task behind a published port a target of its own, and that know of
-	// listeners which no file declares.
-	LevelTargets = 13
 	// LevelSafeDefaults is the level of managers that protect data by default, and of nodes that report what those managers need to know
 	// about their volumes and tasks.
 	LevelSafeDefaults = 14

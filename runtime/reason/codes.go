@@ -13,8 +13,7 @@ const (
 	NoHostPort    Code = "no-host-port" // Name: "80/tcp"
 	MaxReplicas   Code = "max-replicas"
 	NoPlatform    Code = "no-platform"
-	NoPlugin      Code = "no-plugin" // Name
-	NodesTooOld   Code = "nodes-too-old"
+	NoPlugin      Code = "no-plugin"     // Name
 	VolumesApart  Code = "volumes-apart" // its volume group has Volume on Node, and another one on Other
 	MembersApart  Code = "members-apart" // Name: its set, of which each suitable node has another member
 	NetworkIsFull Code = "network-full"

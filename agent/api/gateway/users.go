@@ -102,7 +102,7 @@ func createToken(ctx context.Context, c *call, req account.TokenRequest) (out ac
 	c.emit("token_create", req.User)
 	out = account.NewToken{ID: reply.Id, Secret: secret, Authority: reply.AuthorityCert}
 	if req.Certificate != nil && c.APIAddr != nil {
-		out.APIAddr = new(c.APIAddr())
+		out.APIAddr = c.APIAddr()
 	}
 	return out, nil
 }

@@ -29,16 +29,13 @@ const (
 
 // tryCertificate logs in with the new certificate in dir. It returns how to use it, or a warning that says what is in the way.
 // listens is the manager's account.NewToken.APIAddr.
-func tryCertificate(d daemon.Client, cmd *cobra.Command, dir string, listens *string) string {
-	if listens == nil {
-		return "WARNING: the certificate was not tried. With this manager's version it works only if the daemon has --api-addr."
-	}
-	if *listens == "" {
+func tryCertificate(d daemon.Client, cmd *cobra.Command, dir string, listens string) string {
+	if listens == "" {
 		return "WARNING: the certificate does not work yet, because this manager takes no connections over TCP.\n" +
 			"To open that port on all managers, and in their firewalls: skein cluster set api.port=2376"
 	}
 	var failures error
-	for _, addr := range managerAddresses(d, cmd, *listens) {
+	for _, addr := range managerAddresses(d, cmd, listens) {
 		err := logIn(cmd.Context(), dir, addr)
 		if err == nil {
 			return fmt.Sprintf("Logged in with the certificate from here. To use it:\n  DOCKER_HOST=tcp://%s DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=%s", addr, dir)

@@ -33,8 +33,8 @@ type NewToken struct {
 	ID        string
 	Secret    string `json:",omitempty"` // in this answer only
 	Authority []byte `json:",omitempty"` // DER; what a client with a certificate trusts
-	// APIAddr is the ADDRESS:PORT at which the manager that answered takes certificates. It is empty if it takes none, and nil from older versions.
-	APIAddr *string `json:",omitempty"`
+	// APIAddr is the ADDRESS:PORT at which the manager that answered takes certificates. It is empty if it takes none.
+	APIAddr string
 }
 
 // Token describes a token.

@@ -68,7 +68,7 @@ type Member struct {
 	Gossip map[string]bool
 	// LostAddress is nil while the machine has the address that the node advertises, and behind NAT.
 	LostAddress *LostAddress `json:",omitempty"`
-	// MeshPool is the range of the routing mesh. Older nodes do not report it.
+	// MeshPool is the range of the routing mesh.
 	MeshPool netip.Prefix `json:",omitzero"`
 	// TailscaleDevice is the name of the network device of Tailscale, if that is connected.
 	TailscaleDevice string `json:",omitempty"`

@@ -8,14 +8,14 @@ import (
 )
 
 // Label is a label of a container spec. The task's command starts only when a client has attached, so that its first prompt is not lost,
-// and its input ends with that client's. The value is the size of the terminal. Older nodes ignore the label.
+// and its input ends with that client's. The value is the size of the terminal.
 const Label = "io.skein.console"
 
 // Patience is how long such a task waits for its client. Then it fails, and its command has not run.
 const Patience = 2 * time.Minute
 
 // ReaderLabel takes the place of Label for a command without input or terminal. Its task waits for ReaderPatience, and then runs without
-// a client. Older nodes ignore the label.
+// a client.
 const ReaderLabel = "io.skein.console.reader"
 
 // ReaderPatience outlasts an election, during which a client cannot find its task.

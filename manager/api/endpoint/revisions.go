@@ -19,7 +19,7 @@ type Revision struct {
 	Adjusts   bool              `json:",omitempty"` // of the current revision: it differs from the previous spec in replicas or secrets, and not in its version
 	Changes   []jsondiff.Change `json:",omitempty"` // against the revision before, as far as that is kept
 	Spec      json.RawMessage   `json:",omitempty"` // where it was asked for
-	// FromOther has the changes against the other revision, if exactly two were asked for. Older managers leave it out.
+	// FromOther has the changes against the other revision, if exactly two were asked for.
 	FromOther []jsondiff.Change `json:",omitempty"`
 }
 

@@ -6,7 +6,7 @@ const (
 	PartBytes = 16 << 10
 	// MaxLineBytes is the longest line that is joined.
 	MaxLineBytes = 1 << 20
-	// WholeLinesHeader is the gRPC metadata by which a reader asks that its tail count lines, not parts. Older nodes ignore it.
+	// WholeLinesHeader is the gRPC metadata by which a reader asks that its tail count lines, not parts.
 	WholeLinesHeader = "skein-log-whole-lines"
 )
 

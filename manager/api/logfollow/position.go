@@ -6,7 +6,7 @@ import "time"
 const (
 	// NoticeDetail is among the details of a line that Skein has put into a followed log. No Position counts such a line.
 	NoticeDetail = "skein.notice=true"
-	// ResumesHeader is the gRPC metadata by which a reader says that it reads again after an error. Older managers do not.
+	// ResumesHeader is the gRPC metadata by which a reader says that it reads again after an error.
 	ResumesHeader = "skein-log-resumes"
 	// GapNotice is what users are told when Accept reports a gap.
 	GapNotice = "lines may be missing here: the log was rotated before they were read. To keep more, raise the log options max-size and max-file"

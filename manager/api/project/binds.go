@@ -51,7 +51,7 @@ type Bind struct {
 	Files []File `json:",omitempty"`
 	Why   string `json:",omitempty"`
 	Data  bool   `json:",omitempty"`
-	// Seeds are the files that git tracks in a writable folder, for managers that take them (Stack.TakesSeeds). The folder stays a path of
+	// Seeds are the files that git tracks in a writable folder. The folder stays a path of
 	// the node, which copies them there.
 	Seeds []File `json:",omitempty"`
 	// Empty: it is a folder that is missing or empty here too, so tasks miss nothing. It is for the same managers.

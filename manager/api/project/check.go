@@ -16,6 +16,6 @@ type Check struct {
 type Refusals struct {
 	Services map[string]string `json:",omitempty"`
 	Networks map[string]string `json:",omitempty"`
-	// Labels has, for each service that is refused because of a setting, its label or group. Older managers leave it out.
+	// Labels has, for each service that is refused because of a setting, its label or group.
 	Labels map[string]string `json:",omitempty"`
 }

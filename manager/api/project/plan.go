@@ -52,7 +52,7 @@ type Change struct {
 	// AlreadyUnfit is how many of the tasks that no node takes are in slots that have no node before the deploy either.
 	AlreadyUnfit int `json:",omitempty"`
 	// Summary says what Fields says in the words of the Compose file, such as "image 1.21 → 1.22".
-	// Older managers leave it empty: show Fields then.
+	// Where it is empty, show Fields.
 	Summary []string `json:",omitempty"`
 	// Internal marks a change that people are not shown, such as that of a secret that stands for a project file.
 	Internal bool `json:",omitempty"`

@@ -42,7 +42,7 @@ type Project struct {
 	// Networks, Secrets and Configs are the stack's own. External ones are only named, by the services that use them.
 	Networks         []network.CreateRequest `json:",omitempty"`
 	Secrets, Configs []swarm.SecretSpec      `json:",omitempty"`
-	// Binds are the paths of the project that services bind, for managers that take them (Stack.TakesBinds).
+	// Binds are the paths of the project that services bind.
 	Binds []Bind `json:",omitempty"`
 	// StrictBinds refuses a new bind that may be files or data, instead of warning.
 	StrictBinds bool `json:",omitempty"`
@@ -52,13 +52,13 @@ type Project struct {
 	// It is nil if the files do not mention them.
 	Backup map[string]string `json:",omitzero"`
 	// MaskingHooks has the keys of the files' services that may run only in previews, whether or not they are among Services.
-	// It is nil if the client does not say, and only for managers that take it (Stack.TakesMaskingHooks).
+	// It is nil if the client does not say.
 	MaskingHooks []string `json:",omitzero"`
 	// Prune removes the stack's services that are not listed.
 	Prune bool `json:",omitempty"`
 	// RunJobs runs unchanged jobs again, as docker stack deploy does.
 	RunJobs bool `json:",omitempty"`
-	// Source becomes part of the stack's Record, for managers that take it (Stack.TakesSource).
+	// Source becomes part of the stack's Record.
 	Source *Source `json:",omitempty"`
 	// RestoreSecrets names the secrets that may get a content again which "secret update" has replaced.
 	RestoreSecrets []string `json:",omitempty"`
@@ -91,9 +91,9 @@ type Service struct {
 	Spec swarm.ServiceSpec
 	// DependsOn maps names of the project's services to conditions.
 	DependsOn map[string]string `json:",omitempty"`
-	// Batches lets a start-first update replace more and more tasks at once, for managers that take it (Stack.TakesBatches).
+	// Batches lets a start-first update replace more and more tasks at once.
 	Batches bool `json:",omitempty"`
-	// DefaultOrder: the files name no update order, so start-first may give way to stop-first where there is no room (Stack.TakesDefaultOrder).
+	// DefaultOrder: the files name no update order, so start-first may give way to stop-first where there is no room.
 	DefaultOrder bool `json:",omitempty"`
 	// RegistryAuth is encoded as the header X-Registry-Auth.
 	RegistryAuth string `json:",omitempty"`
@@ -111,20 +111,8 @@ type Stack struct {
 	Stack   string
 	Latest  string `json:",omitempty"` // id of the newest deploy
 	Lock    *Lock  `json:",omitempty"`
-	// TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.
-	TakesBinds bool `json:",omitempty"`
-	// TakesSeeds: all managers know Bind.Seeds.
-	TakesSeeds bool `json:",omitempty"`
-	// TakesAddresses: published ports may have host addresses.
-	TakesAddresses bool `json:",omitempty"`
-	// TakesMaskingHooks: all nodes know Project.MaskingHooks.
-	TakesMaskingHooks bool `json:",omitempty"`
-	// TakesBatches: all managers know Service.Batches.
-	TakesBatches bool `json:",omitempty"`
-	// TakesDefaultOrder: all managers know Service.DefaultOrder.
-	TakesDefaultOrder bool `json:",omitempty"`
-	// TakesSource: all managers know Project.Source, and keep variables.
-	TakesSource bool `json:",omitempty"`
+	// These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
+	TakesBinds, TakesSeeds, TakesAddresses, TakesMaskingHooks, TakesBatches, TakesDefaultOrder, TakesSource bool `json:",omitempty"`
 	// RemovalNotices say what the stack's removal would mean for services outside it, if the query has `removing`.
 	RemovalNotices []PlanNotice `json:",omitempty"`
 	// Removable counts the services, secrets, configs and networks that such a removal would take.
@@ -166,7 +154,7 @@ type Stored struct {
 	To     uint64   `json:",omitempty"`
 	// Return is filled if a cancel or an abort was asked about.
 	Return Return `json:",omitzero"`
-	// KeepsPolicies says that deploys and rollbacks carry backup policies over, by the rules of package protection.
+	// KeepsPolicies is always true. Managers of 0.15.0 ask for it when they check a deployer's rights.
 	KeepsPolicies bool `json:",omitempty"`
 	// Backup has the backup settings of the whole stack, and LeftBackups those that removed services have left, by volume.
 	Backup      map[string]string            `json:",omitempty"`

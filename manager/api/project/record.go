@@ -16,7 +16,7 @@ type Record struct {
 	Version uint64
 	// Scopes has the variables that Compose files of the stack have named since they were set.
 	Scopes map[string]Scope `json:",omitempty"`
-	// TakesOrigins: all managers know Source.Origins. TakesServices: they know VariableChange.Services.
+	// These are always true. Clients of 0.15.0 ask for both.
 	TakesOrigins, TakesServices bool `json:",omitempty"`
 	// TakesRemarks: all managers know Source.Remarks.
 	TakesRemarks bool `json:",omitempty"`
@@ -65,7 +65,7 @@ type Source struct {
 	// It also has COMPOSE_PROFILES, with those of Profiles that an env file names.
 	Values map[string]string `json:",omitempty"`
 	Uses   []Use             `json:",omitempty"`
-	// Origins says where Values came from, as far as that is known. It is nil if the client does not say (Record.TakesOrigins).
+	// Origins says where Values came from, as far as that is known. It is nil if the client does not say.
 	Origins map[string]ValueOrigin `json:",omitzero"`
 	// Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
 	Built, ReadsDotEnv []string `json:",omitempty"`

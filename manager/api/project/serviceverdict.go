@@ -14,7 +14,7 @@ const (
 // ServiceVerdict is how the change of one service stands.
 type ServiceVerdict struct {
 	Verdict
-	// Change is the kind that was judged. Managers up to 0.13.0 know none: they judge every write as an update, and fill in only Verdict.
+	// Change is the kind that was judged.
 	Change ServiceChange `json:",omitempty"`
 
 	Wanted      int `json:",omitempty"` // replicas

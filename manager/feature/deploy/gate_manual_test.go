@@ -142,7 +142,7 @@ func (c *cluster) readManualFile(text string) (project.Project, project.Review) 
 	deployment, err := composefile.Prepare(c.Context(), terminalOfManual{}, source, composefile.Options{
 		Name: "shop", ResolveImage: "never", Prune: true, Quiet: true, Build: composefile.BuildNone,
 		ComposeFirst: true,
-		Check: func(project.Check) (project.Refusals, error) { return project.Refusals{}, nil },
+		Check:        func(project.Check) (project.Refusals, error) { return project.Refusals{}, nil },
 	})
 	c.must(nil, err)
 

@@ -23,7 +23,7 @@ func (c *cluster) readCompose(text string) project.Project {
 	deployment, err := composefile.Prepare(c.Context(), silentTerminal{}, source, composefile.Options{
 		Name: "shop", ResolveImage: "never", Prune: true, Quiet: true, Strict: true,
 		ComposeFirst: true,
-		Check: func(project.Check) (project.Refusals, error) { return project.Refusals{}, nil },
+		Check:        func(project.Check) (project.Refusals, error) { return project.Refusals{}, nil },
 	})
 	c.must(nil, err)
 
