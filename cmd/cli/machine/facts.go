@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"skein/cmd/cli/upgrade"
+	"skein/manager/api/whois"
 )
 
 // facts are the lines KEY=VALUE of the script, among whatever a login prints.
@@ -57,7 +57,7 @@ func (f facts) lacks() (problems []string) {
 	note(f.arch() == "", "its processor is %s: Skein runs on amd64 and arm64", f.get("arch"))
 	note(!f.is("systemd"), "it does not run systemd: install Skein there by hand, and join it with \"skein swarm join\"")
 	note(f.get("format") == "" && !f.is("installed"), "it has neither dpkg nor rpm: install Skein there from the archive, and add it again")
-	note(f.is("installed") && upgrade.IsTooOld(f.get("version")),
+	note(f.is("installed") && whois.IsOldVersion(f.get("version")),
 		"it has Skein %s, which is too old to join: uninstall that or install the new release there, and add it again", f.get("version"))
 	free, dir, _ := strings.Cut(f.get("free"), " ")
 	kib, _ := strconv.Atoi(free)

@@ -12,9 +12,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/upgrade"
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
+	"skein/manager/api/whois"
 )
 
 // Labels of nodes. All but the first let the next run go on where a command was cut off.
@@ -45,7 +45,7 @@ func addressOf(n swarm.Node) netip.Addr {
 
 func isReady(n swarm.Node) bool { return n.Status.State == swarm.NodeStateReady }
 
-func isTooOld(n swarm.Node) bool { return upgrade.IsTooOld(n.Description.Engine.EngineVersion) }
+func isTooOld(n swarm.Node) bool { return whois.IsOldVersion(n.Description.Engine.EngineVersion) }
 
 // isHeldForAge reports whether a worker keeps its tasks, but gets no new ones until it is upgraded.
 func isHeldForAge(n swarm.Node) bool { return n.Status.State == swarm.NodeStateUnknown && isTooOld(n) }

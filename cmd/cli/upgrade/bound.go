@@ -3,19 +3,12 @@ package upgrade
 import (
 	"fmt"
 
-	"golang.org/x/mod/semver"
-
 	"skein/manager/api"
 )
 
 // firstBoundedLevel is the level of 0.16.0, the first release that works only beside the release before it.
 // The way from any older cluster leads through 0.15.0, which has no such bound.
 const firstBoundedLevel = 14
-
-// IsTooOld reports whether a version is older than the previous release. One that cannot be compared is not.
-func IsTooOld(version string) bool {
-	return semver.IsValid("v"+version) && semver.Compare("v"+version, "v"+api.PreviousRelease) < 0
-}
 
 // minLevel is the lowest level of a cluster or a node that the release works beside.
 func (r *Release) minLevel() uint32 {

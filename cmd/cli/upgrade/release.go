@@ -13,6 +13,7 @@ import (
 
 	"skein/cmd/cli/upgrade/manifest"
 	"skein/manager/api"
+	"skein/manager/api/whois"
 )
 
 // Release is a manifest, and the directory that has its files or gets them.
@@ -44,7 +45,7 @@ func OpenRelease(ctx context.Context, path string) (*Release, error) {
 	if json.Unmarshal(b, r) != nil || r.Version == "" || r.FeatureLevel == 0 {
 		return nil, fmt.Errorf("%s is damaged: get the release again", manifestPath)
 	}
-	if IsTooOld(r.Version) {
+	if whois.IsOldVersion(r.Version) {
 		return nil, tooOldError{path: path, version: r.Version}
 	}
 	return r, nil
@@ -71,7 +72,7 @@ func openBinary(ctx context.Context, path string) (*Release, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s is not a skein binary", path)
 	}
-	if IsTooOld(version) {
+	if whois.IsOldVersion(version) {
 		return nil, tooOldError{path: path, version: version}
 	}
 
