@@ -353,9 +353,12 @@ func (c *container) signal(execID string, sig int) error {
 	if err != nil {
 		return err
 	}
-	if execID != "" && sig == int(unix.SIGKILL) {
+	switch {
+	case c.state().Status == runtime.Stopped: // Its end is told before it is reaped, and a zombie takes any signal.
+		err = os.ErrProcessDone
+	case execID != "" && sig == int(unix.SIGKILL):
 		err = p.killWithChildren()
-	} else {
+	default:
 		err = sendSignal(p.fd, sig)
 	}
 	if errors.Is(err, os.ErrProcessDone) {
