@@ -126,6 +126,9 @@ func (s *service) checkRoutes() (found []Finding) {
 			switch r.Codes[text] {
 			case reason.RouteUnreachable: // checkListeners has that
 				continue
+			case reason.LevelTooLow: // The service is in order. The node has a condition of its own.
+				found = append(found, advice("route", Fix{}, "route %s: %s", r.Name, text))
+				continue
 			case reason.RouteTaken:
 				fix = s.update("--route-rm {}", r.Name).WithNote("Or remove it from the other service.")
 			}

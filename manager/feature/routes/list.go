@@ -50,6 +50,7 @@ func matchesName(s route.Status, name string) bool {
 func (t *term) allStatuses(tx store.ReadTx) []route.Status {
 	servingNodes, nodeProblems := servedOn(tx)
 	nodeProblems = append(nodeProblems, t.nodeProblems(tx)...)
+	ofHeldNodes := heldNodesProblem(tx)
 	ejectedByService := t.ejected()
 
 	list := []route.Status{} // Clients get an empty JSON array, and never null.
@@ -62,6 +63,10 @@ func (t *term) allStatuses(tx store.ReadTx) []route.Status {
 				status.AddProblem(reason.RouteTaken, "the older service "+owner+" gets the requests")
 			}
 
+			if ofHeldNodes != "" {
+				status.AddProblem(reason.LevelTooLow, ofHeldNodes)
+			}
+
 			status.Problems = append(status.Problems, nodeProblems...)
 			status.ServedOn = servingNodes
 			status.Ejected = ejectedByService[svc.Id]
@@ -71,6 +76,22 @@ func (t *term) allStatuses(tx store.ReadTx) []route.Status {
 
 	showGates(list)
 	return list
+}
+
+// heldNodesProblem names the nodes that serve routes and hear of no change to them, such as a new password. It is "" if there are none.
+func heldNodesProblem(tx store.ReadTx) string {
+	var hostnames []string
+	for _, n := range tx.Nodes() {
+		if n.AwaitsUpgrade() && !route.Excluded(n.Labels, store.ClusterLabels(tx)) {
+			hostnames = append(hostnames, n.Hostname)
+		}
+	}
+	if hostnames == nil {
+		return ""
+	}
+
+	slices.Sort(hostnames)
+	return strings.Join(abbreviate(hostnames), ", ") + `: too old, and goes by the route's former tasks and passwords: run "skein upgrade"`
 }
 
 // statusesOfService returns a status for each route of a service. They differ only in the route.

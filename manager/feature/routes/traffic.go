@@ -46,7 +46,13 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 	advice := &api.ProxyAdvice{Given: true, Comparisons: p.comparisons.current()}
 	p.view(t, func(tx store.ReadTx) {
 		open := map[string]route.ServiceReport{}
+		isHeldBack := tx.Node(r.NodeId).IsTooOld()
 		for id, s := range rep.Services {
+			// Such a node sends requests to tasks that have gone. Its errors must not fail a deploy, or be blamed on the app.
+			if isHeldBack {
+				s.Revisions, s.Failures = nil, nil
+			}
+
 			if svc := tx.Service(id); svc != nil {
 				t.count(svc, s.Revisions)
 				t.traffic[id].addFailures(s.Failures)
