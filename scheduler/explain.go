@@ -21,6 +21,7 @@ const (
 	TooManyReplicas
 	IsDown
 	IsUnknown
+	IsTooOld
 	IsDrained
 	IsPaused
 	OtherPlatform
@@ -35,6 +36,9 @@ func (s *Scheduler) refusal(i int32, req *Requirements, ofService int32) Rule {
 	case Down:
 		return IsDown
 	case Unknown:
+		if n.TooOld {
+			return IsTooOld
+		}
 		return IsUnknown
 	case Drained:
 		return IsDrained
@@ -197,6 +201,8 @@ func (r Refusal) sentence() string {
 		return nodes + " not available for new tasks: down"
 	case IsUnknown:
 		return nodes + " not available for new tasks: not heard of yet"
+	case IsTooOld:
+		return nodes + " not available for new tasks: too old"
 	case IsDrained:
 		return nodes + " not available for new tasks: drained"
 	case IsPaused:

@@ -27,6 +27,7 @@ type Node struct {
 	Generic      []Count  // of each kind what the node has in all
 	Plugins      []Plugin // drivers it has
 	State        State
+	TooOld       bool // says why it is Unknown: its version needs an upgrade
 	Unfit        bool // although Ready, it gets only tasks that no other node can take
 }
 

@@ -30,7 +30,7 @@ func NodeOf(n *store.Node) scheduler.Node {
 		Total:    scheduler.Resources{NanoCPUs: d.Resources.NanoCPUs, MemoryBytes: d.Resources.MemoryBytes},
 		Generic:  genericOf(d.Resources.GenericResources),
 		Plugins:  append(pluginsOf(d.Engine.Plugins), encryption(n)),
-		State:    stateOf(n), Unfit: n.Conditions().Unfit(),
+		State:    stateOf(n), TooOld: n.AwaitsUpgrade(), Unfit: n.Conditions().Unfit(),
 	}
 }
 

@@ -58,7 +58,7 @@ func (g *group) why(view store.ReadTx, r explanation) explanation {
 	if g.home != "" {
 		bound = "volume " + g.home + " of this task lives on node " + why.Node + " and would be empty elsewhere"
 		if why.Code != reason.NoPlatform { // That needs another image, and the data can stay.
-			bound += ": " + volumes.Open(view, nil).WaysOut(g.home, n.GetStatus().GetState() == "down")
+			bound += ": " + volumes.Open(view, nil).WaysOut(g.home, n)
 		}
 	}
 	return explanation{strings.TrimSuffix(r.text, ")") + "; " + bound + ")", why.Encode()}

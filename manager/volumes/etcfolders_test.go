@@ -90,7 +90,7 @@ func TestSingleReplicaWaitsForItsFolderBelowEtc(t *testing.T) {
 				if name := k.SoleWriter(web); name != "" {
 					t.Errorf("it is updated stop-first because of %s", name)
 				}
-				if ways := k.WaysOut(etcFolder.Source, true); !strings.Contains(ways, "skein.volume.home=off") {
+				if ways := k.WaysOut(etcFolder.Source, downNode); !strings.Contains(ways, "skein.volume.home=off") {
 					t.Errorf("the ways out are %q", ways)
 				}
 			})

@@ -296,7 +296,11 @@ func (c *Catalog) Drained(n *store.Node) (list []volume.Planned) {
 			continue
 		}
 		who := strings.Join(names(users), ", ")
-		note := fmt.Sprintf("%s stops here, and waits until the node is active again or the volume has moved: %s", who, c.WaysOut(cp.Name, false))
+		note := fmt.Sprintf("%s stops here, and waits until the node is active again or the volume has moved: %s", who, c.WaysOut(cp.Name, n))
+		if n.IsTooOld() {
+			note = fmt.Sprintf("%s stops here, and cannot start again before the node is upgraded: %s", who, c.WaysOut(cp.Name, n))
+		}
+
 		switch {
 		case !slices.ContainsFunc(users, func(svc *store.Service) bool { return !isGlobal(svc.Spec) }):
 			note = who + " stops here"

@@ -23,7 +23,7 @@ func TestAdviceOnABoundFolder(t *testing.T) {
 		outlook := k.Outlook()
 		outlook.Add(tx.Service("db"), true)
 		plan = outlook.Planned()[0].Note
-		wait = k.WaysOut(folder, true)
+		wait = k.WaysOut(folder, downNode)
 		removal = k.AdviceOnOutsidePath("a")
 	})
 

@@ -317,19 +317,21 @@ func (c *Catalog) Why(cp *Copy) string {
 		}
 		return fmt.Sprintf("volume %s is missing on node %s: %s", cp.Name, c.nodeName(cp), c.replacements(cp.Name))
 	case volume.Away:
-		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, true))
+		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), c.adviceWhileAway(cp.Name)+c.adviceToUnpin(cp.Name))
 	case volume.Conflict:
 		rivals := slices.DeleteFunc(c.Copies(cp.Name), func(o *Copy) bool { return o.Stamp.ID != cp.Stamp.ID || o.State != volume.Conflict })
 		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, c.hosts(rivals), shellquote.Word(cp.Name))
 	}
-	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, false))
+	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, c.nodeName(cp), c.WaysOut(cp.Name, c.tx.Node(cp.Node)))
 }
 
 // WaysOut says what a person can do for a task that cannot run on the node of its volume.
-func (c *Catalog) WaysOut(name string, nodeDown bool) string {
+func (c *Catalog) WaysOut(name string, node *store.Node) string {
 	switch {
-	case nodeDown:
+	case node.GetStatus().GetState() == "down":
 		return c.adviceWhileAway(name) + c.adviceToUnpin(name)
+	case node.IsTooOld():
+		return CheckNotTooOld(node).Error()
 	case c.isLeftToOwner(name):
 		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, shellquote.Word(name)) + c.adviceToUnpin(name)
 	}

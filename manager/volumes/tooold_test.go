@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
+	"skein/manager/store"
 	"skein/manager/volumes"
 )
 
@@ -83,4 +84,17 @@ func TestANodeThatIsTooOldReportsWritesAndStartsNothing(t *testing.T) {
 	}
 	b.play("down a")
 	b.wantNext("db", "a")
+}
+
+var downNode = &api.NodeRecord{Status: &api.NodeStatus{State: "down"}}
+
+func TestTheWayOutOfANodeThatIsTooOldIsItsUpgrade(t *testing.T) {
+	c := emptyCluster(t)
+	old := &api.NodeRecord{Hostname: "a", FeatureLevel: api.MinLevel - 1}
+
+	c.store.View(func(tx store.ReadTx) {
+		if got := volumes.Open(tx, nil).WaysOut("data", old); !strings.Contains(got, "skein upgrade --node a") || strings.Contains(got, "volume mv") {
+			t.Errorf("the advice is %q", got)
+		}
+	})
 }

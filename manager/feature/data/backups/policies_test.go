@@ -253,7 +253,7 @@ func TestARestoreIsAdvisedOnlyWithABackup(t *testing.T) {
 		j := job{Policy: backup.Policy{To: "nas"}, policies: []backup.Policy{{Volume: row.saved}}, service: &store.Service{}}
 		w.commit(states.Put(j.keys()[0], state{Save: row.save}))
 		w.must(w.Store.View(func(tx store.ReadTx) {
-			if got := volumes.Open(tx, nil).WaysOut("/shop/up", true); strings.Contains(got, "skein backup restore /shop/up") != row.want {
+			if got := volumes.Open(tx, nil).WaysOut("/shop/up", &api.NodeRecord{Status: &api.NodeStatus{State: "down"}}); strings.Contains(got, "skein backup restore /shop/up") != row.want {
 				t.Errorf("%+v: %s", row, got)
 			}
 		}))
