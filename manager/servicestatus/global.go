@@ -33,7 +33,7 @@ func NodesOfGlobal(tx store.ReadTx, svc *store.Service) GlobalNodes {
 			if n.State == scheduler.Ready && !isUnfit {
 				nodes.Excluded[rec.Id] = true
 			}
-		case isUnfit, n.State == scheduler.Down:
+		case isUnfit, n.State == scheduler.Down, n.State == scheduler.Unknown && n.TooOld:
 			nodes.Down = append(nodes.Down, rec.Hostname)
 		case n.State == scheduler.Paused:
 			nodes.Paused = append(nodes.Paused, rec.Hostname)

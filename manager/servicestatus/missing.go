@@ -24,7 +24,7 @@ func (r *reading) describeMissing() (missing []string) {
 		}
 	}
 	for _, node := range nodes.Down {
-		missing = append(missing, fmt.Sprintf("the change of %s has not reached node %s, which is down or unfit", name, node))
+		missing = append(missing, fmt.Sprintf("the change of %s has not reached node %s, which is down, unfit or too old", name, node))
 	}
 	for _, node := range nodes.Paused {
 		missing = append(missing, fmt.Sprintf("the change of %s has not reached node %s, which is paused", name, node))
