@@ -137,11 +137,12 @@ func describe(tx store.ReadTx, t store.TaskRef) (api.TaskContainer, bool) {
 		return api.TaskContainer{}, false
 	}
 	task := api.TemplateTask{ID: t.ID(), Slot: t.Slot(), ServiceName: svc.Name, NodeID: node.Id}
+	isInContact := node.Status.GetState() == string(swarm.NodeStateReady) || node.AwaitsUpgrade()
 	c := api.TaskContainer{
 		Name: task.Name(), Image: spec.TaskTemplate.ContainerSpec.Image, Task: t.ID(),
 		Service: svc.Name, ServiceID: svc.Id, Stack: svc.Spec.Labels[api.StackLabel], Spec: spec,
 		Node: node.Hostname, NodeID: node.Id, NodeAddr: node.RpcAddr, State: t.State().String(), Created: time.Unix(0, t.Created()).UTC(),
-		Ready: t.State() == api.TaskRunning && t.Desired() <= api.TaskRunning && node.Status.GetState() == string(swarm.NodeStateReady),
+		Ready: t.State() == api.TaskRunning && t.Desired() <= api.TaskRunning && isInContact,
 	}
 	if id := t.Status().GetContainerId(); api.IsContainerID(id) {
 		c.ID = id
