@@ -85,7 +85,7 @@ func request(t *testing.T, key any, token string) *api.IssueRequest {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &api.IssueRequest{Token: token, CsrPem: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}),
+	return &api.IssueRequest{FeatureLevel: api.FeatureLevel, Token: token, CsrPem: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}),
 		Hostname: "n1", RpcAddr: "192.0.2.7:2377", UnderlayAddr: "192.0.2.7"}
 }
 
@@ -319,5 +319,28 @@ func TestRenew(t *testing.T) {
 	}
 	if _, err := f.srv.RenewCertificate(from("192.0.2.7"), request(t, nil, "")); !errdefs.IsUnauthorized(err) {
 		t.Errorf("a stranger renewed: %v", err)
+	}
+}
+
+func TestAManagerMustKnowTheLevelOfTheCluster(t *testing.T) {
+	f := setup(t)
+
+	for _, tt := range []struct {
+		name, token string
+		level       uint32
+		isRefused   bool
+	}{
+		{name: "a manager of this release", token: f.cluster().ManagerToken, level: api.FeatureLevel},
+		{name: "a manager that does not say its level", token: f.cluster().ManagerToken, isRefused: true},
+		{name: "a worker that does not say its level", token: f.cluster().WorkerToken},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := request(t, nil, tt.token)
+			r.FeatureLevel = tt.level
+
+			if _, err := f.srv.IssueCertificate(from("192.0.2.7"), r); (err != nil) != tt.isRefused {
+				t.Errorf("the error is %v", err)
+			}
+		})
 	}
 }

@@ -89,6 +89,13 @@ func (s *Server) IssueCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 	if err != nil {
 		return nil, err
 	}
+
+	// A node that does not say its level is of 0.15.0 or older. The group would refuse it too, but only in the node's log.
+	if g.role == api.RoleManager && max(r.FeatureLevel, api.MinLevel) < c.FeatureLevel {
+		return nil, errkind.Precondition("the version of Skein on %s is too old to be a manager of this cluster, which has feature level %d: "+
+			"install the version of the other managers there, and join again", rec.Hostname, c.FeatureLevel)
+	}
+
 	rec.Id = api.NodeIDFor(c.Id, csr.RawSubjectPublicKeyInfo)
 	if err := s.register(ctx, rec, g); err != nil {
 		return nil, err

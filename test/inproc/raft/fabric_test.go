@@ -267,7 +267,7 @@ func (g *group) certificate(name, dir, role string) *identity.Identity {
 		g.t.Fatal(err)
 	}
 	defer conn.Close()
-	reply, err := api.NewCAClient(conn).IssueCertificate(g.within(20*time.Second), &api.IssueRequest{Token: token, CsrPem: req.CSRPEM, Hostname: strings.NewReplacer(".", "-", ":", "-").Replace(name), RpcAddr: name, UnderlayAddr: "192.0.2.9"})
+	reply, err := api.NewCAClient(conn).IssueCertificate(g.within(20*time.Second), &api.IssueRequest{FeatureLevel: api.FeatureLevel, Token: token, CsrPem: req.CSRPEM, Hostname: strings.NewReplacer(".", "-", ":", "-").Replace(name), RpcAddr: name, UnderlayAddr: "192.0.2.9"})
 	if err != nil {
 		g.t.Fatalf("certificate for %s: %v", name, err)
 	}
