@@ -133,8 +133,10 @@ func (s *sources) dockerfile(context, file string, in io.Reader) error {
 	if err != nil {
 		return err
 	}
+
+	// BuildKit keeps the CR of each line in a here-document, where a shell takes it for a part of the last word.
 	served := staticfs.NewFS()
-	served.Add(name, &types.Stat{}, text)
+	served.Add(name, &types.Stat{}, bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")))
 	s.opt.LocalMounts["dockerfile"] = served
 	attrs["filename"] = name
 	attrs["dockerfilekey"] = "dockerfile" // also with a remote context
