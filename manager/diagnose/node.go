@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/health"
 	"skein/manager/api/printable"
+	"skein/manager/api/whois"
 	"skein/runtime/reason"
 	"skein/runtime/shellquote"
 )
@@ -120,6 +121,9 @@ func (c *cluster) unavailable(n swarm.Node, services ...string) Finding {
 	case !errdefs.IsUnavailable(r.err):
 	case why == reason.ConnectionRefused:
 		f.Cause += ": the machine answers, but its daemon is stopped, locked or has left the cluster"
+		if version := n.Description.Engine.EngineVersion; n.Spec.Role == swarm.NodeRoleManager && whois.IsOldVersion(version) {
+			f.Fix = run("skein upgrade --node {}", host).WithNote("A manager of version %s may be too old to start in this cluster.", version)
+		}
 	case why == reason.CertificateRefused, why == reason.CertificateExpired:
 		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, why)
 	case why == reason.HostUnreachable:

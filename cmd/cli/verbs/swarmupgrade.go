@@ -45,10 +45,12 @@ func printUpgrade(w io.Writer, st endpoint.UpgradeStatus) error {
 	fmt.Fprintf(w, "The cluster has feature level %d", st.Level)
 	switch {
 	case st.RisesAt != nil:
-		fmt.Fprintf(w, ". It goes to level %d on %s, or now with \"skein swarm upgrade --finish\".\nUntil then you can go back to the previous release.\n",
-			st.Known, st.RisesAt.Format("2006-01-02 15:04 MST"))
+		fmt.Fprintf(w, ". It goes to level %d on %s, or now with \"skein swarm upgrade --finish\".\nUntil then, managers that know only level %d can return.\n",
+			st.Known, st.RisesAt.Format("2006-01-02 15:04 MST"), st.Level)
 	case st.Known > st.Level:
 		fmt.Fprintf(w, " and is about to wait for level %d.\n", st.Known)
+	case st.Known < st.Level:
+		fmt.Fprintln(w, `. A manager that does not know it cannot start: run "skein upgrade --node NAME".`)
 	default:
 		fmt.Fprintln(w, ", the highest that all managers know.")
 	}
