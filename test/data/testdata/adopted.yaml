@@ -1,4 +1,4 @@
-# With -adopt, TestUpgrade has release 76719064 deploy this file. Its values are spelled in several of the ways that the release accepts.
+# TestAppsFromBeforeTheirRecords has release 76719064 deploy this file. Its values are spelled in several of the ways that the release accepts.
 # Production's host is in no build argument or bound file. There the next deploy of a preview replaces it, on purpose.
 name: shop
 

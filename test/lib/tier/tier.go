@@ -126,6 +126,7 @@ var Suites = []Suite{
 	{Folder: "test/data", Test: "TestHookKeepsItsPasswordThroughAnUpgrade", Tier: Release, Needs: "postgresql cf4e8699"},
 	{Folder: "test/data", Test: "TestStateOfRelease", Tier: Release, Needs: "last-release"},
 	{Folder: "test/data", Test: "TestUpgradeByHand", Tier: Release, Needs: "cf4e8699"},
+	{Folder: "test/data", Test: "TestStackOfFeatureLevel9", Tier: Release, Needs: "postgresql cf4e8699"},
 	{Folder: "test/data", Test: "TestAppsFromBeforeTheirRecords", Tier: Release, Needs: "postgresql 76719064"},
 	{Folder: "test/deploy", Test: "TestVendorsComposeFile", Tier: Release},
 	{Folder: "test/deploy", Test: "TestClosingAnUndeclaredPortCostsOneWait", Tier: Release},
