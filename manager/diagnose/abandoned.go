@@ -18,9 +18,11 @@ func (s *service) withoutAbandonedTasks() [][]api.Task {
 
 	slots := slices.Clone(s.slots)
 	for i, slot := range slots {
-		newestAlive := slices.IndexFunc(slot, func(t api.Task) bool { return !ended(t) })
-		if newestAlive > 0 && runs(slot[newestAlive]) {
-			slots[i] = slot[newestAlive:]
+		for len(slot) > 1 && ended(slot[len(slot)-1]) {
+			slot = slot[:len(slot)-1]
+		}
+		if runs(slot[len(slot)-1]) {
+			slots[i] = slot
 		}
 	}
 	return slots

@@ -25,9 +25,10 @@ func (q *inquiry) explainLocalName(name string) string {
 			continue
 		}
 		for _, slot := range peer.slots {
-			host := peer.hostnameOf(slot[0])
+			newest := slot[len(slot)-1]
+			host := peer.hostnameOf(newest)
 			if strings.EqualFold(host, name) {
-				return fmt.Sprintf("that is the host name of %s, which was not running when it asked", peer.taskName(slot[0]))
+				return fmt.Sprintf("that is the host name of %s, which was not running when it asked", peer.taskName(newest))
 			}
 			known = append(known, host)
 		}

@@ -69,6 +69,7 @@ func TestOverloadIsExplained(t *testing.T) {
 			judged := health.Service{Traffic: c.traffic, Reasons: []health.Reason{{Code: c.code}}}
 			s := loadedService(t, judged, c.open, map[string]string{"skein.autoscale.max": c.max})
 			s.running[0].Status.State = swarm.TaskStateRunning
+			s.running[0].DesiredState = swarm.TaskStateRunning
 			s.running[0].Reason = reason.Reason{Code: reason.CheckFails, Check: c.check}
 			s.slots = [][]api.Task{s.running[:1]}
 

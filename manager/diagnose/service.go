@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/printable"
+	"skein/manager/api/slots"
 	"skein/runtime/reason"
 	"skein/runtime/shellquote"
 )
@@ -35,7 +37,7 @@ const (
 type service struct {
 	*cluster
 	swarm.Service
-	slots   [][]api.Task // each with its newest task first
+	slots   [][]api.Task // each with its oldest task first
 	running []api.Task
 	// upstream is what its tasks wait for. It is nil until they have been examined, and if there is nothing.
 	upstream *upstream
@@ -50,30 +52,13 @@ func (c *cluster) service(svc swarm.Service, tasks []api.Task) *service {
 	}
 
 	tasks = where(tasks, func(t api.Task) bool { return t.DesiredState != swarm.TaskStateRemove })
-	slices.SortFunc(tasks, func(a, b api.Task) int {
-		return cmp.Or(a.Slot-b.Slot, strings.Compare(s.slotOf(a), s.slotOf(b)), b.CreatedAt.Compare(a.CreatedAt))
+	slices.SortStableFunc(tasks, func(a, b api.Task) int {
+		return cmp.Or(a.Slot-b.Slot, strings.Compare(s.taskName(a), s.taskName(b)), a.CreatedAt.Compare(b.CreatedAt))
 	})
-	for first, i := 0, 1; i <= len(tasks); i++ {
-		if i == len(tasks) || s.slotOf(tasks[i]) != s.slotOf(tasks[first]) {
-			s.slots, first = append(s.slots, tasks[first:i]), i
-		}
+	for slot := range slots.Group(slices.Values(tasks), s.taskName) {
+		s.slots = append(s.slots, slices.Clone(slot))
 	}
 	return s
-}
-
-func (s *service) slotOf(t api.Task) string {
-	if m := s.Spec.Mode; m.Global != nil || m.GlobalJob != nil {
-		return t.NodeID
-	}
-	return fmt.Sprint(t.Slot)
-}
-
-func runs(t api.Task) bool {
-	return t.Status.State == swarm.TaskStateRunning && t.DesiredState != swarm.TaskStateShutdown && t.DesiredState != swarm.TaskStateRemove
-}
-
-func failed(t api.Task) bool {
-	return t.Status.State == swarm.TaskStateFailed || t.Status.State == swarm.TaskStateRejected
 }
 
 // exited reports whether a task's program ran and ended by itself.
@@ -95,13 +80,15 @@ func (s *service) interruption(t api.Task) Finding {
 	return problem("interrupted", fix, "node %s ended the task or lost it, as in a reboot", s.hostOf(t.NodeID))
 }
 
-func ended(t api.Task) bool {
-	return failed(t) || slices.Contains([]swarm.TaskState{swarm.TaskStateComplete, swarm.TaskStateShutdown, swarm.TaskStateOrphaned}, t.Status.State)
-}
-
 func sameSpec(a, b api.Task) bool { return reflect.DeepEqual(a.Spec, b.Spec) }
 
-func (s *service) taskName(t api.Task) string { return s.Spec.Name + "." + s.slotOf(t) }
+// taskName is the same for all tasks of a slot.
+func (s *service) taskName(t api.Task) string {
+	if m := s.Spec.Mode; m.Global != nil || m.GlobalJob != nil {
+		return s.Spec.Name + "." + t.NodeID
+	}
+	return s.Spec.Name + "." + strconv.Itoa(t.Slot)
+}
 
 func (s *service) isJob() bool {
 	return s.Spec.Mode.ReplicatedJob != nil || s.Spec.Mode.GlobalJob != nil
@@ -119,17 +106,11 @@ func (s *service) update(flags string, args ...any) Fix {
 	return fix
 }
 
-// isOnDownNode reports whether the state of a task is only the last that its node has reported, and may be long out of date.
-func (s *service) isOnDownNode(t api.Task) bool {
-	state := s.byID[t.NodeID].Status.State
-	return state == swarm.NodeStateDown || state == swarm.NodeStateUnknown && !s.heldUntil(t.NodeID).IsZero()
-}
-
 func (s *service) state() string {
 	if placeholder.Is(&s.Spec) {
 		return "not started: its turn in the deploy has not come. If that deploy has failed, deploy the stack again"
 	}
-	running := where(s.running, func(t api.Task) bool { return !s.isOnDownNode(t) })
+	running := where(s.running, func(t api.Task) bool { return !s.nodeOf(t).IsLost() })
 	state := fmt.Sprintf("tasks running: %d", len(running))
 	if r := s.Spec.Mode.Replicated; r != nil {
 		state = fmt.Sprintf("%d of %d replicas running", len(running), orZero(r.Replicas))
@@ -148,7 +129,7 @@ func (s *service) check() []Finding {
 		stack := s.Spec.Labels[api.StackLabel]
 		return about("service "+s.Spec.Name, append(s.checkData(), advice("stopped", run("skein stack start {}", stack), "stack %s is stopped", stack))...)
 	}
-	current := where(s.withoutAbandonedTasks(), s.wanted)
+	current := where(s.withoutAbandonedTasks(), s.isCurrent)
 	var found []Finding
 	if cronjob.Is(&s.Spec) {
 		found, current = s.checkCron()
@@ -182,9 +163,9 @@ func (s *service) taskEndedSince(since time.Time) bool {
 	})
 }
 
-// wanted reports whether a slot is more than history.
-func (s *service) wanted(slot []api.Task) bool {
-	switch t, mode := slot[0], s.Spec.Mode; {
+// isCurrent reports whether the newest task of a slot is more than history.
+func (s *service) isCurrent(tasks []api.Task) bool {
+	switch t, mode := tasks[len(tasks)-1], s.Spec.Mode; {
 	case s.isJob():
 		return orZero(t.JobIteration) == orZero(s.JobStatus).JobIteration
 	case !ended(t):
@@ -196,38 +177,31 @@ func (s *service) wanted(slot []api.Task) bool {
 	}
 }
 
-// witness returns the task that shows what is wrong with a slot, if anything is.
-func (s *service) witness(slot []api.Task) (api.Task, bool) {
-	t := slot[0]
-	switch {
-	case ended(t):
-		return t, failed(t)
-	case t.Status.State == swarm.TaskStateRunning:
-		if n, ok := s.byID[t.NodeID]; ok && n.Status.State != swarm.NodeStateReady && !s.awaitsUpgrade(n.ID) {
-			return t, runs(t)
-		}
-		if t.Reason.Code == reason.Paused {
-			return t, true
-		}
-		if len(slot) > 1 && exited(slot[1]) && s.health().Has(health.CrashLoop) {
-			return slot[1], sameSpec(t, slot[1])
-		}
-		return t, false
-	case t.Status.Err != "":
-		return t, true
-	case len(slot) > 1 && sameSpec(t, slot[1]) && !interrupted(slot[1]) && (failed(slot[1]) || exited(slot[1]) && !s.isJob()):
-		return slot[1], true
+// suspect returns the task whose cause is worth a search, if the state of a slot calls for one.
+func (s *service) suspect(slot slots.Slot[api.Task]) (api.Task, bool) {
+	t, before := slot.Witness, slot.Exited
+	isRetry := slot.FollowsExit && sameSpec(t, before) && !interrupted(before)
+
+	switch state := slot.State; {
+	case state == slots.Serving:
+		return before, isRetry && exited(before) && s.health().Has(health.CrashLoop)
+	case state == slots.Restarting && isRetry && (failed(before) || !s.isJob()):
+		return before, true
+	case state == slots.Restarting, state == slots.Starting:
+		return t, t.DesiredState == swarm.TaskStateRunning && s.now.Sub(t.Status.Timestamp) > slowStart
+	case state == slots.AwaitsHeldNode:
+		return t, !slot.Serves
 	}
-	return t, t.DesiredState == swarm.TaskStateRunning && s.now.Sub(t.Status.Timestamp) > slowStart
+	return t, !slot.State.IsOver()
 }
 
 // checkSlots explains each distinct error once.
-func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
+func (s *service) checkSlots(current [][]api.Task) (found []Finding) {
 	var samples []api.Task
 	alike := map[string][]string{}
 	key := func(t api.Task) string { return string(t.Status.State) + strings.ReplaceAll(t.Status.Err, t.ID, "") }
-	for _, slot := range slots {
-		if t, wrong := s.witness(slot); wrong {
+	for _, slot := range current {
+		if t, wrong := s.suspect(s.readSlot(slot)); wrong {
 			if alike[key(t)] == nil {
 				samples = append(samples, t)
 			}
@@ -238,7 +212,7 @@ func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
 		names := alike[key(t)]
 		f := s.explain(t, len(names))
 		state := string(t.Status.State)
-		if s.isOnDownNode(t) && !ended(t) {
+		if s.nodeOf(t).IsLost() && !ended(t) {
 			state += " when its node last reported"
 		}
 		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), state, cmp.Or(t.Status.Err, activityOf(t))), ": "))
@@ -269,12 +243,15 @@ func activityOf(t api.Task) string {
 
 // explain finds the cause for a task that stands for count alike.
 func (s *service) explain(t api.Task, count int) Finding {
+	node := s.nodeOf(t)
+	cannotStop := node.TooOld && t.DesiredState == swarm.TaskStateShutdown
+
 	switch why := t.Reason.Code; {
-	case why == reason.Paused && s.byID[t.NodeID].Status.State == swarm.NodeStateReady:
+	case !ended(t) && (node.IsLost() || cannotStop):
+		return s.unavailable(s.byID[t.NodeID], s.Spec.Name)
+	case why == reason.Paused:
 		fix := run("skein unpause {}", orZero(t.Status.ContainerStatus).ContainerID).WithNote("A pause for a backup ends by itself; ending it early fails the backup.")
 		return problem("paused", fix.On(s.hostOf(t.NodeID)), "%s is paused, so it answers nothing", s.taskName(t))
-	case t.Status.State == swarm.TaskStateRunning:
-		return s.unavailable(s.byID[t.NodeID], s.Spec.Name)
 	case why == reason.RouteUnreachable:
 		return s.unreachable(t)
 	case interrupted(t):

@@ -107,7 +107,7 @@ func (q *inquiry) checkLineBreak() []Finding {
 func (q *inquiry) checkProbeAddress() []Finding {
 	m := loopbackPort().FindStringSubmatch(strings.Join(orZero(q.spec.Healthcheck).Test, " "))
 	for _, slot := range q.slots {
-		if t := slot[0]; m != nil && t.Status.State == swarm.TaskStateStarting && sameSpec(t, q.task) {
+		if t := slot[len(slot)-1]; m != nil && t.Status.State == swarm.TaskStateStarting && sameSpec(t, q.task) {
 			sockets, _ := q.listeners(t) // unknown ones explain nothing
 			sockets = where(sockets, func(a netip.AddrPort) bool { return fmt.Sprint(a.Port()) == m[1] })
 			if len(sockets) == 0 || slices.ContainsFunc(sockets, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() || a.Addr().IsUnspecified() }) {

@@ -133,10 +133,10 @@ func (c *cluster) whyTask(ref string) (checkup.Answer, error) {
 		return checkup.Answer{}, err
 	}
 	for _, slot := range s.slots {
-		for i, t := range slot {
+		for i, t := range slices.Backward(slot) {
 			name := s.taskName(t)
 			if t.ID == asked.ID || ref == name || ref == name+"."+t.ID {
-				return checkup.Answer{Name: name + "." + t.ID, State: s.taskState(slot, i), Findings: about("task "+name, s.checkSlots([][]api.Task{slot[i:]})...)}, nil
+				return checkup.Answer{Name: name + "." + t.ID, State: s.taskState(slot, i), Findings: about("task "+name, s.checkSlots([][]api.Task{slot[:i+1]})...)}, nil
 			}
 		}
 	}
@@ -150,11 +150,11 @@ func (s *service) taskState(slot []api.Task, i int) string {
 		state += " on " + s.hostOf(t.NodeID)
 	}
 	state += ", " + strings.ToLower(printable.Time(t.Status.Timestamp))
-	if i == 0 {
+	if i == len(slot)-1 {
 		return state
 	}
-	state += "; replaced by " + slot[i-1].ID
-	if !sameSpec(t, slot[i-1]) {
+	state += "; replaced by " + slot[i+1].ID
+	if !sameSpec(t, slot[i+1]) {
 		return state + " when the service was updated"
 	}
 	if n, ok := s.byID[t.NodeID]; ok && !available(n) {

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 // This file has the rules by which "service create", "update", "rollback" and "scale" end.
@@ -131,7 +132,7 @@ func (r *reading) readScaling(former int) {
 	// While an update is paused or has a canary, added replicas rightly get an earlier version.
 	r.upToDate = func(*store.Task) bool { return true }
 
-	slots := SlotsOf(r.tx, r.svc.Id)
+	slots := serving.Slots(r.tx, r.svc.Id)
 	written := r.writtenAt()
 	needed := max(0, r.Wanted-former)
 	if r.Wanted == former {
@@ -235,7 +236,7 @@ func (r *reading) countRemoved(change Change) (stopping, unconfirmed int) {
 	if removesSlots {
 		// Until the orchestrator has chosen the slots that go, it could be any.
 		isEmpty := func(tasks []*store.Task) bool { return !slices.ContainsFunc(tasks, (*store.Task).Live) }
-		occupied := slices.DeleteFunc(SlotsOf(r.tx, r.svc.Id), isEmpty)
+		occupied := slices.DeleteFunc(serving.Slots(r.tx, r.svc.Id), isEmpty)
 		stopping += max(0, len(occupied)-r.Wanted)
 	}
 	return stopping, unconfirmed

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/specdefault"
 	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 const (
@@ -38,7 +39,7 @@ func TrendOf(tx store.ReadTx, svc *store.Service, now time.Time) Trend {
 	}
 
 	trend := Unclear
-	for _, tasks := range SlotsOf(tx, svc.Id) {
+	for _, tasks := range serving.Slots(tx, svc.Id) {
 		if slices.ContainsFunc(tasks, r.staysUp) {
 			return StaysUp
 		}

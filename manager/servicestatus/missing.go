@@ -7,6 +7,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 // maxMissing bounds the replicas that a verdict names.
@@ -30,7 +31,7 @@ func (r *reading) describeMissing() (missing []string) {
 		missing = append(missing, fmt.Sprintf("the change of %s has not reached node %s, which is paused", name, node))
 	}
 
-	for _, tasks := range SlotsOf(r.tx, r.svc.Id) {
+	for _, tasks := range serving.Slots(r.tx, r.svc.Id) {
 		switch first, why := tasks[0], r.whyMissing(tasks); {
 		case why == "":
 		case first.Slot != 0:

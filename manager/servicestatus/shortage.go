@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 // This file is about slots that have no node.
@@ -21,7 +22,7 @@ func CountSlots(tx store.ReadTx, svc *store.Service) (wanted, noNode int) {
 	losesNode := func(tx store.ReadTx, t *store.Task) bool {
 		return orchestrator.OnDownNode(tx, t) || tx.Node(t.NodeID).GetAvailability() == string(swarm.NodeAvailabilityDrain)
 	}
-	for _, tasks := range SlotsOf(tx, svc.Id) {
+	for _, tasks := range serving.Slots(tx, svc.Id) {
 		if (nodes == nil || nodes[tasks[0].NodeID]) && lacksNode(tx, tasks, losesNode) {
 			r.NoNode++
 		}

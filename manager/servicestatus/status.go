@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/project"
+	"skein/manager/api/slots"
 	"skein/manager/api/specdefault"
 	"skein/manager/lineage"
 	"skein/manager/orchestrator"
@@ -107,7 +108,7 @@ func newReading(tx store.ReadTx, svc *store.Service, since, now time.Time) *read
 // readAll judges the service by all its slots, and by its update.
 func (r *reading) readAll() Status {
 	nodes := r.countWanted()
-	for _, tasks := range SlotsOf(r.tx, r.svc.Id) {
+	for _, tasks := range serving.Slots(r.tx, r.svc.Id) {
 		if nodes == nil || nodes[tasks[0].NodeID] {
 			r.readSlot(tasks)
 		}
@@ -172,27 +173,6 @@ func (r *reading) judgeSlots() {
 	}
 }
 
-// SlotsOf returns the tasks that are part of a service, by slot (for a global service by node), the oldest first.
-func SlotsOf(tx store.ReadTx, serviceID string) (slots [][]*store.Task) {
-	var last *store.Task
-	for _, t := range tx.TasksByService(serviceID) {
-		if t.Desired >= api.TaskRemove {
-			continue
-		}
-		if last == nil || !sameSlot(last, t) {
-			slots = append(slots, nil)
-		}
-		slots[len(slots)-1] = append(slots[len(slots)-1], t)
-		last = t
-	}
-	return slots
-}
-
-// sameSlot compares two tasks of one service. Those of a global service all have slot 0, and their node stands for it.
-func sameSlot(a, b *store.Task) bool {
-	return a.Slot == b.Slot && (a.Slot != 0 || a.NodeID == b.NodeID)
-}
-
 // countWanted sets Wanted. For a global service it returns the nodes that should run a task, and for any other nil.
 func (r *reading) countWanted() (nodes map[string]bool) {
 	switch mode := r.svc.Spec.Mode; {
@@ -238,7 +218,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		return
 	}
 	makesRoom := slices.ContainsFunc(tasks, func(t *store.Task) bool { return t.Live() && t.Desired > api.TaskRunning })
-	heldStop := r.stopOnHeldNode(tasks)
+	ofAnySpec := serving.Read(r.tx, tasks)
 	tasks = r.tasksOfCurrentSpec(tasks)
 	if len(tasks) == 0 {
 		return
@@ -275,44 +255,34 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.abandoned = t
 	case r.givenUp(t) && (r.svc.Job() || !isRedirected(tasks)):
 		r.broken = append(r.broken, t)
-	case t.Desired == api.TaskReady && heldStop != "":
-		r.Detail = heldStop
+	case t.Desired == api.TaskReady && ofAnySpec.State == slots.AwaitsHeldNode:
+		r.Detail = describeHeldStop(r.tx.Node(ofAnySpec.Witness.NodeID))
 	case t.State < api.TaskAssigned && makesRoom: // it lacks a node only until the old task has stopped
-	case t.State < api.TaskAssigned:
-		r.Detail = cmp.Or(t.Status.GetErr(), r.Detail)
-	case t.State < api.TaskRunning && t.Desired == api.TaskRunning:
-		r.Assigned = append(r.Assigned, t.ID)
-		r.Detail = cmp.Or(obstacleToStart(t, tasks), r.Detail)
-	case t.State < api.TaskRunning, t.State == api.TaskRejected: // between two attempts
-		r.Detail = cmp.Or(obstacleToStart(t, tasks), r.Detail)
-	}
-}
-
-// stopOnHeldNode explains a wait for an old task whose end cannot be reported, and is "" if the slot has no such task.
-func (r *reading) stopOnHeldNode(slot []*store.Task) string {
-	for _, t := range slot {
-		switch node := r.tx.Node(t.NodeID); {
-		case !t.Live():
-		case node.AwaitsUpgrade():
-			return fmt.Sprintf(`an old task must stop first, and its node %s needs an upgrade: see "skein status"`, node.Hostname)
-		case node.IsHeld():
-			return fmt.Sprintf(`an old task must stop first, and its node %s is unreachable: see "skein status"`, node.Hostname)
+	case t.State != api.TaskRunning:
+		if t.Live() && t.Desired == api.TaskRunning {
+			r.Assigned = append(r.Assigned, t.ID)
 		}
+		r.Detail = cmp.Or(obstacleToStart(serving.Read(r.tx, tasks)), r.Detail)
 	}
-	return ""
 }
 
-// obstacleToStart returns why a task that has a node does not run yet, such as the error of its pull; "" if nothing is known to be wrong.
-func obstacleToStart(t *store.Task, slot []*store.Task) string {
-	if t.Status.Why().Code == reason.WaitsForVolume || unreachable(t) {
+func describeHeldStop(node *store.Node) string {
+	if node.AwaitsUpgrade() {
+		return fmt.Sprintf(`an old task must stop first, and its node %s needs an upgrade: see "skein status"`, node.Hostname)
+	}
+	return fmt.Sprintf(`an old task must stop first, and its node %s is unreachable: see "skein status"`, node.Hostname)
+}
+
+// obstacleToStart returns why no task of a slot runs yet, such as the error of its pull; "" if nothing is known to be wrong.
+func obstacleToStart(slot slots.Slot[*store.Task]) string {
+	switch t := slot.Witness; {
+	case slot.State == slots.NoNode, slot.State == slots.AwaitsVolume, slot.State == slots.StartFails && unreachable(t):
 		return t.Status.Err
-	}
-	if err := t.Status.GetErr(); err != "" {
-		return "last error: " + err // The store keeps it until the task runs, also if a later attempt has got further.
-	}
-	// A node rejects a task after a minute of failed pulls. The first pull of its successor may take as long to fail.
-	if i := slices.Index(slot, t); i > 0 && slot[i-1].State == api.TaskRejected {
-		return "last error: " + slot[i-1].Status.GetErr()
+	case slot.State == slots.StartFails, t.State == api.TaskRejected:
+		return "last error: " + t.Status.GetErr() // The store keeps it until the task runs, also if a later attempt has got further.
+	case slot.State == slots.Restarting && slot.Exited.State == api.TaskRejected:
+		// A node rejects a task after a minute of failed pulls. The first pull of its successor may take as long to fail.
+		return "last error: " + slot.Exited.Status.GetErr()
 	}
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/specdefault"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 )
 
 func TestWhenACrashingSlotIsGivenUp(t *testing.T) {
@@ -83,6 +84,10 @@ func TestMonitorPeriod(t *testing.T) {
 	}
 }
 
+type noNodes struct{ store.ReadTx }
+
+func (noNodes) Node(string) *store.Node { return nil }
+
 func TestADeployTellsTheErrorOfItsPull(t *testing.T) {
 	failed := &api.TaskReport{Err: "registry answers 503"}
 	for name, c := range map[string]struct {
@@ -94,7 +99,7 @@ func TestADeployTellsTheErrorOfItsPull(t *testing.T) {
 		"after a rejection":  {[]*store.Task{{State: api.TaskRejected, Status: failed}, {State: api.TaskAssigned}}, true},
 		"after one that ran": {[]*store.Task{{State: api.TaskRejected, Status: failed}, {State: api.TaskShutdown}, {State: api.TaskAssigned}}, false},
 	} {
-		if got := obstacleToStart(c.slot[len(c.slot)-1], c.slot); strings.Contains(got, failed.Err) != c.want {
+		if got := obstacleToStart(serving.Read(noNodes{}, c.slot)); strings.Contains(got, failed.Err) != c.want {
 			t.Errorf("%s: %q", name, got)
 		}
 	}

@@ -3,7 +3,6 @@ package apps
 import (
 	"slices"
 
-	"skein/manager/api"
 	"skein/manager/api/health"
 	"skein/manager/store"
 	"skein/runtime/shellquote"
@@ -41,21 +40,6 @@ func (f *findings) nodeTooOld(n *store.Node) {
 	f.raise(quietIfDrained(ofNode(health.NodeTooOld, n), n),
 		"node %s runs a version of Skein that is too old: it keeps its tasks, but gets no new ones and no changed routes. Run: skein upgrade --node %s",
 		n.Hostname, shellquote.Word(n.Hostname))
-}
-
-// awaitedOnHeldNode returns the task after whose end the newest of a slot may start, if its node is held and so never stops it.
-func awaitedOnHeldNode(tx store.ReadTx, slot []store.TaskRef) (_ store.TaskRef, found bool) {
-	if slot[len(slot)-1].Desired() != api.TaskReady {
-		return store.TaskRef{}, false
-	}
-
-	// After a rollback, the task in between has never run.
-	for _, old := range slot[:len(slot)-1] {
-		if old.Live() && tx.Node(old.NodeID()).IsHeld() {
-			return old, true
-		}
-	}
-	return store.TaskRef{}, false
 }
 
 // blameHeldNode names the held node that keeps a service from having its tasks as the cause, so that a lost zone is not told app by app.

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/health"
+	"skein/manager/api/slots"
 	"skein/manager/diagnose"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -52,7 +53,7 @@ type logLine struct {
 func (v *verdict) noteWitness(slot []store.TaskRef) {
 	for _, t := range slot[max(0, len(slot)-2):] {
 		switch {
-		case failed(t):
+		case slots.HasFailed(t.State()):
 			others := slices.DeleteFunc(v.witnesses, func(id string) bool { return id == t.NodeID() })
 			v.witnesses = slices.Insert(others[:min(len(others), maxWitnesses-1)], 0, t.NodeID())
 		case len(v.witnesses) < maxWitnesses && t.State() >= api.TaskStarting && !slices.Contains(v.witnesses, t.NodeID()):

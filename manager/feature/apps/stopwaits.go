@@ -15,9 +15,9 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
 	"skein/manager/api/specdefault"
-	"skein/manager/feature/metrics"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/serving"
 	"skein/manager/store/updatestate"
 )
 
@@ -83,21 +83,21 @@ func findHandovers(tx store.ReadTx, svc *store.Service, now time.Time) (found []
 	}
 
 	var wanted, stopping []store.TaskRef
-	metrics.EachSlot(tx, svc.Id, func(slot []store.TaskRef) {
+	for slot := range serving.EachSlot(tx, svc.Id) {
 		newest := slot[len(slot)-1]
-		if !stopped(newest) {
+		if !serving.ReadRefs(tx, slot).State.IsOver() {
 			wanted = append(wanted, newest)
 		}
 
 		i := slices.IndexFunc(slot, isStopping)
 		if i < 0 {
-			return
+			continue
 		}
 		stopping = append(stopping, slot[i])
 		if isHeld(newest) {
 			found = append(found, handover{stopping: slot[i], waiting: newest})
 		}
-	})
+	}
 
 	// A global service that moves from one node to one other waits across two slots.
 	isSingleton := svc.Spec.Mode.Global != nil && len(wanted) == 1 && len(stopping) == 1

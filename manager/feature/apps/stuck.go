@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/health"
+	"skein/manager/api/slots"
 	"skein/manager/api/volume"
 	"skein/manager/feature/metrics"
 	"skein/manager/lineage"
@@ -36,7 +37,7 @@ func (v *verdict) onUnfitNode(slot []store.TaskRef, unfit map[string]*store.Node
 	}
 	for _, t := range slot {
 		node, spec := unfit[t.NodeID()], v.svc.Revs[t.Revision()]
-		if node == nil || spec == nil || t.State() != api.TaskRunning || stopped(t) {
+		if node == nil || spec == nil || !slots.Runs(t.State(), t.Desired()) {
 			continue
 		}
 		r := health.Reason{State: health.Degraded, Cause: ofNode(health.NodeUnfit, node).Subject()}

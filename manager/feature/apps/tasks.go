@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/health"
 	"skein/manager/api/route"
+	"skein/manager/api/slots"
 	"skein/manager/control"
 	"skein/manager/feature/cron"
 	"skein/manager/feature/metrics"
@@ -17,6 +18,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
+	"skein/manager/store/serving"
 	"skein/manager/volumes"
 	"skein/runtime/reason"
 )
@@ -33,52 +35,55 @@ const (
 
 // countSlots counts the slots that serve, and names what keeps one of the others from it.
 func (v *tally) countSlots(tx store.ReadTx, unfit map[string]*store.Node) {
-	metrics.EachSlot(tx, v.ID, func(slot []store.TaskRef) {
-		v.unhealthy = cmp.Or(v.unhealthy, unhealthyStatus(tx, slot))
-		v.crashLoop(tx, slot)
-		v.killed(slot)
-		v.noteWitness(slot)
-		v.noteClosedPort(slot[len(slot)-1])
-		v.onUnfitNode(slot, unfit)
-		v.givenUp(tx, slot[len(slot)-1])
-		switch newest := slot[len(slot)-1]; {
-		case serves(tx, slot):
+	for tasks := range serving.EachSlot(tx, v.ID) {
+		slot := serving.ReadRefs(tx, tasks)
+		newest := tasks[len(tasks)-1]
+
+		v.unhealthy = cmp.Or(v.unhealthy, unhealthyStatus(tx, tasks))
+		if !slot.State.IsOver() {
+			v.crashLoop(tx, tasks)
+			v.noteClosedPort(newest)
+		}
+		if slot.FollowsExit {
+			v.killed(slot.Exited, tasks)
+		}
+		v.noteWitness(tasks)
+		v.onUnfitNode(tasks, unfit)
+		v.givenUp(tx, newest)
+
+		switch {
+		case slot.Serves:
 			v.Running++
 			v.Wanted++
-			if v.betweenCrashes(slot) {
+			if v.betweenCrashes(tasks) {
 				v.fleeting++
 			}
-		case newest.Desired() == api.TaskRemove:
-		case newest.State() == api.TaskComplete && v.called(): // and its policy starts no other
-			v.Wanted++
-			v.obstacle = cmp.Or(v.obstacle, "the program has exited, and its restart policy does not start it again")
-		case newest.State() == api.TaskComplete:
+		case slot.State == slots.Removed:
+		case slot.State == slots.Completed && !v.called():
 			v.done++
-		case !stopped(newest) && !v.unreachable(tx, newest):
+		case slot.State == slots.Stopped, slot.State == slots.Lost && v.unreachable(tx, newest):
+			isLost := serving.NodeOf(tx, newest.NodeID()).IsLost()
+			v.abandoned = v.abandoned || isLost || newest.State().Terminal() && !v.within(time.Minute, newest.Updated())
+		default:
 			v.Wanted++
 			if v.obstacle == "" {
-				v.obstacle = v.obstacleOf(tx, slot)
+				v.obstacle = v.obstacleOf(tx, slot, tasks)
 			}
-		default:
-			v.abandoned = v.abandoned || lost(tx, newest) || newest.State().Terminal() && !v.within(time.Minute, newest.Updated())
 		}
-	})
+	}
 }
 
-// unreachable reports whether a task is only still wanted because its node may come back.
+// unreachable reports whether a lost task is only still wanted because its node may come back.
 func (v *tally) unreachable(tx store.ReadTx, t store.TaskRef) bool {
-	if t.State() != api.TaskRunning {
-		return false
-	}
 	v.doNotKeep()
 	return orchestrator.Unreachable(tx, t, v.now)
 }
 
 // tasks compares the tally of the slots with what the service should have.
-func (v *verdict) tasks(tx store.ReadTx, slots *tally) {
-	obstacle := slots.obstacle
-	if slots.unhealthy != nil {
-		v.unhealthy(tx, slots.unhealthy)
+func (v *verdict) tasks(tx store.ReadTx, counted *tally) {
+	obstacle := counted.obstacle
+	if counted.unhealthy != nil {
+		v.unhealthy(tx, counted.unhealthy)
 	}
 	switch {
 	case cronjob.Is(v.svc.Spec):
@@ -88,14 +93,14 @@ func (v *verdict) tasks(tx store.ReadTx, slots *tally) {
 		v.Wanted = 0
 	case v.svc.Spec.Mode.Replicated != nil:
 		filled := v.Wanted
-		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-slots.done); filled < v.Wanted && slots.abandoned {
+		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-counted.done); filled < v.Wanted && counted.abandoned {
 			obstacle = cmp.Or(obstacle, "a task was lost with its node, and has not been replaced")
 		}
 	case v.Wanted == 0 && v.called(): // it is global
 		v.Wanted, obstacle = 1, "the service is not scheduled on any node"
 	}
 	switch {
-	case v.Wanted > 0 && v.Running > 0 && v.Running == slots.fleeting:
+	case v.Wanted > 0 && v.Running > 0 && v.Running == counted.fleeting:
 		v.add(health.Down, health.NoTask, "every task exits within seconds of starting")
 	case v.Running >= v.Wanted:
 	case v.Running == 0 && obstacle == "":
@@ -111,7 +116,7 @@ func (v *verdict) tasks(tx store.ReadTx, slots *tally) {
 }
 
 func (v *verdict) noteClosedPort(t store.TaskRef) {
-	complains := t.State() == api.TaskRunning && !stopped(t) && t.Complaint().GetErr() != ""
+	complains := t.State() == api.TaskRunning && t.Complaint().GetErr() != ""
 	if complains && t.Status().Why().Code == reason.RouteUnreachable {
 		v.closedPort = t.Status().Err
 	}
@@ -138,60 +143,34 @@ func (v *verdict) publishes() bool {
 // called reports whether clients expect an answer of the service.
 func (v *verdict) called() bool { return v.routed() || v.publishes() }
 
-func serves(tx store.ReadTx, slot []store.TaskRef) bool {
-	for _, t := range slot {
-		if t.State() == api.TaskRunning && t.Desired() <= api.TaskComplete && !lost(tx, t) && !paused(t.Complaint()) {
-			return true
+// obstacleOf says why a slot does not serve. It is empty for a slot that is just starting.
+func (v *tally) obstacleOf(tx store.ReadTx, slot slots.Slot[store.TaskRef], tasks []store.TaskRef) string {
+	t := slot.Witness
+	switch slot.State {
+	case slots.Completed:
+		return "the program has exited, and its restart policy does not start it again"
+	case slots.Failed:
+		return v.cause(tx, t)
+	case slots.Lost, slots.AwaitsHeldNode:
+		return v.downNode(tx, t)
+	case slots.Paused:
+		return "a task is paused"
+	case slots.NoNode:
+		return t.Status().Err
+	case slots.AwaitsVolume:
+		if why := v.volumeObstacle(tx, t); why != "" {
+			return why
 		}
 	}
-	return false
-}
 
-// paused spares the many tasks without an error the search for a reason.
-func paused(r *api.TaskReport) bool { return r.GetErr() != "" && r.Why().Code == reason.Paused }
-
-// lost reports whether the leader has lost contact with the node of a task.
-func lost(tx store.ReadTx, t store.TaskRef) bool {
-	n := tx.Node(t.NodeID())
-	return n.GetStatus().GetState() == "down" || n.IsHeld() && !n.AwaitsUpgrade()
-}
-
-func failed(t store.TaskRef) bool {
-	return t.State() == api.TaskFailed || t.State() == api.TaskRejected
-}
-
-// stopped reports whether the newest task of a slot was meant to end.
-func stopped(t store.TaskRef) bool {
-	return t.Desired() == api.TaskRemove || (t.Desired() > api.TaskComplete || t.State().Terminal()) && !failed(t)
-}
-
-// obstacleOf is empty for a slot that is just starting.
-func (v *tally) obstacleOf(tx store.ReadTx, slot []store.TaskRef) string {
-	t := slot[len(slot)-1]
-	old, awaitsHeldNode := awaitedOnHeldNode(tx, slot)
-	lockedOut := v.lockedOut(tx, t)
-
-	switch {
-	case failed(t):
-		return v.cause(tx, t)
-	case lost(tx, t):
-		return v.downNode(tx, t)
-	case t.State() == api.TaskRunning:
-		return "a task is paused"
-	case awaitsHeldNode:
-		return v.downNode(tx, old)
-	case t.Complaint().GetErr() != "" && t.State() < api.TaskAssigned:
-		return t.Status().Err
-	case lockedOut != "":
-		return lockedOut
-	case waitsForVolume(t) && !v.within(volumePatience, t.Created()):
-		return t.Status().Err
-	case len(slot) > 1 && metrics.Restarts(slot).GetAttempts() > 0 && (failed(slot[len(slot)-2]) || slot[len(slot)-2].State() == api.TaskComplete):
-		return v.cause(tx, slot[len(slot)-2])
-	case !v.within(startPatience, t.Created()):
-		return cmp.Or(t.Status().GetErr(), "a task is not becoming ready")
+	// The task is starting. That takes time, and may take several tries of a pull, but no failure before it is waited out.
+	if slot.FollowsExit && metrics.Restarts(tasks).GetAttempts() > 0 {
+		return v.cause(tx, slot.Exited)
 	}
-	return ""
+	if v.within(startPatience, t.Created()) {
+		return ""
+	}
+	return cmp.Or(t.Status().GetErr(), "a task is not becoming ready")
 }
 
 // downNode names the node of a lost task, and the data there that the task waits for.
@@ -221,20 +200,16 @@ func (v *tally) downNode(tx store.ReadTx, t store.TaskRef) string {
 // volumePatience covers the usual wait for a volume, which is for a predecessor to end.
 const volumePatience = 10 * time.Second
 
-func waitsForVolume(t store.TaskRef) bool {
-	return t.Complaint().GetErr() != "" && t.Status().Why().Code == reason.WaitsForVolume
-}
-
-// lockedOut names the database server that keeps a task from starting. Such a wait does not end by itself, so it gets no patience.
-func (v *tally) lockedOut(tx store.ReadTx, t store.TaskRef) (why string) {
-	if !waitsForVolume(t) {
-		return ""
-	}
-
+// volumeObstacle explains a wait for a volume. One for another database server does not end by itself, so it gets no patience.
+func (v *tally) volumeObstacle(tx store.ReadTx, t store.TaskRef) (why string) {
 	// The other server may belong to another service, whose changes do not renew this tally.
 	v.doNotKeep()
 	// If a record does not decode, the task's own error tells of the wait after volumePatience.
 	_ = store.Try(func() { why = volumes.LockedOut(tx, t.Task()) })
+
+	if why == "" && !v.within(volumePatience, t.Created()) {
+		return t.Status().Err
+	}
 	return why
 }
 
@@ -249,7 +224,7 @@ func (v *tally) cause(tx store.ReadTx, t store.TaskRef) string {
 // crashLoop ends with a new spec, since restarts are counted anew.
 func (v *tally) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 	newest := slot[len(slot)-1]
-	if v.Has(health.CrashLoop) || stopped(newest) {
+	if v.Has(health.CrashLoop) {
 		return
 	}
 	restarts := metrics.Restarts(slot)
@@ -262,7 +237,7 @@ func (v *tally) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 	failures, cause := 0, "it exits soon after starting"
 	excused := orchestrator.ExitExcused(tx, v.svc)
 	for _, t := range slot {
-		if failed(t) && t.Status().Cause() == reason.ByApp && v.within(crashWindow, t.Updated()) {
+		if slots.HasFailed(t.State()) && t.Status().Cause() == reason.ByApp && v.within(crashWindow, t.Updated()) {
 			failures, cause = failures+1, v.cause(tx, t)
 			// An excused exit ends a row of crashes, as in the orchestrator. A task that ran for long has not waited for a dependency.
 			if task := t.Task(); orchestrator.FailedWithin(task, int64(orchestrator.ShortLife)) && excused(task) {
@@ -280,16 +255,12 @@ func (v *tally) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 // betweenCrashes reports whether a slot that serves has yet to outlive the tasks before it, which ended at once.
 func (v *tally) betweenCrashes(slot []store.TaskRef) bool {
 	return v.Has(health.CrashLoop) && metrics.Restarts(slot).GetCrashes() >= crashes && v.within(orchestrator.ShortLife, slot[len(slot)-1].Started()) &&
-		!slices.ContainsFunc(slot[:len(slot)-1], func(t store.TaskRef) bool { return t.State() == api.TaskRunning && !stopped(t) }) // start-first
+		!slices.ContainsFunc(slot[:len(slot)-1], func(t store.TaskRef) bool { return slots.Runs(t.State(), t.Desired()) }) // start-first
 }
 
 // killed looks at the task that the slot's newest has replaced without a change of the spec.
-func (v *tally) killed(slot []store.TaskRef) {
-	if len(slot) < 2 {
-		return
-	}
-	t := slot[len(slot)-2]
-	if failed(t) && v.within(killNotice, t.Updated()) && t.Status().Why().Code == reason.OutOfMemory && metrics.Restarts(slot).GetAttempts() > 0 {
+func (v *tally) killed(t store.TaskRef, slot []store.TaskRef) {
+	if slots.HasFailed(t.State()) && v.within(killNotice, t.Updated()) && t.Status().Why().Code == reason.OutOfMemory && metrics.Restarts(slot).GetAttempts() > 0 {
 		v.add(health.Degraded, health.Memory, "task %s ran out of memory and was OOM-killed", metrics.SlotName(v.svc, t))
 	}
 }

@@ -11,7 +11,7 @@ import (
 // unhealthyStatus returns the status of a slot's task that is in service although its health check has given it up, or nil.
 func unhealthyStatus(tx store.ReadTx, slot []store.TaskRef) *api.TaskReport {
 	for _, t := range slot {
-		if serving.LastHeard.Ref(tx, t) && orchestrator.Unhealthy(t.Complaint()) && !lost(tx, t) {
+		if serving.LastHeard.Ref(tx, t) && orchestrator.Unhealthy(t.Complaint()) && !serving.NodeOf(tx, t.NodeID()).IsLost() {
 			return t.Status()
 		}
 	}

@@ -111,7 +111,7 @@ func waitOfUpdate(tx store.ReadTx, svc *store.Service, status servicestatus.Stat
 // hasRefusedTask reports whether the scheduler has found no node for a task, also beside an old one that serves.
 func hasRefusedTask(tx store.ReadTx, svc *store.Service) (refused bool) {
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-		refused = t.State() < api.TaskAssigned && !stopped(t) && t.Complaint().GetErr() != ""
+		refused = t.State() < api.TaskAssigned && t.Desired() <= api.TaskRunning && t.Complaint().GetErr() != ""
 		return !refused
 	})
 	return refused

@@ -17,7 +17,6 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/feature/answers"
-	"skein/manager/servicestatus"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
 	"skein/manager/store/serving"
@@ -308,7 +307,7 @@ func inRotation(tx store.ReadTx, service string) (tasks []*store.Task) {
 	}
 	split := splitOf(tx, svc.Id)
 	isSplit := len(split.Revisions) > 0
-	for _, slot := range servicestatus.SlotsOf(tx, svc.Id) {
+	for _, slot := range serving.Slots(tx, svc.Id) {
 		slot = slices.DeleteFunc(slot, func(t *store.Task) bool {
 			ref, _ := tx.TaskRef(t.ID)
 			isWithdrawn := !route.IsRouted(svc.Spec) && slices.Contains(split.Revisions, t.Revision)

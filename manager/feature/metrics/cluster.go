@@ -15,6 +15,7 @@ import (
 	"skein/manager/feature/certificates"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/serving"
 	"skein/manager/store/stopstate"
 )
 
@@ -87,7 +88,7 @@ func RootExpiry(tx store.ReadTx) time.Time {
 func collectService(set *metric.Set, tx store.ReadTx, svc *store.Service) {
 	var pending, starting, running, desired int
 	var restarts uint64
-	EachSlot(tx, svc.Id, func(tasks []store.TaskRef) {
+	for tasks := range serving.EachSlot(tx, svc.Id) {
 		for _, t := range tasks {
 			switch state := t.State(); {
 			case state == api.TaskRunning && tx.Node(t.NodeID()).GetStatus().GetState() != "down":
@@ -104,7 +105,7 @@ func collectService(set *metric.Set, tx store.ReadTx, svc *store.Service) {
 			desired++
 		}
 		restarts += Restarts(tasks).GetAttempts()
-	})
+	}
 	if svc.Spec.Mode.Replicated != nil && !stopstate.IsStopped(tx, svc) {
 		desired = adjusted.Replicas(tx, svc)
 	}
@@ -117,22 +118,6 @@ func collectService(set *metric.Set, tx store.ReadTx, svc *store.Service) {
 	set.Add("skein_service_restarts", "Restarts in the current slots since the tasks' spec last changed.", float64(restarts), labels...)
 	set.Add("skein_service_revision", "The number of the current revision.", float64(svc.Revision), labels...)
 	set.Add("skein_service_updating", "Whether an update or rollback is under way.", metric.Bool(update == swarm.UpdateStateUpdating || update == swarm.UpdateStateRollbackStarted), labels...)
-}
-
-// EachSlot calls f with the tasks of each slot of a service (of each node for a global one), the oldest first. It reuses the slice.
-func EachSlot(tx store.ReadTx, serviceID string, f func([]store.TaskRef)) {
-	var slot []store.TaskRef
-	tx.EachTaskOfService(serviceID, func(t store.TaskRef) bool {
-		if len(slot) > 0 && (t.Slot() != slot[0].Slot() || t.Slot() == 0 && t.NodeID() != slot[0].NodeID()) {
-			f(slot)
-			slot = slot[:0]
-		}
-		slot = append(slot, t)
-		return true
-	})
-	if len(slot) > 0 {
-		f(slot)
-	}
 }
 
 // Restarts returns those of a slot, nil for none. A slot that never had a second task costs no allocation.

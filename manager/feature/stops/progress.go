@@ -94,7 +94,7 @@ func statusOfStart(tx store.ReadTx, svc *store.Service) servicestatus.Status {
 	}
 
 	own := servicestatus.Status{Wanted: status.Wanted, Ready: status.Completed}
-	for _, tasks := range servicestatus.SlotsOf(tx, svc.Id) {
+	for _, tasks := range serving.Slots(tx, svc.Id) {
 		if slices.ContainsFunc(tasks, serves) {
 			own.Ready++
 		} else if slices.ContainsFunc(tasks, hasCrashed) {

@@ -1,10 +1,11 @@
-// Package serving is the one definition of whether a task serves.
+// Package serving says which of the store's tasks serve, and reads their slots. The rules are those of package slots.
 package serving
 
 import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/slots"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -26,21 +27,17 @@ const (
 
 // Task reports whether a task serves.
 func (v Variant) Task(tx store.ReadTx, t *store.Task) bool {
-	return runs(t.State, t.Desired) && v.acceptsNode(tx, t.NodeID) && (v != Staying || !IsLeaving(t))
+	return slots.Runs(t.State, t.Desired) && v.acceptsNode(tx, t.NodeID) && (v != Staying || !IsLeaving(t))
 }
 
 // Ref is Task for loops over many tasks, which need not be decoded.
 func (v Variant) Ref(tx store.ReadTx, t store.TaskRef) bool {
-	return runs(t.State(), t.Desired()) && v.acceptsNode(tx, t.NodeID()) && (v != Staying || !IsLeaving(t.Task()))
+	return slots.Runs(t.State(), t.Desired()) && v.acceptsNode(tx, t.NodeID()) && (v != Staying || !IsLeaving(t.Task()))
 }
 
 // IsLeaving reports whether a task's node is about to end it, though nobody has asked for that. It gets no new clients then.
 func IsLeaving(t *store.Task) bool {
 	return t.State == api.TaskRunning && t.Status.Why().Code == reason.Leaving
-}
-
-func runs(state, desired api.TaskState) bool {
-	return state == api.TaskRunning && desired == api.TaskRunning
 }
 
 func (v Variant) acceptsNode(tx store.ReadTx, nodeID string) bool {
