@@ -34,7 +34,7 @@ func hasCanary(view store.ReadTx, service string) bool {
 // runCanary reports whether it has dealt with the service. It makes at most one change of the state, which brings the next pass about.
 func runCanary(p *pass) bool {
 	doc := canarystate.States.Get(p.view, p.svc.Id)
-	c := &canaryPass{p, p.o.facts(p.svc.Spec).canary, doc.Value, doc.Version}
+	c := &canaryPass{p, p.facts(p.svc.Spec).canary, doc.Value, doc.Version}
 	if c.version == 0 {
 		return c.begin()
 	}
@@ -48,7 +48,7 @@ func runCanary(p *pass) bool {
 	case !slices.Contains(s.New, c.svc.Revision):
 		s.New = append(c.kept(s.New), c.svc.Revision)
 		c.save()
-	case s.Phase == canarystate.Rolling && (c.updating() || slices.ContainsFunc(c.slots, isOutdated) && !c.standsStill()):
+	case s.Phase == canarystate.Rolling && (isUpdating(c.svc) || slices.ContainsFunc(c.slots, isOutdated) && !c.standsStill()):
 		return false
 	case s.Phase == canarystate.Rolling:
 		c.out.last = canarystate.Delete(c.svc.Id)
@@ -59,8 +59,8 @@ func runCanary(p *pass) bool {
 		c.abort()
 	case s.Phase == canarystate.Promoted && !c.awaitsMonitor() || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
 		c.finish()
-	case s.Phase == canarystate.Running && c.data.soleWriter() != "": // it was scaled down to one replica, say
-		s.Abort(volumes.Open(c.data.view, nil).CanaryRefused(c.svc.Spec))
+	case s.Phase == canarystate.Running && c.soleWriter() != "": // it was scaled down to one replica, say
+		s.Abort(volumes.Open(c.view, nil).CanaryRefused(c.svc.Spec))
 		c.save()
 	default:
 		c.runBoth()
@@ -99,7 +99,7 @@ func (c *canaryPass) say(code reason.Code, message string) {
 // service of which nothing runs, or of the sole writer of a volume.
 func (c *canaryPass) begin() bool {
 	status := swarm.UpdateState(c.svc.UpdateStatus.GetState())
-	if c.settings == nil || status != "" && !c.superseded(status) || c.data.soleWriter() != "" {
+	if c.settings == nil || status != "" && !c.superseded(status) || c.soleWriter() != "" {
 		return false
 	}
 	old, fresh := c.versions()
@@ -125,7 +125,7 @@ func (c *canaryPass) versions() (old, fresh []uint64) {
 			if spec := c.svc.Revs[t.Revision]; c.matcher().HasSameTasks(t.Revision) {
 				wanted[t.Revision] = true
 			} else if t.State == api.TaskRunning && spec != nil {
-				version := c.o.facts(spec).version.Fingerprint
+				version := c.facts(spec).version.Fingerprint
 				if running[version]++; running[version] > running[most] {
 					most = version
 				}
@@ -133,7 +133,7 @@ func (c *canaryPass) versions() (old, fresh []uint64) {
 		}
 	}
 	for _, r := range c.svc.Revisions {
-		if c.o.facts(c.svc.Revs[r.Number]).version.Fingerprint == most {
+		if c.facts(c.svc.Revs[r.Number]).version.Fingerprint == most {
 			old = append(old, r.Number)
 		}
 	}
@@ -215,5 +215,5 @@ func (c *canaryPass) abort() {
 		target = &lineage.RollbackTarget{Spec: settings.ApplyTo(old)}
 	}
 	st := &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}
-	c.rollBack(target, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)
+	c.out.last, c.out.instead = c.rollbackTo(target, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)
 }

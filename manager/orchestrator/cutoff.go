@@ -21,9 +21,9 @@ func NodeCutOff(node *store.Node) bool {
 }
 
 // cutOff reports whether a task needs the tunnel, and its node's is blocked.
-func (p *pass) cutOff(t *store.Task) bool {
-	n := p.o.node(p.view, t.NodeID)
-	return n != nil && NodeCutOff(n.rec) && needsTunnel(p.svc, t)
+func (v *serviceView) cutOff(t *store.Task) bool {
+	n := v.node(v.view, t.NodeID)
+	return n != nil && NodeCutOff(n.rec) && needsTunnel(v.svc, t)
 }
 
 func needsTunnel(svc *store.Service, t *store.Task) bool {
@@ -34,12 +34,12 @@ func needsTunnel(svc *store.Service, t *store.Task) bool {
 func onHost(port *api.PortConfig) bool { return port.Mode == string(swarm.PortConfigPublishModeHost) }
 
 // uselessSuccessor reports whether a task is cut off while an older one of its slot serves and is not.
-func (p *pass) uselessSuccessor(t *store.Task) bool {
-	if t.Slot == 0 || !p.cutOff(t) {
+func (v *serviceView) uselessSuccessor(t *store.Task) bool {
+	if t.Slot == 0 || !v.cutOff(t) {
 		return false
 	}
-	return slices.ContainsFunc(p.view.TasksBySlot(t.ServiceID, t.Slot, ""), func(old *store.Task) bool {
-		return old.Generation < t.Generation && p.serves(old) && !p.cutOff(old)
+	return slices.ContainsFunc(v.view.TasksBySlot(t.ServiceID, t.Slot, ""), func(old *store.Task) bool {
+		return old.Generation < t.Generation && v.serves(old) && !v.cutOff(old)
 	})
 }
 
@@ -65,23 +65,23 @@ func (p *pass) yieldsRoom(s *slot, old, next *store.Task, order swarm.UpdateOrde
 
 // isMovable reports whether nothing ties a task to its node. Clients of a host port come to that very node, without the tunnel.
 // A member of a set stays too, because a move would run it twice.
-func (p *pass) isMovable(t *store.Task) bool {
-	if p.isMember || slices.ContainsFunc(p.svc.Ports, onHost) || !p.conditionAllows(p.policy(t), t) {
+func (v *serviceView) isMovable(t *store.Task) bool {
+	if v.isMember || slices.ContainsFunc(v.svc.Ports, onHost) || !conditionAllows(v.svc, t) {
 		return false
 	}
-	return p.data.soleWriter() == "" && !holdsData(p.view, t) && !sharesNetworkWithData(p.view, t)
+	return v.soleWriter() == "" && !holdsData(v.view, t) && !sharesNetworkWithData(v.view, t)
 }
 
 // leavesBlockedNode reports whether a running replica is to be replaced on a node that can be reached.
-func (p *pass) leavesBlockedNode(t *store.Task) bool {
-	if !p.cutOff(t) || !p.isMovable(t) {
+func (v *serviceView) leavesBlockedNode(t *store.Task) bool {
+	if !v.cutOff(t) || !v.isMovable(t) {
 		return false
 	}
 	// A successor may have taken the last room itself, and that must not call the move off.
-	hasSuccessor := slices.ContainsFunc(p.view.TasksBySlot(t.ServiceID, t.Slot, ""), func(next *store.Task) bool {
-		return next.Generation > t.Generation && next.Desired <= api.TaskRunning && !p.cutOff(next)
+	hasSuccessor := slices.ContainsFunc(v.view.TasksBySlot(t.ServiceID, t.Slot, ""), func(next *store.Task) bool {
+		return next.Generation > t.Generation && next.Desired <= api.TaskRunning && !v.cutOff(next)
 	})
-	return hasSuccessor || p.room().FitsElsewhere(t)
+	return hasSuccessor || v.room().FitsElsewhere(t)
 }
 
 // holdsData reports whether a replica may have written something on its node that a successor elsewhere would lack.

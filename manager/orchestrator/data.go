@@ -14,33 +14,27 @@ import (
 // node, and would have it stopped on its return.
 const dataGrace = 2 * time.Minute
 
-// dataRules are what a service's data means for its tasks, during one pass.
-type dataRules struct {
-	view store.ReadTx
-	svc  *store.Service
-	sole *string // nil: not looked up yet
-}
-
-// grace is how long a task stays where it is after its node went down, given the time that labels ask for.
-func (d *dataRules) grace(t *store.Task, asked time.Duration) time.Duration {
-	if asked < dataGrace && volumes.Open(d.view, nil).Stays(d.svc, t) {
-		return dataGrace
+// lostAt returns when a task on a node that is down counts as lost.
+func (v *serviceView) lostAt(t *store.Task, n *knownNode) int64 {
+	grace := v.downGrace(n)
+	if grace < dataGrace && volumes.Open(v.view, nil).Stays(v.stored, t) {
+		grace = dataGrace
 	}
-	return asked
+	return n.downSince() + int64(grace)
 }
 
 // soleWriter returns a volume that two tasks of a slot must not have at once, "" if there is none.
-func (d *dataRules) soleWriter() string {
-	if d.sole == nil {
-		d.sole = new(volumes.Open(d.view, nil).SoleWriter(d.svc.Spec))
+func (v *serviceView) soleWriter() string {
+	if v.sole == nil {
+		v.sole = new(volumes.Open(v.view, nil).SoleWriter(v.stored.Spec))
 	}
-	return *d.sole
+	return *v.sole
 }
 
-// order is the one in which a slot's tasks are replaced, given the one that is asked for. Two tasks must not write to one volume,
+// allowedOrder is the order in which a slot's tasks are replaced, given the one that is asked for. Two tasks must not write to one volume,
 // nor claim to be the same member of a set.
-func (d *dataRules) order(asked swarm.UpdateOrder) swarm.UpdateOrder {
-	if asked == swarm.UpdateOrderStartFirst && (memberstate.IsMember(d.svc) || d.soleWriter() != "") {
+func (v *serviceView) allowedOrder(asked swarm.UpdateOrder) swarm.UpdateOrder {
+	if asked == swarm.UpdateOrderStartFirst && (memberstate.IsMember(v.stored) || v.soleWriter() != "") {
 		return swarm.UpdateOrderStopFirst
 	}
 	return asked

@@ -11,9 +11,10 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 	"skein/runtime/reason"
+	"skein/scheduler"
 )
 
-// This file puts the questions of a pass to package policy.
+// This file puts the questions about an update to package policy.
 
 // decide must be called anew after each change of the sums.
 func (p *pass) decide() policy.Decision {
@@ -32,28 +33,30 @@ func (p *pass) decide() policy.Decision {
 		Absent: p.sum.absent, Present: p.sum.present,
 		Wanting: p.sum.wanting, HasRun: p.sum.hasRun,
 	}
-	return policy.Decide(p.describeUpdate(), p.rules(), slots)
+	update := p.describeUpdate()
+	update.Phase = p.phase
+	return policy.Decide(update, p.rules(), slots)
 }
 
-func (p *pass) describeUpdate() policy.Update {
-	cfg, facts := p.config(), p.o.facts(p.svc.Spec)
+// describeUpdate leaves out the phase, which only a pass finds.
+func (v *serviceView) describeUpdate() policy.Update {
+	cfg, facts := configOf(v.svc), v.facts(v.svc.Spec)
 
 	return policy.Update{
-		Phase:           p.phase,
-		Revision:        lineage.UpdateRevision(p.svc),
+		Revision:        lineage.UpdateRevision(v.svc),
 		Parallelism:     cfg.Parallelism,
-		StartsFirst:     p.order() == swarm.UpdateOrderStartFirst,
+		StartsFirst:     v.order() == swarm.UpdateOrderStartFirst,
 		SharesNodes:     facts.req != nil && facts.req.MaxPerNode == 0 && len(facts.req.Ports) == 0,
 		IgnoresFailures: cfg.FailureAction == swarm.UpdateFailureActionContinue,
 		IsRouted:        facts.isRouted,
 	}
 }
 
-func (p *pass) rules() updatestate.Rules {
-	if p.updateRules == nil {
-		p.updateRules = new(updatestate.Read(p.view, p.svc.Id))
+func (v *serviceView) rules() updatestate.Rules {
+	if v.updateRules == nil {
+		v.updateRules = new(updatestate.Read(v.view, v.svc.Id))
 	}
-	return *p.updateRules
+	return *v.updateRules
 }
 
 // rolling reports whether an update or a rollback is in progress.
@@ -64,8 +67,8 @@ func (p *pass) failedUpdate() bool {
 	return p.phase == policy.PausedForTasks || p.phase == policy.PausedForResponses
 }
 
-func (p *pass) phaseOfPause() policy.Phase {
-	if p.svc.UpdateStatus.Why().Code == reason.DeployFailed {
+func (v *serviceView) phaseOfPause() policy.Phase {
+	if v.svc.UpdateStatus.Why().Code == reason.DeployFailed {
 		return policy.PausedForResponses
 	}
 	return policy.PausedForTasks
@@ -74,26 +77,37 @@ func (p *pass) phaseOfPause() policy.Phase {
 // MayGrow reports whether updatestate.Pace would have an effect on a service with a spec.
 func MayGrow(view store.ReadTx, spec *swarm.ServiceSpec) bool {
 	svc := &store.Service{ServiceRecord: &api.ServiceRecord{}, Spec: spec}
-	p := &pass{o: New(), svc: svc, data: dataRules{view: view, svc: svc}}
-	return p.describeUpdate().MayGoFaster()
+	return newCache().viewOf(view, svc, time.Now()).describeUpdate().MayGoFaster()
+}
+
+// CertainOverlap returns how many new tasks are sure to run beside old ones at once, in an update of a service to its present spec.
+func CertainOverlap(view store.ReadTx, svc *store.Service, pace updatestate.Pace, replicas int) int {
+	v := newCache().viewOf(view, svc, time.Now())
+	update := v.describeUpdate()
+	overlap := policy.Overlap(update, updatestate.Rules{Pace: pace}, replicas)
+
+	// Members take turns, and so may tasks that wait for what the old ones hold.
+	req := v.facts(svc.Spec).req
+	alwaysFits := update.SharesNodes && req.Reserve == (scheduler.Resources{}) && len(req.Generic) == 0
+	if !alwaysFits || v.isMember {
+		return min(overlap, 1)
+	}
+	return overlap
 }
 
 // WaitOf returns what the rolling update or rollback of a service waits for. It makes a pass whose writes are dropped.
 func WaitOf(view store.ReadTx, svc *store.Service, now time.Time) policy.Wait {
-	o := New()
-	o.cluster.read(view.Cluster())
-
-	p := o.newPass(view, svc, newSummary(svc, nil), now.UnixNano())
-	if !p.updating() || svc.Job() || hasCanary(view, svc.Id) {
+	if !isUpdating(svc) || svc.Job() || hasCanary(view, svc.Id) {
 		return policy.NoWait
 	}
 
+	p := New().newPass(view, svc, newSummary(svc, nil), now)
 	p.loadAll()
 	if svc.Spec.Mode.Global != nil {
 		p.admitNodes()
 	}
 
-	cfg := p.config()
+	cfg := configOf(svc)
 	p.monitor = int64(cfg.Monitor)
 	p.phase = p.phaseOfProgress()
 	p.countShares()
@@ -101,8 +115,8 @@ func WaitOf(view store.ReadTx, svc *store.Service, now time.Time) policy.Wait {
 	return p.decide().Wait
 }
 
-func (p *pass) phaseOfProgress() policy.Phase {
-	if p.rollsBack() {
+func (v *serviceView) phaseOfProgress() policy.Phase {
+	if v.rollsBack() {
 		return policy.RollingBack
 	}
 	return policy.Updating

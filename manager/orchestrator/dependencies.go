@@ -20,8 +20,8 @@ const dependencyPause = 2 * time.Second
 // ExitExcused returns a function that reports whether a task of the service has exited while a dependency was still starting. It is
 // valid as long as the view.
 func ExitExcused(view store.ReadTx, svc *store.Service) func(*store.Task) bool {
-	p := &pass{o: New(), view: view, svc: svc}
-	return p.excused
+	v := newCache().viewOf(view, svc, time.Now())
+	return func(t *store.Task) bool { return v.isExcused(t, v.clean) }
 }
 
 // startup is the time in which a task was on its way to running, in Unix nanoseconds. until is 0 if it still is.
@@ -34,26 +34,29 @@ func (s startup) overlaps(ended *store.Task) bool {
 	return s.from <= ended.Updated && (s.until == 0 || s.until > began)
 }
 
-func (p *pass) excused(t *store.Task) bool {
-	exited := p.ownEnd(t) && t.State != api.TaskRejected
+func (p *pass) excused(t *store.Task) bool { return p.isExcused(t, p.continues) }
+
+// isExcused passes continues on to allowsSuccessor. Only a pass knows when an earlier version goes on in its slot.
+func (v *serviceView) isExcused(t *store.Task, continues func(*store.Task) bool) bool {
+	exited := ownEnd(v.svc, t) && t.State != api.TaskRejected
 	// If the restart policy gives the slot up, no dependency will bring it back.
-	if !exited || !p.mayReplace(t) {
+	if !exited || !allowsSuccessor(v.svc, t, continues) {
 		return false
 	}
-	return slices.ContainsFunc(p.dependencyStartups(), func(s startup) bool { return s.overlaps(t) })
+	return slices.ContainsFunc(v.dependencyStartups(), func(s startup) bool { return s.overlaps(t) })
 }
 
-func (p *pass) dependencyStartups() []startup {
-	if p.startups != nil {
-		return p.startups
+func (v *serviceView) dependencyStartups() []startup {
+	if v.startups != nil {
+		return v.startups
 	}
-	p.startups = []startup{}
-	for _, name := range dependson.Of(p.view, p.svc.Spec.Labels[api.StackLabel]).All(p.svc.Name) {
-		if dependency := p.view.ServiceByName(name); dependency != nil && !dependency.Job() {
-			p.startups = append(p.startups, startupsOf(p.view, dependency, p.setUpTimeOf(dependency))...)
+	v.startups = []startup{}
+	for _, name := range dependson.Of(v.view, v.svc.Spec.Labels[api.StackLabel]).All(v.svc.Name) {
+		if dependency := v.view.ServiceByName(name); dependency != nil && !dependency.Job() {
+			v.startups = append(v.startups, startupsOf(v.view, dependency, v.setUpTimeOf(dependency))...)
 		}
 	}
-	return p.startups
+	return v.startups
 }
 
 // unseenSetUp is how long a new service without a health check is taken to set itself up, as a database does on an empty volume.
@@ -61,11 +64,11 @@ const unseenSetUp = 30 * time.Second
 
 // setUpTimeOf returns for how long the running tasks of a dependency still count as starting. The guess delays the verdict on a version
 // that really crashes, so it is made only in the deploy that creates the dependency.
-func (p *pass) setUpTimeOf(dependency *store.Service) time.Duration {
+func (v *serviceView) setUpTimeOf(dependency *store.Service) time.Duration {
 	container := dependency.Spec.TaskTemplate.ContainerSpec
 	hasCheck := container != nil && container.Healthcheck != nil
-	cause := revisionnote.CauseOf(lineage.RevisionOf(p.view, dependency, dependency.Revision))
-	isOfSameDeploy := cause.DeployID != "" && cause == revisionnote.CauseOf(lineage.RevisionOf(p.view, p.svc, p.svc.Revision))
+	cause := revisionnote.CauseOf(lineage.RevisionOf(v.view, dependency, dependency.Revision))
+	isOfSameDeploy := cause.DeployID != "" && cause == revisionnote.CauseOf(lineage.RevisionOf(v.view, v.svc, v.svc.Revision))
 	if hasCheck || dependency.Previous != nil || !isOfSameDeploy {
 		return 0
 	}

@@ -32,11 +32,11 @@ func FailedWithin(t *store.Task, monitor int64) bool {
 
 // endedAsMeant reports whether a task has exited with 0 because its work is done, so that an update does not count it as failed.
 // PassedMonitor stays false for an early exit, which is no reason to stop the running tasks of other slots.
-func (p *pass) endedAsMeant(t *store.Task) bool {
-	if t.State != api.TaskComplete || p.conditionAllows(p.policy(t), t) {
+func (v *serviceView) endedAsMeant(t *store.Task) bool {
+	if t.State != api.TaskComplete || conditionAllows(v.svc, t) {
 		return false
 	}
-	if p.rollsBack() && p.svc.UpdateStatus.Why().Code.Failure() {
+	if v.rollsBack() && v.svc.UpdateStatus.Why().Code.Failure() {
 		return true // This version was accepted before.
 	}
 

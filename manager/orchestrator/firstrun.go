@@ -16,9 +16,9 @@ import (
 func hasRun(t *store.Task) bool { return t.Started != 0 || t.State == api.TaskComplete }
 
 // showsRun reports whether a task of the current version has run, or follows one that has. That one may be gone from the history.
-func (p *pass) showsRun(t *store.Task) bool {
+func (v *serviceView) showsRun(t *store.Task) bool {
 	followsRun := t.Restarts.GetUp() != 0 && !t.Restarts.GetFailed() // A failure sets Up too.
-	return (hasRun(t) || followsRun) && p.clean(t)
+	return (hasRun(t) || followsRun) && v.clean(t)
 }
 
 // failedToStart returns one of the tasks that has failed before it ran; "" if none has.
@@ -59,7 +59,7 @@ func (p *pass) wantsTask(s *slot) bool {
 // inheritsFirstRun reports whether the update that the spec has superseded was still waiting for this version to run. The write has ended
 // that update, so a new one must wait in its place, even if no slot needs a turn or is on trial: they may be new, or on faulty nodes.
 func (p *pass) inheritsFirstRun() bool {
-	if !p.followsUnfinished() || p.config().FailureAction == swarm.UpdateFailureActionContinue {
+	if !p.followsUnfinished() || configOf(p.svc).FailureAction == swarm.UpdateFailureActionContinue {
 		return false
 	}
 

@@ -34,12 +34,12 @@ func (p *pass) admit(s *slot) {
 		p.remove(s) // left over from another mode
 		return
 	}
-	n := p.o.node(p.view, s.node)
+	n := p.node(p.view, s.node)
 	if n == nil {
 		p.remove(s) // its node was removed
 		return
 	}
-	req := p.o.facts(p.svc.Spec).req
+	req := p.facts(p.svc.Spec).req
 	isSuspended := n.node.State == scheduler.Ready && SuspendsGlobalTasks(n.rec.Conditions())
 	isSilent := n.node.State == scheduler.Down || n.node.State == scheduler.Unknown
 	s.awaitsNode = isSilent && p.wantsNode(n)
@@ -88,7 +88,7 @@ func (p *pass) wantsNode(n *knownNode) bool {
 		return p.matches(p.svc.Revision, &n.node)
 	}
 
-	anyPlatform := *p.o.facts(p.svc.Spec).req
+	anyPlatform := *p.facts(p.svc.Spec).req
 	anyPlatform.Platforms = nil
 	hadSlot := p.svc.Previous != nil && p.matches(p.lastGood(), &n.node)
 	return hadSlot || anyPlatform.MatchesAll(&n.node)

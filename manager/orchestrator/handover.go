@@ -52,21 +52,21 @@ func (p *pass) hasJustReturned(s *slot, old, next *store.Task) bool {
 }
 
 // serves reports whether a task runs, is meant to, and can be reached.
-func (p *pass) serves(t *store.Task) bool {
-	return serving.Staying.Task(p.view, t) && p.reachable(t)
+func (v *serviceView) serves(t *store.Task) bool {
+	return serving.Staying.Task(v.view, t) && v.reachable(t)
 }
 
 // prepared reports whether a task has all that it needs to start.
-func (p *pass) prepared(t *store.Task) bool {
-	return t.State >= api.TaskReady && t.State < api.TaskRunning && t.StartAfter <= p.now && p.reachable(t)
+func (v *serviceView) prepared(t *store.Task) bool {
+	return t.State >= api.TaskReady && t.State < api.TaskRunning && t.StartAfter <= v.now && v.reachable(t)
 }
 
 // reachable reports whether a task has a node that is not marked down.
-func (p *pass) reachable(t *store.Task) bool { return p.isLiving(t.NodeID) }
+func (v *serviceView) reachable(t *store.Task) bool { return v.isLiving(t.NodeID) }
 
 // isLiving reports whether a node exists and is not marked down.
-func (p *pass) isLiving(node string) bool {
-	n := p.o.node(p.view, node)
+func (v *serviceView) isLiving(node string) bool {
+	n := v.node(v.view, node)
 	return n != nil && n.node.State != scheduler.Down
 }
 
@@ -80,11 +80,11 @@ func (p *pass) takeRoomOf(s *slot, old *store.Task) bool {
 	return true
 }
 
-func (p *pass) room() *placement.InPlace {
-	if p.inPlace == nil {
-		p.inPlace = placement.NewInPlace(p.view, p.svc)
+func (v *serviceView) room() *placement.InPlace {
+	if v.inPlace == nil {
+		v.inPlace = placement.NewInPlace(v.view, v.svc)
 	}
-	return p.inPlace
+	return v.inPlace
 }
 
 // isKeptForProof reports whether an old task stays although its successor serves.
@@ -123,16 +123,16 @@ func (p *pass) isLastOld(s *slot, t *store.Task) bool {
 }
 
 // servesOld reports whether a task serves a version other than the current one.
-func (p *pass) servesOld(t *store.Task) bool { return p.serves(t) && !p.clean(t) }
+func (v *serviceView) servesOld(t *store.Task) bool { return v.serves(t) && !v.clean(t) }
 
 // servesLastGood reports whether a task serves the version that an unfinished update would be rolled back to. The lineage keeps that
 // one as the previous spec, however many changes have followed.
-func (p *pass) servesLastGood(t *store.Task) bool {
-	spec := p.svc.Revs[t.Revision]
-	if spec == nil || p.svc.Previous == nil || p.rollsBack() || !p.servesOld(t) {
+func (v *serviceView) servesLastGood(t *store.Task) bool {
+	spec := v.svc.Revs[t.Revision]
+	if spec == nil || v.svc.Previous == nil || v.rollsBack() || !v.servesOld(t) {
 		return false
 	}
-	return p.o.facts(spec).version.Fingerprint == p.o.facts(p.svc.Previous).version.Fingerprint
+	return v.facts(spec).version.Fingerprint == v.facts(v.svc.Previous).version.Fingerprint
 }
 
 // mayGiveWay reports whether a start-first slot whose new task finds no node may go on stop-first.

@@ -29,8 +29,8 @@ func (p *pass) runJob() {
 }
 
 // completions says how many slots a replicated job has, and how many of them may run at once.
-func (p *pass) completions() (total, concurrent uint64) {
-	j := p.svc.Spec.Mode.ReplicatedJob
+func (v *serviceView) completions() (total, concurrent uint64) {
+	j := v.svc.Spec.Mode.ReplicatedJob
 	total, concurrent = 1, 0
 	if j.MaxConcurrent != nil {
 		concurrent = *j.MaxConcurrent

@@ -25,8 +25,7 @@ func StartsFirst(view store.ReadTx, svc *store.Service) bool {
 
 // MayStartFirst reports whether the data of a service allows start-first updates, whatever order it has.
 func MayStartFirst(view store.ReadTx, svc *store.Service) bool {
-	data := dataRules{view: view, svc: svc}
-	return data.order(swarm.UpdateOrderStartFirst) == swarm.UpdateOrderStartFirst
+	return newCache().viewOf(view, svc, time.Now()).allowedOrder(swarm.UpdateOrderStartFirst) == swarm.UpdateOrderStartFirst
 }
 
 // FailUpdate does to an update in progress what its failure_action says, as if its tasks had crashed, and reports whether that stops it.
@@ -36,13 +35,13 @@ func FailUpdate(tx store.WriteTx, svc *store.Service, because string, refused er
 	if swarm.UpdateState(svc.UpdateStatus.GetState()) != swarm.UpdateStateUpdating || cfg.FailureAction == swarm.UpdateFailureActionContinue {
 		return false
 	}
-	p := &pass{view: tx, svc: svc, now: now.UnixNano()}
-	rollsBack := p.reactTo(&cfg, svc.UpdateStatus, swarm.UpdateStateUpdating, reason.Reason{Code: reason.DeployFailed}, because)
-	tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
-	if rollsBack && refused != nil {
-		tx.Add(p.out.instead(refused)...)
-	} else {
-		tx.Add(p.out.last...)
+
+	why := reason.Reason{Code: reason.DeployFailed}
+	changes, instead := newCache().viewOf(tx, svc, now).reactionTo(&cfg, svc.UpdateStatus, swarm.UpdateStateUpdating, why, because)
+	if instead != nil && refused != nil {
+		changes = instead(refused)
 	}
+	tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
+	tx.Add(changes...)
 	return true
 }

@@ -87,7 +87,7 @@ func (r *memberReader) member(svc *store.Service, tasks []*store.Task) memberset
 }
 
 func (r *memberReader) state(svc *store.Service, tasks []*store.Task) memberset.State {
-	monitor := int64((&pass{svc: svc}).config().Monitor)
+	monitor := int64(configOf(svc).Monitor)
 	for _, t := range tasks {
 		if !runsWell(t) || r.stopped[t.ID] || r.isOutOfReach(svc, t) {
 			continue
@@ -124,7 +124,7 @@ func (r *memberReader) hasSettled(svc *store.Service, t *store.Task, monitor int
 	if !heard || why.Check != reason.CheckPassing || why.Code == reason.Paused {
 		return false
 	}
-	if update := (&pass{svc: svc}); update.updating() && update.ofThisUpdate(t) {
+	if isUpdating(svc) && ofThisUpdate(svc, t) {
 		passed, lookAgain := PassedMonitor(r.view, t, monitor, r.now)
 		return !r.isAhead(lookAgain) && passed
 	}

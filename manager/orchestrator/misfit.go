@@ -15,10 +15,10 @@ import (
 // keeps that task even before it runs. So there is a pending task that says what is missing, and takes the first node that fits.
 
 // lastGood is the revision that an unfinished update would be rolled back to.
-func (p *pass) lastGood() uint64 { return p.svc.ServiceRecord.Previous }
+func (v *serviceView) lastGood() uint64 { return v.svc.ServiceRecord.Previous }
 
 // isOfLastGood includes the tasks from before a scaling or an edit that replaced none.
-func (p *pass) isOfLastGood(t *store.Task) bool { return t.Revision <= p.lastGood() }
+func (v *serviceView) isOfLastGood(t *store.Task) bool { return t.Revision <= v.lastGood() }
 
 // isMisfit reports whether the rule applies. The service's own tasks do not count against the new version: people kill those to make room.
 func (p *pass) isMisfit() bool {
@@ -33,8 +33,8 @@ func (p *pass) isMisfit() bool {
 	return *p.misfit
 }
 
-func (p *pass) onlyLastGoodFits() bool {
-	return !p.room().FitsAlone(p.svc.Revision) && !p.hasFoundNode() && p.lastGoodCanRun()
+func (v *serviceView) onlyLastGoodFits() bool {
+	return !v.room().FitsAlone(v.svc.Revision) && !v.hasFoundNode() && v.lastGoodCanRun()
 }
 
 // returnsToMisfit reports whether a global slot is back from a drain, during which the update to a misfit had nothing to do.
@@ -48,23 +48,23 @@ func (p *pass) returnsToMisfit(s *slot) bool {
 }
 
 // hasFoundNode reports whether a task of the new version has run, or is about to.
-func (p *pass) hasFoundNode() (found bool) {
-	p.view.EachTaskOfService(p.svc.Id, func(ref store.TaskRef) bool {
-		if ref.Revision() <= p.lastGood() {
+func (v *serviceView) hasFoundNode() (found bool) {
+	v.view.EachTaskOfService(v.svc.Id, func(ref store.TaskRef) bool {
+		if ref.Revision() <= v.lastGood() {
 			return true
 		}
 
 		t := ref.Task()
 		hasRun := t.Started != 0 || t.Restarts.GetUp() != 0
-		isComing := t.Live() && t.Desired <= api.TaskRunning && p.reachable(t)
-		found = (hasRun || isComing) && p.clean(t)
+		isComing := t.Live() && t.Desired <= api.TaskRunning && v.reachable(t)
+		found = (hasRun || isComing) && v.clean(t)
 		return !found
 	})
 	return found
 }
 
-func (p *pass) lastGoodCanRun() bool {
-	return p.canCreate(p.svc.Revs[p.lastGood()]) && p.room().FitsAlone(p.lastGood())
+func (v *serviceView) lastGoodCanRun() bool {
+	return v.canCreate(v.svc.Revs[v.lastGood()]) && v.room().FitsAlone(v.lastGood())
 }
 
 // fallsBack reports whether a slot gets the last good version when it needs a task.
@@ -73,7 +73,7 @@ func (p *pass) fallsBack(s *slot) bool {
 		return false
 	}
 	if s.node != "" {
-		if n := p.o.node(p.view, s.node); n == nil || !p.matches(p.lastGood(), &n.node) {
+		if n := p.node(p.view, s.node); n == nil || !p.matches(p.lastGood(), &n.node) {
 			return false
 		}
 	}
@@ -106,8 +106,8 @@ func (p *pass) dataSuitsLastGood(s *slot) bool {
 	return isComplete && !slices.ContainsFunc(tasks, mayHaveChangedIt)
 }
 
-func (p *pass) waitsInVain(t *store.Task) bool {
-	return t.State < api.TaskAssigned && !p.isOfLastGood(t)
+func (v *serviceView) waitsInVain(t *store.Task) bool {
+	return t.State < api.TaskAssigned && !v.isOfLastGood(t)
 }
 
 // holderOf returns the task that runs in a slot or is going to, and that nothing but the update wants to replace; nil if there is none.

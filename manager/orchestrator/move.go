@@ -26,47 +26,47 @@ const (
 )
 
 // shallLeave reports whether a task runs where it shall not stay.
-func (p *pass) shallLeave(t *store.Task) bool {
+func (v *serviceView) shallLeave(t *store.Task) bool {
 	if t.NodeID == "" || t.State != api.TaskRunning {
 		return false
 	}
-	n := p.o.node(p.view, t.NodeID)
-	return n != nil && ((n.node.State == scheduler.Drained && p.movesGently(t, n)) || (n.node.State == scheduler.Ready && p.asked(t)))
+	n := v.node(v.view, t.NodeID)
+	return n != nil && ((n.node.State == scheduler.Drained && v.movesGently(t, n)) || (n.node.State == scheduler.Ready && v.asked(t)))
 }
 
 // asked reports whether the task is to be replaced elsewhere to level the nodes, or because nobody reaches it. Such a task waits for
 // its successor, however long that takes, unless endsMoveInPlace says otherwise.
-func (p *pass) asked(t *store.Task) bool {
-	if t.Slot == 0 || p.svc.Job() {
+func (v *serviceView) asked(t *store.Task) bool {
+	if t.Slot == 0 || v.svc.Job() {
 		return false
 	}
-	return (p.view.TaskExtra(t.ID).GetMoving() || p.leavesBlockedNode(t)) && p.conditionAllows(p.policy(t), t)
+	return (v.view.TaskExtra(t.ID).GetMoving() || v.leavesBlockedNode(t)) && conditionAllows(v.svc, t)
 }
 
 // movesGently: what runs on a drained node is replaced before it ends, unless nothing could replace it or all shall go at once.
-func (p *pass) movesGently(t *store.Task, n *knownNode) bool {
-	return t.State == api.TaskRunning && t.Slot != 0 && !p.svc.Job() && n.downSince() == 0 && p.movesAtOnce(n) > 0 &&
-		p.conditionAllows(p.policy(t), t)
+func (v *serviceView) movesGently(t *store.Task, n *knownNode) bool {
+	return t.State == api.TaskRunning && t.Slot != 0 && !v.svc.Job() && n.downSince() == 0 && v.movesAtOnce(n) > 0 &&
+		conditionAllows(v.svc, t)
 }
 
 // drained reports whether a task is on a node that was ordered to give up its tasks.
-func (p *pass) drained(t *store.Task) bool {
-	n := p.o.node(p.view, t.NodeID)
+func (v *serviceView) drained(t *store.Task) bool {
+	n := v.node(v.view, t.NodeID)
 	return n != nil && n.node.State == scheduler.Drained
 }
 
 // movesAtOnce is how many slots of the service may be on their way off the node; 0 is all of them.
-func (p *pass) movesAtOnce(n *knownNode) int {
-	if p.isMember {
-		return max(1, p.replicas()) // all successors are prepared, and the set decides when a member stops
+func (v *serviceView) movesAtOnce(n *knownNode) int {
+	if v.isMember {
+		return max(1, v.replicas()) // all successors are prepared, and the set decides when a member stops
 	}
-	if set := cmp.Or(n.opts.drainParallelism, p.opts.drainParallelism, p.o.cluster.drainParallelism); set != nil {
+	if set := cmp.Or(n.opts.drainParallelism, v.opts.drainParallelism, v.clusterOptions().drainParallelism); set != nil {
 		return *set
 	}
-	if c := p.svc.Spec.UpdateConfig; c != nil {
+	if c := v.svc.Spec.UpdateConfig; c != nil {
 		return int(min(c.Parallelism, 1<<31))
 	}
-	return max(1, p.replicas()/defaultMoves)
+	return max(1, v.replicas()/defaultMoves)
 }
 
 // mustWait: a task of the slot still runs on the node it leaves, and the new one must not run beside it.
@@ -119,7 +119,7 @@ func (p *pass) moveSlots() {
 // hold a drain up for ever.
 func (p *pass) mayMove(s *slot) bool {
 	for _, t := range s.leave {
-		n := p.o.node(p.view, t.NodeID)
+		n := p.node(p.view, t.NodeID)
 		if n == nil {
 			continue
 		}
@@ -127,7 +127,7 @@ func (p *pass) mayMove(s *slot) bool {
 			return true // it serves no other node, so its move takes nothing from the service
 		}
 		busy := p.sum.moving
-		if until := n.rec.Meta.GetUpdated() + int64(movePatience); p.updating() && until > p.now && !p.isMisfit() {
+		if until := n.rec.Meta.GetUpdated() + int64(movePatience); isUpdating(p.svc) && until > p.now && !p.isMisfit() {
 			busy += p.sum.busy
 			p.wakeAt(until)
 		}
@@ -217,7 +217,7 @@ func (p *pass) allReplicasServe() bool {
 // cannotMove reports whether the slot's next task failed elsewhere as often as the restart policy allows.
 func (p *pass) cannotMove(s *slot) bool {
 	last := s.newest()
-	return len(s.leave) > 0 && len(s.wanted) == 0 && len(s.lost) == 0 && p.ownEnd(last) && !p.mayReplace(last)
+	return len(s.leave) > 0 && len(s.wanted) == 0 && len(s.lost) == 0 && ownEnd(p.svc, last) && !p.mayReplace(last)
 }
 
 // movesBeside: the slot's only other task waits to take over.

@@ -12,11 +12,11 @@ import (
 // This file owns one rule: whether a task that moves may run beside its successor.
 
 // moveOrder is the order in which a running task hands over to its successor on another node.
-func (p *pass) moveOrder(t *store.Task) swarm.UpdateOrder {
+func (v *serviceView) moveOrder(t *store.Task) swarm.UpdateOrder {
 	switch {
-	case !p.asked(t), p.drained(t) && p.opts.drainOrder != "":
-		return p.drainOrder()
-	case p.namesStopFirst():
+	case !v.asked(t), v.drained(t) && v.opts.drainOrder != "":
+		return v.drainOrder()
+	case v.namesStopFirst():
 		return swarm.UpdateOrderStopFirst
 	}
 	// The task could stay where it is, so its move must not cost an outage that its owner has never asked for.
@@ -24,12 +24,12 @@ func (p *pass) moveOrder(t *store.Task) swarm.UpdateOrder {
 }
 
 // drainOrder is the order for a task that has to go, because its node is drained or it is unhealthy.
-func (p *pass) drainOrder() swarm.UpdateOrder {
-	return p.data.order(cmp.Or(p.opts.drainOrder, specdefault.UpdateConfig(p.svc.Spec.UpdateConfig).Order))
+func (v *serviceView) drainOrder() swarm.UpdateOrder {
+	return v.allowedOrder(cmp.Or(v.opts.drainOrder, specdefault.UpdateConfig(v.svc.Spec.UpdateConfig).Order))
 }
 
 // namesStopFirst reports whether the service is stop-first because its file says so, and not by default.
-func (p *pass) namesStopFirst() bool {
-	isStopFirst := specdefault.UpdateConfig(p.svc.Spec.UpdateConfig).Order == swarm.UpdateOrderStopFirst
-	return isStopFirst && p.rules().NamedStopFirst
+func (v *serviceView) namesStopFirst() bool {
+	isStopFirst := specdefault.UpdateConfig(v.svc.Spec.UpdateConfig).Order == swarm.UpdateOrderStopFirst
+	return isStopFirst && v.rules().NamedStopFirst
 }

@@ -72,6 +72,12 @@ func (c *clusterOptions) read(rec *store.Cluster) bool {
 	return !same
 }
 
+// clusterOptions are read only when they are needed. Within a step of the controller they are known already.
+func (v *serviceView) clusterOptions() *clusterOptions {
+	v.cluster.read(v.view.Cluster())
+	return &v.cluster
+}
+
 func equal[T comparable](a, b *T) bool { return a == b || (a != nil && b != nil && *a == *b) }
 
 // downSince is 0 for a node that is not down.
@@ -89,8 +95,8 @@ func downSince(rec *store.Node) int64 {
 }
 
 // downGrace is how long the service's tasks stay where they are after their node went down.
-func (p *pass) downGrace(n *knownNode) time.Duration {
-	if set := cmp.Or(p.opts.downGrace, n.opts.downGrace, p.o.cluster.downGrace); set != nil {
+func (v *serviceView) downGrace(n *knownNode) time.Duration {
+	if set := cmp.Or(v.opts.downGrace, n.opts.downGrace, v.clusterOptions().downGrace); set != nil {
 		return *set
 	}
 	return setting.DownGrace.DefaultValue()
@@ -98,7 +104,7 @@ func (p *pass) downGrace(n *knownNode) time.Duration {
 
 // replaceRate is how many tasks of the service may be replaced in a second, 0 any number.
 func (p *pass) replaceRate() int {
-	if set := cmp.Or(p.opts.replaceRate, p.o.cluster.replaceRate); set != nil {
+	if set := cmp.Or(p.opts.replaceRate, p.clusterOptions().replaceRate); set != nil {
 		return *set
 	}
 	return max(leastRate, p.sum.filled.count/rateShare)

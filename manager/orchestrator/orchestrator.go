@@ -43,19 +43,27 @@ func Controllers(room func() placement.Room) []loop.Controller {
 
 // Orchestrator is the controller's value for one leadership term.
 type Orchestrator struct {
+	*cache
 	agenda   loop.Agenda[place]
-	nodes    map[string]*knownNode
-	specs    map[*swarm.ServiceSpec]*specFacts
 	services map[string]*summary
 	again    map[string]bool     // services whose last pass stopped at a bound; whether they must be looked at whole
 	unfit    map[string][]string // node → tasks for which it has no room any more
-	cluster  clusterOptions
 	ration   ration
 	members  memberTurns
-	room     int   // tasks that this step may still create
-	step     int64 // counts steps: nodes are read once in each
+	room     int // tasks that this step may still create
+}
 
+// cache holds what has been decoded from the store's records.
+type cache struct {
+	nodes     map[string]*knownNode
+	specs     map[*swarm.ServiceSpec]*specFacts
 	specsKept int // the size of specs after its last clean-up
+	cluster   clusterOptions
+	step      int64 // counts steps: nodes are read once in each
+}
+
+func newCache() *cache {
+	return &cache{nodes: map[string]*knownNode{}, specs: map[*swarm.ServiceSpec]*specFacts{}}
 }
 
 // place names a slot of a service: a number, or the node for a global service. A service itself is the place without either.
@@ -79,8 +87,7 @@ type knownNode struct {
 
 // New returns a controller that knows nothing yet.
 func New() *Orchestrator {
-	return &Orchestrator{nodes: map[string]*knownNode{}, specs: map[*swarm.ServiceSpec]*specFacts{}, services: map[string]*summary{},
-		again: map[string]bool{}, unfit: map[string][]string{}}
+	return &Orchestrator{cache: newCache(), services: map[string]*summary{}, again: map[string]bool{}, unfit: map[string][]string{}}
 }
 
 // Name implements loop.Controller.
@@ -98,7 +105,7 @@ func (o *Orchestrator) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (
 	o.forgetObsoleteFacts(view)
 	var changes loop.Changes
 	for _, w := range o.gather(view, dirty, now) {
-		if err := store.Try(func() { changes = append(changes, o.reconcile(view, w, now.UnixNano())...) }); err != nil {
+		if err := store.Try(func() { changes = append(changes, o.reconcile(view, w, now)...) }); err != nil {
 			delete(o.services, w.service) // half made
 			delete(o.again, w.service)
 			slog.Error("a service is left as it is", "service", w.service, "err", err)
@@ -235,7 +242,7 @@ func (g *gathering) sorted() []*work {
 	return out
 }
 
-func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Changes {
+func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now time.Time) loop.Changes {
 	svc := view.Service(w.service)
 	if svc == nil || cronjob.Is(svc.Spec) { // its tasks were asked to go by the entry that removed it, or belong to package cron
 		delete(o.services, w.service)
@@ -279,9 +286,9 @@ func forgetOrder(view store.ReadTx, service string) loop.Changes {
 }
 
 // node decodes a node, nil when it is gone.
-func (o *Orchestrator) node(view store.ReadTx, id string) *knownNode {
-	known := o.nodes[id]
-	if known != nil && known.step == o.step {
+func (c *cache) node(view store.ReadTx, id string) *knownNode {
+	known := c.nodes[id]
+	if known != nil && known.step == c.step {
 		if known.rec == nil {
 			return nil
 		}
@@ -290,9 +297,9 @@ func (o *Orchestrator) node(view store.ReadTx, id string) *knownNode {
 	rec := view.Node(id)
 	if known == nil {
 		known = &knownNode{}
-		o.nodes[id] = known
+		c.nodes[id] = known
 	}
-	known.step = o.step
+	known.step = c.step
 	if known.rec != rec {
 		known.rec = rec
 		if rec != nil {

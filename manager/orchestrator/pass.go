@@ -2,48 +2,35 @@ package orchestrator
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/lineage"
 	"skein/manager/orchestrator/policy"
 	"skein/manager/placement"
 	"skein/manager/store"
-	"skein/manager/store/memberstate"
 	"skein/manager/store/stopstate"
-	"skein/manager/store/updatestate"
 	"skein/runtime/reason"
 	"skein/scheduler"
 )
 
 // pass is one look at a service: at all its slots, or at some.
 type pass struct {
-	o       *Orchestrator
-	view    store.ReadTx
-	svc     *store.Service
-	stored  *store.Service // svc, unless the pass is of the old version beside a canary
-	sum     *summary
-	now     int64
-	whole   bool
-	slots   []*slot // looked at, sorted up to loaded
-	loaded  int
-	match   *lineage.Matcher // nil until it is needed
-	opts    serviceOptions
-	paused  bool // a rolling update stands still
-	data    dataRules
-	monitor int64
-	out     writer
-	wake    int64 // for the service as such
-
-	isMember    bool               // the service belongs to a member set
-	phase       policy.Phase       // as rollout has found it
-	delaying    int                // see policy.Slots
-	updateRules *updatestate.Rules // nil until they are needed
-	inPlace     *placement.InPlace // nil until it is needed
-	misfit      *bool              // the same
-	triaged     *Triage            // the same
-	startups    []startup          // of its dependencies; nil until they are needed
+	*serviceView
+	o        *Orchestrator
+	sum      *summary
+	whole    bool
+	slots    []*slot // looked at, sorted up to loaded
+	loaded   int
+	paused   bool // a rolling update stands still
+	monitor  int64
+	out      writer
+	wake     int64        // for the service as such
+	phase    policy.Phase // as rollout has found it
+	delaying int          // see policy.Slots
+	misfit   *bool        // nil until it is needed
+	triaged  *Triage      // the same
 }
 
 // slot is the place of one replica, or of a global service's task on one node.
@@ -64,10 +51,8 @@ type slot struct {
 	blocked     bool        // it waits for something in other slots, so every pass looks at it
 }
 
-func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summary, now int64) *pass {
-	p := &pass{o: o, view: view, svc: svc, stored: svc, sum: sum, now: now, opts: o.facts(svc.Spec).opts}
-	p.data = dataRules{view: view, svc: svc}
-	p.isMember = memberstate.IsMember(svc)
+func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summary, now time.Time) *pass {
+	p := &pass{serviceView: o.viewOf(view, svc, now), o: o, sum: sum}
 	p.out.expect = &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.Version}
 	return p
 }
@@ -105,7 +90,7 @@ func (p *pass) loadSlots(at []place) bool {
 	if p.svc.Job() {
 		return true
 	}
-	if !p.updating() && !p.standsStill() && slices.ContainsFunc(p.slots, isOutdated) {
+	if !isUpdating(p.svc) && !p.standsStill() && slices.ContainsFunc(p.slots, isOutdated) {
 		return false // an update begins
 	}
 	if slices.ContainsFunc(p.slots, p.returnsToMisfit) {
@@ -124,11 +109,11 @@ func (p *pass) note() {
 	}
 }
 
-func (p *pass) placeOf(t *store.Task) place {
+func (v *serviceView) placeOf(t *store.Task) place {
 	if t.Slot == 0 {
-		return place{service: p.svc.Id, node: t.NodeID}
+		return place{service: v.svc.Id, node: t.NodeID}
 	}
-	return place{service: p.svc.Id, slot: t.Slot}
+	return place{service: v.svc.Id, slot: t.Slot}
 }
 
 // at is a slot, looked at by this pass already or not.
@@ -174,8 +159,8 @@ func join(a, b []*store.Task) []*store.Task {
 }
 
 // completed reports whether the task is one that the current execution of a job need not run again.
-func (p *pass) completed(t *store.Task) bool {
-	return t.State == api.TaskComplete && t.Revision == p.svc.Revision && p.svc.Job()
+func (v *serviceView) completed(t *store.Task) bool {
+	return t.State == api.TaskComplete && t.Revision == v.svc.Revision && v.svc.Job()
 }
 
 func (p *pass) isLost(s *slot, t *store.Task) bool {
@@ -185,13 +170,13 @@ func (p *pass) isLost(s *slot, t *store.Task) bool {
 	if t.NodeID == "" {
 		return false
 	}
-	n := p.o.node(p.view, t.NodeID)
+	n := p.node(p.view, t.NodeID)
 	if n == nil {
 		return true
 	}
 	switch n.node.State {
 	case scheduler.Down:
-		if until := n.downSince() + int64(p.data.grace(t, p.downGrace(n))); until > p.now {
+		if until := p.lostAt(t, n); until > p.now {
 			s.wakeAt(until)
 			return false
 		}
@@ -215,12 +200,12 @@ func (p *pass) fits(t *store.Task, n *knownNode) bool {
 }
 
 // matches reports whether the node satisfies constraints and platforms of a revision.
-func (p *pass) matches(revision uint64, n *scheduler.Node) bool {
-	spec := p.svc.Revs[revision]
+func (v *serviceView) matches(revision uint64, n *scheduler.Node) bool {
+	spec := v.svc.Revs[revision]
 	if spec == nil {
 		return true
 	}
-	req := p.o.facts(spec).req
+	req := v.facts(spec).req
 	return req == nil || req.MatchesAll(n)
 }
 
@@ -248,22 +233,14 @@ func (s *slot) isStopping(t *store.Task) bool {
 // leaving reports whether a task of the slot was told to end and still runs, or may: its successor must not run beside it. What a dead
 // node does is not waited for.
 func (p *pass) leaving(s *slot) bool {
-	for _, t := range s.tasks {
-		if !s.isStopping(t) {
-			continue
-		}
-		if n := p.o.node(p.view, t.NodeID); n != nil && n.node.State != scheduler.Down {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.tasks, func(t *store.Task) bool { return s.isStopping(t) && p.reachable(t) })
 }
 
 // ownEnd reports whether the task ended by itself: not because it was told to, and not with its node. A person who kills a container
 // gets the restart policy's delay and attempts, as with Docker. A job that a reboot ends has used up an attempt too: it may have done its work.
-func (p *pass) ownEnd(t *store.Task) bool {
+func ownEnd(svc *store.Service, t *store.Task) bool {
 	ended := t.State == api.TaskComplete || t.State == api.TaskFailed || t.State == api.TaskRejected
-	return ended && (EndCause(t) != reason.ByNode || p.svc.Job())
+	return ended && (EndCause(t) != reason.ByNode || svc.Job())
 }
 
 // run does all that is to be done about the slots that were loaded.
@@ -326,8 +303,8 @@ func (p *pass) createOf(revision uint64, s *slot, startAfter int64, inherited *a
 		proto.Merge(item.Restarts, inherited)
 	}
 	spec := p.svc.Revs[revision]
-	if req := p.o.facts(spec).req; s.node != "" && req != nil {
-		n := p.o.node(p.view, s.node)
+	if req := p.facts(spec).req; s.node != "" && req != nil {
+		n := p.node(p.view, s.node)
 		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, spec) != (scheduler.Resources{}) || len(req.Generic) > 0
 		if p.sum.lacksPlatform || n != nil && placement.LacksMemoryController(&n.node) {
 			p.out.later = true // Only the placement controller knows which tasks such a node can start.

@@ -61,39 +61,39 @@ func (p *pass) keepsVersion(t *store.Task) bool {
 }
 
 // canCreate reports whether an earlier spec, which may be nil, still has its secrets, configs and networks.
-func (p *pass) canCreate(spec *swarm.ServiceSpec) bool {
+func (v *serviceView) canCreate(spec *swarm.ServiceSpec) bool {
 	if spec == nil {
 		return false
 	}
 
-	lacksDependency := func(id string) bool { return p.view.Dependency(id) == nil }
-	lacksNetwork := func(id string) bool { return p.view.Network(id) == nil }
+	lacksDependency := func(id string) bool { return v.view.Dependency(id) == nil }
+	lacksNetwork := func(id string) bool { return v.view.Network(id) == nil }
 	return !slices.ContainsFunc(store.DependencyIDs(spec), lacksDependency) && !slices.ContainsFunc(store.NetworkIDs(spec), lacksNetwork)
 }
 
 // newVersionHadData reports whether the new version may have mounted a volume of an old task. It may have changed the format of the data,
 // which the old version could then damage.
-func (p *pass) newVersionHadData(old *store.Task, spec *swarm.ServiceSpec) bool {
-	tasks, shared := p.tasksWithDataOf(p.placeOf(old), spec, p.svc.Spec)
-	tried, started := p.newTasksAmong(tasks)
+func (v *serviceView) newVersionHadData(old *store.Task, spec *swarm.ServiceSpec) bool {
+	tasks, shared := v.tasksWithDataOf(v.placeOf(old), spec, v.svc.Spec)
+	tried, started := v.newTasksAmong(tasks)
 
 	// The task that had a shared volume may be gone from the history, so only tasks that never started are proof.
 	return started || shared && !tried
 }
 
 // tasksWithDataOf returns the tasks that can have mounted the data that two specs have in common in a slot, and whether slots share it.
-func (p *pass) tasksWithDataOf(at place, old, later *swarm.ServiceSpec) (_ []*store.Task, shared bool) {
+func (v *serviceView) tasksWithDataOf(at place, old, later *swarm.ServiceSpec) (_ []*store.Task, shared bool) {
 	shared, ofSlot := commonVolumes(old, later)
 	if shared {
-		return p.view.TasksByService(p.svc.Id), true
+		return v.view.TasksByService(v.svc.Id), true
 	}
 
 	// The undeclared files of a cache are not handed back to an older image.
 	passesBetweenImages := func(cp *volumes.Copy) bool {
 		return !volume.IsUndeclaredCache(cp.Name) || !volume.IsCacheServer(old.TaskTemplate.ContainerSpec)
 	}
-	if ofSlot || slices.ContainsFunc(volumes.Open(p.view, nil).Unnamed(old), passesBetweenImages) {
-		return p.view.TasksBySlot(p.svc.Id, at.slot, at.node), false
+	if ofSlot || slices.ContainsFunc(volumes.Open(v.view, nil).Unnamed(old), passesBetweenImages) {
+		return v.view.TasksBySlot(v.svc.Id, at.slot, at.node), false
 	}
 	return nil, false
 }
@@ -103,9 +103,9 @@ func mayHaveStarted(t *store.Task) bool {
 }
 
 // newTasksAmong reports whether any of the tasks is of the new version, and whether one of those may have started.
-func (p *pass) newTasksAmong(tasks []*store.Task) (tried, started bool) {
+func (v *serviceView) newTasksAmong(tasks []*store.Task) (tried, started bool) {
 	for _, t := range tasks {
-		if !p.clean(t) {
+		if !v.clean(t) {
 			continue
 		}
 		tried = true

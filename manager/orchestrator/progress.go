@@ -104,7 +104,7 @@ func (p *pass) noteServing(s *slot, sh *share) {
 // awaitsAnotherTry reports whether a new task of the slot was given up, with its node for example, and no other serves yet.
 // That task may still report that it ran, but it has replaced nothing.
 func (p *pass) awaitsAnotherTry(s *slot, fresh []*store.Task) bool {
-	wasGivenUp := func(t *store.Task) bool { return t.Desired > api.TaskRunning && !p.ownEnd(t) }
+	wasGivenUp := func(t *store.Task) bool { return t.Desired > api.TaskRunning && !ownEnd(p.svc, t) }
 	hasTakenOver := func(t *store.Task) bool { return p.clean(t) && p.serves(t) }
 	if s.state.isPaused() {
 		return false // nothing comes up there
@@ -136,7 +136,7 @@ func (p *pass) isStranded(s *slot) bool {
 	// doing if the node of that task has left since.
 	for _, t := range slices.Backward(s.tasks) {
 		if t.Started != 0 {
-			n := p.o.node(p.view, t.NodeID)
+			n := p.node(p.view, t.NodeID)
 			return n == nil || n.node.State != scheduler.Ready
 		}
 	}

@@ -38,9 +38,9 @@ func (p *pass) untilPrepared(s *slot) *store.Task {
 
 // otherImage reports whether the service names another image by now than when the task was made. Many of those that cannot be had have no digest:
 // their registry did not tell one.
-func (p *pass) otherImage(t *store.Task) bool {
-	image := imageOf(p.svc.Spec)
-	return imageOf(p.svc.Revs[t.Revision]) != image
+func (v *serviceView) otherImage(t *store.Task) bool {
+	image := imageOf(v.svc.Spec)
+	return imageOf(v.svc.Revs[t.Revision]) != image
 }
 
 func imageOf(spec *swarm.ServiceSpec) string {
@@ -92,7 +92,7 @@ func (p *pass) othersDown(s *slot, next *store.Task) bool {
 	if p.sum.shares[s.place].coming {
 		others--
 	}
-	limit := p.config().Parallelism
+	limit := configOf(p.svc).Parallelism
 	if limit == 0 || uint64(others) < limit || p.now >= next.Restarts.GetMoved()+int64(movePatience) {
 		return false
 	}

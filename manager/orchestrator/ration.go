@@ -22,10 +22,10 @@ type ration struct {
 
 // turnToReplace reports whether a lost task may be replaced now, and else when to ask again.
 func (p *pass) turnToReplace(lost *store.Task) (later int64, ok bool) {
-	if !p.ownEnd(lost) && cmp.Or(p.opts.replaceRate, p.o.cluster.replaceRate) == nil {
+	if !ownEnd(p.svc, lost) && cmp.Or(p.opts.replaceRate, p.clusterOptions().replaceRate) == nil {
 		r := &p.o.ration
-		if r.step != p.o.step {
-			r.step, r.limit = p.o.step, rationOf(p.view, p.now)
+		if r.step != p.step {
+			r.step, r.limit = p.step, rationOf(p.view, p.now)
 		}
 		if later, ok := r.take(p.now, r.limit); !ok {
 			return later, false

@@ -2,7 +2,7 @@ package orchestrator
 
 import "skein/manager/store/adjusted"
 
-func (p *pass) replicas() int { return adjusted.Replicas(p.view, p.stored) }
+func (v *serviceView) replicas() int { return adjusted.Replicas(v.view, v.stored) }
 
 // fill creates tasks for slots that have none: the lowest free numbers of a replicated service, the nodes of a global one.
 func (p *pass) fill() {

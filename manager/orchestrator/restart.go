@@ -22,7 +22,7 @@ func (p *pass) replaceLost() {
 			continue
 		}
 		last := s.lost[len(s.lost)-1]
-		if p.ownEnd(last) && p.movesBeside(s) {
+		if ownEnd(p.svc, last) && p.movesBeside(s) {
 			// What was about to move ended by itself: that is a failure like any other, and the policy's delay and attempts hold.
 			p.shutdown(s, s.wanted...)
 			s.wanted = nil
@@ -30,7 +30,7 @@ func (p *pass) replaceLost() {
 		}
 		// The restart delay is for a version that failed. The one that a rollback brings back starts at once.
 		delayed := !p.rollsBack() || p.clean(last)
-		if delayed && p.ownEnd(last) && last.StartAfter > p.now {
+		if delayed && ownEnd(p.svc, last) && last.StartAfter > p.now {
 			// It failed while it was prepared: the replacement would fail at once, so the delay runs out first.
 			s.wakeAt(last.StartAfter)
 			continue
@@ -48,12 +48,12 @@ func (p *pass) replaceLost() {
 			startAfter := int64(0)
 			if delayed && last.StartAfter > p.now {
 				startAfter = last.StartAfter
-			} else if delayed && p.ownEnd(last) {
+			} else if delayed && ownEnd(p.svc, last) {
 				pause := crashPause(inherited)
 				if p.excused(last) && FailedWithin(last, int64(ShortLife)) {
 					pause = dependencyPause
 				}
-				startAfter = p.now + int64(max(p.policy(last).Delay, pause))
+				startAfter = p.now + int64(max(restartPolicyOf(p.svc, last).Delay, pause))
 			}
 			p.callOffSuccessors(s, last)
 			p.create(s, startAfter, inherited)
@@ -76,10 +76,10 @@ func (p *pass) callOffSuccessors(s *slot, lost *store.Task) {
 // A task that failed on a paused node is retired without a successor if the node is then drained, and its delay holds all the same.
 func (p *pass) delayedUntil(s *slot) int64 {
 	last := s.newest()
-	if last == nil || last.Revision != p.svc.Revision || !p.ownEnd(last) {
+	if last == nil || last.Revision != p.svc.Revision || !ownEnd(p.svc, last) {
 		return 0
 	}
-	until := last.Updated + int64(p.policy(last).Delay)
+	until := last.Updated + int64(restartPolicyOf(p.svc, last).Delay)
 	if until <= p.now {
 		return 0
 	}
@@ -121,7 +121,7 @@ func (p *pass) inherit(t *store.Task) *api.Restarts {
 		r = proto.Clone(old).(*api.Restarts)
 		r.Predecessor = api.Predecessor_NOT_RUNNING
 	}
-	if !p.ofThisUpdate(t) { // what was read of an update is over; the next one is this replacement
+	if !ofThisUpdate(p.svc, t) { // what was read of an update is over; the next one is this replacement
 		r.Updated, r.Failed, r.Up = true, false, 0
 	} else {
 		p.inheritUpdate(r, t)
@@ -132,7 +132,7 @@ func (p *pass) inherit(t *store.Task) *api.Restarts {
 	if r.Crashes > 0 && stopstate.Resumes(p.view, p.svc, t) {
 		r.Crashes = 0 // A start is judged by its own crashes.
 	}
-	if p.ownEnd(t) && p.continues(t) {
+	if ownEnd(p.svc, t) && p.continues(t) {
 		p.countRestart(r, t)
 	}
 	if proto.Size(r) == 0 {
@@ -148,7 +148,7 @@ func (p *pass) inheritUpdate(r *api.Restarts, t *store.Task) {
 }
 
 func (p *pass) countRestart(r *api.Restarts, t *store.Task) {
-	policy := p.policy(t)
+	policy := restartPolicyOf(p.svc, t)
 	excused := p.excused(t)
 	// A deploy gives a job up after a few attempts, unless its owner has chosen their number.
 	if !excused || !p.svc.Job() || policy.MaxAttempts > 0 {
@@ -184,27 +184,26 @@ func (p *pass) needsReplacement(s *slot, last *store.Task) bool {
 	return !slices.ContainsFunc(s.wanted, p.clean) && !p.paused && p.clean(last)
 }
 
-// policy is the restart policy that the task was made with.
-func (p *pass) policy(t *store.Task) specdefault.RestartPolicy {
-	if spec := p.svc.Revs[t.Revision]; spec != nil {
+// restartPolicyOf is the restart policy that the task was made with.
+func restartPolicyOf(svc *store.Service, t *store.Task) specdefault.RestartPolicy {
+	if spec := svc.Revs[t.Revision]; spec != nil {
 		return specdefault.RestartPolicyOf(spec)
 	}
-	return specdefault.RestartPolicyOf(p.svc.Spec)
+	return specdefault.RestartPolicyOf(svc.Spec)
 }
 
-// mayReplace asks the restart policy. A task that never got to start is replaced in any case: it had no run yet.
-func (p *pass) mayReplace(t *store.Task) bool {
-	policy := p.policy(t)
-	switch {
-	case !p.ownEnd(t) && t.State < api.TaskStarting:
-		return true
-	case !p.conditionAllows(policy, t):
-		return false
-	case !p.ownEnd(t) || policy.MaxAttempts == 0 || !p.continues(t):
-		return true
+func (p *pass) mayReplace(t *store.Task) bool { return allowsSuccessor(p.svc, t, p.continues) }
+
+// allowsSuccessor asks the restart policy. A task's attempts count only if continues says that its successor has the same version.
+func allowsSuccessor(svc *store.Service, t *store.Task, continues func(*store.Task) bool) bool {
+	if !ownEnd(svc, t) {
+		return t.State < api.TaskStarting || conditionAllows(svc, t) // A task that never got to start has had no run yet.
 	}
-	return p.attempts(t, policy) < policy.MaxAttempts
+	return conditionAllows(svc, t) && (hasAttemptsLeft(svc, t) || !continues(t))
 }
+
+// ReplacesLost reports whether the restart policy gives a running task a successor when its node is lost.
+func ReplacesLost(svc *store.Service, t *store.Task) bool { return conditionAllows(svc, t) }
 
 // continuesSpentTask reports whether the slot's next task would follow one that its restart policy has given up. That need not be the
 // newest: if both tasks of a paused update end together, the older one's version goes on.
@@ -213,8 +212,8 @@ func (p *pass) continuesSpentTask(s *slot) bool {
 	return slices.Contains(s.lost, t) && !p.mayReplace(t)
 }
 
-func (p *pass) conditionAllows(policy specdefault.RestartPolicy, t *store.Task) bool {
-	switch policy.Condition {
+func conditionAllows(svc *store.Service, t *store.Task) bool {
+	switch restartPolicyOf(svc, t).Condition {
 	case swarm.RestartPolicyConditionNone:
 		return false
 	case swarm.RestartPolicyConditionOnFailure:
@@ -223,14 +222,15 @@ func (p *pass) conditionAllows(policy specdefault.RestartPolicy, t *store.Task) 
 	return true
 }
 
-// attempts counts how often a task of today's spec was started again in the slot after it had ended by itself, within the policy's window
-// before t ended.
-func (p *pass) attempts(t *store.Task, policy specdefault.RestartPolicy) uint64 {
-	if t.Restarts == nil || !p.continues(t) {
-		return 0
+// hasAttemptsLeft counts how often a task of t's version was started again in the slot after it had ended by itself, within the policy's
+// window before t ended.
+func hasAttemptsLeft(svc *store.Service, t *store.Task) bool {
+	policy := restartPolicyOf(svc, t)
+	if policy.MaxAttempts == 0 || t.Restarts == nil {
+		return true
 	}
 	if policy.Window == 0 {
-		return t.Restarts.Attempts
+		return t.Restarts.Attempts < policy.MaxAttempts
 	}
 	n := uint64(0)
 	for _, at := range t.Restarts.Times {
@@ -238,7 +238,7 @@ func (p *pass) attempts(t *store.Task, policy specdefault.RestartPolicy) uint64 
 			n += stride(policy)
 		}
 	}
-	return n
+	return n < policy.MaxAttempts
 }
 
 // finished reports whether the slot has run its course: nothing runs there and the restart policy wants nothing more. A task that ended by
@@ -252,13 +252,12 @@ func (p *pass) finished(s *slot) bool {
 }
 
 // wasLastAttempt reports whether a task that was retired without a successor is to get none.
-func (p *pass) wasLastAttempt(t *store.Task) bool {
-	if !p.ownEnd(t) && t.State < api.TaskStarting {
+func (v *serviceView) wasLastAttempt(t *store.Task) bool {
+	if !ownEnd(v.svc, t) && t.State < api.TaskStarting {
 		return false
 	}
-	if !p.ownEnd(t) && stopstate.Resumes(p.view, p.svc, t) {
+	if !ownEnd(v.svc, t) && stopstate.Resumes(v.view, v.svc, t) {
 		return false
 	}
-	policy := p.policy(t)
-	return !p.conditionAllows(policy, t) || (p.ownEnd(t) && policy.MaxAttempts > 0)
+	return !conditionAllows(v.svc, t) || (ownEnd(v.svc, t) && restartPolicyOf(v.svc, t).MaxAttempts > 0)
 }

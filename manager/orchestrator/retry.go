@@ -10,20 +10,22 @@ import (
 // This file owns one rule: while a failure repeats, editing or retrying the update costs no further serving replica. Such a write begins
 // a new update of the same version. The slots that the earlier attempt has reached look up to date, but have proved nothing yet.
 
-func (p *pass) followsUnfinished() bool { return p.svc.Lineage.GetKeepsPrevious() && !p.rollsBack() }
+func (v *serviceView) followsUnfinished() bool {
+	return v.svc.Lineage.GetKeepsPrevious() && !v.rollsBack()
+}
 
 // judgesAddedSlots reports whether the slots that come from scaling up count for the update. With a host port or a limit per node, one
 // of them may take the node of the slot that has failed, and must then take its trial too.
-func (p *pass) judgesAddedSlots() bool {
-	return p.followsUnfinished() && p.svc.Spec.Mode.Global == nil && !p.describeUpdate().SharesNodes
+func (v *serviceView) judgesAddedSlots() bool {
+	return v.followsUnfinished() && v.svc.Spec.Mode.Global == nil && !v.describeUpdate().SharesNodes
 }
 
 // ofEarlierAttempt reports whether a task has the current version, from an unfinished update that the current one has superseded.
-func (p *pass) ofEarlierAttempt(t *store.Task) bool {
-	if !p.followsUnfinished() || t.Desired >= api.TaskRemove {
+func (v *serviceView) ofEarlierAttempt(t *store.Task) bool {
+	if !v.followsUnfinished() || t.Desired >= api.TaskRemove {
 		return false
 	}
-	return !p.isOfLastGood(t) && !p.ofThisUpdate(t) && p.clean(t)
+	return !v.isOfLastGood(t) && !ofThisUpdate(v.svc, t) && v.clean(t)
 }
 
 // showsFailure reports whether a task of an earlier attempt has failed, or follows one that has.
@@ -31,12 +33,12 @@ func (p *pass) showsFailure(t *store.Task) bool {
 	if !p.ofEarlierAttempt(t) {
 		return false
 	}
-	if t.State == api.TaskComplete && !p.conditionAllows(p.policy(t), t) {
+	if t.State == api.TaskComplete && !conditionAllows(p.svc, t) {
 		return false // It may have done work that must not be done twice.
 	}
 
 	// Slots get their states before rollout has set p.monitor.
-	_, failed := p.outcome(t, int64(p.config().Monitor))
+	_, failed := p.outcome(t, int64(configOf(p.svc).Monitor))
 	return failed || t.Restarts.GetFailed()
 }
 

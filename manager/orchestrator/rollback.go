@@ -19,27 +19,28 @@ import (
 	"skein/runtime/reason"
 )
 
-// react pauses, or rolls back. A rollback is never rolled back.
+// react pauses, or rolls back. It reports whether a rollback begins.
 func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState) bool {
-	return p.reactTo(cfg, st, state, reason.TaskFailed.About(p.sum.failedTask), "due to "+failureOf(p.view, p.sum.failedTask))
+	task := p.sum.failedTask
+	p.paused = true
+	p.out.last, p.out.instead = p.reactionTo(cfg, st, state, reason.TaskFailed.About(task), "due to "+failureOf(p.view, task))
+	return p.out.instead != nil
 }
 
-// reactTo is react for any cause. It reports whether a rollback begins.
-func (p *pass) reactTo(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState, why reason.Reason, because string) bool {
-	p.paused = true
+// reactionTo returns the changes that pause a failed update or roll it back. Only a rollback has a fallback, and is never rolled back.
+func (v *serviceView) reactionTo(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState, why reason.Reason,
+	because string) ([]*api.Change, fallback) {
 	switch {
 	case state == swarm.UpdateStateRollbackStarted:
-		p.setStatus(st, swarm.UpdateStateRollbackPaused, why, "rollback paused "+because)
+		return v.status(st, swarm.UpdateStateRollbackPaused, why, "rollback paused "+because), nil
 	case cfg.FailureAction != swarm.UpdateFailureActionRollback:
-		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because)
-	case len(p.svc.PreviousSpecJson) == 0:
-		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to")
-	default:
-		target := cmp.Or(lineage.AfterFailure(p.view, p.svc), &lineage.RollbackTarget{Spec: p.svc.Previous})
-		p.rollBack(target, st, why, because)
-		return true
+		return v.status(st, swarm.UpdateStatePaused, why, "update paused "+because), nil
+	case len(v.svc.PreviousSpecJson) == 0:
+		return v.status(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to"), nil
 	}
-	return false
+
+	target := cmp.Or(lineage.AfterFailure(v.view, v.svc), &lineage.RollbackTarget{Spec: v.svc.Previous})
+	return v.rollbackTo(target, st, why, because)
 }
 
 func failureOf(view store.ReadTx, task string) string {
@@ -50,25 +51,25 @@ func failureOf(view store.ReadTx, task string) string {
 	return text
 }
 
-// rollBack makes an earlier spec the current one, as a new revision; tasks that still have it are clean again. If that is refused, the update
-// pauses.
-func (p *pass) rollBack(target *lineage.RollbackTarget, st *api.UpdateStatus, why reason.Reason, because string) {
+// rollbackTo returns the changes that make an earlier spec the current one, as a new revision; tasks that still have it are clean again.
+// The fallback pauses the update.
+func (v *serviceView) rollbackTo(target *lineage.RollbackTarget, st *api.UpdateStatus, why reason.Reason, because string) ([]*api.Change, fallback) {
 	message := revisionnote.UpdateRollbackPrefix + because
-	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
+	rec := proto.Clone(v.svc.ServiceRecord).(*api.ServiceRecord)
 	target.WriteTo(rec)
-	put, others, warnings := lineage.Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.WriteSpec(p.view, p.svc, rec)
+	put, others, warnings := lineage.Rollback{Intent: revise.BackToGood, Automatic: true, Revision: target.Revision}.WriteSpec(v.view, v.svc, rec)
 	rec.PendingRollback = ""
 	rec.Author, rec.Note = lineage.AuthorSkein, message
 	rec.ForgetPrevious = true // as with Swarm: what failed is not what a rollback by hand returns to
 	rec.UpdateStatus = &api.UpdateStatus{
-		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),
+		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: v.now, Message: message, Reason: why.Encode(),
 	}
-	p.out.last = append([]*api.Change{put}, others...)
+	changes := append([]*api.Change{put}, others...)
 	othersUnchanged := slices.DeleteFunc(others, func(c *api.Change) bool { return c.GetExpect() == nil })
 	explanation := strings.Join(append([]string{message}, warnings...), "; ")
-	p.out.last = append(p.out.last, decision.RecordAbout(p.svc, time.Unix(0, p.now), "rollback", explanation)...)
-	p.out.instead = func(refused error) []*api.Change { // a secret of that spec was removed, say
-		pause := p.status(st, swarm.UpdateStatePaused, why, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
+	changes = append(changes, decision.RecordAbout(v.svc, time.Unix(0, v.now), "rollback", explanation)...)
+	return changes, func(refused error) []*api.Change { // a secret of that spec was removed, say
+		pause := v.status(st, swarm.UpdateStatePaused, why, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
 		// If only another service has changed meanwhile, the pause is refused too, and the next pass rolls back.
 		return append(othersUnchanged, pause...)
 	}

@@ -53,7 +53,7 @@ func (p *pass) scaleDown() {
 		}
 	}
 	p.valueData(replicas)
-	req := cmp.Or(p.o.facts(p.svc.Spec).req, &scheduler.Requirements{})
+	req := cmp.Or(p.facts(p.svc.Spec).req, &scheduler.Requirements{})
 	for _, i := range slices.Backward(placement.KeepOrder(req, replicas)[wanted:]) {
 		p.remove(present[i])
 	}
@@ -75,7 +75,7 @@ func (p *pass) valueData(replicas []placement.Replica) {
 func (p *pass) valueHandovers(slots []*slot, replicas []placement.Replica, wanted int) {
 	nodes := map[int]*scheduler.Node{} // by index of the slot
 	for i, s := range slots {
-		if !p.updating() || len(s.wanted) != 1 || replicas[i].Worth > worthStarting {
+		if !isUpdating(p.svc) || len(s.wanted) != 1 || replicas[i].Worth > worthStarting {
 			continue
 		}
 		if s.wanted[0].Restarts.GetPredecessor() != api.Predecessor_SERVING || noRoom(s.wanted[0]) || p.isLockedOut(s) {
@@ -84,7 +84,7 @@ func (p *pass) valueHandovers(slots []*slot, replicas []placement.Replica, wante
 		// A new task that has no node yet most likely gets that of the old one.
 		for _, t := range s.tasks {
 			if t.Live() && p.reachable(t) {
-				nodes[i] = &p.o.node(p.view, t.NodeID).node
+				nodes[i] = &p.node(p.view, t.NodeID).node
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func (p *pass) replicaOf(s *slot) placement.Replica {
 	replica := placement.Replica{Slot: s.slot, Worth: worthNothing}
 	for _, t := range slices.Concat(s.leave, s.wanted) {
 		if t.NodeID != "" && p.reachable(t) {
-			replica.Node = &p.o.node(p.view, t.NodeID).node
+			replica.Node = &p.node(p.view, t.NodeID).node
 			replica.Worth = worthStarting
 		}
 	}

@@ -41,6 +41,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 //	secret NAME, rmsecret NAME
 //	history N            retention limit
 //	status TASK STATE [text]   what the agent says; TASK is web.1 (newest) or web.1#2
+//	stop TASK            tells it to stop, as a pass does
 //	agents               agents bring every task where it shall be
 //	advance DURATION [agents]
 //	leader               another manager takes over
@@ -155,6 +156,9 @@ func (sc *script) command(line string) {
 			Id: rec.Id, SpecJson: text, OverlayPool: rec.OverlayPool, MeshPool: rec.MeshPool, UlaPrefix: rec.UlaPrefix, OverlayBits: rec.OverlayBits, DataPort: rec.DataPort}}})
 	case "status":
 		sc.status(args[1], args[2], strings.Join(args[3:], " "))
+	case "stop":
+		order := &api.TaskDesire{TaskIds: []string{sc.findTask(args[1]).ID}, Desired: uint32(api.TaskShutdown)}
+		sc.do(&api.Change{Kind: &api.Change_DesireTasks{DesireTasks: order}})
 	case "agents":
 		sc.agents()
 	case "advance":
@@ -390,8 +394,7 @@ func (sc *script) convict(name string) {
 		updatestate.SetKeepsFallback(name, false), updatestate.SetHold(name, updatestate.NoHold), updatestate.SetRecall(name, nil))
 }
 
-func (sc *script) status(ref, state, text string) {
-	var found *store.Task
+func (sc *script) findTask(ref string) (found *store.Task) {
 	for _, t := range sc.tasks() {
 		n := sc.name(t)
 		slot, _, _ := strings.Cut(n, "#")
@@ -402,6 +405,11 @@ func (sc *script) status(ref, state, text string) {
 	if found == nil {
 		sc.t.Fatalf("no task %s", ref)
 	}
+	return found
+}
+
+func (sc *script) status(ref, state, text string) {
+	found := sc.findTask(ref)
 	for s := range api.TaskOrphaned + 1 {
 		if s.String() == strings.ToLower(state) {
 			sc.report(found, s, text)

@@ -2,6 +2,7 @@ package orchestrator
 
 import (
 	"slices"
+	"time"
 
 	"skein/manager/api"
 	"skein/manager/store"
@@ -44,7 +45,7 @@ func (c *canaryPass) awaitsMonitor() bool {
 		if !c.isNew(t) {
 			continue
 		}
-		passed, lookAgain := PassedMonitor(c.view, t, int64(c.config().Monitor), c.now)
+		passed, lookAgain := PassedMonitor(c.view, t, int64(configOf(c.svc).Monitor), c.now)
 		if passed {
 			return false
 		}
@@ -73,8 +74,8 @@ func (c *canaryPass) oldService() *store.Service {
 
 // side returns a pass over the same slots that sees only some tasks.
 func (c *canaryPass) side(svc *store.Service, sees func(*store.Task) bool) *pass {
-	p := c.o.newPass(c.view, svc, newSummary(svc, nil), c.now)
-	p.whole, p.stored, p.data = true, c.svc, c.data
+	p := c.o.newPass(c.view, svc, newSummary(svc, nil), time.Unix(0, c.now))
+	p.whole, p.stored, p.sole = true, c.svc, c.sole
 	for _, s := range c.slots {
 		if !s.state.isSetAside() && s.newest() != nil {
 			p.slots = append(p.slots, p.classify(s.place, slices.DeleteFunc(slices.Clone(s.tasks), func(t *store.Task) bool { return !sees(t) })))

@@ -11,7 +11,7 @@ import (
 
 // noteVacating keeps track of the nodes that a global service may no longer run on, and where its task has yet to end.
 func (p *pass) noteVacating(s *slot) {
-	n := p.o.node(p.view, s.node)
+	n := p.node(p.view, s.node)
 	isExcluded := n != nil && n.node.State == scheduler.Ready && s.state == slotSkipped
 	if isExcluded && p.leaving(s) {
 		p.sum.vacating[s.node] = true
@@ -26,7 +26,7 @@ func (p *pass) waitsForFormerNode(s *slot) bool {
 		return false
 	}
 	for _, record := range p.view.Nodes() {
-		if record.Id != s.node && p.wantsNode(p.o.node(p.view, record.Id)) {
+		if record.Id != s.node && p.wantsNode(p.node(p.view, record.Id)) {
 			return false
 		}
 	}

@@ -50,8 +50,8 @@ func (p *pass) stateOf(s *slot) slotState {
 	isEmpty := allRetired && !p.wasLastAttempt(newest)
 
 	// A new task that was stopped beside the old one, by a drain say, was no attempt.
-	wasCalledOff := newest.Desired > api.TaskRunning && !p.ownEnd(newest) && len(s.wanted) > 0
-	wasTried := p.ofThisUpdate(newest) && !wasCalledOff
+	wasCalledOff := newest.Desired > api.TaskRunning && !ownEnd(p.svc, newest) && len(s.wanted) > 0
+	wasTried := ofThisUpdate(p.svc, newest) && !wasCalledOff
 
 	hasFailedEarlier := p.showsFailure(newest)
 	isTrying := func(t *store.Task) bool { return t.Desired == api.TaskRunning && p.clean(t) }
@@ -77,7 +77,7 @@ func (p *pass) stateOf(s *slot) slotState {
 		// The update gives it a new task, without the restart delay and whatever attempts it has used up.
 		return slotFailedEarlier
 
-	case s.isLost() && p.ownEnd(newest) && !p.clean(newest):
+	case s.isLost() && ownEnd(p.svc, newest) && !p.clean(newest):
 		// It would be replaced anyway, but not before the update has stopped a task that serves.
 		return slotOldCrashed
 
@@ -97,7 +97,7 @@ func (p *pass) stateOf(s *slot) slotState {
 }
 
 // lacksNode reports whether placement has found no node for a task, or its node is down.
-func (p *pass) lacksNode(t *store.Task) bool { return noRoom(t) || t.Live() && !p.reachable(t) }
+func (v *serviceView) lacksNode(t *store.Task) bool { return noRoom(t) || t.Live() && !v.reachable(t) }
 
 // holds reports whether a task that is wanted, or runs until it has moved, matches.
 func (s *slot) holds(matches func(*store.Task) bool) bool {

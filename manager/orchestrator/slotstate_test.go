@@ -30,6 +30,9 @@ func TestSlotStates(t *testing.T) {
 			want: slotOutdated, countsAs: progress{dirty: true, turn: turnOfServing}},
 		{name: "an old version was given up", service: "restart=none", settled: "status web.1 failed;", unseen: "service web image=v2",
 			want: slotOutdated, countsAs: progress{dirty: true, turn: turnOfBroken}},
+		{name: "a new task was called off beside the old one", service: "u.order=start-first",
+			settled: "service web image=v2;", unseen: "stop web.1",
+			want: slotOutdated, countsAs: progress{dirty: true, turn: turnOfServing, coming: true}},
 		{name: "an edit of a paused update", service: single, settled: update + "status web.1 failed;", unseen: "service web label=x",
 			want: slotFailedEarlier, countsAs: progress{dirty: true, turn: turnOfBroken}},
 		{name: "an old version crashes", service: single, unseen: "service web image=v2; status web.1 failed",
@@ -61,8 +64,8 @@ func TestSlotStates(t *testing.T) {
 
 			sc.view(func(tx store.ReadTx) {
 				svc := tx.Service("web")
-				p := New().newPass(tx, svc, newSummary(svc, nil), sc.now.UnixNano())
-				p.monitor = int64(p.config().Monitor)
+				p := New().newPass(tx, svc, newSummary(svc, nil), sc.now)
+				p.monitor = int64(configOf(p.svc).Monitor)
 				p.loadAll()
 				if svc.Spec.Mode.Global != nil {
 					p.admitNodes()

@@ -17,57 +17,56 @@ const minFactsGrowth = 16
 type specFacts struct {
 	version  *lineage.Facts
 	req      *scheduler.Requirements // nil when the spec cannot be honoured
-	opts     serviceOptions
 	isRouted bool
 	canary   *rollout.Settings // nil: rolling updates
 }
 
-func (o *Orchestrator) facts(spec *swarm.ServiceSpec) *specFacts {
-	if f := o.specs[spec]; f != nil {
+func (c *cache) facts(spec *swarm.ServiceSpec) *specFacts {
+	if f := c.specs[spec]; f != nil {
 		return f
 	}
-	f := &specFacts{version: lineage.FactsOf(spec), opts: serviceOptionsOf(spec.Labels), isRouted: route.IsRouted(spec)}
+	f := &specFacts{version: lineage.FactsOf(spec), isRouted: route.IsRouted(spec)}
 	f.canary, _ = rollout.Parse(spec.Labels) // control has checked them
 	f.req = f.version.Requirements
-	o.specs[spec] = f
+	c.specs[spec] = f
 	return f
 }
 
 // forgetObsoleteFacts drops the facts of specs that the store no longer has, whenever the cache has grown by an eighth. Each deploy,
 // scaling and run of a cron job makes a new spec, which the cache would keep in memory.
-func (o *Orchestrator) forgetObsoleteFacts(view store.ReadTx) {
-	if len(o.specs) < o.specsKept+max(o.specsKept/8, minFactsGrowth) {
+func (c *cache) forgetObsoleteFacts(view store.ReadTx) {
+	if len(c.specs) < c.specsKept+max(c.specsKept/8, minFactsGrowth) {
 		return
 	}
 	current := map[*swarm.ServiceSpec]*specFacts{}
 	for _, svc := range view.Services() {
 		for _, spec := range svc.Revs {
-			if f := o.specs[spec]; f != nil {
+			if f := c.specs[spec]; f != nil {
 				current[spec] = f
 			}
 		}
 	}
-	o.specs = current
-	o.specsKept = len(current)
+	c.specs = current
+	c.specsKept = len(current)
 }
 
-// matcher compares tasks with the spec of this pass.
-func (p *pass) matcher() *lineage.Matcher {
-	if p.match != nil {
-		return p.match
+// matcher compares tasks with the spec of this view.
+func (v *serviceView) matcher() *lineage.Matcher {
+	if v.match != nil {
+		return v.match
 	}
 
-	facts := func(spec *swarm.ServiceSpec) *lineage.Facts { return p.o.facts(spec).version }
+	facts := func(spec *swarm.ServiceSpec) *lineage.Facts { return v.facts(spec).version }
 	node := func(id string) *scheduler.Node {
-		if n := p.o.node(p.view, id); n != nil {
+		if n := v.node(v.view, id); n != nil {
 			return &n.node
 		}
 		return nil
 	}
 
-	p.match = lineage.NewMatcher(p.svc, facts, node)
-	return p.match
+	v.match = lineage.NewMatcher(v.svc, facts, node)
+	return v.match
 }
 
 // clean reports whether the task is what the current spec asks for.
-func (p *pass) clean(t *store.Task) bool { return p.matcher().UpToDate(t) }
+func (v *serviceView) clean(t *store.Task) bool { return v.matcher().UpToDate(t) }

@@ -36,7 +36,8 @@ func (p *pass) turnOf(s *slot) turn {
 
 	t := s.tasks[serving]
 	// The count of crashes begins anew with each version, as after a rollback.
-	hasCrashed := t.Restarts.GetCrashes() > 0 || slices.ContainsFunc(s.tasks, p.ownEnd)
+	endedByItself := func(t *store.Task) bool { return ownEnd(p.svc, t) }
+	hasCrashed := t.Restarts.GetCrashes() > 0 || slices.ContainsFunc(s.tasks, endedByItself)
 	if steady := t.Started + int64(ShortLife); hasCrashed && steady > p.now {
 		s.wakeAt(steady)
 		if t.Restarts.GetCrashes() > 0 || p.hasCrashedLike(s, t) {
@@ -57,17 +58,17 @@ func (p *pass) hasCrashedLike(s *slot, t *store.Task) bool {
 
 	return slices.ContainsFunc(s.tasks, func(other *store.Task) bool {
 		spec := p.svc.Revs[other.Revision]
-		return p.ownEnd(other) && own != nil && spec != nil && p.o.facts(spec).version.Fingerprint == p.o.facts(own).version.Fingerprint
+		return ownEnd(p.svc, other) && own != nil && spec != nil && p.facts(spec).version.Fingerprint == p.facts(own).version.Fingerprint
 	})
 }
 
 // onFaultyNode reports whether a task has a node that is down or unfit.
-func (p *pass) onFaultyNode(t *store.Task) bool {
+func (v *serviceView) onFaultyNode(t *store.Task) bool {
 	if t.NodeID == "" {
 		return false
 	}
-	n := p.o.node(p.view, t.NodeID)
-	return n != nil && (!p.reachable(t) || n.rec.Conditions().Unfit())
+	n := v.node(v.view, t.NodeID)
+	return n != nil && (!v.reachable(t) || n.rec.Conditions().Unfit())
 }
 
 // nextDirty takes the slot whose turn has come.

@@ -53,14 +53,14 @@ func SuspendsGlobalTasks(conditions api.Conditions) bool {
 
 // stuckOnUnfitNode reports whether a task should be given up because its node cannot start it and another one can. A job's task is never
 // given up, since it may have begun its work without the managers knowing.
-func (p *pass) stuckOnUnfitNode(t *store.Task, n *knownNode) bool {
-	if t.State >= api.TaskStarting || t.Slot == 0 || p.svc.Job() {
+func (v *serviceView) stuckOnUnfitNode(t *store.Task, n *knownNode) bool {
+	if t.State >= api.TaskStarting || t.Slot == 0 || v.svc.Job() {
 		return false
 	}
 	if !n.rec.Conditions().Actionable().PreventStarts() {
 		return false
 	}
-	return !alreadyRetried(p.view, t) && p.room().FitsElsewhere(t)
+	return !alreadyRetried(v.view, t) && v.room().FitsElsewhere(t)
 }
 
 // alreadyRetried reports whether the last two tasks before this one were given up on the same node. Placement then finds no better node,

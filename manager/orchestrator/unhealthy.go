@@ -52,7 +52,7 @@ func checkOf(status *api.TaskReport) reason.Check {
 
 // TriageOf reads all tasks of a service, so ask only when one of them is Unhealthy.
 func TriageOf(view store.ReadTx, svc *store.Service, now time.Time) *Triage {
-	return New().newPass(view, svc, newSummary(svc, nil), now.UnixNano()).triage()
+	return New().newPass(view, svc, newSummary(svc, nil), now).triage()
 }
 
 // leavesUnhealthy reports whether a task is replaced start-first for its health check. From there on that is a move like any other.
@@ -118,7 +118,7 @@ func (tr *Triage) failedInOutage(t *store.Task) bool {
 }
 
 func (p *pass) orderFor(tr *Triage, t *store.Task) api.UnhealthyOrder {
-	newVersion := p.updating() && !p.rollsBack() && p.ofThisUpdate(t) // its failure is what the update has to see
+	newVersion := isUpdating(p.svc) && !p.rollsBack() && ofThisUpdate(p.svc, t) // its failure is what the update has to see
 	switch {
 	case newVersion || p.svc.Job() || tr.Replicas() <= 1:
 		return api.UnhealthyOrder_END_AT_ONCE
@@ -160,7 +160,7 @@ func (p *pass) chooseTrial(tr *Triage, slots map[place][]*store.Task) {
 		if replaced || !p.wouldRestart(t) || tr.inTheWay != nil && tr.inTheWay != t {
 			continue
 		}
-		if tr.inTheWay == nil && p.mayTryBeside(t) && !p.ownEnd(newest) {
+		if tr.inTheWay == nil && p.mayTryBeside(t) && !ownEnd(p.svc, newest) {
 			tr.beside[t.ID] = true
 		} else {
 			tr.Orders[t.ID] = api.UnhealthyOrder_END_UNLESS_WELL
@@ -170,19 +170,18 @@ func (p *pass) chooseTrial(tr *Triage, slots map[place][]*store.Task) {
 }
 
 // mayTryBeside reports whether a task may be replaced start-first. During an update or a canary, a slot's second task is theirs.
-func (p *pass) mayTryBeside(t *store.Task) bool {
-	return p.drainOrder() == swarm.UpdateOrderStartFirst && !p.updating() && p.slotTakesTasks(t)
+func (v *serviceView) mayTryBeside(t *store.Task) bool {
+	return v.drainOrder() == swarm.UpdateOrderStartFirst && !isUpdating(v.svc) && v.slotTakesTasks(t)
 }
 
 // slotTakesTasks is false for the task of a global service on a node that gets no new ones.
-func (p *pass) slotTakesTasks(t *store.Task) bool {
-	n := p.o.node(p.view, t.NodeID)
-	return t.Slot != 0 || n.node.State == scheduler.Ready && p.matches(p.svc.Revision, &n.node)
+func (v *serviceView) slotTakesTasks(t *store.Task) bool {
+	n := v.node(v.view, t.NodeID)
+	return t.Slot != 0 || n.node.State == scheduler.Ready && v.matches(v.svc.Revision, &n.node)
 }
 
 // wouldRestart reports whether a running task would get a successor if it failed now.
 func (p *pass) wouldRestart(t *store.Task) bool {
-	policy := p.policy(t)
-	attemptsLeft := policy.MaxAttempts == 0 || p.attempts(t, policy) < policy.MaxAttempts
-	return policy.Condition != swarm.RestartPolicyConditionNone && attemptsLeft && p.slotTakesTasks(t)
+	attemptsLeft := hasAttemptsLeft(p.svc, t) || !p.continues(t)
+	return restartPolicyOf(p.svc, t).Condition != swarm.RestartPolicyConditionNone && attemptsLeft && p.slotTakesTasks(t)
 }

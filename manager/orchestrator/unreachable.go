@@ -51,18 +51,26 @@ func Unreachable(view store.ReadTx, t store.TaskRef, now time.Time) bool {
 	if svc == nil || svc.Job() {
 		return false
 	}
-	o := New()
-	o.cluster.read(view.Cluster())
-	p := &pass{o: o, view: view, svc: svc, now: now.UnixNano(), opts: serviceOptionsOf(svc.Spec.Labels), data: dataRules{view: view, svc: svc}}
-	return p.isLost(&slot{}, t.Task())
+	v := newCache().viewOf(view, svc, now)
+	return v.lostAt(t.Task(), v.node(view, t.NodeID())) <= v.now
+}
+
+// DownGraceEnd reports whether a node is down, and returns when the tasks of a service there count as lost.
+func DownGraceEnd(tx store.ReadTx, svc *store.Service, nodeID string) (until time.Time, down bool) {
+	since := downSince(tx.Node(nodeID))
+	if since == 0 {
+		return time.Time{}, false
+	}
+	v := newCache().viewOf(tx, svc, time.Now())
+	return time.Unix(0, since).Add(v.downGrace(v.node(tx, nodeID))), true
 }
 
 // mayComeBack reports whether a lost task may go on if its node returns.
-func (p *pass) mayComeBack(t *store.Task) bool {
-	if p.svc.Job() || t.State != api.TaskRunning {
+func (v *serviceView) mayComeBack(t *store.Task) bool {
+	if v.svc.Job() || t.State != api.TaskRunning {
 		return false
 	}
-	node, spec := p.view.Node(t.NodeID), p.svc.Revs[t.Revision]
+	node, spec := v.view.Node(t.NodeID), v.svc.Revs[t.Revision]
 	if downSince(node) == 0 || node.Availability == string(swarm.NodeAvailabilityDrain) || spec == nil {
 		return false
 	}
@@ -71,7 +79,7 @@ func (p *pass) mayComeBack(t *store.Task) bool {
 	if volume.NeedsCSI(spec.TaskTemplate.ContainerSpec) {
 		return false
 	}
-	return t.Slot == 0 || p.data.soleWriter() == "" || volumes.Open(p.view, nil).Stays(p.svc, t)
+	return t.Slot == 0 || v.soleWriter() == "" || volumes.Open(v.view, nil).Stays(v.svc, t)
 }
 
 // findUnreachable picks the lost task that the slot keeps in case it comes back. It counts as lost only until it has a stand-in.
@@ -85,7 +93,7 @@ func (p *pass) findUnreachable(s *slot) {
 	}
 	s.unreachable = s.lost[i]
 	next := s.newest()
-	hasStandIn := next != s.unreachable && (next.Desired <= api.TaskRunning || isStandIn(next) && p.ownEnd(next))
+	hasStandIn := next != s.unreachable && (next.Desired <= api.TaskRunning || isStandIn(next) && ownEnd(p.svc, next))
 	if hasStandIn || !p.mayReplace(s.unreachable) {
 		s.lost = slices.Delete(slices.Clone(s.lost), i, i+1)
 	}
@@ -123,7 +131,7 @@ func (p *pass) predecessorOf(s *slot) api.Predecessor {
 	leavesRoom := func(t *store.Task) bool { return p.serves(t) && !p.drained(t) }
 	// A successor that lost its node before it ran hands its claim on.
 	hadClaim := func(t *store.Task) bool {
-		return t.Started == 0 && !p.ownEnd(t) && t.Restarts.GetPredecessor() == api.Predecessor_SERVING
+		return t.Started == 0 && !ownEnd(p.svc, t) && t.Restarts.GetPredecessor() == api.Predecessor_SERVING
 	}
 	switch {
 	case s.unreachable != nil:
@@ -139,7 +147,7 @@ func (p *pass) predecessorOf(s *slot) api.Predecessor {
 // resumesHandover reports whether a global slot still stops its old version during an update. If its node was down for a moment, the first
 // successor is gone, and nothing hands its claim on. Without one, the next would pass for stranded while it waits for the host port.
 func (p *pass) resumesHandover(s *slot) bool {
-	if s.node == "" || !p.updating() {
+	if s.node == "" || !isUpdating(p.svc) {
 		return false
 	}
 

@@ -26,7 +26,7 @@ func (p *pass) rollout() bool {
 		p.setStatus(st, swarm.UpdateStateRollbackStarted, st.Why(), resumedMessage(st))
 		return true
 	}
-	cfg := p.config()
+	cfg := configOf(p.svc)
 	p.monitor = int64(cfg.Monitor)
 	if p.standsStill() {
 		p.paused = true
@@ -36,7 +36,7 @@ func (p *pass) rollout() bool {
 		p.countShares()
 		return false
 	}
-	if !p.updating() || void {
+	if !isUpdating(p.svc) || void {
 		// An update that was superseded by a spec which leaves nothing to do still has to be called complete.
 		if !p.hasWork(state == "" || void) && (!void || state == swarm.UpdateStateCompleted) {
 			return false
@@ -83,21 +83,34 @@ func (p *pass) isOutOfReach(s *slot) bool {
 	return s.awaitsNode && t != nil && !p.clean(t)
 }
 
-// config returns the settings in force: those of the rollback, if there is one, or else of updates.
-func (p *pass) config() swarm.UpdateConfig {
-	state := swarm.UpdateState(p.svc.UpdateStatus.GetState())
+// configOf returns the settings in force: those of the rollback, if there is one, or else of updates.
+func configOf(svc *store.Service) swarm.UpdateConfig {
+	state := swarm.UpdateState(svc.UpdateStatus.GetState())
 	if state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackPaused {
-		return specdefault.UpdateConfig(rollbackConfig(p.svc))
+		return specdefault.UpdateConfig(rollbackConfig(svc))
 	}
-	return specdefault.UpdateConfig(p.svc.Spec.UpdateConfig)
+	return specdefault.UpdateConfig(svc.Spec.UpdateConfig)
+}
+
+// rollbackConfig is that of the spec. Without one, a service that returns with its stack keeps the order of its updates: it may be healthy,
+// and must lose no more requests on the way back than on the way there.
+func rollbackConfig(svc *store.Service) *swarm.UpdateConfig {
+	u := svc.Spec.UpdateConfig
+	if u == nil || svc.Spec.RollbackConfig != nil {
+		return svc.Spec.RollbackConfig
+	}
+	if why := svc.UpdateStatus.Why().Code; why == reason.StackRollback || why == reason.DeployFailed {
+		return &swarm.UpdateConfig{Parallelism: u.Parallelism, Order: u.Order}
+	}
+	return nil
 }
 
 // order is the order in force, as far as the service's data allows it.
-func (p *pass) order() swarm.UpdateOrder { return p.data.order(p.config().Order) }
+func (v *serviceView) order() swarm.UpdateOrder { return v.allowedOrder(configOf(v.svc).Order) }
 
 // rollsBack reports whether a rollback is in progress.
-func (p *pass) rollsBack() bool {
-	return swarm.UpdateState(p.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted
+func (v *serviceView) rollsBack() bool {
+	return swarm.UpdateState(v.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted
 }
 
 func (p *pass) countShares() {
@@ -107,22 +120,22 @@ func (p *pass) countShares() {
 }
 
 // standsStill reports whether a rolling update or rollback waits for the next change.
-func (p *pass) standsStill() bool {
-	state := swarm.UpdateState(p.svc.UpdateStatus.GetState())
-	return (state == swarm.UpdateStatePaused || state == swarm.UpdateStateRollbackPaused) && !p.superseded(state)
+func (v *serviceView) standsStill() bool {
+	state := swarm.UpdateState(v.svc.UpdateStatus.GetState())
+	return (state == swarm.UpdateStatePaused || state == swarm.UpdateStateRollbackPaused) && !v.superseded(state)
 }
 
-// updating reports whether a rolling update or rollback is under way.
-func (p *pass) updating() bool {
-	state := swarm.UpdateState(p.svc.UpdateStatus.GetState())
+// isUpdating reports whether a rolling update or rollback is under way.
+func isUpdating(svc *store.Service) bool {
+	state := swarm.UpdateState(svc.UpdateStatus.GetState())
 	return state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted
 }
 
 // superseded: a spec written after an update began or ended makes its status void, unless it only scales the update.
-func (p *pass) superseded(state swarm.UpdateState) bool {
+func (v *serviceView) superseded(state swarm.UpdateState) bool {
 	switch state {
 	case swarm.UpdateStateUpdating, swarm.UpdateStatePaused, swarm.UpdateStateCompleted:
-		return lineage.UpdateRevision(p.svc) == p.svc.Revision && p.svc.RevisionCreated() > p.svc.UpdateStatus.Started
+		return lineage.UpdateRevision(v.svc) == v.svc.Revision && v.svc.RevisionCreated() > v.svc.UpdateStatus.Started
 	}
 	return false
 }
@@ -146,7 +159,7 @@ func (p *pass) outcome(t *store.Task, monitor int64) (up int64, failed bool) {
 // fresh are the slot's tasks that this update has made.
 func (p *pass) fresh(s *slot) (tasks []*store.Task) {
 	for _, t := range s.tasks {
-		if p.ofThisUpdate(t) && t.Desired < api.TaskRemove {
+		if ofThisUpdate(p.svc, t) && t.Desired < api.TaskRemove {
 			tasks = append(tasks, t)
 		}
 	}
@@ -154,8 +167,8 @@ func (p *pass) fresh(s *slot) (tasks []*store.Task) {
 }
 
 // ofThisUpdate reports whether a task was made for the current spec. Scaling makes a new revision, and the update goes on through it.
-func (p *pass) ofThisUpdate(t *store.Task) bool {
-	return t.Revision >= lineage.UpdateRevision(p.svc)
+func ofThisUpdate(svc *store.Service, t *store.Task) bool {
+	return t.Revision >= lineage.UpdateRevision(svc)
 }
 
 // countDelays counts the slots that are up, and within the delay before the next may begin. It returns when the first delay ends, or 0.
@@ -199,10 +212,10 @@ func (p *pass) setStatus(old *api.UpdateStatus, state swarm.UpdateState, why rea
 	p.out.last = p.status(old, state, why, message)
 }
 
-func (p *pass) status(old *api.UpdateStatus, state swarm.UpdateState, why reason.Reason, message string) []*api.Change {
-	st := &api.UpdateStatus{ServiceId: p.svc.Id, State: string(state), Started: old.GetStarted(), Message: message, Reason: why.Encode()}
+func (v *serviceView) status(old *api.UpdateStatus, state swarm.UpdateState, why reason.Reason, message string) []*api.Change {
+	st := &api.UpdateStatus{ServiceId: v.svc.Id, State: string(state), Started: old.GetStarted(), Message: message, Reason: why.Encode()}
 	if state == swarm.UpdateStateCompleted || state == swarm.UpdateStateRollbackCompleted {
-		st.Completed = p.now
+		st.Completed = v.now
 	}
 	return []*api.Change{{Kind: &api.Change_UpdateStatus{UpdateStatus: st}}}
 }

@@ -18,10 +18,13 @@ type writer struct {
 	shutdown []string
 	remove   []string
 	run      []string
-	last     []*api.Change                     // of the service itself, after everything else: it changes the version
-	instead  func(refused error) []*api.Change // of last, when that is refused
+	last     []*api.Change // of the service itself, after everything else: it changes the version
+	instead  fallback      // for last
 	changes  loop.Changes
 }
+
+// fallback returns what to write in place of changes that the store has refused.
+type fallback func(refused error) []*api.Change
 
 func (w *writer) createTask(revision uint64, item *api.TaskCreate_Item) {
 	w.created++
