@@ -53,6 +53,10 @@ func TestHowLongACommandWaitsForItsReport(t *testing.T) {
 			w.unlocked(w.syncer.Connected)
 			w.leaderErr = nil
 		}},
+		{name: "during a report that has read the disk already", want: 2 * time.Second, arrange: func(w *world) {
+			w.reportTime = time.Second
+			w.unlocked(w.syncer.Connected)
+		}},
 		{name: "behind a claim", arrange: func(w *world) { holdTurn(w, time.Second) }, want: time.Second},
 		{name: "behind a claim that hangs", arrange: func(w *world) { holdTurn(w, 2*reportWait) }, want: reportWait, logged: true},
 		{name: "the client leaves", arrange: func(w *world) { holdTurn(w, 2*time.Second) }, patience: time.Second, want: time.Second},

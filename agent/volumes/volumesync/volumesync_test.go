@@ -49,6 +49,7 @@ type world struct {
 	wait       string
 	unused     bool
 	onClaim    func()
+	reportTime time.Duration // how long the leader takes for a report
 	leaderErr  error
 	sessionErr error
 	reports    []*volumepb.ReportRequest
@@ -145,6 +146,11 @@ func (w *world) answer(f *volumepb.Found) *volumepb.Answer {
 }
 
 func (w *world) Report(_ context.Context, r *volumepb.ReportRequest, _ ...grpc.CallOption) (*volumepb.Answer, error) {
+	unlock := w.lock()
+	reportTime := w.reportTime
+	unlock()
+	time.Sleep(reportTime)
+
 	defer w.lock()()
 	if w.leaderErr != nil {
 		return nil, w.leaderErr
