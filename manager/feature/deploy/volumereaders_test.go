@@ -69,6 +69,8 @@ func TestReadersOfExternalVolumes(t *testing.T) {
 		{name: "NFS beside it", reader: reader(reads, mounts("nfs:ro")), copies: one, refused: true},
 		{name: "two copies", reader: reader(reads), copies: []string{"n1", "n2"}},
 		{name: "no writer", reader: reader(reads), copies: one, onlyRO: true},
+		{name: "only its own stack has written", before: []project.Service{app("writer", "v1", mounts("uploads"), on("n2"))},
+			reader: reader(reads), copies: one, onlyRO: true},
 		{name: "not external", reader: reader(reads, declared), copies: one},
 		{name: "a template beside it", reader: reader(reads, mounts("v{{.Task.Slot}}:ro")), copies: one, refused: true},
 		{name: "global", reader: app("a", "v1", reads, with(`"Mode":{"Global":{}}`)), copies: one, refused: true},
