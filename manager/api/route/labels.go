@@ -286,6 +286,8 @@ func (r *Route) setOption(option setting.Match, v string) (err error) {
 		r.TrustedProxies, err = parsePrefixes(v, maxProxies)
 	case setting.RouteIdentityHeaders.Setting:
 		r.IdentityHeaders, err = parseIdentityHeaders(v)
+	default:
+		return errors.New("this option is declared, but not implemented")
 	}
 	return err
 }
