@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -32,11 +33,10 @@ func recordedFitness(rec *store.Node) fitness {
 // ownConditions keeps what a node may say of itself: one condition of each known kind, with a short and printable text.
 func ownConditions(said api.Conditions) api.Conditions {
 	var kept api.Conditions
-	for _, kind := range []api.NodeCondition_Kind{
-		api.NodeCondition_DISK_FULL, api.NodeCondition_DISK_STALLED, api.NodeCondition_DISK_FAILED,
-		api.NodeCondition_SUPERVISOR_STALLED, api.NodeCondition_MEMORY_LOW,
-	} {
-		if c := said.Find(kind); c != nil {
+	for _, number := range slices.Sorted(maps.Keys(api.NodeCondition_Kind_name)) {
+		kind := api.NodeCondition_Kind(number)
+		isOwn := kind != api.NodeCondition_UNKNOWN && kind != api.NodeCondition_OVERLAY_BLOCKED // The leader judges the tunnel.
+		if c := said.Find(kind); c != nil && isOwn {
 			kept = append(kept, &api.NodeCondition{Kind: kind, Detail: clip(printable.Line(c.Detail))})
 		}
 	}

@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -47,4 +48,55 @@ func TestConditionsInRecords(t *testing.T) {
 		defer l.dial("a").hello(&api.Hello{RpcAddr: "a", Hostname: "a"}).cancel()
 		expect("a new session without it", 0, false)
 	})
+}
+
+func TestEveryDeclaredConditionIsHeeded(t *testing.T) {
+	meanings := map[api.NodeCondition_Kind]struct{ isDropped, preventsStarts bool }{
+		api.NodeCondition_UNKNOWN:            {isDropped: true},
+		api.NodeCondition_OVERLAY_BLOCKED:    {isDropped: true}, // only the leader may say so
+		api.NodeCondition_DISK_FULL:          {preventsStarts: true},
+		api.NodeCondition_DISK_STALLED:       {preventsStarts: true},
+		api.NodeCondition_DISK_FAILED:        {preventsStarts: true},
+		api.NodeCondition_SUPERVISOR_STALLED: {preventsStarts: true},
+		api.NodeCondition_MEMORY_LOW:         {},
+	}
+
+	for number, name := range api.NodeCondition_Kind_name {
+		t.Run(name, func(t *testing.T) {
+			kind := api.NodeCondition_Kind(number)
+			want, found := meanings[kind]
+			if !found {
+				t.Error("add the kind to this test: may a node report it, and does it belong in Conditions.PreventStarts?")
+			}
+
+			got := recordOfReported(t, &api.NodeCondition{Kind: kind, Detail: "what is wrong"})
+
+			if want.isDropped {
+				if len(got) > 0 {
+					t.Errorf("the node's record has %q, want nothing", got)
+				}
+				return
+			}
+			if !got.Has(kind) || !got.Unfit() || !strings.Contains(got.Verdict(), "what is wrong") {
+				t.Fatalf("the node's record has %q, want an unfit node whose verdict names the cause", got)
+			}
+			if got.PreventStarts() != want.preventsStarts {
+				t.Errorf("it prevents starts: %v, want %v", got.PreventStarts(), want.preventsStarts)
+			}
+		})
+	}
+}
+
+// recordOfReported returns what the leader records when one node of three reports a condition.
+func recordOfReported(t *testing.T, condition *api.NodeCondition) (recorded api.Conditions) {
+	bubble(t, func(l *lab) {
+		l.node("a", "b", "c")
+		defer l.dial("b").hello(&api.Hello{RpcAddr: "b", Hostname: "b"}).cancel()
+		defer l.dial("c").hello(&api.Hello{RpcAddr: "c", Hostname: "c"}).cancel()
+		defer l.dial("a").hello(&api.Hello{RpcAddr: "a", Hostname: "a", Conditions: api.Conditions{condition}}).cancel()
+
+		time.Sleep(200 * time.Millisecond) // on the bubble's clock, for the leader's write
+		l.store.View(func(tx store.ReadTx) { recorded = tx.Node(id("a")).Conditions() })
+	})
+	return recorded
 }
