@@ -2243,7 +2243,7 @@ components:
           description: Stopped is set for a stack that is. That does not make it down.
       type: object
     health.ClosedPorts:
-      description: ClosedPorts says that no task of a service listens on any of its published TCP targets. It has no effect on the service's State.
+      description: ClosedPorts says that no task of a service listens on any of its published TCP targets. These are the details of the code closed-ports.
       properties:
         Fix:
           description: Text explains it, and Fix is the way out.
@@ -2277,6 +2277,9 @@ components:
           type: string
         Code:
           type: string
+        Fix:
+          description: Fix says what to do, in whole sentences.
+          type: string
         HeldUntil:
           description: HeldUntil is set in the NodeDown of a node that fell silent together with many others. Until then it is not marked down, and keeps its tasks.
           format: date-time
@@ -2295,7 +2298,7 @@ components:
         Stack:
           type: string
         State:
-          description: State is how bad it is. Healthy marks a notice, such as a deploy that was rolled back.
+          description: State is how bad it is. Healthy marks advice or a notice, such as a deploy that was rolled back.
           type: string
         Text:
           type: string
@@ -2322,7 +2325,7 @@ components:
           type: string
       type: object
     health.LostSpread:
-      description: LostSpread says that a service asks to be spread over the values of a label, and has no replica at some that could take one. It is advice, and has no effect on the service's State.
+      description: LostSpread says that a service asks to be spread over the values of a label, and has no replica at some that could take one. These are the details of the code lost-spread.
       properties:
         Missing:
           description: Missing are the values to which a rebalance would move a replica.
@@ -2376,11 +2379,14 @@ components:
           type: string
         Code:
           type: string
+        Fix:
+          description: Fix says what to do, in whole sentences.
+          type: string
         Log:
           description: Log is the line of the service's log that tells most, with its credentials hidden.
           type: string
         State:
-          description: State is how bad it is. Healthy marks a notice, such as a deploy that was rolled back.
+          description: State is how bad it is. Healthy marks advice or a notice, such as a deploy that was rolled back.
           type: string
         Text:
           type: string
@@ -2421,7 +2427,7 @@ components:
         Name:
           type: string
         Reasons:
-          description: those for which it is down first
+          description: those for which it is down first, and advice last
           items:
             $ref: '#/components/schemas/health.Reason'
           type:
@@ -2472,7 +2478,7 @@ components:
           type: integer
       type: object
     health.StopWait:
-      description: StopWait says that new tasks of a service cannot start before old ones have stopped. It has no effect on the service's State.
+      description: StopWait says that new tasks of a service cannot start before old ones have stopped. These are the details of the code waits-for-stop.
       properties:
         GraceEnds:
           description: GraceEnds is when the last stop_grace_period of the old tasks ends, if each got its stop signal when it was told to stop. A task with open connections gets the signal later.
@@ -2541,7 +2547,7 @@ components:
             - "null"
       type: object
     health.Update:
-      description: Update is an update or a rollback of a service that has not finished. It has no effect on the service's State.
+      description: Update is an update or a rollback of a service that has not finished. These are the details of the code updating.
       properties:
         Detail:
           description: 'Detail says the same in words. It may quote a container: escape it for display.'

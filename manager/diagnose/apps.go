@@ -60,6 +60,14 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 			}
 		case health.JobHangs:
 			add("cron-hangs", s.update("--detach --label-add {}={}", cronjob.Label+".deadline", need("DURATION")).WithNote("A run that takes longer is ended."), r)
+		case health.SpreadLost:
+			fix := run("skein rebalance --apply").WithNote("Only an admin can run it. Without --apply, it shows which tasks would move.")
+			found = append(found, advice(string(r.Code), fix, "%s", r.Text))
+		case health.AwaitsStop:
+			if r.Fix != "" {
+				const effect = "That starts the waiting tasks now, and restarts none. Run it only if old and new tasks may run side by side."
+				found = append(found, advice(string(r.Code), s.update("--detach --update-order start-first").WithNote(effect), "%s", r.Text))
+			}
 		}
 	}
 
@@ -144,9 +152,11 @@ func (c *cluster) whyStack(name string) (checkup.Answer, error) {
 	slices.Sort(a.Checked)
 	a.Findings = withConditions(a.Findings, where(app.Conditions, func(c health.Condition) bool {
 		// The others have come with their services.
-		return c.State == health.Healthy || c.ObjectType != "service" && !slices.ContainsFunc(app.Conditions, func(o health.Condition) bool { return o.Cause == c.Subject() })
+		if c.ObjectType == "service" {
+			return c.Code == health.FailedDeploy
+		}
+		return c.IsAdvice() || !slices.ContainsFunc(app.Conditions, func(o health.Condition) bool { return o.Cause == c.Subject() })
 	}))
-	a.Findings = append(a.Findings, about("stack "+name, adviseRebalance(app.Services)...)...)
 	c.traceVolumesToNodes(a.Findings)
 	a.State = stateOfApp(app, a.Findings)
 	return a, nil

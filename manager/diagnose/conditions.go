@@ -16,6 +16,7 @@ var checksOf = map[health.Code][]string{
 	health.Unhealthy:    {"replicas-unhealthy"},
 	health.NodeUnfit:    {"node-unfit", "warning"}, // A node reports its own conditions too, so that they show without a leader.
 	health.PortTaken:    {"route"},
+	health.PortsClosed:  {"target-port", "loopback"},
 	health.RedirectLoop: {"redirect"},
 	health.Certificate:  {"certificate", "node-certificate"},
 	health.FailedDeploy: {"deploy", "rolled-back", "update-paused"},
@@ -37,8 +38,11 @@ func withConditions(found []Finding, conditions []health.Condition) []Finding {
 			found = append(found, findingOf(c))
 		}
 		found[i].Conditions = append(found[i].Conditions, string(c.Code))
-		if c.State != health.Healthy && !c.Code.IsDeliberate() {
+		if !c.IsAdvice() && !c.Code.IsDeliberate() {
 			found[i].Severity = checkup.Problem
+		}
+		if found[i].Fix.Command == "" && found[i].Fix.Note == "" {
+			found[i].Fix.Note = c.Fix
 		}
 		quoted := slices.ContainsFunc(found, func(f Finding) bool { return f.Object == c.Subject() && len(f.Logs) > 0 })
 		if c.Log != "" && !quoted {

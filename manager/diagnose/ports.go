@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/route"
 	"skein/runtime/reason"
 )
@@ -88,6 +89,15 @@ func (s *service) checkListeners() (found []Finding) {
 			return s.replacePort(p, next)
 		})
 	}
+
+	// The sockets of one task do not show whether clients are refused: it may be a standby, or still starting. The leader sees all tasks.
+	refusesClients := func(r health.Reason) bool { return r.Code == health.PortsClosed && !r.IsAdvice() }
+	if !slices.ContainsFunc(s.health().Reasons, refusesClients) {
+		for i := range found {
+			found[i].Severity = checkup.Advice
+		}
+	}
+
 	if n := len(found); n > 0 && n < len(ports) { // as 443 beside 80, or a range for FTP
 		found = []Finding{advice("target-port", Fix{}, "%d of %d published ports have no listener", n, len(ports)).With(found[0].Cause)}
 	}

@@ -152,7 +152,7 @@ func (s *service) check() []Finding {
 	case u.State == swarm.UpdateStateRollbackCompleted:
 		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", shellquote.Word(s.Spec.Name)), "%s", describeRollback(u.Message)))
 	}
-	return about("service "+s.Spec.Name, slices.Concat(s.checkMembers(), found, s.checkStopWait(), s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
+	return about("service "+s.Spec.Name, slices.Concat(s.checkMembers(), found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
 }
 
 // taskEndedSince reports whether a task that was made after a time has ended by itself.

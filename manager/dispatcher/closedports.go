@@ -22,50 +22,49 @@ const (
 // ClosedPorts are the published TCP ports of a service whose tasks listen on none of the targets.
 type ClosedPorts struct {
 	Ports []*api.PortConfig
-	// ListensOn are the ports that the nodes have reported instead, ascending.
+	// ListensOn are the ports that the nodes have reported instead, ascending. A target among them is open only on loopback.
 	ListensOn []uint32
+	// Unknown says that no target is known to be open, and that the reports do not show them to be closed either. Nothing else is set then.
+	Unknown bool
 }
 
-// ClosedPorts returns them by the service's id. It asks no node. A follower knows of none, and neither does a leader that is too busy
-// to answer before ctx ends.
-func (f *Front) ClosedPorts(ctx context.Context) map[string]ClosedPorts {
+// ClosedPorts returns them by the service's id. It asks no node. It fails on a follower, and on a leader that is too busy to answer
+// before ctx ends.
+func (f *Front) ClosedPorts(ctx context.Context) (map[string]ClosedPorts, error) {
 	d := f.Current()
 	if d == nil {
-		return nil
+		return nil, errTermEnded
 	}
 
 	found := map[string]ClosedPorts{}
 	search := func(tx store.ReadTx) {
 		now := time.Now()
 		for _, svc := range tx.Services() {
-			if closed, areClosed := d.closedPortsOf(tx, svc, now); areClosed {
-				found[svc.Id] = closed
+			// Nearly all services end here, without a look at their tasks.
+			if svc.Job() || !slices.ContainsFunc(svc.Ports, isTCP) || d.listeners.reachesTarget(svc) {
+				continue
 			}
+			found[svc.Id] = d.closedPortsOf(tx, svc, now)
 		}
 	}
 	if err := d.call(ctx, func() { d.cfg.Store.View(search) }); err != nil {
-		return nil
+		return nil, err
 	}
-	return found
+	return found, nil
 }
 
-func (d *Dispatcher) closedPortsOf(tx store.ReadTx, svc *store.Service, now time.Time) (_ ClosedPorts, areClosed bool) {
-	// Nearly all services end here, without a look at their tasks.
-	if svc.Job() || !slices.ContainsFunc(svc.Ports, isTCP) || d.listeners.reachesTarget(svc) {
-		return ClosedPorts{}, false
-	}
-
+func (d *Dispatcher) closedPortsOf(tx store.ReadTx, svc *store.Service, now time.Time) ClosedPorts {
 	listensOn, known := d.reportedPorts(tx, svc, now)
 	if !known {
-		return ClosedPorts{}, false
+		return ClosedPorts{Unknown: true}
 	}
 
 	// Nodes report no UDP sockets. Such a server may well work, beside a TCP port that it does not use.
 	tcp := slices.DeleteFunc(slices.Clone(svc.Ports), func(p *api.PortConfig) bool { return !isTCP(p) })
 	if len(tcp) < len(svc.Ports) && len(listensOn) == 0 {
-		return ClosedPorts{}, false
+		return ClosedPorts{Unknown: true}
 	}
-	return ClosedPorts{Ports: tcp, ListensOn: listensOn}, true
+	return ClosedPorts{Ports: tcp, ListensOn: listensOn}
 }
 
 func isTCP(p *api.PortConfig) bool { return p.Protocol == "tcp" }

@@ -37,6 +37,7 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 
 		closed    ports // the targets
 		listensOn ports
+		open      bool // neither closed nor unknown
 	}{
 		{name: "a mistyped target", reports: reports{elsewhere, elsewhere}, closed: ports{8000}, listensOn: ports{80}},
 		{name: "mistyped long ago", reports: reports{elsewhere}, seconds: 300, closed: ports{8000}, listensOn: ports{80}},
@@ -46,12 +47,12 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 		{name: "both targets are closed", published: []swarm.PortConfig{web, tls}, reports: reports{elsewhere}, closed: ports{8000, 443}, listensOn: ports{80}},
 		{name: "a mistyped target beside UDP", published: []swarm.PortConfig{web, udp}, reports: reports{elsewhere}, closed: ports{8000}, listensOn: ports{80}},
 
-		{name: "it listens", reports: reports{onTarget}},
-		{name: "it listens later", reports: reports{elsewhere}, then: func(r *rollout) { r.tell(&api.TaskListeners{TaskId: r.next, Ports: ports{8000}}) }},
-		{name: "a standby", reports: reports{elsewhere, onTarget}},
+		{name: "it listens", open: true, reports: reports{onTarget}},
+		{name: "it listens later", open: true, reports: reports{elsewhere}, then: func(r *rollout) { r.tell(&api.TaskListeners{TaskId: r.next, Ports: ports{8000}}) }},
+		{name: "a standby", open: true, reports: reports{elsewhere, onTarget}},
 		{name: "a standby may have taken over unseen", reports: reports{nowhere}, seconds: 300},
-		{name: "one unused target", published: []swarm.PortConfig{tls, web}, reports: reports{onTarget}},
-		{name: "UDP", published: []swarm.PortConfig{udp}, reports: reports{elsewhere}},
+		{name: "one unused target", open: true, published: []swarm.PortConfig{tls, web}, reports: reports{onTarget}},
+		{name: "UDP", open: true, published: []swarm.PortConfig{udp}, reports: reports{elsewhere}},
 		{name: "an unused target beside UDP", published: []swarm.PortConfig{web, udp}, reports: reports{nowhere}},
 		{name: "no task"},
 		{name: "just started", reports: reports{elsewhere}, seconds: 20},
@@ -93,7 +94,13 @@ func TestWhenPublishedPortsAreClosed(t *testing.T) {
 				}
 				synctest.Wait()
 
-				got, found := l.front.ClosedPorts(l.ctx)[id("web")]
+				byService, err := l.front.ClosedPorts(l.ctx)
+				got, isListed := byService[id("web")]
+				found := isListed && !got.Unknown
+				if wantsDoubt := tt.closed == nil && !tt.open; err != nil || got.Unknown != wantsDoubt {
+					l.t.Errorf("got %+v, %v; want doubt: %v", got, err, wantsDoubt)
+				}
+
 				var targets ports
 				for _, p := range got.Ports {
 					targets = append(targets, p.Target)

@@ -126,7 +126,7 @@ func isFixedListener(s diag.Socket) bool {
 	return !s.Local.Addr().IsLoopback() && !ephemeral.Includes(uint32(s.Local.Port()))
 }
 
-// noteListeners records the ports that are open beyond loopback, and returns the declared ones that have been so far.
+// noteListeners records the open ports, and returns the declared ones that have been open beyond loopback so far.
 func (t *controller) noteListeners(r record.Container, declared map[uint32]bool, listeners []diag.Socket) []uint32 {
 	var open, undeclared, others []uint32
 	for _, s := range listeners {
@@ -138,9 +138,15 @@ func (t *controller) noteListeners(r record.Container, declared map[uint32]bool,
 			undeclared = append(undeclared, number)
 		case isFixedListener(s) && len(t.a.Ports) > 0 && !t.onHost():
 			others = append(others, number)
+		case declared[number] && t.publishesTCP(number): // It is open on loopback, which clients cannot reach.
+			others = append(others, number)
 		}
 	}
 	return t.listeners.add(t.a.TaskId, open, undeclared, others)
+}
+
+func (t *controller) publishesTCP(target uint32) bool {
+	return slices.ContainsFunc(t.a.Ports, func(p *api.PortConfig) bool { return p.Protocol == "tcp" && p.Target == target })
 }
 
 // listensBesideTargets reports whether a task has opened some port, but none of its published TCP targets. "skein status" says so until a

@@ -189,6 +189,7 @@ func TestWatchListenersBesideTargets(t *testing.T) {
 		{name: "no health check", server: server{later: "0.0.0.0:9000"}, watchesOn: true},
 		{name: "one target is open", server: server{later: "0.0.0.0:80 0.0.0.0:9000", health: container.Healthy}, wantOthers: []uint32{9000}},
 		{name: "a standby", server: server{health: container.Healthy}},
+		{name: "a target on loopback", server: server{later: "127.0.0.1:80"}, wantOthers: []uint32{80}, watchesOn: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

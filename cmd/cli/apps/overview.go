@@ -67,10 +67,6 @@ func printCausesOfApps(out, errOut io.Writer, apps []app, all causes) {
 	}
 
 	printRemarks(out, apps, shown)
-	printUpdates(out, apps, shown)
-	printStopWaits(out, shown)
-	printClosedPorts(out, shown)
-	printLostSpreads(out, shown)
 	printBlamedCrashes(out, shown, all)
 	printReasons(out, withUnexplainedReasons(shown, all))
 	warnOfOtherConditions(errOut, all)

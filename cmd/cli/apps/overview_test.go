@@ -172,18 +172,6 @@ func TestOrderOfTableAndMachines(t *testing.T) {
 	}
 }
 
-func TestStopWaitExplainsStartingTasks(t *testing.T) {
-	for _, wait := range []*health.StopWait{nil, {Tasks: 1}} {
-		starting := health.Service{Name: "web", StopWait: wait, Reasons: []health.Reason{{Code: health.Starting, Text: "starting"}}}
-
-		var out strings.Builder
-		printReasons(&out, []service{{Service: starting}})
-		if isSaid := out.Len() > 0; isSaid != (wait == nil) {
-			t.Errorf("with the stop wait %v: got %q", wait, &out)
-		}
-	}
-}
-
 func TestFullDiskIsSaidOnce(t *testing.T) {
 	effect := health.Reason{Code: health.BadDisk, Text: "cannot write", Cause: "node a"}
 	conditions := []health.Condition{

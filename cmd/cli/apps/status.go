@@ -175,10 +175,6 @@ func printDetails(cmd *cobra.Command, o *output.Options, apps []app, name string
 	}
 
 	printRemarks(cmd.OutOrStdout(), apps, shown)
-	printUpdates(cmd.OutOrStdout(), apps, shown)
-	printStopWaits(cmd.OutOrStdout(), shown)
-	printClosedPorts(cmd.OutOrStdout(), shown)
-	printLostSpreads(cmd.OutOrStdout(), shown)
 	printReasons(cmd.OutOrStdout(), shown)
 	printSurvival(cmd.OutOrStdout(), shown)
 	return nil

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
+	"skein/manager/api/checkup"
 	"skein/manager/api/health"
 )
 
-// printReasons says what is wrong with services. A reason that several share is said once, with all their names.
+// printReasons says what is wrong with services, and how to fix it. A reason that several share is said once, with all their names.
 func printReasons(w io.Writer, services []service) {
 	names := map[health.Reason][]string{}
 	for _, s := range services {
@@ -22,11 +22,22 @@ func printReasons(w io.Writer, services []service) {
 	for _, s := range services {
 		var lines []string
 		var log, cause string
+		onlyInforms := true
 		for _, r := range s.reasonsToPrint() {
 			if names[r][0] != s.Name {
 				continue
 			}
-			lines = append(lines, strings.Join(names[r], ", ")+": "+r.Text)
+
+			sharers := names[r]
+			if r.IsAdvice() {
+				sharers = checkup.Few(sharers) // A zone that comes back concerns every service.
+			}
+			lines = append(lines, strings.Join(sharers, ", ")+": "+r.Text)
+			if r.Fix != "" {
+				lines = append(lines, "  "+r.Fix)
+			}
+
+			onlyInforms = onlyInforms && r.IsAdvice() && r.Fix == ""
 			log = cmp.Or(log, r.Log)
 			cause = cmp.Or(cause, r.Cause)
 		}
@@ -44,14 +55,23 @@ func printReasons(w io.Writer, services []service) {
 		if cause != "" {
 			printWrapped(w, "  Cause: "+cause)
 		}
-		printWrapped(w, "  See: skein why "+s.Name)
+		if !onlyInforms {
+			printWrapped(w, "  See: skein why "+s.Name)
+		}
 	}
 }
 
-// reasonsToPrint leaves out that tasks are starting, where the line of a stop wait says what they wait for.
+// reasonsToPrint puts advice first, so that a log line and a cause follow the reasons that they explain.
 func (s service) reasonsToPrint() []health.Reason {
-	if s.StopWait == nil {
-		return s.Reasons
+	var advice, problems []health.Reason
+	for _, r := range s.Reasons {
+		switch {
+		case r.Code == health.Starting && s.Has(health.AwaitsStop): // The advice says what the tasks wait for.
+		case r.IsAdvice():
+			advice = append(advice, r)
+		default:
+			problems = append(problems, r)
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(s.Reasons), func(r health.Reason) bool { return r.Code == health.Starting })
+	return append(advice, problems...)
 }

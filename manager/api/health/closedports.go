@@ -1,6 +1,6 @@
 package health
 
-// ClosedPorts says that no task of a service listens on any of its published TCP targets. It has no effect on the service's State.
+// ClosedPorts says that no task of a service listens on any of its published TCP targets. These are the details of the code closed-ports.
 type ClosedPorts struct {
 	// Ports are all its published TCP ports.
 	Ports []PublishedPort

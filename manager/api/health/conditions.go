@@ -32,9 +32,17 @@ const (
 	Outdated     Code = "outdated"          // an unfit node keeps an old version of a global service
 	MemberWaits  Code = "member-waits"      // an update or a drain waits for a missing member of its set
 	UpdatePaused Code = "update-paused"
-	BadDisk      Code = "bad-disk"   // a task has its volume on a disk that takes no writes
-	NoReplica    Code = "no-replica" // it has routes, and is scaled to 0
-	PortTaken    Code = "port-taken" // another app publishes the port of its route
+	BadDisk      Code = "bad-disk"     // a task has its volume on a disk that takes no writes
+	NoReplica    Code = "no-replica"   // it has routes, and is scaled to 0
+	PortTaken    Code = "port-taken"   // another app publishes the port of its route
+	PortsClosed  Code = "closed-ports" // none of its published TCP ports leads to a listener
+)
+
+// The conditions of services that are always advice.
+const (
+	Updating   Code = "updating"       // an update or a rollback has not finished
+	AwaitsStop Code = "waits-for-stop" // new tasks wait for old ones to stop
+	SpreadLost Code = "lost-spread"    // a rebalance would bring its replicas to a further zone
 )
 
 // The conditions of other objects. A service that one of them affects has Volume, Backup or Certificate too, with a Cause.
@@ -79,8 +87,12 @@ var alertKinds = map[Code]string{
 	MemberWaits:  "",
 	UpdatePaused: "",
 	BadDisk:      "",
-	NoReplica:    "", // Somebody chose it. Visitors who get errors raise Requests.
-	PortTaken:    "", // The route has never been served: a port that routes have cannot be published.
+	NoReplica:    "",                // Somebody chose it. Visitors who get errors raise Requests.
+	PortTaken:    "",                // The route has never been served: a port that routes have cannot be published.
+	PortsClosed:  alert.ServiceDown, // only if the service is down
+	Updating:     "",
+	AwaitsStop:   "",
+	SpreadLost:   "",
 	Volume:       alert.Volume,
 	VolumeSplit:  alert.VolumeSplit,
 	TwoServers:   alert.Volume,
@@ -111,8 +123,10 @@ func (c Code) IsDeliberate() bool { return c == NoReplica }
 type Reason struct {
 	Code Code
 	Text string
-	// State is how bad it is. Healthy marks a notice, such as a deploy that was rolled back.
+	// State is how bad it is. Healthy marks advice or a notice, such as a deploy that was rolled back.
 	State State `json:",omitempty"`
+	// Fix says what to do, in whole sentences.
+	Fix string `json:",omitempty"`
 	// Log is the line of the service's log that tells most, with its credentials hidden.
 	Log string `json:",omitempty"`
 	// Cause names another object whose condition explains this one, as Condition.Subject does.
@@ -120,6 +134,9 @@ type Reason struct {
 	// Alert is the kind of alert that fires if it lasts.
 	Alert string `json:",omitempty"`
 }
+
+// IsAdvice reports whether the reason leaves its object healthy. It then changes no exit code and no metric.
+func (r Reason) IsAdvice() bool { return r.State == Healthy }
 
 // Condition is a Reason with its object.
 type Condition struct {

@@ -43,7 +43,7 @@ type Rates struct {
 type Service struct {
 	Name, ID        string
 	State           State
-	Reasons         []Reason `json:",omitempty"` // those for which it is down first
+	Reasons         []Reason `json:",omitempty"` // those for which it is down first, and advice last
 	Running, Wanted int      // tasks; a job wants none
 	Traffic         Traffic  `json:",omitzero"`
 	// LastBackup is the oldest among the last good backups of its volumes; zero if one has none.

@@ -2,7 +2,7 @@ package health
 
 import "time"
 
-// StopWait says that new tasks of a service cannot start before old ones have stopped. It has no effect on the service's State.
+// StopWait says that new tasks of a service cannot start before old ones have stopped. These are the details of the code waits-for-stop.
 type StopWait struct {
 	// Tasks is how many new tasks wait.
 	Tasks int

@@ -1,6 +1,6 @@
 package health
 
-// Update is an update or a rollback of a service that has not finished. It has no effect on the service's State.
+// Update is an update or a rollback of a service that has not finished. These are the details of the code updating.
 type Update struct {
 	// Rollback says that the service returns to an earlier version.
 	Rollback bool `json:",omitempty"`

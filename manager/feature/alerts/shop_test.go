@@ -47,6 +47,9 @@ type behaviour struct {
 	metricErr error    // of the worker
 	killed    bool
 	queue     route.Counters // of each second, with max-concurrency
+
+	listensOn       []uint32 // of web, if it publishes a port
+	portsUnreported bool     // the leader does not know them yet
 }
 
 // shop is a stack of the services web, db and worker. The worker is not on the network of db.
@@ -176,13 +179,14 @@ func (w *world) agreed() []health.Condition {
 	if err != nil {
 		w.t.Error(err)
 	}
+	isProblem := func(c health.Condition) bool { return !c.IsAdvice() }
 	source := w.apiWith(report)
 	examined, err := diagnose.Doctor(w.t.Context(), source, true, false)
 	w.compare("doctor", examined.Findings, err, report.Conditions)
 	for _, app := range report.Apps {
 		answer, err := diagnose.Why(w.t.Context(), source, nil, app.Name)
 		w.compare("why "+app.Name, answer.Findings, err, app.Conditions)
-		if (app.State == health.Healthy) != (len(app.Conditions) == 0) {
+		if (app.State == health.Healthy) == slices.ContainsFunc(app.Conditions, isProblem) {
 			w.t.Errorf("%s is %s with %+v", app.Name, app.State, app.Conditions)
 		}
 	}
@@ -196,7 +200,7 @@ func (w *world) compare(question string, found []checkup.Finding, err error, con
 	fails := false
 	for _, c := range conditions {
 		if c.Code != health.Starting {
-			fails = fails || c.Code != health.NoReplica // Scaling to 0 must not change an exit code.
+			fails = fails || !c.IsAdvice() && c.Code != health.NoReplica // Scaling to 0 must not change an exit code.
 			want = append(want, c.Subject()+" "+string(c.Code))
 		}
 	}
@@ -234,9 +238,13 @@ func (w *world) apiWith(report apps.Report) diagnose.Source {
 			return nil, errdefs.ErrPermissionDenied // Only admins get the nodes' reports.
 		}
 
-		body, err := json.Marshal(answers[path]) // All other lists are empty.
-		return io.NopCloser(bytes.NewReader(body)), err
+		return asJSON(answers[path]) // All other lists are empty.
 	}
+}
+
+func asJSON(answer any) (io.ReadCloser, error) {
+	body, err := json.Marshal(answer)
+	return io.NopCloser(bytes.NewReader(body)), err
 }
 
 // has returns a check that all views show the condition.

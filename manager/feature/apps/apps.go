@@ -50,7 +50,7 @@ type Judge struct {
 	Disk func(nodeID string) (usedBytes, sizeBytes int64)
 	View func() LeaderView
 	// ClosedPorts returns, by the service's id, the published ports that lead to no listener. It may be nil.
-	ClosedPorts func(ctx context.Context) map[string]dispatcher.ClosedPorts
+	ClosedPorts func(ctx context.Context) (map[string]dispatcher.ClosedPorts, error)
 
 	tallies  tallies
 	sites    sites
@@ -80,23 +80,14 @@ type Report struct {
 // Feature answers GET /skein/apps and /skein/conditions.
 func (j *Judge) Feature() feature.Feature {
 	listApps := func(ctx context.Context, r feature.Request) ([]health.App, error) {
-		report, err := j.Report(ctx, time.Now())
-		if err != nil {
-			return report.Apps, err
-		}
-
-		// These decide no state, so alerts and metrics do not pay for them.
-		j.addUpdates(report.Apps, time.Now())
-		j.addStopWaits(report.Apps, time.Now())
-		j.addLostSpreads(report.Apps, time.Now())
-		j.addClosedPorts(ctx, report.Apps)
-		if name := r.Query.Get("survival"); name != "" {
+		report, err := j.ReportWithAdvice(ctx, time.Now())
+		if name := r.Query.Get("survival"); name != "" && err == nil {
 			j.addSurvival(ctx, report.Apps, name)
 		}
-		return report.Apps, nil
+		return report.Apps, err
 	}
 	listConditions := func(ctx context.Context, _ feature.Request) ([]health.Condition, error) {
-		report, err := j.Report(ctx, time.Now())
+		report, err := j.ReportWithAdvice(ctx, time.Now())
 		return report.Conditions, err
 	}
 	return feature.Feature{Name: "apps", Lead: j.watchSites, Routes: feature.Routes(
@@ -123,6 +114,10 @@ func newVerdict(svc *store.Service, now time.Time) *verdict {
 
 func (v *verdict) add(state health.State, code health.Code, format string, args ...any) {
 	v.addReason(health.Reason{Code: code, State: state, Text: fmt.Sprintf(format, args...), Alert: code.AlertKind()})
+}
+
+func (v *verdict) advise(code health.Code, text, fix string) {
+	v.addReason(health.Reason{Code: code, State: health.Healthy, Text: text, Fix: fix})
 }
 
 // addReason keeps the first reason of each code.
@@ -158,6 +153,31 @@ func (j *Judge) Report(ctx context.Context, now time.Time) (Report, error) {
 	return f.report(), f.err
 }
 
+// ReportWithAdvice is the Report for people. Alerts and metrics do not pay for the conditions that are always advice.
+func (j *Judge) ReportWithAdvice(ctx context.Context, now time.Time) (Report, error) {
+	f := j.find(now)
+	j.quoteLogs(ctx, f.services, now)
+
+	lostSpreads := j.lostSpreads(now)
+	for _, v := range f.services {
+		v.lostSpread(lostSpreads[v.ID])
+		if v.Running < v.Wanted {
+			j.viewForAdvice(v.stopWait)
+		}
+		if v.isUpdating() {
+			j.viewForAdvice(func(tx store.ReadTx) { v.update(tx, f.stuckDeploys[v.stack()]) })
+		}
+	}
+	return f.report(), f.err
+}
+
+// viewForAdvice gives a rule a view of its own, because writes wait for views.
+func (j *Judge) viewForAdvice(rule func(store.ReadTx)) {
+	j.Store.View(func(tx store.ReadTx) {
+		_ = store.Try(func() { rule(tx) }) // If a document does not decode, the health is still worth an answer.
+	})
+}
+
 func (j *Judge) find(now time.Time) *findings {
 	f := &findings{now: now, services: map[string]*verdict{}}
 	services := j.judgeTasks(f)
@@ -177,6 +197,7 @@ func (j *Judge) find(now time.Time) *findings {
 		v.metric(j.MetricError(svc.Id))
 		v.pausedUpdate()
 	}
+	j.judgePublishedPorts(f.services)
 	blameDependencies(f.services)
 	view := j.View()
 	j.Store.View(func(tx store.ReadTx) {

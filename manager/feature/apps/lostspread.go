@@ -1,8 +1,10 @@
-// This file finds the services whose spread a rebalance would mend. "skein status", "why" and "doctor" advise one then.
+// This file finds the services whose spread a rebalance would mend.
 
 package apps
 
 import (
+	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,12 +28,13 @@ type lostSpreads struct {
 	byService map[string]*health.LostSpread // by id; never changed
 }
 
-// addLostSpreads makes no plan while all services are well spread. So the advice also ends with the rebalance, however old the plan is.
-func (j *Judge) addLostSpreads(apps []health.App, now time.Time) {
+// lostSpreads returns them by the service's id. It makes no plan while all services are well spread. So the advice also ends with the
+// rebalance, however old the plan is.
+func (j *Judge) lostSpreads(now time.Time) map[string]*health.LostSpread {
 	var lopsided []string
 	j.Store.View(func(tx store.ReadTx) { lopsided = placement.Lopsided(tx) })
 	if len(lopsided) == 0 {
-		return
+		return nil
 	}
 
 	planned := j.spreads.get(j.Store, now)
@@ -39,12 +42,17 @@ func (j *Judge) addLostSpreads(apps []health.App, now time.Time) {
 	for _, id := range lopsided {
 		lost[id] = planned[id]
 	}
+	return lost
+}
 
-	for _, app := range apps {
-		for i, judged := range app.Services {
-			app.Services[i].LostSpread = lost[judged.ID]
-		}
+func (v *verdict) lostSpread(lost *health.LostSpread) {
+	if lost == nil {
+		return
 	}
+
+	v.LostSpread = lost
+	text := fmt.Sprintf("no replica runs in %s=%s", strings.TrimPrefix(lost.Over, "node.labels."), nameSome(lost.Missing))
+	v.advise(health.SpreadLost, text, "An admin can fix that with: skein rebalance --apply")
 }
 
 func (l *lostSpreads) get(s *store.Store, now time.Time) map[string]*health.LostSpread {

@@ -18,11 +18,7 @@ func TestLostSpreadReusesItsPlan(t *testing.T) {
 			storetest.Commit(t, c.store, change, setStatus(id, "ready"))
 		}
 		judge := c.newJudge()
-		read := func() health.Service {
-			apps := judge.find(time.Now()).report().Apps
-			judge.addLostSpreads(apps, time.Now())
-			return apps[0].Services[0]
-		}
+		read := func() health.Service { return c.advised(judge, time.Now()) }
 
 		for _, id := range nodeIDs {
 			setZone(id, "a")
@@ -36,7 +32,7 @@ func TestLostSpreadReusesItsPlan(t *testing.T) {
 
 		setZone("new", "b")
 		first := read()
-		if first.LostSpread == nil || first.State != health.Healthy {
+		if first.LostSpread == nil || !first.Has(health.SpreadLost) || first.State != health.Healthy {
 			t.Fatalf("want a healthy service that has lost its spread: %+v", first)
 		}
 		if read().LostSpread != first.LostSpread {

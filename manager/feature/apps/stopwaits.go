@@ -1,4 +1,4 @@
-// This file finds new tasks that wait for old ones to stop. Both "skein status" and "skein why" show what it finds.
+// This file finds new tasks that wait for old ones to stop.
 
 package apps
 
@@ -27,34 +27,18 @@ const routineStop = 5 * time.Second
 // handover is a new task that is held back, and the task that has to stop first.
 type handover struct{ stopping, waiting store.TaskRef }
 
-// addStopWaits reads only the tasks of services that lack some.
-func (j *Judge) addStopWaits(apps []health.App, now time.Time) {
-	for _, app := range apps {
-		for i, judged := range app.Services {
-			if judged.Running >= judged.Wanted {
-				continue
-			}
-
-			// A view each, because writes wait for views. If a document does not decode, the health is still worth an answer.
-			j.Store.View(func(tx store.ReadTx) {
-				_ = store.Try(func() { app.Services[i].StopWait = stopWaitOf(tx, judged.ID, now) })
-			})
-		}
-	}
-}
-
-// stopWaitOf returns nil if no task waits, or only for stops that have just begun.
-func stopWaitOf(tx store.ReadTx, serviceID string, now time.Time) *health.StopWait {
-	svc := tx.Service(serviceID)
+// stopWait gives no advice if no task waits, or only for stops that have just begun.
+func (v *verdict) stopWait(tx store.ReadTx) {
+	svc, now := tx.Service(v.ID), v.now
 	if svc == nil {
-		return nil
+		return
 	}
 
 	// The order to stop is the last change of a task, unless its node has reported since. Then the times below are too late.
 	handovers := findHandovers(tx, svc, now)
 	takesLong := func(h handover) bool { return now.Sub(time.Unix(0, h.stopping.Updated())) >= routineStop }
 	if !slices.ContainsFunc(handovers, takesLong) {
-		return nil
+		return
 	}
 
 	wait := &health.StopWait{Tasks: len(handovers), StartFirstHelps: startFirstHelps(tx, svc, handovers)}
@@ -69,7 +53,13 @@ func stopWaitOf(tx store.ReadTx, serviceID string, now time.Time) *health.StopWa
 	}
 
 	wait.Text = describeStopWait(wait.Tasks, period, wait.GraceEnds.Sub(now), takesClients(svc.Spec))
-	return wait
+	v.StopWait = wait
+
+	fix := ""
+	if wait.StartFirstHelps {
+		fix = "If old and new tasks may run side by side, set update_config.order: start-first."
+	}
+	v.advise(health.AwaitsStop, wait.Text, fix)
 }
 
 // findHandovers goes by what the orchestrator has decided: it keeps a task at READY that must not run beside another.

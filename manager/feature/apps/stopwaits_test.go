@@ -18,10 +18,12 @@ import (
 )
 
 func (c *updatingCluster) stopWait(now time.Time) *health.StopWait {
-	judge := c.newJudge()
-	apps := judge.find(now).report().Apps
-	judge.addStopWaits(apps, now)
-	return apps[0].Services[0].StopWait
+	web := c.advised(c.newJudge(), now)
+	proposesStartFirst := slices.ContainsFunc(web.Reasons, func(r health.Reason) bool { return r.Code == health.AwaitsStop && r.Fix != "" })
+	if web.Has(health.AwaitsStop) != (web.StopWait != nil) || proposesStartFirst != (web.StopWait != nil && web.StopWait.StartFirstHelps) {
+		c.t.Errorf("the reasons %+v do not fit %+v", web.Reasons, web.StopWait)
+	}
+	return web.StopWait
 }
 
 func (c *updatingCluster) tasksWhere(holds func(*store.Task) bool) (found []*store.Task) {

@@ -2,12 +2,14 @@ package apps
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/health"
+	"skein/manager/feature/deploy"
 	"skein/manager/orchestrator"
 	"skein/manager/orchestrator/policy"
 	"skein/manager/servicestatus"
@@ -33,30 +35,48 @@ var updateWaits = map[policy.Wait]health.UpdateWait{
 	policy.ForNode:      health.WaitsForNode,
 }
 
-// addUpdates says how far each unfinished update is. It reads the tasks of no other service.
-func (j *Judge) addUpdates(apps []health.App, now time.Time) {
-	unfinished := map[string]bool{}
-	j.Store.View(func(tx store.ReadTx) {
-		for _, svc := range tx.Services() {
-			if _, found := unfinishedStates[updateState(svc)]; found {
-				unfinished[svc.Id] = true
-			}
-		}
-	})
+// isUpdating leaves out jobs, and services that are stopped, asleep or scaled to 0: they want no task.
+func (v *verdict) isUpdating() bool {
+	_, isUnfinished := unfinishedStates[updateState(v.svc)]
+	return isUnfinished && v.Wanted > 0
+}
 
-	for _, app := range apps {
-		for i, judged := range app.Services {
-			// Jobs, and services that are stopped, asleep or scaled to 0, want no task.
-			if !unfinished[judged.ID] || judged.Wanted == 0 {
-				continue
-			}
+// update says how far an unfinished update is. It must be the last rule, because it leaves out what other reasons say.
+func (v *verdict) update(tx store.ReadTx, stall deploy.Stall) {
+	u := unfinishedUpdate(tx, v.ID, v.now)
+	v.Update = u
 
-			// A view each, because writes wait for views. If a document does not decode, the health is still worth an answer.
-			j.Store.View(func(tx store.ReadTx) {
-				_ = store.Try(func() { app.Services[i].Update = unfinishedUpdate(tx, judged.ID, now) })
-			})
-		}
+	// What is said of a stuck deploy has the count and the wait already.
+	if u != nil && stall.Service != v.Name {
+		v.advise(health.Updating, describeUpdate(v.Service), "")
 	}
+}
+
+func describeUpdate(s health.Service) string {
+	u := s.Update
+	kind, version := "update", "new"
+	if u.Rollback {
+		kind, version = "rollback", "earlier"
+	}
+	if u.Paused {
+		kind = "paused " + kind
+	}
+
+	text := fmt.Sprintf("%s: %d of %d tasks have the %s version", kind, u.UpToDate, u.Wanted, version)
+	if u.Detail != "" && !reasonExplainsWait(s) {
+		text += "; " + u.Detail
+	}
+	return text
+}
+
+// reasonExplainsWait reports whether another reason of a service says what its update waits for.
+func reasonExplainsWait(s health.Service) bool {
+	if s.Update.Wait == health.WaitsForStart && s.Has(health.AwaitsStop) {
+		return true
+	}
+
+	waitsForTask := s.Update.Wait == health.WaitsForNode || s.Update.Wait == health.WaitsForStart
+	return waitsForTask && s.Has(health.NoTask, health.FewTasks, health.Unhealthy, health.MemberWaits)
 }
 
 func updateState(svc *store.Service) swarm.UpdateState {

@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
+	"skein/manager/feature/deploy"
 	"skein/manager/lineage"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
@@ -64,6 +65,24 @@ func withUpdatingCluster(t *testing.T, test func(*updatingCluster)) {
 			UpdateConfig: &swarm.UpdateConfig{Parallelism: 1, Order: swarm.UpdateOrderStartFirst},
 		}})
 	})
+}
+
+// advised returns the service as "skein status" gets it. It fails the test if advice changes a state, or reaches alerts and metrics.
+func (c *updatingCluster) advised(judge *Judge, now time.Time) health.Service {
+	plain, _ := judge.Report(c.t.Context(), now)
+	report, err := judge.ReportWithAdvice(c.t.Context(), now)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+
+	web, unadvised := report.Apps[0].Services[0], plain.Apps[0].Services[0]
+	if web.State != unadvised.State || report.Apps[0].State != plain.Apps[0].State {
+		c.t.Errorf("advice has turned %+v into %+v", plain.Apps, report.Apps)
+	}
+	if unadvised.Has(health.Updating, health.AwaitsStop, health.SpreadLost) {
+		c.t.Errorf("alerts and metrics pay for %+v", unadvised.Reasons)
+	}
+	return web
 }
 
 // write stores the spec, and gives the cluster a minute.
@@ -190,11 +209,12 @@ func TestUnfinishedUpdates(t *testing.T) {
 					synctest.Wait()
 				}
 
-				judge := c.newJudge()
-				apps := judge.find(time.Now()).report().Apps
-				judge.addUpdates(apps, time.Now())
+				web := c.advised(c.newJudge(), time.Now())
+				if web.Has(health.Updating) != (tt.want != nil) {
+					c.t.Errorf("the reasons are %+v", web.Reasons)
+				}
 
-				got := apps[0].Services[0].Update
+				got := web.Update
 				if got != nil && tt.want != nil && tt.want.Detail != "" && strings.HasPrefix(got.Detail, tt.want.Detail) {
 					got.Detail = tt.want.Detail
 				}
@@ -204,4 +224,47 @@ func TestUnfinishedUpdates(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDescribeUpdate(t *testing.T) {
+	noNode := &health.Update{Wanted: 3, Wait: health.WaitsForNode, Detail: "waiting: no suitable node"}
+	delay := &health.Update{UpToDate: 1, Wanted: 3, Wait: health.WaitsForDelay, Detail: "waiting for update_config.delay"}
+	start := &health.Update{Wanted: 3, Wait: health.WaitsForStart, Detail: "waiting for a new task to be ready"}
+
+	for _, tt := range []struct {
+		name        string
+		update      *health.Update
+		otherReason health.Code
+		want        string
+	}{
+		{name: "waiting", update: noNode, want: "update: 0 of 3 tasks have the new version; waiting: no suitable node"},
+		{name: "paused", update: &health.Update{Paused: true, Wanted: 3}, want: "paused update: 0 of 3 tasks have the new version"},
+		{name: "rollback", update: &health.Update{Rollback: true, UpToDate: 2, Wanted: 3}, want: "rollback: 2 of 3 tasks have the earlier version"},
+		{name: "a reason names the wait", update: noNode, otherReason: health.FewTasks, want: "update: 0 of 3 tasks have the new version"},
+		{name: "a reason is about something else", update: delay, otherReason: health.FewTasks,
+			want: "update: 1 of 3 tasks have the new version; waiting for update_config.delay"},
+		{name: "a wait for a stop is said once", update: start, otherReason: health.AwaitsStop, want: "update: 0 of 3 tasks have the new version"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if got := describeUpdate(health.Service{Update: tt.update, Reasons: []health.Reason{{Code: tt.otherReason}}}); got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestUpdateOfAStuckDeployIsSaidOnce(t *testing.T) {
+	withUpdatingCluster(t, func(c *updatingCluster) {
+		c.write()
+		c.spec.TaskTemplate.ContainerSpec.Image = slowImage
+		c.write()
+
+		for stuckOn, wantsReason := range map[string]bool{"web": false, "db": true} {
+			v := c.newJudge().find(time.Now()).services["web"]
+			c.store.View(func(tx store.ReadTx) { v.update(tx, deploy.Stall{Service: stuckOn}) })
+			if v.Update == nil || v.Has(health.Updating) != wantsReason {
+				c.t.Errorf("the deploy is stuck on %s: got %+v", stuckOn, v.Service)
+			}
+		}
+	})
 }

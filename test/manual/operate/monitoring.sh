@@ -57,7 +57,7 @@ skein ps -q --filter name=mailer | xargs skein kill
 
 await 'refuses connections' skein status wiki
 @run status wiki
-said 'listen on 8080, not on 8000'
+said 'wiki +down' 'listen on 8080, not on 8000'
 
 await shop_web skein top --by service --since 1h
 @run --by stack

@@ -71,7 +71,7 @@ function healthOf(task, loss) {
   // A running task is not ready if it was told to stop, or if a new leader has not heard its node yet.
   const own = task.State === 'running' && !task.Ready ? 'not ready' : task.State;
   const service = judgement(task.ServiceID);
-  const isOnlyStarting = service?.Reasons?.every(reason => reason.Code === 'starting');
+  const isOnlyStarting = service?.Reasons?.every(reason => reason.Code === 'starting' || reason.State === 'healthy');
 
   if (service?.State === 'down' && !isOnlyStarting) return {look: 'down', status: `${own}, service down`};
   if (service?.State === 'degraded') return {look: 'degraded', status: `${own}, service degraded`};

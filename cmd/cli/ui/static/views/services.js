@@ -6,7 +6,7 @@ import {logs} from '../logs.js';
 import {badge, button, card, code, facts, heading, json, lines, link, load, meter, note, optional, pairs, tabs, time} from '../parts.js';
 import {me, read} from '../store.js';
 import {table} from '../table.js';
-import {closedPortsNote, judgement} from './app/health.js';
+import {judgement, serviceHealthCard} from './app/health.js';
 import {stateBadge} from './app/stop.js';
 import {addRoute, restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
@@ -117,8 +117,7 @@ function service(s, tab) {
     }),
     rollout(s, optional(path), mine),
     !isJob(s) && (health(s) !== 'healthy' || rolloutBadge(s)) && reasons(optional(path)),
-    judgement(s.ID)?.Reasons?.filter(r => !['starting', 'no-task', 'few-tasks'].includes(r.Code)).map(r => note('warn', sentence(plain(r.Text)))),
-    closedPortsNote(judgement(s.ID)),
+    serviceHealthCard(judgement(s.ID)),
     tabs(['services', s.Spec.Name], tab, {
       Tasks: () => load(path, (/** @type {docker.Task[]} */ tasks) => taskTable(tasks, names, {all: isJob(s)})),
       Logs: () => load(path, (/** @type {docker.Task[]} */ tasks) =>

@@ -2,7 +2,7 @@
 
 import {h} from '../../dom.js';
 import {count, plain, sentence} from '../../format.js';
-import {badge, card, linkTo, muted, note, optional, output} from '../../parts.js';
+import {badge, card, linkTo, muted, optional, output} from '../../parts.js';
 import {conditionsPath, lossOf} from '../lostnodes.js';
 import {appsPath, shortName} from './model.js';
 
@@ -45,12 +45,12 @@ export function lostNodesCard(nodes) {
 }
 
 /**
- * Such a service counts as healthy, since its tasks run.
+ * The page of a service has cards of its own for its tasks and its update.
  * @param {health.Service} [service]
  */
-export function closedPortsNote(service) {
-  const closed = service?.ClosedPorts;
-  return closed && note('warn', plain(`${service.Name}: ${closed.Text}. ${closed.Fix}`));
+export function serviceHealthCard(service) {
+  const reasons = service?.Reasons?.filter(r => !['starting', 'no-task', 'few-tasks', 'updating'].includes(r.Code)) ?? [];
+  return service && conditionsCard('Health', reasons.map(r => ({...r, ObjectType: 'service', ObjectID: service.ID, Object: service.Name})));
 }
 
 /** @param {health.App} app */
@@ -65,11 +65,12 @@ export function conditionsCard(title, conditions, stack) {
   if (!conditions.length) return null;
   const {causes, effects} = separateCauses(conditions);
   /** @param {health.Condition} condition */
-  const draw = ({State, ObjectType, Object: name, Text, Log, HeldUntil}) => h('div.condition',
+  const draw = ({State, ObjectType, Object: name, Text, Fix, Log, HeldUntil}) => h('div.condition',
     h('div.title',
       linkTo(ObjectType, name, h('b', plain(shortName(stack, name || ObjectType)))),
       HeldUntil ? badge('unreachable') : badge(State === 'healthy' ? 'notice' : State)),
     h('p', sentence(plain(Text))),
+    Fix && h('p', plain(Fix)),
     Log && output('Line of the log', plain(Log)));
 
   // Nodes that are held back stay apart from those that are down, since their text says when their tasks will move.

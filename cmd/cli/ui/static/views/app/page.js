@@ -10,7 +10,6 @@ import {why} from '../why.js';
 import {backUpButton, dataTab} from './data.js';
 import {editFile} from './editor.js';
 import {fileTab} from './file.js';
-import {closedPortsNote} from './health.js';
 import {historyTab} from './history.js';
 import {logsTab} from './logs.js';
 import {stackPath} from './model.js';
@@ -45,7 +44,6 @@ export function appPage(app, tab, service) {
     app.Stopped && note('warn', h('span', stoppedBy(app), '.')),
     lockNote(app.Name),
     stuckNote(app.Deploy?.Stuck),
-    app.Services.map(closedPortsNote),
     tabs(['apps', app.Name], tab, {
       Overview: () => overviewTab(app),
       Logs: () => logsTab(app),
