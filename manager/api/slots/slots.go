@@ -145,13 +145,16 @@ func Read[T any](tasks []T, view func(T) Task) (slot Slot[T]) {
 func Group[T any, K comparable](tasks iter.Seq[T], slotOf func(T) K) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		var slot []T
+		var current K
 		for t := range tasks {
-			if len(slot) > 0 && slotOf(t) != slotOf(slot[0]) {
+			key := slotOf(t)
+			if len(slot) > 0 && key != current {
 				if !yield(slot) {
 					return
 				}
 				slot = slot[:0]
 			}
+			current = key
 			slot = append(slot, t)
 		}
 		if len(slot) > 0 {

@@ -43,7 +43,9 @@ func Slots(tx store.ReadTx, serviceID string) (all [][]*store.Task) {
 	return all
 }
 
-// ReadRefs reads one slot of EachSlot.
+// ReadRefs reads one slot of EachSlot. If it were inlined into another package, each call would allocate its closure.
+//
+//go:noinline
 func ReadRefs(tx store.ReadTx, tasks []store.TaskRef) slots.Slot[store.TaskRef] {
 	return slots.Read(tasks, func(t store.TaskRef) slots.Task {
 		if t.State().Terminal() { // Its error would have to be decoded, and no rule asks for it.
