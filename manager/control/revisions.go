@@ -15,8 +15,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
-	"skein/manager/api/jsondiff"
 	"skein/manager/api/redact"
+	"skein/manager/api/specfields"
 	"skein/manager/auth/authz"
 	"skein/manager/lineage"
 	"skein/manager/revise"
@@ -98,7 +98,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		if len(r.Numbers) == 2 {
 			isOther := func(other *api.Revision) bool { return other != rev && asked(r, other.Number) }
 			if other := slices.IndexFunc(found, isOther); other >= 0 {
-				one.FromOther, _ = jsondiff.Compare(found[other].SpecJson, rev.SpecJson, hidden) // The store has decoded both.
+				one.FromOther = specfields.History(found[other].SpecJson, rev.SpecJson, hidden)
 			}
 		}
 		if err := out.add("", one); err != nil {
@@ -140,7 +140,7 @@ func revisionObject(rev, before *api.Revision, hidden *redact.Values) endpoint.R
 	_ = json.Unmarshal(rev.SpecJson, &spec) // the store has decoded it before
 	if before != nil {
 		_ = json.Unmarshal(before.SpecJson, &old)
-		out.Changes, _ = jsondiff.Compare(before.SpecJson, rev.SpecJson, hidden)
+		out.Changes = specfields.History(before.SpecJson, rev.SpecJson, hidden)
 	}
 	if c := spec.Labels[optionComment]; c != old.Labels[optionComment] {
 		out.Comment = c

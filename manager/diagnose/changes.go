@@ -75,17 +75,9 @@ func settingName(field string) string {
 
 // changedVariables returns a text such as "environment (A, B)", or "" if the entries do not tell the names.
 func changedVariables(changes []jsondiff.Change) string {
-	// A new variable shifts those behind it. An entry that has only moved is in two changes.
-	count := map[string]int{}
-	for _, c := range changes {
-		count[c.Old]++
-		if c.New != c.Old { // Two hidden values look the same.
-			count[c.New]++
-		}
-	}
 	var names []string
-	for entry, n := range count {
-		if name, _, ok := strings.Cut(entry, "="); ok && n == 1 {
+	for _, c := range changes {
+		if name, _, ok := strings.Cut(cmp.Or(c.New, c.Old), "="); ok {
 			names = append(names, name)
 		}
 	}

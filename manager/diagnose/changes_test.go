@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"skein/manager/api/jsondiff"
+	"skein/manager/api/specfields"
 )
 
 func TestChangesHaveTheUsersWords(t *testing.T) {
@@ -21,9 +21,9 @@ func TestChangesHaveTheUsersWords(t *testing.T) {
 		{`{}`, `{"Labels":{"skein.backup.pg.to":"safe"}}`, ""},
 		{`{}`, `{"Labels":{"skein.backup.pg.to":"safe","skein.routes.0.host":"a.test"}}`, "routes"},
 	} {
-		changes, err := jsondiff.Compare([]byte(c.before), []byte(c.after), nil)
-		if got := strings.Join(suspectChanges(changes), ", "); err != nil || got != c.want {
-			t.Errorf("%+v: got %q, %v", c, got, err)
+		changes := specfields.History([]byte(c.before), []byte(c.after), nil)
+		if got := strings.Join(suspectChanges(changes), ", "); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

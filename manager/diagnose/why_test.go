@@ -11,9 +11,9 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
-	"skein/manager/api/jsondiff"
 	"skein/manager/api/placeholder"
 	"skein/manager/api/project"
+	"skein/manager/api/specfields"
 )
 
 // whyAfterACrash returns all that Why says about web once its task has crashed.
@@ -40,10 +40,7 @@ func TestARollbackIsAdvisedOnlyWhereItHelps(t *testing.T) {
 		"a rollback":      {changedLabel: "version", note: "rollback of deploy shop.5"},
 		"a first version": {changedLabel: placeholder.Label},
 	} {
-		changes, err := jsondiff.Compare(fmt.Appendf(nil, `{"Labels":{"a":"b",%q:"true"}}`, c.changedLabel), []byte(`{"Labels":{"a":"b"}}`), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		changes := specfields.History(fmt.Appendf(nil, `{"Labels":{"a":"b",%q:"true"}}`, c.changedLabel), []byte(`{"Labels":{"a":"b"}}`), nil)
 		w := newWorld()
 		w.web.Spec.Labels = map[string]string{stackLabel: "shop", project.LabelHook: c.hook}
 		w.paths["/skein/services/web/revisions"] = []endpoint.Revision{{Number: 2, CreatedAt: time.Now(), Note: c.note, Changes: changes}}

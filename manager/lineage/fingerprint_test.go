@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/specfields"
 )
 
 func TestDefaultsReplaceNoTask(t *testing.T) {
@@ -16,7 +18,7 @@ func TestDefaultsReplaceNoTask(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		before, sum := string(EncodeSpec(spec)), fingerprint(&spec)
+		before, sum := string(EncodeSpec(spec)), specfields.Fingerprint(&spec)
 		if string(EncodeSpec(spec)) != before {
 			t.Errorf("%s: the spec was written to", patch)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/specfields"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -21,7 +22,7 @@ type Facts struct {
 
 // FactsOf works out the facts of a spec.
 func FactsOf(spec *swarm.ServiceSpec) *Facts {
-	f := &Facts{Fingerprint: fingerprint(spec)}
+	f := &Facts{Fingerprint: specfields.Fingerprint(spec)}
 	if req, err := placement.RequirementsOf(spec); err == nil {
 		f.Requirements = req
 		f.constraints = req.Constraints

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api/route"
 	"skein/manager/api/specdefault"
+	"skein/manager/api/specfields"
 	"skein/manager/revise"
 )
 
@@ -45,7 +46,7 @@ func withParsedRoutes(spec swarm.ServiceSpec) *swarm.ServiceSpec {
 }
 
 func versionDigest(plain *swarm.ServiceSpec) string {
-	tasks := fingerprint(plain)
+	tasks := specfields.Fingerprint(plain)
 
 	rest := swarm.ServiceSpec{
 		Mode:           plain.Mode,
@@ -62,7 +63,9 @@ func versionDigest(plain *swarm.ServiceSpec) string {
 }
 
 // TaskVersionOf is VersionOf for the parts of a spec that tasks are made of.
-func TaskVersionOf(spec *swarm.ServiceSpec) string { return fingerprint(withoutSettings(spec)) }
+func TaskVersionOf(spec *swarm.ServiceSpec) string {
+	return specfields.Fingerprint(withoutSettings(spec))
+}
 
 func withoutSettings(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 	neutral := revise.SettingsOf(spec)

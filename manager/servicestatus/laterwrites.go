@@ -2,10 +2,12 @@ package servicestatus
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"skein/manager/api"
+	"skein/manager/api/specfields"
 	"skein/manager/lineage"
 	"skein/manager/store/revisionnote"
 )
@@ -153,24 +155,35 @@ func (h updateHistory) followsCompletedUpdate(revision *api.Revision) bool {
 
 // fieldEdit is what one write has done to the fields of tasks.
 type fieldEdit struct {
-	before, written taskFields
-	changed         []string
+	before, written specfields.Fields
+	changed         map[string]specfields.Change
 }
 
-func newFieldEdit(before, written taskFields) fieldEdit {
-	return fieldEdit{before: before, written: written, changed: before.differing(written)}
+func newFieldEdit(before, written specfields.Fields) fieldEdit {
+	return fieldEdit{before: before, written: written, changed: differing(before, written)}
 }
 
 // fateIn compares the changed fields with those of a later spec. It also returns those that decide.
-func (e fieldEdit) fateIn(later taskFields) (fateKind, []string) {
+func (e fieldEdit) fateIn(later specfields.Fields) (fateKind, []string) {
+	sinceBefore, sinceWritten := differing(e.before, later), differing(e.written, later)
+
+	// A port's number is part of its name, so one that gets a third number looks as if it were only closed.
+	hasThirdPort := false
+	for name, c := range sinceWritten {
+		isNew := c.Action == specfields.Added && sinceBefore[name].Action == specfields.Added
+		hasThirdPort = hasThirdPort || c.Kind == specfields.Port && isNew
+	}
+
 	var restored, replaced []string
-	for _, name := range e.changed {
+	for _, name := range slices.Sorted(maps.Keys(e.changed)) {
+		c, wasChangedAgain := sinceWritten[name]
+		_, differsFromBefore := sinceBefore[name]
 		switch {
-		case later[name].equals(e.written[name]):
-		case later[name].equals(e.before[name]) && !e.isRenumbered(name, later):
-			restored = append(restored, name)
-		default:
+		case !wasChangedAgain:
+		case differsFromBefore || c.Kind == specfields.Port && hasThirdPort:
 			replaced = append(replaced, name)
+		default:
+			restored = append(restored, name)
 		}
 	}
 
@@ -182,14 +195,6 @@ func (e fieldEdit) fateIn(later taskFields) (fateKind, []string) {
 		return undone, restored
 	}
 	return stands, nil
-}
-
-// isRenumbered reports whether a port that the update has changed has given way to a third one. The number is part of the field's name.
-func (e fieldEdit) isRenumbered(name string, later taskFields) bool {
-	isThirdPort := func(other string) bool {
-		return strings.HasPrefix(other, portField) && e.before[other] == fieldValue{} && e.written[other] == fieldValue{}
-	}
-	return strings.HasPrefix(name, portField) && slices.ContainsFunc(e.written.differing(later), isThirdPort)
 }
 
 // describeFate explains a fate that a later write has caused. It names no values, since they may be credentials.

@@ -65,7 +65,7 @@ func (u *nodeUpdate) changes() []jsondiff.Change {
 	// Specs always encode, and Flatten takes any JSON. The style Literal would miss a label without a value.
 	beforeJSON, _ := json.Marshal(u.before)
 	afterJSON, _ := json.Marshal(after)
-	fields, _ := jsondiff.Flatten(beforeJSON, afterJSON, jsondiff.Readable)
+	fields := jsondiff.Flatten(beforeJSON, afterJSON, jsondiff.Readable)
 
 	changes := jsondiff.Changes(fields)
 	if len(changes) > maxAuditedChanges {

@@ -14,7 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/imagecheck"
-	"skein/manager/api/jsondiff"
+	"skein/manager/api/specfields"
 )
 
 // oneService is a cluster whose service got its releases of web:1 at the seconds 10, 20 and so on.
@@ -37,7 +37,7 @@ func (s oneService) ListServices(context.Context, *api.ListRequest, ...grpc.Call
 func (s oneService) ListRevisions(context.Context, *api.RevisionsRequest, ...grpc.CallOption) (*api.Objects, error) {
 	reply := &api.Objects{}
 	for i := range slices.Backward(s.releases) {
-		changes, _ := jsondiff.Compare(s.spec(max(i-1, 0)), s.spec(i), nil)
+		changes := specfields.History(s.spec(max(i-1, 0)), s.spec(i), nil)
 		object, _ := json.Marshal(endpoint.Revision{CreatedAt: time.Unix(int64(i+1)*10, 0), Changes: changes})
 		reply.Json = append(reply.Json, object)
 	}

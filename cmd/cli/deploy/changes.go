@@ -112,22 +112,6 @@ func foldNewFiles(changes []project.Change) (folded []project.Change) {
 	return folded
 }
 
-// withoutRespellings leaves out the settings that only move to another label, unless nothing else changes.
-func withoutRespellings(fields []project.Field) []project.Field {
-	respelled := func(f project.Field) bool {
-		undoes := func(other project.Field) bool {
-			return other.Title == f.Title && other.Old == f.New && other.New == f.Old
-		}
-		match, known := setting.Find(setting.Service, strings.TrimPrefix(f.Path, "Labels."))
-		// Two hidden values look the same, and may not be.
-		return known && !match.Secret && f.Title != "" && f.Old != f.New && slices.ContainsFunc(fields, undoes)
-	}
-	if rest := slices.DeleteFunc(slices.Clone(fields), respelled); len(rest) > 0 {
-		return rest
-	}
-	return fields
-}
-
 // signs begin the lines of changes. An update has "~".
 var signs = map[string]string{project.Create: "+", project.Remove: "-", project.Run: ">"}
 
@@ -146,7 +130,7 @@ func printChanges(w io.Writer, changes []project.Change) {
 		if len(c.Routes) > 0 {
 			fmt.Fprintln(w, "    routes:", printable.Line(strings.Join(c.Routes, ", ")))
 		}
-		for _, f := range withoutRespellings(c.Fields) {
+		for _, f := range c.Fields {
 			if match, known := setting.Find(setting.Service, strings.TrimPrefix(f.Path, "Labels.")); known && f.Title != "" {
 				f.Old = showSetting(match, f.Old)
 				f.New = showSetting(match, f.New)

@@ -12,8 +12,6 @@ func TestChangesSayEachThingOnce(t *testing.T) {
 		{Kind: "service", Name: "db", Action: project.Create, Image: "postgres", Ports: []string{"1:1/tcp (only on ::1)"},
 			Fields: []project.Field{{Path: "Labels.skein.ports.1:1/tcp", New: "::1"}}},
 		{Kind: "service", Name: "web", Action: project.Update, Fields: []project.Field{
-			{Path: "Labels.skein.routes.0", Title: "address", New: "a.test"},
-			{Path: "Labels.skein.routes.0.host", Title: "address", Old: "a.test"},
 			{Path: "Labels.skein.routes.0.retries", Title: "retries", New: "5"},
 		}},
 	}

@@ -1,16 +1,14 @@
-// Package jsondiff compares two specs field by field: for a service's history, a plan, and a deploy's decisions. Managers and the command
-// line use it. Empty objects and lists, in which clients differ, count as absent.
+// Package jsondiff compares two JSON values field by field, and their lists by position. For the specs of services, use package specfields.
+// Empty objects and lists, in which clients differ, count as absent.
 package jsondiff
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"skein/manager/api/redact"
@@ -29,25 +27,9 @@ type Style int
 const (
 	// Literal is that of a service's history: paths and values as in the JSON. An empty text counts as absent.
 	Literal Style = iota
-	// Readable is that of plans: a variable is Env.NAME, a duration has its unit, and the empty text is "".
+	// Readable is that of plans: a duration has its unit, and the empty text is "".
 	Readable
 )
-
-// Compare lists the fields in which two revisions of a service's history differ. With nil for hidden, it shows credentials.
-func Compare(before, after []byte, hidden *redact.Values) ([]Change, error) {
-	d, err := Flatten(before, after, Literal)
-	if err != nil {
-		return nil, err
-	}
-	changes := Changes(d)
-	if hidden != nil {
-		hide := hidden.InDiff(d)
-		for i, c := range changes {
-			changes[i].Old, changes[i].New = hide(c.Path, c.Old, c.New)
-		}
-	}
-	return changes, nil
-}
 
 // Changes lists the paths whose values differ, in their order.
 func Changes(d redact.Diff) (changes []Change) {
@@ -62,21 +44,20 @@ func Changes(d redact.Diff) (changes []Change) {
 }
 
 // Flatten returns the fields of two JSON values by path.
-func Flatten(before, after []byte, style Style) (redact.Diff, error) {
-	d := redact.Diff{Before: map[string]string{}, After: map[string]string{}}
-	if err := cmp.Or(style.decode(before, d.Before), style.decode(after, d.After)); err != nil {
-		return d, fmt.Errorf("a spec is not JSON: %w", err)
-	}
-	return d, nil
+func Flatten(before, after []byte, style Style) redact.Diff {
+	return redact.Diff{Before: style.Fields(before), After: style.Fields(after)}
 }
 
-func (s Style) decode(text []byte, into map[string]string) error {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	var v any
-	err := d.Decode(&v)
-	s.flatten("", v, into)
-	return err
+// Fields returns those of a JSON value by path. A text that is not JSON has none.
+func (s Style) Fields(text []byte) map[string]string {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	var value any
+	_ = decoder.Decode(&value)
+
+	fields := map[string]string{}
+	s.flatten("", value, fields)
+	return fields
 }
 
 func (s Style) flatten(path string, v any, into map[string]string) {
@@ -91,13 +72,7 @@ func (s Style) flatten(path string, v any, into map[string]string) {
 		}
 	case []any:
 		for i, item := range v {
-			text, _ := item.(string)
-			name, value, ok := strings.Cut(text, "=")
-			if ok && s == Readable && strings.HasSuffix(path, ".Env") { // a new variable shifts no other
-				s.flatten(path+"."+name, value, into)
-			} else {
-				s.flatten(fmt.Sprintf("%s[%d]", path, i), item, into)
-			}
+			s.flatten(fmt.Sprintf("%s[%d]", path, i), item, into)
 		}
 	default:
 		into[path] = s.value(path, v)
@@ -116,6 +91,11 @@ func (s Style) value(path string, v any) string {
 			return time.Duration(n).String()
 		}
 	}
+	return Quote(text)
+}
+
+// Quote writes a text in the style Readable.
+func Quote(text string) string {
 	if text == "" || text[0] == '"' { // or it could be taken for the empty text
 		return fmt.Sprintf("%q", text)
 	}

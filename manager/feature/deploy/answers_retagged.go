@@ -3,7 +3,6 @@
 package deploy
 
 import (
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -13,7 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
-	"skein/manager/lineage"
+	"skein/manager/api/specfields"
 	"skein/manager/store"
 )
 
@@ -62,13 +61,10 @@ func sameApartFromTagAndLabels(before, after *swarm.ServiceSpec) bool {
 		return false
 	}
 
-	sameRoutes := reflect.DeepEqual(route.OfSpec(before), route.OfSpec(after))
-	return sameRoutes && !lineage.ReplacesTasks(withoutImageAndLabels(before), withoutImageAndLabels(after))
-}
-
-// withoutImageAndLabels returns a copy of a spec. It keeps Skein's own container labels, which are settings.
-func withoutImageAndLabels(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
-	spec = withoutImage(spec)
-	maps.DeleteFunc(spec.TaskTemplate.ContainerSpec.Labels, func(key, _ string) bool { return !strings.HasPrefix(key, "skein.") })
-	return spec
+	// Skein's own container labels are settings.
+	isUsersLabel := func(c specfields.Change) bool {
+		return c.Kind == specfields.ContainerLabel && !strings.HasPrefix(c.Name, "skein.")
+	}
+	others := slices.DeleteFunc(changesApartFromImage(before, after), isUsersLabel)
+	return !others.ReplacesTasks() && reflect.DeepEqual(route.OfSpec(before), route.OfSpec(after))
 }

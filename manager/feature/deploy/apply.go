@@ -66,9 +66,7 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	s.warnOfMemory(ctx, p)
 	files := p.files()
 	p.view(func(tx store.ReadTx) {
-		hidden := req.confidential(tx)
-		hideInChanges(r, hidden, p.plan.Changes, p.before, p.target)
-		summarize(p.plan.Changes, p.before, p.target, files, valuesToHide(r, hidden))
+		summarize(p.plan.Changes, p.before, p.target, files, valuesToHide(r, req.confidential(tx)))
 	})
 	return p.plan, nil
 }
@@ -342,7 +340,7 @@ func withoutUnproven(tx store.ReadTx, fallback revision) revision {
 	fallback.Services = maps.Clone(fallback.Services)
 	for name, s := range fallback.Services {
 		svc := tx.Service(s.ID)
-		if svc == nil || fields(svc.Spec, s.Spec) != nil || lineage.Proven(tx, svc) {
+		if svc == nil || !sameSpec(svc.Spec, s.Spec) || lineage.Proven(tx, svc) {
 			continue
 		}
 		if replacedFailingVersion(tx, svc) {
@@ -360,5 +358,5 @@ func withoutUnproven(tx store.ReadTx, fallback revision) revision {
 
 // differing names the services that two revisions do not have alike.
 func differing(a, b revision) []string {
-	return slices.DeleteFunc(keys(a.Services, b.Services), func(name string) bool { return fields(a.Services[name].Spec, b.Services[name].Spec) == nil })
+	return slices.DeleteFunc(keys(a.Services, b.Services), func(name string) bool { return sameSpec(a.Services[name].Spec, b.Services[name].Spec) })
 }

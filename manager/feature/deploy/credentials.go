@@ -2,7 +2,9 @@ package deploy
 
 import (
 	"context"
+	"sync"
 
+	"skein/manager/api/jsondiff"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/manager/feature"
@@ -57,18 +59,15 @@ func valuesToHide(r feature.Request, values *redact.Values) *redact.Values {
 	return values
 }
 
-// hideInChanges rewrites the changes between two revisions for a client that has not asked for credentials. The digest of a plan must
-// be taken before: it is the same for all clients.
-func hideInChanges(r feature.Request, values *redact.Values, changes []project.Change, from, to revision) {
-	if r.Query.Has(redact.Query) {
-		return
-	}
-	before, after := from.objects(), to.objects()
+// hideInOtherObjects hides credentials in all changes but the updates of services, unless hidden is nil.
+func hideInOtherObjects(changes []project.Change, from, to revision, hidden *redact.Values) {
+	before, after := sync.OnceValue(from.objects), sync.OnceValue(to.objects)
 	for _, c := range changes {
-		if len(c.Fields) == 0 {
+		updatesService := c.Kind == kindService && c.Action == project.Update
+		if hidden == nil || len(c.Fields) == 0 || updatesService {
 			continue
 		}
-		hide := values.InDiff(flat(encode(before[c.Kind][c.Name]), encode(after[c.Kind][c.Name])))
+		hide := hidden.InDiff(jsondiff.Flatten(encode(before()[c.Kind][c.Name]), encode(after()[c.Kind][c.Name]), jsondiff.Readable))
 		for i, f := range c.Fields {
 			c.Fields[i].Old, c.Fields[i].New = hide(f.Path, f.Old, f.New)
 		}

@@ -31,13 +31,13 @@ func withoutDeployerLabel(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 
 // sameApartFromSender reports whether two specs differ at most in the deployer's label.
 func sameApartFromSender(a, b *swarm.ServiceSpec) bool {
-	return fields(withoutDeployerLabel(a), withoutDeployerLabel(b)) == nil
+	return sameSpec(withoutDeployerLabel(a), withoutDeployerLabel(b))
 }
 
 // deployerLabelMayBlock reports whether a service has the label, and a task that its node did not start. The fix for a refused volume is to
 // deploy the same file as an admin or with a grant, so that deploy must remove the label.
 func deployerLabelMayBlock(tx store.ReadTx, svc *store.Service) bool {
-	if fields(svc.Spec, withoutDeployerLabel(svc.Spec)) == nil {
+	if sameSpec(svc.Spec, withoutDeployerLabel(svc.Spec)) {
 		return false
 	}
 

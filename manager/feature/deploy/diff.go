@@ -2,10 +2,17 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
+	"maps"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/jsondiff"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
+	"skein/manager/api/setting"
+	"skein/manager/api/specfields"
 )
 
 // Kinds of changes beside store.KindSecret and store.KindConfig.
@@ -13,6 +20,9 @@ const (
 	kindService = "service"
 	kindNetwork = "network"
 )
+
+// fieldRegistryAuth is the path of the one field of a service that is not in its spec.
+const fieldRegistryAuth = "RegistryAuth"
 
 // compare lists what differs between two revisions.
 func compare(from, to revision) []project.Change {
@@ -24,7 +34,7 @@ func compare(from, to revision) []project.Change {
 				c.Action = project.Create
 			} else if to[name] == nil {
 				c.Action = project.Remove
-			} else if c.Fields = fields(from[name], to[name]); c.Fields == nil {
+			} else if c.Fields = fieldsOfObject(from[name], to[name]); c.Fields == nil {
 				continue
 			}
 			changes = append(changes, c)
@@ -34,7 +44,6 @@ func compare(from, to revision) []project.Change {
 	for _, kind := range keys(a, b) {
 		add(kind, a[kind], b[kind])
 	}
-	titleFields(changes, from, to)
 	return changes
 }
 
@@ -59,19 +68,75 @@ func (r revision) objects() map[string]map[string]any {
 	return all
 }
 
-// fields compares two values as JSON.
+func fieldsOfObject(from, to any) []project.Field {
+	if spec, isService := from.(*swarm.ServiceSpec); isService {
+		return asFields(specChanges(spec, to.(*swarm.ServiceSpec), nil))
+	}
+	return fields(from, to)
+}
+
+// fields compares two values as JSON. For the specs of services there is specChanges.
 func fields(from, to any) (list []project.Field) {
 	before, after := encode(from), encode(to)
 	if bytes.Equal(before, after) {
 		return nil
 	}
-	for _, c := range jsondiff.Changes(flat(before, after)) {
+	for _, c := range jsondiff.Changes(jsondiff.Flatten(before, after, jsondiff.Readable)) {
 		list = append(list, project.Field{Path: c.Path, Old: c.Old, New: c.New})
 	}
 	return list
 }
 
-func flat(before, after []byte) redact.Diff {
-	d, _ := jsondiff.Flatten(before, after, jsondiff.Readable) // they were just encoded
-	return d
+// specChanges returns what a plan shows of two specs, which may be nil. Without changes, a deploy does not write the service.
+func specChanges(before, after *swarm.ServiceSpec, hidden *redact.Values) specfields.Changes {
+	if bytes.Equal(encode(before), encode(after)) {
+		return nil
+	}
+	changes := specfields.DiffToShow(specfields.AsWritten(before, jsondiff.Readable), specfields.AsWritten(after, jsondiff.Readable), hidden)
+
+	// Clients list variables in different orders. That is no reason for new tasks, unless a repeated one ends with another value.
+	onlyReordersVariables := len(changes) == 1 && changes[0].Kind == specfields.Variable && changes[0].Action == specfields.Reordered
+	if onlyReordersVariables && maps.Equal(environmentOf(before), environmentOf(after)) {
+		return nil
+	}
+	return changes
+}
+
+func sameSpec(a, b *swarm.ServiceSpec) bool { return len(specChanges(a, b, nil)) == 0 }
+
+func environmentOf(spec *swarm.ServiceSpec) map[string]string {
+	byName := map[string]string{}
+	for _, variable := range spec.TaskTemplate.ContainerSpec.Env {
+		name, _, _ := strings.Cut(variable, "=")
+		byName[name] = variable
+	}
+	return byName
+}
+
+func asFields(changes specfields.Changes) (list []project.Field) {
+	for _, c := range changes {
+		list = append(list, project.Field{Path: c.Path, Old: c.Old, New: c.New, Title: titleOf(c)})
+	}
+	return list
+}
+
+// titleOf names a label that holds a setting as the table of settings does. A window that was removed keeps its former number.
+func titleOf(c specfields.Change) string {
+	label, isLabel := strings.CutPrefix(shownPath(c), "Labels.")
+	match, known := setting.Find(setting.Service, label)
+	if !isLabel || !known || c.Action == specfields.Reordered {
+		return ""
+	}
+	if c.Kind == specfields.Route {
+		match.Route = cmp.Or(c.Name, match.Route)
+	}
+	return match.Subject()
+}
+
+// shownPath is the path at which people find an entry: in the older file if it was removed.
+func shownPath(c specfields.Change) string {
+	if c.Action == specfields.Removed {
+		return c.OldPath
+	}
+	return c.Path
 }

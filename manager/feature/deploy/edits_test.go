@@ -56,6 +56,10 @@ func TestRepeatingAnEdit(t *testing.T) {
 			labels(first + `,"skein.routes.0.max-concurrency":"4","skein.routes.0.queue-timeout":"9s"`), labels(listed),
 		},
 
+		{"a password of all routes is left to revise", labels(listed + `,"skein.routes.password":"a:x"`), labels(listed + `,"skein.routes.password":"a:x"`), labels(listed), labels(listed + `,"skein.routes.password":"a:x"`)},
+		{"an option of all routes", labels(listed), labels(first), labels(first + `,"skein.routes.timeout":"9s"`), labels(first + `,"skein.routes.timeout":"9s"`)},
+		{"a label that the deploy has added is changed", labels(`"a":"1"`), labels(`"b":"1"`), labels(`"b":""`), labels(`"a":"1","b":""`)},
+
 		{"a port is added", ports(http), ports(moved), ports(admin + "," + moved), ports(http + "," + admin)},
 		{"a port is removed", ports(http + "," + admin), ports(moved + "," + admin), ports(moved), ports(http)},
 		{"the defaults of ports are spelled out", ports(http), `"EndpointSpec":{"Ports":[{"TargetPort":3000,"PublishedPort":8080}]}`, ports(moved), ports(http)},

@@ -196,7 +196,6 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 		return nil, err
 	}
 	changes := compare(a, b)
-	hideInChanges(r, hidden, changes, a, b)
 	summarize(changes, a, b, files, valuesToHide(r, hidden))
 	return changes, cmp.Or(errFrom, errTo)
 }

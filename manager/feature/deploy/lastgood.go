@@ -191,7 +191,7 @@ func alike(a, b revision) bool {
 	for name, inA := range a.Services {
 		inB := b.Services[name]
 		sameVersion := versionInStack(a.byNames(name)) == versionInStack(b.byNames(name))
-		sameSettings := fields(revise.SettingsOf(inB.Spec).ApplyTo(inA.Spec), inA.Spec) == nil
+		sameSettings := sameSpec(revise.SettingsOf(inB.Spec).ApplyTo(inA.Spec), inA.Spec)
 		if !sameVersion || !sameSettings || inMaintenance(inA.asked()) != inMaintenance(inB.asked()) {
 			return false
 		}

@@ -182,7 +182,6 @@ func (p *planner) run(ctx context.Context) error {
 			return err
 		}
 	}
-	titleFields(p.plan.Changes, p.before, p.target)
 	p.rankNotices()
 	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
 	return nil

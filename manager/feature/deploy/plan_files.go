@@ -169,9 +169,6 @@ func (p *planner) planFiles(ctx context.Context) error {
 			p.note(project.KindFile, name, project.Update, nil)
 		}
 	}
-	for name := range p.fields {
-		p.showFiles(name, before, after)
-	}
 	all, needed := p.files(), p.neededData()
 	for _, secret := range keys(all) {
 		id := all[secret].id
@@ -189,29 +186,6 @@ func (p *planner) planFiles(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// showFiles has the plan list the changed secrets of a service with files by their targets: one more file would shift all that follow it.
-func (p *planner) showFiles(name string, before, after map[string]file) {
-	const list = "TaskTemplate.ContainerSpec.Secrets"
-	hasFiles := false
-	byTarget := func(r revision, files map[string]file) map[string]string {
-		shown := map[string]string{}
-		for _, ref := range r.Services[name].Spec.TaskTemplate.ContainerSpec.Secrets {
-			target := ref.File.Name
-			if folder, name, isSeed := project.ParseSeedTarget(target); isSeed {
-				target = "copy of " + path.Join(folder, name)
-			}
-			shown[list+"["+target+"]"] = fmt.Sprintf("%s %s:%s %04o", ref.SecretName, ref.File.UID, ref.File.GID, uint32(ref.File.Mode))
-			hasFiles = hasFiles || files[ref.SecretName].id != ""
-		}
-		return shown
-	}
-	changed := fields(byTarget(p.before, before), byTarget(p.target, after))
-	if hasFiles && changed != nil {
-		others := slices.DeleteFunc(p.fields[name], func(f project.Field) bool { return strings.HasPrefix(f.Path, list) })
-		p.fields[name] = append(others, changed...)
-	}
 }
 
 // neededData has the ids of the secrets and configs that a task, a service, or a rollback after this deploy may need.

@@ -9,9 +9,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/specfields"
 	"skein/manager/api/volume"
 	"skein/manager/images"
-	"skein/manager/lineage"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -75,15 +75,10 @@ func restartsOnlyForMovedTag(before, after *swarm.ServiceSpec) bool {
 	if oldTag != newTag || !digestChanges || filesNameDigest {
 		return false
 	}
-	return !lineage.ReplacesTasks(withoutImage(before), withoutImage(after))
+	return !changesApartFromImage(before, after).ReplacesTasks()
 }
 
-// withoutImage returns a copy of a spec without what is resolved from its tag.
-func withoutImage(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
-	spec = clone(spec)
-	spec.TaskTemplate.ContainerSpec.Image = ""
-	if placement := spec.TaskTemplate.Placement; placement != nil {
-		placement.Platforms = nil
-	}
-	return spec
+// changesApartFromImage leaves out the image, and what is resolved from its tag.
+func changesApartFromImage(before, after *swarm.ServiceSpec) specfields.Changes {
+	return specfields.Diff(specfields.Of(before), specfields.Of(after)).Without(specfields.Image, specfields.Platform)
 }

@@ -29,7 +29,7 @@ func (p *planner) shownFields(name, action string) []project.Field {
 	for _, key := range hostaddr.Keys(labels) {
 		addrs[key] = labels[key]
 	}
-	return fields(map[string]any{"Labels": map[string]string{}}, map[string]any{"Labels": addrs})
+	return asFields(specChanges(&swarm.ServiceSpec{}, &swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: addrs}}, nil))
 }
 
 // describeExposure says what new services run and how they are reached, and what the deploy opens to the world.

@@ -136,7 +136,7 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 func (p *planner) action(tx store.ReadTx, have *store.Service, want service) string {
 	before := p.before.byNames(have.Name)
 	after := p.target.byNames(have.Name)
-	changed := fields(before, after)
+	changed := asFields(specChanges(before, after, nil))
 
 	// "service update" may name the deployer's label on purpose.
 	onlySenderDiffers := changed != nil && !p.single && sameApartFromSender(before, after)
@@ -146,7 +146,7 @@ func (p *planner) action(tx store.ReadTx, have *store.Service, want service) str
 	}
 
 	if !bytes.Equal(want.Auth, have.RegistryAuth(have.Revision)) {
-		changed = append(changed, project.Field{Path: "RegistryAuth", New: "(changed)"})
+		changed = append(changed, project.Field{Path: fieldRegistryAuth, New: "(changed)"})
 	}
 	if p.fields[have.Name] = changed; changed != nil {
 		return project.Update

@@ -107,7 +107,7 @@ func happened(a, b observation) map[string]int {
 			got["remove "+name]++
 		case a.objects[name] != b.objects[name]:
 			got["update "+name]++
-			for _, f := range fields(a.specs[name], b.specs[name]) {
+			for _, f := range fieldsOfObject(a.specs[name], b.specs[name]) {
 				got[fmt.Sprint(name, f.Path, f.Old, "→", f.New)]++
 			}
 		}

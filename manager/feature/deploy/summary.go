@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/composekey"
@@ -15,13 +16,16 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/manager/api/setting"
+	"skein/manager/api/specfields"
 	"skein/manager/api/stackvolume"
 	"skein/manager/store"
 )
 
-// summarize fills in Summary and Internal of the changes between two revisions. files has the stack's project files by the names of
-// their secrets. It quotes the values of fields, so it must run after hideInChanges, and hide the same values: nil for none.
+// summarize hides credentials in the changes between two revisions, unless hidden is nil, and then fills in Summary and Internal. files has
+// the stack's project files by the names of their secrets. The digest of a plan must be taken before: it is the same for all clients.
 func summarize(changes []project.Change, from, to revision, files map[string]file, hidden *redact.Values) {
+	hideInOtherObjects(changes, from, to, hidden)
+
 	namedByService := map[string]bool{} // paths of files
 	for i, c := range changes {
 		before, after := from.Services[c.Name].Spec, to.Services[c.Name].Spec
@@ -31,13 +35,32 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 		if c.Kind != kindService || c.Action != project.Update || before == nil || after == nil {
 			continue
 		}
-		stated := slices.DeleteFunc(slices.Clone(c.Fields), func(f project.Field) bool {
-			return f.Path == "Labels."+store.LabelVolumeGroup && isDerivedGroup(f.Old, from) && isDerivedGroup(f.New, to)
-		})
-		changes[i].Summary = summarizeService(stated, before, after, files, hidden)
-		if len(stated) == 0 && len(c.Fields) > 0 {
-			changes[i].Summary = []string{"follows a change in how its data is shared"}
+
+		was, is := from.byNames(c.Name), to.byNames(c.Name)
+		changed := specChanges(was, is, hidden)
+		login := slices.DeleteFunc(c.Fields, func(f project.Field) bool { return f.Path != fieldRegistryAuth })
+		c.Fields = append(asFields(changed), login...)
+		changes[i].Fields = c.Fields
+
+		if blankFoldersOfFiles(was)+blankFoldersOfFiles(is) > 0 {
+			changed = specChanges(was, is, hidden)
 		}
+		changed = slices.DeleteFunc(changed, func(c specfields.Change) bool {
+			return c.Path == "Labels."+store.LabelVolumeGroup && isDerivedGroup(c.Old, from) && isDerivedGroup(c.New, to)
+		})
+		summary := slices.Concat(describeSecrets(before, after, files), summarizeService(changed, before, after))
+		if len(login) > 0 {
+			summary = append(summary, "registry login changed")
+		}
+
+		// A service that is updated needs a reason.
+		onlyRegroups := len(c.Fields) == 1 && c.Fields[0].Path == "Labels."+store.LabelVolumeGroup
+		if len(summary) == 0 && onlyRegroups {
+			summary = []string{"follows a change in how its data is shared"}
+		} else if len(summary) == 0 {
+			summary = []string{"the same settings, written differently"}
+		}
+		changes[i].Summary = summary
 		changes[i].Internal = onlyDeployerDiffers(c)
 		for _, ref := range slices.Concat(before.TaskTemplate.ContainerSpec.Secrets, after.TaskTemplate.ContainerSpec.Secrets) {
 			namedByService[files[ref.SecretName].path] = true
@@ -76,35 +99,88 @@ func isDerivedGroup(group string, r revision) bool {
 	return group == ""
 }
 
-// summarizeService never returns an empty list, since a service that is updated needs a reason.
-func summarizeService(changed []project.Field, before, after *swarm.ServiceSpec, files map[string]file, hidden *redact.Values) []string {
-	summary := describeSecrets(before, after, files)
-	oldPorts, newPorts := strings.Join(describePorts(before), ", "), strings.Join(describePorts(after), ", ")
+// blankFoldersOfFiles clears each mount that replaceBind puts below the files of a folder, and returns their number.
+func blankFoldersOfFiles(spec *swarm.ServiceSpec) (count int) {
+	mounts := spec.TaskTemplate.ContainerSpec.Mounts
+	for i, m := range mounts {
+		if m.Type == mount.TypeTmpfs && m.TmpfsOptions != nil && m.TmpfsOptions.Mode == project.FolderMode && m.TmpfsOptions.SizeBytes == 1 {
+			mounts[i] = mount.Mount{}
+			count++
+		}
+	}
+	return count
+}
+
+// summarizeService describes all changes of a service but those of its secrets.
+func summarizeService(changes specfields.Changes, before, after *swarm.ServiceSpec) (summary []string) {
+	oldPorts, newPorts := describeOwnPorts(before, after), describeOwnPorts(after, before)
 	if oldPorts != newPorts {
 		summary = append(summary, fromTo("ports", oldPorts, newPorts))
 	}
-	was, is := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
-	if first := slices.IndexFunc(changed, isMountField); first >= 0 {
-		lines, ofMounts := compareMounts(was.Mounts, is.Mounts, hidden)
-		summary = append(summary, lines...)
-		changed = slices.DeleteFunc(changed, isMountField)
-		changed = slices.Insert(changed, first, ofMounts...)
+
+	var changed []project.Field
+	for _, c := range changes {
+		isPort := c.Kind == specfields.Port || strings.HasPrefix(c.Path, "Labels."+hostaddr.Label+".")
+		switch {
+		case c.Action == specfields.Respelled || isInternal(c.Path):
+		case c.Action == specfields.Reordered && strings.HasPrefix(c.Path, "Labels."):
+			summary = append(summary, fmt.Sprintf("order of %s changed", c.Kind))
+		case c.Action == specfields.Reordered:
+			summary = append(summary, fmt.Sprintf("order of %s changed", composekey.Of(c.Path)))
+		case c.Kind == specfields.Secret || isPort && oldPorts != newPorts:
+		case c.Kind == specfields.Mount && c.Action != specfields.Edited:
+			summary = append(summary, describeMount(c, changes))
+		case c.Kind == specfields.Route && c.Action == specfields.Removed:
+			summary = append(summary, "route "+c.Name+" removed")
+		default:
+			changed = append(changed, project.Field{Path: shownPath(c), Old: c.Old, New: c.New, Title: titleOf(c)})
+		}
 	}
+	summary = slices.Compact(summary) // Each option of a mount or route has given the same line.
+
+	was, is := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
 	changed = joinWords(changed, composekey.InContainer+"Command", max(len(was.Command), len(is.Command)))
 	changed = joinWords(changed, composekey.InContainer+"Args", max(len(was.Args), len(is.Args)))
 	for _, f := range changed {
-		isPort := strings.HasPrefix(f.Path, "EndpointSpec.Ports") || strings.HasPrefix(f.Path, "Labels."+hostaddr.Label+".")
-		described := strings.HasPrefix(f.Path, composekey.InContainer+"Secrets") || isPort && oldPorts != newPorts
-		isDerived := isInternal(f.Path) || followsFromSource(f, changed)
-		if described || f.Old+f.New == "" || isDerived || keepsSetting(f, changed) {
-			continue
+		if f.Old+f.New != "" && !followsFromSource(f, changed) && !spellsOutDefault(f) {
+			summary = append(summary, describeField(f))
 		}
-		summary = append(summary, describeField(f))
-	}
-	if len(summary) == 0 {
-		return []string{"the same settings, written differently"}
 	}
 	return summary
+}
+
+// describeOwnPorts describes the ports of a spec that the other one lacks, or has in another form.
+func describeOwnPorts(spec, other *swarm.ServiceSpec) string {
+	own := *spec
+	own.EndpointSpec = &swarm.EndpointSpec{Ports: slices.DeleteFunc(slices.Clone(publishedPorts(spec)), func(port swarm.PortConfig) bool {
+		return slices.Contains(publishedPorts(other), port) && slices.Equal(hostaddr.Of(spec.Labels, port), hostaddr.Of(other.Labels, port))
+	})}
+	return strings.Join(describePorts(&own), ", ")
+}
+
+// describeMount writes a mount that was added or removed in Compose's short syntax. It reads the changes, in which credentials are hidden.
+func describeMount(of specfields.Change, all specfields.Changes) string {
+	values := map[string]string{}
+	for _, c := range all {
+		if c.Kind == of.Kind && c.Name == of.Name {
+			values[c.Option] = c.Old + c.New
+		}
+	}
+
+	text := values[".Target"]
+	if values[".ReadOnly"] != "" {
+		text += ":ro"
+	}
+	if values[".Source"] == "" {
+		text += " (" + values[".Type"] + ")"
+	} else {
+		text = values[".Source"] + ":" + text
+	}
+
+	if of.Action == specfields.Added {
+		return "mount " + text + " added"
+	}
+	return "mount " + text + " removed"
 }
 
 // joinWords puts one field in the place of those for the words of a command line. Words that stay become "…": they may be credentials,
@@ -159,16 +235,13 @@ func matchSetting(f project.Field) (setting.Match, bool) {
 	return setting.Find(setting.Service, strings.TrimPrefix(f.Path, "Labels."))
 }
 
-// keepsSetting reports whether a setting has the same value as before: it only spells out its default, or moves to another label.
-func keepsSetting(f project.Field, all []project.Field) bool {
+// spellsOutDefault reports whether a setting has the same value as before.
+func spellsOutDefault(f project.Field) bool {
 	match, known := matchSetting(f)
 	if !known || match.Secret || f.Old == f.New { // Two hidden values look the same, and may not be.
 		return false
 	}
-	undoes := func(other project.Field) bool {
-		return other.Title == f.Title && other.Old == f.New && other.New == f.Old
-	}
-	return cmp.Or(f.Old, match.Default) == cmp.Or(f.New, match.Default) || slices.ContainsFunc(all, undoes)
+	return cmp.Or(f.Old, match.Default) == cmp.Or(f.New, match.Default)
 }
 
 func describeField(f project.Field) string {
@@ -178,8 +251,6 @@ func describeField(f project.Field) string {
 	switch f.Path {
 	case composekey.InContainer + "Image":
 		return describeImage(f.Old, f.New)
-	case "RegistryAuth":
-		return "registry login changed"
 	case "TaskTemplate.ForceUpdate":
 		return "restarted"
 	}

@@ -35,7 +35,7 @@ func TestSummaryMatchesMountsByTarget(t *testing.T) {
 		{"the first is removed", mounts{data, bind, scratch}, mounts{bind, scratch}, "mount data:/data removed"},
 		{"one is put first", mounts{data}, mounts{bind, data}, "mount /srv:/in:ro added"},
 		{"one shifts and changes", mounts{scratch, data}, mounts{other}, "mount /tmp (tmpfs) removed; volumes[0].source data → other"},
-		{"another order", mounts{data, bind}, mounts{bind, data}, "the same settings, written differently"},
+		{"another order", mounts{data, bind}, mounts{bind, data}, "order of volumes changed"},
 		{"a folder of project files", mounts{folder, data}, mounts{data, scratch}, "mount /tmp (tmpfs) added"},
 		{
 			"a credential shifts and changes", mounts{data, share("hunter2-old")}, mounts{share("hunter2-new")},
@@ -50,8 +50,8 @@ func TestSummaryMatchesMountsByTarget(t *testing.T) {
 			if got := strings.Join(changes[0].Summary, "; "); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
-			if string(encode(changes[0].Fields)) != string(encode(compare(from, to)[0].Fields)) {
-				t.Errorf("the summary has changed the fields: %v", changes[0].Fields)
+			if fields := string(encode(changes[0].Fields)); strings.Contains(fields, "hunter2") {
+				t.Errorf("the fields show a credential: %s", fields)
 			}
 		})
 	}

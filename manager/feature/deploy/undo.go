@@ -224,8 +224,8 @@ func (p *pass) hasReturned(have *store.Service, was service) bool {
 	plain := func(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 		return specWithoutMaintenance(*revise.WithoutKeptLabels(spec))
 	}
-	sameSpec := sameApartFromSender(plain(have.Spec), plain(gates.ApplyTo(was.Spec)))
-	return sameSpec && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
+	isAsBefore := sameApartFromSender(plain(have.Spec), plain(gates.ApplyTo(was.Spec)))
+	return isAsBefore && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
 }
 
 // undo writes what one service was.
