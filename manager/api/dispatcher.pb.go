@@ -500,7 +500,7 @@ type TaskListeners struct {
 	TaskId          string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Ports           []uint32               `protobuf:"varint,2,rep,packed,name=ports,proto3" json:"ports,omitempty"`                                            // its published or exposed TCP ports that are open beyond loopback: the lowest MaxListenerPorts
 	UndeclaredPorts []uint32               `protobuf:"varint,3,rep,packed,name=undeclared_ports,json=undeclaredPorts,proto3" json:"undeclared_ports,omitempty"` // likewise its other ports outside the ephemeral range, if it has no health check and no route
-	OtherPorts      []uint32               `protobuf:"varint,4,rep,packed,name=other_ports,json=otherPorts,proto3" json:"other_ports,omitempty"`                // the same for any other task that publishes a port; these are only shown, and no successor waits for them
+	OtherPorts      []uint32               `protobuf:"varint,4,rep,packed,name=other_ports,json=otherPorts,proto3" json:"other_ports,omitempty"`                // the same for any other task that publishes a port, and a published target that is open only on loopback; these are only shown, and no successor waits for them
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
