@@ -3,6 +3,7 @@ package session_test
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,12 @@ func TestHerd(t *testing.T) {
 			}
 			return true
 		})
+
+		// That report is the last write of a task at rest.
+		c.eventually("all nodes have confirmed the monitor time", 20*time.Second, func() bool {
+			return !slices.ContainsFunc(tasks, func(id string) bool { return c.task(id).Status.GetRan() == 0 })
+		})
+
 		before := map[string]uint64{}
 		for _, id := range tasks {
 			before[id] = c.task(id).Version
