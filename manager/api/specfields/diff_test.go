@@ -11,7 +11,9 @@ import (
 	"skein/manager/api/redact"
 )
 
-func withContainer(fields string) string { return `{"TaskTemplate":{"ContainerSpec":{` + fields + `}}}` }
+func withContainer(fields string) string {
+	return `{"TaskTemplate":{"ContainerSpec":{` + fields + `}}}`
+}
 
 func specOf(text string) *swarm.ServiceSpec { return decode[*swarm.ServiceSpec]([]byte(text)) }
 
