@@ -16,7 +16,13 @@ import (
 // givenUp judges a job without a schedule by the newest task of a slot: the orchestrator retires a failed task and creates the next in one
 // transaction. A hook does not count, since it fails its deploy, and stays behind when that is rolled back.
 func (v *tally) givenUp(tx store.ReadTx, t store.TaskRef) {
-	if slots.HasFailed(t.State()) && t.Desired() == api.TaskShutdown && v.svc.Job() && !cronjob.Is(v.svc.Spec) && v.svc.Spec.Labels[project.LabelHook] == "" && !v.Has(health.JobFailed) {
+	isRetired := slots.HasFailed(t.State()) && t.Desired() == api.TaskShutdown
+	if !isRetired || v.Has(health.JobFailed) {
+		return
+	}
+
+	isPlainJob := v.svc.Job() && !cronjob.Is(v.svc.Spec) && v.svc.Spec.Labels[project.LabelHook] == ""
+	if isPlainJob {
 		v.add(health.Degraded, health.JobFailed, "the job has failed, and is not tried again: %s", v.cause(tx, t))
 	}
 }
