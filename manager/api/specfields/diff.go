@@ -29,6 +29,8 @@ type Change struct {
 	Key
 	jsondiff.Change
 	Action Action
+	// IsInList says that the field belongs to an entry of a keyed list.
+	IsInList bool
 	// OldName and OldPath are those in the older spec. For an entry that was added, they are the new ones.
 	OldName, OldPath string
 }
@@ -60,7 +62,7 @@ func Diff(before, after Fields) (changes Changes) {
 		}
 	}
 
-	changes = append(changes, reorderings(pairs)...)
+	changes = append(changes, reorderings(pairs, changes)...)
 	changesLabel := func(c Change) bool { return strings.HasPrefix(c.Path, labelsPath) }
 	if after.style == jsondiff.Readable && !maps.Equal(before.labels, after.labels) && !slices.ContainsFunc(changes, changesLabel) {
 		changes = append(changes, remark(Service, "Labels", Respelled, "(written differently)"))
@@ -97,7 +99,10 @@ func (p pair) changes(path string) (changes Changes) {
 	for _, c := range jsondiff.Changes(values) {
 		key := Key{newest.kind, newest.name, c.Path}
 		c.Path = path + key.Option
-		changes = append(changes, Change{Key: key, Change: c, Action: action, OldName: oldest.name, OldPath: oldest.path() + key.Option})
+		changes = append(changes, Change{
+			Key: key, Change: c, Action: action, IsInList: newest.isList(),
+			OldName: oldest.name, OldPath: oldest.path() + key.Option,
+		})
 	}
 	return changes
 }
@@ -121,7 +126,7 @@ func (c Change) byVariableName() Change {
 }
 
 // reorderings has one change for each list in which the entries that stay are in another order.
-func reorderings(pairs []pair) (changes Changes) {
+func reorderings(pairs []pair, edits Changes) (changes Changes) {
 	formerPositions := map[*part][]int{}
 	for _, p := range pairs {
 		if p.before != nil && p.after != nil && p.before.name == p.after.name {
@@ -129,7 +134,8 @@ func reorderings(pairs []pair) (changes Changes) {
 		}
 	}
 	for list, positions := range formerPositions {
-		if !slices.IsSorted(positions) {
+		followsFromEdit := list.isSorted && slices.ContainsFunc(edits, func(c Change) bool { return c.Kind == list.kind })
+		if !slices.IsSorted(positions) && !followsFromEdit {
 			changes = append(changes, remark(list.kind, list.prefix, Reordered, "(another order)"))
 		}
 	}

@@ -50,14 +50,16 @@ type part struct {
 	nameOf func(options) string
 	// knownBy has the options by which an entry is still recognized when its key has changed.
 	knownBy []string
+	// isSorted says that a deploy sorts the list, so an edited entry may move although the file's order stays.
+	isSorted bool
 }
 
 // parts says which lists are keyed, and by what. The first row that fits counts. Any other list, such as a command, is one ordered value.
 var parts = []part{
 	{kind: Variable, prefix: composekey.InContainer + "Env", nameOf: variableName},
 	{kind: Mount, prefix: composekey.InContainer + "Mounts", nameOf: option(".Target"), knownBy: []string{".Type", ".Source"}},
-	{kind: Secret, prefix: composekey.InContainer + "Secrets", nameOf: option(".File.Name")},
-	{kind: "Configs", prefix: composekey.InContainer + "Configs", nameOf: option(".File.Name")},
+	{kind: Secret, prefix: composekey.InContainer + "Secrets", nameOf: option(".File.Name"), isSorted: true},
+	{kind: "Configs", prefix: composekey.InContainer + "Configs", nameOf: option(".File.Name"), isSorted: true},
 	{kind: "Hosts", prefix: composekey.InContainer + "Hosts", nameOf: hostNames},
 	{kind: "Ulimits", prefix: composekey.InContainer + "Ulimits", nameOf: option(".Name")},
 	{kind: "Groups", prefix: composekey.InContainer + "Groups", nameOf: option("")},
@@ -69,7 +71,7 @@ var parts = []part{
 	{kind: "Networks", prefix: "TaskTemplate.Networks", nameOf: option(".Target")},
 	{kind: Constraint, prefix: "TaskTemplate.Placement.Constraints", nameOf: constraintName},
 	{kind: "Placement.Preferences", prefix: "TaskTemplate.Placement.Preferences", nameOf: option(".Spread.SpreadDescriptor")},
-	{kind: Port, prefix: "EndpointSpec.Ports", nameOf: portName},
+	{kind: Port, prefix: "EndpointSpec.Ports", nameOf: portName, isSorted: true},
 	{kind: Route, prefix: labelsPath + route.Label, nameOf: routeAddress},
 	{kind: Window, prefix: labelsPath + strings.TrimSuffix(setting.WindowCron.Name, ".N.cron"), nameOf: option(".cron"), knownBy: []string{".for", ".min", ".max"}},
 

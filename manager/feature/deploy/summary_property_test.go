@@ -104,6 +104,10 @@ func numbersInBoth(items, other []listItem) (numbers []int) {
 	return numbers
 }
 
+func hasSameItems(items, other []listItem) bool {
+	return len(items) == len(other) && !slices.ContainsFunc(items, func(i listItem) bool { return !slices.Contains(other, i) })
+}
+
 func TestAPlanNamesExactlyTheEntriesThatChange(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -137,6 +141,9 @@ func TestAPlanNamesExactlyTheEntriesThatChange(t *testing.T) {
 
 		for i, list := range randomLists {
 			isReordered := !slices.Equal(numbersInBoth(before[i], after[i]), numbersInBoth(after[i], before[i]))
+			if list.name == "ports" || list.name == "secrets" { // A deploy sorts these, so an edit may move an entry.
+				isReordered = isReordered && hasSameItems(before[i], after[i])
+			}
 			if slices.Contains(changes[0].Summary, "order of "+list.name+" changed") != isReordered {
 				t.Errorf("seed %d: %s in another order: %v, but the plan says: %s", seed, list.name, isReordered, summary)
 			}
