@@ -123,20 +123,20 @@ func summarizeService(changes specfields.Changes, before, after *swarm.ServiceSp
 		isPort := c.Kind == specfields.Port || strings.HasPrefix(c.Path, "Labels."+hostaddr.Label+".")
 		switch {
 		case c.Action == specfields.Respelled || isInternal(c.Path):
-		case c.Action == specfields.Reordered && strings.HasPrefix(c.Path, "Labels."):
-			summary = append(summary, fmt.Sprintf("order of %s changed", c.Kind))
 		case c.Action == specfields.Reordered:
-			summary = append(summary, fmt.Sprintf("order of %s changed", composekey.Of(c.Path)))
+			summary = append(summary, "order of "+nameOfList(c)+" changed")
 		case c.Kind == specfields.Secret || isPort && oldPorts != newPorts:
 		case c.Kind == specfields.Mount && c.Action != specfields.Edited:
 			summary = append(summary, describeMount(c, changes))
 		case c.Kind == specfields.Route && c.Action == specfields.Removed:
 			summary = append(summary, "route "+c.Name+" removed")
+		case c.IsInList && c.Kind != specfields.Variable && c.Action == specfields.Removed:
+			summary = append(summary, describeRemovedEntry(c))
 		default:
 			changed = append(changed, project.Field{Path: shownPath(c), Old: c.Old, New: c.New, Title: titleOf(c)})
 		}
 	}
-	summary = slices.Compact(summary) // Each option of a mount or route has given the same line.
+	summary = slices.Compact(summary) // Each option of an entry has given the same line.
 
 	was, is := before.TaskTemplate.ContainerSpec, after.TaskTemplate.ContainerSpec
 	changed = joinWords(changed, composekey.InContainer+"Command", max(len(was.Command), len(is.Command)))
@@ -147,6 +147,25 @@ func summarizeService(changes specfields.Changes, before, after *swarm.ServiceSp
 		}
 	}
 	return summary
+}
+
+// nameOfList returns what a Compose file calls the list that a change belongs to.
+func nameOfList(c specfields.Change) string {
+	if strings.HasPrefix(c.Path, "Labels.") {
+		return string(c.Kind)
+	}
+
+	list, _, _ := strings.Cut(c.Path, "[")
+	return composekey.Of(list)
+}
+
+// describeRemovedEntry gives no position, because another entry may have taken it.
+func describeRemovedEntry(c specfields.Change) string {
+	entry := c.Name
+	if c.Option == "" {
+		entry = c.Old
+	}
+	return fmt.Sprintf("%s removed from %s", quoteIfSpaced(entry), nameOfList(c))
 }
 
 // describeOwnPorts describes the ports of a spec that the other one lacks, or has in another form.
