@@ -118,6 +118,9 @@ func TestWhyNamesAPausedTask(t *testing.T) {
 		if got := summary(a.Findings); err != nil || got != "problem paused a$ skein unpause c1" {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
+		if name == "web" && !strings.HasPrefix(a.State, "0 of 1") {
+			t.Errorf("the paused task counts as running: %q", a.State)
+		}
 	}
 }
 

@@ -110,7 +110,7 @@ func (s *service) state() string {
 	if placeholder.Is(&s.Spec) {
 		return "not started: its turn in the deploy has not come. If that deploy has failed, deploy the stack again"
 	}
-	running := where(s.running, func(t api.Task) bool { return !s.nodeOf(t).IsLost() })
+	running := where(s.running, func(t api.Task) bool { return !s.nodeOf(t).IsLost() && t.Reason.Code != reason.Paused })
 	state := fmt.Sprintf("tasks running: %d", len(running))
 	if r := s.Spec.Mode.Replicated; r != nil {
 		state = fmt.Sprintf("%d of %d replicas running", len(running), orZero(r.Replicas))
