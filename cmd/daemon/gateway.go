@@ -102,5 +102,5 @@ func (d *daemon) warnings() []string {
 
 // setupWarnings are those of the warnings that "skein doctor" has no check of its own for.
 func (d *daemon) setupWarnings() []string {
-	return slices.Concat(d.fileSystemWarnings(), d.apiPortWarnings())
+	return slices.Concat(d.fileSystemWarnings(), d.apiPortWarnings(), d.supervisorWarnings())
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"fmt"
 	"path/filepath"
 
 	"skein/agent/conditions"
@@ -18,4 +19,15 @@ func (d *daemon) supervisorCheck() conditions.Check {
 	}
 	watchdog := supervisor.NewWatchdog(d.cfg.supervisorSocket(), anotherCanStart, d.log.With("component", "supervisor"))
 	return conditions.Supervisor(watchdog.Ping)
+}
+
+// supervisorWarnings reports a supervisor that an upgrade has left behind. Otherwise it could fall back by many releases unnoticed.
+func (d *daemon) supervisorWarnings() []string {
+	err := supervisor.UpgradeError(d.supervisor)
+	if err == nil {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("WARNING: this node's supervisor still runs another version than its daemon: %v: "+
+		"restart the daemon to try again, or drain the node and reboot it", err)}
 }

@@ -33,6 +33,9 @@ type client struct {
 
 	backstops map[string]*time.Timer // by container
 
+	// failedUpgrade is set by Ensure, before the client is shared.
+	failedUpgrade failedUpgrade
+
 	// lifecycle is held to start the supervisor again and to shut it down, so that no call takes a shutdown for a crash.
 	lifecycle sync.Mutex
 }

@@ -46,6 +46,7 @@ func Ensure(ctx context.Context, exe string, cfg Config) (runtime.Supervisor, er
 	}
 	if err := c.matchBuild(ctx, exe); err != nil {
 		cfg.Logger.Warn("the supervisor keeps running a different build than the daemon", "socket", cfg.SocketPath, "err", err)
+		c.failedUpgrade = failedUpgrade{keptBuild: c.build, err: err}
 	}
 	revived := make(chan struct{}, 1)
 	c.revive = func(ctx context.Context) (err error) {
@@ -97,6 +98,28 @@ func (c *client) matchBuild(ctx context.Context, exe string) error {
 		return err
 	}
 	return c.Upgrade(ctx, exe)
+}
+
+// failedUpgrade says why a supervisor has kept its build.
+type failedUpgrade struct {
+	keptBuild string
+	err       error
+}
+
+// UpgradeError returns why Ensure could not upgrade the supervisor. It is nil once a supervisor of another build has taken its place.
+func UpgradeError(sup runtime.Supervisor) error {
+	c, isClient := sup.(*client)
+	if !isClient {
+		return nil
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.build != c.failedUpgrade.keptBuild {
+		return nil
+	}
+	return c.failedUpgrade.err
 }
 
 // adoptOrphans reaps all children until done: it is their end being waited for that lets others learn the exit code. Those that ended
