@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
 	"skein/test/lib/tier"
 )
 
@@ -44,7 +46,7 @@ func TestHerd(t *testing.T) {
 
 		// That report is the last write of a task at rest.
 		c.eventually("all nodes have confirmed the monitor time", 20*time.Second, func() bool {
-			return !slices.ContainsFunc(tasks, func(id string) bool { return c.task(id).Status.GetRan() == 0 })
+			return !slices.ContainsFunc(tasks, c.owesMonitorReport)
 		})
 
 		before := map[string]uint64{}
@@ -68,4 +70,13 @@ func TestHerd(t *testing.T) {
 			}
 		}
 	})
+}
+
+// owesMonitorReport asks the orchestrator, because only the first slots of a large service are monitored.
+func (c *cluster) owesMonitorReport(taskID string) (owes bool) {
+	c.store.View(func(tx store.ReadTx) {
+		task := tx.Task(taskID)
+		owes = len(orchestrator.MonitorPeriods(tx, task)) > 0 && task.Status.GetRan() == 0
+	})
+	return owes
 }
