@@ -293,7 +293,8 @@ func (r *rollouts) sendTraffic() {
 			counted[revision] = counted[revision].Add(answer)
 			r.answered[p.image]++
 		}
-		reports[entry] = route.Report{Services: map[string]route.ServiceReport{stackService(tx, web).Id: {Revisions: counted}}}
+		report := route.ServiceReport{Revisions: counted, Arrivals: uint64(r.rate)}
+		reports[entry] = route.Report{Services: map[string]route.ServiceReport{stackService(tx, web).Id: report}}
 	})
 	for id, report := range reports {
 		// A leader that has only just begun refuses it, as it would a real proxy's.
