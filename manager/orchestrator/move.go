@@ -30,8 +30,16 @@ func (v *serviceView) shallLeave(t *store.Task) bool {
 	if t.NodeID == "" || t.State != api.TaskRunning {
 		return false
 	}
+
 	n := v.node(v.view, t.NodeID)
-	return n != nil && ((n.node.State == scheduler.Drained && v.movesGently(t, n)) || (n.node.State == scheduler.Ready && v.asked(t)))
+	if n == nil {
+		return false
+	}
+
+	if n.node.State == scheduler.Drained {
+		return v.movesGently(t, n)
+	}
+	return n.node.State == scheduler.Ready && v.asked(t)
 }
 
 // asked reports whether the task is to be replaced elsewhere to level the nodes, or because nobody reaches it. Such a task waits for
@@ -45,8 +53,12 @@ func (v *serviceView) asked(t *store.Task) bool {
 
 // movesGently: what runs on a drained node is replaced before it ends, unless nothing could replace it or all shall go at once.
 func (v *serviceView) movesGently(t *store.Task, n *knownNode) bool {
-	return t.State == api.TaskRunning && t.Slot != 0 && !v.svc.Job() && n.downSince() == 0 && v.movesAtOnce(n) > 0 &&
-		conditionAllows(v.svc, t)
+	isRunningReplica := t.State == api.TaskRunning && t.Slot != 0 && !v.svc.Job()
+	if !isRunningReplica || n.downSince() != 0 {
+		return false
+	}
+
+	return v.movesAtOnce(n) > 0 && conditionAllows(v.svc, t)
 }
 
 // drained reports whether a task is on a node that was ordered to give up its tasks.
@@ -217,7 +229,8 @@ func (p *pass) allReplicasServe() bool {
 // cannotMove reports whether the slot's next task failed elsewhere as often as the restart policy allows.
 func (p *pass) cannotMove(s *slot) bool {
 	last := s.newest()
-	return len(s.leave) > 0 && len(s.wanted) == 0 && len(s.lost) == 0 && ownEnd(p.svc, last) && !p.mayReplace(last)
+	leavesWithoutSuccessor := len(s.leave) > 0 && len(s.wanted) == 0 && len(s.lost) == 0
+	return leavesWithoutSuccessor && ownEnd(p.svc, last) && !p.mayReplace(last)
 }
 
 // movesBeside: the slot's only other task waits to take over.
