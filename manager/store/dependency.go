@@ -39,10 +39,13 @@ func (s *state) putDependency(d *api.DependencyRecord) error {
 	}
 	old := s.deps.get(d.Id)
 	holder, taken := s.depNames[depName{d.Kind, d.Name}]
+	changesIdentity := old != nil && (old.Kind != d.Kind || old.Name != d.Name)
+	changesFixedContent := old != nil && s.level() < levelDocuments && !bytes.Equal(old.Data, d.Data)
+
 	switch {
 	case d.Kind != KindSecret && d.Kind != KindConfig:
 		return errkind.Invalid("dependency %s is of unknown kind %q", d.Id, d.Kind)
-	case old != nil && (old.Kind != d.Kind || old.Name != d.Name || s.level() < levelDocuments && !bytes.Equal(old.Data, d.Data)):
+	case changesIdentity || changesFixedContent:
 		return errkind.Precondition("%s %s: only labels can change: make a new one and update the services", old.Kind, old.Name)
 	case d.Name == "":
 		return errkind.Invalid("%s %s: name must be provided", d.Kind, d.Id)
