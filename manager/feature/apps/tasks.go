@@ -93,7 +93,8 @@ func (v *verdict) tasks(tx store.ReadTx, counted *tally) {
 		v.Wanted = 0
 	case v.svc.Spec.Mode.Replicated != nil:
 		filled := v.Wanted
-		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-counted.done); filled < v.Wanted && counted.abandoned {
+		v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-counted.done)
+		if filled < v.Wanted && counted.abandoned {
 			obstacle = cmp.Or(obstacle, "a task was lost with its node, and has not been replaced")
 		}
 	case v.Wanted == 0 && v.called(): // it is global
