@@ -3624,8 +3624,8 @@ components:
         TakesOrigins:
           description: These are always true. Clients of 0.15.0 ask for both.
           type: boolean
-        TakesRemarks:
-          description: 'TakesRemarks: all managers know Source.Remarks.'
+        TakesDetails:
+          description: 'TakesDetails: all managers know Source.Remarks.'
           type: boolean
         TakesServices:
           description: These are always true. Clients of 0.15.0 ask for both.

@@ -201,6 +201,9 @@ func (s *Source) describe(stack *Stack) project.Source {
 		}
 	}
 	s.describeEnvFiles(stack, &source)
+	if s.app.TakesDetails {
+		source.Inputs.Project = s.projectName()
+	}
 	return source
 }
 

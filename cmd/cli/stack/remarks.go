@@ -47,7 +47,7 @@ func (a *appRecord) deployedRemarks() []string {
 
 // recordRemarks must come after the last remark.
 func (d *Deployment) recordRemarks(record project.Record) {
-	if d.stack.source != nil && record.TakesRemarks {
+	if d.stack.source != nil && record.TakesDetails {
 		d.stack.source.Remarks = slices.Sorted(slices.Values(d.remarks))
 	}
 }

@@ -18,8 +18,8 @@ type Record struct {
 	Scopes map[string]Scope `json:",omitempty"`
 	// These are always true. Clients of 0.15.0 ask for both.
 	TakesOrigins, TakesServices bool `json:",omitempty"`
-	// TakesRemarks: all managers know Source.Remarks.
-	TakesRemarks bool `json:",omitempty"`
+	// TakesDetails: all managers know Source.Remarks, Inputs and Commit. Earlier ones refuse a project that has them.
+	TakesDetails bool `json:",omitempty"`
 }
 
 // Scope limits where a variable goes. It outlasts the line of the file that it comes from, or deleting that line would hand the value to other services.
@@ -78,6 +78,9 @@ type Source struct {
 
 	// Remarks has a digest of each warning and ignored key of the files, so that the next deploy does not repeat them.
 	Remarks []string `json:",omitempty"`
+
+	Inputs Inputs `json:",omitzero"`
+	Commit Commit `json:",omitzero"`
 
 	// The leader sets the rest: the deploy that sent the files, with its author and time.
 	Deploy, Author string    `json:",omitempty"`

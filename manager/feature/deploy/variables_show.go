@@ -22,7 +22,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		source := withoutUnset(appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions), set)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
-		out.TakesRemarks = tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
+		out.TakesDetails = tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.Source = &source
