@@ -94,6 +94,9 @@ func (s *Source) envFiles() []string {
 	return s.in.EnvFiles
 }
 
+// lacksEnvFile reports whether the deploy has no env file at all, or lacks one of those that the stack remembers.
+func (s *Source) lacksEnvFile() bool { return len(s.envFiles()) == 0 }
+
 // folderEnvironment is the variables of the process over those of the env files. dotEnv allows .env where the user named none.
 func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 	env := types.NewMapping(s.in.Env)
