@@ -55,7 +55,7 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 // readSeeds fills in the files that git tracks in a writable folder. The others may be the data of a run on this machine.
 func (s *Stack) readSeeds(ctx context.Context, b *project.Bind, room *budget) {
 	tracked, err := gitFiles(ctx, b.Source, "--cached")
-	if err != nil && !inCheckout(b.Source) {
+	if err != nil && checkoutTop(b.Source) == "" {
 		b.Why = "it has no :ro, and without a git checkout its files cannot be told from data"
 		s.bound[b.Source].outsideGit = true
 		return
@@ -107,19 +107,28 @@ func (s *Stack) hasOwnBind(folder, name string) bool {
 	return !slices.ContainsFunc(outer.uses, lacksBind)
 }
 
-// inCheckout does not ask git, which has one exit code for a missing checkout and for one that it refuses.
-func inCheckout(folder string) bool {
+// checkoutTop returns the top of the Git checkout that has a folder, or "".
+// It does not ask git, which has one exit code for a missing checkout and for one that it refuses.
+func checkoutTop(folder string) string {
 	if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {
-		return true
+		return folder
 	}
-	parent := filepath.Dir(folder)
-	return parent != folder && inCheckout(parent)
+	if parent := filepath.Dir(folder); parent != folder {
+		return checkoutTop(parent)
+	}
+	return ""
 }
 
-// gitFiles lists files below a folder. An error has git's own words, which often name the fix.
+// gitFiles lists files below a folder.
 func gitFiles(ctx context.Context, folder string, which ...string) ([]string, error) {
+	out, err := runGit(ctx, folder, append([]string{"ls-files", "-z"}, which...)...)
+	return slices.Compact(strings.FieldsFunc(out, func(r rune) bool { return r == 0 })), err
+}
+
+// runGit returns what git prints. An error has git's own words, which often name the fix.
+func runGit(ctx context.Context, folder string, args ...string) (string, error) {
 	// The monitor is a program that the repository's own settings name.
-	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", folder, "-c", "core.fsmonitor=", "ls-files", "-z"}, which...)...)
+	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", folder, "-c", "core.fsmonitor="}, args...)...)
 	// In a hook of git these would have it take the folder for the top of the checkout.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		name, _, _ := strings.Cut(v, "=")
@@ -127,9 +136,9 @@ func gitFiles(ctx context.Context, folder string, which ...string) ([]string, er
 	})
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
-		return nil, fmt.Errorf("%.500q", strings.Join(strings.Fields(string(exit.Stderr)), " "))
+		return "", fmt.Errorf("%.500q", strings.Join(strings.Fields(string(exit.Stderr)), " "))
 	}
-	return slices.Compact(strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })), err
+	return string(out), err
 }
 
 // readListed returns those of some files below a folder that exist.

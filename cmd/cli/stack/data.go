@@ -25,6 +25,9 @@ func (s *Stack) addData(to map[string]Data, section, key string, o types.FileObj
 		d.Driver = &swarm.Driver{Name: o.Driver, Options: o.DriverOpts}
 	case o.File != "":
 		d.Data, err = readData(o.File)
+		if section == "secrets" {
+			s.secretFiles = append(s.secretFiles, o.File)
+		}
 	case o.Content == "" && o.Environment != "":
 		err = fmt.Errorf("the variable %s is empty or not set", o.Environment)
 	}

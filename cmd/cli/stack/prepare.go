@@ -77,6 +77,7 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 	if !slices.Contains([]string{"always", "changed", "never"}, o.ResolveImage) {
 		return nil, fmt.Errorf("invalid option %s for flag --resolve-image: want always, changed or never", o.ResolveImage)
 	}
+	source.beginCommitLookup(ctx)
 	c, err := inspectCluster(ctx, cli.Client(), o)
 	if err != nil {
 		return nil, err

@@ -45,6 +45,8 @@ type Source struct {
 	edited  *deployedApp     // set if the files are a Text
 	app     appRecord
 	reading reading
+	// findCommit waits for Git. It is nil unless the files are about to be deployed from a folder.
+	findCommit func(*Stack) project.Commit
 	// wasDiscovered is set if no flag has named the files.
 	wasDiscovered bool
 	// askedOfShell names the variables that the env files refer to, and would take from the shell.

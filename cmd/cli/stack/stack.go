@@ -34,6 +34,7 @@ type Stack struct {
 	harmless         []harmlessKey     // among Ignored
 	aliasAdvice      map[string]string // by the key of a service: see adviseAliases
 	files            []stackfile.File
+	secretFiles      []string
 	source           *project.Source // for the cluster's record, if it keeps one
 
 	dependsOn map[string]map[string]string // conditions
