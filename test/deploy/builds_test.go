@@ -27,16 +27,23 @@ func TestDeployerBuildsOnlyForItsStack(t *testing.T) {
 		{base + `RUN --mount=type=cache,target=/cache ["/app", "read", "/cache/password"]`, "build: .", "no such file"},
 		{base + "ADD http://127.0.0.1:1/x /x", "build: .", "have the daemon fetch"},
 		{base, "build: {context: ., cache_from: [" + other + "-web]}", "import or export a cache"},
-		{base, "build: ., image: " + other + "-web", "--grant-add"},
-		{base, "build: ., image: postgres", "--grant-add"},
-		{base, "build: {context: ., tags: [" + other + "-web]}", "--grant-add"},
 		{"FROM " + other + "-web", "build: .", "image-ro:" + other + "-web"},
 		{base + "COPY --from=" + other + "-web /app /taken", "build: .", "image-ro:" + other + "-web"},
 	} {
 		file(c.dockerfile, c.service)
 		u.run(deploy, 1, c.want)
 	}
-	file(base+`RUN --mount=type=cache,target=/cache ["/app", "write", "/cache/own"]`+"\nENV VERSION=built", "build: ., routes: ['"+name+".test:8080']")
+
+	t.Log("Under its project's name, a stack asks for the names of the file.")
+	for _, service := range []string{"build: ., image: " + other + "-web", "build: ., image: postgres", "build: {context: ., tags: [" + other + "-web]}"} {
+		u.write("Dockerfile", base)
+		u.write("compose.yaml", fmt.Sprintf("name: %s\nservices: {web: {%s}}", name, service))
+		u.run(deploy, 1, "--grant-add")
+	}
+
+	t.Log("Under another name, it gets names of its own, which need no grant.")
+	file(base+`RUN --mount=type=cache,target=/cache ["/app", "write", "/cache/own"]`+"\nENV VERSION=built",
+		"build: ., image: "+other+"-web, routes: ['"+name+".test:8080']")
 	u.run(deploy+"x", 1, "may not")
 	u.run(deploy[:len(deploy)-len("deploy "+name)]+"build -t "+name+"-web .", 1, "skein deploy --build")
 	u.run(deploy, 0, "succeeded")

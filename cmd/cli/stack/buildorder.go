@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"skein/manager/api/project"
 	"skein/runtime/build/dockerfile"
 	"skein/runtime/textfile"
 )
@@ -19,7 +20,7 @@ const imageContext = "docker-image://"
 
 // builtName is the name of a service's image, by default that of docker compose build.
 func builtName(p *types.Project, s types.ServiceConfig) string {
-	return cmp.Or(s.Image, strings.ToLower(p.Name+"-"+s.Name))
+	return cmp.Or(s.Image, project.DefaultImage(p.Name, s.Name))
 }
 
 // contexts returns the additional contexts of the build, with images in place of services.

@@ -82,8 +82,6 @@ func (d *Deployment) checkPull(ctx context.Context, b build) error {
 		return errors.New("--build asks for a build")
 	case b.forbidsPull():
 		return errors.New("its pull_policy is " + b.pullPolicy)
-	case !strings.Contains(b.Tags[0], "/"):
-		return errors.New(b.Tags[0] + " has no slash, so a public image of that name may be another program")
 	}
 
 	for key, other := range sorted(d.stack.builds) {
@@ -91,6 +89,10 @@ func (d *Deployment) checkPull(ctx context.Context, b build) error {
 		if hasTag && other.missingDockerfile() == nil {
 			return fmt.Errorf("service %s builds %s. To share that image, remove this key", key, image)
 		}
+	}
+
+	if !strings.Contains(b.Tags[0], "/") {
+		return errors.New(b.Tags[0] + " has no slash, so a public image of that name may be another program")
 	}
 	return d.checkInRegistry(ctx, image)
 }

@@ -120,7 +120,10 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	if s.edited != nil {
 		dropDataFiles(p)
 	}
+	images := s.renameImages(name, p)
 	stack := s.convert(name, p)
+	images.replaceBases(stack)
+	stack.repositories = images.repositories
 	s.finishReading(stack)
 	stack.maskingHooks = maskingHooks
 	if stack.bound = bound; s.preview != nil {

@@ -29,6 +29,7 @@ func (d *Deployment) warnOfHiddenImages(ctx context.Context, logins map[string]s
 		// Project gets the same result, and reports an error.
 		found, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: login})
 		if err == nil && found.Descriptor.Annotations[project.AnnotationRegistryNotAsked] != "" {
+			d.judgeReturnToSharedName(image)
 			names = append(names, image)
 			arguments = append(arguments, shellquote.Word(image))
 		}
@@ -41,4 +42,25 @@ func (d *Deployment) warnOfHiddenImages(ctx context.Context, logins map[string]s
 		`To deploy what was pushed, run "skein image rm --cluster %s" and deploy again. A build that was never pushed may then be garbage-collected`,
 		strings.Join(names, ", "), strings.Join(arguments, " "))
 	d.stack.notices = append(d.stack.notices, project.PlanNotice{Severity: project.Warns, Text: text})
+}
+
+// judgeReturnToSharedName is for a name of the files that the cluster has built. A deploy without builds takes such a name as written,
+// expecting the registry's image. A service that has run the stack's own build would get another stack's.
+func (d *Deployment) judgeReturnToSharedName(image string) {
+	repository := project.Repository(image)
+	own := d.stack.repositories[repository]
+	if own == "" || own == repository {
+		return
+	}
+
+	deployed := d.Before()
+	for _, spec := range sorted(d.stack.Services) {
+		if tagged(spec.TaskTemplate.ContainerSpec.Image) == image && repositoryOf(deployed[spec.Name]) == own {
+			d.stack.addRisk(project.Risk{
+				Name:  repository,
+				Cause: fmt.Sprintf("service %s would leave this stack's build %s for %s, which this cluster has from another build", spec.Name, own, image),
+				Fix:   "Let this deploy build its images",
+			})
+		}
+	}
 }

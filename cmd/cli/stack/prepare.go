@@ -109,6 +109,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if err := d.fetchRecord(ctx, source); err != nil {
 		return err
 	}
+	source.images = d.imageFacts()
 	d.lastRemarks = source.app.deployedRemarks()
 	notices := hidingWriter{d, source}
 	d.stack, err = d.read(ctx, source, d.Name, notices)

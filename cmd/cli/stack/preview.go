@@ -31,8 +31,7 @@ const previewProfile = "preview"
 type previewer struct {
 	preview.Preview
 	builds bool
-	images map[string]string // the preview's, by the names that they have in production
-	hosts  map[string]string // likewise
+	hosts  map[string]string // the preview's, by the names that they have in production
 }
 
 // VolumeNames returns what the volumes of the files are called in a stack, by their keys.
@@ -77,7 +76,6 @@ func (v *previewer) rename(p *types.Project) {
 	for key, d := range p.Configs {
 		p.Configs[key] = types.ConfigObjConfig(v.renamed(key, types.FileObjectConfig(d)))
 	}
-	v.renameImages(p)
 }
 
 func (v *previewer) renamed(key string, d types.FileObjectConfig) types.FileObjectConfig {
@@ -87,36 +85,8 @@ func (v *previewer) renamed(key string, d types.FileObjectConfig) types.FileObje
 	return d
 }
 
-// renameImages keeps the builds of a branch from becoming what production's names mean.
-func (v *previewer) renameImages(p *types.Project) {
-	v.images = map[string]string{}
-	for key, s := range sorted(p.Services) {
-		if s.Build == nil || !v.builds && s.Image != "" {
-			continue
-		}
-		usual := tagged(builtName(&types.Project{Name: v.Of}, s))
-		s.Image = cmp.Or(v.images[usual], v.ImagePrefix()+strings.ToLower(key))
-		for _, name := range append(s.Build.Tags, usual, strings.ToLower(v.Stack+"-"+key)) {
-			v.images[tagged(name)] = s.Image
-		}
-		s.Build.Tags, s.Build.CacheTo = nil, nil
-		p.Services[key] = s
-	}
-	for key, s := range p.Services {
-		s.Image = cmp.Or(v.images[tagged(s.Image)], s.Image)
-		p.Services[key] = s
-	}
-}
-
 // confine takes out of a stack what a preview does not have.
 func (v *previewer) confine(s *Stack) {
-	for _, b := range s.builds {
-		for name, image := range b.findBases() {
-			if own := v.images[image]; own != "" && own != b.Tags[0] {
-				b.Contexts[name] = imageContext + tagged(own)
-			}
-		}
-	}
 	for key, spec := range s.Services {
 		if cronjob.Is(spec) {
 			s.leaveOut(key)

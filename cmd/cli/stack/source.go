@@ -45,6 +45,7 @@ type Source struct {
 	edited  *deployedApp     // set if the files are a Text
 	app     appRecord
 	reading reading
+	images  imageFacts
 	// findCommit waits for Git. It is nil unless the files are about to be deployed from a folder.
 	findCommit func(*Stack) project.Commit
 	// wasDiscovered is set if no flag has named the files.

@@ -16,6 +16,8 @@ type Record struct {
 	Version uint64
 	// Scopes has the variables that Compose files of the stack have named since they were set.
 	Scopes map[string]Scope `json:",omitempty"`
+	// OthersImages has the names that a build for this stack must not move.
+	OthersImages OthersImages `json:",omitzero"`
 	// These are always true. Clients of 0.15.0 ask for both.
 	TakesOrigins, TakesServices bool `json:",omitempty"`
 	// TakesDetails: all managers know Source.Remarks, Inputs and Commit. Earlier ones refuse a project that has them.
@@ -69,6 +71,9 @@ type Source struct {
 	Origins map[string]ValueOrigin `json:",omitzero"`
 	// Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
 	Built, ReadsDotEnv []string `json:",omitempty"`
+	// Repositories has, for each repository that the files build in, the one that this stack uses. It is empty for a stack that has its
+	// project's name, and needs Record.TakesDetails.
+	Repositories map[string]string `json:",omitempty"`
 
 	// Basis is the Record.Version that the files were read with. The leader refuses a project that has missed a change.
 	Basis uint64 `json:",omitempty"`

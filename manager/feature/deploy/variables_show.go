@@ -25,6 +25,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		out.TakesDetails = tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
+		out.OthersImages = othersImages(tx, r.Ref, source, userOf(tx, r.Author))
 		out.Source = &source
 		if source.Deploy == "" {
 			out.Source = pageSource(tx, r.Ref)
