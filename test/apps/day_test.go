@@ -72,7 +72,10 @@ func (d *day) deployWithoutVariables() {
 	d.deployer.write("mail_token.txt", firstMailToken)
 	printed := d.deployer.at("v2").run("deploy")
 	d.production.Version = "v2"
-	d.wantMentions(printed, "STRIPE_KEY", "BANNER", "--restore-secret")
+	d.wantMentions(printed, "--restore-secret")
+	if strings.Contains(printed, "STRIPE_KEY") || strings.Contains(printed, "BANNER") {
+		d.t.Errorf("a deploy without .env is routine, but it warns:\n%s", printed)
+	}
 }
 
 func (d *day) setVariable() {

@@ -68,7 +68,8 @@ configs: {menu: {content: tea}}
 	if after := spec(); after != before {
 		t.Errorf("the same file gives another spec:\n%s%s", before, after)
 	}
-	cook.with("KEY=other").run(t, deploy, 0, "Updating secret cafe_key")
+	cook.with("KEY=other").run(t, deploy, 1, "--allow KEY")
+	cook.with("KEY=other").run(t, deploy+" --allow KEY", 0, "Updating secret cafe_key")
 	cook.run(t, "skein stack rm cafe", 0)
 }
 

@@ -108,6 +108,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	f.Verbose = r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
 	r.connect(&f.Options)
+	f.RefuseRisks = r.refuseRisks(f.allow, ofName...)
 	f.AfterReading = f.warnings.joinUnset(output.Wrapped(r.cmd.ErrOrStderr()))
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
 	if err != nil {

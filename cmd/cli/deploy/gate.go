@@ -63,6 +63,23 @@ func (r *run) passGate(plan project.Plan) error {
 	return nil
 }
 
+// refuseRisks returns a stack.Options.RefuseRisks, which also judges the known risks. A person who can be asked sees the plan first.
+func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.Risk) error {
+	return func(risks []project.Risk) error {
+		var plan project.Plan
+		for _, risk := range slices.Concat(known, risks) {
+			if !slices.Contains(allow, risk.Name) {
+				plan.Notices = append(plan.Notices, risk.Refusal())
+			}
+		}
+
+		if len(plan.Notices) == 0 || output.CanAsk(r.cmd) {
+			return nil
+		}
+		return refusalOf(r.cmd, plan)
+	}
+}
+
 // refusalOf says why a plan is refused, and ends with the command that would pass.
 func refusalOf(cmd *cobra.Command, plan project.Plan) error {
 	if !canBeAllowed(plan) {

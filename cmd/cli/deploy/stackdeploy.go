@@ -86,6 +86,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 		return err
 	}
 	r.connect(&o)
+	o.RefuseRisks = r.refuseRisks(allow)
 	d, err := stack.Prepare(ctx, docker, source, o)
 	if err != nil {
 		return err

@@ -121,6 +121,9 @@ func (a *appRecord) standsInFor(file string) bool {
 	}
 	wasRead := slices.ContainsFunc(a.deployedFrom.Uses, func(use project.Use) bool { return use.File == file }) ||
 		file == dotEnvName && len(a.deployedFrom.ReadsDotEnv) > 0
+	if wasRead && a.knowsFiles() && len(a.RemovedEnv) > 0 {
+		return true
+	}
 	for _, service := range a.services {
 		mayHaveRead := !a.knowsFiles() && len(orZero(service.Spec.TaskTemplate.ContainerSpec).Env) > 0
 		if wasRead || mayHaveRead {
@@ -161,7 +164,8 @@ func (s *Source) keepMissingEnvFiles(stack *Stack) {
 				kept = append(kept, key)
 			}
 		}
-		if len(kept) > 0 && !s.isText() {
+		// A missing file is routine in CI. Only a guess at its keys needs a warning.
+		if len(kept) > 0 && !s.isText() && !s.app.knowsFiles() {
 			stack.warnOfMissingValue(fmt.Sprintf("%s is missing, so these keep their deployed values: %.500s", file.name, strings.Join(kept, ", ")), "services", file.service, "env_file")
 		}
 	}
@@ -175,7 +179,7 @@ func (s *Source) inLaterEnvFile(index int, key string) bool {
 	})
 }
 
-// valuesOfEnvFile returns what a running service has from an env file. A service that is new to the file gets what others have from it.
+// valuesOfEnvFile returns what a deployed service has from an env file. A service that is new to the file gets what others have from it.
 func (a *appRecord) valuesOfEnvFile(service, file string) map[string]string {
 	if !a.knowsFiles() { // Any key may be from there.
 		own := orZero(a.services[service].Spec.TaskTemplate.ContainerSpec).Env
@@ -183,7 +187,7 @@ func (a *appRecord) valuesOfEnvFile(service, file string) map[string]string {
 	}
 	own, ofOthers := map[string]string{}, map[string]string{}
 	for _, use := range a.deployedFrom.Uses {
-		have := variables.Read(new(a.services[use.Object].Spec), use)
+		have := variables.Read(a.lastSpec(use.Object), use)
 		switch {
 		case use.File != file || have == nil:
 		case use.Object == service:

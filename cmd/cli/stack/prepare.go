@@ -47,6 +47,8 @@ type Options struct {
 	LookUpAhead func(Lookups)
 	// AfterReading is called when the loaders have logged all their warnings. It may be nil.
 	AfterReading func()
+	// RefuseRisks returns the gate's refusal of the risks that are known before the builds, if that refusal is certain. It may be nil.
+	RefuseRisks func([]project.Risk) error
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }
@@ -95,7 +97,11 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 		source.nameFiles(cli.Err())
 	}
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
-	if err := d.prepare(ctx, source); err != nil {
+	err = d.prepare(ctx, source)
+	if errors.As(err, new(refusedRisks)) { // It ends with the command that passes.
+		return nil, err
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", d.confidential(source).Error(err), o.Name)
 	}
 
@@ -129,11 +135,6 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	case d.Strict && len(d.stack.Ignored) > 0:
 		return errors.New("--strict refuses files with ignored keys")
 	}
-	if d.Strict {
-		if err := source.checkBlankedCredentials(d.Name, d.stack); err != nil {
-			return err
-		}
-	}
 	if source.preview != nil {
 		source.preview.replaceBinds(d.stack)
 	}
@@ -145,6 +146,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	d.otherFiles = source.compareFileNames()
 	d.stack.addRisk(source.overrideRisks(ctx)...)
+	d.judgeValues(source)
 	d.judgeDroppedKeys(source)
 	d.judgeMisreadKeys(source)
 	d.judgeKeptNetworks(ctx, source)
@@ -153,6 +155,11 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	fmt.Fprint(notices, stackfile.Format(slices.Concat(d.shownOf(d.stack.warnings), d.stack.missingValues)))
 	d.addAliasNotices()
 	d.recordRemarks(source.app.Record)
+	if len(builds) > 0 {
+		if err := d.refuseBeforeBuilds(source); err != nil {
+			return err
+		}
+	}
 	for _, b := range builds {
 		if err := d.build(b); err != nil {
 			return err

@@ -14,12 +14,13 @@ const profilesVariable = "COMPOSE_PROFILES"
 
 func splitProfiles(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
-// profilesOfEnvFile returns what the folder's env files name, or without any, what those of the deployed stack named.
+// profilesOfEnvFile returns what the folder's env files name, or if one is missing, what those of the deployed stack named.
 func (s *Source) profilesOfEnvFile() []string {
 	deployed := s.app.deployedFrom
 	origin := deployed.Origins[profilesVariable]
+	_, inEnvFile := s.vars[profilesVariable]
 	switch {
-	case !s.isText() && len(s.envFiles()) > 0:
+	case inEnvFile, !s.isText() && !s.lacksEnvFile():
 		if slices.Contains(s.askedOfShell, profilesVariable) && slices.Contains(s.in.Env, profilesVariable+"="+s.vars[profilesVariable]) {
 			return nil // The file only passes on the shell's value.
 		}
@@ -47,7 +48,8 @@ func (s *Source) keepProfiles() {
 }
 
 func (s *Source) warnOfKeptProfiles(stack *Stack) {
-	if list := s.reading.kept[profilesVariable]; list != "" && !s.isText() {
+	isRoutine := s.isText() || s.keepsFromEnvFile(profilesVariable)
+	if list := s.reading.kept[profilesVariable]; list != "" && !isRoutine {
 		stack.warnOfMissingValue(fmt.Sprintf("%s is not set here, so it keeps its deployed value %q: deploy with %[1]s= to enable no profile", profilesVariable, list), "services")
 	}
 }

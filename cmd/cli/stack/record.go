@@ -37,6 +37,8 @@ type reading struct {
 	ofIncludes map[string]string
 	envFiles   []serviceEnvFile
 	profiles   []string
+	// lacksEnvFile is set if the values that came from env files are kept. See Source.lacksEnvFile.
+	lacksEnvFile bool
 
 	cutCommands []cutCommand
 }
@@ -103,11 +105,15 @@ func (s *Source) beginReading(ctx context.Context, stack string, dotEnv bool) (e
 	if err := s.checkAuthors(); err != nil {
 		return err
 	}
-	if len(s.app.services) > 0 || s.isText() {
+
+	s.reading.lacksEnvFile = !s.isText() && s.lacksEnvFile()
+	s.keepValuesOfEnvFiles()
+	keepsAnyValue := len(s.app.services) > 0 || s.isText()
+	if keepsAnyValue {
 		s.findDeployedValues(stack)
-		if dotEnv {
-			s.keepProfiles()
-		}
+	}
+	if dotEnv && (keepsAnyValue || s.keepsFromEnvFile(profilesVariable)) {
+		s.keepProfiles()
 	}
 	if len(s.located) > len(s.files) {
 		s.findValuesOfIncludes(ctx, stack)
@@ -152,6 +158,14 @@ func (a *appRecord) knowsFiles() bool {
 	// The file that an older web UI has sent comes without uses.
 	isDescribed := len(a.deployedFrom.Uses) > 0 || len(a.deployedFrom.ReadsDotEnv) > 0
 	return isDescribed && !a.deployedFrom.Outdated
+}
+
+// lastSpec returns the spec of a deployed service. After the stack's removal it has only the environment, and for others it is empty.
+func (a *appRecord) lastSpec(service string) *swarm.ServiceSpec {
+	if env, wasRemoved := a.RemovedEnv[service]; wasRemoved {
+		return &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Env: env}}}
+	}
+	return new(a.services[service].Spec)
 }
 
 // recipients returns, by variable, the services that were named to get it.

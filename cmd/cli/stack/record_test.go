@@ -56,9 +56,11 @@ func TestACheckoutWithoutEnvChangesNothing(t *testing.T) {
 			if !hasRecord {
 				tm.record.Source = nil
 			}
-			for range 2 {
+			for i := range 2 {
+				// Without a record, nothing says where a value came from. The first deploy records the keys of an env_file.
+				isRoutine := hasRecord || i > 0 && strings.Contains(file, "env_file")
 				got, said := tm.deploy("a.yml", file)
-				if got != want || !strings.Contains(said, "deployed value") {
+				if got != want || strings.Contains(said, "deployed value") == isRoutine {
 					t.Errorf("%s, record %v: said %q\ngot  %s\nwant %s", file, hasRecord, said, got, want)
 				}
 			}

@@ -71,18 +71,30 @@ func (s *Source) originOf(name string, shell types.Mapping) project.ValueOrigin 
 	_, isSet := s.app.set[name]
 	_, isKept := s.reading.kept[name]
 	ofShell, inShell := shell[name]
-	ofFile, inFile := s.vars[name]
-	// Tools such as direnv copy all of .env into the shell.
-	isCopyOfFile := inFile && ofFile == ofShell && !slices.Contains(s.askedOfShell, name)
+	deployed := s.app.deployedFrom
+	deployedValue, wasDeployed := deployed.Values[name]
+	repeatsDeployed := inShell && wasDeployed && ofShell == deployedValue
+
 	switch {
 	case isKept:
-		return s.app.deployedFrom.Origins[name]
-	case isSet, s.isText(): // The web UI has one box for passwords and for one-off switches.
+		return deployed.Origins[name]
+	case isSet:
 		return ""
-	case inShell && !isCopyOfFile:
+	case repeatsDeployed && deployed.Origins[name] == project.ValueFromFile:
+		// CI may have a copy of the value. The next deploy without that copy must still keep and protect it.
+		return project.ValueFromFile
+	case s.isText(): // The web UI has one box for passwords and for one-off switches.
+		return ""
+	case inShell && !s.isCopyOfEnvFile(name, shell):
 		return project.ValueFromShell
 	}
 	return project.ValueFromFile
+}
+
+// isCopyOfEnvFile reports whether the shell only repeats a value of the env files. Tools such as direnv copy all of .env into the shell.
+func (s *Source) isCopyOfEnvFile(name string, shell types.Mapping) bool {
+	ofFile, inFile := s.vars[name]
+	return inFile && ofFile == shell[name] && !slices.Contains(s.askedOfShell, name)
 }
 
 func (a *appRecord) wasForOneDeploy(name string) bool {

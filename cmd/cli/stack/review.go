@@ -25,6 +25,28 @@ type droppedKey struct {
 // addRisk notes what the files newly put at stake.
 func (s *Stack) addRisk(risks ...project.Risk) { s.risks = append(s.risks, risks...) }
 
+// refusedRisks is an error of Options.RefuseRisks.
+type refusedRisks struct{ error }
+
+// refuseBeforeBuilds spares a deploy that the gate will refuse its builds, which take minutes and move the names of images.
+func (d *Deployment) refuseBeforeBuilds(source *Source) error {
+	// A plan is shown even if it is refused, and the gate passes every preview.
+	if d.RefuseRisks == nil || d.Build == BuildForPlan || d.Preview != nil {
+		return nil
+	}
+
+	confidential := d.confidential(source)
+	risks := slices.Clone(d.stack.risks)
+	for i, risk := range risks {
+		risks[i].Cause = confidential.Message(risk.Cause)
+		risks[i].Fix = confidential.Message(risk.Fix)
+	}
+	if err := d.RefuseRisks(risks); err != nil {
+		return refusedRisks{err}
+	}
+	return nil
+}
+
 func (s *Stack) dropKey(serviceKey, key, effect, fix string) {
 	service := s.Name + "_" + serviceKey
 	cause := fmt.Sprintf("service %s %s, because %s is not supported", service, effect, key)

@@ -109,7 +109,9 @@ func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 	if s.vars == nil {
 		vars := types.Mapping{}
 		lookup := func(name string) (string, bool) {
-			s.askedOfShell = append(s.askedOfShell, name)
+			if earlier, isDefined := vars[name]; !isDefined || earlier != env[name] {
+				s.askedOfShell = append(s.askedOfShell, name)
+			}
 			return env.Resolve(name)
 		}
 		for _, name := range s.envFiles() {

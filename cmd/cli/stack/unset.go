@@ -19,14 +19,35 @@ import (
 
 // This file keeps a checkout that lacks a variable from blanking the value that is deployed.
 
-// missing returns the variables of a use that the folder lacks and that would be blank. With ${NAME:?} the file asks for an error instead.
+// missing returns the variables of a use that the folder lacks, and whose deployed values stand in for them. A value from the shell does
+// that only for a plain ${NAME}: it must not outlast a default, and ${RELEASE:?} asks for a new one.
 func (s *Source) missing(use project.Use) (names []string) {
 	for _, r := range variables.References(use.Text...) {
-		if !s.supplies(r.Name) && (r.Operator == "" || s.isText()) && !slices.Contains(names, r.Name) {
+		isKept := r.Operator == "" || s.isText() || s.keepsFromEnvFile(r.Name)
+		if isKept && !s.supplies(r.Name) && !slices.Contains(names, r.Name) {
 			names = append(names, r.Name)
 		}
 	}
 	return names
+}
+
+// keepsFromEnvFile reports whether the deployed value of a variable came from an env file, and this deploy lacks one. That is routine in CI.
+func (s *Source) keepsFromEnvFile(name string) bool {
+	deployed := s.app.deployedFrom
+	_, hasValue := deployed.Values[name]
+	isCurrent := hasValue && !deployed.Outdated && !s.app.Purged
+	return s.reading.lacksEnvFile && isCurrent && deployed.Origins[name] == project.ValueFromFile
+}
+
+// keepValuesOfEnvFiles also serves a stack that was removed, since its volumes still need their passwords.
+func (s *Source) keepValuesOfEnvFiles() {
+	for _, use := range s.reading.uses {
+		for _, name := range variables.NamesIn(use.Use) {
+			if s.keepsFromEnvFile(name) && !s.supplies(name) {
+				s.reading.kept[name] = s.app.deployedFrom.Values[name]
+			}
+		}
+	}
 }
 
 func (s *Source) supplies(name string) bool {
@@ -174,7 +195,8 @@ func (s *Source) findValuesOfIncludes(ctx context.Context, stack string) {
 	s.reading.kept = kept
 }
 
-// keepDeployedValues corrects the places where the kept values do not give what is deployed, and warns of each variable once.
+// keepDeployedValues corrects the places where the kept values do not give what is deployed, and warns once of each variable whose absence
+// is not routine.
 func (s *Source) keepDeployedValues(stack *Stack) {
 	values, warned := s.values(), map[string]bool{}
 	var unset []unsetVariable
@@ -194,7 +216,7 @@ func (s *Source) keepDeployedValues(stack *Stack) {
 		}
 		for _, r := range variables.References(use.Text...) {
 			_, hasValue := values[r.Name]
-			if s.reading.kept[r.Name] != "" {
+			if s.reading.kept[r.Name] != "" && !s.keepsFromEnvFile(r.Name) {
 				warn(use, r.Name, valueIsKept)
 			} else if !hasValue && s.app.wasForOneDeploy(r.Name) {
 				warn(use, r.Name, valueHasExpired)

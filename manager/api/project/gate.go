@@ -15,6 +15,11 @@ type Risk struct {
 	Cause, Fix string
 }
 
+// Refusal returns the notice of a plan that does not allow the risk.
+func (r Risk) Refusal() PlanNotice {
+	return PlanNotice{Severity: Warns, Text: r.Cause + ". " + r.Fix, Refuses: true, Allow: r.Name}
+}
+
 // AllowQuery is repeated for each name that a plan or a deploy allows. Unlike a new field of the body, every daemon passes a query on.
 const AllowQuery = "allow"
 

@@ -18,6 +18,10 @@ type Record struct {
 	Scopes map[string]Scope `json:",omitempty"`
 	// OthersImages has the names that a build for this stack must not move.
 	OthersImages OthersImages `json:",omitzero"`
+	// RemovedEnv has, by service, the environment that a removed stack last had, unless it is Purged. It is set only if the request asks for credentials.
+	RemovedEnv map[string][]string `json:",omitempty"`
+	// Purged: the stack was removed with its volumes, so its next deploy neither keeps nor protects the values of the last one.
+	Purged bool `json:",omitempty"`
 	// These are always true. Clients of 0.15.0 ask for both.
 	TakesOrigins, TakesServices bool `json:",omitempty"`
 	// TakesDetails: all managers know Source.Remarks, Inputs and Commit. Earlier ones refuse a project that has them.

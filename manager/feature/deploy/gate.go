@@ -71,12 +71,12 @@ func (p *planner) judgeRisks() (notices []project.PlanNotice) {
 			continue
 		}
 
-		text := risk.Cause + ". " + risk.Fix
+		refusal := risk.Refusal()
 		if !p.knowsGate {
-			text += fmt.Sprintf(". If this is meant, upgrade this client and pass --allow %s. In the API, that is the query %q",
+			refusal.Text += fmt.Sprintf(". If this is meant, upgrade this client and pass --allow %s. In the API, that is the query %q",
 				shellquote.Word(risk.Name), project.AllowQuery)
 		}
-		notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, Refuses: true, Allow: risk.Name})
+		notices = append(notices, refusal)
 	}
 	return notices
 }

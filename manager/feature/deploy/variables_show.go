@@ -30,6 +30,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		if source.Deploy == "" {
 			out.Source = pageSource(tx, r.Ref)
 		}
+		describeRemoval(tx, &out)
 	})
 	out.Variables = append([]project.Variable{}, out.Variables...)
 	slices.SortStableFunc(out.Variables, func(a, b project.Variable) int { return cmp.Compare(a.Name, b.Name) })
@@ -39,7 +40,27 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 	return out, err
 }
 
+// describeRemoval completes the record of a stack without services. Only its last revision has the values that env_file gave them.
+func describeRemoval(tx store.ReadTx, record *project.Record) {
+	st := stacks.Get(tx, record.Stack).Value
+	if st.latest() == 0 || len(servicesOf(tx, record.Stack)) > 0 {
+		return
+	}
+	if st.PurgedAt == st.latest() {
+		record.Purged = true
+		return
+	}
+
+	record.RemovedEnv = map[string][]string{}
+	for name, svc := range lastDeployed(tx, record.Stack).Services {
+		if container := svc.Spec.TaskTemplate.ContainerSpec; container != nil {
+			record.RemovedEnv[name] = container.Env
+		}
+	}
+}
+
 func removeValues(record *project.Record) {
+	record.RemovedEnv = nil
 	for _, list := range [][]project.Variable{record.Variables, record.Previews} {
 		for i := range list {
 			list[i].Value = ""

@@ -295,6 +295,31 @@ func TestConsentAroundAVariable(t *testing.T) {
 	})
 }
 
+func TestTheRecordOfARemovedStack(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		want := func(when, environment string, isPurged bool) {
+			c.Helper()
+			if got := c.appRecord(); fmt.Sprint(got.RemovedEnv["shop_web"]) != environment || got.Purged != isPurged {
+				c.Errorf("%s: the record has %v, and Purged is %v", when, got.RemovedEnv, got.Purged)
+			}
+		}
+		want("new", "[]", false)
+		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
+		want("deployed", "[]", false)
+
+		c.must(c.call(removeRoute, "shop", nil))
+		want("removed", "[URL=pg://old@db]", false)
+		if got := ask[project.Record](c, "GET /skein/stacks/{id}/record", "shop", nil); got.RemovedEnv != nil {
+			c.Errorf("without asking for credentials, the record has %v", got.RemovedEnv)
+		}
+
+		c.purgeShop(0)
+		want("purged", "[]", true)
+		c.deploy(c.fromFiles("a", "new"), project.Succeeded)
+		want("deployed again", "[]", false)
+	})
+}
+
 func TestConsentAfterRemoval(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		file := func(content string) project.Project { return withSecret(shop(app("web", "a", usesKey)), content) }

@@ -1,0 +1,223 @@
+package stack
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/preview"
+	"skein/manager/api/project"
+)
+
+// valueDeploy is one deploy of a story about values.
+type valueDeploy struct {
+	file    string // if it is not that of the story
+	shell   string
+	dotEnv  string
+	appEnv  string // app.env
+	prodEnv string // prod.env, which --env-file names
+	stored  string // by "skein env set"
+	before  func(*team)
+}
+
+// deployValues returns the specs of a deploy and what it has printed. Its risks count as allowed.
+func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said string, risks []project.Risk, _ error) {
+	if step.before != nil {
+		step.before(tm)
+	}
+	if name, value, isSet := strings.Cut(step.stored, "="); isSet {
+		tm.record.Variables = []project.Variable{{Name: name, Value: value, Origin: project.OriginSet}}
+	}
+
+	files := []string{"a.yml", cmp.Or(step.file, file), "password.txt", "live-1\n"}
+	for name, text := range map[string]string{".env": step.dotEnv, "app.env": step.appEnv, "prod.env": step.prodEnv} {
+		if text != "" {
+			files = append(files, name, text)
+		}
+	}
+	inDir(tm.T, files...)
+	in := Input{Files: []string{"a.yml"}, Env: strings.Fields(step.shell), Reader: cmp.Or(reader, readerCompose)}
+	if step.prodEnv != "" {
+		in.EnvFiles = []string{"prod.env"}
+	}
+
+	out := &terminal{}
+	options := Options{Name: "app", Build: BuildNone, Record: func() (*project.Record, error) { return &tm.record, nil }}
+	d := &Deployment{cluster: tm.cluster, Options: options, cli: out}
+	if err := d.prepare(tm.Context(), must(Open(in))); err != nil {
+		return "", "", nil, err
+	}
+
+	tm.cluster.services = nil
+	for _, spec := range sorted(d.stack.Services) {
+		tm.cluster.services = append(tm.cluster.services, swarm.Service{Spec: *spec})
+	}
+	tm.record = project.Record{Source: d.stack.source, Variables: tm.record.Variables}
+	return asJSON(tm.cluster.services), out.String(), d.stack.risks, nil
+}
+
+func removeStack(tm *team) {
+	tm.record.RemovedEnv = map[string][]string{}
+	for _, service := range tm.cluster.services {
+		tm.record.RemovedEnv[service.Spec.Name] = service.Spec.TaskTemplate.ContainerSpec.Env
+	}
+	tm.cluster.services = nil
+}
+
+func purgeStack(tm *team) {
+	tm.record.Purged = true
+	tm.cluster.services = nil
+}
+
+func forgetFiles(tm *team) { tm.record.Source = nil }
+
+// unsetToken does what the managers do for "skein env unset TOKEN".
+func unsetToken(tm *team) {
+	delete(tm.record.Source.Values, "TOKEN")
+	tm.record.Source.Uses = slices.DeleteFunc(tm.record.Source.Uses, func(use project.Use) bool { return use.Kind == project.UseEnvFile && use.Key == "TOKEN" })
+}
+
+func TestWhatBecomesOfDeployedValues(t *testing.T) {
+	type deploys = []valueDeploy
+	var (
+		plain       = webWith(`environment: {TOKEN: "${TOKEN}"}`)
+		withDefault = webWith(`environment: {TOKEN: "${TOKEN:-change-me}", DEBUG: "${DEBUG:-no}"}`)
+		required    = webWith(`environment: {TOKEN: "${TOKEN:?}"}`)
+		inURL       = webWith(`environment: {URL: "postgres://shop:${WORD:-dev}@db/${DB:-shop}"}`)
+		envFile     = webWith(`env_file: app.env`)
+		tagged      = `services: {web: {image: "app:${TAG}", environment: {LEVEL: "${LEVEL}"}}}`
+		secret      = "\nsecrets: {token: {file: password.txt}}"
+
+		laptop     = valueDeploy{dotEnv: "TOKEN=live-1\nDEBUG=sql"}
+		withAppEnv = valueDeploy{appEnv: "TOKEN=live-1\nDEBUG=sql"}
+		fromShell  = valueDeploy{shell: "TOKEN=live-1"}
+	)
+
+	for _, test := range []struct {
+		name, file, reader string
+		deploys            deploys
+		// These describe the last deploy.
+		has, atStake, failure string
+		isRoutine             bool // It changes nothing and prints nothing.
+	}{
+		{name: "CI keeps a value with a default", file: withDefault, deploys: deploys{laptop, {}, {}}, isRoutine: true},
+		{name: "CI keeps a required value", file: required, deploys: deploys{laptop, {}, laptop, {}}, isRoutine: true},
+		{name: "CI keeps the other operators", file: webWith(`command: "run ${TOKEN-x} ${DEBUG:+-v}"`), deploys: deploys{laptop, {}}, isRoutine: true},
+		{name: "CI keeps an env_file", file: envFile, deploys: deploys{withAppEnv, {}, {}}, isRoutine: true},
+		{name: "CI keeps profiles", file: profilesFile, deploys: deploys{{dotEnv: "COMPOSE_PROFILES=jobs"}, {}}, isRoutine: true},
+		{name: "CI repeats a value", file: required, deploys: deploys{laptop, fromShell, {}}, isRoutine: true},
+		{name: "CI repeats a value beside placeholders", file: plain, deploys: deploys{laptop, {shell: "TOKEN=live-1", dotEnv: "TOKEN=todo"}}, isRoutine: true},
+
+		{name: "removed", file: required, deploys: deploys{laptop, {before: removeStack}}, isRoutine: true},
+		{name: "removed, with an env_file", file: envFile, deploys: deploys{withAppEnv, {before: removeStack}}, isRoutine: true},
+		{name: "removed, with profiles", file: profilesFile, deploys: deploys{{dotEnv: "COMPOSE_PROFILES=jobs"}, {before: removeStack}}, isRoutine: true},
+		{name: "removed, from the shell", file: plain, deploys: deploys{fromShell, {before: removeStack}}, atStake: "TOKEN"},
+		{name: "removed, and the env_file emptied", file: envFile, deploys: deploys{withAppEnv, {before: removeStack, appEnv: "\n"}}, atStake: "TOKEN"},
+		{name: "removed with its volumes", file: withDefault, deploys: deploys{laptop, {before: purgeStack}}, has: "TOKEN=change-me"},
+
+		{name: "the shell's value is required again", file: required, deploys: deploys{fromShell, {}}, failure: "TOKEN"},
+		{name: "DEBUG=1", file: withDefault, deploys: deploys{laptop, {dotEnv: laptop.dotEnv, shell: "DEBUG=1"}}, has: "DEBUG=1"},
+		{name: "after DEBUG=1", file: withDefault, deploys: deploys{laptop, {shell: "DEBUG=1"}, {}}, has: "DEBUG=no"},
+		{name: "a deleted setting", file: withDefault, deploys: deploys{laptop, {dotEnv: "TOKEN=live-1"}}, has: "DEBUG=no"},
+		{name: "a deleted setting of an env_file", file: envFile, deploys: deploys{withAppEnv, {appEnv: "TOKEN=live-1"}}, has: "!DEBUG"},
+		{name: "a deleted setting beside a password", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1\nDB=other"}, {dotEnv: "WORD=live-1"}}, has: "@db/shop"},
+		{name: "a rotation in .env", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "a rotation under direnv", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN=live-2\nURL=x/${TOKEN}", shell: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "a rotation in CI", file: plain, deploys: deploys{{shell: "TOKEN=live-1", dotEnv: "TOKEN=todo"}, {shell: "TOKEN=live-2", dotEnv: "TOKEN=todo"}}, has: "live-2"},
+		{name: "a temporary env file", file: required, deploys: deploys{{prodEnv: "TOKEN=live-1"}, {prodEnv: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "a dropped line", file: plain, deploys: deploys{laptop, {file: webWith("init: true")}}, has: "!TOKEN"},
+		{name: "a dropped env_file", file: envFile, deploys: deploys{withAppEnv, {file: webWith("init: true")}}, has: "!TOKEN"},
+		{name: "moved into a secret", file: plain, deploys: deploys{laptop, {file: webWith("secrets: [token]") + secret}}, has: "!TOKEN"},
+		{
+			name: "moved from an env_file into a secret", file: envFile, has: "!TOKEN",
+			deploys: deploys{withAppEnv, {appEnv: "DEBUG=sql", file: webWith("env_file: app.env, secrets: [token]") + secret}},
+		},
+		{name: "replaced by a path", file: envFile, deploys: deploys{withAppEnv, {appEnv: "TOKEN_FILE=/run/secrets/token"}}, has: "TOKEN_FILE"},
+		{name: "the default was the value", file: withDefault, deploys: deploys{{dotEnv: "TOKEN=change-me"}, {dotEnv: "\n"}}, has: "change-me"},
+		{name: "another default", file: withDefault, deploys: deploys{{}, {file: webWith(`environment: {TOKEN: "${TOKEN:-other}"}`)}}, has: "TOKEN=other"},
+		{name: "after env unset", file: withDefault, deploys: deploys{laptop, {before: unsetToken}}, has: "change-me"},
+		{name: "after env unset of a key", file: envFile, deploys: deploys{withAppEnv, {before: unsetToken, appEnv: "\n"}}, has: "!TOKEN"},
+		{name: "after it was allowed", file: plain, deploys: deploys{laptop, {shell: "TOKEN="}, {shell: "TOKEN="}}, isRoutine: true},
+
+		{name: "blank in the shell", file: plain, deploys: deploys{laptop, {shell: "TOKEN=", dotEnv: laptop.dotEnv}}, atStake: "TOKEN"},
+		{name: "blank in .env", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN="}}, atStake: "TOKEN"},
+		{name: "a deleted credential", file: withDefault, deploys: deploys{laptop, {dotEnv: "DEBUG=sql"}}, atStake: "TOKEN"},
+		{name: "a deleted password of a URL", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1"}, {dotEnv: "\n"}}, atStake: "WORD"},
+		{name: "the shell's credential meets a default", file: withDefault, deploys: deploys{fromShell, {}}, atStake: "TOKEN"},
+		{name: "a default without a record", file: withDefault, deploys: deploys{laptop, {before: forgetFiles}}, atStake: "TOKEN"},
+		{name: "a default in a URL without a record", file: inURL, deploys: deploys{{dotEnv: "WORD=live-1"}, {before: forgetFiles}}, atStake: "WORD"},
+		{name: "a misspelt variable", file: plain, deploys: deploys{laptop, {dotEnv: laptop.dotEnv, file: webWith(`environment: {TOKEN: "${TOKN:-x}"}`)}}, atStake: "TOKN"},
+		{name: "an emptied env_file", file: envFile, deploys: deploys{withAppEnv, {appEnv: "\n"}}, atStake: "TOKEN"},
+		{name: "an emptied env_file of Docker's reader", file: envFile, reader: readerDocker, deploys: deploys{withAppEnv, {appEnv: "\n"}}, atStake: "TOKEN"},
+		{name: "a leftover beside .env", file: plain, deploys: deploys{laptop, {shell: "TOKEN=dev", dotEnv: laptop.dotEnv}}, atStake: "TOKEN"},
+		{name: "a leftover without .env", file: plain, deploys: deploys{laptop, fromShell, {shell: "TOKEN=dev"}}, atStake: "TOKEN"},
+		{
+			name: "a leftover for a secret", file: webWith("secrets: [word]") + "\nsecrets: {word: {environment: WORD}}", atStake: "WORD",
+			deploys: deploys{{dotEnv: "WORD=live-1"}, {shell: "WORD=dev"}},
+		},
+		{
+			name: "direnv copies the development file", file: plain, atStake: "TOKEN",
+			deploys: deploys{{prodEnv: "TOKEN=live-1"}, {prodEnv: "TOKEN=live-1", dotEnv: "TOKEN=dev", shell: "TOKEN=dev"}},
+		},
+
+		{name: "the shell contradicts a stored tag", file: tagged, deploys: deploys{{stored: "TAG=1", shell: "TAG=2"}}, atStake: "TAG"},
+		{name: "the shell repeats a stored tag", file: tagged, deploys: deploys{{stored: "TAG=1", shell: "TAG=1"}}, has: "app:1"},
+		{name: "a copy of .env has another tag", file: tagged, deploys: deploys{{stored: "TAG=1", shell: "TAG=dev", dotEnv: "TAG=dev"}}, has: "app:1"},
+		{name: "a copy of an unread .env", file: tagged, deploys: deploys{{stored: "TAG=1", shell: "TAG=dev", dotEnv: "TAG=dev", prodEnv: "\n"}}, has: "app:1"},
+		{name: "the shell contradicts a stored setting", file: tagged, deploys: deploys{{stored: "LEVEL=info", shell: "TAG=1 LEVEL=debug"}}, has: "LEVEL=info"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			tm, last := newTeam(t), len(test.deploys)-1
+			var before string
+			for _, step := range test.deploys[:last] {
+				var err error
+				if before, _, _, err = tm.deployValues(step, test.file, test.reader); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			specs, said, risks, err := tm.deployValues(test.deploys[last], test.file, test.reader)
+			if (err != nil) != (test.failure != "") || err != nil && !strings.Contains(err.Error(), test.failure) {
+				t.Fatalf("got the error %v, want %q", err, test.failure)
+			}
+
+			var names []string
+			for _, risk := range risks {
+				names = append(names, risk.Name)
+			}
+			if strings.Join(names, " ") != test.atStake {
+				t.Errorf("got the risks %q, want %q", risks, test.atStake)
+			}
+			contains(t, asJSON(risks), "!live-1")
+			contains(t, specs, test.has)
+			if test.isRoutine && (specs != before || said != "") {
+				t.Errorf("said %q\ngot  %s\nwant %s", said, specs, before)
+			}
+		})
+	}
+}
+
+func TestWhichRisksStopTheBuilds(t *testing.T) {
+	for _, test := range []struct {
+		name      string
+		options   Options
+		isRefused bool
+	}{
+		{"a deploy", Options{Build: BuildAll}, true},
+		{"a plan", Options{Build: BuildForPlan}, false},
+		{"a preview", Options{Build: BuildAll, Preview: &preview.Preview{}}, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			test.options.RefuseRisks = func([]project.Risk) error { return errors.New("refused") }
+			d := &Deployment{Options: test.options, stack: &Stack{}}
+
+			if err := d.refuseBeforeBuilds(&Source{}); (err != nil) != test.isRefused {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
