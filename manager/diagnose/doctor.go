@@ -75,7 +75,7 @@ func (e *examination) examine(offline bool) []Finding {
 		e.checkCARotation,
 	}
 	if !offline {
-		checks = append(checks, e.checkImages)
+		checks = append(checks, e.checkImages, e.checkDatabaseTags)
 	}
 	conditions := slices.DeleteFunc(e.conditions(), repeatsItsCause)
 	return withConditions(together(checks...), conditions)

@@ -85,9 +85,9 @@ func TestScriptsOfEarlierReleases(t *testing.T) {
 		}},
 		{"pull_policy keeps the image of a tag that has moved", scriptedApp + "    pull_policy: missing", func(u *user, host string) {
 			moveTag := u.useMovingTag()
-			u.run("skein deploy && skein plan >plan 2>&1 && ! grep resolve-image plan", 0)
+			u.run("skein deploy", 0)
 			moveTag()
-			u.run("skein deploy --strict", 0, "--resolve-image always", "No changes.")
+			u.run("skein deploy --strict", 0, "No changes.")
 			u.awaitByRoute(host, "v1")
 
 			u.run("skein deploy --strict --resolve-image always", 0)

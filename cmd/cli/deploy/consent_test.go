@@ -30,7 +30,7 @@ func TestWhichPlansNeedAnAnswer(t *testing.T) {
 		"a task does not fit":       {changing(project.Change{Kind: "service", Tasks: unfit}), true},
 		"a task did not fit before": {changing(project.Change{Kind: "service", Tasks: unfit, AlreadyUnfit: 1}), false},
 		"a warning":                 {project.Plan{Notices: []project.PlanNotice{{Text: "a port is public"}}}, false},
-		"a notice that asks":        {project.Plan{Notices: []project.PlanNotice{{Text: "a tag has moved", Asks: true}}}, true},
+		"a notice that asks":        {project.Plan{Notices: []project.PlanNotice{{Text: "a variable stays", Asks: true}}}, true},
 	} {
 		if got := isRisky(c.plan); got != c.want {
 			t.Errorf("%s: asks: %v, want %v", name, got, c.want)
@@ -39,7 +39,7 @@ func TestWhichPlansNeedAnAnswer(t *testing.T) {
 }
 
 func TestStrictAcceptsWhatATerminalOnlyAsks(t *testing.T) {
-	plan := project.Plan{Notices: []project.PlanNotice{{Text: "a tag has moved", Asks: true}}}
+	plan := project.Plan{Notices: []project.PlanNotice{{Text: "a variable stays", Asks: true}}}
 	var none daemon.Client
 	if err := newRun(none, &cobra.Command{}).checkFits(true, plan); err != nil || !isRisky(plan) {
 		t.Errorf("asks: %t, --strict: %v", isRisky(plan), err)

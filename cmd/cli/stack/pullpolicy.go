@@ -2,20 +2,24 @@ package stack
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
 
-	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 )
 
-func (c *converter) addPullPolicy() {
+func (c *converter) addPullPolicy(container *swarm.ContainerSpec) {
 	switch c.PullPolicy {
-	case "", types.PullPolicyAlways:
+	case "":
+		// A new version may convert the data, which no rollback undoes.
+		if volume.IsDatabaseWithData(container) {
+			c.stack.databases = append(c.stack.databases, c.Name)
+		}
+	case types.PullPolicyAlways:
 	case types.PullPolicyMissing, types.PullPolicyIfNotPresent, types.PullPolicyNever:
 		c.stack.pullOnce = append(c.stack.pullOnce, c.Name)
 	default:
@@ -23,27 +27,27 @@ func (c *converter) addPullPolicy() {
 	}
 }
 
-// pullPolicyKeeps reports whether a deployed service stays on its digest, wherever a registry has moved its tag. It says so if the tag has moved.
+// pullsOnce reports whether a service has the pull_policy missing. "stack deploy" keeps Docker's defaults, so there it must be written.
+func (d *Deployment) pullsOnce(key string) bool {
+	isDefault := d.ComposeFirst && slices.Contains(d.stack.databases, key)
+	return isDefault || slices.Contains(d.stack.pullOnce, key)
+}
+
+// pullPolicyKeeps reports whether a deployed service stays on its digest, wherever a registry has moved its tag.
 func (d *Deployment) pullPolicyKeeps(ctx context.Context, key string, have swarm.ServiceSpec, auth string) bool {
-	if d.ResolveImageGiven || !slices.Contains(d.stack.pullOnce, key) {
+	if d.ResolveImageGiven || !d.pullsOnce(key) {
 		return false
 	}
 	image := tagged(d.stack.Services[key].TaskTemplate.ContainerSpec.Image)
 	if !runs(have, image) || d.built[image] != "" {
 		return false
 	}
-	newest := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: image}}
-	found, err := PinImage(ctx, d, &newest, image, auth)
+
+	found, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
 	if err != nil {
 		return true // The service does not need its registry.
 	}
-	if found.Descriptor.Annotations[project.AnnotationClusterImage] != "" {
-		return false // Somebody has built or loaded it here. That is no pull, and docker compose takes it too.
-	}
-	deployed := have.TaskTemplate.ContainerSpec.Image
-	if strings.Contains(deployed, "@") && deployed != newest.ContainerSpec.Image {
-		text := "the tag " + image + " has moved, and the service keeps its image; --resolve-image always updates it"
-		fmt.Fprintln(d.cli.Err(), stackfile.At(d.stack.files, text, "services", key, "pull_policy"))
-	}
-	return true
+
+	// An image that somebody has built or loaded in the cluster is no pull, and docker compose takes it too.
+	return found.Descriptor.Annotations[project.AnnotationClusterImage] == ""
 }

@@ -61,3 +61,50 @@ func TestPullPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestDatabasesKeepTheirImage(t *testing.T) {
+	const data = "volumes: [data:/var/lib/postgresql/data]"
+	for _, test := range []struct {
+		name, image, keys string
+		flag, stackDeploy bool
+		kept              bool
+	}{
+		{name: "a named volume", image: "postgres:17", keys: data, kept: true},
+		{name: "an anonymous volume", image: "mariadb:11", kept: true},
+		{name: "options of the server", image: "postgres:17", keys: "command: [-c, fsync=on]", kept: true},
+		{name: "a script on the data", image: "postgres:17", keys: "command: [/start.sh], " + data, kept: true},
+		{name: "a Redis with a volume", image: "redis:8", keys: "volumes: [data:/data]", kept: true},
+		{name: "a Redis that persists", image: "redis:8", keys: "command: redis-server --appendonly yes", kept: true},
+		{name: "a broker", image: "rabbitmq:4", kept: true},
+		{name: "a broker without files", image: "nats:2"},
+		{name: "a cache", image: "redis:8"},
+		{name: "data in memory", image: "postgres:17", keys: "volumes: [{type: tmpfs, target: /var/lib/postgresql/data}]"},
+		{name: "a client", image: "postgres:17", keys: "command: [pg_dump, app]"},
+		{name: "a backup sidecar", image: "postgres:17", keys: "command: [/backup.sh], volumes: [data:/dumps]"},
+		{name: "an app with uploads", image: "app:latest", keys: "volumes: [data:/uploads]"},
+		{name: "pull_policy always", image: "postgres:17", keys: "pull_policy: always, " + data},
+		{name: "--resolve-image always", image: "postgres:17", keys: data, flag: true},
+		{name: "stack deploy", image: "postgres:17", keys: data, stackDeploy: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inDir(t, "a.yml", fmt.Sprintf("{volumes: {data: {}}, services: {db: {image: %q, %s}}}", test.image, test.keys))
+			deployed := test.image + "@sha256:" + strings.Repeat("a", 64)
+			var have swarm.Service
+			have.Spec.Name = "compose_db"
+			have.Spec.Labels = map[string]string{convert.LabelNamespace: "compose", convert.LabelImage: test.image, readerLabel: readerCompose}
+			have.Spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: deployed}
+			cluster := testCluster()
+			cluster.APIClient = &movedTags{}
+			cluster.services = append(cluster.services, have)
+
+			d, _, said := prepared(t, cluster, Options{ResolveImage: "always", ResolveImageGiven: test.flag})
+			d.ComposeFirst = !test.stackDeploy
+			image := must(d.Project(t.Context())).Services[0].Spec.TaskTemplate.ContainerSpec.Image
+
+			if (image == deployed) != test.kept {
+				t.Errorf("the service gets %s", image)
+			}
+			contains(t, said.String(), "!moved")
+		})
+	}
+}

@@ -64,7 +64,7 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	c.noteWrittenConfigs()
 	c.addDependencies()
 	c.addBuild()
-	c.addPullPolicy()
+	c.addPullPolicy(spec.TaskTemplate.ContainerSpec)
 	return spec
 }
 

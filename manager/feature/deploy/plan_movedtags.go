@@ -19,11 +19,13 @@ import (
 // labelImage holds a service's image as its files spell it.
 const labelImage = "com.docker.stack.image"
 
-// warnOfMovedTags names the services that get a new version on their data although nobody has asked for one.
+// warnOfMovedTags names the services whose data a moved tag puts at risk, and that the default pull_policy does not cover: Docker's
+// reader does not know that key, and a Redis without a volume counts as a cache.
 func (p *planner) warnOfMovedTags(context.Context) error {
 	if p.single || p.earlier != nil || p.change != nil { // Stored specs have their digests already.
 		return nil
 	}
+
 	var notices []project.PlanNotice
 	p.view(func(tx store.ReadTx) {
 		for _, name := range keys(p.target.Services) {
@@ -31,29 +33,29 @@ func (p *planner) warnOfMovedTags(context.Context) error {
 			if before == nil || !restartsOnlyForMovedTag(before, after) {
 				continue
 			}
-			image := after.TaskTemplate.ContainerSpec.Image
-			tag, digest, _ := strings.Cut(image, "@")
-			catalog := volumes.Open(tx, nil)
-			writesData := catalog.WritesData(after)
-			if images.IsBuild(tx, digest) || !writesData && !savesWithoutVolume(catalog, after) {
-				continue
-			}
-			toKeep := `set "pull_policy: missing"`
-			if _, origin := images.Pin(tx, image); origin != "" || !project.ReadAsCompose(after.Labels) {
-				// That key only holds back a registry's tags, and Docker's reader does not know it.
-				toKeep = "use --resolve-image changed"
-			}
 
-			risk := "A new version may convert the data in its volume, and a rollback does not undo that"
-			if !writesData {
-				risk = "It has no volume, so an older image would start it empty, in this deploy or in a rollback"
+			tag, digest, _ := strings.Cut(after.TaskTemplate.ContainerSpec.Image, "@")
+			if risk := riskOfMovedTag(volumes.Open(tx, nil), after); risk != "" && !images.IsBuild(tx, digest) {
+				text := fmt.Sprintf("service %s restarts only because the tag %s now points to another image. %s. "+
+					"To keep the deployed image, use --resolve-image changed", name, tag, risk)
+				notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text})
 			}
-			text := fmt.Sprintf("service %s restarts only because the tag %s now points to another image. %s. To keep the deployed image, %s", name, tag, risk, toKeep)
-			notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: writesData})
 		}
 	})
 	p.plan.Notices = slices.Concat(notices, p.plan.Notices)
 	return nil
+}
+
+// riskOfMovedTag returns "" for a service that needs no warning.
+func riskOfMovedTag(catalog *volumes.Catalog, spec *swarm.ServiceSpec) string {
+	writesData := catalog.WritesData(spec)
+	switch {
+	case writesData && !project.ReadAsCompose(spec.Labels):
+		return "A new version may convert the data in its volume, and a rollback does not undo that"
+	case !writesData && savesWithoutVolume(catalog, spec):
+		return "It has no volume, so an older image would start it empty, in this deploy or in a rollback"
+	}
+	return ""
 }
 
 // savesWithoutVolume reports whether a service is a Redis whose files pass only to newer images.

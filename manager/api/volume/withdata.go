@@ -1,0 +1,40 @@
+package volume
+
+import (
+	"slices"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+)
+
+// IsDatabaseWithData reports whether a container is the server of a well-known database whose files outlast its tasks, if only in an
+// anonymous volume. Caches, clients and backup sidecars are none.
+func IsDatabaseWithData(container *swarm.ContainerSpec) bool {
+	known, found := DatabaseOf(container.Image)
+	if !found {
+		return false
+	}
+
+	// Skein knows neither the directory nor the programs of such a product. The images of these two declare a volume.
+	if known.Directory == "" {
+		declaresVolume := known.Product == "RabbitMQ" || known.Product == "Kafka"
+		runsItsServer := len(container.Command)+len(container.Args) == 0
+		return slices.ContainsFunc(container.Mounts, keepsWrites) || declaresVolume && runsItsServer
+	}
+
+	server, isServer := ServerOf(container, Program{})
+	if !isServer || server.IsCache {
+		return false
+	}
+
+	// A script may start the server or make dumps. Only a mount of the data directory tells them apart.
+	files, _ := mountOf(container, known.directoryOf(container))
+	if files.Target == "" {
+		return server.Role == RoleServer
+	}
+	return keepsWrites(files)
+}
+
+func keepsWrites(m mount.Mount) bool {
+	return !m.ReadOnly && (m.Type == mount.TypeVolume || m.Type == mount.TypeBind || m.Type == mount.TypeCluster)
+}
