@@ -8,6 +8,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/printable"
 )
 
@@ -29,7 +30,12 @@ func (l *loaderWarnings) Format(e *logrus.Entry) ([]byte, error) {
 	l.seen = append(l.seen, e.Message)
 
 	var name string
-	if _, err := fmt.Sscanf(e.Message, unsetMessage, &name); err == nil && l.isJoining {
+	_, err := fmt.Sscanf(e.Message, unsetMessage, &name)
+	isUnset := err == nil
+	if isUnset && stackfile.MayBeRestOfValue(name) { // Package stack names the file and the key, if the value is used.
+		return nil, nil
+	}
+	if isUnset && l.isJoining {
 		l.unset = append(l.unset, name)
 		return nil, nil
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/sirupsen/logrus"
+
+	"skein/cmd/cli/stackfile"
 )
 
 // The test uses the real library, so that it fails if that rewords its message.
@@ -32,5 +34,19 @@ func TestUnsetVariablesShareALine(t *testing.T) {
 				t.Errorf("got %q, %v, want %q", &out, err, c.want)
 			}
 		})
+	}
+}
+
+func TestTheRestOfAPasswordIsNotLogged(t *testing.T) {
+	defer logrus.SetOutput(logrus.StandardLogger().Out)
+	defer logrus.SetFormatter(logrus.StandardLogger().Formatter)
+	var out strings.Builder
+	logrus.SetOutput(&out)
+	logrus.SetFormatter(&loaderWarnings{})
+
+	err := stackfile.ParseEnv(strings.NewReader("PASSWORD=Xk9$mQ2v\nDIR=${BRACED}"), ".env", map[string]string{}, nil)
+
+	if want := "warning: The \"BRACED\" variable is not set. Defaulting to a blank string.\n"; err != nil || out.String() != want {
+		t.Errorf("got %q, %v, want %q", &out, err, want)
 	}
 }

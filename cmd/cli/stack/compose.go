@@ -22,12 +22,14 @@ type model struct {
 	options *loader.Options
 	// beforeEnvFiles may change the project before its env files are read. It may be nil.
 	beforeEnvFiles func(*types.Project)
+	readEnvFiles   func(*types.Project) error
 }
 
 func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...func(*loader.Options)) (m model, err error) {
 	if err := adaptSchema(); err != nil {
 		return m, err
 	}
+	m.readEnvFiles = s.readEnvFiles
 	m.details.WorkingDir = s.dir
 	if m.details.Environment, err = s.environment(true); err != nil {
 		return m, err
@@ -74,7 +76,7 @@ func (m model) project() (*types.Project, error) {
 	if m.beforeEnvFiles != nil {
 		m.beforeEnvFiles(p)
 	}
-	return p.WithServicesEnvironmentResolved(true)
+	return p, m.readEnvFiles(p)
 }
 
 // loadProject also returns the keys of the files that no stack honours.
@@ -83,6 +85,7 @@ func (s *Source) loadProject(ctx context.Context, name string) (*types.Project, 
 	if err != nil {
 		return nil, nil, err
 	}
+	s.restoreScalars(name, m)
 	keys := append(findKeys(m.tree, ignored), strayExtensions(m.tree)...)
 	keys = append(keys, ignoredJobs(m.tree)...)
 	dropIgnoredContainers(m.tree)
@@ -137,6 +140,8 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 		stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
 	}
 	s.noteCutCommands(ctx, stack)
+	s.judgeCutValues(ctx, stack, true)
+	s.warnOfConvertedScalars(stack)
 	for _, k := range keys {
 		if k.path[0] == "services" {
 			if _, off := p.DisabledServices[k.path[1]]; off {

@@ -14,6 +14,8 @@ import (
 // Config returns the files merged into one; raw leaves the variables in. Files that docker stack deploy takes keep its format, so that it
 // takes the result too.
 func (s *Source) Config(ctx context.Context, raw bool) ([]byte, error) {
+	defer s.logCutValues()
+
 	if s.in.Reader == readerDocker {
 		return s.dockerConfig(false, raw)
 	}
@@ -45,6 +47,7 @@ func (s *Source) composeConfig(ctx context.Context, raw bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	writeScalars(m.tree, s.findScalars(s.files, m.details.Environment, m.tree))
 	if raw {
 		dropValues(m.tree["secrets"], types.SecretConfigXValue)
 		dropValues(m.tree["configs"], "content")

@@ -24,6 +24,7 @@ var composeOnly = []string{
 
 const useCompose = "the files are read as by docker stack deploy; --reader compose honours it"
 
+// loadDocker with dotEnv stands in for the reader "compose", so it also has numbers and dates as they were typed.
 func (s *Source) loadDocker(dotEnv, raw bool) (*docker.Config, []docker.ConfigFile, error) {
 	env, err := s.environment(dotEnv)
 	if err != nil {
@@ -34,6 +35,9 @@ func (s *Source) loadDocker(dotEnv, raw bool) (*docker.Config, []docker.ConfigFi
 		tree, err := loader.ParseYAML(f.Text)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", f.Name, err)
+		}
+		if dotEnv {
+			writeScalars(tree, s.findScalars([]stackfile.File{f}, env, tree))
 		}
 		details.ConfigFiles = append(details.ConfigFiles, docker.ConfigFile{Filename: f.Name, Config: object(datesAsText(tree))})
 	}

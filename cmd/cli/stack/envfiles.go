@@ -10,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -41,7 +40,7 @@ func ReadVariables(name string, r io.Reader) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if key, found := keyWithUndefinedReference(text); found {
+	if key, found := stackfile.KeyWithUndefinedReference(text); found {
 		return nil, fmt.Errorf("%s: %s has no value, or refers to a variable that is not defined above it: put a value with $ in single quotes", name, key)
 	}
 	values := map[string]string{}
@@ -49,32 +48,6 @@ func ReadVariables(name string, r io.Reader) (map[string]string, error) {
 		return nil, err
 	}
 	return values, nil
-}
-
-// optionalReference matches the start of ${NAME-x}, ${NAME:-x}, ${NAME+x} and ${NAME:+x}.
-var optionalReference = regexp.MustCompile(`(\$\{\w+)(:?[-+])`)
-
-// keyWithUndefinedReference parses an env file on trial. The parser tells a lookup only a name, so optional references get a suffix.
-func keyWithUndefinedReference(text []byte) (key string, found bool) {
-	const undefined = "\x00" // No text file has this byte.
-	const optionalSuffix = "__skein_optional"
-	values := map[string]string{}
-	lookup := func(reference string) (string, bool) {
-		name, optional := strings.CutSuffix(reference, optionalSuffix)
-		value, defined := values[name]
-		if !defined && !optional {
-			return undefined, true
-		}
-		return value, defined
-	}
-	marked := optionalReference.ReplaceAll(text, []byte("${1}"+optionalSuffix+"${2}"))
-	_ = stackfile.ParseEnv(bytes.NewReader(marked), "", values, lookup) // The real text has the same syntax errors.
-	for key, value := range sorted(values) {
-		if strings.Contains(value, undefined) {
-			return key, true
-		}
-	}
-	return "", false
 }
 
 // noteEnvFiles takes the env files out of a project that are missing and whose values the cluster has.

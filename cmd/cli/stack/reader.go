@@ -59,6 +59,7 @@ func (s *Source) readDockerWithRecord(ctx context.Context, name string) (*Stack,
 	stack, err := s.ReadDocker(name)
 	if err == nil {
 		s.finishReading(stack)
+		s.judgeCutValues(ctx, stack, false)
 	}
 	return stack, err
 }

@@ -41,6 +41,8 @@ type reading struct {
 	lacksEnvFile bool
 
 	cutCommands []cutCommand
+	cutKeys     []cutValue // of the services' env files
+	scalars     []scalarEntry
 }
 
 // useRecord lets the files be read with the stack's variables.

@@ -41,6 +41,7 @@ type Source struct {
 	files   []stackfile.File
 	located []stackfile.File // with those that they include
 	vars    types.Mapping    // of the env files, once they are read
+	cuts    stackfile.Cuts   // among vars
 	preview *previewer       // nil: the files are taken as they are
 	edited  *deployedApp     // set if the files are a Text
 	app     appRecord
@@ -108,6 +109,7 @@ func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 	}
 	if s.vars == nil {
 		vars := types.Mapping{}
+		s.cuts = stackfile.Cuts{}
 		lookup := func(name string) (string, bool) {
 			if earlier, isDefined := vars[name]; !isDefined || earlier != env[name] {
 				s.askedOfShell = append(s.askedOfShell, name)
@@ -119,7 +121,7 @@ func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 			if err != nil {
 				return nil, err
 			}
-			if err := errors.Join(stackfile.ParseEnv(f, name, vars, lookup), f.Close()); err != nil {
+			if err := errors.Join(s.cuts.Parse(f, name, vars, lookup, nil), f.Close()); err != nil {
 				return nil, err
 			}
 		}

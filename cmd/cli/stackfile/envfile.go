@@ -37,6 +37,7 @@ func ParseEnv(r io.Reader, name string, vars map[string]string, lookup func(stri
 	if err := checkEnvValues(name, string(text)); err != nil {
 		return err
 	}
+	noteBareNames(text)
 
 	// The parser would look into vars by itself, and those values would not be counted.
 	lookupOrEarlier := func(variable string) (string, bool) {

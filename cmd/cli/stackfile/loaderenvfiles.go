@@ -12,24 +12,36 @@ import (
 
 // checkLoaderEnvFiles parses the env files of a file's includes, and its label files, on trial. Other errors than limits are left to the loader.
 func (f File) checkLoaderEnvFiles() error {
-	top := members(f.root)
-	var names []string
-	for _, include := range top["include"].Content {
-		names = append(names, envFilesOfInclude(*include)...)
-	}
-	for _, service := range members(top["services"]) {
-		names = append(names, includedPaths(members(service)["label_file"])...)
+	names := f.EnvFilesOfIncludes()
+	for _, service := range members(members(f.root)["services"]) {
+		for _, name := range includedPaths(members(service)["label_file"]) {
+			names = append(names, pathFrom(filepath.Dir(f.Name), name))
+		}
 	}
 
 	for _, name := range names {
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(filepath.Dir(f.Name), name)
-		}
 		if err := parseEnvOnTrial(name); errors.Is(err, errEnvLimit) {
 			return err
 		}
 	}
 	return nil
+}
+
+// EnvFilesOfIncludes returns the paths of the env files that give the included files their variables. They need not exist.
+func (f File) EnvFilesOfIncludes() (paths []string) {
+	for _, include := range members(f.root)["include"].Content {
+		for _, name := range envFilesOfInclude(*include) {
+			paths = append(paths, pathFrom(filepath.Dir(f.Name), name))
+		}
+	}
+	return paths
+}
+
+func pathFrom(dir, name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(dir, name)
 }
 
 // envFilesOfInclude returns those that an entry of include names, or else the .env of its project.
