@@ -40,11 +40,12 @@ func TestVendorsComposeFile(t *testing.T) {
 		u.awaitByRoute(app+"-web.example.com/", "status 200", "v1")
 	}
 
-	t.Log("A forgotten -f is named. Another checkout is no reason to.")
+	t.Log("A forgotten -f is repeated, and an incomplete one is named. Another checkout is no reason to.")
 	const allFiles = "-f compose.yaml -f compose.override.yaml -f prod/worker.yaml"
 	u.write("prod/worker.yaml", "services: {worker: {image: $IMAGE}}")
 	u.run("skein deploy "+allFiles+" wiki", 0)
-	u.run("skein plan --strict wiki", 0, "this plan removes services", "pass "+allFiles+"\n- service wiki_worker")
+	u.run("skein plan --strict wiki", 0, "As in the last deploy: "+allFiles, "No changes.")
+	u.run("skein plan --strict -f compose.yaml -f compose.override.yaml wiki", 0, "this plan removes services", "pass "+allFiles+"\n- service wiki_worker")
 
 	u.write("ci/prod/worker.yaml", "services: {}")
 	plan := u.run("cp *.yaml ci && cd ci && skein plan "+allFiles+" wiki", 0, "- service wiki_worker")

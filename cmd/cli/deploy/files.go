@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
@@ -33,7 +34,7 @@ type files struct {
 
 func readerFlags(cmd *cobra.Command) *files {
 	f, fs := &files{}, cmd.Flags()
-	fs.StringArrayVar(&f.in.EnvFiles, "env-file", nil, `File with variables for the Compose files (default ".env" beside the first)`)
+	fs.StringArrayVar(&f.in.EnvFiles, "env-file", nil, `File with variables for the Compose files (default: as at the stack's last deploy, or ".env")`)
 	fs.StringArrayVar(&f.in.Profiles, "profile", nil, "Enable a profile")
 	fs.StringVar(&f.in.Reader, "reader", "", `Read the files as "compose" up or as "docker" stack deploy does (default: as at the stack's last deploy)`)
 	return f
@@ -41,7 +42,7 @@ func readerFlags(cmd *cobra.Command) *files {
 
 func fileFlags(cmd *cobra.Command) *files {
 	f, fs := readerFlags(cmd), cmd.Flags()
-	fs.StringArrayVarP(&f.in.Files, "file", "f", nil, `Compose file, or "-" for standard input (default compose.yaml and compose.override.yaml)`)
+	fs.StringArrayVarP(&f.in.Files, "file", "f", nil, `Compose file, or "-" for standard input (default: as at the stack's last deploy, or compose.yaml and compose.override.yaml)`)
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
 	fs.StringArrayVar(&f.allow, "allow", nil, allowUsage)
 	fs.BoolVar(&f.noBuild, "no-build", false, "Do not build images")
@@ -59,9 +60,14 @@ func (f *files) input(cmd *cobra.Command) stack.Input {
 	return f.in
 }
 
-// open reads the files and sets Name.
-func (f *files) open(cmd *cobra.Command, args []string) (*stack.Source, error) {
-	source, err := stack.Find(f.input(cmd))
+// open sets Name. With a name and without -f it reads no files yet, since the stack may remember other ones than the defaults.
+func (f *files) open(cmd *cobra.Command, args []string) (source *stack.Source, err error) {
+	if len(args) > 0 && len(f.in.Files) == 0 {
+		source = stack.Later(f.input(cmd))
+	} else {
+		source, err = stack.Find(f.input(cmd))
+	}
+
 	if len(args) > 0 {
 		f.Name = args[0]
 	} else if err == nil {
@@ -95,6 +101,10 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	if err := r.probe(f.Name); err != nil {
 		return p, err
 	}
+	r.connect(&f.Options)
+	if err := source.Recall(&f.Options); err != nil {
+		return p, err
+	}
 	ofName, err := r.nameRisks(f.Name, source)
 	if err != nil {
 		return p, err
@@ -107,7 +117,6 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	f.Brief = !r.verbose
 	f.Verbose = r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
-	r.connect(&f.Options)
 	f.RefuseRisks = r.refuseRisks(f.allow, ofName...)
 	f.AfterReading = f.warnings.joinUnset(output.Wrapped(r.cmd.ErrOrStderr()))
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
@@ -122,7 +131,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	}
 	r.unchecked = d.UncheckedImages()
 	r.deployment = d
-	r.review = d.Review(r.cmd.Context(), p, f.allow)
+	r.review = d.Review(r.cmd.Context(), p, slices.Concat(f.allow, r.allowedEarly))
 	r.review.Risks = append(r.review.Risks, ofName...)
 	return p, f.preview.seed(r, f.Preview, source)
 }

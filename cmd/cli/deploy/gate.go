@@ -63,9 +63,9 @@ func (r *run) passGate(plan project.Plan) error {
 	return nil
 }
 
-// refuseRisks returns a stack.Options.RefuseRisks, which also judges the known risks. A person who can be asked sees the plan first.
-func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.Risk) error {
-	return func(risks []project.Risk) error {
+// refuseRisks returns a stack.Options.RefuseRisks, which also judges the known risks. A person who can be asked usually sees the plan first.
+func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.Risk, bool) error {
+	return func(risks []project.Risk, askNow bool) error {
 		var plan project.Plan
 		for _, risk := range slices.Concat(known, risks) {
 			if !slices.Contains(allow, risk.Name) {
@@ -73,10 +73,14 @@ func (r *run) refuseRisks(allow []string, known ...project.Risk) func([]project.
 			}
 		}
 
-		if len(plan.Notices) == 0 || output.CanAsk(r.cmd) {
+		if len(plan.Notices) == 0 || output.CanAsk(r.cmd) && !askNow {
 			return nil
 		}
-		return refusalOf(r.cmd, plan)
+		if err := r.passGate(plan); err != nil {
+			return err
+		}
+		r.allowedEarly = namesAtStake(plan)
+		return nil
 	}
 }
 

@@ -52,6 +52,7 @@ type run struct {
 	breakages     string // the lines of the plan that the verdict repeats
 
 	review         project.Review         // for the gate of the managers
+	allowedEarly   []string               // what a person has allowed before the builds
 	noticesOfFiles []project.PlanNotice   // see stack.Deployment.Notices
 	unsaved        []project.PlanNotice   // see unsavedDatabases; shown with the plan, but no part of its JSON
 	unchecked      []imagecheck.Unchecked // see stack.Deployment.UncheckedImages

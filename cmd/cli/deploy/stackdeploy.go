@@ -86,6 +86,9 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 		return err
 	}
 	r.connect(&o)
+	if err := source.Recall(&o); err != nil {
+		return err
+	}
 	o.RefuseRisks = r.refuseRisks(allow)
 	d, err := stack.Prepare(ctx, docker, source, o)
 	if err != nil {
@@ -99,7 +102,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 	}
 	r.unchecked = d.UncheckedImages()
 	r.deployment = d
-	r.review = d.Review(ctx, p, allow)
+	r.review = d.Review(ctx, p, slices.Concat(allow, r.allowedEarly))
 	if err := r.checkFitsIfStrict(o, p); err != nil {
 		return err
 	}

@@ -23,15 +23,42 @@ func (s *Source) Dir() string { return s.dir }
 
 // Find is Open, but without Files it takes those that docker compose would: of COMPOSE_FILE, or else the nearest compose.yaml and its override.
 func Find(in Input) (*Source, error) {
-	if len(in.Files) > 0 {
-		return Open(in)
-	}
-	here, err := os.Getwd()
-	if err != nil {
+	s := Later(in)
+	if err := s.find(); err != nil {
 		return nil, err
 	}
-	local := &Source{in: in, dir: here}
-	env, err := local.environment(true)
+	return s, nil
+}
+
+// find opens the Compose files of a Source that has none yet.
+func (s *Source) find() error {
+	in := s.in
+	if len(in.Files) == 0 {
+		var err error
+		if in.Files, err = s.defaultFiles(); err != nil {
+			return err
+		}
+	}
+	opened, err := Open(in)
+	if err != nil {
+		return err
+	}
+
+	opened.typed = s.typed
+	opened.wasDiscovered = len(s.in.Files) == 0
+	if len(s.envFiles()) > 0 {
+		opened.takeEnvFiles(s)
+	}
+	*s = *opened
+	return nil
+}
+
+// defaultFiles reads the env files of the working directory, since they may have COMPOSE_FILE.
+func (s *Source) defaultFiles() (files []string, err error) {
+	if s.dir, err = os.Getwd(); err != nil {
+		return nil, err
+	}
+	env, err := s.environment(true)
 	if err != nil {
 		return nil, err
 	}
@@ -42,22 +69,14 @@ func Find(in Input) (*Source, error) {
 	if len(o.ConfigPaths) == 0 {
 		return nil, ErrNoFile
 	}
+
 	for _, path := range o.ConfigPaths {
-		if short, err := filepath.Rel(here, path); err == nil {
+		if short, err := filepath.Rel(s.dir, path); err == nil {
 			path = short
 		}
-		in.Files = append(in.Files, path)
+		files = append(files, path)
 	}
-	s, err := Open(in)
-	if err != nil {
-		return nil, err
-	}
-
-	s.wasDiscovered = true
-	if len(local.envFiles()) > 0 {
-		s.vars = local.vars // they may have been pipes
-	}
-	return s, nil
+	return files, nil
 }
 
 // Name is that of the project in docker compose: COMPOSE_PROJECT_NAME, the key name, or the directory.

@@ -8,11 +8,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/cli"
+
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
+	"skein/runtime/shellquote"
 )
 
-// nameFiles says which Compose files were read, if there are several.
+// nameFiles says which Compose files were read, if there are several and the line of nameRepeatedFiles does not have them all.
 func (s *Source) nameFiles(w io.Writer) {
 	var names []string
 	for _, file := range slices.Concat(s.files, s.located) {
@@ -21,8 +24,35 @@ func (s *Source) nameFiles(w io.Writer) {
 		}
 	}
 
-	if len(names) > 1 {
+	if len(names) > max(1, len(s.in.repeated.files)) {
 		fmt.Fprintln(w, "Compose files:", printable.Line(strings.Join(names, ", ")))
+	}
+}
+
+// nameRepeatedFiles prints the flags that come from the stack's last deploy, unless they name the default files.
+func (s *Source) nameRepeatedFiles(w io.Writer) {
+	repeated := s.in.repeated
+	var flags []string
+
+	if len(repeated.files) != 1 || !slices.Contains(cli.DefaultFileNames, repeated.files[0]) {
+		for _, name := range repeated.files {
+			flags = append(flags, "-f "+shellquote.Word(name))
+		}
+	}
+
+	for _, name := range repeated.envFiles {
+		switch {
+		case isUnrepeatable(name):
+			flags = append(flags, "--env-file (a pipe or a file outside the project, whose values are kept)")
+		case slices.Contains(repeated.missingEnvFiles, name):
+			flags = append(flags, "--env-file "+shellquote.Word(name)+" (not here, so its values are kept)")
+		case !s.readsOnlyDotEnv():
+			flags = append(flags, "--env-file "+shellquote.Word(name))
+		}
+	}
+
+	if len(flags) > 0 {
+		fmt.Fprintln(w, "As in the last deploy:", printable.Line(strings.Join(flags, " ")))
 	}
 }
 

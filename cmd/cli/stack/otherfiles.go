@@ -1,4 +1,4 @@
-// This file notices a forgotten -f, which would deploy the file for development over production.
+// This file notices other Compose files than the last deploy's: an incomplete -f, or a forgotten one that the stack cannot repeat.
 
 package stack
 

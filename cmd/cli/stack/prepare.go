@@ -48,9 +48,20 @@ type Options struct {
 	// AfterReading is called when the loaders have logged all their warnings. It may be nil.
 	AfterReading func()
 	// RefuseRisks returns the gate's refusal of the risks that are known before the builds, if that refusal is certain. It may be nil.
-	RefuseRisks func([]project.Risk) error
+	// With askNow, a person who can be asked decides before the builds.
+	RefuseRisks func(risks []project.Risk, askNow bool) error
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
+}
+
+func (o Options) check() error {
+	if strings.Trim(o.Name, " \t\r\n\"'") == "" {
+		return fmt.Errorf("invalid stack name: %q", o.Name)
+	}
+	if !slices.Contains([]string{"always", "changed", "never"}, o.ResolveImage) {
+		return fmt.Errorf("invalid option %s for flag --resolve-image: want always, changed or never", o.ResolveImage)
+	}
+	return nil
 }
 
 // Deployment is a stack that has passed the client's check. Send its Project to the managers, or Apply it.
@@ -66,18 +77,16 @@ type Deployment struct {
 
 	declaredVolumes map[string][]string // by image
 
-	otherFiles string // see OtherFiles
+	otherFiles  string // see OtherFiles
+	newEnvFiles project.NewEnvFiles
 
 	remarks, lastRemarks []string // see isNewRemark
 }
 
 // Prepare reads and checks a stack, lists what it ignores, and builds its images.
 func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*Deployment, error) {
-	if strings.Trim(o.Name, " \t\r\n\"'") == "" {
-		return nil, fmt.Errorf("invalid stack name: %q", o.Name)
-	}
-	if !slices.Contains([]string{"always", "changed", "never"}, o.ResolveImage) {
-		return nil, fmt.Errorf("invalid option %s for flag --resolve-image: want always, changed or never", o.ResolveImage)
+	if err := o.check(); err != nil {
+		return nil, err
 	}
 	source.beginCommitLookup(ctx)
 	c, err := inspectCluster(ctx, cli.Client(), o)
@@ -95,6 +104,9 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 	}
 	if o.ComposeFirst && !o.Quiet { // "stack deploy" keeps Docker's output, and finds no file by itself.
 		source.nameFiles(cli.Err())
+	}
+	if !o.Quiet {
+		source.nameRepeatedFiles(cli.Err())
 	}
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
 	err = d.prepare(ctx, source)
@@ -139,6 +151,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		source.preview.replaceBinds(d.stack)
 	}
 	source.recordValues(d.stack)
+	d.newEnvFiles = source.recordInputs(ctx, d.stack)
 	if notes := d.stack.splitVolumes(); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
 			fmt.Fprint(notices, stackfile.Format(d.shownOf(notes)))

@@ -35,13 +35,21 @@ func (d *Deployment) refuseBeforeBuilds(source *Source) error {
 		return nil
 	}
 
+	ofEnvFiles, err := d.envFileRisks()
+	if err != nil {
+		return err
+	}
+
 	confidential := d.confidential(source)
-	risks := slices.Clone(d.stack.risks)
+	risks := slices.Concat(d.stack.risks, ofEnvFiles)
 	for i, risk := range risks {
 		risks[i].Cause = confidential.Message(risk.Cause)
 		risks[i].Fix = confidential.Message(risk.Fix)
 	}
-	if err := d.RefuseRisks(risks); err != nil {
+
+	// Another stack's env file suggests a forgotten name, so the builds would give this stack's image names to the other's code.
+	askNow := len(ofEnvFiles) > 0
+	if err := d.RefuseRisks(risks, askNow); err != nil {
 		return refusedRisks{err}
 	}
 	return nil
@@ -82,6 +90,7 @@ func (d *Deployment) addsService(source *Source, key string) bool {
 // Review returns the facts for the deployment's project, with the names that the user allows.
 func (d *Deployment) Review(ctx context.Context, p project.Project, allow []string) project.Review {
 	review := project.Review{Allow: slices.Clone(allow), Risks: slices.Clone(d.stack.risks), ImageVolumes: map[string][]string{}}
+	review.NewEnvFiles = d.newEnvFiles
 	deployed := d.Before()
 
 	for _, b := range p.Binds {

@@ -32,11 +32,14 @@ type Input struct {
 	EnvFiles []string
 	Profiles []string
 	Reader   string // "compose", "docker", or "" to choose
+
+	repeated repeated
 }
 
 // Source is the Compose files of a stack. Each is read once: it may be a pipe.
 type Source struct {
 	in      Input
+	typed   Input // in, without the files that were found or repeated
 	dir     string
 	files   []stackfile.File
 	located []stackfile.File // with those that they include
@@ -49,6 +52,8 @@ type Source struct {
 	images  imageFacts
 	// findCommit waits for Git. It is nil unless the files are about to be deployed from a folder.
 	findCommit func(*Stack) project.Commit
+	// fileOfVar has, for each of vars, the absolute path of its env file.
+	fileOfVar map[string]string
 	// wasDiscovered is set if no flag has named the files.
 	wasDiscovered bool
 	// askedOfShell names the variables that the env files refer to, and would take from the shell.
@@ -69,7 +74,7 @@ func Open(in Input) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{in: in, dir: dir}
+	s := &Source{in: in, typed: in, dir: dir}
 	for _, name := range in.Files {
 		var f stackfile.File
 		if name == "-" {
@@ -89,8 +94,12 @@ func Open(in Input) (*Source, error) {
 	return s, nil
 }
 
-// envFiles are those that the user named, or else .env if there is one.
+// envFiles are those that the user named, else those that the stack remembers and that are here, else .env if there is one.
 func (s *Source) envFiles() []string {
+	if len(s.in.repeated.envFiles) > 0 {
+		return s.in.EnvFiles
+	}
+
 	name := filepath.Join(s.dir, ".env")
 	if st, err := os.Stat(name); err == nil && !st.IsDir() && len(s.in.EnvFiles) == 0 {
 		return []string{name}
@@ -99,7 +108,9 @@ func (s *Source) envFiles() []string {
 }
 
 // lacksEnvFile reports whether the deploy has no env file at all, or lacks one of those that the stack remembers.
-func (s *Source) lacksEnvFile() bool { return len(s.envFiles()) == 0 }
+func (s *Source) lacksEnvFile() bool {
+	return len(s.envFiles()) == 0 || len(s.in.repeated.missingEnvFiles) > 0
+}
 
 // folderEnvironment is the variables of the process over those of the env files. dotEnv allows .env where the user named none.
 func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
@@ -110,13 +121,15 @@ func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 	if s.vars == nil {
 		vars := types.Mapping{}
 		s.cuts = stackfile.Cuts{}
+		s.fileOfVar = map[string]string{}
 		lookup := func(name string) (string, bool) {
 			if earlier, isDefined := vars[name]; !isDefined || earlier != env[name] {
 				s.askedOfShell = append(s.askedOfShell, name)
 			}
 			return env.Resolve(name)
 		}
-		for _, name := range s.envFiles() {
+		for i, name := range s.envFiles() {
+			before := maps.Clone(vars)
 			f, err := os.Open(name)
 			if err != nil {
 				return nil, err
@@ -124,10 +137,27 @@ func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 			if err := errors.Join(s.cuts.Parse(f, name, vars, lookup, nil), f.Close()); err != nil {
 				return nil, err
 			}
+
+			for variable, value := range vars {
+				if earlier, wasRead := before[variable]; !wasRead || earlier != value {
+					s.fileOfVar[variable] = absolutePath(name)
+				}
+			}
+			if i+1 == s.in.repeated.outranked {
+				s.in.repeated.restoreOverrides(vars)
+			}
 		}
 		s.vars = vars
 	}
 	return env.Merge(s.vars), nil
+}
+
+// takeEnvFiles takes over what another Source has read of the same env files. They may be pipes, which cannot be read again.
+func (s *Source) takeEnvFiles(from *Source) {
+	s.vars = from.vars
+	s.cuts = from.cuts
+	s.fileOfVar = from.fileOfVar
+	s.askedOfShell = from.askedOfShell
 }
 
 // anyEncoding is the usual format of env files, in UTF-16 too.

@@ -191,6 +191,7 @@ func (s *Source) findValuesOfIncludes(ctx context.Context, stack string) {
 		return variables.Render(text, values)
 	}
 	_, _ = s.loadModel(ctx, stack, false, func(o *loader.Options) { o.Interpolate.Substitute = substitute }) // The reader will meet the same error.
+	s.preferKeptToDotEnv(kept)
 	maps.DeleteFunc(kept, func(name, _ string) bool { return s.supplies(name) })
 	s.reading.kept = kept
 }

@@ -36,7 +36,7 @@ var (
 		Query: "removing purge", Doc: "Shows a stack's lock and latest deploy. " +
 			"`removing`, once for each stack that is about to be removed, adds what this one's removal would take, and mean for other services. `purge` is as for that removal."})
 	CheckStack = add[project.Check, project.Refusals]("POST /skein/stacks/{id}/check", Row{By: Leader, Right: MayDeployStack, Audit: Never,
-		Doc: "Tells what the managers would refuse of services and networks. It does not look at the cluster's state."})
+		Doc: "Tells what the managers would refuse of services, networks and env files. Only for env files does it look at the cluster's state."})
 	PlanStack = add[project.Project, project.Plan]("POST /skein/stacks/{id}/plan", Row{By: Leader, Right: MayApplyProject, Audit: Never,
 		Query: "show-credentials allow review",
 		Doc:   "Tells what a deploy of the project would change. A notice with `Refuses` stops the deploy, unless the query repeats its `Allow` as `allow`. `review` has what only the client sees in the files, as JSON."})

@@ -10,6 +10,8 @@ import (
 type Check struct {
 	Services map[string]*swarm.ServiceSpec     `json:",omitempty"` // secrets and configs are named, without ids
 	Networks map[string]*network.CreateRequest `json:",omitempty"`
+	// NewEnvFiles is that of Review. It lets a client meet the gate's rule before it builds images.
+	NewEnvFiles NewEnvFiles `json:",omitzero"`
 }
 
 // Refusals answers a Check: the reason, by the key of each object that would be refused.
@@ -18,4 +20,6 @@ type Refusals struct {
 	Networks map[string]string `json:",omitempty"`
 	// Labels has, for each service that is refused because of a setting, its label or group.
 	Labels map[string]string `json:",omitempty"`
+	// Risks are those that a plan would find in NewEnvFiles.
+	Risks []Risk `json:",omitempty"`
 }

@@ -36,6 +36,8 @@ type Review struct {
 	// ImageVolumes has, for each service that gives up a mount or gets another image, the paths that its image declares as volumes.
 	// The list is nil if they are not known.
 	ImageVolumes map[string][]string `json:",omitempty"`
+	// NewEnvFiles are compared with the env files of other stacks, which only the managers may see.
+	NewEnvFiles NewEnvFiles `json:",omitzero"`
 }
 
 // Query returns the review as the query of a request.

@@ -4,4 +4,24 @@ package project
 type Inputs struct {
 	// Project is the name of the Compose project. Staging and production have the same.
 	Project string `json:",omitempty"`
+	// Files has the paths of -f, and EnvFiles those of --env-file. A deploy without that flag repeats them.
+	Files, EnvFiles []string `json:",omitempty"`
+	// ReadEnvFiles has the env files that the stack takes values from: .env, those of --env-file and those of env_file.
+	ReadEnvFiles []string `json:",omitempty"`
+}
+
+// Unrepeatable takes the place of a file that no later deploy can read: standard input, a pipe, or a file outside the project.
+const Unrepeatable = "-"
+
+// NewEnvFiles are the env files that a stack would take values from for the first time, except for those that are shared on purpose.
+type NewEnvFiles struct {
+	Project string // see Inputs
+	Files   []NewEnvFile
+}
+
+// NewEnvFile is one of NewEnvFiles. If neither flag is set, it is read by default.
+type NewEnvFile struct {
+	Path string
+	// IsTyped is set if this command names the file with --env-file, and IsOfService if a service has it under env_file.
+	IsTyped, IsOfService bool `json:",omitempty"`
 }

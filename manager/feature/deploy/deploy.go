@@ -34,7 +34,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 		},
 		Routes: feature.Routes(
 			endpoint.Bind(endpoint.GetStack, s.getStack),
-			endpoint.BindBody(endpoint.CheckStack, checkStack),
+			endpoint.BindBody(endpoint.CheckStack, s.checkStack),
 			endpoint.BindBody(endpoint.PlanStack, s.planProject),
 			endpoint.BindBody(endpoint.ApplyStack, s.applyProject),
 			endpoint.BindBody(endpoint.RollBackStack, s.rollBack),
@@ -71,6 +71,14 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 	return f
 }
 
-func checkStack(_ context.Context, _ feature.Request, c project.Check) (project.Refusals, error) {
-	return control.Check(c), nil
+func (s *server) checkStack(_ context.Context, r feature.Request, c project.Check) (project.Refusals, error) {
+	refused := control.Check(c)
+	if len(c.NewEnvFiles.Files) == 0 {
+		return refused, nil
+	}
+
+	err := s.Store.View(func(tx store.ReadTx) {
+		refused.Risks = envFileRisks(tx, r.Ref, capture(tx, r.Ref), userOf(tx, r.Author), c.NewEnvFiles)
+	})
+	return refused, err
 }

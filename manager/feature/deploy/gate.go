@@ -50,6 +50,8 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 			p.addRisk(p.sharedDataRisks(tx, change)...)
 			notices = append(notices, change.notices(tx)...)
 		}
+		// Even a plan without changes counts here, since later deploys repeat its env files.
+		p.addRisk(envFileRisks(tx, p.stack, p.before, userOf(tx, p.author), p.review.NewEnvFiles)...)
 		p.addRisk(p.review.Risks...)
 		notices = append(p.judgeRisks(), notices...)
 

@@ -73,6 +73,10 @@ func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
 		tx.Add(appvars.Stacks.Put(p.stack, stored))
 	case p.earlier != nil:
 		if source := appvars.SourceAt(tx, p.stack, p.returnsTo.Revision); source.Deploy != "" {
+			// A revision of an older client does not say which files were named, so the stack keeps those that it remembers.
+			if source.Inputs.Project == "" {
+				source.Inputs = appvars.SourceAt(tx, p.stack, appvars.AfterAllRevisions).Inputs
+			}
 			tx.Add(sources.Put(rec.ID, source))
 		}
 	case p.Source != nil:

@@ -12,7 +12,7 @@ has_standby_on() { await "shop_pg .*$1 .* standby" skein volume ls --cluster; }
 # The database begins on n2, and has its row before the first snapshot.
 skein node update --availability pause "$CLUSTER-n3"
 printf 'volumes:\n  pg:\n' | cat compose.yaml - >first.yaml
-skein deploy -f first.yaml shop
+skein deploy -f - shop <first.yaml
 skein node update --availability active "$CLUSTER-n3"
 sql 'create table orders as select 42'
 yaml standby: >>compose.yaml

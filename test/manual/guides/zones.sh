@@ -10,7 +10,7 @@ zones_of_web() { node_of shop_web | sed 's/.*n[12]$/a/; s/.*n[3-6]$/b/' | sort |
 skein node update --availability pause "$CLUSTER-n2"
 yaml preferences >compose.yaml
 sed '/x-skein:/,$d' compose.yaml >first.yaml
-skein deploy -f first.yaml shop
+skein deploy -f - shop <first.yaml
 skein node update --availability active "$CLUSTER-n2"
 await '^ok$' sql "select 'ok'"
 sql 'create table orders as select 42'

@@ -1,0 +1,194 @@
+// This file repeats the -f and --env-file of a stack's last deploy.
+
+package stack
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"skein/manager/api/printable"
+	"skein/manager/api/project"
+)
+
+// repeated is what an Input has from the stack's record, and not from the command line.
+type repeated struct {
+	files, envFiles []string // as the record spells them
+	// missingEnvFiles are those of envFiles that cannot be read here.
+	missingEnvFiles []string
+	// outranked counts the Input's EnvFiles that come before a missing one, which may have overridden their values.
+	outranked int
+	// deployed has the values that the stack has from env files.
+	deployed map[string]string
+}
+
+func (r repeated) isEmpty() bool { return len(r.files)+len(r.envFiles) == 0 }
+
+// Later returns a Source without files, for a stack whose name is known. Recall finds them.
+func Later(in Input) *Source { return &Source{in: in, typed: in} }
+
+// Recall fetches the stack's record, and fills in each of -f and --env-file that the user has left out. It comes before Prepare,
+// which gets the same record from o.
+func (s *Source) Recall(o *Options) error {
+	if err := o.check(); err != nil {
+		return err
+	}
+
+	record, err := o.Record()
+	if err == nil {
+		err = s.recall(orZero(record.Source))
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", err, o.Name)
+	}
+
+	o.Record = func() (*project.Record, error) { return record, nil }
+	return nil
+}
+
+func (s *Source) recall(deployed project.Source) error {
+	root := findRoot()
+	last := root.relocate(deployed.Inputs, s.typed.Files)
+
+	in := s.typed
+	if len(in.EnvFiles) == 0 {
+		in.repeatEnvFiles(root, last.EnvFiles, deployed)
+	}
+	if len(in.Files) == 0 {
+		if err := in.repeatFiles(root, last.Files); err != nil {
+			return err
+		}
+	}
+
+	wasFoundAlike := len(s.files) > 0 && s.in.repeated.isEmpty() && in.repeated.isEmpty()
+	if wasFoundAlike {
+		return nil
+	}
+
+	// What the user has typed may be a pipe, which cannot be read again.
+	recalled := &Source{in: in, dir: s.dir, files: s.files, located: s.located}
+	if len(s.typed.EnvFiles) > 0 {
+		recalled.takeEnvFiles(s)
+	}
+	if len(s.typed.Files) == 0 {
+		if err := recalled.find(); err != nil {
+			return err
+		}
+	}
+
+	recalled.typed = s.typed
+	*s = *recalled
+	return nil
+}
+
+// repeatFiles takes all Compose files of the last deploy or none: a part of them may be the setup for development.
+func (in *Input) repeatFiles(root projectRoot, names []string) error {
+	repeatable := slices.DeleteFunc(slices.Clone(names), isUnrepeatable)
+	if len(repeatable) == 0 {
+		return nil
+	}
+	if len(repeatable) < len(names) {
+		return fmt.Errorf("the last deploy read a Compose file from a pipe or from outside the project, beside %s: name all files with -f",
+			printable.Line(strings.Join(repeatable, ", ")))
+	}
+
+	for _, name := range names {
+		path, err := root.locate(name)
+		if err != nil {
+			return fmt.Errorf("the last deploy read %s, which %w: add that file, or name the Compose files with -f", printable.Line(name), err)
+		}
+		in.Files = append(in.Files, path)
+	}
+	in.repeated.files = names
+	return nil
+}
+
+func isUnrepeatable(name string) bool { return name == project.Unrepeatable }
+
+func (in *Input) repeatEnvFiles(root projectRoot, names []string, deployed project.Source) {
+	in.repeated.envFiles = names
+	for _, name := range names {
+		path, err := root.locate(name)
+		if err != nil {
+			in.repeated.missingEnvFiles = append(in.repeated.missingEnvFiles, name)
+			in.repeated.outranked = len(in.EnvFiles)
+			continue
+		}
+		in.EnvFiles = append(in.EnvFiles, path)
+	}
+
+	in.repeated.deployed = map[string]string{}
+	for name, value := range deployed.Values {
+		if deployed.Origins[name] == project.ValueFromFile {
+			in.repeated.deployed[name] = value
+		}
+	}
+}
+
+// restoreOverrides does the work of a missing env file on the values of those before it. Otherwise a checkout that has only
+// defaults.env would undo what production.env has overridden.
+func (r repeated) restoreOverrides(vars map[string]string) {
+	for name, value := range r.deployed {
+		if _, isRead := vars[name]; isRead {
+			vars[name] = value
+		}
+	}
+}
+
+// preferKeptToDotEnv is for included files, for which the loader reads .env by itself. That must not replace a missing env file either.
+func (s *Source) preferKeptToDotEnv(kept map[string]string) {
+	if len(s.in.repeated.missingEnvFiles) == 0 {
+		return
+	}
+	for _, name := range keysOfDotEnv(s.dir) {
+		if _, isKept := kept[name]; isKept {
+			delete(s.reading.ofIncludes, name)
+		}
+	}
+}
+
+// relocate spells recorded paths for this root. "skein deploy -f shop/compose.yaml" and "cd shop; skein deploy" have different roots,
+// and deploy the same app.
+func (r projectRoot) relocate(last project.Inputs, typedFiles []string) project.Inputs {
+	folder := "."
+	isFromHere := hasDefaultFile(r.dir)
+	if len(last.Files) > 0 {
+		folder = path.Dir(last.Files[0])
+		_, err := r.locate(last.Files[0])
+		isFromHere = err != errNotInCheckout
+	}
+	if isFromHere {
+		return last
+	}
+
+	if strings.HasSuffix(filepath.ToSlash(r.dir), "/"+folder) {
+		return respell(last, func(name string) string {
+			if inner, isInside := strings.CutPrefix(name, folder+"/"); isInside {
+				return inner
+			}
+			return project.Unrepeatable
+		})
+	}
+
+	if folder == "." && len(typedFiles) > 0 {
+		dir := filepath.Dir(typedFiles[0])
+		if inner, isInside := r.name(dir); isInside && hasDefaultFile(dir) {
+			return respell(last, func(name string) string { return path.Join(inner, name) })
+		}
+	}
+	return last
+}
+
+func respell(inputs project.Inputs, spell func(string) string) project.Inputs {
+	for _, list := range []*[]string{&inputs.Files, &inputs.EnvFiles, &inputs.ReadEnvFiles} {
+		*list = slices.Clone(*list)
+		for i, name := range *list {
+			if !isUnrepeatable(name) {
+				(*list)[i] = spell(name)
+			}
+		}
+	}
+	return inputs
+}

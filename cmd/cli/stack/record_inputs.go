@@ -1,0 +1,180 @@
+// This file says which files a deploy has read, for the next deploy and for the gate.
+
+package stack
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"skein/manager/api/project"
+	"skein/manager/api/redact"
+	"skein/manager/api/variables"
+)
+
+// envFileUse is what a deploy takes from one env file.
+type envFileUse struct {
+	givesValue, givesCredential bool
+	isOfService                 bool
+}
+
+// recordInputs comes after recordValues. It returns what the gate must know.
+func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.NewEnvFiles) {
+	if stack.source == nil || !s.app.TakesDetails {
+		return newly
+	}
+	inputs := &stack.source.Inputs
+	if s.isText() { // The web UI has no folder, so it changes nothing about the files in one.
+		*inputs = s.app.deployedFrom.Inputs
+		return newly
+	}
+
+	root := findRoot()
+	last := root.relocate(s.app.deployedFrom.Inputs, s.typed.Files)
+	inputs.Files = s.in.repeated.files
+	if len(s.typed.Files) > 0 {
+		inputs.Files = root.repeatable(s.typed.Files)
+	}
+	inputs.EnvFiles = s.in.repeated.envFiles
+	if len(s.typed.EnvFiles) > 0 {
+		inputs.EnvFiles = root.repeatable(s.typed.EnvFiles)
+	}
+	if slices.Equal(inputs.EnvFiles, []string{project.Unrepeatable}) && s.readsOnlyDotEnv() {
+		inputs.EnvFiles = nil // A .env that links to elsewhere is still the default.
+	}
+
+	for path, use := range sorted(s.envFileUses(stack)) {
+		name, isInside := root.name(path)
+		wasRead := slices.Contains(last.ReadEnvFiles, name)
+		if !isInside || !wasRead && !use.givesValue {
+			continue
+		}
+		inputs.ReadEnvFiles = append(inputs.ReadEnvFiles, name)
+
+		isTyped := slices.ContainsFunc(s.typed.EnvFiles, func(typed string) bool { return absolutePath(typed) == path })
+		if wasRead || !isTyped && isSharedOnPurpose(ctx, path, use) {
+			continue
+		}
+		newly.Project = inputs.Project
+		newly.Files = append(newly.Files, project.NewEnvFile{Path: name, IsTyped: isTyped, IsOfService: use.isOfService})
+	}
+
+	// An env file that this checkout lacks stays the stack's, until --env-file names others in the project.
+	hasSwitched := !slices.Equal(inputs.EnvFiles, last.EnvFiles) && !slices.Contains(inputs.EnvFiles, project.Unrepeatable)
+	for _, name := range last.ReadEnvFiles {
+		if _, err := root.locate(name); err != nil && !hasSwitched && !isUnrepeatable(name) {
+			inputs.ReadEnvFiles = append(inputs.ReadEnvFiles, name)
+		}
+	}
+	slices.Sort(inputs.ReadEnvFiles)
+	inputs.ReadEnvFiles = slices.Compact(inputs.ReadEnvFiles)
+	return newly
+}
+
+// readsOnlyDotEnv reports whether the only env file is the one that would be read by default.
+func (s *Source) readsOnlyDotEnv() bool {
+	files := s.envFiles()
+	return len(files) == 1 && absolutePath(files[0]) == filepath.Join(s.dir, dotEnvName)
+}
+
+func absolutePath(path string) string {
+	absolute, _ := filepath.Abs(path) // Open has done the same, and has succeeded.
+	return absolute
+}
+
+// isSharedOnPurpose reports whether an env file has the project's defaults, which are meant for all of its stacks.
+func isSharedOnPurpose(ctx context.Context, path string, use envFileUse) bool {
+	if use.givesCredential {
+		return false
+	}
+	tracked, err := gitFiles(ctx, filepath.Dir(path), "--cached", "--", ":(literal)"+filepath.Base(path))
+	return err == nil && len(tracked) > 0
+}
+
+// envFileUses has each env file that the deploy names, by its absolute path.
+func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
+	uses := map[string]envFileUse{}
+	for _, path := range s.envFiles() {
+		uses[absolutePath(path)] = envFileUse{}
+	}
+	note := func(path string, isCredential bool) {
+		use := uses[path]
+		use.givesValue = true
+		use.givesCredential = use.givesCredential || isCredential
+		uses[path] = use
+	}
+
+	fileOfVar := s.dotEnvFilesOfIncludes()
+	maps.Copy(fileOfVar, s.fileOfVar)
+	for _, use := range stack.source.Uses {
+		for _, name := range variables.NamesIn(use) {
+			_, isKept := s.reading.kept[name]
+			if use.Kind == project.UseEnvFile || isKept || stack.source.Origins[name] != project.ValueFromFile {
+				continue
+			}
+			value := stack.source.Values[name]
+			if path := fileOfVar[name]; path != "" && value != "" {
+				note(path, use.Kind == project.UseSecret || hidesCredential(name, value) || hidesCredential(use.Key, value))
+			}
+		}
+	}
+
+	for i, file := range s.reading.envFiles {
+		spec := stack.Services[file.service]
+		if spec == nil {
+			continue
+		}
+		path := filepath.FromSlash(file.name)
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(s.dir, path)
+		}
+
+		for _, key := range file.keys {
+			_, isSet := s.app.set[key]
+			isOverridden := isSet || s.declares(spec.Name, key) || s.inLaterEnvFile(i, key)
+			values := variables.Read(spec, project.Use{Kind: project.UseEnvFile, Key: key})
+			if !file.missing && !isOverridden && len(values) > 0 {
+				note(path, hidesCredential(key, values[0]))
+			}
+		}
+		use := uses[path]
+		use.isOfService = true
+		uses[path] = use
+	}
+	return uses
+}
+
+func hidesCredential(name, value string) bool { return redact.Field("Env."+name, value) != value }
+
+// dotEnvFilesOfIncludes returns, by variable, the .env beside an included file that the loader has taken it from.
+func (s *Source) dotEnvFilesOfIncludes() map[string]string {
+	fileOfVar := map[string]string{}
+	for _, included := range s.located {
+		if slices.Contains(s.in.Files, included.Name) {
+			continue
+		}
+		dir := filepath.Dir(absolutePath(included.Name))
+		for _, name := range keysOfDotEnv(dir) {
+			fileOfVar[name] = filepath.Join(dir, dotEnvName)
+		}
+	}
+	return fileOfVar
+}
+
+func keysOfDotEnv(dir string) []string {
+	registerEnvFormats()
+	keys, _ := keysOfEnvFile(types.EnvFile{Path: filepath.Join(dir, dotEnvName), Format: anyEncoding})
+	return keys
+}
+
+// envFileRisks asks the managers what their gate will say about the env files. A routine deploy reads no new one, so it asks nothing.
+func (d *Deployment) envFileRisks() ([]project.Risk, error) {
+	if len(d.newEnvFiles.Files) == 0 {
+		return nil, nil
+	}
+	refused, err := d.Check(project.Check{NewEnvFiles: d.newEnvFiles})
+	return refused.Risks, err
+}

@@ -1,0 +1,103 @@
+package stack
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+
+	"skein/manager/api/project"
+)
+
+// projectRoot is the folder that the paths of project.Inputs count from. It does not depend on any flag.
+type projectRoot struct {
+	dir  string
+	real string // dir without symbolic links
+	here string // the working directory
+}
+
+// findRoot returns the nearest folder with a default Compose file, else the top of the Git checkout, else the working directory.
+func findRoot() projectRoot {
+	here, _ := os.Getwd() // Without it, no path is inside the project.
+	here = filepath.Clean(here)
+	root := projectRoot{dir: here, here: here}
+	for dir := here; ; dir = filepath.Dir(dir) {
+		if hasDefaultFile(dir) || !isMissing(filepath.Join(dir, ".git")) {
+			root.dir = dir
+			break
+		}
+		if dir == filepath.Dir(dir) {
+			break
+		}
+	}
+
+	root.real, _ = filepath.EvalSymlinks(root.dir)
+	return root
+}
+
+func hasDefaultFile(dir string) bool {
+	return slices.ContainsFunc(cli.DefaultFileNames, func(name string) bool { return !isMissing(filepath.Join(dir, name)) })
+}
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return err != nil
+}
+
+// name returns how the record spells a path that lies in the project. The file itself may be missing, or a link that leads elsewhere.
+func (r projectRoot) name(path string) (name string, isInside bool) {
+	absolute, _ := filepath.Abs(path) // Without it, Rel fails.
+	if name, isInside = pathWithin(r.dir, absolute); isInside {
+		return name, true
+	}
+
+	// One folder can have several paths, as /tmp has on macOS.
+	folder, _ := filepath.EvalSymlinks(filepath.Dir(absolute))
+	return pathWithin(r.real, filepath.Join(folder, filepath.Base(absolute)))
+}
+
+func pathWithin(dir, path string) (name string, isInside bool) {
+	name, err := filepath.Rel(dir, path)
+	return filepath.ToSlash(name), err == nil && filepath.IsLocal(name)
+}
+
+// repeatable returns what the record keeps of the paths of a flag.
+func (r projectRoot) repeatable(typed []string) (names []string) {
+	for _, path := range typed {
+		name, isInside := r.name(path)
+		if _, err := r.locate(name); path == "-" || !isInside || err != nil {
+			name = project.Unrepeatable
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
+var (
+	errOutsideProject = errors.New("is outside the project")
+	errNotInCheckout  = errors.New("is missing here")
+)
+
+// locate returns the path to open for a recorded name. Somebody else may have recorded it, so it must not lead out of the project.
+func (r projectRoot) locate(name string) (string, error) {
+	local, err := filepath.Localize(name)
+	if err != nil || name == project.Unrepeatable {
+		return "", errOutsideProject
+	}
+
+	path := filepath.Join(r.dir, local)
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return "", errNotInCheckout
+	}
+	if _, isInside := pathWithin(r.real, target); !isInside {
+		return "", errOutsideProject
+	}
+
+	if r.here == r.dir {
+		return local, nil // Messages name it as the user would.
+	}
+	return path, nil
+}
