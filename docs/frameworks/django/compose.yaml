@@ -6,9 +6,11 @@ name: shop
 x-app: &app
   build: .
   environment:
+    DOMAIN: ${DOMAIN:-shop.example.com}
     SECRET_KEY: ${SECRET_KEY:?}
     DB_PASSWORD: ${DB_PASSWORD:?}
     # The bucket for uploads. An app without uploads leaves these variables unset.
+    S3_BUCKET: ${S3_BUCKET:-}
     AWS_ENDPOINT_URL: ${S3_ENDPOINT:-}
     AWS_DEFAULT_REGION: ${S3_REGION:-us-east-1}
     AWS_ACCESS_KEY_ID: ${S3_KEY:-}
@@ -21,7 +23,7 @@ services:
     # If gunicorn 25.1 or later logs "Control server error", its user has no home folder. It serves all the same.
     command: [gunicorn, shop.wsgi, --bind=0.0.0.0:8000, --workers=2, --threads=4, --preload, --worker-tmp-dir=/dev/shm]
     routes:
-      - host: shop.example.com
+      - host: ${DOMAIN:-shop.example.com}
         port: 8000
         max-concurrency: 8   # 2 workers with 4 threads each; further requests wait in the proxy
         buffer-uploads: on   # a slow upload occupies no thread

@@ -10,7 +10,7 @@ x-app: &app
   environment:
     APP_ENV: production
     APP_DEBUG: "false"
-    APP_URL: https://shop.example.com
+    APP_URL: https://${DOMAIN:-shop.example.com}
     # The prefix PROD_ keeps a deploy from taking the values of your development .env.
     APP_KEY: ${PROD_APP_KEY:?}
     LOG_CHANNEL: stderr # a log file would be lost with its container
@@ -47,7 +47,7 @@ services:
   web:
     <<: *app
     routes:
-      - host: shop.example.com
+      - host: ${DOMAIN:-shop.example.com}
         port: 80
         max-concurrency: 10 # MaxRequestWorkers in apache.conf
         buffer-uploads: on # a slow upload occupies no PHP process

@@ -9,10 +9,10 @@ services:
         # Lets a browser notice that a newer version has responded, and reload the page.
         NEXT_DEPLOYMENT_ID: ${RELEASE:?set it to the commit that you deploy}
         # "next build" writes NEXT_PUBLIC_ variables into the scripts. Under "environment" they would have no effect.
-        NEXT_PUBLIC_SITE_URL: https://shop.example.com
+        NEXT_PUBLIC_SITE_URL: https://${DOMAIN:-shop.example.com}
       secrets: [actions_key]
     routes:
-      - host: shop.example.com
+      - host: ${DOMAIN:-shop.example.com}
         port: 3000
         max-concurrency: 8   # requests at once, from each node to each replica
     environment:

@@ -2,6 +2,7 @@ name: shop
 
 # All services of the app run the image that `web` builds, with these variables.
 x-environment: &environment
+  DOMAIN: ${DOMAIN:-shop.example.com}
   RAILS_MASTER_KEY: ${RAILS_MASTER_KEY:?}
   DATABASE_URL: postgres://postgres:${DB_PASSWORD:?}@db/shop
   REDIS_URL: redis://redis:6379/0 # Sidekiq and Action Cable both read it
@@ -22,10 +23,10 @@ services:
       WEB_CONCURRENCY: 2 # Puma's processes
       RAILS_MAX_THREADS: 3 # in each process
     routes:
-      - host: shop.example.com
+      - host: ${DOMAIN:-shop.example.com}
         port: 3000
         max-concurrency: 6 # processes times threads; further requests wait in the proxy
-      - host: shop.example.com
+      - host: ${DOMAIN:-shop.example.com}
         path: /assets
         port: 3000
         max-concurrency: 6

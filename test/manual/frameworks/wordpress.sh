@@ -155,8 +155,10 @@ skein backup get shop_content "${upload#/wp-content/}" | cmp - ~/prices.txt
 @run staging_content
 prints '^Before$' skein exec staging_db -- sh -c 'mariadb -u wordpress -p"$MARIADB_PASSWORD" wordpress -Ne "SELECT post_title FROM wp_posts WHERE id = 1"'
 skein exec staging_web -- cat ".$upload" | cmp - ~/prices.txt
-prints '^https://staging.example.com$' skein run --like staging_cron -- php -r 'require "wp-load.php"; echo home_url();'
 [ "$(skein exec staging_web -- printenv WORDPRESS_AUTH_KEY)" != "$(skein exec shop_web -- printenv WORDPRESS_AUTH_KEY)" ]
+skein deploy staging
+prints 'staging_cron .* frozen' skein cron ls --stack staging
+prints '^https://staging.example.com$' skein run --like staging_cron -- php -r 'require "wp-load.php"; echo home_url();'
 skein stack rm staging
 
 yaml wp-login.php | sed 's/^/      /' >~/login-routes
