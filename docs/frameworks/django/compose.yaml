@@ -66,7 +66,6 @@ services:
 
   db:
     image: postgres:17
-    pull_policy: missing   # a deploy does not restart the database because the tag has moved
     environment:
       POSTGRES_DB: shop
       POSTGRES_PASSWORD: ${DB_PASSWORD:?}
@@ -78,7 +77,6 @@ services:
 
   redis:
     image: redis:8
-    pull_policy: missing
     # Redis writes the queue to disk every second, and notices the clients of a dead machine sooner.
     command: [redis-server, --appendonly, "yes", --tcp-keepalive, "30"]
     volumes: ["redis:/data"]

@@ -89,7 +89,6 @@ services:
 
   db:
     image: postgres:17
-    pull_policy: missing # a deploy does not restart the database because the tag has moved
     environment:
       POSTGRES_USER: shop
       POSTGRES_PASSWORD: ${PROD_DB_PASSWORD:?}

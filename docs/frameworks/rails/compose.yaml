@@ -75,7 +75,6 @@ services:
 
   db:
     image: postgres:17
-    pull_policy: missing # a deploy does not restart the database because its tag has moved
     environment:
       POSTGRES_DB: shop
       POSTGRES_PASSWORD: ${DB_PASSWORD:?}
@@ -87,7 +86,6 @@ services:
 
   redis:
     image: redis:8
-    pull_policy: missing
     # Queued jobs exist only here, so Redis writes them to disk, and never evicts them.
     command: [redis-server, --appendonly, "yes", --maxmemory-policy, noeviction]
     volumes: ["redis:/data"]
@@ -99,7 +97,7 @@ services:
   # A cache must evict, so it cannot share a server with the jobs.
   cache:
     image: redis:8
-    pull_policy: missing
+    pull_policy: missing # a deploy does not empty the cache because its tag has moved
     command: [redis-server, --save, "", --maxmemory, 256mb, --maxmemory-policy, allkeys-lru]
     tmpfs: [/data] # in place of the image's volume, which would be backed up
     healthcheck: *ping

@@ -82,7 +82,6 @@ services:
 
   db:
     image: mariadb:11.8
-    pull_policy: missing   # a deploy does not restart the database because its tag has moved
     environment:
       MARIADB_DATABASE: wordpress
       MARIADB_USER: wordpress

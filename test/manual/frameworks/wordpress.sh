@@ -157,7 +157,7 @@ prints '^Before$' skein exec staging_db -- sh -c 'mariadb -u wordpress -p"$MARIA
 skein exec staging_web -- cat ".$upload" | cmp - ~/prices.txt
 [ "$(skein exec staging_web -- printenv WORDPRESS_AUTH_KEY)" != "$(skein exec shop_web -- printenv WORDPRESS_AUTH_KEY)" ]
 skein deploy staging
-prints 'staging_cron .* frozen' skein cron ls --stack staging
+prints 'staging_cron .* frozen' skein cron ls
 prints '^https://staging.example.com$' skein run --like staging_cron -- php -r 'require "wp-load.php"; echo home_url();'
 skein stack rm staging
 
