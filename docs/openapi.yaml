@@ -3256,6 +3256,17 @@ components:
             - object
             - "null"
       type: object
+    project.Commit:
+      description: Commit is the state of the Git checkout whose code a revision runs.
+      properties:
+        Dirty:
+          description: 'Dirty: the checkout had changes that were not committed.'
+          type: boolean
+        ID:
+          type: string
+        Subject:
+          type: string
+      type: object
     project.Deploy:
       description: Deploy is one attempt to change a stack, and a revision in its history.
       properties:
@@ -3365,6 +3376,13 @@ components:
         UID:
           type: integer
       type: object
+    project.Inputs:
+      description: Inputs say which files of which project a stack is deployed from. Paths have slashes, and count from the project's root.
+      properties:
+        Project:
+          description: Project is the name of the Compose project. Staging and production have the same.
+          type: string
+      type: object
     project.Lock:
       description: Lock refuses deploys and the removal of a stack, until somebody unlocks it.
       properties:
@@ -3385,6 +3403,20 @@ components:
           description: Labels are all that the node would have.
           type:
             - object
+            - "null"
+      type: object
+    project.OthersImages:
+      description: OthersImages tells a client which names of images a stack must leave to other stacks.
+      properties:
+        Partial:
+          description: Partial is set for users who are no admins. They learn only of the repositories that the stack itself runs.
+          type: boolean
+        Repositories:
+          description: Repositories are run by another stack that builds them, or that belongs to the same Compose project.
+          items:
+            type: string
+          type:
+            - array
             - "null"
       type: object
     project.Plan:
@@ -3602,12 +3634,29 @@ components:
     project.Record:
       description: Record is what the cluster keeps of an app beside its deploys. Only those who may deploy the stack get it.
       properties:
+        OthersImages:
+          $ref: '#/components/schemas/project.OthersImages'
+          description: OthersImages has the names that a build for this stack must not move.
         Previews:
           description: Previews are the variables that were set for the stack's previews.
           items:
             $ref: '#/components/schemas/project.Variable'
           type:
             - array
+            - "null"
+        Purged:
+          description: 'Purged: the stack was removed with its volumes, so its next deploy neither keeps nor protects the values of the last one.'
+          type: boolean
+        RemovedEnv:
+          additionalProperties:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          description: RemovedEnv has, by service, the environment that a removed stack last had, unless it is Purged. It is set only if the request asks for credentials.
+          type:
+            - object
             - "null"
         Scopes:
           additionalProperties:
@@ -3621,11 +3670,11 @@ components:
           description: Source is that of the revision in force; nil if no client has sent one.
         Stack:
           type: string
+        TakesDetails:
+          description: 'TakesDetails: all managers know Source.Remarks, Inputs and Commit. Earlier ones refuse a project that has them.'
+          type: boolean
         TakesOrigins:
           description: These are always true. Clients of 0.15.0 ask for both.
-          type: boolean
-        TakesDetails:
-          description: 'TakesDetails: all managers know Source.Remarks.'
           type: boolean
         TakesServices:
           description: These are always true. Clients of 0.15.0 ask for both.
@@ -3775,6 +3824,8 @@ components:
           type:
             - array
             - "null"
+        Commit:
+          $ref: '#/components/schemas/project.Commit'
         Deploy:
           description: 'The leader sets the rest: the deploy that sent the files, with its author and time.'
           type: string
@@ -3785,6 +3836,8 @@ components:
           type:
             - array
             - "null"
+        Inputs:
+          $ref: '#/components/schemas/project.Inputs'
         Kept:
           description: Kept names the Values that were taken from the Record because the folder lacks them. Overridden names those for which the folder has another value than the one that was set.
           items:
@@ -3828,6 +3881,13 @@ components:
             type: string
           type:
             - array
+            - "null"
+        Repositories:
+          additionalProperties:
+            type: string
+          description: Repositories has, for each repository that the files build in, the one that this stack uses. It is empty for a stack that has its project's name, and needs Record.TakesDetails.
+          type:
+            - object
             - "null"
         Time:
           format: date-time
