@@ -3248,6 +3248,9 @@ components:
           type:
             - object
             - "null"
+        NewEnvFiles:
+          $ref: '#/components/schemas/project.NewEnvFiles'
+          description: NewEnvFiles is that of Review. It lets a client meet the gate's rule before it builds images.
         Services:
           additionalProperties:
             $ref: '#/components/schemas/swarm.ServiceSpec'
@@ -3379,9 +3382,30 @@ components:
     project.Inputs:
       description: Inputs say which files of which project a stack is deployed from. Paths have slashes, and count from the project's root.
       properties:
+        EnvFiles:
+          description: Files has the paths of -f, and EnvFiles those of --env-file. A deploy without that flag repeats them.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Files:
+          description: Files has the paths of -f, and EnvFiles those of --env-file. A deploy without that flag repeats them.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Project:
           description: Project is the name of the Compose project. Staging and production have the same.
           type: string
+        ReadEnvFiles:
+          description: 'ReadEnvFiles has the env files that the stack takes values from: .env, those of --env-file and those of env_file.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     project.Lock:
       description: Lock refuses deploys and the removal of a stack, until somebody unlocks it.
@@ -3392,6 +3416,31 @@ components:
           type: string
         Time:
           format: date-time
+          type: string
+      type: object
+    project.NewEnvFile:
+      description: NewEnvFile is one of NewEnvFiles. If neither flag is set, it is read by default.
+      properties:
+        IsOfService:
+          description: IsTyped is set if this command names the file with --env-file, and IsOfService if a service has it under env_file.
+          type: boolean
+        IsTyped:
+          description: IsTyped is set if this command names the file with --env-file, and IsOfService if a service has it under env_file.
+          type: boolean
+        Path:
+          type: string
+      type: object
+    project.NewEnvFiles:
+      description: NewEnvFiles are the env files that a stack would take values from for the first time, except for those that are shared on purpose.
+      properties:
+        Files:
+          items:
+            $ref: '#/components/schemas/project.NewEnvFile'
+          type:
+            - array
+            - "null"
+        Project:
+          description: see Inputs
           type: string
       type: object
     project.NodeLabels:
@@ -3706,12 +3755,32 @@ components:
           type:
             - object
             - "null"
+        Risks:
+          description: Risks are those that a plan would find in NewEnvFiles.
+          items:
+            $ref: '#/components/schemas/project.Risk'
+          type:
+            - array
+            - "null"
         Services:
           additionalProperties:
             type: string
           type:
             - object
             - "null"
+      type: object
+    project.Risk:
+      description: Risk is a change by which a plan abandons or endangers something. The managers refuse the plan unless its Name is allowed.
+      properties:
+        Cause:
+          description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
+          type: string
+        Fix:
+          description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
+          type: string
+        Name:
+          description: Name is the very thing at stake, such as a volume or a host. So a flag that is left in a pipeline allows nothing else.
+          type: string
       type: object
     project.Rollback:
       description: Rollback asks for an earlier revision of a stack. Hooks and other jobs do not run.
@@ -9079,7 +9148,7 @@ paths:
       x-right: deploy; the project's grants
   /skein/stacks/{id}/check:
     post:
-      description: Tells what the managers would refuse of services and networks. It does not look at the cluster's state.
+      description: Tells what the managers would refuse of services, networks and env files. Only for env files does it look at the cluster's state.
       operationId: CheckStack
       parameters:
         - in: path
