@@ -108,7 +108,6 @@ func (j *valueJudge) judgeCredential(use fileUse, name string) {
 	deployed := j.source.app.deployedFrom
 	wasFromFile := deployed.Origins[name] == project.ValueFromFile && !deployed.Outdated
 	_, inShell := j.shell[name]
-	_, inEnvFile := j.source.vars[name]
 	isFromShell := inShell && !j.source.isCopyOfEnvFile(name, j.shell)
 
 	switch {
@@ -124,10 +123,6 @@ func (j *valueJudge) judgeCredential(use fileUse, name string) {
 	case wasFromFile && isFromShell:
 		j.addRisk(name, fmt.Sprintf("the shell would change the credential %s, which came from an env file", name),
 			"Unset it in the shell, or put the new value into the env file")
-	case wasFromFile && inEnvFile && j.source.reading.lacksEnvFile:
-		// Of several env files, the one that is missing may have overridden this one.
-		j.addRisk(name, fmt.Sprintf("the credential %s would change, and may have come from an env file that is missing here", name),
-			"Deploy with all of the stack's env files")
 	}
 }
 

@@ -21,6 +21,7 @@ type valueDeploy struct {
 	appEnv  string // app.env
 	prodEnv string // prod.env, which --env-file names
 	stored  string // by "skein env set"
+	isPiped bool   // as with "-f -"
 	before  func(*team)
 }
 
@@ -41,6 +42,10 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 	}
 	inDir(tm.T, files...)
 	in := Input{Files: []string{"a.yml"}, Env: strings.Fields(step.shell), Reader: cmp.Or(reader, readerCompose)}
+	if step.isPiped {
+		in.Files = []string{"-"}
+		in.Stdin = strings.NewReader(file)
+	}
 	if step.prodEnv != "" {
 		in.EnvFiles = []string{"prod.env"}
 	}
@@ -128,6 +133,7 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		{name: "a rotation in .env", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN=live-2"}}, has: "live-2"},
 		{name: "a rotation under direnv", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN=live-2\nURL=x/${TOKEN}", shell: "TOKEN=live-2"}}, has: "live-2"},
 		{name: "a rotation in CI", file: plain, deploys: deploys{{shell: "TOKEN=live-1", dotEnv: "TOKEN=todo"}, {shell: "TOKEN=live-2", dotEnv: "TOKEN=todo"}}, has: "live-2"},
+		{name: "a rotation with a piped file", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN=live-2", isPiped: true}}, has: "live-2"},
 		{name: "a temporary env file", file: required, deploys: deploys{{prodEnv: "TOKEN=live-1"}, {prodEnv: "TOKEN=live-2"}}, has: "live-2"},
 		{name: "a dropped line", file: plain, deploys: deploys{laptop, {file: webWith("init: true")}}, has: "!TOKEN"},
 		{name: "a dropped env_file", file: envFile, deploys: deploys{withAppEnv, {file: webWith("init: true")}}, has: "!TOKEN"},

@@ -313,7 +313,7 @@ func TestTheRecordOfARemovedStack(t *testing.T) {
 			c.Errorf("without asking for credentials, the record has %v", got.RemovedEnv)
 		}
 
-		c.purgeShop(0)
+		c.must(c.call(removeRoute, "shop?purge=1", nil))
 		want("purged", "[]", true)
 		c.deploy(c.fromFiles("a", "new"), project.Succeeded)
 		want("deployed again", "[]", false)
