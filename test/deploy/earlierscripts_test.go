@@ -135,13 +135,15 @@ func TestScriptsOfEarlierReleases(t *testing.T) {
 }
 
 // useMovingTag gives the user a registry whose tag v1 leads to v2 once move is called. Other tests need the shared one as it is.
+// $DATABASE is the same image as $APP, under a database's name.
 func (u *user) useMovingTag() (move func()) {
 	var moved atomic.Bool
 	proxy := &httputil.ReverseProxy{Transport: &http.Transport{}, Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme = "http"
 		r.Out.URL.Host = shared.registry
+		r.Out.URL.Path = strings.Replace(r.In.URL.Path, "/postgres/", "/app/", 1)
 		if moved.Load() && strings.HasSuffix(r.In.URL.Path, "/manifests/v1") {
-			r.Out.URL.Path = path.Dir(r.In.URL.Path) + "/v2"
+			r.Out.URL.Path = path.Dir(r.Out.URL.Path) + "/v2"
 		}
 	}}
 
@@ -153,6 +155,6 @@ func (u *user) useMovingTag() (move func()) {
 	go func() { _ = server.Serve(listener) }() // ends with Close
 	u.t.Cleanup(func() { server.Close() })
 
-	u.env = append(u.env, "APP="+listener.Addr().String()+"/app")
+	u.env = append(u.env, "APP="+listener.Addr().String()+"/app", "DATABASE="+listener.Addr().String()+"/postgres")
 	return func() { moved.Store(true) }
 }

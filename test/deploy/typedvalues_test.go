@@ -7,7 +7,6 @@ import (
 
 // TestValuesArriveWhole has a password with a $, and a version that YAML reads as a number.
 func TestValuesArriveWhole(t *testing.T) {
-	t.Parallel()
 	u := newUser(t)
 	u.env = append(u.env, "NAME=whole")
 	u.write("compose.yaml", strings.Replace(scriptedApp, "environment: {", `environment: {VERSION: 24.10, PASSWORD: "${PASSWORD}", `, 1))
