@@ -24,6 +24,7 @@ func TestValuesArriveWhole(t *testing.T) {
 
 	runHidingRest("skein deploy --allow PASSWORD", 0)
 	runHidingRest("skein deploy --strict", 0, "No changes.")
+	runHidingRest("skein env set COLOR=red", 0)
 	u.awaitByRoute("whole.test/env/VERSION", "24.10")
 
 	u.write(".env", "PASSWORD='Xk9$mQ2v'")

@@ -1,13 +1,14 @@
 package deploy
 
 import (
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/sirupsen/logrus"
 
-	"skein/cmd/cli/stackfile"
+	"skein/cmd/cli/stack"
 )
 
 // The test uses the real library, so that it fails if that rewords its message.
@@ -44,9 +45,26 @@ func TestTheRestOfAPasswordIsNotLogged(t *testing.T) {
 	logrus.SetOutput(&out)
 	logrus.SetFormatter(&loaderWarnings{})
 
-	err := stackfile.ParseEnv(strings.NewReader("PASSWORD=Xk9$mQ2v\nDIR=${BRACED}"), ".env", map[string]string{}, nil)
+	// The loader parses the env file of an include by itself.
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"a.yml": "include: [{path: b.yml, env_file: b.env}]", "b.yml": "services: {web: {image: a}}",
+		".env": "PASSWORD=Xk9$mQ2v\nDIR=${BRACED}", "b.env": "KEY=a$rest",
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 
-	if want := "warning: The \"BRACED\" variable is not set. Defaulting to a blank string.\n"; err != nil || out.String() != want {
-		t.Errorf("got %q, %v, want %q", &out, err, want)
+	source, err := stack.Open(stack.Input{Files: []string{"a.yml"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := source.ReadCompose(t.Context(), "shop"); err != nil {
+		t.Fatal(err)
+	}
+
+	if want := "warning: The \"BRACED\" variable is not set. Defaulting to a blank string.\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
 	}
 }

@@ -57,7 +57,7 @@ func KeyWithUndefinedReference(text []byte) (key string, found bool) {
 	return cuts[slices.Min(slices.Collect(maps.Keys(cuts)))].Key, true
 }
 
-// The parser tells a lookup only a name. So a trial gives references a suffix that says how they are written.
+// The parser tells a lookup only a name. So references get a suffix that says how they are written.
 const bareSuffix, optionalSuffix = "__skein_bare", "__skein_optional"
 
 var (
@@ -65,6 +65,10 @@ var (
 	// optionalReference matches the start of ${NAME-x}, ${NAME:-x}, ${NAME+x} and ${NAME:+x}.
 	optionalReference = regexp.MustCompile(`(\$\{\w+)(:?[-+])`)
 )
+
+func withBareSuffixes(text []byte) []byte {
+	return bareReference.ReplaceAll(text, []byte("${0}"+bareSuffix))
+}
 
 // In a trial, a mark stands for each undefined variable, and so reaches all values that are made from it. No text file has a NUL.
 const markStart, markMiddle, markEnd = "\x00", "\x01", "\x02"
@@ -94,7 +98,7 @@ type trial struct {
 }
 
 func (t trial) run(text []byte) Cuts {
-	text = bareReference.ReplaceAll(text, []byte("${0}"+bareSuffix))
+	text = withBareSuffixes(text) // ParseEnv takes off only the ones that it adds itself.
 	text = optionalReference.ReplaceAll(text, []byte("${1}"+optionalSuffix+"${2}"))
 	_ = ParseEnv(bytes.NewReader(text), t.file, t.values, t.lookup) // The real text has the same syntax errors.
 
@@ -123,7 +127,7 @@ func (t trial) lookup(reference string) (string, bool) {
 	return "", false
 }
 
-// bareNames has each $name of the env files that this process has read. It is global, as is the log to which the parser writes them.
+// bareNames has each $name of the env files that the loader parses by itself. It is global, as is the log to which the loader writes them.
 var bareNames sync.Map
 
 func noteBareNames(text []byte) {

@@ -37,7 +37,6 @@ func ParseEnv(r io.Reader, name string, vars map[string]string, lookup func(stri
 	if err := checkEnvValues(name, string(text)); err != nil {
 		return err
 	}
-	noteBareNames(text)
 
 	// The parser would look into vars by itself, and those values would not be counted.
 	lookupOrEarlier := func(variable string) (string, bool) {
@@ -51,11 +50,30 @@ func ParseEnv(r io.Reader, name string, vars map[string]string, lookup func(stri
 	}
 
 	var expanded expansion
-	err = dotenv.ParseWithFormat(bytes.NewReader(text), name, vars, expanded.counting(lookupOrEarlier), dotenv.DotEnv)
+	err = parseQuietly(text, name, vars, expanded.counting(lookupOrEarlier))
 	if tooLarge := expanded.check(errEnvLimit); tooLarge != nil {
 		return fmt.Errorf("%s: %w", name, tooLarge)
 	}
 	return err
+}
+
+// parseQuietly gives an undefined $name a blank value. The parser would do that too, but log the name, which may be the rest of a password.
+func parseQuietly(text []byte, name string, vars map[string]string, lookup func(string) (string, bool)) error {
+	blankIfBare := func(reference string) (string, bool) {
+		variable, isBare := strings.CutSuffix(reference, bareSuffix)
+		value, found := lookup(variable)
+		return value, found || isBare
+	}
+	err := dotenv.ParseWithFormat(bytes.NewReader(withBareSuffixes(text)), name, vars, blankIfBare, dotenv.DotEnv)
+
+	// What was no reference, as in single quotes, still has its suffix.
+	for key, value := range vars {
+		vars[key] = strings.ReplaceAll(value, bareSuffix, "")
+	}
+	if err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), bareSuffix, ""))
+	}
+	return nil
 }
 
 // checkEnvValues refuses values that would take the parser too long: it reads the rest of a line again for each default in it.

@@ -3,6 +3,7 @@
 package stackfile
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -70,7 +71,13 @@ func parseEnvOnTrial(name string) error {
 	}
 	defer file.Close()
 
+	text, err := EnvText(name, file)
+	if err != nil {
+		return err
+	}
+	noteBareNames(text)
+
 	// Every variable counts as set, or the parser would warn of those that the loader gets from the shell.
 	vars := map[string]string{}
-	return ParseEnv(file, name, vars, func(variable string) (string, bool) { return vars[variable], true })
+	return ParseEnv(bytes.NewReader(text), name, vars, func(variable string) (string, bool) { return vars[variable], true })
 }
