@@ -65,12 +65,14 @@ func envFileOwners(tx store.ReadTx, stack, projectName string) map[string][]stri
 }
 
 func fixForEnvFile(stack string, file project.NewEnvFile) string {
-	switch {
-	case file.IsTyped:
+	if file.IsTyped {
 		return "Check the name of the stack: skein deploy --env-file FILE STACK"
-	case file.IsOfService:
-		return fmt.Sprintf(`--env-file does not replace a service's env_file. Write "env_file: ${ENV_FILE:-%s}", `+
-			"put ENV_FILE=%[2]s.env into %[2]s.env, and pass --env-file %[2]s.env", file.Path, stack)
 	}
-	return fmt.Sprintf("Give it a file of its own with --env-file %s.env", stack)
+
+	own := stack + ".env"
+	fix := "Give it a file of its own with --env-file " + own
+	if file.IsOfService {
+		fix += fmt.Sprintf(`. Services read that only with "env_file: ${ENV_FILE:-%s}" in the Compose file, and ENV_FILE=%s in %[2]s`, file.Path, own)
+	}
+	return fix
 }
