@@ -3147,6 +3147,77 @@ components:
         Why:
           type: string
       type: object
+    project.Build:
+      description: Build is an image that the files of a stack build, with what it was built from.
+      properties:
+        Asked:
+          description: 'Asked is set for a promoted image: the digest of the inputs that the stack''s own files had for it.'
+          type: string
+        Image:
+          $ref: '#/components/schemas/project.BuiltImage'
+        Inputs:
+          $ref: '#/components/schemas/project.BuildInputs'
+          description: Inputs never leave the managers, since a short value could be guessed from its digest.
+        Names:
+          description: Names are the stack's names for the image. The first is the one that its service has.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    project.BuildArg:
+      description: BuildArg describes an argument of a build without its value.
+      properties:
+        Digest:
+          description: Digest is that of the value. It is empty for an argument that has none.
+          type: string
+        FromShell:
+          description: FromShell names the variables in it that came from the shell. Rest is the digest of the value with a mark in the place of each.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Rest:
+          type: string
+      type: object
+    project.BuildInputs:
+      description: BuildInputs are the settings of a build that a promotion compares.
+      properties:
+        Args:
+          additionalProperties:
+            $ref: '#/components/schemas/project.BuildArg'
+          type:
+            - object
+            - "null"
+        Platforms:
+          description: as the files ask for them, sorted
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Target:
+          type: string
+      type: object
+    project.BuiltImage:
+      description: BuiltImage describes the index or manifest of an image.
+      properties:
+        Digest:
+          type: string
+        MediaType:
+          type: string
+        Platforms:
+          description: such as linux/arm64
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Size:
+          type: integer
+      type: object
     project.Cause:
       description: 'Cause is the first thing that went wrong. Its texts may come from a container: escape them for a terminal.'
       properties:
@@ -3406,6 +3477,9 @@ components:
           type:
             - array
             - "null"
+        Project:
+          description: Project is the name of the Compose project. Staging and production have the same.
+          type: string
       type: object
     project.Lock:
       description: Lock refuses deploys and the removal of a stack, until somebody unlocks it.
@@ -3638,6 +3712,9 @@ components:
         Plan:
           description: 'Plan is the Digest of the plan that was agreed to; empty: whatever is needed.'
           type: string
+        Promotion:
+          $ref: '#/components/schemas/project.Promotion'
+          description: Promotion is nil unless the images are those of another stack.
         Protected:
           description: Protected lists the ids of secrets and configs whose content that user may not change, separated by spaces.
           type: string
@@ -3679,6 +3756,20 @@ components:
           description: Timeout bounds the deploy. Without one it fails after ten minutes without progress.
           format: nanoseconds
           type: integer
+      type: object
+    project.Promotion:
+      description: Promotion has a project run the images that another stack has built. The deploy gives them the project's names for its builds.
+      properties:
+        Builds:
+          additionalProperties:
+            $ref: '#/components/schemas/project.Build'
+          description: Builds are those that the project's files ask for, by the key of the service. Their Image is ignored.
+          type:
+            - object
+            - "null"
+        From:
+          description: From is a Release.Deploy.
+          type: string
       type: object
     project.Record:
       description: Record is what the cluster keeps of an app beside its deploys. Only those who may deploy the stack get it.
@@ -3781,6 +3872,49 @@ components:
         Name:
           description: Name is the very thing at stake, such as a volume or a host. So a flag that is left in a pipeline allows nothing else.
           type: string
+    project.Release:
+      description: Release is what the last good revision of a stack offers to a promotion.
+      properties:
+        Commit:
+          $ref: '#/components/schemas/project.Commit'
+        Deploy:
+          description: Deploy is the id of that revision, such as staging.7.
+          type: string
+        Images:
+          additionalProperties:
+            $ref: '#/components/schemas/project.BuiltImage'
+          description: Images are the built images, by the key of the service.
+          type:
+            - object
+            - "null"
+        Ports:
+          additionalProperties:
+            type: string
+          description: Ports has the label skein.routes.port of the services that run a built image, by their keys.
+          type:
+            - object
+            - "null"
+        Pulled:
+          description: Pulled has the keys of the services that have the key build, and run an image that no deploy has built.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        ShellVariables:
+          description: ShellVariables names the variables that build arguments had from the shell.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Values:
+          additionalProperties:
+            type: string
+          description: Values are theirs, apart from credentials. Only those who may deploy the stack get them.
+          type:
+            - object
+            - "null"
       type: object
     project.Rollback:
       description: Rollback asks for an earlier revision of a stack. Hooks and other jobs do not run.
@@ -3886,6 +4020,13 @@ components:
         Basis:
           description: Basis is the Record.Version that the files were read with. The leader refuses a project that has missed a change.
           type: integer
+        Builds:
+          additionalProperties:
+            $ref: '#/components/schemas/project.Build'
+          description: Builds has the images that the files have built, by the key of the service. The leader adds those that an earlier deploy has built.
+          type:
+            - object
+            - "null"
         Built:
           description: Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
           items:
@@ -3905,6 +4046,9 @@ components:
           type:
             - array
             - "null"
+        ImagesFrom:
+          description: ImagesFrom is the revision of another stack that they were taken from, if any. The leader sets it.
+          type: string
         Inputs:
           $ref: '#/components/schemas/project.Inputs'
         Kept:
@@ -9431,6 +9575,30 @@ paths:
       x-answered-by: the leader
       x-audited: false
       x-right: deploy
+  /skein/stacks/{id}/release:
+    get:
+      description: Shows the images that a stack's last good revision has built. A project takes them with its `Promotion`.
+      operationId: GetRelease
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Release'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy, or `image-ro` for each built image
   /skein/stacks/{id}/rollback:
     post:
       description: Deploys an earlier revision, or with `plan` tells what that would change.

@@ -100,7 +100,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		cron.New(env),
 		autoscaler.Feature,
 		decisions.New(env),
-		deploy.New(env, controlConfig, siteAnswers),
+		deploy.New(env, controlConfig, siteAnswers, m.srv.images.IsAvailable),
 		stops.New(env, saved.IsRestoring),
 		removals.New(env, m.srv.images.OnlyOn),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),

@@ -41,6 +41,13 @@ func (r record) repository() string {
 	return name[:max(0, strings.LastIndexByte(name, ':'))]
 }
 
+func (r *record) addName(name string, now time.Time) {
+	if !slices.Contains(r.Names, name) && len(r.Names) < maxRecordNames {
+		r.Names = append(r.Names, name)
+	}
+	r.Named = now
+}
+
 // remember notes that an image has got a name.
 func remember(tx store.WriteTx, name *store.ImageName, now time.Time) {
 	if digestOf(name).Validate() != nil {
@@ -51,10 +58,7 @@ func remember(tx store.WriteTx, name *store.ImageName, now time.Time) {
 	if doc.Version == 0 {
 		r = record{Node: name.NodeId, Built: name.How == howBuild}
 	}
-	if !slices.Contains(r.Names, name.Name) && len(r.Names) < maxRecordNames {
-		r.Names = append(r.Names, name.Name)
-	}
-	r.Named = now
+	r.addName(name.Name, now)
 	r.ByManager = r.ByManager || name.ByManager
 	tx.Add(records.Put(name.Digest, r))
 }

@@ -13,6 +13,7 @@ import (
 	"net/http"
 
 	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
@@ -50,6 +51,8 @@ type request struct {
 	projectObjects map[objectRef]owned
 	// backupsChecked is set by checkBackups. Until then each backup setting of a new spec needs its grant.
 	backupsChecked bool
+	// specs caches the specs of all services. Read it through allSpecs.
+	specs []swarm.ServiceSpec
 	// hidden caches the answers of confidential by stack.
 	hidden map[string]*redact.Values
 	// deployedStack is the stack that the request changes, and sentVariables are those of its project. Refusals hide their values.

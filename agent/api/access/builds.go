@@ -70,17 +70,22 @@ func (b *Builds) MayRead(ctx context.Context, image string) error {
 }
 
 func (b *Builds) check(ctx context.Context, image, grant, verb string) error {
+	q := &request{Cluster: b.cluster, ctx: ctx, user: b.user}
+	return q.checkImage(b.stack, image, grant, verb)
+}
+
+// checkImage returns an error unless an image is the stack's own, or the user has the grant for it.
+func (q *request) checkImage(stack, image, grant, verb string) error {
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {
 		return err
 	}
-	q := &request{Cluster: b.cluster, ctx: ctx, user: b.user}
 	repo := reference.FamiliarName(named)
-	if b.user.Granted("image", repo) || b.user.Granted(grant, repo) {
+	if q.user.Granted("image", repo) || q.user.Granted(grant, repo) {
 		return nil
 	}
-	why := fmt.Sprintf("the images of stack %s are called %s-NAME, and not like those of another stack", b.stack, strings.ToLower(b.stack))
-	if q.ownsImage(b.stack, repo) {
+	why := fmt.Sprintf("the images of stack %s are called %s-NAME, and not like those of another stack", stack, strings.ToLower(stack))
+	if q.ownsImage(stack, repo) {
 		usedByOthers, err := q.isImageUsedByOthers(repo)
 		if err != nil {
 			return err
@@ -90,7 +95,7 @@ func (b *Builds) check(ctx context.Context, image, grant, verb string) error {
 		}
 		why = "a service has it that the user may not deploy"
 	}
-	return q.denied("%s image %s: %s; an admin allows it with: skein user update %s --grant-add %s", verb, repo, why, shellquote.Word(b.user.Name), shellquote.Word(grant+":"+repo))
+	return q.denied("%s image %s: %s; an admin allows it with: skein user update %s --grant-add %s", verb, repo, why, shellquote.Word(q.user.Name), shellquote.Word(grant+":"+repo))
 }
 
 // ownsImage reports whether a repository has the name that Compose gives to the stack's images: STACK-NAME or STACK_NAME, in lower case.
@@ -110,7 +115,28 @@ func (q *request) ownsImage(stack, repo string) bool {
 }
 
 // isImageUsedByOthers reports whether a service that the user may not deploy has an image of the repository: its next update would take the build.
-func (q *request) isImageUsedByOthers(repo string) (found bool, _ error) {
+func (q *request) isImageUsedByOthers(repo string) (bool, error) {
+	specs, err := q.allSpecs()
+	if err != nil {
+		return false, err
+	}
+
+	return slices.ContainsFunc(specs, func(spec swarm.ServiceSpec) bool {
+		if !hasImage(spec.TaskTemplate.ContainerSpec, repo) {
+			return false
+		}
+		stack := spec.Labels[api.StackLabel]
+		return !q.user.MayDeploy(stack) || q.checkStored(&spec, stack) != nil
+	}), nil
+}
+
+// allSpecs asks the leader once, however many images a request names.
+func (q *request) allSpecs() ([]swarm.ServiceSpec, error) {
+	if q.specs != nil {
+		return q.specs, nil
+	}
+
+	specs := []swarm.ServiceSpec{}
 	list := func(ctx context.Context, r *api.ListRequest) (*api.Objects, error) {
 		return q.Control.ListServices(ctx, r)
 	}
@@ -120,14 +146,16 @@ func (q *request) isImageUsedByOthers(repo string) (found bool, _ error) {
 			if err := json.Unmarshal(object, &s); err != nil {
 				return err
 			}
-			if !found && hasImage(s.Spec.TaskTemplate.ContainerSpec, repo) {
-				stack := s.Spec.Labels[api.StackLabel]
-				found = !q.user.MayDeploy(stack) || q.checkStored(&s.Spec, stack) != nil
-			}
+			specs = append(specs, s.Spec)
 		}
 		return nil
 	})
-	return found, err
+	if err != nil {
+		return nil, err
+	}
+
+	q.specs = specs
+	return specs, nil
 }
 
 func hasImage(cs *swarm.ContainerSpec, repo string) bool {

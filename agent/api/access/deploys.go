@@ -120,6 +120,9 @@ func deployProject(q *request) error {
 		if err := q.settlePaths(p); err != nil {
 			return err
 		}
+		if err := q.checkPromotedNames(p.Promotion); err != nil {
+			return err
+		}
 		q.onlyAsFiles(p)
 		return q.checkReplacement(p, &p.Options, stored)
 	})

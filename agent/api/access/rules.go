@@ -33,6 +33,7 @@ var (
 		endpoint.MayDeployStack:     onStack(api.UserDeploy),
 		endpoint.MayPreview:         onPreview,
 		endpoint.MayApplyProject:    deployProject,
+		endpoint.MayPromote:         askForRelease,
 		endpoint.MayRollBackStack:   rollBackStack,
 		endpoint.MayChangeVariables: changeVariables,
 		endpoint.MayRunStack:        runStack,

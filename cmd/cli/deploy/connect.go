@@ -18,6 +18,7 @@ func (r *run) connect(o *stack.Options) {
 	o.LookUpImage = r.lookUpImage
 	o.LookUpAhead = r.lookUpAhead
 	o.Record = func() (*project.Record, error) { return r.record(o.Name) }
+	o.Release = func() (project.Release, error) { return r.release(o.ImagesFrom) }
 	o.Check = func(c project.Check) (refused project.Refusals, _ error) {
 		err := r.read(http.MethodPost, stackPath(o.Name, "check"), c, &refused)
 		return refused, err

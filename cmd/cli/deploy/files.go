@@ -46,6 +46,7 @@ func fileFlags(cmd *cobra.Command) *files {
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
 	fs.StringArrayVar(&f.allow, "allow", nil, allowUsage)
 	fs.BoolVar(&f.noBuild, "no-build", false, "Do not build images")
+	fs.StringVar(&f.ImagesFrom, "images-from", "", "Build nothing, and run the images that this stack's last good revision has built")
 	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
 	fs.BoolVar(&f.RegistryAuth, "with-registry-auth", false, "Send your logins to registries to the nodes")
 	fs.StringVar(&f.ResolveImage, "resolve-image", "always", "Resolve image tags to digests: always, changed or never")
@@ -82,6 +83,9 @@ func (f *files) open(cmd *cobra.Command, args []string) (source *stack.Source, e
 // openToDeploy is open, and makes the preview that the flags name.
 func (f *files) openToDeploy(r *run, args []string) (*stack.Source, error) {
 	source, err := f.open(r.cmd, args)
+	if err == nil {
+		err = f.checkImagesFrom(r.cmd.Flags())
+	}
 	if err == nil {
 		f.Preview, err = f.preview.open(r, f.Name)
 	}

@@ -29,7 +29,7 @@ func (d *Deployment) pullWithoutDockerfile(ctx context.Context) error {
 
 	for key, b := range sorted(d.stack.builds) {
 		missing := b.missingDockerfile()
-		if missing == nil || !b.named {
+		if missing == nil || !b.named || !d.mayBePulled(key) {
 			continue
 		}
 
@@ -121,7 +121,7 @@ func (d *Deployment) checkInRegistry(ctx context.Context, image string) (err err
 
 // warnOfUnexpectedBuilds is for new services whose images docker compose would pull. To compile a vendor's product can take an hour.
 func (d *Deployment) warnOfUnexpectedBuilds() {
-	if !d.ComposeFirst || d.Preview != nil {
+	if !d.ComposeFirst || d.Preview != nil || d.ImagesFrom != "" {
 		return
 	}
 

@@ -37,6 +37,9 @@ type Options struct {
 	Check func(project.Check) (project.Refusals, error)
 	// Record returns the stack's, with its values. It may be nil.
 	Record func() (*project.Record, error)
+	// ImagesFrom is the stack whose images replace the builds, if any. Release returns what it offers.
+	ImagesFrom string
+	Release    func() (project.Release, error)
 	// RestoreSecrets is that of project.Project.
 	RestoreSecrets []string
 	// Preview is the one whose stack Name is, if any.
@@ -71,6 +74,9 @@ type Deployment struct {
 	cli   command.Cli
 	stack *Stack
 	built map[string]string // by image of the files: the name that it was built under
+
+	describedBuilds map[string]project.Build // by the key of the service, without their images
+	release         project.Release          // of ImagesFrom
 
 	unchecked []imagecheck.Unchecked
 	lookedUp  map[string]imageLookup // by image
@@ -127,6 +133,9 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if err := d.fetchRecord(ctx, source); err != nil {
 		return err
 	}
+	if err := d.fetchRelease(source); err != nil {
+		return err
+	}
 	source.images = d.imageFacts()
 	d.lastRemarks = source.app.deployedRemarks()
 	notices := hidingWriter{d, source}
@@ -152,6 +161,8 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	source.recordValues(d.stack)
 	d.newEnvFiles = source.recordInputs(ctx, d.stack)
+	source.forgetStandIns(d.stack)
+	d.describeBuilds(source)
 	if notes := d.stack.splitVolumes(); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
 			fmt.Fprint(notices, stackfile.Format(d.shownOf(notes)))
@@ -168,6 +179,9 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	fmt.Fprint(notices, stackfile.Format(slices.Concat(d.shownOf(d.stack.warnings), d.stack.missingValues)))
 	d.addAliasNotices()
 	d.recordRemarks(source.app.Record)
+	if d.ImagesFrom != "" {
+		return d.takeImages()
+	}
 	if len(builds) > 0 {
 		if err := d.refuseBeforeBuilds(source); err != nil {
 			return err

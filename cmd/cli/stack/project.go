@@ -85,7 +85,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			keptTags[spec.Name] = true
 			task.ContainerSpec.Image, task.Placement.Platforms = have.TaskTemplate.ContainerSpec.Image, orZero(have.TaskTemplate.Placement).Platforms
 		}
-		routes.PortChooser{Daemon: d, Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, have)
+		routes.PortChooser{Daemon: d, Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, d.withPromotedPort(key, have))
 		p.Services = append(p.Services, service)
 	}
 	d.alignHooks(p.Services, keptTags)
@@ -94,6 +94,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		p.Backup = s.backup
 	}
 	p.RestoreSecrets = d.RestoreSecrets
+	d.addBuilds(&p)
 	d.addSource(&p)
 	return p, nil
 }

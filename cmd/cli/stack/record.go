@@ -107,6 +107,7 @@ func (s *Source) beginReading(ctx context.Context, stack string, dotEnv bool) (e
 	if err := s.checkAuthors(); err != nil {
 		return err
 	}
+	s.supplyReleaseValues()
 
 	s.reading.lacksEnvFile = !s.isText() && s.lacksEnvFile()
 	s.keepValuesOfEnvFiles()

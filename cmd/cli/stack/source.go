@@ -54,6 +54,9 @@ type Source struct {
 	findCommit func(*Stack) project.Commit
 	// fileOfVar has, for each of vars, the absolute path of its env file.
 	fileOfVar map[string]string
+	// release is set for a promotion. standIns names the variables to which it has given no real value.
+	release  *project.Release
+	standIns []string
 	// wasDiscovered is set if no flag has named the files.
 	wasDiscovered bool
 	// askedOfShell names the variables that the env files refer to, and would take from the shell.

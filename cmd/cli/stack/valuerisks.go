@@ -39,7 +39,7 @@ func (d *Deployment) judgeValues(source *Source) {
 	for _, use := range source.reading.uses {
 		_, isSent := d.stack.recordedUse(use)
 		isDisabled := use.Object != "" && d.stack.Services[use.path[1]] == nil
-		isNotBuilt := use.Kind == project.UseBuild && d.Build == BuildNone
+		isNotBuilt := use.Kind == project.UseBuild && (d.Build == BuildNone || d.ImagesFrom != "")
 		if !isSent || isDisabled || isNotBuilt {
 			continue
 		}

@@ -24,6 +24,7 @@ const (
 	MayDeployStack     Right = "deploy"
 	MayPreview         Right = "preview"
 	MayApplyProject    Right = "deploy; the project's grants"
+	MayPromote         Right = "deploy, or `image-ro` for each built image"
 	MayRollBackStack   Right = "deploy; the stack revision's grants"
 	MayChangeVariables Right = "deploy; the grants of the stack's services"
 	MayRunStack        Right = "deploy; the grants of each service"

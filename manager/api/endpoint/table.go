@@ -65,6 +65,8 @@ var (
 			"So do rotated secrets, and the contents that a rollback needs, unless the query has `purge=1`. It is safe to repeat. 409 if the stack is locked."})
 	GetRecord = add[None, project.Record]("GET /skein/stacks/{id}/record", Row{By: Leader, Right: MayDeployStack,
 		Query: "show-credentials", Doc: "Shows a stack's Compose files as deployed, and its variables. `show-credentials` adds their values."})
+	GetRelease = add[None, project.Release]("GET /skein/stacks/{id}/release", Row{By: Leader, Right: MayPromote,
+		Doc: "Shows the images that a stack's last good revision has built. A project takes them with its `Promotion`."})
 	ChangeVariables = add[project.VariableChange, project.VariableOutcome]("POST /skein/stacks/{id}/variables", Row{By: Leader, Right: MayChangeVariables,
 		Doc: "Sets and removes variables, and starts the deploy that rolls them out. 409 if the stack is locked or busy."})
 	ListDeploys = add[None, []project.Deploy]("GET /skein/deploys", Row{By: Leader, Right: AnyUser, Shows: ByStack,

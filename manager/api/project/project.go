@@ -60,6 +60,8 @@ type Project struct {
 	RunJobs bool `json:",omitempty"`
 	// Source becomes part of the stack's Record.
 	Source *Source `json:",omitempty"`
+	// Promotion is nil unless the images are those of another stack.
+	Promotion *Promotion `json:",omitempty"`
 	// RestoreSecrets names the secrets that may get a content again which "secret update" has replaced.
 	RestoreSecrets []string `json:",omitempty"`
 	Options

@@ -91,6 +91,11 @@ type Source struct {
 	Inputs Inputs `json:",omitzero"`
 	Commit Commit `json:",omitzero"`
 
+	// Builds has the images that the files have built, by the key of the service. The leader adds those that an earlier deploy has built.
+	Builds map[string]Build `json:",omitempty"`
+	// ImagesFrom is the revision of another stack that they were taken from, if any. The leader sets it.
+	ImagesFrom string `json:",omitempty"`
+
 	// The leader sets the rest: the deploy that sent the files, with its author and time.
 	Deploy, Author string    `json:",omitempty"`
 	Time           time.Time `json:",omitzero"`

@@ -229,6 +229,9 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 		}
 		p.dropUnwantedPlaceholders(tx)
 		p.storeDependsOn(tx, rec)
+		if err := p.namePromotedImages(tx); err != nil {
+			return err
+		}
 		tx.Add(p.prepare...)
 		tx.Add(revisions.Put(rec.ID, p.target))
 		rec.save(tx)

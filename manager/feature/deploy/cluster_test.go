@@ -95,7 +95,7 @@ func (c *cluster) elect() {
 	f := New(feature.Env{Store: c.store, Headroom: c.meter, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.logs.DialContext(ctx) }))
-	}}, cfg, c.answers)
+	}}, cfg, c.answers, nil)
 	ctx, cancel := context.WithCancel(c.Context())
 	var term sync.WaitGroup
 	term.Go(func() { _ = f.Run(ctx) })
@@ -228,9 +228,10 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 	return nil
 }
 
-// imageOfRevision leaves out the tag that clients add.
+// imageOfRevision leaves out the tag and the digest that clients add.
 func imageOfRevision(svc *store.Service, revision uint64) string {
-	return strings.TrimSuffix(svc.Revs[revision].TaskTemplate.ContainerSpec.Image, ":latest")
+	image, _, _ := strings.Cut(svc.Revs[revision].TaskTemplate.ContainerSpec.Image, "@")
+	return strings.TrimSuffix(image, ":latest")
 }
 
 // takeRuns returns what ran since the last call.

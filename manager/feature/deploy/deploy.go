@@ -22,11 +22,15 @@ type server struct {
 	planning chan struct{}
 	line     line
 	shown    shownPlans
+	// isAvailable reports whether a node has the image with a digest.
+	isAvailable func(digest string) bool
 }
 
 // New returns the feature. Plans are checked by a control server with the given configuration. Without a source, deploys compare no answers.
-func New(env feature.Env, cfg control.Config, source answers.Source) feature.Feature {
+// Only promotions call isAvailable, with the digest of an image.
+func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable func(digest string) bool) feature.Feature {
 	s := &server{Env: env, control: cfg, listeners: listeners{source: source, byDeploy: map[string]*listener{}}, planning: make(chan struct{}, 1)}
+	s.isAvailable = isAvailable
 	f := feature.Feature{
 		Name: "deploys",
 		Lead: func(ctx context.Context) error {
@@ -44,6 +48,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 			endpoint.Bind(endpoint.UnlockStack, s.unlock),
 			endpoint.Bind(endpoint.RemoveStack, s.removeStack),
 			endpoint.Bind(endpoint.GetRecord, s.getRecord),
+			endpoint.Bind(endpoint.GetRelease, s.getRelease),
 			endpoint.BindBody(endpoint.ChangeVariables, s.changeVariables),
 			endpoint.Bind(endpoint.GetStackFile, s.file),
 			endpoint.BindBody(endpoint.SaveStackFile, s.saveFile),

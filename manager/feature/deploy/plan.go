@@ -80,6 +80,9 @@ type planner struct {
 	room   placement.Room    // the measurements by which tasks were placed
 	growth []headroom.Growth // of the services that have tasks already
 
+	promoted    map[string]project.Build // by the key of the service: see takeBuilds
+	isAvailable func(digest string) bool
+
 	variablesVersion uint64 // of the variables in force, as the plan saw them
 }
 
@@ -131,6 +134,7 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	}
 	cluster.Placement.Assume(room)
 	p := &planner{request: req, room: room, cluster: cluster, writes: &recorder{Store: cluster.Store}, fields: map[string][]project.Field{}}
+	p.isAvailable = s.isAvailable
 	cfg := s.control
 	cfg.Headroom = nil // The plan has one warning for all services.
 	cfg.CallerChecksServers = true
@@ -167,6 +171,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
+		p.planPromotion,
 		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers, p.warnOfClusterImages,

@@ -20,6 +20,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 	err := s.Store.View(func(tx store.ReadTx) {
 		set := appvars.InForce(tx, r.Ref)
 		source := withoutUnset(appvars.SourceAt(tx, r.Ref, appvars.AfterAllRevisions), set)
+		source.Builds = withoutInputs(source.Builds)
 		out.Version = set.Version
 		out.Scopes = appvars.ScopesOf(tx, r.Ref)
 		out.TakesDetails = tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults

@@ -88,7 +88,7 @@ func (c *cluster) elect() {
 
 	for _, f := range []feature.Feature{
 		New(env, func(string) bool { return c.isRestoring }),
-		deploy.New(env, cfg, answers.Source{}),
+		deploy.New(env, cfg, answers.Source{}, nil),
 		secrets.New(env, answers.Source{}, deploy.Idle),
 	} {
 		maps.Copy(c.routes, f.Routes)

@@ -212,7 +212,7 @@ func (w *world) elect() {
 	if w.rollouts != nil {
 		source = answers.Source{Traffic: t.proxies.Traffic, Probe: w.rollouts.probe}
 	}
-	features := []feature.Feature{deploy.New(env, cfg, source), canary.New(env, t.proxies.Traffic), stops.New(env, func(string) bool { return false })}
+	features := []feature.Feature{deploy.New(env, cfg, source, nil), canary.New(env, t.proxies.Traffic), stops.New(env, func(string) bool { return false })}
 	if w.rollouts != nil {
 		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env, source, deploy.Idle))
 		features = append(features, newHealthJudge(t, source).Feature())

@@ -1,0 +1,151 @@
+package deploy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+	"skein/manager/store/appvars"
+	"skein/manager/store/storetest"
+)
+
+func TestDifferingInputs(t *testing.T) {
+	type inputs = project.BuildInputs
+	arg := func(digest, rest string) inputs {
+		return inputs{Args: map[string]project.BuildArg{"API": {Digest: digest, Rest: rest}}}
+	}
+
+	cases := []struct {
+		name         string
+		asked, built inputs
+		want         []string
+	}{
+		{name: "same value", asked: arg("a", ""), built: arg("a", "")},
+		{name: "other value", asked: arg("a", ""), built: arg("b", ""), want: []string{"API"}},
+		{name: "only the shell differs", asked: arg("a", "r"), built: arg("b", "r")},
+		{name: "the rest differs too", asked: arg("a", "q"), built: arg("b", "r"), want: []string{"API"}},
+		{name: "written out as the shell had it", asked: arg("a", ""), built: arg("a", "r")},
+		{name: "new argument", asked: arg("a", ""), want: []string{"API"}},
+		{name: "dropped argument", built: arg("a", "r"), want: []string{"API"}},
+		{name: "target", asked: inputs{Target: "prod"}, want: []string{"shop_web.target"}},
+		{name: "platforms", built: inputs{Platforms: []string{"linux/arm64"}}, want: []string{"shop_web.platforms"}},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			var got []string
+			for _, difference := range differingInputs("shop_web", c.asked, c.built) {
+				got = append(got, difference.name)
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func digestNamed(letter string) string { return "sha256:" + strings.Repeat(letter, 64) }
+
+// runningBuild is a project whose files build web, in a deploy that has not built it.
+func runningBuild(image, letter string) project.Project {
+	p := shop(app("web", image+"@"+digestNamed(letter)))
+	p.Source = &project.Source{Built: []string{"shop_web"}}
+	return p
+}
+
+func building(image, letter string) project.Project {
+	p := runningBuild(image, letter)
+	p.Source.Builds = map[string]project.Build{"web": {Names: []string{"shop-web:latest"}, Image: project.BuiltImage{Digest: digestNamed(letter)}}}
+	return p
+}
+
+func TestWhichImagesAStackOffers(t *testing.T) {
+	admin := api.User{Roles: []string{api.UserAdmin}}
+	cases := []struct {
+		name string
+		then func(*cluster) // after a deploy has built image a
+		user api.User
+		want string // the digest, or a part of the refusal
+	}{
+		{name: "a later build", user: admin, want: digestNamed("b"), then: func(c *cluster) {
+			c.deploy(building("web", "b"), project.Succeeded)
+		}},
+		{name: "a deploy that was rolled back", user: admin, want: digestNamed("a"), then: func(c *cluster) {
+			c.deploy(building("crash", "b"), project.RolledBack)
+		}},
+		{name: "a deploy that still runs", user: admin, want: digestNamed("a"), then: func(c *cluster) {
+			c.apply(building("hang", "b"))
+		}},
+		{name: "a rollback", user: admin, want: digestNamed("a"), then: func(c *cluster) {
+			c.deploy(building("web", "b"), project.Succeeded)
+			c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)
+		}},
+		{name: "a deploy without builds", user: admin, want: digestNamed("a"), then: func(c *cluster) {
+			c.deploy(runningBuild("web", "a"), project.Succeeded)
+		}},
+		{name: "an image that no deploy has built", user: admin, want: "no record of built images", then: func(c *cluster) {
+			c.deploy(runningBuild("web", "b"), project.Succeeded)
+		}},
+		{name: "another image from a client without files", user: admin, want: "runs another image", then: func(c *cluster) {
+			c.deploy(shop(app("web", "web@"+digestNamed("b"))), project.Succeeded)
+		}},
+		{name: "the grant", user: api.User{Grants: []string{"image-ro:shop-web"}}, want: digestNamed("a")},
+		{name: "the grant for another image", user: api.User{Grants: []string{"image-ro:shop-db"}}, want: "may not"},
+		{name: "a reader", user: api.User{Roles: []string{"read:shop"}}, want: "may not"},
+	}
+	for i := range cases {
+		test := &cases[i]
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(building("web", "a"), project.Succeeded)
+				if test.then != nil {
+					test.then(c)
+				}
+
+				var got string
+				c.store.View(func(tx store.ReadTx) {
+					found, err := findRelease(tx, &test.user, "shop", appvars.AfterAllRevisions)
+					got = found.source.Builds["web"].Image.Digest
+					if err != nil {
+						got = err.Error()
+					}
+				})
+				if !strings.Contains(got, test.want) {
+					c.Errorf("got %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
+}
+
+func TestOnlyAvailableBuildsArePromoted(t *testing.T) {
+	cases := []struct {
+		name                 string
+		isLost, isOfAManager bool
+		refusal              string
+	}{
+		{name: "a manager's build", isOfAManager: true},
+		{name: "lost", isOfAManager: true, isLost: true, refusal: "no node that is up has the image"},
+		{name: "named on a worker", refusal: "no record of a build"},
+	}
+	for _, test := range cases {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(building("web", "a"), project.Succeeded)
+				type image struct{ ByManager bool }
+				storetest.Commit(c.T, c.store, store.Collection[image]("images").Put(digestNamed("a"), image{test.isOfAManager}))
+
+				s := server{isAvailable: func(string) bool { return !test.isLost }, planning: make(chan struct{}, 1)}
+				s.Store = c.store
+				promotion := &project.Promotion{From: "shop.1", Builds: map[string]project.Build{"web": {Names: []string{"live-web"}}}}
+				_, err := s.plan(c.Context(), &request{stack: "live", Project: project.Project{Promotion: promotion}})
+
+				if (err != nil) != (test.refusal != "") || err != nil && !strings.Contains(err.Error(), test.refusal) {
+					c.Errorf("got %v, want %q", err, test.refusal)
+				}
+			})
+		})
+	}
+}
