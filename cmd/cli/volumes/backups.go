@@ -273,9 +273,26 @@ func restoreBackups(d daemon.Client, await AwaitService) *cobra.Command {
 		if r.As == "" {
 			await.forUsers(d, cmd, replacedVolumes(plans, outcomes), nil)
 		}
+		for _, o := range outcomes {
+			if o.LoginFix != nil {
+				printLoginFix(cmd, *o.LoginFix)
+			}
+		}
 		return err
 	}
 	return cmd
+}
+
+// printLoginFix wraps no command, so that each can be copied.
+func printLoginFix(cmd *cobra.Command, fix backup.LoginFix) {
+	w := cmd.ErrOrStderr()
+	fmt.Fprintln(output.Wrapped(w), "warning:", printable.Line(fix.Problem))
+	for _, step := range fix.Steps {
+		fmt.Fprintln(output.Wrapped(w), printable.Line(step.Text))
+		if step.Command != "" {
+			fmt.Fprintln(w, " ", printable.Line(step.Command))
+		}
+	}
 }
 
 // replacedVolumes returns those that a restore has put in place. Only its plans tell which ones it has left as they are.

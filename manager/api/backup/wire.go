@@ -131,6 +131,20 @@ type Outcome struct {
 	Failed   bool `json:",omitempty"`
 	// Undo has the commands that bring back the data which a restore has replaced.
 	Undo []string `json:",omitempty"`
+	// LoginFix is set if a restore has given a database the data of one with other credentials.
+	LoginFix *LoginFix `json:",omitempty"`
+}
+
+// LoginFix says why an app cannot log in to its restored database, and what to do. It has the names of variables, and no values.
+type LoginFix struct {
+	Problem string
+	Steps   []Step
+}
+
+// Step is something for a person to do.
+type Step struct {
+	Text    string
+	Command string `json:",omitempty"` // for a POSIX shell
 }
 
 // Account is an S3 service and the key for it.

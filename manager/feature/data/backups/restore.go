@@ -121,7 +121,10 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	if len(adopted) > 0 && len(adopted[0].Kept) > 0 {
 		done += "; the copy on " + strings.Join(adopted[0].Kept, ", ") + " is kept as a spare"
 	}
-	return backup.Outcome{Subjects: replaced, Message: done, Undo: undoCommands(r.found.History, o.adoptions, adopted)}
+
+	restored := backup.Outcome{Subjects: replaced, Message: done, Undo: undoCommands(r.found.History, o.adoptions, adopted)}
+	_ = b.Store.View(func(tx store.ReadTx) { restored.LoginFix = r.loginFix(tx, plan) }) // The data is in place, with or without advice.
+	return restored
 }
 
 func (b *Backups) prepare(r restoration, plan volume.Plan) (o order, err error) {

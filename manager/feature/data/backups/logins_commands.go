@@ -1,0 +1,91 @@
+// This file writes the commands that give a restored database its own passwords again. They read each value inside the container.
+
+package backups
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"skein/manager/api/backup"
+	"skein/runtime/shellquote"
+)
+
+// expansion returns what a shell in the container expands to the value of a setting, or "" if the service does not have it.
+func (s databaseService) expansion(setting loginSetting) string {
+	variable, _ := s.lookUp(setting)
+	switch {
+	case variable == "":
+		return ""
+	case strings.HasSuffix(variable, fileSuffix):
+		return `$(cat "$` + variable + `")`
+	}
+	return "$" + variable
+}
+
+// execCommand runs a script that has no single quote in the service's container. Flags end with a space.
+func (s databaseService) execCommand(flags, script string) string {
+	return fmt.Sprintf("skein exec %s%s -- sh -c '%s'", flags, shellquote.Word(s.name), script)
+}
+
+// resetPostgres needs no password of the source, since the official image trusts its local socket.
+func resetPostgres(source, target databaseService) (backup.Step, bool) {
+	password := target.expansion(postgresPassword)
+	if password == "" {
+		return backup.Step{}, false
+	}
+
+	// If the users differ, an earlier step adds or removes the variable.
+	user := target.expansion(postgresUser)
+	if user == "" || source.expansion(postgresUser) == "" {
+		user = "${POSTGRES_USER:-postgres}"
+	}
+
+	// psql quotes its variables only in what it reads from standard input.
+	script := fmt.Sprintf(`psql -U "%s" -d postgres -v ON_ERROR_STOP=1 -v new="%s"`, user, password)
+	return backup.Step{
+		Text:    fmt.Sprintf("Give %s its own password again:", target.name),
+		Command: `echo "ALTER ROLE CURRENT_USER PASSWORD :'new'" | ` + target.execCommand("-i ", script),
+	}, true
+}
+
+// defineEscape is a shell function that escapes a text for a string in double quotes of MySQL.
+const defineEscape = `esc() { printf %s "$1" | sed "s/[\\\"]/\\\\&/g"; }; `
+
+func resetMySQL(source, target databaseService) (backup.Step, bool) {
+	rootPassword := target.expansion(mysqlRootPassword)
+	if rootPassword == "" || source.expansion(mysqlRootPassword) == "" {
+		return backup.Step{}, false // Root's password is random or empty.
+	}
+
+	var accounts []string
+	change := func(account, password string) {
+		accounts = append(accounts, fmt.Sprintf(`%s IDENTIFIED BY \"$(esc "%s")\"`, account, password))
+	}
+	if differingVariable(source, target, mysqlPassword) != "" {
+		user, password := target.expansion(mysqlUser), target.expansion(mysqlPassword)
+		if user == "" || password == "" {
+			return backup.Step{}, false
+		}
+		change(`\"`+user+`\"`, password)
+	}
+
+	text := fmt.Sprintf("Give %s its own passwords again:", target.name)
+	login := `-p"` + rootPassword + `"`
+	flags := ""
+	if differingVariable(source, target, mysqlRootPassword) != "" {
+		change("root", rootPassword)
+		change("root@localhost", rootPassword)
+		text = fmt.Sprintf("Give %s its own passwords again. The command asks for the root password of %s:", target.name, source.name)
+		login = "-p"
+		flags = "-it "
+	}
+
+	// Newer images of MariaDB have no program mysql.
+	client := "mysql"
+	if strings.HasPrefix(path.Base(target.container.Image), "mariadb") {
+		client = "mariadb"
+	}
+	script := fmt.Sprintf(`%s -uroot %s -e "ALTER USER IF EXISTS %s"`, client, login, strings.Join(accounts, ", "))
+	return backup.Step{Text: text, Command: target.execCommand(flags, defineEscape + script)}, true
+}
