@@ -75,7 +75,7 @@ func extendServices(root *cobra.Command, d daemon.Client, docker *command.Docker
 
 	verbs.ShowAddresses(child(stack, "services"), docker)
 	deploy.ReplaceStackDeploy(d, child(stack, "deploy"))
-	deploy.ReplaceStackConfig(child(stack, "config"))
+	deploy.ReplaceStackConfig(d, child(stack, "config"))
 	stack.AddCommand(deploy.StackCommands(d)...)
 	for _, kind := range []string{"secret", "config"} {
 		child(root, kind).AddCommand(verbs.VersionCommands(d, kind, deploy.AwaitUpdates)...)

@@ -24,24 +24,6 @@ const (
 	detachLimit = time.Minute
 )
 
-// ReplaceStackConfig keeps the flags of Docker's stack config, and has package stack do its work.
-func ReplaceStackConfig(cmd *cobra.Command) {
-	f := readerFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		f.in.Files, _ = cmd.Flags().GetStringSlice("compose-file")
-		source, err := stack.Open(f.input(cmd))
-		if err != nil {
-			return err
-		}
-		raw, _ := cmd.Flags().GetBool("skip-interpolation")
-		text, err := source.Config(cmd.Context(), raw)
-		if err == nil {
-			_, err = cmd.OutOrStdout().Write(text)
-		}
-		return err
-	}
-}
-
 // ReplaceStackDeploy keeps the flags, defaults and output of Docker's stack deploy.
 func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 	f, r, fs := readerFlags(cmd), newRun(c, cmd).withOptionFlags(), cmd.Flags()
