@@ -151,7 +151,7 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 
 		switch {
 		case len(args) > 0:
-			return printDetails(cmd, o, apps, args[0])
+			return printDetails(d, cmd, o, apps, args[0])
 		case !o.IsTable():
 			return appTable.Print(cmd.OutOrStdout(), o, apps)
 		}
@@ -168,8 +168,8 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-func printDetails(cmd *cobra.Command, o *output.Options, apps []app, name string) error {
-	shown, err := showOne(cmd, o, apps, name)
+func printDetails(d daemon.Client, cmd *cobra.Command, o *output.Options, apps []app, name string) error {
+	shown, err := showOne(d, cmd, o, apps, name)
 	if err != nil || !o.IsTable() {
 		return err
 	}
@@ -187,12 +187,13 @@ func printRemarks(w io.Writer, apps []app, shown []service) {
 	printStuckDeploys(w, apps, shown)
 }
 
-func showOne(cmd *cobra.Command, o *output.Options, apps []app, name string) (shown []service, _ error) {
+func showOne(client daemon.Client, cmd *cobra.Command, o *output.Options, apps []app, name string) (shown []service, _ error) {
 	var names []string
 	for _, a := range apps {
 		if d := a.Deploy; a.Stack == name && d.Revision != 0 && o.IsTable() {
 			printWrapped(cmd.OutOrStdout(), fmt.Sprintf("Stack %s is %s. Last deploy: revision %d, %s, %s by %s.",
 				name, healthWord(a.State, a.Stopped != nil), d.Revision, stateOfDeploy(d), strings.ToLower(ago(d.Started)), cmp.Or(d.ClaimedBy, d.Author)))
+			printCommit(client, cmd, name)
 			fmt.Fprintln(cmd.OutOrStdout())
 		}
 		for _, s := range a.Services {

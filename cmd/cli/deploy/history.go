@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/mattn/go-runewidth"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -31,22 +33,12 @@ func StackCommands(c daemon.Client) []*cobra.Command {
 func historyCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "history [OPTIONS] STACK", Short: "List the revisions of a stack, with the result of each deploy", Args: cobra.ExactArgs(1)}
 	o := output.ListFlags(cmd)
-	table := output.Table[project.Deploy]{
-		Header:  append([]string{"REVISION"}, deployTable.Header[2:]...),
-		Aliases: deployTable.Aliases,
-		Row: func(d project.Deploy) []string {
-			if d.Revision == 0 { // a rotation, or a change of variables that needed no deploy
-				return append([]string{"-"}, cells(d)...)
-			}
-			return append([]string{fmt.Sprint(d.Revision)}, cells(d)...)
-		},
-	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		list, err := newRun(c, cmd).history(args[0], o.IsTable()) // Programs expect a revision in each entry.
 		if err != nil {
 			return err
 		}
-		if err := table.Print(cmd.OutOrStdout(), o, list); err != nil || !o.IsTable() {
+		if err := historyTable(list).Print(cmd.OutOrStdout(), o, list); err != nil || !o.IsTable() {
 			return err
 		}
 		var s project.Stack
@@ -58,6 +50,33 @@ func historyCommand(c daemon.Client) *cobra.Command {
 	}
 	return cmd
 }
+
+// historyTable has the column COMMIT only if one of the deploys has a commit.
+func historyTable(list []project.Deploy) output.Table[project.Deploy] {
+	hasCommits := slices.ContainsFunc(list, func(d project.Deploy) bool { return d.Commit.ID != "" })
+	withCommit := func(row []string, commit string) []string {
+		if !hasCommits {
+			return row
+		}
+		return slices.Insert(row, len(row)-1, commit) // The comment stays last, since it can be long.
+	}
+
+	return output.Table[project.Deploy]{
+		Header:  withCommit(append([]string{"REVISION"}, deployTable.Header[2:]...), "COMMIT"),
+		Aliases: deployTable.Aliases,
+		Row: func(d project.Deploy) []string {
+			revision := fmt.Sprint(d.Revision)
+			if d.Revision == 0 { // a rotation, or a change of variables that needed no deploy
+				revision = "-"
+			}
+			commit := runewidth.Truncate(strings.TrimSpace(d.Commit.Short()+" "+d.Commit.Subject), maxCommitCell, "…")
+			return withCommit(append([]string{revision}, cells(d)...), commit)
+		},
+	}
+}
+
+// maxCommitCell is the width of a commit with its subject in a table.
+const maxCommitCell = 40
 
 func diffCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{

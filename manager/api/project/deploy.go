@@ -79,6 +79,8 @@ type Deploy struct {
 	ClaimedBy string `json:",omitempty"`
 	// Withheld lists the edits that have not reached a node. Warnings has them too, with the fix.
 	Withheld []WithheldFile `json:",omitempty"`
+	// Commit is that of the code which the revision runs, if it is known.
+	Commit Commit `json:",omitzero"`
 }
 
 // WithheldFile is a file in a writable folder of which a node has kept its own version.

@@ -113,6 +113,8 @@ type Stack struct {
 	Stack   string
 	Latest  string `json:",omitempty"` // id of the newest deploy
 	Lock    *Lock  `json:",omitempty"`
+	// Commit is the one that is live. After a deploy that was rolled back, it is that of an earlier one.
+	Commit Commit `json:",omitzero"`
 	// These are always true. Clients of 0.15.0 leave out of a project whatever they do not offer.
 	TakesBinds, TakesSeeds, TakesAddresses, TakesMaskingHooks, TakesBatches, TakesDefaultOrder, TakesSource bool `json:",omitempty"`
 	// RemovalNotices say what the stack's removal would mean for services outside it, if the query has `removing`.

@@ -213,6 +213,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 		}
 		rec = clone(p.rec)
 		rec.keepNotices(p.plan.Notices)
+		rec.Commit = p.commit(tx)
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
 		}

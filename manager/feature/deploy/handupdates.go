@@ -83,6 +83,9 @@ func unstoredUpdates(tx store.ReadTx, name string) (entries []entry) {
 			content.add(tx, update.before)
 		}
 	}
+	if len(entries) > 0 {
+		addCommits(entries, updates, commitInForce(history(tx, name)))
+	}
 	return entries
 }
 

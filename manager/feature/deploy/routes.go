@@ -120,6 +120,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		}
 		st := stacks.Get(tx, r.Ref).Value
 		out.Stopped = stopstate.OfStack(tx, r.Ref)
+		out.Commit = liveCommit(tx, r.Ref)
 		if out.Lock = st.Lock; st.latest() != 0 {
 			out.Latest = project.ID(r.Ref, st.latest())
 		}

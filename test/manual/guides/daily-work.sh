@@ -5,6 +5,7 @@ curl -fsS -H Host:shop.test -d item=wool "http://$NODE_ADDRESS/orders"
 
 @run skein status
 @run service ps
+@run stack config
 
 @run skein logs
 prints '^3$' eval 'skein logs -n 1 web 2>&1 | wc -l'

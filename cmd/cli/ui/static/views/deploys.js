@@ -35,6 +35,12 @@ export const stuckNote = reason => reason && note('warn', `The deploy is stuck: 
 /** @param {project.Deploy} d */
 const isLatest = d => /** @type {project.Stack} */ (optional(url`/api/skein/stacks/${d.Stack}`)).Latest === d.ID;
 
+/**
+ * Names a Git commit as the command line does, with its subject.
+ * @param {project.Commit} commit
+ */
+export const commitLabel = ({ID = '', Subject = '', Dirty}) => [code(plain(ID.slice(0, 7)) + (Dirty ? '-dirty' : '')), ` ${plain(Subject)}`];
+
 /** @param {project.Deploy} d */
 const took = d => d.Ended && duration(Date.parse(d.Ended) - Date.parse(d.Started));
 
@@ -82,7 +88,10 @@ function deploy(d, tab) {
   return [
     heading(`Deploy ${d.ID}`, {
       status: h('span', {role: 'status'}, deployBadge(d)),
-      about: [link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${deployedBy(d)}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
+      about: [
+        link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${deployedBy(d)}`, d.Ended && ` · took ${took(d)}`,
+        d.Commit && [' · ', commitLabel(d.Commit)], d.Message && ` · ${d.Message}`,
+      ],
       actions: mine && [
         d.State === 'running' && confirmed('Stop', `deploy ${d.ID}`, 'It is cancelled, and ends as a failed deploy does.', () => post(url`/api/skein/deploys/${d.ID}/cancel`)),
         d.State === 'succeeded' && button('Roll back to this', () => rollBack(d)),

@@ -6,7 +6,7 @@ import {plain, sentence} from '../../format.js';
 import {button, link, load, muted, time} from '../../parts.js';
 import {me} from '../../store.js';
 import {table} from '../../table.js';
-import {deployBadge, rollBack} from '../deploys.js';
+import {commitLabel, deployBadge, rollBack} from '../deploys.js';
 import {deployedBy} from '../tasks.js';
 
 /** @param {string} stack */
@@ -25,6 +25,7 @@ export function historyTab(stack) {
       Revision: r => (r.Revision ? link(r.ID, 'deploys', r.ID) : muted('no deploy')),
       State: deployBadge,
       Change: describe,
+      Commit: changes.some(change => change.Commit) && (r => r.Commit && commitLabel(r.Commit)),
       Author: deployedBy,
       Started: r => time(r.Started),
       Actions: mayRollBack && (r => isTarget(r) && button(`Roll back to ${r.Revision}`, () => rollBack(r))),

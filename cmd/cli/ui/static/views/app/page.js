@@ -4,7 +4,7 @@ import {h} from '../../dom.js';
 import {plain} from '../../format.js';
 import {button, heading, link, note, optional, tabs, time} from '../../parts.js';
 import {me} from '../../store.js';
-import {stuckNote} from '../deploys.js';
+import {commitLabel, stuckNote} from '../deploys.js';
 import {deployedBy, withHostnames} from '../tasks.js';
 import {why} from '../why.js';
 import {backUpButton, dataTab} from './data.js';
@@ -63,6 +63,8 @@ export function appPage(app, tab, service) {
  * @param {preview.Preview} [preview] set if the app is one
  */
 function summary({Name, Deploy: latest}, preview) {
+  /** @type {project.Stack} */
+  const {Commit: commit} = optional(stackPath(Name));
   return [
     preview && ['Preview of ', link(preview.Of, 'apps', preview.Of, 'previews'), ' · '],
     latest && [
@@ -70,6 +72,7 @@ function summary({Name, Deploy: latest}, preview) {
       ` ${latest.State === 'running' ? 'started' : latest.State} `, time(latest.Started),
       latest.Author && ` · ${deployedBy(latest)}`,
     ],
+    commit && [' · live: ', commitLabel(commit)],
   ];
 }
 
