@@ -54,7 +54,6 @@ func TestRestoreIntoAnotherStackPrintsTheFixForItsPassword(t *testing.T) {
 
 	s.do(manager, "backed up", "backup", "run", "shop_pg")
 	out := s.do(manager, "differ in POSTGRES_PASSWORD_FILE", "backup", "restore", "--into", "staging_pg", "shop_pg")
-	t.Log(out)
 	if strings.Contains(out, "hidden") {
 		t.Errorf("the restore prints a password:\n%s", out)
 	}

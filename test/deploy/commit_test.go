@@ -27,7 +27,8 @@ func TestAStackShowsItsCommitAndFiles(t *testing.T) {
 
 	// A new commit alone changes nothing, not even an approved plan.
 	const digest = "skein plan --format '{{.Digest}}' $NAME"
-	u.run("cd app && approved=$("+digest+") && "+commit+"'Reword a comment' && skein apply --plan $approved $NAME", 0, "No changes")
+	u.run("cd app && approved=$("+digest+") && "+commit+"'Reword a comment' && skein apply --plan $approved $NAME", 0)
+	u.run("cd app && "+commit+"'Reword a comment' && skein deploy $NAME", 0, "No changes")
 
 	u.run("cd app && sed -i s/one/two/ compose.yaml && skein deploy $NAME && skein env set --stack $NAME COLOR=green", 0)
 	second := head() + "-dirty Reword a comment"
