@@ -478,11 +478,26 @@ components:
             - array
             - "null"
       type: object
+    backup.LoginFix:
+      description: LoginFix says why an app cannot log in to its restored database, and what to do. It has the names of variables, and no values.
+      properties:
+        Problem:
+          type: string
+        Steps:
+          items:
+            $ref: '#/components/schemas/backup.Step'
+          type:
+            - array
+            - "null"
+      type: object
     backup.Outcome:
       description: Outcome is what has come of one set of volumes, of the state, or of the images.
       properties:
         Failed:
           type: boolean
+        LoginFix:
+          $ref: '#/components/schemas/backup.LoginFix'
+          description: LoginFix is set if a restore has given a database the data of one with other credentials.
         Message:
           type: string
         Subjects:
@@ -707,6 +722,15 @@ components:
         Verified:
           description: when one last proved itself
           format: date-time
+          type: string
+      type: object
+    backup.Step:
+      description: Step is something for a person to do.
+      properties:
+        Command:
+          description: for a POSIX shell
+          type: string
+        Text:
           type: string
       type: object
     backup.Target:
@@ -3351,6 +3375,9 @@ components:
         ClaimedBy:
           description: 'ClaimedBy is shown in the place of an Author that is only a node. It is not verified: see ClaimHeader.'
           type: string
+        Commit:
+          $ref: '#/components/schemas/project.Commit'
+          description: Commit is that of the code which the revision runs, if it is known.
         Ended:
           format: date-time
           type: string
@@ -4130,6 +4157,9 @@ components:
     project.Stack:
       description: Stack is what managers keep of a stack beside its deploys.
       properties:
+        Commit:
+          $ref: '#/components/schemas/project.Commit'
+          description: Commit is the one that is live. After a deploy that was rolled back, it is that of an earlier one.
         Latest:
           description: id of the newest deploy
           type: string
