@@ -3504,9 +3504,6 @@ components:
           type:
             - array
             - "null"
-        Project:
-          description: Project is the name of the Compose project. Staging and production have the same.
-          type: string
       type: object
     project.Lock:
       description: Lock refuses deploys and the removal of a stack, until somebody unlocks it.
@@ -3887,18 +3884,6 @@ components:
             - object
             - "null"
       type: object
-    project.Risk:
-      description: Risk is a change by which a plan abandons or endangers something. The managers refuse the plan unless its Name is allowed.
-      properties:
-        Cause:
-          description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
-          type: string
-        Fix:
-          description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
-          type: string
-        Name:
-          description: Name is the very thing at stake, such as a volume or a host. So a flag that is left in a pipeline allows nothing else.
-          type: string
     project.Release:
       description: Release is what the last good revision of a stack offers to a promotion.
       properties:
@@ -3942,6 +3927,19 @@ components:
           type:
             - object
             - "null"
+      type: object
+    project.Risk:
+      description: Risk is a change by which a plan abandons or endangers something. The managers refuse the plan unless its Name is allowed.
+      properties:
+        Cause:
+          description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
+          type: string
+        Fix:
+          description: Cause says what would happen, and Fix how to avoid it. Neither ends with a full stop.
+          type: string
+        Name:
+          description: Name is the very thing at stake, such as a volume or a host. So a flag that is left in a pipeline allows nothing else.
+          type: string
       type: object
     project.Rollback:
       description: Rollback asks for an earlier revision of a stack. Hooks and other jobs do not run.
