@@ -10,11 +10,11 @@ func TestPromotionRunsTheImagesOfStaging(t *testing.T) {
 	u := newUser(t)
 	shop := fmt.Sprint("live", u.port())
 	staging := "staging" + shop
-	u.write("Dockerfile", "FROM "+u.image("v1")+"\nARG RELEASE API\nENV VERSION=$RELEASE-$API\nEXPOSE 8080")
+	u.write("Dockerfile", "FROM "+u.image("v1")+"\nARG RELEASE API\nENV VERSION=$RELEASE-$API")
 	u.write("compose.yaml", `services:
   web:
     build: {context: ., args: {RELEASE: "${RELEASE:?}", API: "${API}"}}
-    routes: ["${COMPOSE_PROJECT_NAME}.test"]
+    routes: ["${COMPOSE_PROJECT_NAME}.test:8080"]
     deploy: {update_config: {monitor: 100ms}}
 `)
 	u.write(".env", "API=one\n")
