@@ -18,6 +18,7 @@ func TestPromotionRunsTheImagesOfStaging(t *testing.T) {
     deploy: {update_config: {monitor: 100ms}}
 `)
 	u.write(".env", "API=one\n")
+	u.write("staging.env", "API=one\n")
 
 	deployer := func(stack string) string {
 		u.run(fmt.Sprintf("skein user create --role deploy:%s %[1]s", stack), 0)
@@ -33,7 +34,7 @@ func TestPromotionRunsTheImagesOfStaging(t *testing.T) {
 	}
 
 	u.run("skein deploy "+promote, 1, "has no deploys")
-	u.run("RELEASE=r1 "+ofStaging+"deploy "+staging, 0, "succeeded")
+	u.run("RELEASE=r1 "+ofStaging+"deploy --env-file staging.env "+staging, 0, "succeeded")
 	u.run("mv Dockerfile Dockerfile.away", 0)
 
 	u.run(ofShop+"deploy "+promote, 1, "image-ro:NAME")

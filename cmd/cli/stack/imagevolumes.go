@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -30,14 +31,20 @@ func (d *Deployment) inspectVolumes(ctx context.Context, logins map[string]strin
 	}
 	images := slices.DeleteFunc(slices.Sorted(maps.Keys(logins)), wasAsked)
 
-	d.expect(Lookups{LocalImages: images})
-	remote := map[string]string{}
+	var localNames []string
 	for _, image := range images {
+		localNames = append(localNames, cmp.Or(d.promotedDigest(image), image))
+	}
+	d.expect(Lookups{LocalImages: localNames})
+
+	remote := map[string]string{}
+	for i, image := range images {
 		d.declaredVolumes[image] = nil
-		local, err := d.ImageInspect(ctx, image)
+		local, err := d.ImageInspect(ctx, localNames[i])
 		switch {
 		case err == nil && local.Config != nil:
 			d.declaredVolumes[image] = cleanPaths(local.Config.Volumes)
+		case d.promotedDigest(image) != "": // No registry has it.
 		case strings.Contains(image, "@"): // Otherwise its registry has not answered a moment ago, or is not to be asked.
 			remote[image] = logins[image]
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/containerd/platforms"
 	"github.com/moby/moby/api/types/swarm"
@@ -129,6 +130,15 @@ func (d *Deployment) takeImages() error {
 		}
 	}
 	return nil
+}
+
+// promotedDigest returns the digest of a pinned image if this deploy promotes it, and else "". Nodes do not know it by its new name yet.
+func (d *Deployment) promotedDigest(image string) string {
+	name, pinned, _ := strings.Cut(image, "@")
+	if d.ImagesFrom == "" || d.built[name] == "" {
+		return ""
+	}
+	return pinned
 }
 
 func lookupOf(image project.BuiltImage) (lookup imageLookup) {

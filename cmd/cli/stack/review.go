@@ -108,6 +108,9 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 			images[s.Spec.Name] = after.Image
 			logins[after.Image] = s.RegistryAuth
 		}
+		if before == nil && d.promotedDigest(after.Image) != "" { // DeclaredVolumes would ask for each in turn.
+			logins[after.Image] = ""
+		}
 	}
 
 	d.inspectVolumes(ctx, logins)
