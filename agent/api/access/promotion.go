@@ -1,12 +1,23 @@
 package access
 
 import (
+	"slices"
+	"strings"
+
 	"skein/manager/api/project"
 	"skein/runtime/errkind"
 )
 
-// askForRelease lets any deployer ask. Only the leader knows which images a stack has built, so it checks the role or the grants itself.
-func askForRelease(q *request) error { return q.needDeployer("take the images of another stack") }
+// askForRelease passes on the request of a user with any grant for an image. Only the leader knows which images a stack has built, so it
+// checks that the grants are the right ones.
+func askForRelease(q *request) error {
+	isForImage := func(grant string) bool { return strings.HasPrefix(grant, "image:") || strings.HasPrefix(grant, "image-ro:") }
+	if q.user.MayDeploy(q.route.Ref) || slices.ContainsFunc(q.user.Grants, isForImage) {
+		return q.needDeployer("take the images of another stack")
+	}
+	return q.denied("take the images of stack %.200s: that needs the role deploy:%.200s, or the grant image-ro:NAME for each image that it has built",
+		q.route.Ref, q.route.Ref)
+}
 
 // checkPromotedNames allows a promotion only the names that the user could give to builds.
 func (q *request) checkPromotedNames(promotion *project.Promotion) error {

@@ -54,7 +54,7 @@ func findRelease(tx store.ReadTx, user *api.User, stack string, upTo uint64) (go
 	// Others do not even learn whether the stack exists.
 	if !user.MayDeploy(stack) && !found.isGrantedTo(user) {
 		return goodRevision{}, errkind.Denied("user %s may not take the images of stack %.200s: "+
-			"that needs the role deploy:%[2].200s, or the grant image-ro:NAME for each image that it has built", user.Name, stack)
+			"that needs the role deploy:%.200s, or the grant image-ro:NAME for each image that it has built", user.Name, stack, stack)
 	}
 	if err != nil {
 		return goodRevision{}, err
