@@ -11,7 +11,9 @@ import (
 // askForRelease passes on the request of a user with any grant for an image. Only the leader knows which images a stack has built, so it
 // checks that the grants are the right ones.
 func askForRelease(q *request) error {
-	isForImage := func(grant string) bool { return strings.HasPrefix(grant, "image:") || strings.HasPrefix(grant, "image-ro:") }
+	isForImage := func(grant string) bool {
+		return strings.HasPrefix(grant, "image:") || strings.HasPrefix(grant, "image-ro:")
+	}
 	if q.user.MayDeploy(q.route.Ref) || slices.ContainsFunc(q.user.Grants, isForImage) {
 		return q.needDeployer("take the images of another stack")
 	}
