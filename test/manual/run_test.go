@@ -41,7 +41,7 @@ const balancersPage = "guides/high-availability"
 const ciPage = "guides/ci"
 
 // pythonPages make an image of Python from the Debian packages that test/run downloads.
-var pythonPages = []string{"start/tutorial", "start/from-compose", "guides/daily-work", transcriptsPage, severalAppsPage}
+var pythonPages = []string{"start/tutorial", "start/from-compose", "guides/daily-work", "guides/staging", transcriptsPage, severalAppsPage}
 
 // transcriptsPage has the whole output of deploys of the tutorial's app, and of a larger stack.
 const transcriptsPage = "guides/deploy-output"

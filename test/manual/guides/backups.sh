@@ -57,7 +57,7 @@ mv staging.yaml unchanged/compose.yaml
 yaml '{to: offsite}}' >unchanged/compose.override.yaml
 (cd unchanged && skein deploy staging)
 await 'staging_pg +offsite +@daily' skein backup status
-@run --into
+skein backup restore --into staging_pg shop_pg
 await '^42$' skein exec staging_db -- psql -XAt -U postgres -c 'table orders'
 prints 'Keeping volume staging_pg.before' skein stack rm --volumes staging
 
