@@ -17,7 +17,7 @@ func (c *converter) addPullPolicy(container *swarm.ContainerSpec) {
 	case "":
 		// A new version may convert the data, which no rollback undoes.
 		if volume.IsDatabaseWithData(container) {
-			c.stack.databases = append(c.stack.databases, c.Name)
+			c.stack.pullOnce = append(c.stack.pullOnce, c.Name)
 		}
 	case types.PullPolicyAlways:
 	case types.PullPolicyMissing, types.PullPolicyIfNotPresent, types.PullPolicyNever:
@@ -27,15 +27,9 @@ func (c *converter) addPullPolicy(container *swarm.ContainerSpec) {
 	}
 }
 
-// pullsOnce reports whether a service has the pull_policy missing. "stack deploy" keeps Docker's defaults, so there it must be written.
-func (d *Deployment) pullsOnce(key string) bool {
-	isDefault := d.ComposeFirst && slices.Contains(d.stack.databases, key)
-	return isDefault || slices.Contains(d.stack.pullOnce, key)
-}
-
 // pullPolicyKeeps reports whether a deployed service stays on its digest, wherever a registry has moved its tag.
 func (d *Deployment) pullPolicyKeeps(ctx context.Context, key string, have swarm.ServiceSpec, auth string) bool {
-	if d.ResolveImageGiven || !d.pullsOnce(key) {
+	if d.ResolveImageGiven || !slices.Contains(d.stack.pullOnce, key) {
 		return false
 	}
 	image := tagged(d.stack.Services[key].TaskTemplate.ContainerSpec.Image)

@@ -84,7 +84,7 @@ func TestDatabasesKeepTheirImage(t *testing.T) {
 		{name: "an app with uploads", image: "app:latest", keys: "volumes: [data:/uploads]"},
 		{name: "pull_policy always", image: "postgres:17", keys: "pull_policy: always, " + data},
 		{name: "--resolve-image always", image: "postgres:17", keys: data, flag: true},
-		{name: "stack deploy", image: "postgres:17", keys: data, stackDeploy: true},
+		{name: "stack deploy", image: "postgres:17", keys: data, stackDeploy: true, kept: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inDir(t, "a.yml", fmt.Sprintf("{volumes: {data: {}}, services: {db: {image: %q, %s}}}", test.image, test.keys))

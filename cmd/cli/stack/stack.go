@@ -47,7 +47,6 @@ type Stack struct {
 	unpaced   []string          // start-first services for which the files name neither parallelism nor delay
 	unordered []string          // start-first services for which the files name no order
 	pullOnce  []string          // services whose pull_policy keeps the deployed image
-	databases []string          // services without a pull_policy that are databases with data
 
 	withUpdateConfig, withRollbackConfig []string // services for which the files have that key
 
