@@ -136,7 +136,7 @@ func (s *Source) localOnlyFiles(stack *Stack) []string {
 	}
 
 	for i, file := range files {
-		absolute, _ := filepath.Abs(file) // Without it, the file matches none that Git lists.
+		absolute := absolutePath(file)
 		files[i] = filepath.Join(withoutLinks(filepath.Dir(absolute)), filepath.Base(absolute))
 	}
 	return files
@@ -161,6 +161,6 @@ func withoutLinks(folder string) string {
 
 // isInFolder reports whether a path is a folder or lies below it.
 func isInFolder(folder, path string) bool {
-	relative, err := filepath.Rel(folder, path)
-	return err == nil && filepath.IsLocal(relative)
+	_, isInside := pathWithin(folder, path)
+	return isInside
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"skein/manager/api/project"
-	"skein/manager/api/redact"
 	"skein/manager/api/variables"
 )
 
@@ -39,8 +38,10 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.
 		inputs.Files = root.repeatable(s.typed.Files)
 	}
 	inputs.EnvFiles = s.in.repeated.envFiles
+	inputs.EnvFilesDigest = last.EnvFilesDigest
 	if len(s.typed.EnvFiles) > 0 {
 		inputs.EnvFiles = root.repeatable(s.typed.EnvFiles)
+		inputs.EnvFilesDigest = root.digestOf(s.typed.EnvFiles)
 	}
 	if slices.Equal(inputs.EnvFiles, []string{project.Unrepeatable}) && s.readsOnlyDotEnv() {
 		inputs.EnvFiles = nil // A .env that links to elsewhere is still the default.
@@ -59,6 +60,7 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.
 			continue
 		}
 		newly.Project = inputs.Project
+		newly.EnvFilesDigest = inputs.EnvFilesDigest
 		newly.Files = append(newly.Files, project.NewEnvFile{Path: name, IsTyped: isTyped, IsOfService: use.isOfService})
 	}
 
@@ -100,10 +102,10 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 	for _, path := range s.envFiles() {
 		uses[absolutePath(path)] = envFileUse{}
 	}
-	note := func(path string, isCredential bool) {
+	note := func(path string, givesCredential bool) {
 		use := uses[path]
 		use.givesValue = true
-		use.givesCredential = use.givesCredential || isCredential
+		use.givesCredential = use.givesCredential || givesCredential
 		uses[path] = use
 	}
 
@@ -117,7 +119,7 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 			}
 			value := stack.source.Values[name]
 			if path := fileOfVar[name]; path != "" && value != "" {
-				note(path, use.Kind == project.UseSecret || hidesCredential(name, value) || hidesCredential(use.Key, value))
+				note(path, use.Kind == project.UseSecret || isCredential(name, value) || isCredential(use.Key, value))
 			}
 		}
 	}
@@ -137,7 +139,7 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 			isOverridden := isSet || s.declares(spec.Name, key) || s.inLaterEnvFile(i, key)
 			values := variables.Read(spec, project.Use{Kind: project.UseEnvFile, Key: key})
 			if !file.missing && !isOverridden && len(values) > 0 {
-				note(path, hidesCredential(key, values[0]))
+				note(path, isCredential(key, values[0]))
 			}
 		}
 		use := uses[path]
@@ -146,8 +148,6 @@ func (s *Source) envFileUses(stack *Stack) map[string]envFileUse {
 	}
 	return uses
 }
-
-func hidesCredential(name, value string) bool { return redact.Field("Env."+name, value) != value }
 
 // dotEnvFilesOfIncludes returns, by variable, the .env beside an included file that the loader has taken it from.
 func (s *Source) dotEnvFilesOfIncludes() map[string]string {

@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/opencontainers/go-digest"
 
 	"skein/manager/api/project"
 )
@@ -73,6 +75,23 @@ func (r projectRoot) repeatable(typed []string) (names []string) {
 		names = append(names, name)
 	}
 	return names
+}
+
+// digestOf returns project.Inputs.EnvFilesDigest for the paths of a flag.
+func (r projectRoot) digestOf(typed []string) string {
+	var names []string
+	for _, path := range typed {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			return ""
+		}
+
+		name, isInside := r.name(path)
+		if !isInside {
+			name = withoutLinks(absolutePath(path))
+		}
+		names = append(names, name)
+	}
+	return digest.FromString(strings.Join(names, "\x00")).Encoded()
 }
 
 var (

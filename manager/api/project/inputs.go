@@ -6,6 +6,8 @@ type Inputs struct {
 	Project string `json:",omitempty"`
 	// Files has the paths of -f, and EnvFiles those of --env-file. A deploy without that flag repeats them.
 	Files, EnvFiles []string `json:",omitempty"`
+	// EnvFilesDigest is the same for two stacks whose --env-file names the same files, also outside the project. A pipe has none.
+	EnvFilesDigest string `json:",omitempty"`
 	// ReadEnvFiles has the env files that the stack takes values from: .env, those of --env-file and those of env_file.
 	ReadEnvFiles []string `json:",omitempty"`
 }
@@ -15,8 +17,8 @@ const Unrepeatable = "-"
 
 // NewEnvFiles are the env files that a stack would take values from for the first time, except for those that are shared on purpose.
 type NewEnvFiles struct {
-	Project string // see Inputs
-	Files   []NewEnvFile
+	Project, EnvFilesDigest string // see Inputs
+	Files                   []NewEnvFile
 }
 
 // NewEnvFile is one of NewEnvFiles. If neither flag is set, it is read by default.

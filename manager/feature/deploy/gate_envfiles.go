@@ -25,8 +25,15 @@ func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User
 	}
 
 	owners := envFileOwners(tx, stack, newly.Project)
+
+	// Whoever gives a new stack the very --env-file of another wants that stack's values, so its other env files are no slip.
+	isCopied := func(owner string) bool {
+		return newly.EnvFilesDigest != "" && newly.EnvFilesDigest == appvars.SourceAt(tx, owner, appvars.AfterAllRevisions).Inputs.EnvFilesDigest
+	}
+
 	for _, file := range newly.Files {
-		isMeant := isNewStack && file.IsTyped || slices.Contains(last.Inputs.ReadEnvFiles, file.Path)
+		isNamed := file.IsTyped || slices.ContainsFunc(owners[file.Path], isCopied)
+		isMeant := isNewStack && isNamed || slices.Contains(last.Inputs.ReadEnvFiles, file.Path)
 		if isMeant || len(owners[file.Path]) == 0 {
 			continue
 		}

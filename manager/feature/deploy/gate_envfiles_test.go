@@ -17,7 +17,7 @@ func reading(stack, image, projectName string, envFiles ...string) project.Proje
 	web.Spec.Labels = map[string]string{api.StackLabel: stack}
 
 	p := shop(web)
-	p.Source = &project.Source{Inputs: project.Inputs{Project: projectName, EnvFiles: envFiles, ReadEnvFiles: envFiles}}
+	p.Source = &project.Source{Inputs: project.Inputs{Project: projectName, EnvFiles: envFiles, ReadEnvFiles: envFiles, EnvFilesDigest: stack}}
 	return p
 }
 
@@ -29,11 +29,14 @@ func TestTheEnvFileOfAnotherStack(t *testing.T) {
 		otherProject string
 		before       *project.Project
 		file         project.NewEnvFile
+		digest       string
 		want         string
 	}{
 		{name: "a new stack, by default", otherProject: "shop", file: byDefault, want: ".env"},
 		{name: "a new stack, by env_file", otherProject: "shop", file: project.NewEnvFile{Path: ".env", IsOfService: true}, want: ".env"},
 		{name: "a new stack types it", otherProject: "shop", file: typed},
+		{name: "a new stack types the other's --env-file", otherProject: "shop", file: byDefault, digest: "live"},
+		{name: "a new stack types another --env-file", otherProject: "shop", file: byDefault, digest: "other", want: ".env"},
 		{name: "a file of its own", otherProject: "shop", file: project.NewEnvFile{Path: "own.env"}},
 		{name: "another project", otherProject: "blog", file: byDefault},
 		{name: "an existing stack types it", otherProject: "shop", before: new(reading("shop", "v1", "shop", "own.env")), file: typed, want: ".env"},
@@ -48,7 +51,7 @@ func TestTheEnvFileOfAnotherStack(t *testing.T) {
 					c.deploy(*test.before, project.Succeeded)
 				}
 
-				newly := project.NewEnvFiles{Project: "shop", Files: []project.NewEnvFile{test.file}}
+				newly := project.NewEnvFiles{Project: "shop", EnvFilesDigest: test.digest, Files: []project.NewEnvFile{test.file}}
 				plan := c.planReviewed(reading("shop", "v1", "shop", test.file.Path), project.Review{NewEnvFiles: newly})
 				if got := atStake(plan); got != test.want {
 					t.Errorf("at stake: %q, want %q", got, test.want)

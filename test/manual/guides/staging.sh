@@ -29,10 +29,9 @@ prints '^Hello' visit_staging /
 greets shop Welcome
 prints Hello skein run --like staging_migrate -- grep Hello app.py
 
-@skip --env-file staging.env # it is refused, so it runs below
-refused 'staging.env' skein deploy --env-file staging.env
-cp <(echo "$got") ~/said
-shows "$(code output 'Nothing was changed')"
+fill 'skein deploy --env-file staging.env' '! skein deploy --env-file staging.env'
+@run --env-file staging.env
+said 'env file of stack staging'
 greets shop Welcome
 
 @run --images-from staging
