@@ -18,7 +18,6 @@ quietly() {
 }
 
 @run --env-file staging.env staging
-git checkout -q .gitignore .dockerignore # The page's lines were there already.
 greets shop Welcome
 prints '^Welcome' visit_staging /
 
@@ -65,7 +64,8 @@ skein backup target set --recovery-key ~/recovery.key offsite s3://backups/shop/
 skein service update -d --label-add skein.backup.shop_pg.to=offsite --label-add skein.backup.shop_pg.schedule=off shop_db
 skein backup run shop_pg
 @run --into staging_pg
-eval "$(grep -o 'skein exec .*' ~/said)"
+eval "$(grep 'ALTER ROLE' ~/said)"
+@run --force staging_migrate
 await teapot visit_staging /orders
 quietly skein deploy staging
 prints 'staging_report .*frozen' skein cron ls
