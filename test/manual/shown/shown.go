@@ -32,7 +32,8 @@ var kinds = []struct {
 	inRun  string
 }{
 	{atStart(`\s+`), `\s+`},
-	{atStart(`ann@laptop`), `\S+@\S+`}, // whoever runs the test
+	{atStart(`ann@laptop`), `\S+@\S+`},          // whoever runs the test
+	{atStart(`71290ab|8cab669`), `[0-9a-f]{7}`}, // commits that the test makes
 	{atStart(duration), duration},
 	{atStart(size), size},
 	{atStart(weekday), weekday},

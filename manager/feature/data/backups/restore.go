@@ -123,7 +123,10 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	}
 
 	restored := backup.Outcome{Subjects: replaced, Message: done, Undo: undoCommands(r.found.History, o.adoptions, adopted)}
-	_ = b.Store.View(func(tx store.ReadTx) { restored.LoginFix = r.loginFix(tx, plan) }) // The data is in place, with or without advice.
+	err = b.Store.View(func(tx store.ReadTx) { restored.LoginFix = r.loginFix(tx, plan) })
+	if err != nil { // The data is in place, so the restore has not failed.
+		restored.Message += "; the database's credentials could not be compared: " + err.Error()
+	}
 	return restored
 }
 
