@@ -3487,6 +3487,9 @@ components:
           type:
             - array
             - "null"
+        EnvFilesDigest:
+          description: EnvFilesDigest is the same for two stacks whose --env-file names the same files, also outside the project. A pipe has none.
+          type: string
         Files:
           description: Files has the paths of -f, and EnvFiles those of --env-file. A deploy without that flag repeats them.
           items:
@@ -3531,6 +3534,9 @@ components:
     project.NewEnvFiles:
       description: NewEnvFiles are the env files that a stack would take values from for the first time, except for those that are shared on purpose.
       properties:
+        EnvFilesDigest:
+          description: see Inputs
+          type: string
         Files:
           items:
             $ref: '#/components/schemas/project.NewEnvFile'

@@ -98,10 +98,10 @@ func TestWhatIsRestored(t *testing.T) {
 		w.setUp(true)
 		other, _, _ := backup.NewKey()
 		expect(restore(backup.Selection{}), "add --recovery-key")
-		expect(restore(backup.Selection{Key: other}), "true []}] <nil> got data of 01:00")
+		expect(restore(backup.Selection{Key: other}), "true [] <nil>}] <nil> got data of 01:00")
 		expect(restore(backup.Selection{Key: w.key}), "got data of 02:00")
 		w.do("rot")
-		expect(restore(backup.Selection{Key: w.key, At: start.Add(time.Hour)}), "true []}] <nil> got data of 02:00")
+		expect(restore(backup.Selection{Key: w.key, At: start.Add(time.Hour)}), "true [] <nil>}] <nil> got data of 02:00")
 	})
 }
 
