@@ -57,7 +57,11 @@ func TestErrorsOfFilesHideCredentials(t *testing.T) {
 		{"docker", `environment: ["DB_PASSWORD=a${hunter2"]`, "", "DB_PASSWORD="},
 		{"compose", `hostname: "a${b"`, "", "a${b"},
 		{"compose", "env_file: app.env", `A="hunter2`, "unterminated"},
-		{"compose", "env_file: app.env", "A$=hunter2", "A$="},
+		{"compose", "env_file: app.env", "A$=hunter2", "app.env:1: the line is not NAME=VALUE"},
+		{"compose", "label_file: app.env", "A hunter2!", "line 1: the line is not NAME=VALUE"},
+		{"compose", "env_file: [{path: app.env, format: raw}]", "A hunter2!", "a name has spaces"},
+		{"docker", "env_file: app.env", "A hunter2!", "a name has spaces"},
+		{"docker", "env_file: app.env", "=hunter2", "no variable name"},
 		{"compose", "env_file: app.env", "A=a${hunter2", "has ${ in single quotes"},
 	} {
 		err := errors.Join(os.WriteFile("c.yaml", []byte("services:\n  a: {image: a, "+c.service+"}\n"), 0o600), os.WriteFile("app.env", []byte(c.envFile+"\n"), 0o600))

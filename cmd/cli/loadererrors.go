@@ -24,10 +24,16 @@ func hideQuotedValues(text string) string {
 			text = text[:m[6]] + hidden + text[m[7]:]
 		}
 	}
+
+	// Docker's parser of env files quotes a line without a name, or lists its bytes.
+	text = regexp.MustCompile(`(no variable name on line |invalid utf8 bytes at line \d+: ).*`).ReplaceAllString(text, "${1}"+redact.Hidden)
+	text = regexp.MustCompile(`variable '.*' contains whitespaces`).ReplaceAllString(text, "a name has spaces: write each line as NAME=VALUE")
 	if !strings.Contains(text, "failed to read ") {
 		return text
 	}
-	// These of env files do not say whose value it is.
-	text = regexp.MustCompile(`(unterminated quoted value |in variable name "[^=\n]*=).*`).ReplaceAllString(text, "${1}"+redact.Hidden)
+
+	// The loader parses label files and the env files of includes by itself.
+	text = regexp.MustCompile(`unexpected character ".*" in variable name .*`).ReplaceAllString(text, "the line is not NAME=VALUE")
+	text = regexp.MustCompile(`(unterminated quoted value ).*`).ReplaceAllString(text, "${1}"+redact.Hidden)
 	return regexp.MustCompile(`(Invalid template: ).*`).ReplaceAllString(text, "${1}"+redact.Hidden+": put a value that has $${ in single quotes")
 }

@@ -71,7 +71,7 @@ func parseQuietly(text []byte, name string, vars map[string]string, lookup func(
 		vars[key] = strings.ReplaceAll(value, bareSuffix, "")
 	}
 	if err != nil {
-		return errors.New(strings.ReplaceAll(err.Error(), bareSuffix, ""))
+		return envSyntaxError(name, string(text), err, lookup)
 	}
 	return nil
 }
