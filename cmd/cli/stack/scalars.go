@@ -157,6 +157,12 @@ func (s *Source) recordedFiles() (files []stackfile.File) {
 
 // hasConverted reports whether the converted value of an entry is the deployed one. recorded has the scalars of the deployed files.
 func (a *appRecord) hasConverted(stack string, entry scalarEntry, recorded *stackfile.Scalars) bool {
+	// Whoever changes 3.1 to 3.10 means the new text.
+	typed, wasTyped := recorded.TypedAt(entry.service, strings.Split(entry.mapping, "."), entry.key)
+	if wasTyped && typed != entry.Typed && !a.deployedFrom.Outdated {
+		return false
+	}
+
 	spec := a.services[stack+"_"+entry.service].Spec
 	switch entry.mapping {
 	case inLabels:

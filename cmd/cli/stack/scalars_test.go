@@ -90,9 +90,27 @@ func TestConvertedScalarsStay(t *testing.T) {
 	}
 }
 
+func TestAnEditedScalarArrivesAsTyped(t *testing.T) {
+	for _, test := range []struct{ name, before string }{
+		{"a number", "3.1"},
+		{"a quoted number", `"3.1"`},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			tm := newTeam(t)
+			tm.deploy("a.yml", webWith("environment: {V: "+test.before+"}"))
+
+			for range 2 {
+				specs, said := tm.deploy("a.yml", webWith("environment: {V: 3.10}"))
+				contains(t, specs+said, `"V=3.10"`, "!warning")
+			}
+		})
+	}
+}
+
 func TestANewServiceSharesAConvertedPassword(t *testing.T) {
 	tm := newTeam(t)
 	tm.deploy("a.yml", webWith(`environment: {PW: "493"}`))
+	tm.record.Source.Files[0].Text = webWith("environment: {PW: 0755}") // as a release that converted all values has left it
 
 	specs, said := tm.deploy("a.yml", "services: {web: &app {image: a, environment: {PW: 0755}}, worker: *app}")
 

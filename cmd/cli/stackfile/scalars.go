@@ -79,16 +79,25 @@ func (s *Scalars) open(path string) []*document {
 
 // Under returns the scalars of a service's mapping, such as "build", "args", by their keys.
 func (s *Scalars) Under(service string, mapping ...string) map[string]Scalar {
-	m := merger{Scalars: s, mapping: mapping, entries: map[string]yaml.Node{}, visiting: map[visit]bool{}}
-	m.add(s.documents, s.dir, service)
-
 	scalars := map[string]Scalar{}
-	for key, entry := range m.entries {
+	for key, entry := range s.entriesOf(service, mapping) {
 		if scalar, isConverted := scalarOf(resolved(entry)); isConverted {
 			scalars[key] = scalar
 		}
 	}
 	return scalars
+}
+
+// TypedAt returns the text of any entry of such a mapping, without its quotes.
+func (s *Scalars) TypedAt(service string, mapping []string, key string) (text string, found bool) {
+	entry, found := s.entriesOf(service, mapping)[key]
+	return resolved(entry).Value, found
+}
+
+func (s *Scalars) entriesOf(service string, mapping []string) map[string]yaml.Node {
+	m := merger{Scalars: s, mapping: mapping, entries: map[string]yaml.Node{}, visiting: map[visit]bool{}}
+	m.add(s.documents, s.dir, service)
+	return m.entries
 }
 
 func scalarOf(n yaml.Node) (_ Scalar, isConverted bool) {
