@@ -4077,6 +4077,13 @@ components:
           type:
             - array
             - "null"
+        Ignored:
+          additionalProperties:
+            type: string
+          description: Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment. Shadowed has the values of env files that the shell has overridden. Both are hidden like Values, and need Record.TakesDetails.
+          type:
+            - object
+            - "null"
         ImagesFrom:
           description: ImagesFrom is the revision of another stack that they were taken from, if any. The leader sets it.
           type: string
@@ -4126,10 +4133,24 @@ components:
           type:
             - array
             - "null"
+        Reported:
+          description: Reported names those of Overridden whose ignored values an earlier deploy had too. It is not stored, and needs Record.TakesDetails.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Repositories:
           additionalProperties:
             type: string
           description: Repositories has, for each repository that the files build in, the one that this stack uses. It is empty for a stack that has its project's name, and needs Record.TakesDetails.
+          type:
+            - object
+            - "null"
+        Shadowed:
+          additionalProperties:
+            type: string
+          description: Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment. Shadowed has the values of env files that the shell has overridden. Both are hidden like Values, and need Record.TakesDetails.
           type:
             - object
             - "null"

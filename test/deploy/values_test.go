@@ -51,4 +51,22 @@ services:
 	u.awaitByRoute(name+".test/env/JWT_SECRET", "change-me")
 
 	u.run("skein stack rm -v $NAME && skein deploy", 1, "API_TOKEN")
+
+	// Each new value that a stored one overrides gets a note, once.
+	u.run("skein env set API_TOKEN=live-token", 0)
+	for _, step := range []struct {
+		command string
+		isNoted bool
+	}{
+		{"echo API_TOKEN=first >.env", true},
+		{"rm .env", false},
+		{"echo API_TOKEN=first >.env", false},
+		{"echo API_TOKEN=second >.env", true},
+		{"rm .env && export API_TOKEN=third", true},
+	} {
+		out := u.run("("+step.command+" && skein deploy)", 0)
+		if strings.Contains(out, "overrides the one") != step.isNoted {
+			t.Errorf("after %s:\n%s", step.command, out)
+		}
+	}
 }

@@ -170,7 +170,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	d.otherFiles = source.compareFileNames()
 	d.stack.addRisk(source.overrideRisks(ctx)...)
-	d.judgeValues(source)
+	d.judgeValues(ctx, source)
 	d.judgeDroppedKeys(source)
 	d.judgeMisreadKeys(source)
 	d.judgeKeptNetworks(ctx, source)

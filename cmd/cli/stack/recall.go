@@ -4,6 +4,7 @@ package stack
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -125,6 +126,7 @@ func (in *Input) repeatEnvFiles(root projectRoot, names []string, deployed proje
 			in.repeated.deployed[name] = value
 		}
 	}
+	maps.Copy(in.repeated.deployed, deployed.Shadowed)
 }
 
 // restoreOverrides does the work of a missing env file on the values of those before it. Otherwise a checkout that has only

@@ -40,6 +40,9 @@ type reading struct {
 	// lacksEnvFile is set if the values that came from env files are kept. See Source.lacksEnvFile.
 	lacksEnvFile bool
 
+	// overriddenKeys has, by variable and service, what the files give a key that a stored variable overrides.
+	overriddenKeys map[string]map[string]string
+
 	cutCommands []cutCommand
 	cutKeys     []cutValue // of the services' env files
 	scalars     []scalarEntry
@@ -190,12 +193,20 @@ func (s *Source) finishReading(stack *Stack) {
 	}
 	source := s.describe(stack)
 	app := variables.App{Source: source, Scopes: s.app.Scopes, Recipients: s.app.recipients(), Services: stack.specsByName()}
-	overridden := map[string]bool{}
+	before := map[string]types.Mapping{}
+	for name, spec := range app.Services {
+		before[name] = environmentOf(spec)
+	}
+	overridden := map[string]map[string]string{}
 	for _, effect := range app.ApplyByName(s.values(), slices.Sorted(maps.Keys(s.app.set))) {
 		if effect.Changed && (effect.Text != nil || effect.File != "") {
-			overridden[effect.Variable] = true
+			if overridden[effect.Variable] == nil {
+				overridden[effect.Variable] = map[string]string{}
+			}
+			overridden[effect.Variable][effect.Object] = before[effect.Object][effect.Key]
 		}
 	}
+	s.reading.overriddenKeys = overridden
 	source.Overridden = slices.Sorted(maps.Keys(overridden))
 	stack.source = &source
 }

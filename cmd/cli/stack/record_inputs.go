@@ -89,9 +89,10 @@ func absolutePath(path string) string {
 
 // isSharedOnPurpose reports whether an env file has the project's defaults, which are meant for all of its stacks.
 func isSharedOnPurpose(ctx context.Context, path string, use envFileUse) bool {
-	if use.givesCredential {
-		return false
-	}
+	return !use.givesCredential && isTrackedByGit(ctx, path)
+}
+
+func isTrackedByGit(ctx context.Context, path string) bool {
 	tracked, err := gitFiles(ctx, filepath.Dir(path), "--cached", "--", ":(literal)"+filepath.Base(path))
 	return err == nil && len(tracked) > 0
 }

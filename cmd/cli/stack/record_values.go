@@ -1,7 +1,10 @@
 package stack
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/moby/api/types/swarm"
@@ -31,7 +34,7 @@ func (s *Source) recordValues(stack *Stack) {
 	source.Origins = s.origins(stack)
 	s.recordProfiles(source)
 	for name, value := range sorted(source.Values) {
-		if kept, isKept := s.reading.kept[name]; isKept && kept == value {
+		if kept, isKept := s.reading.kept[name]; isKept && kept == value && !s.returnsToEnvFile(name) {
 			source.Kept = append(source.Kept, name)
 		}
 		_, isSet := s.app.set[name]
@@ -41,6 +44,80 @@ func (s *Source) recordValues(stack *Stack) {
 	}
 	slices.Sort(source.Overridden)
 	source.Overridden = slices.Compact(source.Overridden)
+
+	// Those who may read a preview must learn nothing about the values in the folder that it does not use.
+	if s.app.TakesDetails && s.preview == nil {
+		s.recordIgnored(source)
+		s.recordShadowed(source)
+	}
+}
+
+// recordIgnored lets the next deploy tell whether the values that stored variables override are news.
+func (s *Source) recordIgnored(source *project.Source) {
+	// A deploy without the env file, as in CI, passes the digests on.
+	source.Ignored = map[string]string{}
+	for place, digest := range s.app.deployedFrom.Ignored {
+		name, _, _ := strings.Cut(place, " ")
+		if _, isSet := s.app.set[name]; isSet {
+			source.Ignored[place] = digest
+		}
+	}
+
+	shell := types.NewMapping(s.in.Env)
+	for _, name := range source.Overridden {
+		ignored := map[string]string{}
+		for service, value := range s.reading.overriddenKeys[name] {
+			ignored[name+" "+service] = value
+		}
+
+		isNew := false
+		if own, inFolder := s.reading.folder[name]; inFolder && own != s.app.set[name] {
+			_, inShell := shell[name]
+			isNew = inShell && (s.isText() || !s.isCopyOfAnyEnvFile(name, shell))
+			if !isNew {
+				ignored[name] = own
+			}
+		}
+
+		for place, value := range ignored {
+			digest := fmt.Sprintf("%.8x", sha256.Sum256([]byte(place+"="+value)))
+			isNew = isNew || source.Ignored[place] != digest
+			source.Ignored[place] = digest
+		}
+		if !isNew {
+			source.Reported = append(source.Reported, name)
+		}
+	}
+}
+
+// recordShadowed keeps the settings of env files that the shell has overridden. It leaves out credentials: the file's may be a placeholder.
+func (s *Source) recordShadowed(source *project.Source) {
+	source.Shadowed = map[string]string{}
+	for name, origin := range source.Origins {
+		value, isKnown := s.valueOfEnvFile(name)
+		if origin != project.ValueFromFile && isKnown && !s.isUsedAsCredential(name, source.Values) {
+			source.Shadowed[name] = value
+		}
+	}
+}
+
+// valueOfEnvFile returns what the env files have for a variable that the shell sets. For a missing file, the record may know.
+func (s *Source) valueOfEnvFile(name string) (_ string, isKnown bool) {
+	if value, inFile := s.vars[name]; inFile {
+		return value, value != s.reading.folder[name] // NAME=${NAME} only passes the shell's value on.
+	}
+	if s.keepsFromEnvFile(name) {
+		return s.app.deployedFrom.Values[name], true
+	}
+
+	value, isShadowed := s.app.shadowed(name)
+	return value, isShadowed && (s.reading.lacksEnvFile || s.isText())
+}
+
+func (s *Source) isUsedAsCredential(name string, values map[string]string) bool {
+	return slices.ContainsFunc(s.reading.uses, func(use fileUse) bool {
+		return slices.Contains(variables.NamesIn(use.Use), name) && isCredentialAt(use.Use, name, values)
+	})
 }
 
 func (s *Stack) specsByName() map[string]*swarm.ServiceSpec {
@@ -76,6 +153,8 @@ func (s *Source) originOf(name string, shell types.Mapping) project.ValueOrigin 
 	repeatsDeployed := inShell && wasDeployed && ofShell == deployedValue
 
 	switch {
+	case isKept && s.returnsToEnvFile(name):
+		return project.ValueFromFile
 	case isKept:
 		return deployed.Origins[name]
 	case isSet:

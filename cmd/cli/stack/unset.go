@@ -39,12 +39,38 @@ func (s *Source) keepsFromEnvFile(name string) bool {
 	return s.reading.lacksEnvFile && isCurrent && deployed.Origins[name] == project.ValueFromFile
 }
 
+// returnsToEnvFile reports whether a deploy that lacks the env file takes that file's value in place of the Compose file's default,
+// after the shell has overridden it. Other references keep the shell's value or ask for a new one: see missing.
+func (s *Source) returnsToEnvFile(name string) bool {
+	if _, isShadowed := s.app.shadowed(name); !isShadowed || !s.reading.lacksEnvFile {
+		return false
+	}
+
+	for _, use := range s.reading.uses {
+		for _, r := range variables.References(use.Text...) {
+			if r.Name == name && (r.Operator == "" || strings.HasSuffix(r.Operator, "?")) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (a *appRecord) shadowed(name string) (value string, isShadowed bool) {
+	value, isShadowed = a.deployedFrom.Shadowed[name]
+	return value, isShadowed && !a.deployedFrom.Outdated && !a.Purged
+}
+
 // keepValuesOfEnvFiles also serves a stack that was removed, since its volumes still need their passwords.
 func (s *Source) keepValuesOfEnvFiles() {
 	for _, use := range s.reading.uses {
 		for _, name := range variables.NamesIn(use.Use) {
-			if s.keepsFromEnvFile(name) && !s.supplies(name) {
+			switch {
+			case s.supplies(name):
+			case s.keepsFromEnvFile(name):
 				s.reading.kept[name] = s.app.deployedFrom.Values[name]
+			case s.returnsToEnvFile(name):
+				s.reading.kept[name] = s.app.deployedFrom.Shadowed[name]
 			}
 		}
 	}
@@ -217,7 +243,7 @@ func (s *Source) keepDeployedValues(stack *Stack) {
 		}
 		for _, r := range variables.References(use.Text...) {
 			_, hasValue := values[r.Name]
-			if s.reading.kept[r.Name] != "" && !s.keepsFromEnvFile(r.Name) {
+			if s.reading.kept[r.Name] != "" && !s.keepsFromEnvFile(r.Name) && !s.returnsToEnvFile(r.Name) {
 				warn(use, r.Name, valueIsKept)
 			} else if !hasValue && s.app.wasForOneDeploy(r.Name) {
 				warn(use, r.Name, valueHasExpired)

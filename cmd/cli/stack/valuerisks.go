@@ -2,11 +2,14 @@ package stack
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/moby/api/types/swarm"
@@ -30,7 +33,7 @@ type valueJudge struct {
 }
 
 // judgeValues makes a risk of each variable or key whose value is at stake.
-func (d *Deployment) judgeValues(source *Source) {
+func (d *Deployment) judgeValues(ctx context.Context, source *Source) {
 	j := valueJudge{source: source, stack: d.stack, values: source.values(), risks: map[string]project.Risk{}}
 	if !source.isText() { // The web UI's box takes the place of an env file.
 		j.shell = types.NewMapping(source.in.Env)
@@ -48,7 +51,7 @@ func (d *Deployment) judgeValues(source *Source) {
 			if _, isStored := source.app.set[name]; isStored {
 				j.judgeStoredValue(use, name)
 			} else {
-				j.judgeCredential(use, name)
+				j.judgeCredential(ctx, use, name)
 			}
 		}
 	}
@@ -76,18 +79,24 @@ func (j *valueJudge) judgeStoredValue(use fileUse, name string) {
 	if !choosesImage || !contradicts {
 		return
 	}
-	if j.source.isCopyOfEnvFile(name, j.shell) || j.source.dotEnvValue(name) == j.shell[name] {
+	if j.source.isCopyOfAnyEnvFile(name, j.shell) {
 		return
 	}
 
 	j.addRisk(name,
-		fmt.Sprintf("the shell's %s would be ignored in %s, because the cluster stores another value", name, use.Key),
+		fmt.Sprintf("the shell's %s would be ignored in %s, because the cluster stores another value, which is deployed even with --allow", name, use.Key),
 		fmt.Sprintf(`To deploy the shell's value, first run "skein env unset --stack %s %s"`, shellquote.Word(j.stack.Name), name))
 }
 
-// dotEnvValue reads a variable from .env even if the deploy reads other env files, since direnv copies that file into the shell.
-func (s *Source) dotEnvValue(name string) string {
-	path := filepath.Join(s.dir, dotEnvName)
+// isCopyOfAnyEnvFile also looks into .env if the deploy reads other env files, since direnv copies that file into the shell.
+func (s *Source) isCopyOfAnyEnvFile(name string, shell types.Mapping) bool {
+	if s.isCopyOfEnvFile(name, shell) {
+		return true
+	}
+	return shell[name] != "" && valueInEnvFile(filepath.Join(s.dir, dotEnvName), name) == shell[name]
+}
+
+func valueInEnvFile(path, name string) string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return ""
 	}
@@ -99,7 +108,7 @@ func (s *Source) dotEnvValue(name string) string {
 }
 
 // judgeCredential judges one variable at one place of the Compose files. A line that the files have dropped is never judged.
-func (j *valueJudge) judgeCredential(use fileUse, name string) {
+func (j *valueJudge) judgeCredential(ctx context.Context, use fileUse, name string) {
 	if !j.changesCredential(use, name) {
 		return
 	}
@@ -107,23 +116,57 @@ func (j *valueJudge) judgeCredential(use fileUse, name string) {
 	value, hasValue := j.values[name]
 	deployed := j.source.app.deployedFrom
 	wasFromFile := deployed.Origins[name] == project.ValueFromFile && !deployed.Outdated
+	wasFromShell := deployed.Origins[name] == project.ValueFromShell && !deployed.Outdated
+	envFile := j.source.fileOfVar[name]
 	_, inShell := j.shell[name]
 	isFromShell := inShell && !j.source.isCopyOfEnvFile(name, j.shell)
 
 	switch {
 	case value == "" && isFromShell:
 		j.addRisk(name, fmt.Sprintf("the credential %s would %s, because it is empty in the shell", name, resultWithoutValue(use.Use, name)),
-			"Give it its value there, or unset it")
+			j.fixForBlankInShell(name))
 	case value == "" && hasValue:
 		j.addRisk(name, fmt.Sprintf("the credential %s would %s, because it is empty here", name, resultWithoutValue(use.Use, name)),
 			"Give it its value")
 	case value == "":
 		j.addRisk(name, fmt.Sprintf("the credential %s would %s, because it is not set here", name, resultWithoutValue(use.Use, name)),
-			fmt.Sprintf(`Set it in the env file or the shell, or store it with "skein env set --stack %s %s=VALUE"`, shellquote.Word(j.stack.Name), name))
+			"Set it in the env file or the shell, or store it with "+j.commandToStore(name))
+	case wasFromShell && !isFromShell:
+		// What Git tracks is the project's default, such as "changeme".
+		if envFile != "" && isTrackedByGit(ctx, envFile) {
+			j.addRisk(name,
+				fmt.Sprintf("the credential %s came from the shell, and would get the default in %s, which Git tracks", name, filepath.Base(envFile)),
+				"Set it in the shell, or store it with "+j.commandToStore(name))
+		}
 	case wasFromFile && isFromShell:
+		replacesDefault := valueInEnvFile(envFile, name) == deployed.Values[name] && isTrackedByGit(ctx, envFile)
+		if replacesDefault {
+			return
+		}
 		j.addRisk(name, fmt.Sprintf("the shell would change the credential %s, which came from an env file", name),
-			"Unset it in the shell, or put the new value into the env file")
+			j.fixForChangeInShell(name))
 	}
+}
+
+func (j *valueJudge) commandToStore(name string) string {
+	return fmt.Sprintf(`"skein env set --stack %s %s=VALUE"`, shellquote.Word(j.stack.Name), name)
+}
+
+// fixForBlankInShell suggests unsetting a variable only if the deployed value stays then. An env file may have a placeholder.
+func (j *valueJudge) fixForBlankInShell(name string) string {
+	ofFile, inFile := j.source.vars[name]
+	fileHasDeployed := ofFile != "" && ofFile == j.source.app.deployedFrom.Values[name]
+	if fileHasDeployed || !inFile && j.source.keepsFromEnvFile(name) {
+		return "Give it its value there, or unset it"
+	}
+	return "Give it its value there"
+}
+
+func (j *valueJudge) fixForChangeInShell(name string) string {
+	if j.source.lacksEnvFile() {
+		return "Unset it in the shell, or store the new value with " + j.commandToStore(name)
+	}
+	return "Unset it in the shell, or put the new value into the env file"
 }
 
 // resultWithoutValue says what becomes of a variable that is empty or unset.
@@ -171,8 +214,25 @@ func renderUse(use project.Use, values map[string]string) string {
 	return text
 }
 
-// isCredential reports whether plans would hide a value of this name, or a part of it.
-func isCredential(name, value string) bool { return redact.Field("Env."+name, value) != value }
+var credentialPatterns = sync.OnceValue(func() (p struct{ secretName, publicName, plainValue *regexp.Regexp }) {
+	p.secretName = regexp.MustCompile(`(?i)pass|pwd|secret|private|(?:^|[_.-])pw[\d_]*$`)
+	p.publicName = regexp.MustCompile(`(?i)(?:^|[_.-])(?:public|publishable|pub)(?:[_.-]|key)`)
+	p.plainValue = regexp.MustCompile(`^(?:-?\d{1,10}(?:\.\d+)?|v\d{1,3}|[A-Z_]{1,12}|[a-z_]{1,12}|[a-z]{0,8}[A-Z][a-z]{1,8})$`)
+	return p
+})
+
+// isCredential reports whether a value is one, or has one in it. Plans hide more: a wrong guess costs nothing there, but here it stops a deploy.
+func isCredential(name, value string) bool {
+	if redact.Field("Env."+name, value) == value {
+		return false
+	}
+
+	patterns := credentialPatterns()
+	if patterns.secretName.MatchString(name) || redact.Text(value) != value {
+		return true
+	}
+	return !patterns.publicName.MatchString(name) && !patterns.plainValue.MatchString(value)
+}
 
 // isCredentialAt reports whether a variable is a credential by its name or by its place, as in a secret or a database's URL.
 func isCredentialAt(use project.Use, name string, values map[string]string) bool {
@@ -185,14 +245,15 @@ func isCredentialAt(use project.Use, name string, values map[string]string) bool
 	}
 
 	text := renderUse(use, values)
-	return strings.Count(redact.Field("Env."+use.Key, text), value) < strings.Count(text, value)
+	return isCredential(use.Key, text) && strings.Count(redact.Field("Env."+use.Key, text), value) < strings.Count(text, value)
 }
 
 // judgeKeysOfEnvFiles finds the credentials that a service's env_file no longer has.
 func (j *valueJudge) judgeKeysOfEnvFiles(service string, spec *swarm.ServiceSpec) {
 	wanted := environmentOf(spec)
-	for key, deployed := range sorted(environmentOf(j.source.app.lastSpec(spec.Name))) {
-		if wanted[key] != "" || !isCredential(key, deployed) {
+	before := environmentOf(j.source.app.lastSpec(spec.Name))
+	for key, deployed := range sorted(before) {
+		if wanted[key] != "" || !isCredential(key, deployed) || isUnderNewKey(deployed, before, wanted) {
 			continue
 		}
 
@@ -207,6 +268,16 @@ func (j *valueJudge) judgeKeysOfEnvFiles(service string, spec *swarm.ServiceSpec
 				fmt.Sprintf(`Put it back, or remove it first with "skein env unset --stack %s %s"`, shellquote.Word(j.stack.Name), shellquote.Word(key)))
 		}
 	}
+}
+
+// isUnderNewKey reports whether a value has moved to a key that did not have it, as when that key is renamed.
+func isUnderNewKey(value string, before, after types.Mapping) bool {
+	for key := range after {
+		if after[key] == value && before[key] != value {
+			return true
+		}
+	}
+	return false
 }
 
 // envFileOf names the env_file that has given a service a key. It is empty if none has, or if the Compose files have dropped that file.

@@ -3,6 +3,7 @@ package stack
 import (
 	"cmp"
 	"errors"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,7 @@ type valueDeploy struct {
 	prodEnv string // prod.env, which --env-file names
 	stored  string // by "skein env set"
 	isPiped bool   // as with "-f -"
+	inGit   bool   // Git tracks the files
 	before  func(*team)
 }
 
@@ -41,6 +43,13 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 		}
 	}
 	inDir(tm.T, files...)
+	if step.inGit {
+		for _, args := range [][]string{{"init", "-q"}, {"add", "-f", "."}} {
+			if _, err := runGit(tm.Context(), ".", args...); errors.Is(err, exec.ErrNotFound) {
+				tm.Skip(err)
+			}
+		}
+	}
 	in := Input{Files: []string{"a.yml"}, Env: strings.Fields(step.shell), Reader: cmp.Or(reader, readerCompose)}
 	if step.isPiped {
 		in.Files = []string{"-"}
@@ -61,7 +70,7 @@ func (tm *team) deployValues(step valueDeploy, file, reader string) (specs, said
 	for _, spec := range sorted(d.stack.Services) {
 		tm.cluster.services = append(tm.cluster.services, swarm.Service{Spec: *spec})
 	}
-	tm.record = project.Record{Source: d.stack.source, Variables: tm.record.Variables}
+	tm.record = project.Record{Source: d.stack.source, Variables: tm.record.Variables, TakesDetails: tm.record.TakesDetails}
 	return asJSON(tm.cluster.services), out.String(), d.stack.risks, nil
 }
 
@@ -77,6 +86,8 @@ func purgeStack(tm *team) {
 	tm.record.Purged = true
 	tm.cluster.services = nil
 }
+
+func takeDetails(tm *team) { tm.record.TakesDetails = true }
 
 func forgetFiles(tm *team) { tm.record.Source = nil }
 
@@ -100,6 +111,13 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		laptop     = valueDeploy{dotEnv: "TOKEN=live-1\nDEBUG=sql"}
 		withAppEnv = valueDeploy{appEnv: "TOKEN=live-1\nDEBUG=sql"}
 		fromShell  = valueDeploy{shell: "TOKEN=live-1"}
+
+		committed = valueDeploy{dotEnv: "TOKEN=change-me", inGit: true}
+		realInCI  = valueDeploy{dotEnv: "TOKEN=change-me", inGit: true, shell: "TOKEN=live-1"}
+		withMode  = webWith(`environment: {MODE: "${MODE:-dev}"}`)
+		prodMode  = valueDeploy{dotEnv: "MODE=prod", before: takeDetails}
+		maintMode = valueDeploy{dotEnv: "MODE=prod", shell: "MODE=maint", before: takeDetails}
+		settings  = "MAX_TOKENS=100\nSORT_KEY=name\nPARTITION_KEY=id\nCACHE_KEY=v1\nPUBLIC_KEY=MFkw+13x\nSTRIPE_PUBLISHABLE_KEY=pk_live_51x"
 	)
 
 	for _, test := range []struct {
@@ -148,6 +166,27 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 		{name: "after env unset", file: withDefault, deploys: deploys{laptop, {before: unsetToken}}, has: "change-me"},
 		{name: "after env unset of a key", file: envFile, deploys: deploys{withAppEnv, {before: unsetToken, appEnv: "\n"}}, has: "!TOKEN"},
 		{name: "after it was allowed", file: plain, deploys: deploys{laptop, {shell: "TOKEN="}, {shell: "TOKEN="}}, isRoutine: true},
+
+		{name: "deleted settings that plans hide", file: envFile, deploys: deploys{{appEnv: settings}, {appEnv: "\n"}}, has: "!KEY"},
+		{name: "a deleted number", file: withDefault, deploys: deploys{{dotEnv: "TOKEN=100"}, {dotEnv: "\n"}}, has: "change-me"},
+		{name: "a deleted plain password", file: envFile, deploys: deploys{{appEnv: "DB_PASS=shop"}, {appEnv: "\n"}}, atStake: "DB_PASS"},
+		{name: "a renamed key", file: envFile, deploys: deploys{{appEnv: "DB_PASS=live-1"}, {appEnv: "DB_PASSWORD=live-1"}}, has: "DB_PASSWORD"},
+		{name: "one of two equal keys", file: envFile, deploys: deploys{{appEnv: "A_PASS=x\nB_PASS=x"}, {appEnv: "A_PASS=x"}}, atStake: "B_PASS"},
+
+		{name: "a committed placeholder after the shell", file: plain, deploys: deploys{realInCI, committed}, atStake: "TOKEN"},
+		{name: "the shell after a committed placeholder", file: plain, deploys: deploys{committed, realInCI}, has: "live-1"},
+		{name: "an untracked file after the shell", file: plain, deploys: deploys{fromShell, {dotEnv: "TOKEN=live-2"}}, has: "live-2"},
+		{name: "a leftover beside a committed placeholder", file: plain, deploys: deploys{{dotEnv: "TOKEN=live-2"}, realInCI}, atStake: "TOKEN"},
+
+		{name: "CI after an override", file: withMode, deploys: deploys{prodMode, maintMode, {}}, has: "MODE=prod"},
+		{name: "CI twice after an override", file: withMode, deploys: deploys{maintMode, {}, {}}, has: "MODE=prod", isRoutine: true},
+		{name: "CI after its own overrides", file: withMode, deploys: deploys{prodMode, {shell: "MODE=a"}, {shell: "MODE=b"}, {}}, has: "MODE=prod"},
+		{name: "a deleted line after an override", file: withMode, deploys: deploys{maintMode, {dotEnv: "\n"}}, has: "MODE=dev"},
+		{name: "CI after an overridden tag", file: tagged, deploys: deploys{{dotEnv: "TAG=dev", shell: "TAG=2", before: takeDetails}, {}}, has: "app:2"},
+		{
+			name: "CI after an overridden placeholder", file: withDefault, atStake: "TOKEN",
+			deploys: deploys{{dotEnv: "TOKEN=todo", shell: "TOKEN=live-1", before: takeDetails}, {}},
+		},
 
 		{name: "blank in the shell", file: plain, deploys: deploys{laptop, {shell: "TOKEN=", dotEnv: laptop.dotEnv}}, atStake: "TOKEN"},
 		{name: "blank in .env", file: plain, deploys: deploys{laptop, {dotEnv: "TOKEN="}}, atStake: "TOKEN"},
@@ -202,6 +241,41 @@ func TestWhatBecomesOfDeployedValues(t *testing.T) {
 			contains(t, specs, test.has)
 			if test.isRoutine && (specs != before || said != "") {
 				t.Errorf("said %q\ngot  %s\nwant %s", said, specs, before)
+			}
+		})
+	}
+}
+
+func TestWhenAnIgnoredValueIsNews(t *testing.T) {
+	laptop := valueDeploy{dotEnv: "TOKEN=old-1", appEnv: "KEY=old-1"}
+	fromShell := valueDeploy{shell: "TOKEN=new-1"}
+	for _, test := range []struct {
+		name, stored string
+		deploys      []valueDeploy
+		isNews       bool
+	}{
+		{"the first time", "TOKEN", nil, true},
+		{"again", "TOKEN", []valueDeploy{laptop}, false},
+		{"after CI", "TOKEN", []valueDeploy{{}, fromShell, laptop}, false},
+		{"a rotation", "TOKEN", []valueDeploy{{dotEnv: "TOKEN=new-1"}}, true},
+		{"the shell, again", "TOKEN", []valueDeploy{fromShell, fromShell}, true},
+		{"direnv", "TOKEN", []valueDeploy{{dotEnv: "TOKEN=old-1", shell: "TOKEN=old-1"}}, false},
+		{"an env_file after CI", "KEY", []valueDeploy{{}, laptop}, false},
+		{"a rotation in an env_file", "KEY", []valueDeploy{{appEnv: "KEY=new-1"}}, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			tm := newTeam(t)
+			takeDetails(tm)
+			for _, step := range append([]valueDeploy{laptop}, test.deploys...) {
+				step.stored = test.stored + "=live-1"
+				if _, _, _, err := tm.deployValues(step, webWith(`env_file: app.env, environment: [TOKEN]`), ""); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			source := tm.record.Source
+			if !slices.Equal(source.Overridden, []string{test.stored}) || (len(source.Reported) == 0) != test.isNews {
+				t.Errorf("overridden are %v, and reported %v", source.Overridden, source.Reported)
 			}
 		})
 	}

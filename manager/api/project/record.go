@@ -84,6 +84,11 @@ type Source struct {
 	// Kept names the Values that were taken from the Record because the folder lacks them.
 	// Overridden names those for which the folder has another value than the one that was set.
 	Kept, Overridden []string `json:",omitempty"`
+	// Reported names those of Overridden whose ignored values an earlier deploy had too. It is not stored, and needs Record.TakesDetails.
+	Reported []string `json:",omitempty"`
+	// Ignored has digests of the last values of the folder that were overridden, by "NAME", or "NAME SERVICE" for a key of an environment.
+	// Shadowed has the values of env files that the shell has overridden. Both are hidden like Values, and need Record.TakesDetails.
+	Ignored, Shadowed map[string]string `json:",omitempty"`
 
 	// Remarks has a digest of each warning and ignored key of the files, so that the next deploy does not repeat them.
 	Remarks []string `json:",omitempty"`

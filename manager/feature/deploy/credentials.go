@@ -17,6 +17,7 @@ func (r *request) confidential(tx store.ReadTx) *redact.Values {
 	values := appvars.Confidential(tx, r.stack)
 	if r.Source != nil {
 		values.AddVariables(r.Source.Values)
+		values.AddVariables(r.Source.Shadowed)
 	}
 	if r.change != nil {
 		values.AddSet(r.change.Set)

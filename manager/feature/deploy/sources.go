@@ -83,6 +83,7 @@ func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
 		source := *p.Source
 		source.Deploy, source.Author, source.Time = rec.ID, rec.Author, rec.Started
 		source.Outdated = false
+		source.Reported = nil
 		source.Builds = keepBuilds(tx, p.stack, source, p.target)
 		tx.Add(sources.Put(rec.ID, source))
 	}

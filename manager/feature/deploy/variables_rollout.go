@@ -113,14 +113,22 @@ func (p *planner) checkSource(tx store.ReadTx, set appvars.Set) error {
 	if p.Source.Basis != set.Version || slices.ContainsFunc(p.Source.Kept, replacedSince) {
 		return errVariablesChanged(p.stack)
 	}
-	p.noteOverridden(p.Source.Overridden)
+	p.noteOverridden(p.Source.Overridden, p.Source.Reported)
 	return nil
 }
 
-func (p *planner) noteOverridden(names []string) {
-	if len(names) > 0 {
-		p.notice(project.Informs, "%.1000s: the value from \"skein env set\" overrides the one in this folder", strings.Join(names, ", "))
+// noteOverridden makes the note routine only if the client has reported each ignored value before. Its text does not show a new value.
+func (p *planner) noteOverridden(names, reported []string) {
+	if len(names) == 0 {
+		return
 	}
+
+	isNew := func(name string) bool { return !slices.Contains(reported, name) }
+	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{
+		Severity: project.Informs,
+		Text:     fmt.Sprintf(`%.1000s: the value from "skein env set" overrides the one in this folder`, strings.Join(names, ", ")),
+		Routine:  !slices.ContainsFunc(names, isNew),
+	})
 }
 
 // imposeVariables applies the variables to a project that comes without its source, as far as the stored files tell where they go.
@@ -146,7 +154,7 @@ func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 			overridden = withName(overridden, e.Variable)
 		}
 	}
-	p.noteOverridden(overridden)
+	p.noteOverridden(overridden, nil)
 }
 
 // keepHeldVariables leaves services the variables that Skein has added to them. A client sees only the new files, and stops adding a

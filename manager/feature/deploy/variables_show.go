@@ -69,6 +69,8 @@ func removeValues(record *project.Record) {
 	}
 	if record.Source != nil {
 		record.Source.Values = nil
+		record.Source.Ignored = nil
+		record.Source.Shadowed = nil
 	}
 }
 
@@ -78,6 +80,7 @@ func withoutUnset(source project.Source, set appvars.Set) project.Source {
 	for name, v := range set.Variables {
 		if v.Value == nil && appvars.ChangedSince(source, v) {
 			delete(source.Values, name)
+			delete(source.Shadowed, name)
 			source.Uses = slices.DeleteFunc(source.Uses, func(use project.Use) bool { return use.Kind == project.UseEnvFile && use.Key == name })
 		}
 	}

@@ -23,8 +23,8 @@ const (
 )
 
 type sourceValues struct {
-	Values map[string]string
-	Time   time.Time
+	Values, Shadowed map[string]string
+	Time             time.Time
 }
 
 // Confidential returns the values to hide in what is said about a stack. It reads the kept sources too: a value that a deploy took from
@@ -45,6 +45,7 @@ func Confidential(tx store.ReadTx, stack string) *redact.Values {
 			past.Set[name] = v.Value != nil || v.Changed.After(source.Time) // It is set, or was unset after that deploy.
 		}
 		past.AddVariables(source.Values)
+		past.AddVariables(source.Shadowed)
 	}
 	past.AddSet(Stacks.Get(tx, stack).Value.Undo.Values())
 	values := &redact.Values{Confidential: past.Confidential}
