@@ -3477,8 +3477,17 @@ components:
         UID:
           type: integer
       type: object
+    project.Folder:
+      description: Folder says where the first Compose file of a stack is.
+      properties:
+        InCheckout:
+          type: boolean
+        Path:
+          description: Path counts from the top of the Git checkout if InCheckout is set, and else from where the deploy ran.
+          type: string
+      type: object
     project.Inputs:
-      description: Inputs say which files of which project a stack is deployed from. Paths have slashes, and count from the project's root.
+      description: Inputs say which files of which project a stack is deployed from. Paths have slashes, and count from Folder.
       properties:
         EnvFiles:
           description: Files has the paths of -f, and EnvFiles those of --env-file. A deploy without that flag repeats them.
@@ -3497,6 +3506,11 @@ components:
           type:
             - array
             - "null"
+        Folder:
+          $ref: '#/components/schemas/project.Folder'
+        HasReadDotEnv:
+          description: HasReadDotEnv is set if this or an earlier deploy has taken values from .env.
+          type: boolean
         Project:
           description: Project is the name of the Compose project. Staging and production have the same.
           type: string
@@ -3543,6 +3557,8 @@ components:
           type:
             - array
             - "null"
+        Folder:
+          $ref: '#/components/schemas/project.Folder'
         Project:
           description: see Inputs
           type: string

@@ -34,7 +34,9 @@ func (s *Source) nameRepeatedFiles(w io.Writer) {
 	repeated := s.in.repeated
 	var flags []string
 
-	if len(repeated.files) != 1 || !slices.Contains(cli.DefaultFileNames, repeated.files[0]) {
+	root := findRoot()
+	isDefault := len(repeated.files) == 1 && s.dir == root.nearest && slices.Contains(cli.DefaultFileNames, filepath.Base(repeated.files[0]))
+	if !isDefault {
 		for _, name := range repeated.files {
 			flags = append(flags, "-f "+shellquote.Word(name))
 		}
@@ -54,6 +56,20 @@ func (s *Source) nameRepeatedFiles(w io.Writer) {
 	if len(flags) > 0 {
 		fmt.Fprintln(w, "As in the last deploy:", printable.Line(strings.Join(flags, " ")))
 	}
+	if dotEnv := filepath.Join(s.dir, dotEnvName); s.passesOver(dotEnv) {
+		name := printable.Line(shellquote.Word(root.shorten(dotEnv)))
+		fmt.Fprintf(w, "%s is not read instead. To go back to it, pass --env-file %[1]s\n", name)
+	}
+}
+
+// passesOver reports whether the user may expect .env to replace a missing env file. For a staging stack, it has production's values.
+func (s *Source) passesOver(dotEnv string) bool {
+	missing := s.in.repeated.missingEnvFiles
+	isRead := slices.ContainsFunc(s.envFiles(), func(path string) bool { return absolutePath(path) == dotEnv })
+	if len(missing) == 0 || isRead || isMissing(dotEnv) {
+		return false
+	}
+	return s.in.repeated.hasReadDotEnv || slices.Contains(missing, project.Unrepeatable)
 }
 
 // overrideRisks finds an override file that is meant for development, and would reach the cluster because a deploy runs in a developer's

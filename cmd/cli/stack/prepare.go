@@ -170,6 +170,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	d.otherFiles = source.compareFileNames()
 	d.stack.addRisk(source.overrideRisks(ctx)...)
+	d.stack.addRisk(source.otherProjectRisks(d.Name)...)
 	d.judgeValues(ctx, source)
 	d.judgeDroppedKeys(source)
 	d.judgeMisreadKeys(source)

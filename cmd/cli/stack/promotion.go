@@ -34,6 +34,9 @@ func (d *Deployment) fetchRelease(source *Source) error {
 	}
 
 	release, err := d.Release()
+	if stack, revision := project.ParseID(d.ImagesFrom); err != nil && revision > 0 {
+		return fmt.Errorf("%w\n--images-from takes a stack, not a revision: pass --images-from %s for its last good one", err, stack)
+	}
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,6 @@ package stack
 import (
 	"fmt"
 	"maps"
-	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,11 +14,13 @@ import (
 
 // repeated is what an Input has from the stack's record, and not from the command line.
 type repeated struct {
-	files, envFiles []string // as the record spells them
+	files, envFiles []string // from the root
 	// missingEnvFiles are those of envFiles that cannot be read here.
 	missingEnvFiles []string
 	// outranked counts the Input's EnvFiles that come before a missing one, which may have overridden their values.
 	outranked int
+	// hasReadDotEnv is that of project.Inputs.
+	hasReadDotEnv bool
 	// deployed has the values that the stack has from env files.
 	deployed map[string]string
 }
@@ -51,14 +51,14 @@ func (s *Source) Recall(o *Options) error {
 
 func (s *Source) recall(deployed project.Source) error {
 	root := findRoot()
-	last := root.relocate(deployed.Inputs, s.typed.Files)
+	last := root.lastInputs(deployed, s.typed.Files)
 
 	in := s.typed
 	if len(in.EnvFiles) == 0 {
 		in.repeatEnvFiles(root, last.EnvFiles, deployed)
 	}
 	if len(in.Files) == 0 {
-		if err := in.repeatFiles(root, last.Files); err != nil {
+		if err := in.repeatFiles(root, last); err != nil {
 			return err
 		}
 	}
@@ -85,10 +85,15 @@ func (s *Source) recall(deployed project.Source) error {
 }
 
 // repeatFiles takes all Compose files of the last deploy or none: a part of them may be the setup for development.
-func (in *Input) repeatFiles(root projectRoot, names []string) error {
+func (in *Input) repeatFiles(root projectRoot, last lastInputs) error {
+	names := last.Files
 	repeatable := slices.DeleteFunc(slices.Clone(names), isUnrepeatable)
 	if len(repeatable) == 0 {
 		return nil
+	}
+	if last.isOfOtherApp {
+		return fmt.Errorf("the last deploy read its Compose files in %q of this checkout, and you are in the folder of other ones: "+
+			"deploy from there, or name the Compose files with -f", last.Folder.Path)
 	}
 	if len(repeatable) < len(names) {
 		return fmt.Errorf("the last deploy read a Compose file from a pipe or from outside the project, beside %s: name all files with -f",
@@ -110,6 +115,7 @@ func isUnrepeatable(name string) bool { return name == project.Unrepeatable }
 
 func (in *Input) repeatEnvFiles(root projectRoot, names []string, deployed project.Source) {
 	in.repeated.envFiles = names
+	in.repeated.hasReadDotEnv = deployed.Inputs.HasReadDotEnv
 	for _, name := range names {
 		path, err := root.locate(name)
 		if err != nil {
@@ -149,48 +155,4 @@ func (s *Source) preferKeptToDotEnv(kept map[string]string) {
 			delete(s.reading.ofIncludes, name)
 		}
 	}
-}
-
-// relocate spells recorded paths for this root. "skein deploy -f shop/compose.yaml" and "cd shop; skein deploy" have different roots,
-// and deploy the same app.
-func (r projectRoot) relocate(last project.Inputs, typedFiles []string) project.Inputs {
-	folder := "."
-	isFromHere := hasDefaultFile(r.dir)
-	if len(last.Files) > 0 {
-		folder = path.Dir(last.Files[0])
-		_, err := r.locate(last.Files[0])
-		isFromHere = err != errNotInCheckout
-	}
-	if isFromHere {
-		return last
-	}
-
-	if strings.HasSuffix(filepath.ToSlash(r.dir), "/"+folder) {
-		return respell(last, func(name string) string {
-			if inner, isInside := strings.CutPrefix(name, folder+"/"); isInside {
-				return inner
-			}
-			return project.Unrepeatable
-		})
-	}
-
-	if folder == "." && len(typedFiles) > 0 {
-		dir := filepath.Dir(typedFiles[0])
-		if inner, isInside := r.name(dir); isInside && hasDefaultFile(dir) {
-			return respell(last, func(name string) string { return path.Join(inner, name) })
-		}
-	}
-	return last
-}
-
-func respell(inputs project.Inputs, spell func(string) string) project.Inputs {
-	for _, list := range []*[]string{&inputs.Files, &inputs.EnvFiles, &inputs.ReadEnvFiles} {
-		*list = slices.Clone(*list)
-		for i, name := range *list {
-			if !isUnrepeatable(name) {
-				(*list)[i] = spell(name)
-			}
-		}
-	}
-	return inputs
 }

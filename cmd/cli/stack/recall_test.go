@@ -45,7 +45,7 @@ func (tm *team) deployStep(s step) string {
 	inputs := d.stack.source.Inputs
 	return "env=" + strings.Join(web.TaskTemplate.ContainerSpec.Env, ",") + " user=" + web.TaskTemplate.ContainerSpec.User +
 		" f=" + strings.Join(inputs.Files, ",") + " e=" + strings.Join(inputs.EnvFiles, ",") + " read=" + strings.Join(inputs.ReadEnvFiles, ",") +
-		" new=" + asJSON(d.newEnvFiles.Files) + " said=" + said.String() + "."
+		" new=" + asJSON(d.newEnvFiles.Files) + " said=" + said.String() + ";"
 }
 
 func TestWhatAStackRemembers(t *testing.T) {
@@ -56,16 +56,22 @@ echo KEY=live >.env; echo KEY=test >staging.env; echo KEY=outside >../outside.en
 	const withEnvFile = "echo 'services: {web: {image: a, env_file: .env}}' >compose.yaml; "
 	staging := step{files: "compose.yaml staging.yaml", envFiles: "staging.env", want: `"Path":"staging.env","IsTyped":true`}
 
+	const inDeploy = "mkdir deploy; mv *.yaml *.env .env deploy; "
+	const export = "cp -r . ../copy; rm -rf ../copy/.git; echo KEY=copy >../copy/deploy/staging.env"
+	const recorded = " user=staging f=compose.yaml,staging.yaml e=staging.env read=staging.env new=null"
+	nested := step{setup: inDeploy, files: "deploy/compose.yaml deploy/staging.yaml", envFiles: "deploy/staging.env", want: `"Path":"staging.env"`}
+	atTheTop := step{want: "KEY=test" + recorded}
+
 	tests := []struct {
 		name  string
 		steps []step
 	}{
-		{"the defaults", []step{{want: `f= e= read=.env new=[{"Path":".env"}] said=.`}, {want: "read=.env new=null said=."}}},
+		{"the defaults", []step{{want: `f= e= read=.env new=[{"Path":".env"}] said=;`}, {want: "read=.env new=null said=;"}}},
 		{"both flags", []step{staging, {want: "env=KEY=test user=staging"}, {want: "deploy: -f compose.yaml -f staging.yaml --env-file staging.env\n"}}},
 		{"from a subfolder", []step{staging, {dir: "app/sub", want: "env=KEY=test user=staging f=compose.yaml,staging.yaml e=staging.env"}}},
 		{"-f replaces its own kind", []step{staging, {files: "compose.yaml", want: "env=KEY=test user= "}}},
 		{"--env-file replaces its own kind", []step{staging, {envFiles: ".env", want: "env=KEY=live user=staging"}}},
-		{"back to the defaults", []step{staging, {files: "compose.yaml", envFiles: ".env"}, {want: "read=.env new=null said=."}}},
+		{"back to the defaults", []step{staging, {files: "compose.yaml", envFiles: ".env"}, {want: "read=.env new=null said=;"}}},
 		{"a missing Compose file", []step{staging, {setup: "rm staging.yaml", want: "staging.yaml, which is missing here"}}},
 		{"a missing env file", []step{staging, {setup: "rm staging.env", want: "env=KEY=test"}, {want: "e=staging.env read=staging.env new=null"}}},
 		{"a missing env file that is typed", []step{staging, {setup: "rm staging.env", envFiles: "staging.env", want: "open staging.env"}}},
@@ -82,10 +88,20 @@ echo KEY=live >.env; echo KEY=test >staging.env; echo KEY=outside >../outside.en
 		{"standard input", []step{staging, {files: "-", want: "user=stdin f=- "}, {want: "env=KEY=test user= f= "}}},
 		{"half of the Compose files outside", []step{{files: "compose.yaml ../outside.yaml"}, {want: "name all files with -f"}}},
 		{"from above the folder, and from inside", []step{
-			{dir: ".", files: "app/compose.yaml", envFiles: "app/staging.env", want: "f=app/compose.yaml e=app/staging.env"},
+			{dir: ".", files: "app/compose.yaml", envFiles: "app/staging.env", want: "f=compose.yaml e=staging.env"},
 			{want: "f=compose.yaml e=staging.env read=staging.env new=null"},
 			{setup: "echo KEY=next >staging.env", dir: ".", files: "app/compose.yaml", want: "env=KEY=next"},
 		}},
+		{"from the top and from the files' folder", []step{nested, {dir: "app/deploy", want: "KEY=test" + recorded}, atTheTop}},
+		{"an export of the top", []step{nested, {setup: export, dir: "copy", want: "KEY=copy" + recorded}, atTheTop}},
+		{"an export of the files' folder", []step{nested, {setup: export, dir: "copy/deploy", want: "KEY=copy" + recorded}, atTheTop}},
+		{"no checkout at all", []step{{setup: "rm -rf .git"}, nested, {dir: "app/deploy", want: recorded}, atTheTop}},
+		{"another app's folder", []step{nested, {setup: "cp deploy/*.yaml sub", dir: "app/sub", want: "in the folder of other ones"}}},
+		{"a missing file beside a default one", []step{nested, {setup: "mv deploy/*.yaml .", want: "deploy/compose.yaml, which is missing"}}},
+		{"-f in another folder", []step{staging, {setup: "cp compose.yaml sub", files: "sub/compose.yaml", want: "KEY=test user= f=compose.yaml e=../staging.env"}}},
+		{"the way back to .env", []step{{}, {envFiles: "staging.env"}, {setup: "rm staging.env", want: "pass --env-file .env\n"}}},
+		{"the way back after a file outside", []step{{envFiles: "../outside.env"}, {want: "pass --env-file .env\n"}}},
+		{"no way to another stack's .env", []step{staging, {setup: "rm staging.env", want: "are kept)\n;"}}},
 		{"a file that gives no value", []step{{setup: "echo OTHER=1 >.env", want: "read= new=null"}}},
 		{"tracked defaults", []step{{setup: withEnvFile + "echo LEVEL=info >.env; git add .", want: "read=.env new=null"}}},
 		{"a tracked credential", []step{{setup: withEnvFile + "echo DB_PASSWORD=s3cr3t-4711 >.env; git add .", want: `"Path":".env"`}}},

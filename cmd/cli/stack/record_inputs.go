@@ -32,7 +32,10 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.
 	}
 
 	root := findRoot()
-	last := root.relocate(s.app.deployedFrom.Inputs, s.typed.Files)
+	last := root.lastInputs(s.app.deployedFrom, s.typed.Files)
+	folder := root.folderOf(s.in.Files)
+	inputs.Folder = root.recordedFolder(folder, last)
+
 	inputs.Files = s.in.repeated.files
 	if len(s.typed.Files) > 0 {
 		inputs.Files = root.repeatable(s.typed.Files)
@@ -60,8 +63,9 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.
 			continue
 		}
 		newly.Project = inputs.Project
+		newly.Folder = inputs.Folder
 		newly.EnvFilesDigest = inputs.EnvFilesDigest
-		newly.Files = append(newly.Files, project.NewEnvFile{Path: name, IsTyped: isTyped, IsOfService: use.isOfService})
+		newly.Files = append(newly.Files, project.NewEnvFile{Path: seenFrom(folder, name), IsTyped: isTyped, IsOfService: use.isOfService})
 	}
 
 	// An env file that this checkout lacks stays the stack's, until --env-file names others in the project.
@@ -71,6 +75,9 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.
 			inputs.ReadEnvFiles = append(inputs.ReadEnvFiles, name)
 		}
 	}
+
+	*inputs = respell(*inputs, func(name string) string { return seenFrom(folder, name) })
+	inputs.HasReadDotEnv = last.HasReadDotEnv || slices.Contains(inputs.ReadEnvFiles, dotEnvName)
 	slices.Sort(inputs.ReadEnvFiles)
 	inputs.ReadEnvFiles = slices.Compact(inputs.ReadEnvFiles)
 	return newly

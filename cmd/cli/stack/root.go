@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -13,24 +14,32 @@ import (
 	"skein/manager/api/project"
 )
 
-// projectRoot is the folder that the paths of project.Inputs count from. It does not depend on any flag.
+// projectRoot is the folder that a repeated path must not leave. It does not depend on any flag.
 type projectRoot struct {
-	dir  string
-	real string // dir without symbolic links
-	here string // the working directory
+	dir        string
+	real       string // dir without symbolic links
+	isCheckout bool
+	here       string // the working directory
+	// nearest is the first folder with a default Compose file from here up to dir, or "".
+	nearest string
 }
 
-// findRoot returns the nearest folder with a default Compose file, else the top of the Git checkout, else the working directory.
+// findRoot returns the top of the Git checkout, else the nearest folder with a default Compose file, else the working directory.
 func findRoot() projectRoot {
 	here, _ := os.Getwd() // Without it, no path is inside the project.
-	here = filepath.Clean(here)
-	root := projectRoot{dir: here, here: here}
-	for dir := here; ; dir = filepath.Dir(dir) {
-		if hasDefaultFile(dir) || !isMissing(filepath.Join(dir, ".git")) {
+	root := projectRoot{here: filepath.Clean(here)}
+
+	for dir := root.here; ; dir = filepath.Dir(dir) {
+		if root.nearest == "" && hasDefaultFile(dir) {
+			root.nearest = dir
+		}
+		if !isMissing(filepath.Join(dir, ".git")) {
 			root.dir = dir
+			root.isCheckout = true
 			break
 		}
 		if dir == filepath.Dir(dir) {
+			root.dir = cmp.Or(root.nearest, root.here)
 			break
 		}
 	}
@@ -48,7 +57,7 @@ func isMissing(path string) bool {
 	return err != nil
 }
 
-// name returns how the record spells a path that lies in the project. The file itself may be missing, or a link that leads elsewhere.
+// name returns a path that lies in the project, as seen from the root. The file itself may be missing, or a link that leads elsewhere.
 func (r projectRoot) name(path string) (name string, isInside bool) {
 	absolute, _ := filepath.Abs(path) // Without it, Rel fails.
 	if name, isInside = pathWithin(r.dir, absolute); isInside {
@@ -115,8 +124,13 @@ func (r projectRoot) locate(name string) (string, error) {
 		return "", errOutsideProject
 	}
 
-	if r.here == r.dir {
-		return local, nil // Messages name it as the user would.
+	return r.shorten(path), nil
+}
+
+// shorten spells a path below the working directory as the user would.
+func (r projectRoot) shorten(path string) string {
+	if short, isBelow := pathWithin(r.here, path); isBelow && short != "-" {
+		return filepath.FromSlash(short)
 	}
-	return path, nil
+	return path
 }

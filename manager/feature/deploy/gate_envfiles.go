@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"skein/manager/api"
@@ -24,7 +25,7 @@ func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User
 		return nil // It may always have read these files.
 	}
 
-	owners := envFileOwners(tx, stack, newly.Project)
+	owners := envFileOwners(tx, stack, newly)
 
 	// Whoever gives a new stack the very --env-file of another wants that stack's values, so its other env files are no slip.
 	isCopied := func(owner string) bool {
@@ -33,7 +34,7 @@ func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User
 
 	for _, file := range newly.Files {
 		isNamed := file.IsTyped || slices.ContainsFunc(owners[file.Path], isCopied)
-		isMeant := isNewStack && isNamed || slices.Contains(last.Inputs.ReadEnvFiles, file.Path)
+		isMeant := isNewStack && isNamed || readsEnvFile(last.Inputs, newly.Folder, file.Path)
 		if isMeant || len(owners[file.Path]) == 0 {
 			continue
 		}
@@ -45,14 +46,14 @@ func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User
 		risks = append(risks, project.Risk{
 			Name:  file.Path,
 			Cause: fmt.Sprintf("stack %s would get the values of %s, which is the env file of %s", stack, file.Path, owner),
-			Fix:   fixForEnvFile(stack, file),
+			Fix:   fixForEnvFile(stack, file, newly.EnvFilesDigest != ""),
 		})
 	}
 	return risks
 }
 
 // envFileOwners returns, by path, the other stacks of a project that have services and read that env file.
-func envFileOwners(tx store.ReadTx, stack, projectName string) map[string][]string {
+func envFileOwners(tx store.ReadTx, stack string, newly project.NewEnvFiles) map[string][]string {
 	others := map[string]bool{}
 	for _, svc := range neighboursOf(tx, stack, "") {
 		others[stackOf(svc.Spec)] = true
@@ -61,19 +62,35 @@ func envFileOwners(tx store.ReadTx, stack, projectName string) map[string][]stri
 	owners := map[string][]string{}
 	for _, other := range keys(others) {
 		inputs := appvars.SourceAt(tx, other, appvars.AfterAllRevisions).Inputs
-		if inputs.Project != projectName {
+		if inputs.Project != newly.Project {
 			continue
 		}
-		for _, path := range inputs.ReadEnvFiles {
-			owners[path] = append(owners[path], other)
+		for _, file := range newly.Files {
+			if readsEnvFile(inputs, newly.Folder, file.Path) {
+				owners[file.Path] = append(owners[file.Path], other)
+			}
 		}
 	}
 	return owners
 }
 
-func fixForEnvFile(stack string, file project.NewEnvFile) string {
+// readsEnvFile reports whether a stack reads the env file that has a name in a folder. Only checkouts can tell prod/.env from
+// staging/.env. Elsewhere, the path from the first Compose file is all that two deploys have in common.
+func readsEnvFile(inputs project.Inputs, folder project.Folder, name string) bool {
+	areFoldersKnown := inputs.Folder.InCheckout && folder.InCheckout
+	return slices.ContainsFunc(inputs.ReadEnvFiles, func(read string) bool {
+		return path.Join(inputs.Folder.Path, read) == path.Join(folder.Path, name) || !areFoldersKnown && read == name
+	})
+}
+
+// fixForEnvFile is told by hasOwnFile whether the stack has an --env-file.
+func fixForEnvFile(stack string, file project.NewEnvFile, hasOwnFile bool) string {
 	if file.IsTyped {
-		return "Check the name of the stack: skein deploy --env-file FILE STACK"
+		return "Check both the file and the name of the stack: skein deploy --env-file FILE STACK"
+	}
+	if file.IsOfService && hasOwnFile {
+		return fmt.Sprintf(`--env-file does not replace env_file. Write "env_file: ${ENV_FILE:-%s}" in the Compose file, `+
+			"and set ENV_FILE in this stack's env file to that file's name", file.Path)
 	}
 
 	own := stack + ".env"

@@ -25,13 +25,26 @@ func (p *planner) setOriginAside(tx store.ReadTx, spec *swarm.ServiceSpec, warni
 	switch {
 	case at < 0: // The image is the same as before.
 		return warnings
-	case runsOwnBuild(spec): // Nobody expects that from a registry.
+	case runsOwnBuild(spec) || p.hasBuilt(name.Digest): // Nobody expects that from a registry.
 	case !name.ByManager: // That a worker has supplied the image deserves its own line.
 		return warnings
 	case !slices.ContainsFunc(p.clusterImages, func(other *store.ImageName) bool { return other.Name == name.Name }):
 		p.clusterImages = append(p.clusterImages, name)
 	}
 	return slices.Delete(warnings, at, at+1)
+}
+
+// hasBuilt reports whether this deploy has built or promoted the image with a digest.
+func (p *planner) hasBuilt(digest string) bool {
+	if p.Source == nil {
+		return false
+	}
+	for _, build := range p.Source.Builds {
+		if build.Image.Digest == digest {
+			return true
+		}
+	}
+	return false
 }
 
 // runsOwnBuild reports whether the image of a service is named as a deploy names its builds.

@@ -23,10 +23,13 @@ func (p *planner) planPromotion(ctx context.Context) (err error) {
 	}
 
 	var from goodRevision
-	var deployed project.Source
+	var deployed, lastPromoted project.Source
 	p.view(func(tx store.ReadTx) {
 		from, err = p.findPromotedRelease(tx)
 		deployed = appvars.SourceAt(tx, p.stack, appvars.AfterAllRevisions)
+		if origin, revision := project.ParseID(deployed.ImagesFrom); origin == from.Stack {
+			lastPromoted = appvars.SourceAt(tx, origin, revision)
+		}
 	})
 	if err != nil {
 		return err
@@ -38,9 +41,14 @@ func (p *planner) planPromotion(ctx context.Context) (err error) {
 	p.addRisk(p.promotionRisks(from, deployed)...)
 
 	if p.Source != nil {
+		p.addRisk(p.otherProjectRisks(from, deployed, lastPromoted)...)
+
 		source := *p.Source
 		source.Builds = p.promoted
 		source.ImagesFrom = from.ID
+		if source.Commit.ID != "" && haveDifferentFiles(source, from.source) {
+			source.Commit.Dirty = true // The commit is that of the images, and does not have these files.
+		}
 		p.Source = &source
 	}
 
@@ -126,20 +134,39 @@ func (p *planner) namePromotedImages(tx store.WriteTx) error {
 	return nil
 }
 
-// promotionRisks compares the builds that the files ask for with those of the release. deployed is this stack's source in force.
-func (p *planner) promotionRisks(from goodRevision, deployed project.Source) (risks []project.Risk) {
-	if p.Source != nil {
-		ours, theirs := p.Source.Inputs.Project, from.source.Inputs.Project
-		lastOrigin, _ := project.ParseID(deployed.ImagesFrom)
-		if ours != theirs && lastOrigin != from.Stack {
-			risks = append(risks, project.Risk{
-				Name:  from.Stack,
-				Cause: fmt.Sprintf("stack %s is of the Compose project %q, and would run the images of the project %q", p.stack, ours, theirs),
-				Fix:   "Check the name after --images-from",
-			})
-		}
+// haveDifferentFiles reports whether two sources have a Compose file of the same name with other text. Git may change line endings.
+func haveDifferentFiles(a, b project.Source) bool {
+	textOf := func(f project.SourceFile) string {
+		return strings.ReplaceAll(strings.TrimPrefix(f.Text, "\uFEFF"), "\r\n", "\n")
 	}
 
+	for _, ours := range a.Files {
+		i := slices.IndexFunc(b.Files, func(theirs project.SourceFile) bool { return theirs.Name == ours.Name })
+		if i >= 0 && textOf(b.Files[i]) != textOf(ours) {
+			return true
+		}
+	}
+	return false
+}
+
+// otherProjectRisks finds the images of another app. lastPromoted is the source of the images that this stack runs, if they are from
+// the same stack as the release.
+func (p *planner) otherProjectRisks(from goodRevision, deployed, lastPromoted project.Source) []project.Risk {
+	ours, theirs := p.Source.Inputs.Project, from.source.Inputs.Project
+	wasAllowed := ours == deployed.Inputs.Project && theirs == lastPromoted.Inputs.Project
+	if ours == theirs || wasAllowed {
+		return nil
+	}
+
+	return []project.Risk{{
+		Name:  from.Stack,
+		Cause: fmt.Sprintf("these files are of the Compose project %q, and stack %s would run the images of the project %q", ours, p.stack, theirs),
+		Fix:   "Check the name after --images-from",
+	}}
+}
+
+// promotionRisks compares the builds that the files ask for with those of the release. deployed is this stack's source in force.
+func (p *planner) promotionRisks(from goodRevision, deployed project.Source) (risks []project.Risk) {
 	for _, key := range keys(p.promoted) {
 		build, running := p.promoted[key], deployed.Builds[key]
 		isUnchanged := build.Image.Digest == running.Image.Digest && build.Asked == running.Asked

@@ -149,3 +149,47 @@ func TestOnlyAvailableBuildsArePromoted(t *testing.T) {
 		})
 	}
 }
+
+func TestPromotingTheImagesOfAnotherProject(t *testing.T) {
+	of := func(name string) project.Source { return project.Source{Inputs: project.Inputs{Project: name}} }
+	tests := []struct {
+		name                             string
+		ours, theirs, ourLast, theirLast string
+		isRefused                        bool
+	}{
+		{name: "one project", ours: "shop", theirs: "shop"},
+		{name: "the first time", ours: "shop", theirs: "blog", ourLast: "shop", isRefused: true},
+		{name: "as allowed before", ours: "shop", theirs: "blog", ourLast: "shop", theirLast: "blog"},
+		{name: "theirs has changed", ours: "shop", theirs: "blog", ourLast: "shop", theirLast: "shop", isRefused: true},
+		{name: "ours has changed", ours: "blog", theirs: "shop", ourLast: "shop", theirLast: "shop", isRefused: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			p := planner{request: &request{Project: project.Project{Source: new(of(test.ours))}}}
+			risks := p.otherProjectRisks(goodRevision{entry{record: &record{}}, of(test.theirs)}, of(test.ourLast), of(test.theirLast))
+			if (len(risks) > 0) != test.isRefused {
+				t.Errorf("got %v, want a refusal: %v", risks, test.isRefused)
+			}
+		})
+	}
+}
+
+func TestWhichFilesMakeAPromotionDirty(t *testing.T) {
+	staging := project.Source{Files: []project.SourceFile{{Name: "compose.yaml", Text: "a\n"}}}
+	tests := []struct {
+		name string
+		file project.SourceFile
+		want bool
+	}{
+		{name: "other text", file: project.SourceFile{Name: "compose.yaml", Text: "b\n"}, want: true},
+		{name: "other line endings", file: project.SourceFile{Name: "compose.yaml", Text: "a\r\n"}},
+		{name: "a file that staging lacks", file: project.SourceFile{Name: "prod.yaml", Text: "b\n"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			if got := haveDifferentFiles(project.Source{Files: []project.SourceFile{test.file}}, staging); got != test.want {
+				t.Errorf("got %v, want %v", got, test.want)
+			}
+		})
+	}
+}
