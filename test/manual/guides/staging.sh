@@ -2,7 +2,7 @@ cluster 0
 example_app
 sed -i '/^  db:$/i\  report:\n    image: shop-web\n    command: [python, migrate.py]\n    environment: *database\n    x-skein: {cron: {schedule: "@daily"}}\n' compose.yaml
 export GIT_AUTHOR_NAME=dev GIT_AUTHOR_EMAIL=dev@example.com GIT_COMMITTER_NAME=dev GIT_COMMITTER_EMAIL=dev@example.com
-printf '.env\nstaging.env\n' | tee .gitignore >.dockerignore
+printf '*.env\n' | tee .gitignore >.dockerignore
 git init -q .
 git add .
 git commit -q -m 'Open the shop'
