@@ -98,7 +98,14 @@ func newUser(t *testing.T) *user {
 		t.Fatal(err)
 	}
 	host := "unix://" + shared.Nodes[0].Socket
-	u := &user{shared.Cluster, t, t.TempDir(), []string{"SKEIN_HOST=" + host, "DOCKER_HOST=" + host, "DOCKER_CLI_HINTS=false", "APP=" + shared.registry + "/app"}}
+
+	// The folder names the Compose project, and stacks of one project may not share an env file.
+	dir, err := os.MkdirTemp(t.TempDir(), "project")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	u := &user{shared.Cluster, t, dir, []string{"SKEIN_HOST=" + host, "DOCKER_HOST=" + host, "DOCKER_CLI_HINTS=false", "APP=" + shared.registry + "/app"}}
 	u.await("skein node ls --format {{.Status}}", "Ready\nReady\nReady")
 	return u
 }
