@@ -30,8 +30,9 @@ const (
 // bind is WireGuard's UDP socket: one that outlives the daemon. Datagrams to one destination are sent as segments of one message where the
 // kernel can; when it finds them too big for the path, they are sent one by one, which lets it cut them. WireGuard's own bind loses them.
 type bind struct {
-	fd   int // ours, duplicated for each opening
-	port uint16
+	fd      int // ours, duplicated for each opening
+	port    uint16
+	buffers *reclaimer
 
 	gso  atomic.Bool
 	gro  bool
@@ -119,8 +120,8 @@ func SocketAt(fd int, at netip.AddrPort) bool {
 }
 
 // newBind takes over the socket.
-func newBind(fd int, port uint16) *bind {
-	b := &bind{fd: fd, port: port, known: map[netip.AddrPort]*endpoint{}}
+func newBind(fd int, port uint16, buffers *reclaimer) *bind {
+	b := &bind{fd: fd, port: port, buffers: buffers, known: map[netip.AddrPort]*endpoint{}}
 	_, err := unix.GetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_SEGMENT)
 	b.gso.Store(err == nil)
 	on, err := unix.GetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_GRO)
@@ -250,6 +251,7 @@ func (b *bind) receiver(c batchConn) conn.ReceiveFunc {
 				rest = rest[k:]
 			}
 		}
+		b.buffers.count(n)
 		return n, nil
 	}
 }

@@ -19,7 +19,7 @@ func TestGather(t *testing.T) {
 		bufs = append(bufs, bytes.Repeat([]byte{byte(i)}, n))
 	}
 	for _, join := range []bool{false, true} {
-		b := newBind(-1, 0)
+		b := newBind(-1, 0, nil)
 		msgs := *b.msgs.New().(*[]ipv6.Message)
 		var batches [][][]byte
 		for rest := bufs; len(rest) > 0; {

@@ -60,13 +60,14 @@ func TUNName(fd int) string {
 type tunDevice struct {
 	tun.Device
 	raw     syscall.RawConn
+	buffers *reclaimer
 	mtu     atomic.Int32 // wireguard-go would ask for it in the wrong namespace
 	events  chan tun.Event
 	started chan struct{}
 	start   func()
 }
 
-func newTUN(fd int) (*tunDevice, error) {
+func newTUN(fd int, buffers *reclaimer) (*tunDevice, error) {
 	dev, _, err := tun.CreateUnmonitoredTUNFromFD(fd)
 	if err != nil {
 		return nil, fmt.Errorf("use the TUN device: %w", err) // its file owns the descriptor
@@ -76,7 +77,7 @@ func newTUN(fd int) (*tunDevice, error) {
 		dev.Close()
 		return nil, fmt.Errorf("use the TUN device: %w", err)
 	}
-	t := &tunDevice{Device: dev, raw: raw, events: make(chan tun.Event, 1), started: make(chan struct{})}
+	t := &tunDevice{Device: dev, raw: raw, buffers: buffers, events: make(chan tun.Event, 1), started: make(chan struct{})}
 	t.start = sync.OnceFunc(func() { close(t.started) })
 	return t, nil
 }
@@ -112,5 +113,6 @@ func (t *tunDevice) Read(bufs [][]byte, sizes []int, offset int) (n int, fault e
 		}
 		return true
 	})
+	t.buffers.count(n)
 	return n, cmp.Or(err, fault)
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"runtime"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"time"
@@ -18,20 +16,22 @@ import (
 
 // Userspace is wireguard-go in this process.
 type Userspace struct {
-	dev    *device.Device
-	tun    *tunDevice
-	bind   *bind
-	public Key
+	dev     *device.Device
+	tun     *tunDevice
+	bind    *bind
+	buffers *reclaimer
+	public  Key
 }
 
 // OpenUserspace takes over the descriptors of OpenTUN and OpenSocket. Packets wait in the TUN device until the first Change.
 func OpenUserspace(tunFD, socket int, port uint16, log *slog.Logger) (*Userspace, error) {
-	t, err := newTUN(tunFD)
+	buffers := &reclaimer{free: freeBuffers}
+	t, err := newTUN(tunFD, buffers)
 	if err != nil {
 		unix.Close(socket)
 		return nil, err
 	}
-	u := &Userspace{tun: t, bind: newBind(socket, port)}
+	u := &Userspace{tun: t, bind: newBind(socket, port, buffers), buffers: buffers}
 	u.dev = device.NewDevice(t, u.bind, &device.Logger{
 		Verbosef: device.DiscardLogf,
 		Errorf:   func(format string, args ...any) { log.Debug("wireguard: " + fmt.Sprintf(format, args...)) },
@@ -51,14 +51,8 @@ func (u *Userspace) Close() {
 	u.dev.Close()
 	close(u.tun.events)
 	u.bind.release()
+	u.buffers.stop()
 	go freeBuffers() // On a large manager, a collection takes too long to wait for.
-}
-
-// freeBuffers returns the packet buffers of a closed device to the system. They are in a sync.Pool, so the next collection would count them
-// as live and raise the heap's target by twice their size. The buffers of further devices would then pile up until that target is reached.
-func freeBuffers() {
-	runtime.GC()
-	debug.FreeOSMemory() // This second collection empties the pools.
 }
 
 // SetKey implements Device.
