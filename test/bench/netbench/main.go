@@ -12,7 +12,7 @@
 // time per operation, and the ratios that have bars. On a busy machine trust those of the least p50 and of CPU time.
 //
 //	paths   request/response, new connections, one stream, for each way from client to server (list: paths.go)
-//	tunnel  the same for an encrypted cluster, beside WireGuard that is set up by hand
+//	tunnel  the same for an encrypted cluster, beside WireGuard that is set up by hand, and the memory that a transfer leaves
 //	idle    what a real daemon costs with 3 and with 30 nodes, plain and encrypted
 //	setup   a container's legs, addresses and DNS, one after the other up to -containers; with rests, from the warm pool
 //	change  one endpoint of -endpoints leaves and comes back, as applied by the kernel

@@ -47,7 +47,7 @@ var compared = []struct{ what, to, bar string }{
 	{vip, direct, "0.93"},
 	{encrypted, rawNodes, "0.15 for one stream"},
 	{tunnelled, handMade, "0.8"},
-	{tunnelled, handVXLAN, "0.8"},
+	{tunnelled, handVXLAN, "0.9"},
 	{vipHere, directHere, "0.93"},
 	{ownNode, process, ""},
 	{otherNode, process, "0.45 for request/response"},

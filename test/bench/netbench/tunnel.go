@@ -12,7 +12,6 @@ import (
 	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/tun"
 
-	"skein/overlay"
 	"skein/overlay/link"
 	"skein/overlay/wg"
 )
@@ -27,14 +26,20 @@ const (
 // tunnel compares an encrypted cluster with the same WireGuard set up by hand: the kernel's, or else wireguard-go as it comes.
 func tunnel(ctx context.Context, b *bench) error {
 	fmt.Printf("  the kernel's WireGuard: %v\n", wg.InKernel())
+	if err := tunnelMemory(ctx, b); err != nil {
+		return err
+	}
+
 	return b.compare(ctx, func(ctx context.Context, w *world) ([]way, error) {
-		ns, err := w.namespaces("h1", "h2", "p1", "p2", "c1", "c2")
+		ns, err := w.namespaces("p1", "p2", "c1", "c2")
 		if err != nil {
 			return nil, err
 		}
-		err = errors.Join(w.cable(ns["h1"], "eth0", "192.0.2.1/24", ns["h2"], "eth0", "192.0.2.2/24"), w.cable(ns["p1"], "eth0", "192.0.3.1/24", ns["p2"], "eth0", "192.0.3.2/24"))
-		boxes, e := pathBoxes(ctx, w, overlay.EncryptionOn)
-		if err = errors.Join(err, e); err != nil {
+		cluster, err := w.encryptedCluster(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err = w.cable(ns["p1"], "eth0", "192.0.3.1/24", ns["p2"], "eth0", "192.0.3.2/24"); err != nil {
 			return nil, err
 		}
 		var keys [3]*ecdh.PrivateKey // by node
@@ -48,8 +53,8 @@ func tunnel(ctx context.Context, b *bench) error {
 			}
 		}
 		at := netip.MustParseAddrPort
-		return []way{{tunnelled, boxes[0], at("10.10.0.12:80")}, {handMade, ns["c1"], at("10.98.2.2:80")}, {handVXLAN, ns["c1"], at("10.99.2.2:80")}},
-			errors.Join(err, w.serve(boxes[2], 80), w.serve(ns["c2"], 80))
+		return []way{cluster, {handMade, ns["c1"], at("10.98.2.2:80")}, {handVXLAN, ns["c1"], at("10.99.2.2:80")}},
+			errors.Join(err, w.serve(ns["c2"], 80))
 	})
 }
 
