@@ -60,7 +60,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 			return err
 		}
 		if !r.ShowCredentials {
-			hidden = appvars.Confidential(tx, svc.Spec.Labels[api.StackLabel])
+			hidden = appvars.ConfidentialInSpecs(tx, svc.Spec.Labels[api.StackLabel], nil, nil)
 			hidden.AddPublic(svc.Spec)
 		}
 		current = svc.Revision

@@ -39,11 +39,7 @@ func (c *cluster) confidential() *redact.Values {
 		var record project.Record
 		_ = c.src.get(c.ctx, extraWait, "/skein/stacks/"+url.PathEscape(stack)+"/record?"+redact.Query, &record)
 		for _, v := range record.Variables {
-			if v.Origin == project.OriginFolder {
-				values.AddVariables(map[string]string{v.Name: v.Value})
-			} else {
-				values.AddSet(map[string]string{v.Name: v.Value})
-			}
+			values.AddVariables(map[string]string{v.Name: v.Value})
 		}
 		values.AddVariables(orZero(record.Source).Values)
 	}

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"encoding/json"
 	"path"
 	"slices"
 	"strings"
@@ -38,9 +37,9 @@ func (q *request) confidential(stack string) *redact.Values {
 	// The names of the stack's objects begin so, and a variable may well have the name of the stack as its value.
 	values := &redact.Values{Public: []string{stack + "_"}}
 	if stack != "" {
-		reply, err := q.Features.Read(q.ctx, &api.FeatureRequest{Route: project.RouteExposed, Ref: stack})
+		reply, err := q.Features.Read(q.ctx, &api.FeatureRequest{Route: project.RouteExposed, Ref: stack, Query: redact.QueryTemplates})
 		if err == nil {
-			err = json.Unmarshal(reply.Json, &values.Confidential)
+			err = values.AddExposed(reply.Json)
 		}
 		values.AddVariables(q.sentVariables)
 		keepsNoVariables := errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsFailedPrecondition(err)

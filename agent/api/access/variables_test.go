@@ -46,7 +46,7 @@ func TestReadersSeeNoVariablesInCommands(t *testing.T) {
 		{"read", "shop", "[redis --pass=<hidden>]"},
 		{"deploy", "shop", "[redis --pass=opensesame]"},
 		{"read", "leaderless", "[<hidden> <hidden>]"},
-		{"read", "older", "[redis --pass=opensesame]"},
+		{"read", "older", "[redis --pass=<hidden>]"}, // by the name of the flag,
 	} {
 		_, filter, err := check(row.role, "", "GET /services", "")
 		if err != nil {

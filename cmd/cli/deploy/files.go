@@ -146,6 +146,9 @@ func (r *run) build(o builder.Options, progress string) error {
 		return err
 	}
 
+	if r.credentials {
+		o.Hider = nil
+	}
 	_, err := builder.Build(r.cmd.Context(), r.Hijacker(r.cmd), o, os.Stderr, progress)
 	return err
 }

@@ -44,6 +44,8 @@ type build struct {
 	secrets []string          // keys in the files
 	named   bool              // the service has the key image
 
+	secretFiles []string // the paths of those secrets that are files
+
 	pullPolicy string // as the files have it
 }
 
@@ -83,6 +85,7 @@ func (c *converter) addBuild() {
 		b.secrets = append(b.secrets, r.Source)
 		switch id, secret := "id="+cmp.Or(r.Target, r.Source), c.project.Secrets[r.Source]; {
 		case secret.File != "":
+			b.secretFiles = append(b.secretFiles, secret.File)
 			b.Secrets = append(b.Secrets, id+`,"src=`+strings.ReplaceAll(secret.File, `"`, `""`)+`"`)
 		case secret.Environment != "":
 			b.Secrets, b.env[secret.Environment] = append(b.Secrets, id+",env="+secret.Environment), secret.Content
@@ -122,7 +125,7 @@ func (d *Deployment) chooseBuilds(ctx context.Context) {
 }
 
 // build makes a service's image. Its bases are built already.
-func (d *Deployment) build(b build) error {
+func (d *Deployment) build(source *Source, b build) error {
 	key, tags := b.service, b.Tags
 	for name, image := range b.bases {
 		if built := d.built[image]; built != "" && d.Build == BuildForPlan {
@@ -148,13 +151,20 @@ func (d *Deployment) build(b build) error {
 	}
 	b.Credentials, b.Header = daemon.Logins(d.cli.ConfigFile()), map[string][]string{project.StackHeader: {d.Name}}
 	b.SkipDir = isSpareFolder
+
+	hider := buildHider{d.confidentialInBuild(source, b), d}
+	for _, tag := range slices.Concat(tags, b.Tags) {
+		hider.AddImage(tagged(tag))
+	}
+	b.Hider = hider
+
 	progress := "quiet"
 	if !d.Quiet {
 		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), builder.Brief)
 		fmt.Fprintln(d.cli.Err(), "Building", tagged(tags[0]))
 	}
 	if err := d.Builder(b.Options, progress); err != nil {
-		return fmt.Errorf("%s%w", d.stack.place("services", key, "build"), err)
+		return fmt.Errorf("%s%w", d.stack.place("services", key, "build"), hider.Error(err))
 	}
 	for _, tag := range tags {
 		d.built[tagged(tag)] = b.Tags[0]

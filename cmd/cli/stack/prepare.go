@@ -75,6 +75,8 @@ type Deployment struct {
 	stack *Stack
 	built map[string]string // by image of the files: the name that it was built under
 
+	visibleImages []string // that the builds have named, which errors keep whole
+
 	describedBuilds map[string]project.Build // by the key of the service, without their images
 	release         project.Release          // of ImagesFrom
 
@@ -189,7 +191,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		}
 	}
 	for _, b := range builds {
-		if err := d.build(b); err != nil {
+		if err := d.build(source, b); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package redact
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -53,7 +54,7 @@ func (v *Values) newVersion(fields map[string]string) version {
 			}
 			words = append(words, word)
 		}
-		for i, found := range v.findInWords(words, placeOf(list)) {
+		for i, found := range v.findInWords(words, list) {
 			side.inWords[itemPath(list, i)] = found
 		}
 	}
@@ -63,26 +64,28 @@ func (v *Values) newVersion(fields map[string]string) version {
 func itemPath(list string, i int) string { return fmt.Sprintf("%s[%d]", list, i) }
 
 func (s version) find(path, value string) []span {
-	if s.values.Set[nameInEnv(path, value)] {
-		return wholeValue(path, value)
-	}
+	byPlace := s.values.findByPlace(s.fields["Name"], path, value)
 	if found, isWord := s.inWords[path]; isWord && s.fields[path] == value {
-		return found
+		return slices.Concat(found, byPlace)
 	}
-	return s.values.find(value, placeOf(path))
+	return append(s.values.find(value, placeOf(path)), byPlace...)
 }
 
 // guess is guessInField, and also finds an argument that follows a flag such as --password.
 func (s version) guess(path, value string) []span {
 	list, index, _ := strings.Cut(path, "[")
 	if i, err := strconv.Atoi(strings.TrimSuffix(index, "]")); err == nil {
-		flag := s.fields[itemPath(list, i-1)]
-		followsFlag := strings.HasPrefix(flag, "-") && !strings.Contains(flag, "=") && !strings.HasPrefix(value, "--")
-		if followsFlag && isCredential(flag, value) {
+		if isCredentialAfterFlag(s.fields[itemPath(list, i-1)], value) {
 			return []span{{0, len(value)}}
 		}
 	}
 	return guessInField(path, value)
+}
+
+// isCredentialAfterFlag reports whether a word of a command is the value of the word before it, a flag such as --password.
+func isCredentialAfterFlag(previous, word string) bool {
+	followsFlag := strings.HasPrefix(previous, "-") && !strings.Contains(previous, "=") && !strings.HasPrefix(word, "--")
+	return followsFlag && isCredential(previous, word)
 }
 
 // nameInEnv returns the name of an entry of the environment, and "" for other fields. Plans have Env.NAME, and histories Env[3] with NAME=VALUE.

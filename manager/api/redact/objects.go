@@ -43,8 +43,10 @@ func placeOfLabel(key string) place {
 }
 
 // findInWords is find for the words of a command, over several of which a value may be spread.
-func (v *Values) findInWords(words []string, in place) [][]span {
-	found := merged(v.find(strings.Join(words, " "), in))
+func (v *Values) findInWords(words []string, path string) [][]span {
+	line := strings.Join(words, " ")
+	found := merged(append(v.find(line, placeOf(path)), v.findByPlace("", path, line)...))
+
 	byWord := make([][]span, len(words))
 	start := 0
 	for i, word := range words {
@@ -82,7 +84,7 @@ func hasFreeTextBelow(path string, value any) bool {
 	return false
 }
 
-// Object hides the values in a decoded JSON object for a reader, at any depth. Keys and the lengths of lists stay.
+// Object hides the values, and whatever else looks like a credential, in a decoded JSON object for a reader, at any depth. Keys and the lengths of lists stay.
 // If v is nil the values are not known, so each text that could hold one is hidden whole.
 func (v *Values) Object(object map[string]any) { v.hideBelow("", object) }
 
@@ -120,8 +122,23 @@ func (v *Values) hideWords(path string, words []string) []string {
 	if v == nil {
 		return slices.Repeat([]string{FromReaders}, len(words))
 	}
-	for i, found := range v.findInWords(words, in) {
-		words[i] = replace(words[i], found, FromReaders)
+
+	hidden := make([]string, len(words))
+	for i, found := range v.findInWords(words, path) {
+		hidden[i] = replace(words[i], append(found, guessInWord(path, words, i)...), FromReaders)
 	}
-	return words
+	return hidden
+}
+
+// guessInWord finds what a plan would take for a credential in one word of a field.
+func guessInWord(path string, words []string, i int) []span {
+	switch {
+	case placeOf(path) == ownLabel: // Clients parse these labels, and a setting with "key" in its name is no credential.
+		return guess(words[i])
+	case i > 0 && isCredentialAfterFlag(words[i-1], words[i]):
+		return []span{{0, len(words[i])}}
+	}
+
+	// An event has the labels of its container as attributes.
+	return guessInField(strings.Replace(path, ".Attributes.", ".Labels.", 1), words[i])
 }

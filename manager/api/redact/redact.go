@@ -1,7 +1,8 @@
 // Package redact hides credentials from readers, and in plans, histories and errors, which end up in the logs of CI jobs and in chats.
 //
-// Values knows the values of a stack's variables, and finds them wherever they went. A password that a file spells out was never a
-// variable, so Text and Field guess by names and forms. Who may see a plan may also ask for its values.
+// Values knows the values of a stack's variables, and finds them wherever they went. In specs it also knows their places, which
+// hides short values and plain words. A password that a file spells out was never a variable,
+// so Text and Field guess by names and forms. Who may see a plan may also ask for its values.
 package redact
 
 import (

@@ -2,6 +2,7 @@ package redact
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -26,38 +27,44 @@ const (
 // Values hides the confidential values of one stack. The zero value knows none, and only guesses.
 // Add all that is known before the first text is hidden. It is not for concurrent use.
 type Values struct {
-	// Confidential has the present and earlier values of the variables that were set or look like credentials, the oldest first.
+	// Confidential has the present and earlier values from outside the Compose files, the oldest first. They are searched for in all text,
+	// so short values and plain words are not among them. Templates hide those in specs.
 	Confidential []string
-	// Set has the names of the variables that were set. Under its own name such a value is hidden however short it is.
-	Set map[string]bool
 	// Public has the stack's names, images, hosts and paths. A message keeps them whole, although a tag or a domain was set.
 	Public []string
 
 	ofTasks []string // the passwords and secrets of tasks, which no public name excuses
 	finders *finders
+
+	plainWords     map[string]bool // values of variables that were left out of Confidential
+	templates      []Template
+	knownTemplates map[string]bool
+	shapes         map[Place][]shape
 }
 
 type finders struct{ confidential, public, ofTasks finder }
 
-// AddSet adds variables that were set by "skein env set".
-func (v *Values) AddSet(variables map[string]string) {
-	if v.Set == nil {
-		v.Set = map[string]bool{}
-	}
-	for name := range variables {
-		v.Set[name] = true
-	}
-	v.AddVariables(variables)
-}
-
-// AddVariables adds those variables of a shell or a folder that look like credentials, or have the name of one that was set.
+// AddVariables adds variables from outside the Compose files: from a shell, an env file or "skein env set".
 func (v *Values) AddVariables(variables map[string]string) {
+	if v.plainWords == nil {
+		v.plainWords = map[string]bool{}
+	}
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
-		value := variables[name]
-		if len(value) >= minValue && (v.Set[name] || Field("Env."+name, value) != value) {
+		switch value := variables[name]; {
+		case len(value) < minValue:
+		case isPlainWord(name, value):
+			v.plainWords[value] = true
+		default:
 			v.Confidential = append(v.Confidential, value)
 		}
 	}
+}
+
+// AddEarlier adds values whose names are no longer known, as the oldest. It comes after AddVariables, since earlier releases have
+// stored plain words too.
+func (v *Values) AddEarlier(values []string) {
+	earlier := slices.DeleteFunc(slices.Clone(values), func(value string) bool { return v.plainWords[value] })
+	v.Confidential = append(earlier, v.Confidential...)
 }
 
 // AddEnvironment adds the credentials of a task, for the texts that it writes.
@@ -97,8 +104,8 @@ func (v *Values) AddPublic(spec *swarm.ServiceSpec) {
 	if container == nil {
 		return
 	}
-	tagged, _, _ := strings.Cut(container.Image, "@")
-	v.Public = append(v.Public, container.Image, tagged, container.Hostname, container.Dir)
+	v.Public = append(v.Public, namesOfImage(container.Image)...)
+	v.Public = append(v.Public, container.Hostname, container.Dir)
 	for _, mount := range container.Mounts {
 		v.Public = append(v.Public, mount.Source, mount.Target)
 	}
@@ -112,6 +119,19 @@ func (v *Values) AddPublic(spec *swarm.ServiceSpec) {
 			v.Public = append(v.Public, config.ConfigName)
 		}
 	}
+}
+
+// namesOfImage returns an image and its parts, since the errors of a registry name the host, the repository and the tag separately.
+func namesOfImage(image string) []string {
+	tagged, _, _ := strings.Cut(image, "@")
+	_, tag, _ := strings.Cut(path.Base(tagged), ":")
+	repository := strings.TrimSuffix(tagged, ":"+tag)
+	names := []string{image, tagged, repository, tag}
+
+	if host, name, hasHost := strings.Cut(repository, "/"); hasHost {
+		names = append(names, host, name)
+	}
+	return names
 }
 
 func isAddressLabel(key string) bool {
@@ -198,9 +218,12 @@ func (v *Values) compiled() *finders {
 		for _, value := range distinct(v.Confidential) {
 			forms = append(forms, spellings(value)...)
 		}
-		// Names too short to hold a value are left out, or several in a row could cover one.
-		public := slices.DeleteFunc(distinct(v.Public), func(name string) bool { return len(name) < minValue })
-		v.finders = &finders{confidential: newFinder(forms), public: newFinder(public), ofTasks: newFinder(v.ofTasks)}
+		v.finders = &finders{confidential: newFinder(forms), public: v.publicFinder(), ofTasks: newFinder(v.ofTasks)}
 	}
 	return v.finders
+}
+
+// publicFinder leaves out names that are too short to hold a value, or several in a row could cover one.
+func (v *Values) publicFinder() finder {
+	return newFinder(slices.DeleteFunc(distinct(v.Public), func(name string) bool { return len(name) < minValue }))
 }

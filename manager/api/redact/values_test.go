@@ -16,11 +16,12 @@ import (
 
 func shopValues() *Values {
 	values := &Values{}
-	values.AddSet(map[string]string{
-		"PHRASE": "correct horse staple", "MYSQL": `my"sql&1`, "QUEUE": "q-81kd02", "WORD": "password", "PIN": "1234",
-		"TAG": "v1.2.3", "DOMAIN": "shop.test", "STAGE": "running",
+	values.AddVariables(map[string]string{
+		"PHRASE": "correct horse staple", "MYSQL": `my"sql&1`, "QUEUE": "q-81kd02", "WORD_SECRET": "password", "PIN": "1234",
+		"TAG": "v1.2.3", "DOMAIN": "shop.test", "STAGE_KEY": "running",
 	})
 	values.AddVariables(map[string]string{"REDIS_PASSWORD": "redis-1", "LEVEL": "verbose"})
+	values.AddWholeVariable("", "PIN")
 	values.AddPublic(&swarm.ServiceSpec{
 		Annotations:  swarm.Annotations{Labels: map[string]string{"skein.routes": "shop.test"}},
 		TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "web:v1.2.3@sha256:01", Dir: "/srv/running"}},
@@ -32,7 +33,8 @@ func TestValuesInText(t *testing.T) {
 	for _, marked := range []string{
 		"redis-cli -a «redis-1» ping", "«redis-1q-81kd02»", "verbose on port 1234",
 		"web:v1.2.3 serves https://shop.test from /srv/running",
-		"--«password»=«literal»", // Hiding a value does not blind the guess.
+		"manifest v1.2.3 not found", // The tag of an image is no secret.
+		"--«password»=«literal»",    // Hiding a value does not blind the guess.
 	} {
 		plain, want := split(marked)
 		if got := shopValues().Text(plain); got != want {
@@ -103,7 +105,7 @@ func TestNoSpellingOfAValueIsLeft(t *testing.T) {
 			for range random.IntN(12) {
 				value += string(alphabet[random.IntN(len(alphabet))])
 			}
-			values.AddSet(map[string]string{"A": value + "Z"})
+			values.AddVariables(map[string]string{"A": value + "Z"})
 		}
 		for _, value := range values.Confidential {
 			label, _ := json.Marshal([]string{"dump", "-p" + value, "shop"})

@@ -66,7 +66,7 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 	s.warnOfMemory(ctx, p)
 	files := p.files()
 	p.view(func(tx store.ReadTx) {
-		summarize(p.plan.Changes, p.before, p.target, files, valuesToHide(r, req.confidential(tx)))
+		summarize(p.plan.Changes, p.before, p.target, files, valuesToHide(r, req.confidentialInSpecs(tx)))
 	})
 	return p.plan, nil
 }

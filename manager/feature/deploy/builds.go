@@ -159,17 +159,39 @@ const labelRoutePort = route.Label + ".port"
 // shareableValues leaves out credentials. A promotion may put these values into the environment of another stack, which must not get
 // this one's database.
 func (r goodRevision) shareableValues(tx store.ReadTx, names []string) map[string]string {
-	confidential := appvars.Confidential(tx, r.Stack).Confidential
+	credentials := r.credentials(tx)
 
 	values := map[string]string{}
 	for _, name := range names {
 		value, isKnown := r.source.Values[name]
-		isCredential := slices.Contains(confidential, value) || redact.Field("Env."+name, value) != value
-		if isKnown && !isCredential {
+		if isKnown && !credentials[value] {
 			values[name] = value
 		}
 	}
 	return values
+}
+
+// credentials returns the values that look like credentials, or belong to a variable of "skein env set". That is less than a plan hides:
+// a commit or a release comes from outside the Compose files too.
+func (r goodRevision) credentials(tx store.ReadTx) map[string]bool {
+	inForce := appvars.InForce(tx, r.Stack)
+	stored := &redact.Values{}
+	stored.AddVariables(inForce.Values())
+	stored.AddVariables(appvars.Stacks.Get(tx, r.Stack).Value.Undo.Values())
+
+	credentials := map[string]bool{}
+	for name, value := range r.source.Values {
+		if redact.Field("Env."+name, value) != value {
+			credentials[value] = true
+		}
+		if v, isKnown := inForce.Variables[name]; isKnown && (v.Value != nil || appvars.ChangedSince(r.source, v)) {
+			stored.AddVariables(map[string]string{name: value})
+		}
+	}
+	for _, value := range stored.Confidential {
+		credentials[value] = true
+	}
+	return credentials
 }
 
 // digestOfImage returns "" for a service whose image is not pinned.

@@ -7,6 +7,7 @@ import (
 	"skein/manager/api/jsondiff"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
+	"skein/manager/api/variables"
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -14,14 +15,32 @@ import (
 
 // confidential returns the values to hide in the answer to a request: those of its stack, and those that it brings.
 func (r *request) confidential(tx store.ReadTx) *redact.Values {
-	values := appvars.Confidential(tx, r.stack)
+	return r.addOwnValues(tx, appvars.Confidential(tx, r.stack))
+}
+
+// confidentialInSpecs is confidential for the changes of a plan.
+func (r *request) confidentialInSpecs(tx store.ReadTx) *redact.Values {
+	var changing map[string]string
+	if r.change != nil {
+		changing = r.change.Set
+	}
+	return r.addOwnValues(tx, appvars.ConfidentialInSpecs(tx, r.stack, r.Source, changing))
+}
+
+func (r *request) addOwnValues(tx store.ReadTx, values *redact.Values) *redact.Values {
+	ofEnvFiles := variables.EnvFileKeys{}
 	if r.Source != nil {
+		ofEnvFiles.Add(r.Source.Uses)
 		values.AddVariables(r.Source.Values)
 		values.AddVariables(r.Source.Shadowed)
 	}
 	if r.change != nil {
-		values.AddSet(r.change.Set)
+		values.AddVariables(r.change.Set)
 	}
+	for _, s := range r.Services {
+		values.AddVariables(ofEnvFiles.ValuesIn(&s.Spec))
+	}
+
 	appvars.AddPublic(tx, r.stack, values)
 	for _, s := range r.Services {
 		values.AddPublic(&s.Spec)
@@ -48,7 +67,7 @@ func (p *planner) hideInNotices(tx store.ReadTx) {
 // rememberValues is for a change that is stored without a deploy.
 func (c *variableChange) rememberValues(tx store.WriteTx) {
 	values := appvars.Confidential(tx, c.stack)
-	values.AddSet(c.Set)
+	values.AddVariables(c.Set)
 	appvars.Remember(tx, c.stack, values)
 }
 
@@ -77,7 +96,11 @@ func hideInOtherObjects(changes []project.Change, from, to revision, hidden *red
 
 // exposedValues answers agent/api/access.
 func (s *server) exposedValues(_ context.Context, r feature.Request) (any, error) {
-	var values []string
-	err := s.Store.View(func(tx store.ReadTx) { values = appvars.Confidential(tx, r.Ref).Confidential })
-	return values, err
+	var exposed redact.Exposed
+	err := s.Store.View(func(tx store.ReadTx) { exposed = appvars.ConfidentialInSpecs(tx, r.Ref, nil, nil).Exposed() })
+
+	if !r.Query.Has(redact.QueryTemplates) { // A node of the previous release expects a list.
+		return exposed.Confidential, err
+	}
+	return exposed, err
 }

@@ -178,7 +178,7 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	var files map[string]file
 	err := s.Store.View(func(tx store.ReadTx) {
 		files = storedFiles(tx, r.Ref)
-		hidden = appvars.Confidential(tx, r.Ref)
+		hidden = appvars.ConfidentialInSpecs(tx, r.Ref, nil, nil)
 		appvars.AddPublic(tx, r.Ref, hidden)
 		st := stacks.Get(tx, r.Ref).Value
 		for _, update := range slices.Backward(unstoredUpdates(tx, r.Ref)) {

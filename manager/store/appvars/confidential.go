@@ -2,12 +2,13 @@ package appvars
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
-	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
+	"skein/manager/api/variables"
 	"skein/manager/store"
 )
 
@@ -24,32 +25,75 @@ const (
 
 type sourceValues struct {
 	Values, Shadowed map[string]string
-	Time             time.Time
+	Uses             []project.Use
 }
 
-// Confidential returns the values to hide in what is said about a stack. It reads the kept sources too: a value that a deploy took from
-// its shell becomes confidential when somebody sets that variable later.
+// Confidential returns the values to hide in messages and logs of a stack: those that it has or had from outside its Compose files.
 func Confidential(tx store.ReadTx, stack string) *redact.Values {
+	return confidentialWith(tx, stack, keptSources(tx, stack))
+}
+
+// ConfidentialInSpecs is Confidential for the fields of specs, where short values and plain words are hidden too.
+// next has the files that are about to be deployed, and may be nil. changing has the variables that are about to be set.
+func ConfidentialInSpecs(tx store.ReadTx, stack string, next *project.Source, changing map[string]string) *redact.Values {
+	sources := keptSources(tx, stack)
+	values := confidentialWith(tx, stack, sources)
 	if stack == "" {
-		return &redact.Values{}
+		return values
 	}
-	inForce := InForce(tx, stack)
-	past := redact.Values{Confidential: Remembered.Get(tx, stack).Value}
+	if next != nil {
+		sources = append(sources, sourceValues{Values: next.Values, Uses: next.Uses})
+	}
+
+	// A variable that is set reaches an environment by its name, whatever the files say. Earlier specs have one that was unset since.
+	isSet := map[string]bool{}
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(changing)), maps.Keys(InForce(tx, stack).Variables)) {
+		isSet[name] = true
+		values.AddWholeVariable("", name)
+	}
+
+	for _, source := range sources {
+		for _, use := range source.Uses {
+			if template, isHidden := variables.TemplateOf(use, source.Values, func(name string) bool { return isSet[name] }); isHidden {
+				values.AddTemplate(template)
+			}
+		}
+	}
+	return values
+}
+
+func keptSources(tx store.ReadTx, stack string) (sources []sourceValues) {
 	for _, id := range Sources.Names(tx, stack+".") {
-		if owner, _ := project.ParseID(id); owner != stack {
-			continue
+		if owner, _ := project.ParseID(id); owner == stack {
+			sources = append(sources, valuesOfSources.Get(tx, id).Value)
 		}
-		source := valuesOfSources.Get(tx, id).Value
-		past.Set = map[string]bool{}
-		for name, v := range inForce.Variables {
-			past.Set[name] = v.Value != nil || v.Changed.After(source.Time) // It is set, or was unset after that deploy.
-		}
-		past.AddVariables(source.Values)
-		past.AddVariables(source.Shadowed)
 	}
-	past.AddSet(Stacks.Get(tx, stack).Value.Undo.Values())
-	values := &redact.Values{Confidential: past.Confidential}
-	values.AddSet(inForce.Values())
+	return sources
+}
+
+func confidentialWith(tx store.ReadTx, stack string, sources []sourceValues) *redact.Values {
+	values := &redact.Values{}
+	if stack == "" {
+		return values
+	}
+
+	ofEnvFiles := variables.EnvFileKeys{}
+	for _, source := range sources {
+		values.AddVariables(source.Values)
+		values.AddVariables(source.Shadowed)
+		ofEnvFiles.Add(source.Uses)
+	}
+	if len(ofEnvFiles) > 0 {
+		for _, svc := range tx.Services() {
+			for _, number := range slices.Sorted(maps.Keys(svc.Revs)) {
+				values.AddVariables(ofEnvFiles.ValuesIn(svc.Revs[number]))
+			}
+		}
+	}
+
+	values.AddVariables(Stacks.Get(tx, stack).Value.Undo.Values())
+	values.AddVariables(InForce(tx, stack).Values())
+	values.AddEarlier(Remembered.Get(tx, stack).Value)
 	values.Confidential = withoutRepeats(values.Confidential)
 	return values
 }

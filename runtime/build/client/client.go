@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/buildkit/client"
@@ -62,9 +63,9 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 		return err
 	})
 	g.Go(func() error {
-		shown := status
+		shown := hideInProgress(status, o.Hider)
 		if brief {
-			if shown = noteworthy(status); shown == nil {
+			if shown = noteworthy(shown); shown == nil {
 				return nil
 			}
 		}
@@ -76,7 +77,9 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 			return Result{}, context.Cause(ctx)
 		}
 		for _, s := range solvererr.Sources(err) {
-			_ = s.Print(screen) // the error itself follows
+			var excerpt strings.Builder
+			_ = s.Print(&excerpt) // the error itself follows
+			fmt.Fprint(screen, hideInExcerpt(excerpt.String(), o.Hider))
 		}
 		return Result{}, err
 	}

@@ -50,6 +50,8 @@ type Options struct {
 	Credentials        Lookup
 	// Header goes with both connections to the daemon.
 	Header map[string][]string
+	// Hider, if set, hides values in the progress. The caller hides them in the error.
+	Hider Hider `json:"-"`
 }
 
 // ErrNameless is what a push without a name gets.
