@@ -79,6 +79,9 @@ type Config struct {
 	// TotalMemory and MemoryGroup are those of oom.Config.
 	TotalMemory func() int64
 	MemoryGroup func() string
+
+	// KernelWireGuard says that this node would encrypt in its kernel, and not in the daemon.
+	KernelWireGuard bool
 }
 
 // Engine is a node's engine. Methods are safe for concurrent use.

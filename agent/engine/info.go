@@ -22,6 +22,7 @@ import (
 	"skein/agent/engine/spec"
 	"skein/agent/volumes/plugin"
 	"skein/manager/api/checkup"
+	"skein/manager/api/site"
 )
 
 // Info describes node and engine; the Swarm part is the router's.
@@ -92,11 +93,16 @@ func (e *Engine) Describe(context.Context) ([]byte, error) {
 		k, v, _ := strings.Cut(l, "=")
 		labels[k] = v
 	}
+
+	described := describePlugins(plugins(e.cfg))
+	if e.cfg.KernelWireGuard {
+		described = append(described, site.KernelWireGuard)
+	}
 	return json.Marshal(swarm.NodeDescription{
 		Hostname:  e.cfg.Hostname,
 		Platform:  swarm.Platform{Architecture: kernel.Machine(), OS: "linux"},
 		Resources: swarm.Resources{NanoCPUs: int64(runtime.NumCPU()) * 1e9, MemoryBytes: kernel.Memory(), GenericResources: e.cfg.Generic},
-		Engine:    swarm.EngineDescription{EngineVersion: e.cfg.Version, Labels: labels, Plugins: describePlugins(plugins(e.cfg))},
+		Engine:    swarm.EngineDescription{EngineVersion: e.cfg.Version, Labels: labels, Plugins: described},
 	})
 }
 

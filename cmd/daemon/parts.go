@@ -32,6 +32,7 @@ import (
 	"skein/cmd/daemon/member"
 	"skein/manager/api"
 	"skein/overlay"
+	"skein/overlay/wg"
 	"skein/runtime"
 	"skein/runtime/image"
 )
@@ -176,7 +177,7 @@ func (d *daemon) newEngine(secrets *secretfiles.Store) (*engine.Engine, error) {
 		StateDir: filepath.Join(d.cfg.StateDir, "engine"), MountPoints: filepath.Join(d.cfg.imagesDir(), "mountpoints"),
 		Hostname: d.cfg.Hostname, Version: d.version, Insecure: d.cfg.Insecure, Labels: d.cfg.Labels, Generic: d.cfg.generic,
 		Log: d.cfg.logs(), CDIDirs: d.cfg.CDIDirs, PluginDirs: d.cfg.PluginDirs, UserNS: remap, Reserve: d.cfg.reserve,
-		TotalMemory: d.totalMemory, MemoryGroup: d.memoryGroup,
+		TotalMemory: d.totalMemory, MemoryGroup: d.memoryGroup, KernelWireGuard: !d.cfg.UserspaceWireGuard && wg.InKernel(),
 		Secrets: secrets, Images: d.store, Supervisor: d.supervisor, Network: d.network.Driver, Logger: d.log.With("component", "engine"),
 	})
 }

@@ -75,8 +75,14 @@ func setClusterOptions(d daemon.Client) *cobra.Command {
 			set[fullOptionName(name)] = value
 		}
 		setting.Normalize(setting.Cluster, set)
-		change := func(labels map[string]string) error { maps.Copy(labels, set); return nil }
 		want := set[site.LabelEncryption]
+		change := func(labels map[string]string) error {
+			maps.Copy(labels, set)
+			if want != "" {
+				delete(labels, site.LabelSwitchedBack) // the owner has chosen now
+			}
+			return nil
+		}
 		if want != "on" && want != "off" {
 			if *dry {
 				return errors.New("--dry-run: only encryption=on and encryption=off have a plan")
