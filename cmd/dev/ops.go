@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/manager/api/setting"
+	"skein/manager/api/site"
 	"skein/runtime/cgroup"
 )
 
@@ -38,6 +39,9 @@ type Options struct {
 	Progress io.Writer // told each step; may be nil
 
 	EqualShares bool // a manager gets no more of the processor than a worker
+
+	// DefaultEncryption leaves out encryption=off, so that the cluster is encrypted as a real one is.
+	DefaultEncryption bool
 
 	OnFailure func(*Cluster) // called before Up removes a cluster that did not come up; may be nil
 }
@@ -119,7 +123,7 @@ func Up(ctx context.Context, o Options) (_ *Cluster, err error) {
 	}
 	first := c.Nodes[0]
 	say(o.Progress, "initialising the cluster on %s (%s)", first.Name, first.Address)
-	if err := c.init(ctx, first); err != nil {
+	if err := c.init(ctx, first, o.DefaultEncryption); err != nil {
 		return nil, err
 	}
 	for _, n := range c.Nodes[1:] {
@@ -205,7 +209,7 @@ func (n *Node) Client() (*client.Client, error) {
 	return client.New(client.WithHost("unix://" + n.Socket))
 }
 
-func (c *Cluster) init(ctx context.Context, n *Node) error {
+func (c *Cluster) init(ctx context.Context, n *Node, defaultEncryption bool) error {
 	api, err := n.Client()
 	if err != nil {
 		return err
@@ -216,6 +220,10 @@ func (c *Cluster) init(ctx context.Context, n *Node) error {
 
 	// These nodes share one machine, so none pauses alone, and whoever kills one wants to see the failover.
 	spec := swarm.Spec{Annotations: swarm.Annotations{Labels: map[string]string{setting.DownGrace.Name: "0s"}}}
+	if !defaultEncryption {
+		spec.Labels[site.LabelEncryption] = "off" // no packet leaves this machine
+	}
+
 	if _, err := api.SwarmInit(ctx, client.SwarmInitOptions{ListenAddr: "0.0.0.0:2377", AdvertiseAddr: n.Address, Spec: spec}); err != nil {
 		return fmt.Errorf("initialise the cluster on %s: %w", n.Name, err)
 	}

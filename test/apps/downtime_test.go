@@ -18,7 +18,7 @@ func TestZeroDowntime(t *testing.T) {
 		t.Skip("needs SKEIN_APPS_PACKAGES: a directory that test/apps/packages has filled")
 	}
 
-	l := lab.New(t, "busy", 1, 0)
+	l := lab.NewEncrypted(t, "busy", 1, 0)
 	cluster := &downtime.Cluster{Binary: l.Binary, Socket: l.Nodes[0].Socket, Address: l.Nodes[0].Address, Dir: t.TempDir()}
 	if err := cluster.BuildImages(t.Context(), packages); err != nil {
 		t.Fatal(err)

@@ -25,7 +25,7 @@ func wireGuard(g *guest) (err error) {
 		return err
 	}
 	ctx := context.Background()
-	c, err := dev.Up(ctx, dev.Options{Name: "wg", Managers: 1, Workers: 1, Binary: "/bin/skein"})
+	c, err := dev.Up(ctx, dev.Options{Name: "wg", Managers: 1, Workers: 1, Binary: "/bin/skein", DefaultEncryption: true})
 	if err != nil {
 		return err
 	}
@@ -36,9 +36,14 @@ func wireGuard(g *guest) (err error) {
 	}
 	c.Flags = nil
 	manager := &guest{socket: c.Nodes[0].Socket}
-	if _, err := manager.sk(0, "cluster", "set", "encryption=on"); err != nil {
+	plugins, err := manager.sk(0, "node", "inspect", "--format", "{{.Description.Engine.Plugins}}", "self")
+	if err != nil {
 		return err
 	}
+	if !strings.Contains(plugins, "{WireGuard kernel}") {
+		return fmt.Errorf("the node does not report the kernel's WireGuard, so no upgrade would encrypt it: %s", plugins)
+	}
+
 	connected := func() error {
 		var paths string
 		err := until(time.Minute, "six encrypted paths", func() bool {

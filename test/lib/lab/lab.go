@@ -3,6 +3,7 @@ package lab
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -117,11 +118,29 @@ func NewOnDisks(t testing.TB, name string, managers, workers, diskMiB int, flags
 	return start(t, dev.Options{Name: name, Managers: managers, Workers: workers, DiskMiB: diskMiB, Binary: Binary(t), Flags: flags})
 }
 
+// NewEncrypted is New with the encryption that a real cluster has by default.
+func NewEncrypted(t testing.TB, name string, managers, workers int) *Lab {
+	t.Helper()
+	l := start(t, dev.Options{Name: name, Managers: managers, Workers: workers, Binary: Binary(t), DefaultEncryption: true})
+	if status := l.Must(0, "net", "status"); !strings.Contains(status, "Encryption between nodes is on") {
+		t.Fatalf("the new cluster is not encrypted:\n%s", status)
+	}
+	return l
+}
+
 // NewOfRelease is New with another skein binary, such as that of a former release.
 func NewOfRelease(t testing.TB, binary, name string, managers, workers int) *Lab {
 	t.Helper()
 	NeedRoot(t)
-	return start(t, dev.Options{Name: name, Managers: managers, Workers: workers, Binary: binary})
+	return start(t, dev.Options{Name: name, Managers: managers, Workers: workers, Binary: binary, DefaultEncryption: predatesEncryption(binary)})
+}
+
+// predatesEncryption tells a release that makes only plain clusters, and refuses the option encryption=off as unknown.
+func predatesEncryption(binary string) bool {
+	const levelOfEncryption = 8
+	var described struct{ FeatureLevel uint32 }
+	out, err := exec.Command(binary, "upgrade", "--describe").Output() // fails with the first release
+	return err != nil || json.Unmarshal(out, &described) != nil || described.FeatureLevel < levelOfEncryption
 }
 
 // start replaces any cluster of the same name, so tests that can run at the same time need different names.

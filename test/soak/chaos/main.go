@@ -55,6 +55,8 @@ type options struct {
 	stop     bool          // at the first broken promise
 	grace    time.Duration // tasks stay so long on a node that is down, as one is whose daemon starts slowly
 	shared   bool          // other tests use the machine, so it says nothing how long things take
+
+	encrypted bool // as a real cluster is by default
 }
 
 // Run runs the program; see [program.Func].
@@ -71,6 +73,7 @@ func Run(ctx context.Context, args []string) (broken int, err error) {
 	fs.IntVar(&o.rounds, "rounds", 0, "end after this many rounds; 0: only -minutes counts")
 	fs.Uint64Var(&o.seed, "seed", program.Seed(), "seed of the choice of faults")
 	fs.StringVar(&o.faults, "faults", "", "faults to choose from, separated by commas (default: all)")
+	fs.BoolVar(&o.encrypted, "encrypted", true, "encrypt the traffic between the nodes, as a real cluster does")
 	fs.BoolVar(&o.keep, "keep", false, "leave the cluster up when a promise was broken")
 	fs.BoolVar(&o.stop, "stop", false, "end at the first broken promise")
 	fs.BoolVar(&o.verbose, "v", false, "tell of every request that failed")

@@ -82,7 +82,8 @@ func (w *world) up(ctx context.Context, binary string) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	w.Cluster, err = dev.Up(ctx, dev.Options{Name: o.name, Managers: o.managers, Workers: o.workers, DiskMiB: o.diskMiB, Binary: binary})
+	w.Cluster, err = dev.Up(ctx, dev.Options{Name: o.name, Managers: o.managers, Workers: o.workers, DiskMiB: o.diskMiB, Binary: binary,
+		DefaultEncryption: o.encrypted})
 	return err
 }
 
