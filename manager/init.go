@@ -73,8 +73,8 @@ type InitSpec struct {
 	Hostname     string
 	UnderlayAddr string
 	Availability string
-	// CanEncrypt says that this node has WireGuard. Without it, a cluster on a public address begins in plain text, and encrypts as soon as
-	// all its nodes can.
+	// CanEncrypt says that this node has WireGuard. Without it the cluster begins in plain text, since "docker swarm init" has no way
+	// to pass encryption=off.
 	CanEncrypt bool
 }
 
@@ -178,9 +178,10 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 	if spec.EncryptionConfig.AutoLockManagers {
 		c.UnlockKey = keyring.NewUnlockKey()
 	}
-	c.EncryptIfPublic = true
+
 	label := spec.Labels[site.LabelEncryption]
-	c.Encrypted = label == "on" || label == "" && s.CanEncrypt && site.PublicText(s.UnderlayAddr)
+	c.Encrypted = label == "on" || label == "" && s.CanEncrypt
+
 	var ula [6]byte
 	rand.Read(ula[1:]) // never fails: crypto/rand
 	ula[0] = 0xfd

@@ -37,3 +37,30 @@ func TestTheGraceOfANewCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestEncryptionOfANewCluster(t *testing.T) {
+	for _, tt := range []struct {
+		name, address, label string
+		canEncrypt, want     bool
+	}{
+		{name: "a private address", address: "10.0.0.1", canEncrypt: true, want: true},
+		{name: "a public address", address: "203.0.113.1", canEncrypt: true, want: true},
+		{name: "the owner chooses plain text", address: "203.0.113.1", label: "off", canEncrypt: true},
+		{name: "the node has no WireGuard", address: "10.0.0.1"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			asked := InitSpec{UnderlayAddr: tt.address, CanEncrypt: tt.canEncrypt}
+			if tt.label != "" {
+				asked.Spec.Labels = map[string]string{"skein.encryption": tt.label}
+			}
+
+			record, err := asked.cluster()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if record.Encrypted != tt.want {
+				t.Errorf("encrypted: %t, want %t", record.Encrypted, tt.want)
+			}
+		})
+	}
+}

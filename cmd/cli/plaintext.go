@@ -9,11 +9,15 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
-	"skein/manager/api/site"
 )
 
-// warnOfPlainText has "swarm init" read back whether a cluster on a public address is encrypted. Releases founded such a cluster without
-// WireGuard too, so the exit code stays 0.
+const plainTextWarning = `WARNING: this cluster is not encrypted: requests will travel between nodes in plain text.
+Give this machine the kernel module wireguard or /dev/net/tun, restart the daemon, and run "skein cluster set encryption=on".
+To accept plain text: skein cluster set encryption=off
+`
+
+// warnOfPlainText has "swarm init" read back whether the new cluster is encrypted. A machine without WireGuard founds a plain one,
+// since the command has no flag that accepts plain text. So the exit code stays 0.
 func warnOfPlainText(swarmInit *cobra.Command, docker command.Cli) {
 	run := swarmInit.RunE
 	swarmInit.RunE = func(cmd *cobra.Command, args []string) error {
@@ -26,9 +30,8 @@ func warnOfPlainText(swarmInit *cobra.Command, docker command.Cli) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: cannot tell whether the cluster is encrypted: %v. See \"skein net status\".\n", err)
 		}
 		for _, node := range rows {
-			if node.Table == api.MeshTable && node.Encryption == "off" && site.PublicText(node.Addr) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "WARNING: %s is a public address, but this machine cannot encrypt: requests will travel between nodes in plain text.\n"+
-					"Give it the kernel module wireguard or /dev/net/tun, and restart the daemon. To accept plain text: skein cluster set encryption=off\n", node.Addr)
+			if node.Table == api.MeshTable && node.Encryption == "off" {
+				fmt.Fprint(cmd.ErrOrStderr(), plainTextWarning)
 			}
 		}
 		return nil

@@ -2919,7 +2919,7 @@ type IssueRequest struct {
 	RpcAddr       string                 `protobuf:"bytes,4,opt,name=rpc_addr,json=rpcAddr,proto3" json:"rpc_addr,omitempty"`
 	UnderlayAddr  string                 `protobuf:"bytes,5,opt,name=underlay_addr,json=underlayAddr,proto3" json:"underlay_addr,omitempty"`
 	Availability  string                 `protobuf:"bytes,6,opt,name=availability,proto3" json:"availability,omitempty"`
-	Encrypts      bool                   `protobuf:"varint,7,opt,name=encrypts,proto3" json:"encrypts,omitempty"`                             // always true: managers of 0.15.0 let no other node join an encrypted cluster
+	Encrypts      bool                   `protobuf:"varint,7,opt,name=encrypts,proto3" json:"encrypts,omitempty"`                             // it has WireGuard; no other node may join an encrypted cluster
 	FeatureLevel  uint32                 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that the node's binary knows; releases up to 0.15.0 do not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

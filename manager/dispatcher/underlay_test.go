@@ -22,7 +22,7 @@ func (l *lab) encrypting(name, addr string) *peer {
 	return l.dial(name).hello(&api.Hello{Hostname: name, UnderlayAddr: addr, FeatureLevel: api.FeatureLevel, Crypt: &api.NodeCrypt{AllTraffic: true}})
 }
 
-// A public address starts the switch of a new cluster, which ends when all live nodes have reached each other, and never goes back by itself.
+// A public address starts the switch of a cluster of 0.15.0, which ends when all live nodes have reached each other, and never goes back by itself.
 func TestSwitchOfEncryption(t *testing.T) {
 	bubble(t, func(l *lab) {
 		l.changeCluster(func(c *api.ClusterRecord) { c.EncryptIfPublic = true })

@@ -64,6 +64,8 @@ type JoinOptions struct {
 	UnderlayAddr string
 	// Availability is active (also if empty), pause or drain.
 	Availability string
+	// LacksWireGuard keeps the node out of an encrypted cluster.
+	LacksWireGuard bool
 	// Dial makes a connection to a node's port; nil: transport.DialGRPC.
 	Dial func(addr string, conf *tls.Config) (*grpc.ClientConn, error)
 }
@@ -103,7 +105,7 @@ func join(ctx context.Context, addr, token string, o JoinOptions) (*Identity, er
 	}
 	reply, err := requestCertificate(ctx, addr, root, o.Dial, &api.IssueRequest{
 		Token: token, CsrPem: req.CSRPEM, Hostname: o.Hostname, RpcAddr: o.RPCAddr, UnderlayAddr: o.UnderlayAddr, Availability: o.Availability,
-		Encrypts: true, FeatureLevel: api.FeatureLevel,
+		Encrypts: !o.LacksWireGuard, FeatureLevel: api.FeatureLevel,
 	})
 	if err != nil {
 		return nil, err

@@ -365,6 +365,7 @@ func (m *Member) askForIdentity(ctx context.Context, remote string, s settings, 
 	defer cancel()
 	id, err := identity.Join(ctx, remote, req.JoinToken, identity.JoinOptions{
 		StateDir: m.dir, Hostname: m.cfg.Hostname, RPCAddr: s.RPCAddr, UnderlayAddr: s.Underlay, Availability: string(req.Availability),
+		LacksWireGuard: m.node.Host.CryptKeys().GetErr() != "",
 	})
 	if errdefs.IsNotImplemented(err) {
 		return nil, errkind.Unavailable("join the cluster: the node at %s is a worker: name a manager's address", remote)

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/auth/authz"
 	"skein/manager/store"
+	"skein/manager/store/encryption"
 	"skein/runtime/errkind"
 )
 
@@ -94,6 +95,14 @@ func (s *Server) IssueCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 	if g.role == api.RoleManager && max(r.FeatureLevel, api.MinLevel) < c.FeatureLevel {
 		return nil, errkind.Precondition("the version of Skein on %s is too old to be a manager of this cluster, which has feature level %d: "+
 			"install the version of the other managers there, and join again", rec.Hostname, c.FeatureLevel)
+	}
+
+	var refusal error
+	if err := s.store.View(func(tx store.ReadTx) { refusal = encryption.CheckJoin(tx, rec.Hostname, r.Encrypts) }); err != nil {
+		return nil, err
+	}
+	if refusal != nil {
+		return nil, refusal
 	}
 
 	rec.Id = api.NodeIDFor(c.Id, csr.RawSubjectPublicKeyInfo)

@@ -1,6 +1,6 @@
 // Package encryption says from the store alone whether the traffic between nodes is encrypted, or on its way there or back.
 //
-// The cluster's record has what all nodes have reached. What is wanted follows from a label, or from the nodes' addresses. While the two
+// The cluster's record has what all nodes have reached. A label says what is wanted. While the two
 // differ the cluster switches, so a new leader goes on where the last one stopped. Used by the dispatcher, control and the CA.
 package encryption
 
@@ -26,7 +26,7 @@ func Of(tx store.ReadTx) api.Encryption {
 	return api.Encryption_OFF
 }
 
-// wanted never ends encryption by itself.
+// wanted is the label, or else what the cluster is. So only the label ends encryption.
 func wanted(tx store.ReadTx) bool {
 	c := tx.Cluster()
 	if label, set := store.ClusterLabels(tx)[site.LabelEncryption]; set {
@@ -35,6 +35,9 @@ func wanted(tx store.ReadTx) bool {
 	if c.GetEncrypted() || !c.GetEncryptIfPublic() {
 		return c.GetEncrypted()
 	}
+
+	// Releases up to 0.15.0 founded clusters that encrypt once a node has a public address. Such a cluster keeps that rule while it is
+	// plain: its owner relies on it, a switch may be under way, and managers of 0.15.0 must come to the same result.
 	nodes := tx.Nodes()
 	return slices.ContainsFunc(nodes, func(n *store.Node) bool { return site.PublicText(n.UnderlayAddr) }) &&
 		!slices.ContainsFunc(nodes, func(n *store.Node) bool { return Obstacle(n) != "" })
@@ -45,7 +48,6 @@ func Obstacle(n *store.Node) string {
 	if n.IsTooOld() {
 		return `its version of Skein is too old: upgrade it, or remove it with "skein node rm"`
 	}
-	// A new cluster must not begin to encrypt before its first node has said whether it can.
 	if n.FeatureLevel != 0 && n.Crypt == nil {
 		return "it has not yet reported whether it has WireGuard"
 	}
@@ -63,4 +65,13 @@ func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
 		}
 	}
 	return nil
+}
+
+// CheckJoin refuses a node without WireGuard in a cluster that encrypts. Its tasks would reach no other node.
+func CheckJoin(tx store.ReadTx, hostname string, canEncrypt bool) error {
+	if canEncrypt || !wanted(tx) {
+		return nil
+	}
+	return errkind.Invalid("this cluster is encrypted, and %s has neither the kernel module wireguard nor /dev/net/tun: "+
+		`load one of them and restart its daemon. To accept plain text between all nodes, run "skein cluster set encryption=off"`, hostname)
 }

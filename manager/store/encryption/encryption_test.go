@@ -10,7 +10,42 @@ import (
 	"skein/manager/store/storetest"
 )
 
-func TestWhenAPublicNodeStartsEncryption(t *testing.T) {
+func TestStageAndJoin(t *testing.T) {
+	for _, tt := range []struct {
+		name, labels string
+		encrypted    bool
+		want         api.Encryption
+		refusesJoin  bool
+	}{
+		{name: "encrypted without a label", encrypted: true, want: api.Encryption_ON, refusesJoin: true},
+		{name: "plain without a label", want: api.Encryption_OFF},
+		{name: "turned on", labels: `"skein.encryption":"on"`, want: api.Encryption_STARTING, refusesJoin: true},
+		{name: "turned off", labels: `"skein.encryption":"off"`, encrypted: true, want: api.Encryption_STOPPING},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := storetest.NewCluster(t, nil)
+			var cluster *api.ClusterRecord
+			s.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
+			cluster.Encrypted = tt.encrypted
+			cluster.SpecJson = []byte(`{"Labels":{` + tt.labels + `}}`)
+			storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
+
+			s.View(func(tx store.ReadTx) {
+				if got := Of(tx); got != tt.want {
+					t.Errorf("got %v, want %v", got, tt.want)
+				}
+				if err := CheckJoin(tx, "n1", false); (err != nil) != tt.refusesJoin {
+					t.Errorf("a node without WireGuard: %v", err)
+				}
+				if err := CheckJoin(tx, "n1", true); err != nil {
+					t.Errorf("a node with WireGuard: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestWhenAPublicNodeStartsEncryptionInAnOlderCluster(t *testing.T) {
 	able := &api.NodeCrypt{AllTraffic: true}
 	for _, tt := range []struct {
 		name  string
