@@ -82,7 +82,7 @@ func (c *cluster) checkNetworks() (found []Finding) {
 		}
 	}
 	rows := list[endpoint.NetStatusRow](c, endpoint.GetNetStatus.Path)
-	found = append(found, checkEncryption(rows, c.labels)...)
+	found = append(found, checkEncryption(rows, c.nodes, c.labels)...)
 	found = append(found, checkSites(rows)...)
 	for _, n := range rows {
 		if len(n.Notes) > 0 {
