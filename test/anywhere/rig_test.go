@@ -66,7 +66,11 @@ func (r *rig) open(namespace string) *link.NS {
 
 // try runs a line of a shell, in which skein talks to a node.
 func (r *rig) try(node int, line string) (string, error) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), lab.Patience)
+	return r.tryWithin(lab.Patience, node, line)
+}
+
+func (r *rig) tryWithin(limit time.Duration, node int, line string) (string, error) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-ec", line)
 	cmd.Env, cmd.WaitDelay = append(cmd.Environ(), "SKEIN_HOST=unix://"+r.Nodes[node].Socket, "PATH="+filepath.Dir(r.Binary)+":"+os.Getenv("PATH")), time.Second

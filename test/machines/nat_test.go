@@ -78,12 +78,11 @@ func securityGroups(t *testing.T) {
 		name     string
 		group    securityGroup
 		oneByOne bool
-		traffic  secrecy
 	}{
-		{name: "cluster-ports", group: securityGroup{fromMembers: clusterPorts}, traffic: encrypted},
-		{name: "one-by-one", group: securityGroup{fromMembers: allPorts}, oneByOne: true, traffic: encrypted},
-		{name: "open-to-all", group: securityGroup{fromAnywhere: clusterPorts}, oneByOne: true, traffic: encrypted},
-		{name: "all-ports", group: securityGroup{fromMembers: allPorts}, traffic: plainText},
+		{name: "cluster-ports", group: securityGroup{fromMembers: clusterPorts}},
+		{name: "one-by-one", group: securityGroup{fromMembers: allPorts}, oneByOne: true},
+		{name: "open-to-all", group: securityGroup{fromAnywhere: clusterPorts}, oneByOne: true},
+		{name: "all-ports", group: securityGroup{fromMembers: allPorts}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			r := newRig(t)
@@ -103,7 +102,7 @@ func securityGroups(t *testing.T) {
 
 			r.deployWithPort()
 			r.awaitApp(a.public, b.public)
-			r.requireTraffic(test.traffic, said, a, "shop_web", 3)
+			r.requireTraffic(encrypted, said, a, "shop_web", 3)
 
 			requireSameDaemons := r.noteDaemons(a, b)
 			aws.setPublicAddress(a, elasticIP)

@@ -39,9 +39,8 @@ type addition struct {
 	outsiders []*host
 	// firewalled are the machines whose own firewalls must open before the new addresses can be tested.
 	firewalled []*host
-	// insteadOfPublic is set if a new cluster takes private addresses without a sign that all its machines will be on that network.
-	insteadOfPublic bool
-	// privateByDefault is set if, besides, the user has not chosen the first machine's address. The cluster may then move.
+	// privateByDefault is set if a new cluster takes private addresses without a sign that all its machines will be on that network,
+	// and the user has not chosen the first machine's address. The cluster may then move.
 	privateByDefault bool
 	// down are machines whose nodes are down, and whose firewalls are updated all the same.
 	down      []*host

@@ -14,9 +14,10 @@ import (
 func (a *addition) chooseFirstAddresses(ctx context.Context) error {
 	first := a.named[0]
 	chosenByUser := first.address.IsValid()
+	insteadOfPublic := false
 	if len(a.named) == 1 && !chosenByUser {
 		first.address = first.privateAlternative(first.outside(ctx))
-		a.insteadOfPublic = first.address.IsValid()
+		insteadOfPublic = first.address.IsValid()
 	}
 
 	undecided := withoutAddress(first, a.named)
@@ -34,10 +35,10 @@ func (a *addition) chooseFirstAddresses(ctx context.Context) error {
 		network.assign(first)
 	case network.bothWays && wouldBePublic && !hasPublic:
 		network.assign(first)
-		a.insteadOfPublic = true
+		insteadOfPublic = true
 	}
 
-	a.privateByDefault = a.insteadOfPublic && !chosenByUser
+	a.privateByDefault = insteadOfPublic && !chosenByUser
 	return completeAddresses(ctx, first, a.named)
 }
 

@@ -43,11 +43,10 @@ func (a *addition) openFirewallsTo(ctx context.Context, addresses []netip.Addr) 
 
 func (a *addition) found(ctx context.Context) error {
 	h := a.founder
-	labels := map[string]string{}
+	// The daemon may be of 0.15.0, which does not encrypt on private addresses by itself.
+	labels := map[string]string{site.LabelEncryption: encryptionOn}
 	if a.plainText {
 		labels[site.LabelEncryption] = encryptionOff
-	} else if a.encrypted {
-		labels[site.LabelEncryption] = encryptionOn
 	}
 	if a.privateByDefault {
 		labels[labelPrivateByDefault] = "yes"
@@ -68,8 +67,8 @@ func (a *addition) rememberChoices(ctx context.Context) error {
 	if err := a.saveContext(ctx); err != nil {
 		return err
 	}
-	if a.plainText && a.swarm.Spec.Labels[site.LabelEncryption] != encryptionOff {
-		if err := a.setClusterLabel(ctx, site.LabelEncryption, encryptionOff); err != nil {
+	if a.plainText && site.ChosenEncryption(a.swarm.Spec.Labels) != encryptionOff {
+		if err := a.setEncryption(ctx, encryptionOff, ""); err != nil {
 			return err
 		}
 	}

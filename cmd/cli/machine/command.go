@@ -71,7 +71,7 @@ func (o *planOptions) run(d daemon.Client, cmd *cobra.Command, v verb) error {
 func newMachineFlags(cmd *cobra.Command, o *planOptions, v *addVerb) (parse func(logins []string) error) {
 	f := cmd.Flags()
 	f.StringVar(&o.release, "release", "", "Directory of the release to install (default: the one that was installed with this client)")
-	f.BoolVar(&v.plainText, "plain-text", false, "Accept unencrypted traffic between nodes on public addresses")
+	f.BoolVar(&v.plainText, "plain-text", false, "Accept unencrypted traffic between nodes")
 	addresses := f.StringToString("address", nil, "USER@HOST=ADDRESS: where other nodes reach a machine (default: on a shared private network, or where ssh does)")
 	return func(logins []string) error { return v.parse(logins, *addresses) }
 }

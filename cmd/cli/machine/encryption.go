@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,15 +30,27 @@ func (p *planner) encrypts() bool {
 	return p.encryption() == encryptionOn || p.encryption() == encryptionStarting
 }
 
-// chooseEncryption lets new machines meet in plain text over public addresses only by the owner's choice.
+// setEncryption changes site.LabelEncryption and site.LabelSwitchedBack in one update. An empty value removes its label.
+func (p *planner) setEncryption(ctx context.Context, encryption, switchedBack string) error {
+	err := await(ctx, electionLimit, func(ctx context.Context) error {
+		if err := p.readCluster(ctx); err != nil {
+			return err
+		}
+		cluster := withLabel(p.swarm, site.LabelEncryption, encryption)
+		return p.cluster().updateCluster(ctx, withLabel(cluster, site.LabelSwitchedBack, switchedBack))
+	})
+	return p.via.failed("set the cluster's encryption", err)
+}
+
+// chooseEncryption encrypts a new cluster unless the owner accepts plain text. An existing cluster stays as it is,
+// but a plain one that never chose does not grow onto public addresses.
 func (a *addition) chooseEncryption() error {
 	public := slices.ContainsFunc(a.addresses, site.Public)
-	chosePlain := a.plainText || a.swarm.Spec.Labels[site.LabelEncryption] == encryptionOff
+	chosePlain := a.plainText || site.ChosenEncryption(a.swarm.Spec.Labels) == encryptionOff
 	a.encrypted = a.encrypts()
 	alternative := `run "skein cluster set encryption=off"`
 	if a.founder != nil {
-		// A cluster that may move to public addresses later is ready for that.
-		a.encrypted = (public || a.insteadOfPublic) && !chosePlain
+		a.encrypted = !a.plainText
 		alternative = "pass --plain-text"
 	}
 	if a.encrypted && a.plainText {

@@ -154,7 +154,6 @@ func (c *cloud) add() *simCommand {
 	}
 	if c.ours == nil {
 		c.mayMove = len(logins) == 1 || !c.group.allowsSSH
-		c.encryptsPrivately = c.mayMove
 	}
 
 	command.arguments = fmt.Sprint(command.targets)

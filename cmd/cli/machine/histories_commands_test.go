@@ -8,7 +8,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/remote"
-	"skein/manager/api/site"
 )
 
 // simCommand is something that the owner wants. It is judged by the machines, never by the planner's own reasoning.
@@ -110,7 +109,7 @@ func (h *history) fits(s *server, replaced *simNode) bool {
 }
 
 func (h *history) wantsEncryption() bool {
-	return (site.Public(h.own[0].address) || h.encryptsPrivately) && !h.plainText
+	return !h.plainText
 }
 
 // isAdmitted reports whether a machine is a node whose paths have passed. An abandoned rm or reboot may have drained it since.

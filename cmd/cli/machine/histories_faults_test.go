@@ -9,7 +9,7 @@ import (
 // rentMachines makes seven empty machines, on a private network or on public addresses, and one that manages a foreign cluster.
 func (h *history) rentMachines() {
 	public := h.chance(70)
-	h.plainText = public && h.chance(25)
+	h.plainText = h.chance(25)
 	h.names = map[string]*server{}
 	for i, name := range []string{"a", "b", "c", "d", "e", "f", "g", "foreign"} {
 		s := &server{

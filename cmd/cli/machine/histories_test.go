@@ -113,8 +113,6 @@ type history struct {
 	// managers is the number that the owner has last asked for, or 0.
 	managers  int
 	plainText bool
-	// encryptsPrivately is set for a cluster on a private network that may move to public addresses.
-	encryptsPrivately bool
 	// afterAttempt, if set, checks further rules.
 	afterAttempt func(before observed, began time.Time, err error)
 	// writtenOff are the machines that the latest command takes for dead.

@@ -77,7 +77,7 @@ func TestFirstAddressesBehindNAT(t *testing.T) {
 		{name: "alone", commands: []string{"root@a"}, encrypted: true, mayMove: true},
 		{name: "together", commands: []string{"root@a root@b"}, encrypted: true, mayMove: true},
 		{name: "one by one", commands: []string{"root@a", "root@b", "root@c"}, encrypted: true, mayMove: true},
-		{name: "together with SSH", allowsSSH: true, commands: []string{"root@a root@b"}},
+		{name: "together with SSH", allowsSSH: true, commands: []string{"root@a root@b"}, encrypted: true},
 		{name: "plain text", commands: []string{"root@a root@b --plain-text"}, mayMove: true},
 		{name: "a chosen private address", commands: []string{"root@a root@b --address root@a=172.31.0.1"}, encrypted: true},
 		{name: "a chosen public address", commands: []string{"root@a root@b root@c --address root@c=198.51.100.3"}, public: true, encrypted: true},

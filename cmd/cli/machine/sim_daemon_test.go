@@ -96,8 +96,7 @@ func (d simDaemon) found(ctx context.Context, address netip.Addr, labels map[str
 		d.ours = d.newCluster(s)
 		d.clusters = append(d.clusters, d.ours)
 		maps.Copy(d.ours.labels, labels)
-		choice := labels[site.LabelEncryption]
-		wanted := choice == encryptionOn || choice == "" && site.Public(address)
+		wanted := labels[site.LabelEncryption] != encryptionOff
 		d.ours.encrypted = wanted && !s.lacksTun && d.defect != onlyClaimsEncryption
 		return nil
 	})
@@ -274,7 +273,7 @@ func (d simDaemon) tryTunnels(ctx context.Context, ids []string) error {
 	})
 }
 
-func (d simDaemon) paths(ctx context.Context, _ string) ([]endpoint.NetPath, error) {
+func (d simDaemon) paths(ctx context.Context, _ ...string) ([]endpoint.NetPath, error) {
 	return readSim(ctx, d, func(*simCluster) []endpoint.NetPath { return nil })
 }
 

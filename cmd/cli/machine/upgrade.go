@@ -49,6 +49,7 @@ func (v *upgradeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	}
 	pl := &plan{}
 	pl.then(func(ctx context.Context) error { return v.Run(ctx, cluster) })
+	v.planEncryption(p, pl, nodeIDs)
 	for _, id := range nodeIDs {
 		pl.expect(p.runsVersion(id, v.Release.Version))
 	}

@@ -121,7 +121,7 @@ type daemonAPI interface {
 	network(ctx context.Context) ([]endpoint.NetStatusRow, error)
 	// tryTunnels has these nodes probe their tunnels, and fails unless all pass.
 	tryTunnels(ctx context.Context, nodeIDs []string) error
-	paths(ctx context.Context, nodeID string) ([]endpoint.NetPath, error)
+	paths(ctx context.Context, nodeIDs ...string) ([]endpoint.NetPath, error)
 
 	// services returns each service with its ServiceStatus.
 	services(ctx context.Context) ([]swarm.Service, error)

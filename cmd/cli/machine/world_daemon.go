@@ -167,8 +167,8 @@ func (d httpDaemon) network(ctx context.Context) (rows []endpoint.NetStatusRow, 
 	return slices.DeleteFunc(rows, func(row endpoint.NetStatusRow) bool { return row.Table != api.MeshTable }), err
 }
 
-func (d httpDaemon) paths(ctx context.Context, nodeID string) (paths []endpoint.NetPath, _ error) {
-	err := d.get(ctx, endpoint.GetNetPaths.Path+"?node="+nodeID, &paths)
+func (d httpDaemon) paths(ctx context.Context, nodeIDs ...string) (paths []endpoint.NetPath, _ error) {
+	err := d.get(ctx, endpoint.GetNetPaths.Path+"?"+url.Values{"node": nodeIDs}.Encode(), &paths)
 	return paths, err
 }
 

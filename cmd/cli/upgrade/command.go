@@ -29,6 +29,7 @@ Workers that are too old for RELEASE come before the managers. No minor release 
 Without RELEASE it installs the release that install.sh or "go run ./cmd/install" has put on this computer.
 Containers go on running. The next node waits until this one is healthy, and a failure stops the upgrade.
 To go back, name the previous release. That works until the feature level rises: see "skein swarm upgrade".
+As its last step it encrypts a plain cluster that has no encryption=off, if all nodes have the kernel's WireGuard and reach each other directly.
 
 Nodes are reached by SSH and get a .deb, an .rpm or the binary, whichever they have. The command of --exec takes the place of SSH. It runs on this
 machine, with NODE_ID, NODE_NAME, NODE_ADDRESS, NODE_ARCH, NODE_ROLE, RELEASE_VERSION and RELEASE_BINARY in its environment.`

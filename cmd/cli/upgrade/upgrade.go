@@ -47,7 +47,7 @@ func (u *Upgrade) Plan(ctx context.Context, cluster Cluster) (nodeIDs []string, 
 		return nil, err
 	}
 	if len(steps) == 0 && u.List.IsTable() {
-		fmt.Fprintf(u.Out, "Nothing to do: the nodes run version %s.\n", u.Release.Version)
+		fmt.Fprintf(u.Out, "Nothing to install: the nodes run version %s.\n", u.Release.Version)
 		return nil, nil
 	}
 	table := output.Table[node]{
