@@ -43,6 +43,7 @@ func (d *daemon) newBuilder() (builder, error) {
 		FetchBase: func(ctx context.Context, base build.Base) (digest.Digest, error) {
 			return d.images.FetchBase(ctx, base.Name, base.Platform, base.Missing)
 		},
+		Claim:     d.claimBuild,
 		PullBase:  d.pullBase,
 		IsOutside: d.registry.IsOutside,
 	})
@@ -73,7 +74,7 @@ func (b builder) of(ctx context.Context) (*build.Builder, error) {
 	}
 	return b.Confined(build.Scope{
 		Owner: rights.Owner(), MayRead: rights.MayRead, MayWrite: rights.MayWrite, MayLimit: rights.MayLimit,
-		AllowMetadata: rights.AllowsMetadata(),
+		MayReadDigest: rights.MayReadDigest, AllowMetadata: rights.AllowsMetadata(),
 	})
 }
 

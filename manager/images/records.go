@@ -31,6 +31,10 @@ type record struct {
 	Named     time.Time `json:",omitzero"`  // when it last got a name; zero: before there were records
 	Built     bool      `json:",omitempty"` // not loaded, imported or committed: its sources are elsewhere
 	ByManager bool      `json:",omitempty"`
+	// Stacks have built or promoted it. Without any, every deployer may run it.
+	Stacks []string `json:",omitempty"`
+	// Aliases are the digests of its platforms' manifests, and their image IDs. Only a stack's build has them.
+	Aliases []string `json:",omitempty"`
 }
 
 func (r record) repository() string {

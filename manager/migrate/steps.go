@@ -15,6 +15,7 @@ var steps = []step{
 
 	// Volumes, backups and images.
 	standbySources,
+	imageOwners,
 
 	// Alerts and certificates.
 	certificatePauses,

@@ -33,6 +33,8 @@ type Config struct {
 	MaxCacheBytes int64
 	// IdleAfter is how long after the last request BuildKit is closed and its memory given back. 0 means two minutes.
 	IdleAfter time.Duration
+	// Claim, when set, is called before a result becomes an image of this node. An error fails the build.
+	Claim func(ctx context.Context, target ocispec.Descriptor, names []string) error
 	// Named, when set, hears of every name that a build gave to an image of this node.
 	Named func(ctx context.Context, name string, target ocispec.Descriptor)
 	// Built, when set, is called for every image that a build left on this node, with or without names.

@@ -22,6 +22,8 @@ type Scope struct {
 	Owner string
 	// MayRead decides whether an image of the node or the cluster may be a base. Every other name is left to its registry.
 	MayRead func(ctx context.Context, image string) error
+	// MayReadDigest, when set, decides on every base, also one of a registry: the node's content is found by digest, under any name.
+	MayReadDigest func(ctx context.Context, image string) error
 	// MayWrite decides whether a result may get a name.
 	MayWrite func(ctx context.Context, image string) error
 	// MayLimit decides whether steps may have a ulimit.

@@ -101,6 +101,12 @@ func (e imageExport) Export(ctx context.Context, src *exporter.Source, info expo
 	if len(names) == 0 {
 		delete(out, exptypes.ExporterImageNameKey)
 	}
+	if e.cfg.Claim != nil {
+		if err := e.cfg.Claim(ctx, ref.Descriptor(), names); err != nil {
+			_ = ref.Release() // the error counts
+			return nil, nil, nil, err
+		}
+	}
 	done := progress.OneOff(ctx, "unpacking")
 	id, err := e.cfg.Images.Publish(ctx, ref.Descriptor(), names...)
 	if done(err) != nil {

@@ -134,6 +134,11 @@ func (b *Builder) checkSource(ctx context.Context, source string) error {
 	if err != nil {
 		return err
 	}
+	if s := b.scope.Load(); s != nil && s.MayReadDigest != nil {
+		if err := s.MayReadDigest(ctx, image); err != nil {
+			return err
+		}
+	}
 	if outside := b.cfg.IsOutside; outside != nil && outside(reference.Domain(named)) {
 		return nil
 	}

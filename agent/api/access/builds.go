@@ -85,6 +85,9 @@ func (q *request) checkImage(stack, image, grant, verb string) error {
 		return nil
 	}
 	why := fmt.Sprintf("the images of stack %s are called %s-NAME, and not like those of another stack", stack, strings.ToLower(stack))
+	if grant == "image-ro" {
+		why = fmt.Sprintf("stack %s has not built it, and a deployer's build takes other base images only from their registries", stack)
+	}
 	if q.ownsImage(stack, repo) {
 		usedByOthers, err := q.isImageUsedByOthers(repo)
 		if err != nil {

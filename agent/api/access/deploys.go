@@ -124,7 +124,15 @@ func deployProject(q *request) error {
 			return err
 		}
 		q.onlyAsFiles(p)
-		return q.checkReplacement(p, &p.Options, stored)
+		if err := q.checkReplacement(p, &p.Options, stored); err != nil {
+			return err
+		}
+
+		var specs []*swarm.ServiceSpec
+		for i := range p.Services {
+			specs = append(specs, &p.Services[i].Spec)
+		}
+		return q.checkImagesOf(q.route.Ref, specs...)
 	})
 }
 

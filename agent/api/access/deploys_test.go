@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/imageowner"
 	"skein/manager/api/project"
 	"skein/manager/api/stackvolume"
 )
@@ -21,6 +22,9 @@ type leader struct{ api.FeaturesClient }
 func (leader) Read(_ context.Context, r *api.FeatureRequest, _ ...grpc.CallOption) (*api.FeatureReply, error) {
 	if list, ok := leaderLists[r.Route]; ok {
 		return &api.FeatureReply{Json: []byte(list)}, nil
+	}
+	if r.Route == imageowner.RouteLookUp {
+		return &api.FeatureReply{Json: []byte(imageOwners)}, nil
 	}
 	if r.Route == project.RouteExposed {
 		return exposedValues(r.Ref)

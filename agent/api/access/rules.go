@@ -76,7 +76,7 @@ var rules = map[string]rule{
 	"GET /nodes":      {allow: anyUser},
 	"GET /nodes/{id}": {allow: anyUser},
 
-	"GET /distribution/{id}/json": {allow: anyDeployer},
+	"GET /distribution/{id}/json": {allow: askAboutImage},
 	"GET /images/{id}/json":       {allow: refuseAsNotFound},
 	"GET /volumes/{id}":           {allow: refuseAsNotFound},
 	"GET /plugins/{id}/json":      {allow: refuseAsNotFound},
@@ -142,8 +142,6 @@ func followEvents(q *request) error {
 	q.knownStacks()
 	return nil
 }
-
-func anyDeployer(q *request) error { return q.needDeployer("ask registries") }
 
 // refuseAsNotFound refuses with "not found": docker inspect tries all kinds of objects, and stops at any other error.
 func refuseAsNotFound(q *request) error {

@@ -34,6 +34,9 @@ func withSpec(q *request, check func(*swarm.ServiceSpec) error) error {
 		if err := check(&b.ServiceSpec); err != nil {
 			return err
 		}
+		if err := q.checkImagesOf(b.Labels[api.StackLabel], &b.ServiceSpec); err != nil {
+			return err
+		}
 		q.confineVolumes(b.TaskTemplate.ContainerSpec.Mounts, b.Labels[api.StackLabel])
 		return nil
 	})

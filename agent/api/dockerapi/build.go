@@ -18,6 +18,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
+	"skein/manager/api/imageowner"
+	"skein/manager/api/project"
 )
 
 // Builder makes images.
@@ -294,6 +296,6 @@ func (h *handlers) buildGRPC(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	serveHTTP2(r.Context(), conn, h.Builder)
+	serveHTTP2(imageowner.WithStack(r.Context(), r.Header.Get(project.StackHeader)), conn, h.Builder)
 	return nil
 }

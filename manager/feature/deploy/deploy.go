@@ -7,6 +7,7 @@ import (
 	"context"
 
 	"skein/manager/api/endpoint"
+	"skein/manager/api/imageowner"
 	"skein/manager/api/project"
 	"skein/manager/control"
 	"skein/manager/feature"
@@ -66,6 +67,8 @@ func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable
 	f.Routes[project.RouteNotice] = s.notice
 	f.Routes[project.RouteStored] = s.stored
 	f.Routes[project.RouteSettle] = s.settle
+	f.Routes[imageowner.RouteClaim] = s.claimBuild
+	f.Routes[imageowner.RouteLookUp] = s.imageOwners
 	f.Routes[project.RouteExposed] = s.exposedValues
 	for pattern, handler := range f.Routes {
 		f.Routes[pattern] = func(ctx context.Context, r feature.Request) (any, error) {

@@ -127,7 +127,8 @@ func (p *planner) namePromotedImages(tx store.WriteTx) error {
 	}
 
 	for _, image := range keys(built) {
-		if err := images.Promote(tx, built[image], names[image], time.Now()); err != nil {
+		from, _ := project.ParseID(p.Promotion.From)
+		if err := images.Promote(tx, built[image], from, p.stack, names[image], time.Now()); err != nil {
 			return fmt.Errorf("take the images of %s: %w", p.Promotion.From, err)
 		}
 	}

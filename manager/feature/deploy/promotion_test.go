@@ -124,9 +124,12 @@ func TestOnlyAvailableBuildsArePromoted(t *testing.T) {
 	cases := []struct {
 		name                 string
 		isLost, isOfAManager bool
+		owners               []string
 		refusal              string
 	}{
 		{name: "a manager's build", isOfAManager: true},
+		{name: "the stack's own build", isOfAManager: true, owners: []string{"shop"}},
+		{name: "another stack's build", isOfAManager: true, owners: []string{"bank"}, refusal: "stack shop has not built"},
 		{name: "lost", isOfAManager: true, isLost: true, refusal: "no node that is up has the image"},
 		{name: "named on a worker", refusal: "no record of a build"},
 	}
@@ -134,8 +137,11 @@ func TestOnlyAvailableBuildsArePromoted(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
 				c.deploy(building("web", "a"), project.Succeeded)
-				type image struct{ ByManager bool }
-				storetest.Commit(c.T, c.store, store.Collection[image]("images").Put(digestNamed("a"), image{test.isOfAManager}))
+				type image struct {
+					ByManager bool
+					Stacks    []string
+				}
+				storetest.Commit(c.T, c.store, store.Collection[image]("images").Put(digestNamed("a"), image{test.isOfAManager, test.owners}))
 
 				s := server{isAvailable: func(string) bool { return !test.isLost }, planning: make(chan struct{}, 1)}
 				s.Store = c.store
