@@ -153,8 +153,8 @@ func (n Named) Distribution(ctx context.Context, ref string, auth *registry.Auth
 	if err != nil {
 		return registry.DistributionInspect{}, err
 	}
-	if _, ok := named.(reference.Digested); ok {
-		return n.Images.Distribution(ctx, ref, auth)
+	if pinned, ok := named.(reference.Canonical); ok {
+		return n.distributionByDigest(ctx, pinned, ref, auth)
 	}
 	rec := n.share.lookUp(ctx, ref)
 	if rec.GetByManager() {
