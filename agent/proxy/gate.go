@@ -3,9 +3,11 @@ package proxy
 import (
 	"fmt"
 	"net/http"
+	"net/netip"
 
 	"skein/agent/proxy/password"
 	"skein/manager/api/route"
+	"skein/manager/api/site"
 )
 
 // gates are the routes whose passwords and lists of addresses stand before a request.
@@ -31,6 +33,24 @@ func (x *exchange) allowed(g gates) bool {
 		}
 	}
 	return true
+}
+
+// mustAwaitHTTPS reports whether a password would cross the internet in plain text only because the host's certificate is not there yet.
+// With the certificate, the request would have been redirected.
+func (x *exchange) mustAwaitHTTPS() bool {
+	if x.client.https || !site.Public(x.client.addr) {
+		return false
+	}
+
+	// Test requests come from a node's address, which may be public. They have no password, and no browser that would ask for one.
+	if x.isTest() && x.in.Header.Get("Authorization") == "" {
+		return false
+	}
+
+	if _, err := netip.ParseAddr(x.host); err == nil { // No certificate is ordered for an address.
+		return false
+	}
+	return x.to.HTTPS == route.HTTPSAuto && x.to.service.OrdersCertificates && x.proxy.ports.https.Load()
 }
 
 // logIn reports whether the client knows the password. If not, it answers.

@@ -89,6 +89,9 @@ func (x *exchange) serve(g gates) {
 		x.fail(w, r, errBusy)
 	case to.isPage():
 		x.forwardToPage()
+	case len(g.Password) > 0 && x.mustAwaitHTTPS():
+		w.Header().Set("Cache-Control", "no-store")
+		http.Error(w, "this page needs a password, and so HTTPS, but its certificate has not been issued yet: try again later", http.StatusForbidden)
 	case !x.logIn(g): // it has answered
 	case to.Maintenance && !to.ClosedOnOlderNodes:
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -49,6 +49,8 @@ func (x *dirty) add(keys []store.Key, overflow bool) {
 			x.graphs = true
 		} else if _, ok := routestate.Pages.Name(k); ok {
 			x.mark(store.KindCluster, "")
+		} else if _, ok := routestate.ACMESwitch.Name(k); ok {
+			x.mark(store.KindCluster, "")
 		}
 	}
 }

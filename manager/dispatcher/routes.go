@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/manager/store/stopstate"
 	"skein/manager/store/updatestate"
 )
@@ -29,14 +30,18 @@ type routed struct {
 type sharedByRoutes struct {
 	proxies []netip.Prefix
 	drain   int64 // see drainTimeoutOf
+
+	ordersCertificates bool
 }
 
 // refreshShared brings that up to date, and if it changed marks all services with routes.
 func (s *spread) refreshShared(tx store.ReadTx, x *dirty) {
 	labels := store.ClusterLabels(tx)
 	proxies, _ := route.ParseProxies(labels[route.LabelProxies]) // control has checked them
-	changed := !slices.Equal(proxies, s.shared.proxies) || drainTimeoutOf(labels) != s.shared.drain
-	s.shared.proxies, s.shared.drain = proxies, drainTimeoutOf(labels)
+	now := sharedByRoutes{proxies: proxies, drain: drainTimeoutOf(labels), ordersCertificates: routestate.OrdersCertificates(tx)}
+
+	changed := !slices.Equal(now.proxies, s.shared.proxies) || now.drain != s.shared.drain || now.ordersCertificates != s.shared.ordersCertificates
+	s.shared = now
 
 	if changed {
 		for id := range s.routes {
@@ -86,6 +91,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	if len(record.Routes) == 0 {
 		return r
 	}
+	record.OrdersCertificates = shared.ordersCertificates
 	record.Split = splitOf(tx, svc)
 	if stopstate.IsStopped(tx, svc) {
 		for i := range record.Routes {

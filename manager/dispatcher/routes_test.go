@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
 	"skein/manager/store/updatestate"
 )
@@ -88,6 +89,7 @@ func TestRoutesFollowTheCluster(t *testing.T) {
 
 	cluster.SpecJson = []byte(`{"Labels":{"skein.routes.trusted-proxies":"10.0.0.1"}}`)
 	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}})
+	storetest.Commit(t, s, routestate.ACMESwitch.Put(routestate.ACMEName, struct{ Enabled bool }{true}))
 	s.View(func(tx store.ReadTx) {
 		var x dirty
 		sp.refreshShared(tx, &x)
@@ -99,6 +101,9 @@ func TestRoutesFollowTheCluster(t *testing.T) {
 	var record struct{ ClusterProxies []string }
 	if err := json.Unmarshal(sp.routes[web.Id].json, &record); err != nil || fmt.Sprint(record.ClusterProxies) != "[10.0.0.1/32]" {
 		t.Errorf("the route trusts %v: %v", record.ClusterProxies, err)
+	}
+	if !strings.Contains(string(sp.routes[web.Id].json), `"OrdersCertificates":true`) {
+		t.Errorf("the route does not know that ACME is on: %s", sp.routes[web.Id].json)
 	}
 }
 

@@ -83,6 +83,8 @@ type Service struct {
 	Split   *Split `json:",omitempty"`
 
 	ClusterProxies []netip.Prefix `json:",omitempty"` // the cluster's trusted proxies; the same in all services
+	// OrdersCertificates says that ACME is on, so a host without a certificate awaits one. It is the same in all services.
+	OrdersCertificates bool `json:",omitempty"`
 	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
 	Updating bool `json:",omitempty"`
 	// FormerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision

@@ -15,14 +15,15 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 )
 
 const (
-	accounts store.Collection[account]             = "acme"
+	accounts store.Collection[account]             = routestate.ACMECollection
 	records  store.Collection[record]              = "acme-hosts"
 	owned    store.Collection[certificate.Details] = "own-certificates"
 
-	accountName = "account"
+	accountName = routestate.ACMEName
 
 	// Prefixes of names in routes.Certificates.
 	acmePrefix = route.ACMEPrefix
