@@ -72,7 +72,7 @@ func (e *examination) examine(offline bool) []Finding {
 	checks := []func() []Finding{
 		func() []Finding { return e.checkLocal(e.info.Swarm.NodeID) }, e.checkNodes, e.checkQuorum, e.checkNetworks, e.checkServices, e.checkVolumes,
 		func() []Finding { return each(e.certificates(), checkCertificate) }, e.checkDeploys, e.checkTokens, e.checkBackups, e.checkBackupRoom, e.checkCoverage,
-		e.checkCARotation,
+		e.checkCARotation, e.checkPublicPorts,
 	}
 	if !offline {
 		checks = append(checks, e.checkImages, e.checkDatabaseTags)

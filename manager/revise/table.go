@@ -9,6 +9,7 @@ const (
 	Secrets       Value = "versions of secrets"
 	Variables     Value = "variables from `skein env`"
 	Gates         Value = "passwords and allowlists"
+	PrivatePorts  Value = "addresses of database ports"
 	Policies      Value = "backups and standby copies"
 	OtherSettings Value = "other settings that no version owns"
 	Maintenance   Value = "maintenance mode"
@@ -47,6 +48,11 @@ var table = []struct {
 		FromFile:   keepUnnamedGates,
 		BackToGood: keepGatesInForce,
 		Exact:      keepGatesInForce,
+	}},
+	{PrivatePorts, []Stage{AtOnce, Planning, Sending}, [intents]rule{
+		FromFile:   each(keepUnnamedAddresses),
+		BackToGood: each(keepPortsClosed),
+		Exact:      each(keepPortsClosed),
 	}},
 	{Policies, []Stage{AtOnce, Planning, Sending, AllSent}, [intents]rule{
 		FromFile:   keepUnnamedPolicies,

@@ -29,7 +29,7 @@ const savedStack = `services:
     image: postgres:local
     command: [/serve]
     stop_signal: SIGINT
-    ports: ["5432:5432"]
+    ports: ["0.0.0.0:5432:5432"]
     volumes: ["pg:/data", "notes:/notes"]
     secrets: [word]
     healthcheck: {test: [CMD, /pg/pg_isready, -h, /tmp], interval: 1s, start_period: 5m}

@@ -35,7 +35,7 @@ const diskStack = `services:
     command: [/serve]
     stop_signal: SIGINT
     stop_grace_period: 1m
-    ports: ["5432:5432"]
+    ports: ["0.0.0.0:5432:5432"]
     volumes: ["pg:/data"]
     healthcheck: {test: [CMD, /pg/pg_isready, -h, /tmp], interval: 1s, start_period: 5m}
     deploy:

@@ -27,7 +27,7 @@ const composeFile = `services:
     command: [/serve]
     stop_signal: SIGINT
     environment: {VERSION: "%d"}
-    ports: ["5432:5432"]
+    ports: ["0.0.0.0:5432:5432"]
     volumes: ["pg:/data"]
     healthcheck: {test: [CMD, /pg/pg_isready, -h, /tmp], interval: 1s, start_period: 2m}
     deploy:

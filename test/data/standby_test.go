@@ -31,7 +31,7 @@ const standbyStack = `services:
     command: [/serve]
     stop_signal: SIGINT
     stop_grace_period: 1m
-    ports: ["5432:5432"]
+    ports: ["0.0.0.0:5432:5432"]
     volumes: ["pg:/data", "notes:/notes"]
     healthcheck: {test: [CMD, /pg/pg_isready, -h, /tmp], interval: 1s, start_period: 5m}
     deploy:

@@ -27,7 +27,7 @@ const zonesStack = `services:
     image: postgres:local
     command: [/serve]
     stop_signal: SIGINT
-    ports: ["5432:5432"]
+    ports: ["0.0.0.0:5432:5432"]
     volumes: ["pg:/data"]
     healthcheck: {test: [CMD, /pg/pg_isready, -h, /tmp], interval: 1s, start_period: 5m}
     deploy:

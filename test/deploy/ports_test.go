@@ -50,6 +50,34 @@ services:
 	u.run("skein stack rm "+name, 0)
 }
 
+func TestADatabasePortIsPrivateUnlessItIsMeant(t *testing.T) {
+	u := newUser(t)
+	port := u.port()
+	name := fmt.Sprint("private", port)
+	publish := func(address string) {
+		u.write("compose.yaml", fmt.Sprintf(`services:
+  db: {image: "${APP}:v1", ports: ["%s%d:5432"], deploy: {update_config: {monitor: 100ms}}}
+`, address, port))
+	}
+	inspect := fmt.Sprintf("skein service inspect %s_db", name)
+	label := fmt.Sprintf(`"skein.ports.%d:5432/tcp": `, port)
+
+	publish("")
+	u.run("skein deploy --strict "+name, 0, "only on 127.0.0.1 of the nodes")
+
+	u.run(fmt.Sprintf("skein service update --label-rm skein.ports.%d:5432/tcp %s_db", port, name), 0)
+	u.run("skein deploy "+name, 1, fmt.Sprint("--allow ", port))
+
+	publish("0.0.0.0:")
+	u.run("skein deploy "+name, 0)
+	u.run(inspect, 0, label+`"0.0.0.0"`)
+
+	u.run(fmt.Sprintf("skein service update --publish-add 127.0.0.1:%d:5432 %s_db", port, name), 0)
+	u.run(fmt.Sprintf("skein service update --publish-add 0.0.0.0:%d:5432 %s_db", port, name), 0)
+	u.run(inspect, 0, label+`"0.0.0.0"`)
+	u.run("skein stack rm "+name, 0)
+}
+
 // Next.js listens on the address of its host name, and Kafka's check asks the name of its service.
 func TestServerOnItsHostNameIsReached(t *testing.T) {
 	u := newUser(t)

@@ -3,6 +3,7 @@ package stack
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/hostaddr"
+	"skein/manager/api/knownport"
 )
 
 // addPorts publishes the service's ports on their host addresses.
@@ -23,6 +25,7 @@ func (c *converter) addPorts(spec *swarm.ServiceSpec) {
 	}
 	var list []swarm.PortConfig
 	addrs := map[string][]netip.Addr{}
+	hasAddress, isPublic := map[string]bool{}, map[string]bool{}
 	for _, p := range c.Ports {
 		a, err := hostaddr.Parse(p.HostIP)
 		if err != nil {
@@ -34,24 +37,29 @@ func (c *converter) addPorts(spec *swarm.ServiceSpec) {
 			c.refuse(err.Error(), "ports")
 		}
 		for _, port := range ports {
+			key := hostaddr.Key(port)
 			list = append(list, port)
-			addrs[hostaddr.Key(port)] = append(addrs[hostaddr.Key(port)], a)
+			addrs[key] = append(addrs[key], a)
+			hasAddress[key] = hasAddress[key] || p.HostIP != ""
+			isPublic[key] = isPublic[key] || p.HostIP != "" && !a.IsValid()
 		}
 	}
 	slices.SortFunc(list, swarm.PortConfig.Compare)
 	spec.EndpointSpec.Ports = slices.Compact(list)
-	addAddresses(spec, addrs)
-}
 
-// addAddresses sets the labels of host addresses. One that the files write themselves stays unless ports names an address too.
-func addAddresses(spec *swarm.ServiceSpec, addrs map[string][]netip.Addr) {
-	for key, list := range addrs {
-		if !slices.ContainsFunc(list, netip.Addr.IsValid) {
-			delete(addrs, key)
+	// A label that the files write themselves stays unless ports names an address too.
+	maps.DeleteFunc(addrs, func(key string, _ []netip.Addr) bool { return !hasAddress[key] })
+
+	// Compose appends the ports of an override. So "127.0.0.1:5432:5432" there stands beside the first file's "5432:5432", and must close it.
+	for _, port := range knownport.PrivateOf(spec) {
+		if key := hostaddr.Key(port.PortConfig); hasAddress[key] && !isPublic[key] {
+			addrs[key] = slices.DeleteFunc(addrs[key], isAllAddresses)
 		}
 	}
-	hostaddr.Set(spec.Labels, addrs)
+	hostaddr.Set(spec, addrs, c.takesPublic)
 }
+
+func isAllAddresses(a netip.Addr) bool { return !a.IsValid() }
 
 // portConfigs has an entry for each port of a published range.
 func portConfigs(p types.ServicePortConfig) (list []swarm.PortConfig, _ error) {
@@ -81,17 +89,24 @@ func (s *Source) addDockerAddresses(stack *Stack, files []docker.ConfigFile) {
 				text, _ = template.SubstituteWithOptions(text, env.Resolve, template.WithoutLogging)
 				parsed, _ := types.ParsePortConfig(text)
 				for _, p := range parsed {
-					a, _ := hostaddr.Parse(p.HostIP)
+					a, err := hostaddr.Parse(p.HostIP)
 					ports, _ := portConfigs(p)
 					for _, port := range ports {
-						if a.IsValid() {
+						if p.HostIP != "" && err == nil {
 							addrs[hostaddr.Key(port)] = append(addrs[hostaddr.Key(port)], a)
 						}
 					}
 				}
 			}
 		}
-		hostaddr.Set(spec.Labels, addrs)
+
+		// One file may have "0.0.0.0" and another an address, of which Docker's loader has kept one entry. The address counts then.
+		for key, list := range addrs {
+			if slices.ContainsFunc(list, netip.Addr.IsValid) {
+				addrs[key] = slices.DeleteFunc(list, isAllAddresses)
+			}
+		}
+		hostaddr.Set(spec, addrs, s.app.TakesDetails)
 		for _, key := range hostaddr.Unused(spec) {
 			if addrs[key] != nil { // a later file has replaced the port
 				delete(spec.Labels, key)

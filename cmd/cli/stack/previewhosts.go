@@ -40,14 +40,33 @@ func (v *previewer) moveAddresses(s *Stack) {
 			}
 		}
 		v.moveHostsInContainer(spec.TaskTemplate.ContainerSpec)
-		// Only an app without routes needs ports. One that is for some addresses must not open on all.
-		e := spec.EndpointSpec
-		e.Ports = slices.DeleteFunc(e.Ports, func(p swarm.PortConfig) bool { return len(hosts) > 0 || hostaddr.Of(spec.Labels, p) != nil })
-		for i := range e.Ports {
-			e.Ports[i].PublishedPort = 0
-		}
-		e.Ports = slices.Compact(e.Ports)
+		movePorts(spec, len(hosts) > 0)
 	}
+}
+
+// movePorts leaves the published numbers to the cluster. Only an app without routes needs ports, and one that is for some addresses must not
+// open on all.
+func movePorts(spec *swarm.ServiceSpec, hasRoutes bool) {
+	var ports []swarm.PortConfig
+	marks := map[string]string{}
+	for _, port := range spec.EndpointSpec.Ports {
+		if hasRoutes || hostaddr.Of(spec.Labels, port) != nil {
+			continue
+		}
+
+		isMarked := spec.Labels[hostaddr.Key(port)] == hostaddr.Public
+		port.PublishedPort = 0
+		ports = append(ports, port)
+		if isMarked {
+			marks[hostaddr.Key(port)] = hostaddr.Public
+		}
+	}
+	spec.EndpointSpec.Ports = slices.Compact(ports)
+
+	for _, key := range hostaddr.Keys(spec.Labels) {
+		delete(spec.Labels, key)
+	}
+	maps.Copy(spec.Labels, marks)
 }
 
 // refuseUnmovedRoutes cannot leave the refusal to the managers: newer ones may accept what this client cannot read.

@@ -1,9 +1,11 @@
 package verbs
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -13,17 +15,21 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
+	"skein/manager/api"
 	"skein/manager/api/hostaddr"
+	"skein/manager/api/project"
+	"skein/manager/api/redact"
 )
 
 // AddAddresses lets the flags for ports of "service create" and "service update" take a host address.
-func AddAddresses(create, update *cobra.Command, docker *command.DockerCli) {
-	extendPublish(create, docker, "publish")
-	extendPublish(update, docker, "publish-add", "publish-rm")
+func AddAddresses(d daemon.Client, create, update *cobra.Command, docker *command.DockerCli) {
+	extendPublish(d, create, docker, "publish")
+	extendPublish(d, update, docker, "publish-add", "publish-rm")
 }
 
 // extendPublish wraps flags while they are parsed; Docker's command wants its own type back. The first flag is the one that adds ports.
-func extendPublish(cmd *cobra.Command, docker *command.DockerCli, names ...string) {
+func extendPublish(d daemon.Client, cmd *cobra.Command, docker *command.DockerCli, names ...string) {
 	var values []*portFlag
 	for _, name := range names {
 		f := cmd.Flags().Lookup(name)
@@ -36,7 +42,8 @@ func extendPublish(cmd *cobra.Command, docker *command.DockerCli, names ...strin
 			cmd.Flags().Lookup(name).Value = values[i].PortOpt
 		}
 		if slices.ContainsFunc(names, cmd.Flags().Changed) {
-			if err := command.WithAPIClient(publisher{docker.Client(), values[0]})(docker); err != nil {
+			extended := publisher{APIClient: docker.Client(), added: values[0], daemon: d, cmd: cmd}
+			if err := command.WithAPIClient(extended)(docker); err != nil {
 				return err
 			}
 		}
@@ -108,8 +115,8 @@ func (f *portFlag) apply(spec *swarm.ServiceSpec, before []swarm.PortConfig) {
 		}
 		delete(labels, key)
 	}
-	hostaddr.Set(labels, f.addrs)
 	spec.Labels = labels
+	hostaddr.Set(spec, f.addrs, true)
 	var ports []swarm.PortConfig
 	for _, p := range spec.EndpointSpec.Ports {
 		if f.addrs[hostaddr.Key(p)] == nil || !slices.Contains(ports, p) { // it is named once for each address
@@ -122,12 +129,37 @@ func (f *portFlag) apply(spec *swarm.ServiceSpec, before []swarm.PortConfig) {
 // publisher changes the spec that Docker's command sends.
 type publisher struct {
 	client.APIClient
-	added *portFlag
+	added  *portFlag
+	daemon daemon.Client
+	cmd    *cobra.Command
+}
+
+// addLabels is portFlag.apply. Below the feature level that takes the value Public, a public port has no label.
+func (c publisher) addLabels(spec *swarm.ServiceSpec, before []swarm.PortConfig) error {
+	c.added.apply(spec, before)
+
+	isNewMark := func(key, value string) bool { return value == hostaddr.Public && c.added.addrs[key] != nil }
+	if !slices.ContainsFunc(hostaddr.Keys(spec.Labels), func(key string) bool { return isNewMark(key, spec.Labels[key]) }) {
+		return nil
+	}
+
+	// A deployer may read only its own stack's record. For a service without a stack, any name does.
+	stack := cmp.Or(spec.Labels[api.StackLabel], "none")
+	var record project.Record
+	if err := c.daemon.Get(c.cmd, "/skein/stacks/"+url.PathEscape(stack)+"/record?"+redact.Query, &record); err != nil {
+		return err
+	}
+	if !record.TakesDetails {
+		maps.DeleteFunc(spec.Labels, isNewMark)
+	}
+	return nil
 }
 
 // ServiceCreate implements client.APIClient.
 func (c publisher) ServiceCreate(ctx context.Context, o client.ServiceCreateOptions) (client.ServiceCreateResult, error) {
-	c.added.apply(&o.Spec, nil)
+	if err := c.addLabels(&o.Spec, nil); err != nil {
+		return client.ServiceCreateResult{}, err
+	}
 	return c.APIClient.ServiceCreate(ctx, o)
 }
 
@@ -137,6 +169,8 @@ func (c publisher) ServiceUpdate(ctx context.Context, id string, o client.Servic
 	if err != nil {
 		return client.ServiceUpdateResult{}, err
 	}
-	c.added.apply(&o.Spec, old.Service.Endpoint.Spec.Ports)
+	if err := c.addLabels(&o.Spec, old.Service.Endpoint.Spec.Ports); err != nil {
+		return client.ServiceUpdateResult{}, err
+	}
 	return c.APIClient.ServiceUpdate(ctx, id, o)
 }

@@ -3,6 +3,7 @@
 //	skein.ports.8080:80/tcp=127.0.0.1,::1
 //
 // The name repeats the port of the spec, with 0 where the cluster chooses the published one. A port without a label answers on all addresses.
+// So does one whose label is Public.
 package hostaddr
 
 import (
@@ -17,11 +18,18 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/knownport"
 	"skein/manager/api/setting"
 )
 
 // Label is the group of labels.
 const Label = "skein.ports"
+
+// Public is the value that marks a port as public on purpose, although package knownport calls it private. It needs feature level 14.
+const Public = "0.0.0.0"
+
+// Loopback is the value that a deploy gives such a port by default.
+const Loopback = "127.0.0.1"
 
 // maxAddrs bounds the addresses of one port: every node gets them.
 const maxAddrs = 16
@@ -47,7 +55,7 @@ func Of(labels map[string]string, p swarm.PortConfig) []string {
 	if len(labels) == 0 {
 		return nil
 	}
-	if value, ok := labels[Key(p)]; ok {
+	if value, ok := labels[Key(p)]; ok && value != Public {
 		return strings.Split(value, ",")
 	}
 	return nil
@@ -65,7 +73,7 @@ func At(spec *swarm.ServiceSpec, i int) []string {
 // task outlives a port that was taken back.
 func OfTask(revisions map[uint64]*swarm.ServiceSpec, p swarm.PortConfig) []string {
 	for _, n := range slices.Backward(slices.Sorted(maps.Keys(revisions))) {
-		if spec := revisions[n]; publishes(spec, Key(p)) {
+		if spec := revisions[n]; Publishes(spec, Key(p)) {
 			return Of(spec.Labels, p)
 		}
 	}
@@ -97,13 +105,19 @@ func Parse(text string) (netip.Addr, error) {
 	return a, nil
 }
 
-// Set writes addresses, by Key, to labels. A port with the zero Addr among them answers on all, and gets no label.
-func Set(labels map[string]string, addrs map[string][]netip.Addr) {
+// Set writes addresses, by Key, to the labels of a spec that has its ports. A port with the zero Addr among them answers on all. It gets no
+// label, unless it is private and the cluster takes the value Public.
+func Set(spec *swarm.ServiceSpec, addrs map[string][]netip.Addr, takesPublic bool) {
+	labels, private := spec.Labels, knownport.PrivateOf(spec)
 	for key, list := range addrs {
 		if slices.Contains(list, netip.Addr{}) {
 			delete(labels, key)
+			if takesPublic && slices.ContainsFunc(private, func(p knownport.Private) bool { return Key(p.PortConfig) == key }) {
+				labels[key] = Public
+			}
 			continue
 		}
+
 		var texts []string
 		for _, a := range slices.Compact(slices.SortedFunc(slices.Values(list), netip.Addr.Compare)) {
 			texts = append(texts, a.String())
@@ -115,25 +129,35 @@ func Set(labels map[string]string, addrs map[string][]netip.Addr) {
 // Check refuses labels of the group whose values are no lists of addresses.
 func Check(labels map[string]string) error {
 	for _, key := range Keys(labels) {
+		if labels[key] == Public {
+			continue
+		}
+
 		list := strings.Split(labels[key], ",")
 		if len(list) > maxAddrs {
 			return setting.Errorf(key, "it has %d addresses, at most %d are possible", len(list), maxAddrs)
 		}
 		for _, text := range list {
 			if a, _ := Parse(text); !a.IsValid() || a.String() != text {
-				return setting.BadValue(key, labels[key], errors.New("want addresses such as 127.0.0.1,::1 in their shortest form, or no label for all addresses"))
+				return setting.BadValue(key, labels[key], errors.New("want addresses such as 127.0.0.1,::1 in their shortest form, or only 0.0.0.0 for all addresses"))
 			}
 		}
 	}
 	return nil
 }
 
-// Unused lists the labels that name no port of the spec. Managers refuse them: a slip in a name would leave its port open.
-func Unused(spec *swarm.ServiceSpec) []string {
-	return slices.DeleteFunc(Keys(spec.Labels), func(key string) bool { return publishes(spec, key) })
+// Undecided returns the private ports of a spec, which may be nil, that have no label. They are public, and nobody has said that they should be.
+func Undecided(spec *swarm.ServiceSpec) []knownport.Private {
+	return slices.DeleteFunc(knownport.PrivateOf(spec), func(p knownport.Private) bool { return spec.Labels[Key(p.PortConfig)] != "" })
 }
 
-func publishes(spec *swarm.ServiceSpec, key string) bool {
+// Unused lists the labels that name no port of the spec. Managers refuse them: a slip in a name would leave its port open.
+func Unused(spec *swarm.ServiceSpec) []string {
+	return slices.DeleteFunc(Keys(spec.Labels), func(key string) bool { return Publishes(spec, key) })
+}
+
+// Publishes reports whether a spec has the port with a Key.
+func Publishes(spec *swarm.ServiceSpec, key string) bool {
 	return slices.ContainsFunc(portsOf(spec), func(p swarm.PortConfig) bool { return Key(p) == key })
 }
 

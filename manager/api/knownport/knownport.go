@@ -1,29 +1,74 @@
 // Package knownport tells from the number of a container's port what probably listens there.
-// Plans use it to warn of exposed databases. "skein status" and the web UI use it to choose the address of an app.
+// Deploys use it to keep databases private. "skein status" and the web UI use it to choose the address of an app.
 package knownport
 
 import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
 )
 
-// databases are published by many files that were written for a laptop.
-var databases = map[uint32]string{
-	1433: "SQL Server", 3306: "MySQL", 5432: "PostgreSQL", 6379: "Redis", 9200: "Elasticsearch", 11211: "Memcached", 27017: "MongoDB",
+// private has the TCP ports that files for a laptop publish, and that are seldom meant for the internet. It leaves out ports that web
+// apps use too, such as ClickHouse's 8123 (Home Assistant), debugpy's 5678 (n8n) and MinIO's 9000.
+var private = map[uint32]string{
+	// Databases
+	1433: "SQL Server", 1521: "Oracle", 2181: "ZooKeeper", 2379: "etcd", 3306: "MySQL", 5432: "PostgreSQL", 5984: "CouchDB",
+	6333: "Qdrant", 6379: "Redis", 6432: "PgBouncer", 7474: "Neo4j", 7687: "Neo4j", 9042: "Cassandra", 9200: "Elasticsearch",
+	9300: "Elasticsearch", 11211: "Memcached", 26257: "CockroachDB", 26379: "Redis Sentinel", 27017: "MongoDB",
+
+	// Brokers and their management pages
+	4222: "NATS", 5671: "RabbitMQ", 5672: "RabbitMQ", 6650: "Pulsar", 8161: "ActiveMQ", 8222: "NATS", 9092: "Kafka",
+	11300: "Beanstalkd", 15671: "RabbitMQ", 15672: "RabbitMQ", 29092: "Kafka", 61616: "ActiveMQ",
+
+	// Debuggers
+	2345: "Go debugger", 5005: "Java debugger", 9222: "Chrome debugger", 9229: "Node.js debugger",
 }
 
-var brokers = []uint32{
-	1883, 8883, // MQTT
-	4222,              // NATS
-	5671, 5672, 15672, // RabbitMQ and its management page
-	9092, // Kafka
+// mqtt is public, because devices connect to it from anywhere.
+var mqtt = []uint32{1883, 8883}
+
+// Private is a published port that leads to a well-known database, broker or debugger.
+type Private struct {
+	swarm.PortConfig
+	Program string
 }
 
-// Database returns the name of the database that usually has a port, or "".
-func Database(port uint32) string { return databases[port] }
+// String names the port as a Compose file does, and its program.
+func (p Private) String() string {
+	if p.PublishedPort == 0 {
+		return fmt.Sprintf("%d (%s)", p.TargetPort, p.Program)
+	}
+	return fmt.Sprintf("%d:%d (%s)", p.PublishedPort, p.TargetPort, p.Program)
+}
+
+// PrivateOf returns the private ports of a spec, which may be nil, whatever their addresses. It goes by the port in the container.
+func PrivateOf(spec *swarm.ServiceSpec) (found []Private) {
+	if spec == nil || spec.EndpointSpec == nil {
+		return nil
+	}
+
+	isPublished := func(target uint32) bool {
+		return slices.ContainsFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool { return isTCP(p) && p.TargetPort == target })
+	}
+	for _, port := range spec.EndpointSpec.Ports {
+		program := private[port.TargetPort]
+		if program == "" || !isTCP(port) {
+			continue
+		}
+
+		// The range of a game or an FTP server may pass over a well-known number.
+		isInsideRange := isPublished(port.TargetPort-1) && isPublished(port.TargetPort+1)
+		if !isInsideRange {
+			found = append(found, Private{PortConfig: port, Program: program})
+		}
+	}
+	return found
+}
+
+func isTCP(port swarm.PortConfig) bool { return cmp.Or(port.Protocol, "tcp") == "tcp" }
 
 // Rank orders the addresses of an app. People most likely want to open the lowest.
 type Rank int
@@ -34,7 +79,7 @@ const (
 	WebServer
 	AppServer
 	Other
-	Backend // a database or a message broker
+	Backend // a database, a message broker or a debugger
 )
 
 var ranks = rankPorts()
@@ -49,8 +94,8 @@ func rankPorts() map[string]Rank {
 
 	add(WebServer, 80, 443)
 	add(AppServer, 3000, 4000, 5000, 8000, 8080, 8443)
-	add(Backend, brokers...)
-	for port := range databases {
+	add(Backend, mqtt...)
+	for port := range private {
 		add(Backend, port)
 	}
 	return table

@@ -11,7 +11,6 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/api/cronjob"
-	"skein/manager/api/hostaddr"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
 )
@@ -155,7 +154,7 @@ func (p Preview) Need(kind, name string) error {
 
 // Lacks reports whether no service of a preview has a label.
 func Lacks(label string) bool {
-	groups := []string{cronjob.Label, backup.Label, volume.LabelStandby, volume.LabelDeclared, hostaddr.Label, "skein.priority"}
+	groups := []string{cronjob.Label, backup.Label, volume.LabelStandby, volume.LabelDeclared, "skein.priority"}
 	return slices.ContainsFunc(groups, func(g string) bool { return strings.HasPrefix(label+".", g+".") })
 }
 

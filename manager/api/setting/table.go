@@ -123,7 +123,8 @@ var (
 		Help: "Accepts a subnet to which nodes have other routes. The network's containers cannot reach what is behind those routes."})
 	_ = add(networks, "ports.PORT", list("addresses such as 127.0.0.1,::1"), Setting{
 		Title: "host addresses", On: Service,
-		Help: "The only addresses on which a published port answers. PORT is `PUBLISHED:TARGET/PROTOCOL`. A deploy makes it of `ports`."})
+		Help: "The only addresses on which a published port answers. PORT is `PUBLISHED:TARGET/PROTOCOL`. A deploy makes it of `ports`. " +
+			"`0.0.0.0` alone says that a database's port is public on purpose."})
 )
 
 var remoteAccess = &Section{Title: "Access over TCP", Page: "operate/access.md", On: Cluster}

@@ -75,7 +75,7 @@ func otherPorts(spec *swarm.ServiceSpec) string {
 	for _, p := range ports {
 		addresses := hostaddr.Of(spec.Labels, p)
 		if addresses == nil {
-			addresses = []string{""}
+			addresses = []string{spec.Labels[hostaddr.Key(p)]} // "" or hostaddr.Public
 		}
 		for _, address := range addresses {
 			text += "      - " + portEntry(p, address) + "\n"

@@ -7,33 +7,60 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/hostaddr"
 	"skein/manager/api/route"
+	"skein/manager/api/site"
 )
 
 // WaysAround warns of a service's own ports and routes that lead behind one of its gates.
 func WaysAround(spec *swarm.ServiceSpec) []string {
-	warnings := PortsAround(spec)
+	var warnings []string
+	for _, way := range OpenPorts(spec) {
+		warnings = append(warnings, way.String()+`: remove that port, or put "127.0.0.1:" before it`)
+	}
 	for _, way := range OpenAddresses(spec) {
 		warnings = append(warnings, way.String()+": add a route for it with the same protection")
 	}
 	return warnings[:min(len(warnings), maxNamed)]
 }
 
-// PortsAround is WaysAround for only the ports.
-func PortsAround(spec *swarm.ServiceSpec) (warnings []string) {
-	for _, gate := range route.OfSpec(spec) {
-		if !gate.Gated() || gate.Redirect != "" {
-			continue
-		}
-		leadsThere := func(p swarm.PortConfig) bool { return p.TargetPort == uint32(gate.Port) && p.Protocol != "udp" }
-		if e := spec.EndpointSpec; e != nil {
-			if i := slices.IndexFunc(e.Ports, leadsThere); i >= 0 {
-				warnings = append(warnings, fmt.Sprintf("route %s has %s, but service %s also publishes its port %s, which has no such protection: remove that port",
-					gate, protectionOf(gate), spec.Name, describePort(e.Ports[i])))
-			}
+// OpenPort is a public port that leads to the same port of the tasks as a route with a password or an allowlist.
+type OpenPort struct {
+	swarm.PortConfig
+	service   string
+	protected route.Route
+}
+
+func (p OpenPort) String() string {
+	return fmt.Sprintf("route %s has %s, but service %s also publishes its port %s, which has no such protection",
+		p.protected, protectionOf(p.protected), p.service, describePort(p.PortConfig))
+}
+
+// OpenPorts returns those of a service.
+func OpenPorts(spec *swarm.ServiceSpec) (open []OpenPort) {
+	routes := route.OfSpec(spec)
+	for _, port := range PublicTCPPorts(spec) {
+		i := slices.IndexFunc(routes, func(r route.Route) bool { return r.Gated() && r.Redirect == "" && uint32(r.Port) == port.TargetPort })
+		if i >= 0 {
+			open = append(open, OpenPort{PortConfig: port, service: spec.Name, protected: routes[i]})
 		}
 	}
-	return warnings[:min(len(warnings), maxNamed)]
+	return open
+}
+
+// PublicTCPPorts returns the TCP ports of a service that answer on all addresses, or on a public one.
+func PublicTCPPorts(spec *swarm.ServiceSpec) (public []swarm.PortConfig) {
+	if spec.EndpointSpec == nil {
+		return nil
+	}
+
+	for _, port := range spec.EndpointSpec.Ports {
+		addresses := hostaddr.Of(spec.Labels, port)
+		if protocolOf(port) == "tcp" && (addresses == nil || slices.ContainsFunc(addresses, site.PublicText)) {
+			public = append(public, port)
+		}
+	}
+	return public
 }
 
 func protectionOf(r route.Route) string {

@@ -25,11 +25,11 @@ func TestAPlanLeadsWithWhatMatters(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		db := app("db", "postgres", binds("/p/a:/a", "/p/b:/b", "/p/www:/www"), with(`"EndpointSpec":{"Ports":[{"PublishedPort":5433,"TargetPort":5432}]}`))
 		plan := c.plan(bound(db, found("/p/a"), found("/p/b"), project.Bind{Path: "./www", Source: "/p/www", Relative: true, Why: "it is too large"}))
-		if !slices.Equal(severities(plan), []project.Severity{project.Breaks, project.Exposes, project.Informs}) || len(plan.Warnings) != 3 {
+		if !slices.Equal(severities(plan), []project.Severity{project.Breaks, project.Informs, project.Informs}) || len(plan.Warnings) != 3 {
 			c.Errorf("notices: %v", plan.Notices)
 		}
 		created := plan.Changes[len(plan.Changes)-1]
-		if created.Image != "postgres" || !slices.Equal(created.Ports, []string{"5433:5432/tcp (public on every node)"}) || !plan.Volumes[0].NoBackup {
+		if created.Image != "postgres" || !slices.Equal(created.Ports, []string{"5433:5432/tcp (only on 127.0.0.1)"}) || !plan.Volumes[0].NoBackup {
 			c.Errorf("plan: %s", encode(plan))
 		}
 	})

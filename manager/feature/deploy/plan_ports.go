@@ -12,10 +12,8 @@ import (
 
 	"skein/manager/api/checkup"
 	"skein/manager/api/hostaddr"
-	"skein/manager/api/knownport"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
-	"skein/manager/control/check"
 	"skein/manager/store"
 )
 
@@ -32,7 +30,7 @@ func (p *planner) shownFields(name, action string) []project.Field {
 	return asFields(specChanges(&swarm.ServiceSpec{}, &swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: addrs}}, nil))
 }
 
-// describeExposure says what new services run and how they are reached, and what the deploy opens to the world.
+// describeExposure says what new services run and how they are reached.
 func (p *planner) describeExposure(context.Context) error {
 	for i := range p.plan.Changes {
 		c := &p.plan.Changes[i]
@@ -47,11 +45,7 @@ func (p *planner) describeExposure(context.Context) error {
 				c.Routes = append(c.Routes, r.String())
 			}
 		}
-		p.warnOfOpenedPorts(p.before.Services[c.Name].Spec, spec)
 		p.noteMovesToHostMode(p.before.Services[c.Name].Spec, spec)
-		for _, text := range check.PortsAround(spec) {
-			p.notice(project.Exposes, "%s", text)
-		}
 	}
 	return nil
 }
@@ -95,27 +89,6 @@ func portName(port swarm.PortConfig) string {
 		published = fmt.Sprint(port.PublishedPort)
 	}
 	return fmt.Sprintf("%s:%d/%s", published, port.TargetPort, cmp.Or(port.Protocol, "tcp"))
-}
-
-// warnOfOpenedPorts names the ports that become public and are seldom meant to. old is nil for a new service.
-func (p *planner) warnOfOpenedPorts(old, spec *swarm.ServiceSpec) {
-	wasPublished, wasPublic := map[uint32]bool{}, map[uint32]bool{}
-	for _, port := range publishedPorts(old) {
-		wasPublished[port.TargetPort] = true
-		if hostaddr.Of(old.Labels, port) == nil {
-			wasPublic[port.TargetPort] = true
-		}
-	}
-	for _, port := range publishedPorts(spec) {
-		subject := "port " + portName(port) + " of " + spec.Name
-		switch database := knownport.Database(port.TargetPort); {
-		case wasPublic[port.TargetPort] || hostaddr.Of(spec.Labels, port) != nil:
-		case wasPublished[port.TargetPort]:
-			p.noticeAbout(project.Exposes, subject, "no longer limited to an address, so anyone who can reach a node can connect")
-		case database != "":
-			p.noticeAbout(project.Exposes, subject+" ("+database+")", `anyone who can reach a node can connect. Other services need no published port: remove it, or put "127.0.0.1:" before it`)
-		}
-	}
 }
 
 // noteMovesToHostMode names the ports that leave the routing mesh. That happens on all nodes at once, while a node opens a port in host

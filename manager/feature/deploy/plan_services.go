@@ -96,6 +96,7 @@ func (p *planner) prepareService(want *project.Service) error {
 	if p.single {
 		return nil
 	}
+	p.decidePrivatePorts(spec)
 	return p.complete(spec, have)
 }
 

@@ -50,7 +50,8 @@ function visitAddress() {
  */
 function boundAddresses(spec, index) {
   const {PublishedPort = 0, TargetPort, Protocol = 'tcp'} = spec.EndpointSpec?.Ports?.[index] ?? {};
-  return spec.Labels?.[`skein.ports.${PublishedPort}:${TargetPort}/${Protocol}`]?.split(',');
+  const label = spec.Labels?.[`skein.ports.${PublishedPort}:${TargetPort}/${Protocol}`];
+  return label === '0.0.0.0' ? undefined : label?.split(',');
 }
 
 /**
