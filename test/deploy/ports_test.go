@@ -56,7 +56,7 @@ func TestADatabasePortIsPrivateUnlessItIsMeant(t *testing.T) {
 	name := fmt.Sprint("private", port)
 	publish := func(address string) {
 		u.write("compose.yaml", fmt.Sprintf(`services:
-  db: {image: "${APP}:v1", ports: ["%s%d:5432"], deploy: {update_config: {monitor: 100ms}}}
+  db: {image: "${APP}:v1", environment: {PORT: "5432"}, ports: ["%s%d:5432"], deploy: {update_config: {monitor: 100ms}}}
 `, address, port))
 	}
 	inspect := fmt.Sprintf("skein service inspect %s_db", name)
