@@ -47,6 +47,10 @@ func (e imageExporter) Resolve(ctx context.Context, id int, attrs map[string]str
 	if err != nil {
 		return nil, err
 	}
+	credentialFiles, err := credentialFilesOf(ctx)
+	if err != nil {
+		return nil, err
+	}
 	attrs[string(exptypes.OptKeyName)] = names
 	attrs[string(exptypes.OptKeyUnpack)] = "false"
 	attrs[string(exptypes.OptKeyDanglingPrefix)] = unnamedPrefix
@@ -55,7 +59,7 @@ func (e imageExporter) Resolve(ctx context.Context, id int, attrs map[string]str
 	if err != nil {
 		return nil, err
 	}
-	return imageExport{inner, e.cfg, keep}, nil
+	return imageExport{inner, e.cfg, keep, credentialFiles}, nil
 }
 
 func isOn(attrs map[string]string, key exptypes.ImageExporterOptKey, byDefault bool) (bool, error) {
@@ -78,6 +82,8 @@ type imageExport struct {
 	exporter.ExporterInstance
 	cfg  Config
 	keep bool
+
+	credentialFiles []client.CredentialFile // that the image must not have
 }
 
 // Export implements exporter.ExporterInstance.
@@ -86,6 +92,13 @@ func (e imageExport) Export(ctx context.Context, src *exporter.Source, info expo
 	if err != nil {
 		return nil, nil, nil, err
 	}
+
+	// Names, the push and the export of the cache all come later, so nobody can get a refused image.
+	if err := e.refuseCredentialFiles(ctx, src, ref.Descriptor()); err != nil {
+		_ = ref.Release() // the error counts
+		return nil, nil, nil, err
+	}
+
 	var names []string
 	for name := range strings.SplitSeq(out[exptypes.ExporterImageNameKey], ",") {
 		if name != "" && !strings.HasPrefix(name, unnamedPrefix+"@") {

@@ -40,6 +40,9 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 	if err != nil {
 		return Result{}, err
 	}
+	if ctx, err = withCredentialFiles(ctx, o, opt); err != nil {
+		return Result{}, err
+	}
 	brief := mode == Brief
 	if brief {
 		mode = "auto"
@@ -75,6 +78,9 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 	if err := g.Wait(); err != nil {
 		if ctx.Err() != nil {
 			return Result{}, context.Cause(ctx)
+		}
+		if refusal := asCredentialsError(err); refusal != nil {
+			return Result{}, refusal
 		}
 		for _, s := range solvererr.Sources(err) {
 			var excerpt strings.Builder

@@ -145,11 +145,7 @@ func (s *sources) dockerfile(context, file string, in io.Reader) error {
 	}
 
 	// BuildKit prefers the patterns beside the Dockerfile. So the context's own file need not be decoded, and COPY gets its bytes.
-	candidates := []string{file + ignoreFile, filepath.Join(context, ignoreFile)}
-	if file == "-" {
-		candidates = candidates[1:]
-	}
-	patterns, err := readIgnoreFile(candidates...)
+	patterns, err := readIgnoreFile(ignoreFileOf(context, file))
 	if err != nil {
 		return fmt.Errorf("read the list of ignored files: %w", err)
 	}
@@ -171,14 +167,22 @@ func readDockerfile(file string, in io.Reader) (name string, text []byte, err er
 	return filepath.Base(file), text, nil
 }
 
-// readIgnoreFile reads the first of some ignore files that exists. There need not be one.
-func readIgnoreFile(paths ...string) ([]byte, error) {
-	for _, path := range paths {
-		if text, err := textfile.ReadFile(path); !errors.Is(err, os.ErrNotExist) {
-			return text, err
-		}
+// ignoreFileOf returns the ignore file that counts for a build: the one beside its Dockerfile if that exists, else the context's.
+func ignoreFileOf(context, dockerfile string) string {
+	beside := cmp.Or(dockerfile, filepath.Join(context, "Dockerfile")) + ignoreFile
+	if _, err := os.Stat(beside); dockerfile != "-" && !errors.Is(err, os.ErrNotExist) {
+		return beside
 	}
-	return nil, nil
+	return filepath.Join(context, ignoreFile)
+}
+
+// readIgnoreFile returns nothing for a file that does not exist.
+func readIgnoreFile(path string) ([]byte, error) {
+	text, err := textfile.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	return text, err
 }
 
 // sharedKey lets builds from one directory send only what changed since the last one.

@@ -26,6 +26,8 @@ type Options struct {
 	Contexts map[string]string
 	// SkipDir, if set, says by their base names which directories are left out of all local contexts.
 	SkipDir func(name string) bool `json:"-"`
+	// FindCredentials, if set, names the files of local contexts that must not be in the image. The build then fails with a CredentialsError.
+	FindCredentials CredentialFinder `json:"-"`
 
 	Tags          []string
 	Target        string

@@ -1,4 +1,5 @@
-// Package dockerfile reads from a Dockerfile which images its build needs, so that a client can make those first.
+// Package dockerfile reads from a Dockerfile which images its build needs, so that a client can make those first,
+// and which files it copies by name.
 package dockerfile
 
 import (
