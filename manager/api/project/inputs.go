@@ -1,5 +1,10 @@
 package project
 
+import (
+	"crypto/sha256"
+	"fmt"
+)
+
 // Inputs say which files of which project a stack is deployed from. Paths have slashes, and count from Folder.
 type Inputs struct {
 	// Project is the name of the Compose project. Staging and production have the same.
@@ -21,6 +26,15 @@ type Folder struct {
 	Path       string `json:",omitempty"`
 	InCheckout bool   `json:",omitempty"`
 }
+
+// EnvFiles are those that one stack reads. Their paths count from Folder.
+type EnvFiles struct {
+	Folder Folder `json:",omitzero"`
+	Paths  []string
+}
+
+// NameDigest stands for the name of a project where the deployers of other projects can see it.
+func NameDigest(project string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(project))) }
 
 // Unrepeatable takes the place of a file that no later deploy can read: standard input, a pipe, or a file outside the project.
 const Unrepeatable = "-"

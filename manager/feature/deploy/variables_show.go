@@ -27,6 +27,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.OthersImages = othersImages(tx, r.Ref, source, userOf(tx, r.Author))
+		out.EnvFilesByProject = envFilesByProject(tx, source.Inputs.Project)
 		out.Source = &source
 		if source.Deploy == "" {
 			out.Source = pageSource(tx, r.Ref)
