@@ -27,6 +27,7 @@ func (r *rig) writeApp() {
 	r.check(err)
 	r.laptop.put(busybox, "/tmp/busybox")
 	r.ann(`mkdir -p shop/bin && cd shop && cp /tmp/busybox bin/ && echo Hello >index.html && printf %s `+quote(r.ownAppFile())+` >compose.yaml
+		echo .env >.dockerignore
 		printf 'FROM scratch\nCOPY . /\nRUN ["/bin/busybox", "--install", "-s", "/bin"]\nSTOPSIGNAL KILL\nCMD ["httpd", "-f", "-p", "8080"]\n' >Dockerfile`, true)
 }
 

@@ -28,6 +28,8 @@ type boundPath struct {
 	writable []string  // the targets without :ro
 	uses     []bindUse // by the services that are deployed
 
+	credentials []string // the files below it that are not uploaded with it
+
 	outsideGit bool // it has no seeds, because it is in no checkout
 }
 
@@ -135,10 +137,10 @@ func (s *Stack) projectPath(source string) string {
 // examine fills in the files of a bind, or why it has none. When in doubt it has none: what stays on this machine does no harm.
 func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	bound, asked := s.bound[b.Source], b.Decided == project.BindFiles
-	skip := s.skipClutter(b.Source)
+	skip := s.skipUnwanted(b.Source)
 	if !asked && len(s.deployedMounts(b.Source)) > 0 {
 		// It stays a path of the nodes. If its clutter is what ruled out an upload, it must not now take the room of other binds, or lose its seeds.
-		skip = skipNothing
+		skip = s.skipCredentials(b.Source)
 	}
 
 	folder, why := lookAt(b.Source, skip)
@@ -231,6 +233,7 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 		}
 	}
 	s.before = d.deployed(d.Name)
+	s.findBoundCredentials()
 	binds := s.readBinds()
 	if len(s.Refused) > 0 {
 		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)))
@@ -244,6 +247,7 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 	}
 	s.adviseOnBinds(binds)
 	for _, b := range binds {
+		d.noteLeftOutCredentials(b)
 		b.Source = nodePath(b.Source)
 		s.binds = append(s.binds, b)
 	}

@@ -85,6 +85,7 @@ func (c *converter) addBuild() {
 		b.secrets = append(b.secrets, r.Source)
 		switch id, secret := "id="+cmp.Or(r.Target, r.Source), c.project.Secrets[r.Source]; {
 		case secret.File != "":
+			c.stack.secretFiles = append(c.stack.secretFiles, secret.File)
 			b.secretFiles = append(b.secretFiles, secret.File)
 			b.Secrets = append(b.Secrets, id+`,"src=`+strings.ReplaceAll(secret.File, `"`, `""`)+`"`)
 		case secret.Environment != "":
@@ -151,6 +152,7 @@ func (d *Deployment) build(source *Source, b build) error {
 	}
 	b.Credentials, b.Header = daemon.Logins(d.cli.ConfigFile()), map[string][]string{project.StackHeader: {d.Name}}
 	b.SkipDir = isSpareFolder
+	b.FindCredentials = d.stack.findCredentials
 
 	hider := buildHider{d.confidentialInBuild(source, b), d}
 	for _, tag := range slices.Concat(tags, b.Tags) {

@@ -132,7 +132,11 @@ func isLocalByName(name string) bool {
 func (s *Source) localOnlyFiles(stack *Stack) []string {
 	files := slices.Concat(s.envFiles(), stack.secretFiles)
 	for _, file := range s.reading.envFiles {
-		files = append(files, filepath.Join(s.dir, file.name))
+		path := filepath.FromSlash(file.name)
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(s.dir, path)
+		}
+		files = append(files, path)
 	}
 
 	for i, file := range files {

@@ -146,6 +146,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		d.AfterReading()
 	}
 	if err == nil {
+		d.stack.findCredentials = source.credentialFinder(ctx, d.stack)
 		err = cmp.Or(d.pullWithoutDockerfile(ctx), d.addBinds(ctx, source))
 		d.chooseBuilds(ctx) // The advice about binds needs the builds that this drops.
 	}

@@ -14,6 +14,7 @@ import (
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
+	builder "skein/runtime/build/client"
 )
 
 // Stack is what a deploy sends. All paths are resolved and all files read. The maps have the keys of the Compose file.
@@ -36,6 +37,8 @@ type Stack struct {
 	files            []stackfile.File
 	secretFiles      []string
 	source           *project.Source // for the cluster's record, if it keeps one
+
+	findCredentials builder.CredentialFinder // set for a deploy
 
 	dependsOn map[string]map[string]string // conditions
 	builds    map[string]build

@@ -1,0 +1,93 @@
+// This file leaves credential files out of the folders that are uploaded.
+
+package stack
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+)
+
+// findBoundCredentials fills in the credentials of each bound folder of the project.
+func (s *Stack) findBoundCredentials() {
+	for source, bound := range s.bound {
+		mayBeUploaded := bound.relative || s.decided[source] == project.BindFiles
+		if !mayBeUploaded || s.decided[source] == project.BindNode {
+			continue
+		}
+
+		// The bind of a file finds that file as ".". To take a file from the tasks would restart them, and the app may load it.
+		bound.credentials = s.findCredentials(source, func(name string) bool { return name != "." && !s.wasUploadedWith(source, name) })
+
+		// A folder that has nothing else is bound for the sake of these files.
+		if _, lacks := lookAt(source, s.skipUnwanted(source)); lacks != "" {
+			bound.credentials = nil
+		}
+	}
+}
+
+// skipCredentials leaves out the credential files of a bound folder.
+func (s *Stack) skipCredentials(source string) skipFunc {
+	return func(name string) bool { return slices.Contains(s.bound[source].credentials, name) }
+}
+
+// skipUnwanted leaves out both clutter and credential files.
+func (s *Stack) skipUnwanted(source string) skipFunc {
+	isClutter := s.skipClutter(source)
+	isCredential := s.skipCredentials(source)
+	return func(name string) bool { return isClutter(name) || isCredential(name) }
+}
+
+// wasUploadedWith reports whether a deployed service has a file as a part of a bound folder.
+func (s *Stack) wasUploadedWith(folder, name string) bool {
+	return slices.ContainsFunc(s.bound[folder].uses, func(use bindUse) bool {
+		target := path.Join(use.target, name)
+		deployed := s.before[s.Name+"_"+use.service]
+		return hasSecretAt(deployed.Spec, target) && !s.mountsByItself(use.service, target)
+	})
+}
+
+// mountsByItself reports whether the files give a service a bind or a secret of its own at a path.
+func (s *Stack) mountsByItself(service, target string) bool {
+	isAtTarget := func(use bindUse) bool { return use.service == service && use.target == target }
+	for _, bound := range s.bound {
+		if slices.ContainsFunc(bound.uses, isAtTarget) {
+			return true
+		}
+	}
+	return hasSecretAt(orZero(s.Services[service]), target)
+}
+
+func hasSecretAt(spec swarm.ServiceSpec, target string) bool {
+	return slices.ContainsFunc(orZero(spec.TaskTemplate.ContainerSpec).Secrets, func(ref *swarm.SecretReference) bool {
+		return orZero(ref.File).Name == target
+	})
+}
+
+// noteLeftOutCredentials tells the plan about each credential file that a service would miss in an uploaded folder.
+func (d *Deployment) noteLeftOutCredentials(b project.Bind) {
+	s := d.stack
+	if len(b.Files) == 0 {
+		return
+	}
+
+	bound := s.bound[b.Source]
+	for _, name := range bound.credentials {
+		i := slices.IndexFunc(bound.uses, func(use bindUse) bool { return !s.mountsByItself(use.service, path.Join(use.target, name)) })
+		if i < 0 {
+			continue
+		}
+
+		file := s.projectPath(filepath.Join(b.Source, name))
+		text := fmt.Sprintf(`%s has credentials, so it is not uploaded with its folder. If %s reads that file, bind it by itself: "%[1]s:%[3]s:ro"`,
+			file, bound.uses[i].service, path.Join(bound.uses[i].target, name))
+		if d.shows(text) {
+			s.notices = append(s.notices, project.PlanNotice{Severity: project.Informs, Text: text})
+		}
+	}
+}

@@ -1,0 +1,138 @@
+// This file lists a project's credential files, which belong neither in an image nor in an uploaded folder.
+
+package stack
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"skein/manager/api/project"
+	builder "skein/runtime/build/client"
+)
+
+// credentialFinder returns the finder for a stack's builds and binds.
+func (s *Source) credentialFinder(ctx context.Context, stack *Stack) builder.CredentialFinder {
+	return func(folder string, matters func(name string) bool) (names []string) {
+		if s.isText() {
+			return nil
+		}
+
+		folder = withoutLinks(folder)
+		for _, file := range s.possibleCredentialFiles(stack, folder) {
+			name, isInside := pathWithin(folder, file)
+			if isInside && hasContent(file) && matters(name) && !isTrackedByGit(ctx, withoutLinks(file)) {
+				names = append(names, name)
+			}
+		}
+		slices.Sort(names)
+		return slices.Compact(names)
+	}
+}
+
+// possibleCredentialFiles returns paths whose folders have no links. The files may be missing, or lie outside the folder.
+func (s *Source) possibleCredentialFiles(stack *Stack, folder string) (files []string) {
+	// A deploy with --env-file does not read .env, but "COPY . ." takes it.
+	dotEnvFiles := []string{filepath.Join(s.dir, dotEnvName), filepath.Join(folder, dotEnvName)}
+	ofIncludes := slices.Collect(maps.Values(s.dotEnvFilesOfIncludes()))
+
+	for _, file := range slices.Concat(dotEnvFiles, ofIncludes, s.localOnlyFiles(stack), s.envFilesOfProject(), findOwnKeys(folder)) {
+		inRealFolder := filepath.Join(withoutLinks(filepath.Dir(file)), filepath.Base(file))
+		files = append(files, inRealFolder, withoutLinks(file)) // The file may be a link to another one in the project.
+	}
+	slices.Sort(files)
+	return slices.Compact(files)
+}
+
+// envFilesOfProject returns where this machine would have the env files of the project's deployed stacks.
+func (s *Source) envFilesOfProject() (files []string) {
+	root := findRoot()
+	for _, stack := range s.app.EnvFilesByProject[project.NameDigest(s.projectName())] {
+		folder := s.dir
+		if root.isCheckout && stack.Folder.InCheckout {
+			folder = filepath.Join(root.dir, stack.Folder.Path)
+		}
+		for _, name := range stack.Paths {
+			files = append(files, filepath.Join(folder, name))
+		}
+	}
+	return files
+}
+
+func hasContent(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.Mode().IsRegular() && info.Size() > 0
+}
+
+// findOwnKeys returns the keys that Skein's commands have written into a folder, or into one directly below it.
+// To look deeper would slow down every build of a large project.
+func findOwnKeys(folder string) []string {
+	keys, subfolders := ownKeysIn(folder)
+	for _, subfolder := range subfolders {
+		below, _ := ownKeysIn(subfolder)
+		keys = append(keys, below...)
+	}
+	return keys
+}
+
+func ownKeysIn(folder string) (keys, subfolders []string) {
+	entries, _ := os.ReadDir(folder) // What cannot be read here is not sent either.
+	for _, entry := range entries {
+		path := filepath.Join(folder, entry.Name())
+		if entry.IsDir() {
+			subfolders = append(subfolders, path)
+		} else if isRecoveryKey(path) || isClientKey(path) {
+			keys = append(keys, path)
+		}
+	}
+	return keys, subfolders
+}
+
+// recoveryKeyStart begins the file that "skein swarm recovery-key" writes.
+const recoveryKeyStart = "# Recovery key of a skein cluster."
+
+func isRecoveryKey(path string) bool {
+	name := strings.ToLower(filepath.Base(path))
+	hasLikelyName := strings.HasSuffix(name, ".key") || strings.Contains(name, "recovery")
+	if !hasLikelyName || !hasContent(path) {
+		return false
+	}
+
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+
+	start := make([]byte, len(recoveryKeyStart))
+	_, err = io.ReadFull(file, start)
+	return err == nil && string(start) == recoveryKeyStart
+}
+
+// isClientKey recognizes the key of a --cert-dir by the certificate beside it, which signs itself and is good only for a client.
+func isClientKey(path string) bool {
+	if filepath.Base(path) != "key.pem" {
+		return false
+	}
+	certFile := filepath.Join(filepath.Dir(path), "cert.pem")
+	if !hasContent(certFile) {
+		return false
+	}
+
+	text, _ := os.ReadFile(certFile) // Without it, there is no block.
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return false
+	}
+	cert, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return false
+	}
+	return slices.Equal(cert.RawIssuer, cert.RawSubject) && slices.Equal(cert.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth})
+}
