@@ -59,12 +59,22 @@ func (e imageExport) refuseCredentialFiles(ctx context.Context, src *exporter.So
 	if err != nil {
 		return err
 	}
-	refusal, err := status.New(codes.FailedPrecondition, "the image would contain credentials").WithDetails(wrapperspb.Bytes(text))
+
+	// BuildKit's progress has just said "naming to", though only Publish gives names.
+	refusal, err := status.New(codes.FailedPrecondition, "the image has credentials, so it is dropped and gets no name").WithDetails(wrapperspb.Bytes(text))
 	if err != nil {
 		return err
 	}
-	return refusal.Err()
+	return statusError{refusal}
 }
+
+// statusError is a gRPC status that a build's progress shows without gRPC's own words.
+type statusError struct{ status *status.Status }
+
+func (e statusError) Error() string { return e.status.Message() }
+
+// GRPCStatus lets the details reach the client.
+func (e statusError) GRPCStatus() *status.Status { return e.status }
 
 // credentialSearch fills in where an image has each of some files.
 type credentialSearch struct {
