@@ -3434,6 +3434,18 @@ components:
             - array
             - "null"
       type: object
+    project.EnvFiles:
+      description: EnvFiles are those that one stack reads. Their paths count from Folder.
+      properties:
+        Folder:
+          $ref: '#/components/schemas/project.Folder'
+        Paths:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
     project.Event:
       description: Event is a line of a deploy's log, such as "Creating service shop_web".
       properties:
@@ -3820,6 +3832,17 @@ components:
     project.Record:
       description: Record is what the cluster keeps of an app beside its deploys. Only those who may deploy the stack get it.
       properties:
+        EnvFilesByProject:
+          additionalProperties:
+            items:
+              $ref: '#/components/schemas/project.EnvFiles'
+            type:
+              - array
+              - "null"
+          description: EnvFilesByProject has the env files of the deployed stacks, by the NameDigest of their project. A client keeps them out of its images.
+          type:
+            - object
+            - "null"
         OthersImages:
           $ref: '#/components/schemas/project.OthersImages'
           description: OthersImages has the names that a build for this stack must not move.
