@@ -39,6 +39,8 @@ type Options struct {
 	CheckEvery time.Duration
 	// CryptPort is WireGuard's UDP port; zero: crypt.DefaultPort.
 	CryptPort uint16
+	// KeyFile keeps WireGuard's private keys; empty: each driver makes its own.
+	KeyFile string
 	// RotateKeysEvery is how long a WireGuard key is used; zero: crypt's choice.
 	RotateKeysEvery time.Duration
 	// KeyOverlap is how long its successor is published before it is used; zero: crypt's choice.

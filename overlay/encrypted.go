@@ -58,7 +58,8 @@ func (c *encryption) open(opts Options, log *slog.Logger) (err error) {
 	defer cancel()
 	c.keysChanged, c.changed = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.tunnel, err = crypt.New(ctx, crypt.Options{
-		Conn: c.host.Conn, Store: opts.FDStore, Port: opts.CryptPort, RotateEvery: opts.RotateKeysEvery, Overlap: opts.KeyOverlap, Log: log,
+		Conn: c.host.Conn, Store: opts.FDStore, KeyFile: opts.KeyFile, Port: opts.CryptPort,
+		RotateEvery: opts.RotateKeysEvery, Overlap: opts.KeyOverlap, Log: log,
 		KeysChanged: func() { poke(c.keysChanged) }, Changed: func() { poke(c.changed) },
 	})
 	return err

@@ -91,6 +91,9 @@ func (l *lab) driver(i int, store crypt.FDStore, with ...func(*Options)) *Driver
 	run := filepath.Join(l.dir, fmt.Sprintf("run%d", i))
 	opts := Options{RunDir: run, NetNS: filepath.Join(l.dir, fmt.Sprintf("h%d", i)), FDStore: store,
 		Logger: slog.New(slog.NewTextHandler(testWriter{l.t}, &slog.HandlerOptions{Level: slog.LevelWarn})).With("host", i)}
+	if store != nil { // The test restarts this driver.
+		opts.KeyFile = filepath.Join(l.dir, fmt.Sprintf("wireguard%d.json", i))
+	}
 	for _, f := range with {
 		f(&opts)
 	}

@@ -83,6 +83,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	driver, err := overlay.New(overlay.Options{
 		RunDir: d.cfg.RunDir, FDStore: d.supervisor, CryptPort: api.CryptPort, Logger: d.log,
 		UserspaceWireGuard: d.cfg.UserspaceWireGuard, RotateKeysEvery: d.cfg.WireGuardKeyLife,
+		KeyFile: filepath.Join(d.cfg.clusterDir(), "wireguard.json"),
 	})
 	if err != nil {
 		return fmt.Errorf("network: %w", err)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -61,57 +60,6 @@ func (m memory) ReleaseFD(_ context.Context, name string) error {
 		delete(m.fds, name)
 	}
 	return nil
-}
-
-// Keys survive a daemon, are others after the node left, and damaged ones are made anew.
-func TestKeys(t *testing.T) {
-	store, ctx := memory{map[string]int{}}, context.Background()
-	start := func() *Tunnel {
-		t.Helper()
-		k, err := New(ctx, options(t, store))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(k.Close)
-		return k
-	}
-	first := start()
-	keys := first.Keys()
-	if len(keys) != 1 || keys[0].Port != DefaultPort || keys[0].Public == [32]byte{} {
-		t.Fatalf("keys %v", keys)
-	}
-	first.Close()
-	second := start()
-	if got := second.Keys(); !slices.Equal(got, keys) {
-		t.Errorf("after a restart %v, before %v", got, keys)
-	}
-	if err := second.Forget(ctx); err != nil {
-		t.Fatal(err)
-	}
-	forgot := second.Keys()
-	if slices.Equal(forgot, keys) {
-		t.Error("the node left and kept its key")
-	}
-	second.Close()
-	for _, damage := range [][]byte{nil, []byte("x"), []byte("[]"), []byte(`[{"Slot":7,"Private":"AAAA"}]`), mustJSON(t, []ownKey{second.keys[0], second.keys[0]})} {
-		fd, err := unix.MemfdCreate("damaged", unix.MFD_CLOEXEC)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := unix.Write(fd, damage); err != nil {
-			t.Fatal(err)
-		}
-		_ = store.StoreFD(ctx, keysName, fd)
-		unix.Close(fd)
-		k := start()
-		if got := k.Keys(); len(got) != 1 || slices.Equal(got, forgot) {
-			t.Errorf("after damage %q: %v", damage, got)
-		}
-		k.Close()
-	}
-	for name := range store.fds {
-		_ = store.ReleaseFD(ctx, name)
-	}
 }
 
 func mustJSON(t *testing.T, v any) []byte {
@@ -179,5 +127,25 @@ func TestLowerIndexChangesItsKeyFirst(t *testing.T) {
 		if k.successorKnown(now) != c.goes || !k.successorKnown(now.Add(overlapMax)) {
 			t.Errorf("%+v", c)
 		}
+	}
+}
+
+func TestKeyOutlastsPeerThatLacksItsSuccessor(t *testing.T) {
+	for _, test := range []struct {
+		name           string
+		answers, waits bool
+	}{
+		{name: "the peer answers", answers: true, waits: true},
+		{name: "the peer is silent"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			now, theirs := time.Now(), []Key{{}}
+			p := &peer{Node: Node{Index: 3, Keys: theirs}, status: reach.Status{Works: test.answers, Secret: reach.Secret{1}}}
+			k := &Tunnel{cfg: Config{Self: 2}, keys: []ownKey{{}, {public: [32]byte{1}}}, published: now, peers: map[uint32]*peer{3: p}}
+
+			if waits := !k.successorKnown(now.Add(100 * overlapMax)); waits != test.waits {
+				t.Errorf("waits: %v", waits)
+			}
+		})
 	}
 }

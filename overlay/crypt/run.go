@@ -14,8 +14,10 @@ const (
 	idleEvery = 30 * time.Second
 	// overlapFor is how long a successor is published before it is used, for peers that cannot say that they know it.
 	overlapFor = 30 * time.Second
-	// overlapMax ends the wait for peers that do not learn of it. One without a daemon may still carry packets.
+	// overlapMax ends the wait for silent peers that do not learn of it. One without a daemon may still carry packets.
 	overlapMax = time.Hour
+	// clockSlack is how far the clock may go back behind a key's birth before the key is replaced.
+	clockSlack = time.Minute
 )
 
 // Run follows the paths, begins missing sessions anew and makes new keys, until ctx is done.
@@ -48,7 +50,10 @@ func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration,
 		t.retired = nil
 		t.opts.KeysChanged()
 	}
-	if len(t.keys) == 1 && t.retired == nil && now.Sub(t.keys[0].Created) >= life {
+	// A key from the future shows that the clock has gone back. Peers then take its handshakes for replays, but not those of a new key.
+	age := now.Sub(t.keys[0].Created)
+	isDue := age >= life || age < -clockSlack
+	if len(t.keys) == 1 && t.retired == nil && isDue {
 		err = t.addKey(ctx, now)
 	}
 	err = errors.Join(err, t.sync(d, now))
@@ -84,14 +89,22 @@ func (t *Tunnel) successorKnown(now time.Time) bool {
 	if len(t.keys) < Slots || t.published.IsZero() {
 		return false
 	}
+
+	wait := t.opts.Overlap
 	for _, p := range t.peers {
+		// A peer that answers and lacks the successor has no leader to tell it. The change would cut it off.
+		lacksSuccessor := p.probes() && p.signer().own != t.keys[1].public
+		if lacksSuccessor && p.status.Works {
+			return false
+		}
+
 		// Two nodes that change at one moment greet each other's old key, so the one with the lower index goes first.
 		first := p.Index < t.cfg.Self && p.status.Works && p.active != p.Keys[len(p.Keys)-1]
-		if first || p.probes() && p.signer().own != t.keys[1].public {
-			return now.Sub(t.published) >= overlapMax
+		if first || lacksSuccessor {
+			wait = overlapMax
 		}
 	}
-	return now.Sub(t.published) >= t.opts.Overlap
+	return now.Sub(t.published) >= wait
 }
 
 // Advance replaces this node's key if its successor is due, and returns by node, this one included, the slot whose address must be used.
@@ -101,7 +114,9 @@ func (t *Tunnel) Advance(ctx context.Context, now time.Time) (slots map[uint32]u
 	defer t.mu.Unlock()
 	if d := t.dev.Load(); d != nil && t.successorKnown(now) {
 		old := t.publicOf(t.keys[0])
-		if err = t.setKeys(ctx, t.keys[1:]); err == nil {
+		if saveErr := t.setKeys(ctx, t.keys[1:]); saveErr != nil { // The present key still works, so the networks have no error.
+			t.log.Warn("the node keeps its WireGuard key for now", "err", saveErr)
+		} else {
 			t.retired, t.retiredAt = []Key{old}, now
 			for _, p := range t.peers {
 				p.session = session{after: now, since: now, due: now}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/netip"
 	"reflect"
@@ -33,7 +34,7 @@ const greetAllFor = 10 * time.Second
 // Names in the store.
 const (
 	storePrefix = "crypt/"
-	keysName    = storePrefix + "keys"
+	keysName    = storePrefix + "keys" // of version 0.15.0
 	udpName     = storePrefix + "udp/0"
 	tunName     = storePrefix + "device"
 )
@@ -45,8 +46,11 @@ const DefaultPort = 51840
 type Options struct {
 	// Conn leads into the node's network namespace. Only Set, Stop and Forget use it.
 	Conn *link.Conn
-	// Store keeps keys, socket and device over restarts of the daemon; nil: they are gone with it.
+	// Store keeps socket and device over restarts of the daemon; nil: they are gone with it.
 	Store FDStore
+	// KeyFile keeps the keys over restarts and reboots; empty: they are gone with the daemon. Set and Stop write it, so a machine that is in
+	// no cluster has none, and its image can be copied.
+	KeyFile string
 	// Port is the UDP port; zero: DefaultPort.
 	Port uint16
 	// RotateEvery is how long a key is used at most before it gets a successor; zero: twelve hours.
@@ -101,9 +105,14 @@ type Tunnel struct {
 	greetAll  time.Time // until then sessions are begun with everybody: an earlier daemon's died with it, and nobody else knows
 	stored    map[string]int
 	peers     map[uint32]*peer
+
+	home        home // where the keys are used
+	unconfirmed bool // the keys are from the disk, and may belong to the machine of which this one is a copy
+	isSaved     bool // the key file has keys and home
+	saveFailed  bool // which the log has said
 }
 
-// New takes up what an earlier daemon left in the store. It starts nothing.
+// New takes up what an earlier daemon left in the store and in the key file. It starts nothing.
 func New(ctx context.Context, opts Options) (t *Tunnel, err error) {
 	opts.Port, opts.RotateEvery = cmp.Or(opts.Port, DefaultPort), cmp.Or(opts.RotateEvery, 12*time.Hour)
 	opts.Overlap = cmp.Or(opts.Overlap, min(overlapFor, opts.RotateEvery/4))
@@ -113,14 +122,17 @@ func New(ctx context.Context, opts Options) (t *Tunnel, err error) {
 			return nil, fmt.Errorf("load what encrypts networks: %w", err)
 		}
 	}
-	if fd, ok := t.stored[keysName]; ok {
-		delete(t.stored, keysName)
-		if t.keys, err = loadKeys(fd); err == nil {
-			t.greetAll = time.Now().Add(greetAllFor)
-			return t, nil
-		}
+
+	t.home.Machine = machineUUID()
+	err = t.loadKeys()
+	if err == nil {
+		t.greetAll = time.Now().Add(greetAllFor)
+		return t, nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		t.log.Warn("generating a new WireGuard key", "err", err)
 	}
+
 	if err := t.firstKey(ctx); err != nil {
 		t.Close()
 		return nil, fmt.Errorf("the node's WireGuard key: %w", err)
@@ -151,6 +163,9 @@ func (t *Tunnel) Set(ctx context.Context, cfg Config, full bool) (device int, er
 	defer t.mu.Unlock()
 	if t.closed {
 		return 0, errClosed
+	}
+	if err := t.moveHome(ctx, cfg.Underlay); err != nil {
+		return 0, err
 	}
 	if full || !t.applied || !reflect.DeepEqual(cfg, t.cfg) {
 		t.cfg = cfg
@@ -218,6 +233,12 @@ func (t *Tunnel) Stop(ctx context.Context) error {
 	if t.closed {
 		return errClosed
 	}
+
+	t.ensureSaved()
+	return t.stop(ctx)
+}
+
+func (t *Tunnel) stop(ctx context.Context) error {
 	if t.applied && t.dev.Load() == nil {
 		return nil
 	}
@@ -228,14 +249,12 @@ func (t *Tunnel) Stop(ctx context.Context) error {
 
 // Forget is Stop, and drops the keys: the node leaves the cluster. The next Keys are others.
 func (t *Tunnel) Forget(ctx context.Context) error {
-	err := t.Stop(ctx)
-	if errors.Is(err, errClosed) {
-		return err
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.greetAll = time.Time{}
-	return errors.Join(err, t.firstKey(ctx))
+	if t.closed {
+		return errClosed
+	}
+	return errors.Join(t.stop(ctx), t.removeKeyFile(), t.firstKey(ctx))
 }
 
 // Close ends this process's part. The kernel's WireGuard goes on; for wireguard-go packets wait in the device until the next daemon reads them.

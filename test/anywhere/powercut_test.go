@@ -26,7 +26,7 @@ var (
 // startsWithin is the time after a power cut in which all nodes start.
 const startsWithin = 10 * time.Second
 
-// Each node of an encrypted cluster boots with a new key. Whatever the order, all tunnels work again without another election.
+// In whatever order the nodes of an encrypted cluster boot, all tunnels work again without another election.
 func TestPowerCuts(t *testing.T) {
 	t.Parallel()
 	r := &rig{lab.New(t, "ac", 3, 1), t}

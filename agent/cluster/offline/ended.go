@@ -112,7 +112,7 @@ func (a *Announcer) announce(ctx context.Context) {
 		a.calls = map[string]*call{}
 		a.Guard.TasksEnded(ctx, a.NodeID, tasks)
 	}
-	// A reboot also loses the WireGuard key, and then even nodes that take the call are out of reach.
+	// A node that boots at another address has a new WireGuard key, and then even nodes that take the call are out of reach.
 	mayLackKey := !a.wasLed && recorded.Mesh.Underlay.GetEncryption() != api.Encryption_OFF
 	var running sync.WaitGroup
 	for _, node := range a.dueNodes(tables) {
