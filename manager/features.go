@@ -30,6 +30,7 @@ import (
 	"skein/manager/feature/metrics"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/previews"
+	"skein/manager/feature/relays"
 	"skein/manager/feature/removals"
 	"skein/manager/feature/requests"
 	"skein/manager/feature/routes"
@@ -50,6 +51,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
 	autoscaler := autoscale.New(env, proxies)
+	relayWatcher := relays.New(env)
 	judge := &apps.Judge{
 		Store:         m.store,
 		Counted:       proxies.Totals,
@@ -62,7 +64,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		Disk:          history.Disk,
 		ClosedPorts:   m.front.ClosedPorts,
 		View: func() apps.LeaderView {
-			return apps.LeaderView{Quorum: group{m}.quorum(), Recovery: m.recall.Status(), Clones: m.clones.List()}
+			relayed, isClear := relayWatcher.Found()
+			return apps.LeaderView{Quorum: group{m}.quorum(), Recovery: m.recall.Status(), Clones: m.clones.List(), Relayed: relayed, RelaysUnsettled: !isClear}
 		},
 	}
 	m.collectHealth, m.followHistory = judge.Collect, history.Follow
@@ -85,6 +88,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
+		relayWatcher.Feature(),
 		judge.Feature(),
 		alerts.New(env, judge),
 		m.recall.Feature(),

@@ -84,6 +84,7 @@ func (c *cluster) checkNetworks() (found []Finding) {
 	rows := list[endpoint.NetStatusRow](c, endpoint.GetNetStatus.Path)
 	found = append(found, checkEncryption(rows, c.nodes, c.labels)...)
 	found = append(found, checkSites(rows)...)
+	found = append(found, c.checkRelays(rows)...)
 	for _, n := range rows {
 		if len(n.Notes) > 0 {
 			fix := Fix{}.WithNote("Encryption needs the kernel module wireguard or tun, and UDP port 51840 open between the nodes.")

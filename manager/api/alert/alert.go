@@ -30,13 +30,14 @@ const (
 	NodeUnfit    = "node-unfit"
 	NodeTooOld   = "node-too-old"
 	Dependency   = "dependency"
+	Relayed      = "relayed"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
 	return []string{
 		NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode,
-		NodeUnfit, NodeTooOld, Dependency, ServiceDown, Requests, Cron, Memory, VolumeSplit, Unhealthy,
+		NodeUnfit, NodeTooOld, Dependency, ServiceDown, Requests, Cron, Memory, VolumeSplit, Unhealthy, Relayed,
 	}
 }
 

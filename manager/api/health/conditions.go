@@ -62,6 +62,7 @@ const (
 	ClonedNode   Code = "cloned-node"
 	QuorumMargin Code = "quorum-margin"
 	Recovery     Code = "recovery"
+	Relayed      Code = "relayed" // nodes that should reach each other directly need a relay
 )
 
 // alertKinds has every code, with the kind of alert that it raises. The empty kind is for what users do not notice, or what another
@@ -108,6 +109,7 @@ var alertKinds = map[Code]string{
 	ClonedNode:   alert.ClonedNode,
 	QuorumMargin: alert.QuorumMargin,
 	Recovery:     alert.Recovery,
+	Relayed:      alert.Relayed,
 }
 
 // Codes lists all codes in the order of their names.

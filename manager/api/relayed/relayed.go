@@ -116,3 +116,8 @@ func Names(pairs []Pair) string {
 	}
 	return strings.Join(checkup.Few(names), ", ")
 }
+
+// Describe says what is wrong with the pairs.
+func Describe(pairs []Pair) string {
+	return "a manager relays the traffic between " + Names(pairs) + ", which is slow and stops when that manager does"
+}

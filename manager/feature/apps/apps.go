@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/oneoff"
 	"skein/manager/api/project"
 	"skein/manager/api/recoverypb"
+	"skein/manager/api/relayed"
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/dispatcher"
@@ -60,11 +61,14 @@ type Judge struct {
 	Forecaster survival.Forecaster
 }
 
-// LeaderView is what the leader knows of the other managers, of a second cluster and of second machines.
+// LeaderView is what the leader knows of the other managers, of a second cluster, of second machines and of relays.
 type LeaderView struct {
 	Quorum   metrics.Quorum
 	Recovery recoverypb.Status
 	Clones   []clones.Clone
+	// Relayed are the nodes that should not need a relay. With RelaysUnsettled, an empty list does not show that there are none.
+	Relayed         []relayed.Pair
+	RelaysUnsettled bool
 }
 
 // Report is the judgement at one time.

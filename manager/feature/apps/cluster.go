@@ -36,6 +36,7 @@ const (
 func (f *findings) cluster(tx store.ReadTx, view LeaderView, disk func(nodeID string) (used, size int64)) {
 	f.recovery(view.Recovery)
 	f.clones(tx, view.Clones)
+	f.relays(view)
 	if q := view.Quorum; health.LacksQuorumMargin(q.Voters, q.Reachable) {
 		f.raise(ofCluster(health.QuorumMargin), "%d of %d managers are reachable: if one more fails, the cluster loses its quorum. See: skein node ls", q.Reachable, q.Voters)
 	}
