@@ -120,27 +120,9 @@ func (j *Judge) readLogLine(ctx context.Context, v *verdict) string {
 		line := diagnose.TellingLine(j.Log(ctx, node, v.Name, since), v.Service)
 		if line != "" {
 			// It is cut only afterwards, since half a credential would not be recognized.
-			j.Store.View(func(tx store.ReadTx) { line = hideCredentials(tx, v.svc, line) })
+			j.Store.View(func(tx store.ReadTx) { line = appvars.ConfidentialInAlerts(tx, v.svc).Text(line) })
 			return decision.OneLine(line, maxLogLine)
 		}
 	}
 	return ""
-}
-
-// hideCredentials is for a line that leaves the cluster in an alert. It knows the secrets and variables of each revision that has tasks.
-func hideCredentials(tx store.ReadTx, svc *store.Service, line string) string {
-	values := appvars.ConfidentialOf(tx, svc)
-	for _, spec := range svc.Revs {
-		for _, ref := range containerOf(spec).Secrets {
-			values.AddSecret(secretContent(tx, ref.SecretID))
-		}
-	}
-	return values.Text(line)
-}
-
-func secretContent(tx store.ReadTx, id string) []byte {
-	if secret := tx.Dependency(id); secret != nil {
-		return secret.Data
-	}
-	return nil
 }

@@ -40,7 +40,7 @@ func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
 	if t == nil || t.State == api.TaskRejected {
 		return logSource{}
 	}
-	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialOf(tx, tx.Service(t.ServiceID)), t.Started == 0}
+	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), appvars.ConfidentialInLogs(tx, tx.Service(t.ServiceID)), t.Started == 0}
 }
 
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.
