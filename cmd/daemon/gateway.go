@@ -39,6 +39,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Builder:         d.builder,
 		RegistryProblem: d.registry.Problem,
 		Swarm:           verifying,
+		LogHider:        d.cluster.LogHider,
 		WhoIs:           d.cluster.WhoIs,
 		Warnings:        d.warnings,
 		Version:         d.version,

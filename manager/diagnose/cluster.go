@@ -25,6 +25,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
+	"skein/manager/api/logfollow"
 	"skein/manager/api/memberset"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
@@ -179,7 +180,7 @@ func (c *cluster) ref(n swarm.Node) string {
 func (c *cluster) logs(t api.Task, query string) []string {
 	ctx, cancel := context.WithTimeout(c.ctx, extraWait)
 	defer cancel()
-	body, err := c.src(ctx, "/tasks/"+t.ID+"/logs?stdout=1&stderr=1&"+query)
+	body, err := c.src(ctx, "/tasks/"+t.ID+"/logs?stdout=1&stderr=1&"+logfollow.HideQuery+"=1&"+query)
 	if err != nil {
 		return nil
 	}

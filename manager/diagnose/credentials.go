@@ -8,7 +8,7 @@ import (
 	"skein/manager/api/redact"
 )
 
-// hideInLogs hides credentials in the lines that findings quote. It comes last, since the checks need the lines as they were written.
+// hideInLogs hides credentials in the lines that findings quote. A manager has done so already, unless it runs 0.15.0 or earlier.
 func (c *cluster) hideInLogs(found []Finding) {
 	var values *redact.Values
 	for i, f := range found {

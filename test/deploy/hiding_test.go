@@ -27,14 +27,17 @@ secrets:
 		u.write("app.env", fmt.Sprintf("MAILER=marker-file%d\nREGION=eu%[1]d\n", n))
 		u.write("key.txt", fmt.Sprintf("marker-secret%d", n))
 	}
-	wantNoValue := func(line string, wanted ...string) {
+	wantNoValueIn := func(line, out string) {
 		t.Helper()
-		out := u.run(line, 0, wanted...)
 		for _, value := range []string{"marker-", "eu1", "eu2", "staging", "production"} {
 			if strings.Contains(out, value) {
 				t.Errorf("%s shows %q:\n%s", line, value, out)
 			}
 		}
+	}
+	wantNoValue := func(line string, wanted ...string) {
+		t.Helper()
+		wantNoValueIn(line, u.run(line, 0, wanted...))
 	}
 
 	writeValues(1, "staging")
@@ -52,5 +55,40 @@ secrets:
 	ofReader := "SKEIN_TOKEN=" + u.run("skein token create "+shop+" 2>/dev/null", 0) + " skein "
 	wantNoValue(ofReader + "service inspect " + shop + "_web")
 	wantNoValue(ofReader+"service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Args}}' "+shop+"_web", "[serve -n <hidden> --pepper=<hidden> --requirepass <hidden>]")
+
+	// The task prints the values of two secrets and of a variable, and a line of an uploaded file.
+	u.write("main.py", "raise LoginError\n")
+	u.write("compose.yaml", `services:
+  crash:
+    image: `+u.image("v1")+`
+    command: [exit, "3", "login failed with marker-secret2 / marker-token / ${PEPPER} at raise LoginError"]
+    secrets: [key, token]
+    volumes: ["./main.py:/main.py:ro"]
+    deploy: {replicas: "${REPLICAS:-1}"}
+secrets:
+  key: {file: key.txt}
+  token: {environment: TOK}
+`)
+	const hiddenLine = "login failed with (hidden) / (hidden) / (hidden) at raise LoginError"
+	wantHiddenLine := func(line string) {
+		t.Helper()
+		out, _ := u.try(line) // A deploy and "why" exit with an error for a service that crashes.
+		if !strings.Contains(out, hiddenLine) {
+			t.Errorf("%s does not show %q:\n%s", line, hiddenLine, out)
+		}
+		wantNoValueIn(line, out)
+	}
+	wantHiddenLine("TOK=marker-token skein deploy " + shop)
+	wantHiddenLine(ofReader + "grep 'login failed'")
+
+	// The rollback has removed the service, so it is made again, and crashes outside a deploy.
+	u.run("REPLICAS=0 TOK=marker-token skein deploy "+shop, 0)
+	u.run("skein service scale -d "+shop+"_crash=1", 0)
+	u.await("skein why "+shop+"_crash || true", "exit code 3", "login failed")
+	wantHiddenLine("skein why " + shop + "_crash")
+	wantHiddenLine(ofReader + "why " + shop + "_crash")
+	wantHiddenLine(ofReader + "service logs " + shop + "_crash")
+	wantHiddenLine(ofReader + "grep 'login failed'")
+	u.run("skein service logs "+shop+"_crash", 0, "marker-secret2 / marker-token / marker-env2")
 	u.run("skein stack rm "+shop, 0)
 }

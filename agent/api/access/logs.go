@@ -1,13 +1,53 @@
 package access
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"skein/manager/api"
+	"skein/manager/api/logfollow"
 )
 
-// searchLogs confines a search to the stacks that the user may read.
+// readsLogsOf allows the log of a service or task. A user who may not deploy its stack gets it without values and secrets.
+func readsLogsOf(kind string) func(*request) error {
+	return func(q *request) error {
+		target, err := q.authorizeTarget(kind, api.UserRead)
+		if err != nil || q.user.MayDeploy(target.stack) {
+			return err
+		}
+
+		query := q.http.URL.Query()
+		query.Set(logfollow.HideQuery, "1")
+		q.http.URL.RawQuery = query.Encode()
+		return nil
+	}
+}
+
+// searchLogs has values and secrets hidden in the lines of each stack that the user may not deploy.
 func searchLogs(q *request) error {
+	if err := confineSearch(q); err != nil {
+		return err
+	}
+
+	query := q.http.URL.Query()
+	searched := query["stack"]
+	if searched == nil {
+		searched = slices.Compact(slices.Sorted(maps.Values(q.knownStacks())))
+	}
+	query.Set(logfollow.HideQuery, "1")
+	query.Del(logfollow.UnhiddenStackQuery)
+	for _, stack := range searched {
+		if q.user.MayDeploy(stack) {
+			query.Add(logfollow.UnhiddenStackQuery, stack)
+		}
+	}
+	q.http.URL.RawQuery = query.Encode()
+	return nil
+}
+
+// confineSearch confines a search to the stacks that the user may read.
+func confineSearch(q *request) error {
 	readsAllStacks := q.user.MayRead("")
 	if readsAllStacks {
 		return nil

@@ -39,17 +39,19 @@ func TestWhatARoleCovers(t *testing.T) {
 func TestLogSearchesAreConfinedToStacks(t *testing.T) {
 	const refused = "refused"
 	for _, tc := range []struct{ roles, query, passedOn string }{
-		{"read", "pattern=x", "pattern=x"},
-		{"read:shop deploy:bank", "pattern=x", "pattern=x&stack=shop&stack=bank"},
-		{"read:shop deploy:bank", "stack=bank", "stack=bank"},
-		{"read:shop preview:bank", "pattern=x", "pattern=x&stack=shop"},
+		{"read", "pattern=x", "hide-credentials=1&pattern=x"},
+		{"read deploy:shop", "pattern=x", "hide-credentials=1&pattern=x&unhidden-stack=shop"},
+		{"read:shop", "unhidden-stack=shop", "hide-credentials=1&stack=shop"},
+		{"read:shop deploy:bank", "pattern=x", "hide-credentials=1&pattern=x&stack=shop&stack=bank&unhidden-stack=bank"},
+		{"read:shop deploy:bank", "stack=bank", "hide-credentials=1&stack=bank&unhidden-stack=bank"},
+		{"read:shop preview:bank", "pattern=x", "hide-credentials=1&pattern=x&stack=shop"},
 		{"preview:bank", "pattern=x", refused},
 		{"read:shop", "stack=bank", refused},
 		{"read:shop", "stack=shop&stack=bank", refused},
 		{"read:shop", "stack=", refused},
 		// This role does not cover the services outside stacks, and it names no stack to search.
 		{"deploy", "pattern=x", refused},
-		{"deploy", "stack=shop", "stack=shop"},
+		{"deploy", "stack=shop", "hide-credentials=1&stack=shop&unhidden-stack=shop"},
 	} {
 		r, _, err := check(tc.roles, "", "GET /skein/logs?"+tc.query, "")
 		got := r.URL.RawQuery

@@ -88,14 +88,14 @@ var rules = map[string]rule{
 
 	"GET /services":              {anyUser, showSpec("service")},
 	"GET /services/{id}":         {reads("service"), showSpec("service")},
-	"GET /services/{id}/logs":    {allow: reads("service")},
+	"GET /services/{id}/logs":    {allow: readsLogsOf("service")},
 	"POST /services/create":      {allow: createService},
 	"POST /services/{id}/update": {allow: updateService},
 	"DELETE /services/{id}":      {allow: deploys("service")},
 
 	"GET /tasks":           {anyUser, showTask},
 	"GET /tasks/{id}":      {reads("task"), showTask},
-	"GET /tasks/{id}/logs": {allow: reads("task")},
+	"GET /tasks/{id}/logs": {allow: readsLogsOf("task")},
 
 	"GET /networks":         {anyUser, showNetwork},
 	"GET /networks/{id}":    {reads("network"), showNetwork},

@@ -51,6 +51,8 @@ type Config struct {
 	Logger         *slog.Logger   // nil: discard
 	Version        string         // of this program, for the Server header
 
+	// LogHider returns the function that hides values and secrets in one stream of a service's log. If nil, none are known.
+	LogHider func(serviceID string) (func(line string) string, error)
 	// WhoIs names the node and its cluster in answers to /_ping; may be nil.
 	WhoIs func() whois.Node
 	// RegistryProblem says why clients cannot reach the node's registry where they should; may be nil.

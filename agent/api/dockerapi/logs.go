@@ -54,6 +54,7 @@ func readLogQuery(q url.Values) (logQuery, error) {
 // logWriter renders lines for one client: frames, or raw for a terminal.
 type logWriter struct {
 	logQuery
+	hide          func(line string) string // nil: the lines of tasks stay as they were written
 	out, err, sys io.Writer
 	buf           []byte
 }

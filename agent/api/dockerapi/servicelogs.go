@@ -29,6 +29,9 @@ func (l *logWriter) taskWriter(t tasklogs.Task) func(*api.LogChunk) error {
 	details := taskDetails(t)
 	return func(c *api.LogChunk) error {
 		line := c.GetLine()
+		if l.hide != nil {
+			line = []byte(l.hide(string(line)))
+		}
 		if n := len(line); n == 0 || line[n-1] != '\n' {
 			line = append(slices.Clip(line), '\n')
 		}
@@ -53,7 +56,7 @@ func (h *handlers) taskLogs(w http.ResponseWriter, r *http.Request) error {
 		current, err := getLogTask(ctx, ctl, t.ID)
 		return []tasklogs.Task{current}, err
 	}
-	return h.streamTaskLogs(w, r, q, t.TTY(), tasklogs.Subject{Tasks: []tasklogs.Task{t}, List: list, IsTask: true})
+	return h.streamTaskLogs(w, r, q, t.ServiceID, t.TTY(), tasklogs.Subject{Tasks: []tasklogs.Task{t}, List: list, IsTask: true})
 }
 
 func getLogTask(ctx context.Context, ctl api.ControlClient, ref string) (tasklogs.Task, error) {
@@ -97,16 +100,30 @@ func (h *handlers) serviceLogs(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.streamTaskLogs(w, r, q, cs != nil && cs.TTY, tasklogs.Subject{Tasks: tasks, List: list})
+	return h.streamTaskLogs(w, r, q, svc.ID, cs != nil && cs.TTY, tasklogs.Subject{Tasks: tasks, List: list})
+}
+
+// logHider returns nil unless the request asks for values and secrets to be hidden.
+func (h *handlers) logHider(r *http.Request, serviceID string) (func(line string) string, error) {
+	if h.LogHider == nil || !r.URL.Query().Has(logfollow.HideQuery) {
+		return nil, nil
+	}
+	return h.LogHider(serviceID)
 }
 
 // streamTaskLogs merges the logs of tasks, wherever they run. A stream that ends names at its end what could not be read.
-func (h *handlers) streamTaskLogs(w http.ResponseWriter, r *http.Request, q logQuery, tty bool, subject tasklogs.Subject) error {
+func (h *handlers) streamTaskLogs(w http.ResponseWriter, r *http.Request, q logQuery, serviceID string, tty bool, subject tasklogs.Subject) error {
+	hide, err := h.logHider(r, serviceID)
+	if err != nil {
+		return err
+	}
+
 	lw, f, err := beginLogs(w, r, q, tty)
 	if err != nil {
 		return err
 	}
 	defer f.close()
+	lw.hide = hide
 
 	cfg := tasklogs.Config{
 		Stdout: q.Stdout, Stderr: q.Stderr, Since: q.Since, Until: q.Until, Tail: q.Tail,

@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/logfollow"
 	"skein/manager/api/logspb"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -60,6 +61,12 @@ func handler[T any](env feature.Env, audit bool, answer func(*logspb.Found, []st
 		}
 		_ = calls.Wait() // errors are in the answer
 		slices.Sort(s.problems)
+
+		if !audit && r.Query.Has(logfollow.HideQuery) {
+			if err := s.hideCredentials(env.Store, r.Query[logfollow.UnhiddenStackQuery]); err != nil {
+				return none, err
+			}
+		}
 		return answer(&s.found, s.problems), nil
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/manager/store"
@@ -15,7 +16,19 @@ import (
 func ConfidentialInLogs(tx store.ReadTx, svc *store.Service) *redact.Values {
 	values := ConfidentialOf(tx, svc)
 	for _, secret := range secretsOf(tx, svc) {
-		if !isProjectFile(secret) {
+		if labelsOf(secret)[project.LabelFile] == "" {
+			values.AddSecret(secret.Data)
+		}
+	}
+	return values
+}
+
+// ConfidentialInStackLogs is ConfidentialInLogs for a service that was removed. It may have had any secret of its stack.
+func ConfidentialInStackLogs(tx store.ReadTx, stack string) *redact.Values {
+	values := Confidential(tx, stack)
+	for _, secret := range tx.Dependencies("secret") {
+		labels := labelsOf(secret)
+		if labels[api.StackLabel] == stack && labels[project.LabelFile] == "" {
 			values.AddSecret(secret.Data)
 		}
 	}
@@ -52,8 +65,8 @@ func secretsOf(tx store.ReadTx, svc *store.Service) map[string]*store.Dependency
 	return secrets
 }
 
-func isProjectFile(secret *store.Dependency) bool {
+func labelsOf(secret *store.Dependency) map[string]string {
 	var spec swarm.SecretSpec
-	_ = json.Unmarshal(secret.SpecJson, &spec) // Without labels it counts as a secret, and is hidden.
-	return spec.Labels[project.LabelFile] != ""
+	_ = json.Unmarshal(secret.SpecJson, &spec) // control encoded it
+	return spec.Labels
 }
