@@ -106,8 +106,8 @@ func TestWhyHidesValuesInLogs(t *testing.T) {
 		record   any
 		hidesFox bool
 	}{
-		"set by hand":        {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quickfox"}}}, true},
-		"from the folder":    {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quickfox", Origin: project.OriginFolder}}}, false},
+		"set by hand":        {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quick-fox7"}}}, true},
+		"from the folder":    {project.Record{Variables: []project.Variable{{Name: "MOTTO", Value: "quick-fox7", Origin: project.OriginFolder}}}, true},
 		"the record refused": {errdefs.ErrPermissionDenied, false},
 	} {
 		w := newWorld()
@@ -116,9 +116,9 @@ func TestWhyHidesValuesInLogs(t *testing.T) {
 		container.Labels = map[string]string{stackLabel: "shop"}
 		container.Env = []string{"DB_PASSWORD=yellowtulip"}
 		w.paths["/skein/stacks/shop/record"] = c.record
-		w.paths["/tasks/t0/logs"] = "giving up on yellowtulip and quickfox\n"
+		w.paths["/tasks/t0/logs"] = "giving up on yellowtulip and quick-fox7\n"
 		got := w.whyAfterACrash(t)
-		if !strings.Contains(got, "giving up") || strings.Contains(got, "yellowtulip") || strings.Contains(got, "quickfox") == c.hidesFox {
+		if !strings.Contains(got, "giving up") || strings.Contains(got, "yellowtulip") || strings.Contains(got, "quick-fox7") == c.hidesFox {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
