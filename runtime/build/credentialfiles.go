@@ -167,11 +167,22 @@ func (s *credentialSearch) compare(entry *tar.Header, body io.Reader) error {
 	}
 
 	for i, file := range s.files {
-		// Several files may have one content, as .env and a copy of it for staging do.
-		isBestPlace := file.InImage == "" || path.Base(entry.Name) == path.Base(file.Name)
-		if file.Digest == sum && isBestPlace {
+		// Several files may have one content, as .env and a copy of it for staging do. So the place with the same name wins.
+		hasSameName := path.Base(entry.Name) == path.Base(file.Name)
+		isRenamed := file.InImage == "" && !mayMatchByChance(entry)
+		if file.Digest == sum && (hasSameName || isRenamed) {
 			s.files[i].InImage = path.Join("/", entry.Name)
 		}
 	}
 	return nil
+}
+
+// minRenamedSize is the size from which two files do not have the same content by chance, as two that say "app" do.
+const minRenamedSize = 16
+
+// mayMatchByChance reports whether an entry can have the content of a credential file without being a copy of it. An unedited .env
+// is a copy of its template.
+func mayMatchByChance(entry *tar.Header) bool {
+	isTemplate := slices.Contains([]string{".example", ".sample", ".dist", ".template"}, path.Ext(entry.Name))
+	return isTemplate || entry.Size < minRenamedSize
 }

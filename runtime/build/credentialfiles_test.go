@@ -33,6 +33,7 @@ func TestAnImageWithACredentialFileIsRefused(t *testing.T) {
 		{name: "several platforms", dockerfile: "FROM scratch\nCOPY . /", platforms: []string{"linux/amd64", "linux/arm64"}, wantAt: "/.env"},
 		{name: "only an earlier stage has it", dockerfile: builder + "FROM base\nCOPY --from=builder /out /app"},
 		{name: "a tool carries it on", dockerfile: builder + "RUN cp /src/.env /out/vars\nFROM base\nCOPY --from=builder /out /app", wantAt: "/app/vars"},
+		{name: "its template", dockerfile: builder + "RUN cp /src/.env /out/.env.example\nFROM base\nCOPY --from=builder /out /app"},
 		{name: "another file of its size", dockerfile: "FROM base\nCOPY same-size /"},
 		{name: "the base has it", dockerfile: "FROM leaky\nCOPY page /"},
 		{name: "copied by its name", dockerfile: "FROM base\nCOPY ./.env /app/"},

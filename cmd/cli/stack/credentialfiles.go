@@ -36,6 +36,9 @@ func (s *Source) credentialFinder(ctx context.Context, stack *Stack) builder.Cre
 	}
 }
 
+// backupSuffixes are what people and editors append to the name of a copy.
+var backupSuffixes = []string{".bak", ".backup", ".old", ".orig", ".save", "~"}
+
 // possibleCredentialFiles returns paths whose folders have no links. The files may be missing, or lie outside the folder.
 func (s *Source) possibleCredentialFiles(stack *Stack, folder string) (files []string) {
 	// A deploy with --env-file does not read .env, but "COPY . ." takes it.
@@ -45,6 +48,10 @@ func (s *Source) possibleCredentialFiles(stack *Stack, folder string) (files []s
 	for _, file := range slices.Concat(dotEnvFiles, ofIncludes, s.localOnlyFiles(stack), s.envFilesOfProject(), findOwnKeys(folder)) {
 		inRealFolder := filepath.Join(withoutLinks(filepath.Dir(file)), filepath.Base(file))
 		files = append(files, inRealFolder, withoutLinks(file)) // The file may be a link to another one in the project.
+
+		for _, suffix := range backupSuffixes {
+			files = append(files, inRealFolder+suffix)
+		}
 	}
 	slices.Sort(files)
 	return slices.Compact(files)

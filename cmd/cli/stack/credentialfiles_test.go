@@ -53,6 +53,7 @@ func TestWhichFilesAreCredentials(t *testing.T) {
 		{name: ".env", compose: plain, files: map[string]string{".env": "A=b"}, want: ".env"},
 		{name: "a committed .env", compose: plain, files: map[string]string{".env": "A=b"}, tracked: []string{".env"}},
 		{name: "an untracked .env", compose: plain, files: map[string]string{".env": "A=b", "a": "a"}, tracked: []string{"a"}, want: ".env"},
+		{name: "a backup of .env", compose: plain, files: map[string]string{".env.bak": "A=b", ".env.example": "A=b"}, want: ".env.bak"},
 		{name: "an empty .env", compose: plain, files: map[string]string{".env": ""}},
 		{name: "a folder named .env", compose: plain, files: map[string]string{".env/bin/python": "p"}},
 		{name: "a service's env file", compose: "services: {web: {build: ., env_file: web.vars}}", files: map[string]string{"web.vars": "A=b"}, want: "web.vars"},
