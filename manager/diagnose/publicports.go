@@ -5,6 +5,7 @@ package diagnose
 import (
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 )
 
@@ -13,9 +14,11 @@ func (e *examination) checkPublicPorts() []Finding { return each(e.services, che
 func checkPublicPortsOf(s swarm.Service) (found []Finding) {
 	for _, port := range hostaddr.Undecided(&s.Spec) {
 		fix := run("skein service update --label-add {} {}", hostaddr.Key(port.PortConfig)+"="+hostaddr.Loopback, s.Spec.Name).
-			WithNote("That closes it, and restarts nothing. To keep it public, give the label the value %s instead.", hostaddr.Public)
+			WithNote("That closes it, and restarts nothing. To keep it public, give the label the value %s instead, which needs feature level %d.",
+				hostaddr.Public, api.LevelSafeDefaults)
 		if s.Spec.Labels[stackLabel] != "" {
-			fix = fix.WithNote(`Or put "127.0.0.1:" or "0.0.0.0:" before the port in the Compose file, and deploy it with skein.`)
+			fix = fix.WithNote(`Write the same address before the port in the Compose file, as in "%s", or a deploy may open it again.`,
+				hostaddr.InFile(hostaddr.Loopback, port.PortConfig))
 		}
 		found = append(found, problem("public-port", fix, "port %s is open to everybody who can reach a node", port))
 	}

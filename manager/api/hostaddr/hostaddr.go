@@ -39,6 +39,14 @@ func Key(p swarm.PortConfig) string {
 	return fmt.Sprintf("%s.%d:%d/%s", Label, p.PublishedPort, p.TargetPort, cmp.Or(p.Protocol, network.TCP))
 }
 
+// InFile spells a TCP port with an address as a Compose file does. One without a published number has two colons.
+func InFile(address string, p swarm.PortConfig) string {
+	if p.PublishedPort == 0 {
+		return fmt.Sprintf("%s::%d", address, p.TargetPort)
+	}
+	return fmt.Sprintf("%s:%d:%d", address, p.PublishedPort, p.TargetPort)
+}
+
 // Keys lists the labels of the group in order.
 func Keys(labels map[string]string) (keys []string) {
 	for key := range labels {

@@ -72,7 +72,8 @@ func riskOfPublicPort(port knownport.Private, subject string) project.Risk {
 	return project.Risk{
 		Name:  nameToAllow(port.PortConfig),
 		Cause: subject + " is open to everybody who can reach a node",
-		Fix:   `Put "127.0.0.1:" or a node's private address before it to close it, or "0.0.0.0:" to keep it public`,
+		Fix: fmt.Sprintf("Write %q to close it, or a node's private address in place of the loopback's. Write %q to keep it public",
+			hostaddr.InFile(hostaddr.Loopback, port.PortConfig), hostaddr.InFile(hostaddr.Public, port.PortConfig)),
 	}
 }
 

@@ -87,5 +87,5 @@ func resetMySQL(source, target databaseService) (backup.Step, bool) {
 		client = "mariadb"
 	}
 	script := fmt.Sprintf(`%s -uroot %s -e "ALTER USER IF EXISTS %s"`, client, login, strings.Join(accounts, ", "))
-	return backup.Step{Text: text, Command: target.execCommand(flags, defineEscape + script)}, true
+	return backup.Step{Text: text, Command: target.execCommand(flags, defineEscape+script)}, true
 }
