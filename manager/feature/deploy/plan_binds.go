@@ -95,26 +95,8 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	case len(b.Files) > 0 && b.Decided == project.BindFiles:
 		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
 		return p.carry(ctx, b)
-	case former.Source != "" && former.Source != b.Source:
-		return p.warnOfChangedSource(b, former)
-	case b.Decided == project.BindNode, b.Data && taken:
-		return nil
-	case b.Data:
-		p.noticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
-		p.warnOfUntracked(b)
-		return nil
-	case len(b.Files) > 0, len(b.Seeds) > 0 && taken:
-		b.Why = "a service binds that, or has bound it"
 	}
-	text := "not uploaded, since " + b.Why + ". Tasks get the path of their node, an empty folder where it is missing. " + p.howToDecide(b)
-	if p.before.bindsPath(b.Source) || former.Source == b.Source { // it is not new, so StrictBinds has nothing to prevent
-		p.noticeAbout(project.Warns, b.Path, text)
-		return nil
-	}
-	if b.Empty || !b.Relative {
-		return p.doubt(project.Warns, b, text)
-	}
-	return p.doubt(project.Breaks, b, text)
+	return p.leaveToNodes(b, former, taken)
 }
 
 // isTaken reports whether the files of a bind could hide something that the nodes have.
@@ -159,53 +141,15 @@ func staysUploaded(b project.Bind, carried map[string]file) bool {
 	return b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path })
 }
 
-// howToDecide names the setting that ends a doubt. Binds with the same cause share one notice, which then cannot name a path.
-func (p *planner) howToDecide(b project.Bind) string {
-	if isUploadable(b) {
-		return `Decide with "x-skein: {binds: {PATH: files}}" or "node"`
-	}
-
-	sameCause := func(other project.Bind) bool { return other.Path != b.Path && other.Why == b.Why }
-	if slices.ContainsFunc(p.Binds, sameCause) {
-		b.Path = "PATH"
-	}
-	return "Set " + bindSetting(b, project.BindNode) + " to keep the node's path"
-}
-
-// isUploadable reports whether the request shows that "files" would be accepted for a bind. Of other binds, the client says that in Why.
-func isUploadable(b project.Bind) bool {
-	hasOnlySeeds := len(b.Seeds) > 0 && len(b.Untracked) == 0
-	return len(b.Files) > 0 || hasOnlySeeds && len(b.Seeds) <= project.MaxServiceFiles
-}
-
 // mayWrite reports whether a service of the project binds a path without :ro.
 func mayWrite(services []project.Service, b project.Bind) bool {
 	writable := func(m mount.Mount) bool { return sourceIs(b.Source)(m) && !m.ReadOnly }
 	return slices.ContainsFunc(services, func(s project.Service) bool { return slices.ContainsFunc(bindsOf(&s.Spec), writable) })
 }
 
-// warnOfChangedSource is for a bind that takes the place of one with another path of the nodes.
-func (p *planner) warnOfChangedSource(b project.Bind, former mount.Mount) error {
-	text := fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there",
-		former.Source, b.Source)
-	if isUploadable(b) {
-		text += ", or set " + bindSetting(b, project.BindFiles) + " to send the project's files"
-	}
-	return p.doubt(project.Breaks, b, text)
-}
-
 // bindSetting is the key of a Compose file that decides about a bind.
 func bindSetting(b project.Bind, value string) string {
 	return fmt.Sprintf(`"x-skein: {binds: {%s: %s}}"`, printable.YAMLPath(b.Path), value)
-}
-
-// doubt is a notice about a bind, or an error if the project is strict.
-func (p *planner) doubt(severity project.Severity, b project.Bind, text string) error {
-	if p.StrictBinds {
-		return errkind.Invalid("--strict: %s: %s", b.Path, text)
-	}
-	p.noticeAbout(severity, b.Path, text)
-	return nil
 }
 
 func isBind(m mount.Mount) bool { return m.Type == mount.TypeBind || m.Type == project.MountFiles }
@@ -251,25 +195,4 @@ func writtenBefore(tx store.ReadTx, hostPath string) bool {
 		}
 	}
 	return false
-}
-
-// checkRemainingBinds looks at the binds that did not become files.
-func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[string]file) error {
-	old := p.before.Services[spec.Name].Spec
-	for _, m := range bindsOf(spec) {
-		if m.Type == project.MountFiles {
-			return errkind.Denied("service %s: %s may not bind %.200s: it is not uploaded, since a service binds or has bound that path: ask an admin for the grant",
-				spec.Name, p.author, m.Source)
-		}
-		if old == nil || slices.ContainsFunc(bindsOf(old), sourceIs(path.Clean(m.Source))) {
-			continue
-		}
-		for _, ref := range old.TaskTemplate.ContainerSpec.Secrets {
-			if carried[ref.SecretName].id != "" && project.Within(ref.File.Name, m.Target) {
-				p.notice(project.Breaks, "service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
-					spec.Name, m.Source, m.Target)
-			}
-		}
-	}
-	return nil
 }
