@@ -30,11 +30,12 @@ func TestTheNodesFolderIsACheckout(t *testing.T) {
 
 	// An edit from elsewhere cannot arrive.
 	u.write("ci/conf/page", "three")
-	u.run("cd ci && skein deploy --format json $NAME", 2, `"Withheld":[{"Path":"./conf/page"`, `"Reason":"checkout"`, "{./conf: files}")
+	u.run("cd ci && skein deploy --format json $NAME", 1, `"Withheld":[{"Path":"./conf/page"`, `"Reason":"checkout"`, "{./conf: files}")
 	u.awaitPage(page, "two")
 
 	// Both fixes that the verdict names work.
 	u.write("server/conf/page", "three")
+	u.run("skein restart ${NAME}_web", 0)
 	u.run("cd ci && skein deploy $NAME", 0)
 	u.write("ci/conf/page", "four")
 	u.run("cd ci && sed -i 's|:/conf|&:ro|' compose.yaml && echo 'x-skein: {binds: {./conf: files}}' >>compose.yaml && skein deploy $NAME", 0)

@@ -139,18 +139,7 @@ func (p *pass) run(refusals []error) {
 	case f != nil:
 		p.fail(*f)
 	case !p.hasStep(project.Running) && !p.hasStep(project.Waiting) && !p.awaitsAnswers():
-		if lockedOut := p.failureOfLockedOut(); lockedOut != nil {
-			p.fail(*lockedOut)
-			return
-		}
-
-		for _, note := range p.heard.Notes {
-			p.log("%s", note)
-		}
-		p.Warnings = append(p.Warnings, p.heard.Warnings...)
-		p.warnOfKilledTasks()
-		p.completeFinishedUpdates()
-		p.end(p.tx, project.Succeeded, nil)
+		p.finish()
 	}
 }
 
@@ -217,10 +206,6 @@ func (p *pass) judgeStep(st *step) *failure {
 
 	needsProof := judgeFacts(facts).needsProof && !p.givesUpOn(svc)
 	facts.status = p.observe(st, svc, since, needsProof)
-	// A lost edit does no harm, so the rollback does not interrupt a task that is starting, or a job.
-	if facts.status.Failure == nil && facts.status.Ready > 0 {
-		facts.status.Failure = st.LostEdit
-	}
 	facts.fate = p.fateOf(st, svc, want, facts.status)
 
 	verdict := judgeFacts(facts)

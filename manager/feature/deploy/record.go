@@ -93,7 +93,7 @@ type step struct {
 	Placeholder bool `json:",omitempty"`
 	// FailureAction is what the user said; stored specs have a default there.
 	FailureAction string `json:",omitempty"`
-	// LostEdit is set if a task has started without an edit of this deploy, although nobody had changed the file on its node.
+	// LostEdit is set if a task has started without an edit of this deploy.
 	LostEdit *project.Cause `json:",omitempty"`
 	// Mentions is project.Notice.Mentions.
 	Mentions []string `json:",omitempty"`

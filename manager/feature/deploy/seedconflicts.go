@@ -95,11 +95,6 @@ func (c seedConflict) equalsKeptRevision() bool {
 	})
 }
 
-// wasEdited reports whether the kept revisions differ in the file.
-func (c seedConflict) wasEdited() bool {
-	return slices.ContainsFunc(c.versions, func(f file) bool { return !bytes.Equal(f.content, c.wanted.content) })
-}
-
 // isAmong reports whether one of some secrets, given by their ids, is the file with the wanted content.
 func (c seedConflict) isAmong(secrets map[string]bool) bool {
 	return slices.ContainsFunc(c.versions, func(f file) bool { return secrets[f.id] && bytes.Equal(f.content, c.wanted.content) })

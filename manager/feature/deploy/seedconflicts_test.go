@@ -51,12 +51,12 @@ func TestAFileInTheWayOfTheProjects(t *testing.T) {
 	}{
 		{name: "of a kept revision", deployed: []string{"1", "2"}, begin: edit, onNode: "1", replaced: true},
 		{name: "empty in a kept revision", deployed: []string{""}, begin: edit, replaced: true},
-		{name: "changed", deployed: []string{"1"}, begin: edit, onNode: "rows", reason: project.WithheldChanged},
-		{name: "there before the first deploy", begin: edit, onNode: "rows", reason: project.WithheldChanged},
+		{name: "changed", deployed: []string{"1"}, begin: edit, onNode: "rows", reason: project.WithheldChanged, fails: true},
+		{name: "there before the first deploy", begin: edit, onNode: "rows", reason: project.WithheldChanged, fails: true},
 		{name: "never edited in the project", deployed: []string{"2"}, begin: newImage, onNode: "rows"},
-		{name: "changed in a checkout", deployed: []string{"1"}, begin: edit, onNode: "rows", checkout: true, reason: project.WithheldChanged},
+		{name: "changed in a checkout", deployed: []string{"1"}, begin: edit, onNode: "rows", checkout: true, reason: project.WithheldChanged, fails: true},
 		{name: "unchanged in a checkout", deployed: []string{"1"}, begin: edit, onNode: "1", checkout: true, reason: project.WithheldCheckout, fails: true},
-		{name: "an earlier deploy's edit", deployed: []string{"1", "2"}, begin: newImage, onNode: "1", checkout: true, reason: project.WithheldCheckout},
+		{name: "an earlier deploy's edit", deployed: []string{"1", "2"}, begin: newImage, onNode: "1", checkout: true},
 		{name: "a rollback", deployed: []string{"1", "2"}, begin: rollback, onNode: "2", checkout: true, reason: project.WithheldCheckout},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestAFileInTheWayOfTheProjects(t *testing.T) {
 
 				state := project.Succeeded
 				if row.fails {
-					state = project.RolledBack
+					state = project.Failed
 				}
 				var got, want []string
 				for _, f := range c.await(d, state).Withheld {
@@ -92,6 +92,39 @@ func TestAFileInTheWayOfTheProjects(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestADeployWithAWithheldEditStands(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		file := func(image, content string) project.Project {
+			p := bound(app("web", image, binds("/ci/conf:/conf")), tracked("/ci/conf", content).Binds[0])
+			p.Services = append(p.Services, app("notify", image, hook("after")))
+			return p
+		}
+		deployBesideChangedFile := func(p project.Project) project.Deploy {
+			d := c.apply(p)
+			time.Sleep(3 * time.Second) // In virtual time: the new task has its node, and is still monitored.
+			if _, err := c.resolveSeeds(c.conflictOfWeb("rows", false)); err != nil {
+				c.Fatal(err)
+			}
+			return d
+		}
+		c.deploy(file("v1", "1"), project.Succeeded)
+
+		c.await(deployBesideChangedFile(file("v2", "2")), project.Failed, "did not get the edit of ./conf/a", "skein restart shop_web")
+		c.wantImageOf("web", "v2")
+		c.wantImageOf("notify", "v2")
+
+		c.deploy(file("crash", "2"), project.RolledBack)
+		c.wantImageOf("web", "v2")
+
+		if later := c.await(deployBesideChangedFile(file("v3", "2")), project.Succeeded); len(later.Withheld) > 0 {
+			c.Errorf("a later deploy lists %v", later.Withheld)
+		}
+
+		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)
+		c.wantImageOf("web", "v2")
+	})
 }
 
 func TestANodeAsksOnlyAboutItsOwnTasksFiles(t *testing.T) {

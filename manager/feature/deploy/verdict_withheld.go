@@ -17,55 +17,78 @@ import (
 // maxWithheld bounds a record: a global service can have every file withheld on every node.
 const maxWithheld = project.MaxFiles
 
-// recordWithheld notes the files that a task starts without on the running deploy of its stack, if there is one. The node waits for that
-// before it starts the task, so the verdict cannot come first.
+// recordWithheld notes the edits that a task starts without on the running deploy of its stack, if that deploy has brought them. The node
+// waits for that before it starts the task, so the verdict cannot come first.
 func recordWithheld(tx store.WriteTx, task *store.Task, withheld []seedConflict) {
 	svc := tx.Service(task.ServiceID)
 	rec := loadLatest(tx, svc.Spec.Labels[api.StackLabel])
 	if len(withheld) == 0 || rec == nil || rec.State.Done() {
 		return
 	}
+
 	node := tx.Node(task.NodeID).GetHostname()
 	before, after := map[string]bool{}, map[string]bool{}
 	fallbacks.Get(tx, rec.Stack).Value.markData(before)
 	revisions.Get(tx, rec.ID).Value.markData(after)
+	if rec.State == project.RollingBack {
+		before, after = after, before
+	}
 
-	var changed, inCheckout, lost []file
+	var changed, inCheckout []file
 	var otherCure string
 	for _, c := range withheld {
 		isOwnEdit := c.isAmong(after) && !c.isAmong(before)
 		switch {
-		case !isOwnEdit && !c.wasEdited():
-			// The project only supplies its first content, so there is no edit to miss.
+		case !isOwnEdit:
+			// The deploy that brought this content has reported it, and the node's file may be the app's data by now.
 		case !c.equalsKeptRevision():
 			changed = append(changed, c.wanted)
 		default:
 			inCheckout = append(inCheckout, c.wanted)
-			if isOwnEdit {
-				lost = append(lost, c.wanted)
-				otherCure = cmp.Or(otherCure, checkoutCure(svc.Revs[task.Revision], c))
-			}
+			otherCure = cmp.Or(otherCure, checkoutCure(svc.Revs[task.Revision], c))
 		}
 	}
 
 	unchanged := digest(rec)
-	if added := rec.addWithheld(changed, node, project.WithheldChanged); len(added) > 0 {
-		rec.Warnings = append(rec.Warnings, "warning: "+describeChanged(added, node, svc.Name))
-	}
 	if added := rec.addWithheld(inCheckout, node, project.WithheldCheckout); len(added) > 0 {
 		rec.Warnings = append(rec.Warnings, "warning: "+describeCheckout(added, node))
+		rec.noteLostEdit(svc.Name, node, added, fmt.Sprintf(`update the Git checkout there, and run "skein restart %s"%s`, svc.Name, otherCure))
 	}
+	if added := rec.addWithheld(changed, node, project.WithheldChanged); len(added) > 0 {
+		rec.Warnings = append(rec.Warnings, "warning: "+describeChanged(added, node, svc.Name))
 
-	// A rollback is the way out of trouble, so it goes through with what it can bring back.
-	mayFail := rec.Source == project.FromProject && rec.State == project.Running
-	if st := rec.step(svc.Name); mayFail && len(lost) > 0 && st != nil && st.LostEdit == nil {
-		st.LostEdit = causef("service %s did not get the edit of %.500s: update the Git checkout on node %s, and deploy again%s", svc.Name, listPaths(lost), node, otherCure)
-		st.LostEdit.Service = svc.Name
-		st.LostEdit.Node = node
+		// A leader of 0.15.0 would roll the deploy back for it.
+		if tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults {
+			rec.noteLostEdit(svc.Name, node, added, fmt.Sprintf(`move the node's version away, and run "skein restart %s"`, svc.Name))
+		}
 	}
 	if digest(rec) != unchanged {
 		rec.save(tx)
 	}
+}
+
+// noteLostEdit has the deploy end as failed, once it has made all its changes.
+func (r *record) noteLostEdit(service, node string, files []file, cure string) {
+	// A rollback is the way out of trouble, so it goes through with what it can bring back.
+	mayFail := r.Source == project.FromProject && r.State == project.Running
+	st := r.step(service)
+	if !mayFail || st == nil || st.LostEdit != nil {
+		return
+	}
+
+	st.LostEdit = causef("service %s did not get the edit of %.500s on node %s: %s", service, listPaths(files), node, cure)
+	st.LostEdit.Service = service
+	st.LostEdit.Node = node
+}
+
+// lostEdit returns the first edit of the deploy that a task has started without, or nil. The warnings name all of them.
+func (r *record) lostEdit() *project.Cause {
+	for _, st := range r.Steps {
+		if st.LostEdit != nil {
+			return st.LostEdit
+		}
+	}
+	return nil
 }
 
 // checkoutCure returns further sentences about a file in a bind of the whole project, whose checkout may be that of an earlier release.

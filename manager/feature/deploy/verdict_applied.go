@@ -1,0 +1,34 @@
+// This file ends a deploy whose steps have all succeeded.
+
+package deploy
+
+import "skein/manager/api/project"
+
+// finish gives the verdict on a deploy that has nothing left to wait for.
+func (p *pass) finish() {
+	if lockedOut := p.failureOfLockedOut(); lockedOut != nil {
+		p.fail(*lockedOut)
+		return
+	}
+
+	for _, note := range p.heard.Notes {
+		p.log("%s", note)
+	}
+	p.Warnings = append(p.Warnings, p.heard.Warnings...)
+	p.warnOfKilledTasks()
+	p.completeFinishedUpdates()
+
+	if shortfall := p.lostEdit(); shortfall != nil {
+		p.fail(failureAfterApplying(shortfall))
+		return
+	}
+	p.end(p.tx, project.Succeeded, nil)
+}
+
+// failureAfterApplying is the failure of a deploy that has made all its changes, while the result is not what its files say. Nothing is
+// rolled back, the next deploy starts from this one, and a rollback by hand may choose it.
+func failureAfterApplying(shortfall *project.Cause) failure {
+	cause := *shortfall
+	cause.Message += ". The deploy's changes stay in place"
+	return failure{cause: &cause, whyNoRollback: "that would not remove the cause", stands: true}
+}
