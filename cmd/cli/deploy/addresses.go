@@ -47,7 +47,7 @@ func (r *run) showAddresses(d project.Deploy) {
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.LenientOf(s.Spec.Labels)) > 0 }) {
 		_ = r.Get(r.cmd, certificatesPath, &certificates)
 		if d.State.Done() {
-			certificates = r.offerCertificates(services.Items, certificates)
+			certificates = r.offerCertificates(d, services.Items, certificates)
 			faults = r.testRoutes(newRoutes(d, services.Items, r.isFirstSuccess(d)))
 		}
 		_ = r.Get(r.cmd, endpoint.ListApps.Path, &apps)

@@ -27,20 +27,19 @@ func TestWhatABriefPlanShows(t *testing.T) {
 	for name, row := range map[string]struct {
 		plan  project.Plan
 		shown bool
-		grave int
 	}{
-		"fields with a summary":        {change(project.Change{Fields: fields, Summary: []string{"edited"}}), false, 0},
-		"an internal change":           {change(project.Change{Name: marker, Internal: true}), false, 0},
-		"a task that does not fit":     {change(project.Change{Tasks: []project.TaskChange{{Count: 1, Unfit: marker}}}), true, 0},
-		"a routine note":               {notice(project.PlanNotice{Severity: project.Informs, Routine: true}), false, 0},
-		"a routine warning about data": {notice(project.PlanNotice{Severity: project.Warns, AboutData: true, Routine: true}), false, 0},
-		"a note about data":            {notice(project.PlanNotice{Severity: project.Informs, AboutData: true}), true, 0},
-		"a warning":                    {notice(project.PlanNotice{Severity: project.Warns}), true, 0},
-		"a warning about data":         {notice(project.PlanNotice{Severity: project.Warns, AboutData: true}), true, 1},
-		"an exposure":                  {notice(project.PlanNotice{Severity: project.Exposes}), true, 1},
-		"a volume that stays":          {data(volume.Kept, "a"), false, 0},
-		"a split volume":               {data(volume.Kept, "a", "b"), false, 0},
-		"a volume that is left unused": {data(volume.LeftUnused, "a"), true, 1},
+		"fields with a summary":        {change(project.Change{Fields: fields, Summary: []string{"edited"}}), false},
+		"an internal change":           {change(project.Change{Name: marker, Internal: true}), false},
+		"a task that does not fit":     {change(project.Change{Tasks: []project.TaskChange{{Count: 1, Unfit: marker}}}), true},
+		"a routine note":               {notice(project.PlanNotice{Severity: project.Informs, Routine: true}), false},
+		"a routine warning about data": {notice(project.PlanNotice{Severity: project.Warns, AboutData: true, Routine: true}), false},
+		"a note about data":            {notice(project.PlanNotice{Severity: project.Informs, AboutData: true}), true},
+		"a warning":                    {notice(project.PlanNotice{Severity: project.Warns}), true},
+		"a warning about data":         {notice(project.PlanNotice{Severity: project.Warns, AboutData: true}), true},
+		"an exposure":                  {notice(project.PlanNotice{Severity: project.Exposes}), true},
+		"a volume that stays":          {data(volume.Kept, "a"), false},
+		"a split volume":               {data(volume.Kept, "a", "b"), false},
+		"a volume that is left unused": {data(volume.LeftUnused, "a"), true},
 	} {
 		for _, verbose := range []bool{false, true} {
 			var out strings.Builder
@@ -51,9 +50,6 @@ func TestWhatABriefPlanShows(t *testing.T) {
 			r.warn(row.plan.Warnings) // as the deploy's record repeats them
 			if strings.Contains(out.String(), marker) != (row.shown || verbose) {
 				t.Errorf("%s, verbose %v: got\n%s", name, verbose, &out)
-			}
-			if !verbose && r.graveWarnings != row.grave {
-				t.Errorf("%s: the verdict counts %d warnings, want %d", name, r.graveWarnings, row.grave)
 			}
 		}
 	}

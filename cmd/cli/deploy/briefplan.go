@@ -18,12 +18,21 @@ import (
 
 // printBriefPlan is printPlan without --verbose: what will change, how, and then what needs attention.
 func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
-	printBriefChanges(w, misfitsFirst(r.foldChosenOrders(p.Changes)))
+	changes := misfitsFirst(r.foldChosenOrders(p.Changes))
+	if r.routine {
+		printRoutineChanges(w, changes, r.jobs)
+		// The run of a job is no new task of the app, so it is no reason to list the volumes.
+		p.Changes = withoutTasksOf(r.jobs, p.Changes)
+	} else {
+		printBriefChanges(w, changes)
+	}
+
 	notable := notableVolumes(p)
 	volumes.PrintPlanned(w, withoutBackupNotes(notable))
-	if p.Rollout != "" {
+	if p.Rollout != "" && !r.routine {
 		fmt.Fprintln(w, "Rollout:", printable.Line(p.Rollout))
 	}
+
 	p.Notices = slices.Concat(p.Notices, backupWarning(notable))
 	notices := p.RankedNotices()
 	for _, n := range notices {
@@ -32,33 +41,23 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 		}
 	}
 	r.printNotices(notices)
-	if slices.ContainsFunc(p.Changes, func(c project.Change) bool { return !c.Internal }) {
-		fmt.Fprintln(w, planTotals(p))
-	} else {
+
+	if !slices.ContainsFunc(p.Changes, func(c project.Change) bool { return !c.Internal }) {
 		fmt.Fprintln(w, r.noChanges())
+	} else if !r.routine {
+		fmt.Fprintln(w, planTotals(p))
 	}
 	r.planShown = true
-	r.graveWarnings = countGrave(notices, p.Volumes)
 }
 
-// countGrave counts the warnings about data or exposure. The volumes that a plan marks with "!" are among them.
-func countGrave(notices []project.PlanNotice, planned []volume.Planned) (count int) {
-	for _, n := range notices {
-		if n.Routine {
-			continue
-		}
-
-		warnsOfData := n.AboutData && n.Severity != project.Informs
-		if warnsOfData || n.Severity == project.Exposes {
-			count++
+func withoutTasksOf(services []string, changes []project.Change) []project.Change {
+	changes = slices.Clone(changes)
+	for i, c := range changes {
+		if slices.Contains(services, c.Name) {
+			changes[i].Tasks = nil
 		}
 	}
-	for _, v := range planned {
-		if !slices.Contains([]volume.Effect{volume.CreatedEmpty, volume.Kept, volume.Bound}, v.Effect) {
-			count++
-		}
-	}
-	return count
+	return changes
 }
 
 // backupWarning returns one notice for each advice, about the data that the plan adds to its stack. "backup: off" needs none.
@@ -110,18 +109,28 @@ func withoutBackupNotes(planned []volume.Planned) (shown []volume.Planned) {
 }
 
 func changesMounts(c project.Change) bool {
-	isMount := func(f project.Field) bool { return strings.HasPrefix(f.Path, "TaskTemplate.ContainerSpec.Mounts") }
-	addsTask := func(t project.TaskChange) bool { return t.Action == project.Create }
 	if c.Kind != "service" || c.Action == project.Run || c.Internal {
 		return false
 	}
-	return c.Action == project.Create || slices.ContainsFunc(c.Fields, isMount) || slices.ContainsFunc(c.Tasks, addsTask)
+	return c.Action == project.Create || slices.ContainsFunc(c.Fields, isMount) || addsTasks(c)
+}
+
+func isMount(f project.Field) bool {
+	return strings.HasPrefix(f.Path, "TaskTemplate.ContainerSpec.Mounts")
+}
+
+func addsTasks(c project.Change) bool {
+	return slices.ContainsFunc(c.Tasks, func(t project.TaskChange) bool { return t.Action == project.Create })
+}
+
+func headingOf(c project.Change) string {
+	return cmp.Or(signs[c.Action], "~") + " " + c.Kind + " " + c.Name
 }
 
 func printBriefChanges(w io.Writer, changes []project.Change) {
 	changes = slices.DeleteFunc(slices.Clone(changes), func(c project.Change) bool { return c.Internal })
 	for _, c := range joinNewFiles(changes) {
-		printFacts(w, cmp.Or(signs[c.Action], "~")+" "+c.Kind+" "+c.Name, factsOf(c))
+		printFacts(w, headingOf(c), factsOf(c))
 		for _, t := range c.Tasks {
 			if t.Unfit != "" {
 				fmt.Fprintln(w, printable.Line(taskLine(t)))
@@ -201,11 +210,13 @@ func factsOf(c project.Change) []string {
 
 // printChangedServices stands in for the plan where a command has none, as "env set".
 func printChangedServices(w io.Writer, d project.Deploy) {
+	var changes []project.Change
 	for _, p := range d.Services {
 		if p.Action != "" {
-			printBriefChanges(w, []project.Change{{Kind: "service", Name: p.Name, Action: p.Action}})
+			changes = append(changes, project.Change{Kind: "service", Name: p.Name, Action: p.Action})
 		}
 	}
+	printRoutineChanges(output.Wrapped(w), changes, nil)
 }
 
 func counted(count int, noun string) string {

@@ -10,8 +10,8 @@ import (
 	"skein/manager/api/project"
 )
 
-// slowAfter is how long a deploy must have printed no progress for a mere count of tasks to be news.
-const slowAfter = 10 * time.Second
+// slowAfter is how long a deploy must have printed no progress for a mere count of tasks to be news. An ordinary rolling update is quicker.
+const slowAfter = time.Minute
 
 // briefView is view without --verbose. It leaves out what the plan has said, and what the verdict will say.
 type briefView struct {

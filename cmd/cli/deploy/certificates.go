@@ -13,6 +13,7 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api/certificate"
 	"skein/manager/api/printable"
+	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/runtime/backoff"
 )
@@ -50,8 +51,34 @@ func uncertified(services []swarm.Service, all []certificate.Status) (hosts []st
 	return hosts
 }
 
+// addsUncertified reports whether a deploy has given a service one of its uncertified hosts.
+func addsUncertified(d project.Deploy, services []swarm.Service, all []certificate.Status) bool {
+	for _, s := range services {
+		isChanged := func(p project.Progress) bool { return p.Name == s.Spec.Name && p.Action != "" }
+		if !slices.ContainsFunc(d.Services, isChanged) {
+			continue
+		}
+
+		var before []string
+		if s.PreviousSpec != nil {
+			before = uncertified([]swarm.Service{{Spec: *s.PreviousSpec}}, all)
+		}
+		if slices.ContainsFunc(uncertified([]swarm.Service{s}, all), func(host string) bool { return !slices.Contains(before, host) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// followsSuccess reports whether the deploy before d is known to have succeeded. One that fails says nothing of certificates.
+func (r *run) followsSuccess(d project.Deploy) bool {
+	var before project.Deploy
+	err := r.Get(r.cmd, deployPath(project.ID(d.Stack, d.Revision-1)), &before)
+	return err == nil && before.State == project.Succeeded
+}
+
 // offerCertificates offers Let's Encrypt to an admin whose cluster never had a CA. It returns the certificates as they are afterwards.
-func (r *run) offerCertificates(services []swarm.Service, all []certificate.Status) []certificate.Status {
+func (r *run) offerCertificates(d project.Deploy, services []swarm.Service, all []certificate.Status) []certificate.Status {
 	hosts := uncertified(services, all)
 	var settings certificate.ACME
 	if len(hosts) == 0 || r.Get(r.cmd, acmePath, &settings) != nil || settings.Directory != "" {
@@ -63,7 +90,9 @@ func (r *run) offerCertificates(services []swarm.Service, all []certificate.Stat
 			"Do you accept its terms ("+letsEncryptTerms+"), and want certificates for all routes?") // an interrupt is no yes
 	}
 	if !agreed {
-		fmt.Fprintf(r.log(), "No certificate covers %s. To order from Let's Encrypt: skein certificate acme set %s\n", names, letsEncrypt)
+		if r.verbose || addsUncertified(d, services, all) || !r.followsSuccess(d) {
+			fmt.Fprintf(r.log(), "No certificate covers %s. To order from Let's Encrypt: skein certificate acme set %s\n", names, letsEncrypt)
+		}
 		return all
 	}
 	err := r.Ask(r.cmd, http.MethodPost, acmePath, certificate.ACMERequest{Settings: certificate.Settings{Directory: letsEncrypt}, AcceptTerms: true}, nil)

@@ -30,19 +30,10 @@ func TestWhichPlansNeedAnAnswer(t *testing.T) {
 		"a task does not fit":       {changing(project.Change{Kind: "service", Tasks: unfit}), true},
 		"a task did not fit before": {changing(project.Change{Kind: "service", Tasks: unfit, AlreadyUnfit: 1}), false},
 		"a warning":                 {project.Plan{Notices: []project.PlanNotice{{Text: "a port is public"}}}, false},
-		"a notice that asks":        {project.Plan{Notices: []project.PlanNotice{{Text: "a variable stays", Asks: true}}}, true},
 	} {
 		if got := isRisky(c.plan); got != c.want {
 			t.Errorf("%s: asks: %v, want %v", name, got, c.want)
 		}
-	}
-}
-
-func TestStrictAcceptsWhatATerminalOnlyAsks(t *testing.T) {
-	plan := project.Plan{Notices: []project.PlanNotice{{Text: "a variable stays", Asks: true}}}
-	var none daemon.Client
-	if err := newRun(none, &cobra.Command{}).checkFits(true, plan); err != nil || !isRisky(plan) {
-		t.Errorf("asks: %t, --strict: %v", isRisky(plan), err)
 	}
 }
 
@@ -77,26 +68,6 @@ func TestWhatWillBreakAsksAndComesLast(t *testing.T) {
 			text := strings.TrimSpace(said.String() + failed.Status)
 			if failed.StatusCode != state.ExitCode() || !strings.HasSuffix(text, "\nWILL BREAK: ./www is empty") {
 				t.Errorf("exit code %d after %q", failed.StatusCode, text)
-			}
-		})
-	}
-}
-
-func TestWhichRollbacksNeedAnAnswer(t *testing.T) {
-	for _, test := range []struct {
-		name   string
-		notice project.PlanNotice
-		to     uint64
-		want   bool
-	}{
-		{"a warning", project.PlanNotice{Text: "a"}, 0, false},
-		{"variables that stay", project.PlanNotice{Text: "a", Asks: true}, 0, true},
-		{"the same with a chosen revision", project.PlanNotice{Text: "a", Asks: true}, 3, false},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			b := &rollback{to: test.to}
-			if got := b.needsAnswer(project.Plan{Notices: []project.PlanNotice{test.notice}}); got != test.want {
-				t.Errorf("asks: %v, want %v", got, test.want)
 			}
 		})
 	}

@@ -4,7 +4,6 @@ package deploy
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -74,8 +73,10 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	if asks {
 		// Whoever is asked must see the plan, even with --quiet or with the output redirected.
 		r.printPlan(r.cmd.ErrOrStderr(), plan)
-	} else {
+	} else if isRefused {
 		r.printPlan(r.log(), plan)
+	} else {
+		r.announce(plan)
 	}
 	if err := r.checkFits(f.Strict, plan); err != nil {
 		return p, err
@@ -93,7 +94,7 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 		// The user has agreed to this very plan. With its digest, the managers refuse the deploy if the cluster has changed since.
 		options.Plan = plan.Digest
 	}
-	fmt.Fprintln(r.log())
+	r.endPlan()
 	r.breakages = breakages(plan)
 	p.Options = options
 	return p, nil
@@ -101,7 +102,7 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 
 // isRisky reports whether a person at a terminal is asked before a plan is deployed.
 func isRisky(plan project.Plan) bool {
-	asks := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Asks || n.Severity == project.Breaks })
+	asks := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Severity == project.Breaks })
 	unfit, _ := misfits(plan)
 	return asks || removesServices(plan) || len(unfit) > 0
 }

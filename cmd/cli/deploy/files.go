@@ -9,7 +9,6 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
@@ -82,6 +81,9 @@ func (f *files) open(cmd *cobra.Command, args []string) (source *stack.Source, e
 
 // openToDeploy is open, and makes the preview that the flags name.
 func (f *files) openToDeploy(r *run, args []string) (*stack.Source, error) {
+	r.readsFiles = true
+	f.warnings.hold()
+
 	source, err := f.open(r.cmd, args)
 	if err == nil {
 		err = f.checkImagesFrom(r.cmd.Flags())
@@ -122,7 +124,8 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	f.Verbose = r.verbose
 	f.ResolveImageGiven = r.cmd.Flags().Changed("resolve-image")
 	f.RefuseRisks = r.refuseRisks(f.allow, ofName...)
-	f.AfterReading = f.warnings.joinUnset(output.Wrapped(r.cmd.ErrOrStderr()))
+	f.LoaderWarnings = f.warnings.release
+	f.NameSources = r.nameSources
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
 	if err != nil {
 		return p, err

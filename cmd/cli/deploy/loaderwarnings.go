@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -18,8 +17,9 @@ const unsetMessage = "The %q variable is not set. Defaulting to a blank string."
 // loaderWarnings prints what the loaders log as plain lines, each once.
 type loaderWarnings struct {
 	seen      []string
-	isJoining bool
-	unset     []string // the variables that joinUnset holds back
+	isHolding bool
+	held      []string
+	unset     []string // the variables whose warnings are held
 }
 
 // Format implements logrus.Formatter.
@@ -35,27 +35,34 @@ func (l *loaderWarnings) Format(e *logrus.Entry) ([]byte, error) {
 	if isUnset && stackfile.MayBeRestOfValue(name) { // Package stack names the file and the key, if the value is used.
 		return nil, nil
 	}
-	if isUnset && l.isJoining {
+
+	line := "warning: " + printable.Text(e.Message)
+	switch {
+	case !l.isHolding:
+		return fmt.Appendln(nil, line), nil
+	case isUnset:
 		l.unset = append(l.unset, name)
-		return nil, nil
+	default:
+		l.held = append(l.held, line)
 	}
-	return fmt.Appendln(nil, "warning:", printable.Text(e.Message)), nil
+	return nil, nil
 }
 
-// joinUnset holds back the warnings of unset variables, until flush prints them in one line.
-func (l *loaderWarnings) joinUnset(w io.Writer) (flush func()) {
-	l.isJoining = true
-	l.unset = nil
+// hold keeps the warnings for release, since a deploy prints only those that the last one has not.
+func (l *loaderWarnings) hold() { l.isHolding = true }
 
-	return func() {
-		l.isJoining = false
-		slices.Sort(l.unset)
+// release returns the held warnings, with one line for all unset variables.
+func (l *loaderWarnings) release() []string {
+	lines := l.held
+	slices.Sort(l.unset)
 
-		switch {
-		case len(l.unset) == 1:
-			fmt.Fprintf(w, "warning: "+unsetMessage+"\n", l.unset[0])
-		case len(l.unset) > 1:
-			fmt.Fprintf(w, "warning: %d variables are not set, so they are blank: %s\n", len(l.unset), printable.Line(strings.Join(l.unset, ", ")))
-		}
+	switch {
+	case len(l.unset) == 1:
+		lines = append(lines, fmt.Sprintf("warning: "+unsetMessage, l.unset[0]))
+	case len(l.unset) > 1:
+		lines = append(lines, fmt.Sprintf("warning: %d variables are not set, so they are blank: %s", len(l.unset), printable.Line(strings.Join(l.unset, ", "))))
 	}
+
+	*l = loaderWarnings{seen: l.seen}
+	return lines
 }

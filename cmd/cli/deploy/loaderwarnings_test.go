@@ -27,9 +27,11 @@ func TestUnsetVariablesShareALine(t *testing.T) {
 			logrus.SetOutput(&out)
 			logrus.SetFormatter(warnings)
 
-			flush := warnings.joinUnset(&out)
+			warnings.hold()
 			_, err := template.Substitute(c.text, func(string) (string, bool) { return "", false })
-			flush()
+			for _, line := range warnings.release() {
+				out.WriteString(line + "\n")
+			}
 
 			if err != nil || out.String() != c.want {
 				t.Errorf("got %q, %v, want %q", &out, err, c.want)

@@ -6,6 +6,8 @@ import (
 	"skein/manager/api/project"
 )
 
+const firstRepeatPause = 10 * time.Second
+
 // maxRepeatPause keeps a long download from looking like a CI job that hangs.
 const maxRepeatPause = 2 * time.Minute
 
@@ -28,7 +30,7 @@ func (l printedLine) isSameWait(p project.Progress) bool {
 
 // followedBy returns the line for p, printed now. The pause doubles while the wait lasts.
 func (l printedLine) followedBy(p project.Progress) printedLine {
-	next := printedLine{Progress: p, at: time.Now(), pause: slowAfter}
+	next := printedLine{Progress: p, at: time.Now(), pause: firstRepeatPause}
 	if l.isSameWait(p) {
 		next.pause = min(2*l.pause, maxRepeatPause)
 	}

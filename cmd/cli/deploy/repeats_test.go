@@ -15,9 +15,9 @@ func TestALogRepeatsAWaitRarely(t *testing.T) {
 		name           string
 		seconds, lines int
 	}{
-		{name: "quick", seconds: 9},
-		{name: "slow", seconds: 15, lines: 1},
-		{name: "five minutes", seconds: 300, lines: 6},
+		{name: "quick", seconds: 59},
+		{name: "slow", seconds: 65, lines: 1},
+		{name: "five minutes", seconds: 300, lines: 4},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

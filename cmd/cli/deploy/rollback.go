@@ -50,12 +50,14 @@ func (b *rollback) do(stack string) error {
 	}
 	return b.startInTurn(stack, func() (started project.Deploy, _ error) {
 		plan, err := makePlan()
-		if err == nil {
-			err = b.showBeforeStart(plan)
+		if err != nil {
+			return started, err
 		}
-		if err == nil {
-			err = b.post(stackPath(stack, "rollback"), request, &started)
-		}
+
+		b.announce(plan)
+		b.endPlan()
+
+		err = b.post(stackPath(stack, "rollback"), request, &started)
 		return started, err
 	})
 }
@@ -64,7 +66,7 @@ func (b *rollback) do(stack string) error {
 func RollbackCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "rollback [OPTIONS] STACK", Short: rollbackShort, Long: rollbackLong + exitCodes, Args: cobra.ExactArgs(1)}
 	b := rollbackFlags(newRun(c, cmd).withStartFlags().withCredentialsFlag(), cmd)
-	cmd.Flags().BoolP("yes", "y", false, "Do not prompt")
+	cmd.Flags().BoolP("yes", "y", false, "Accepted for scripts: a rollback never prompts")
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.do(args[0]) }
 	return cmd
 }

@@ -46,10 +46,13 @@ type run struct {
 	warned        map[string]bool
 	hostsBefore   map[string]bool // of all routes, before the deploy; nil: nobody is there to be asked
 
-	verbose       bool // always so for commands without the flag, which keep the output that they share with Docker
-	planShown     bool
-	graveWarnings int    // how many warnings of the plan were about data or exposure
-	breakages     string // the lines of the plan that the verdict repeats
+	verbose        bool // always so for commands without the flag, which keep the output that they share with Docker
+	planShown      bool
+	routine        bool     // see isRoutine; never with verbose
+	jobs           []string // the hooks and other jobs of the files
+	readsFiles     bool
+	unnamedContext string // see nameSources
+	breakages      string // the lines of the plan that the verdict repeats
 
 	review         project.Review         // for the gate of the managers
 	allowedEarly   []string               // what a person has allowed before the builds
@@ -131,6 +134,20 @@ func (r *run) log() io.Writer {
 func (r *run) nameContext(w io.Writer) {
 	if name := r.ContextAmongSeveral(r.cmd); name != "" {
 		fmt.Fprintln(w, "Context:", printable.Line(name))
+	}
+}
+
+// nameSources is stack.Options.NameSources. The context shares its line, if that is still to be named.
+func (r *run) nameSources(facts []string) {
+	w := r.cmd.ErrOrStderr()
+	if r.unnamedContext != "" {
+		w = r.log()
+		facts = slices.Insert(facts, 0, "Context: "+printable.Line(r.unnamedContext))
+		r.unnamedContext = ""
+	}
+
+	if len(facts) > 0 {
+		fmt.Fprintln(w, strings.Join(facts, ". "))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -33,7 +34,12 @@ func (p place) path(more string) string {
 // startInTurn starts a deploy of a stack and attaches to it. With --wait-turn, start is called when the turn has come, so it builds and
 // plans on what the deploys before have left.
 func (r *run) startInTurn(stack string, start func() (project.Deploy, error)) error {
-	r.nameContext(r.log())
+	// Where files are read at once, the line that names them takes the context too.
+	if r.readsFiles && r.waitTurn == 0 && r.log() != io.Discard {
+		r.unnamedContext = r.ContextAmongSeveral(r.cmd)
+	} else {
+		r.nameContext(r.log())
+	}
 
 	var d project.Deploy
 	err := r.whenInTurn(stack, func() (err error) {
@@ -41,6 +47,7 @@ func (r *run) startInTurn(stack string, start func() (project.Deploy, error)) er
 		return err
 	})
 	if err != nil {
+		r.nameSources(nil) // The error may have come before the files.
 		return err
 	}
 	if r.started != nil {

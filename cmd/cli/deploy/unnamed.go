@@ -22,6 +22,9 @@ func (r *run) plan(stack string, p project.Project) (project.Plan, error) {
 		spec, c := s.Spec, s.Spec.TaskTemplate.ContainerSpec
 		changes := slices.ContainsFunc(plan.Changes, func(ch project.Change) bool { return ch.Kind == "service" && ch.Name == spec.Name })
 		job := spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil || spec.Labels[project.LabelHook] != ""
+		if job {
+			r.jobs = append(r.jobs, spec.Name)
+		}
 		if !changes || job || c == nil || !project.ReadAsCompose(spec.Labels) {
 			continue
 		}

@@ -32,7 +32,9 @@ func (r *run) attach(d project.Deploy) error {
 		if d.Source == project.FromRollback {
 			version = "earlier"
 		}
-		fmt.Fprintf(r.log(), "The %s version is running. Watching it for failures.\n", version)
+		if r.verbose || !isRoutineDeploy(d) {
+			fmt.Fprintf(r.log(), "The %s version is running. Watching it for failures.\n", version)
+		}
 		if r.verbose {
 			r.showAddresses(d)
 		}
@@ -115,9 +117,6 @@ func goesOn(w io.Writer, d project.Deploy) {
 
 func (r *run) conclude(w io.Writer, d project.Deploy) error {
 	headline := fmt.Sprintf("Deploy %s %s after %s", printable.Line(d.ID), d.State, printable.Duration(d.Ended.Sub(d.Started)))
-	if r.graveWarnings > 0 {
-		headline += " (" + counted(r.graveWarnings, "warning") + " above about data or exposure)"
-	}
 	if d.State != project.Succeeded {
 		return r.failure(headline, d.Verdict)
 	}

@@ -15,6 +15,23 @@ import (
 	"skein/runtime/shellquote"
 )
 
+// nameSources says which files a deploy reads, where the command line does not show that.
+func (d *Deployment) nameSources(source *Source) {
+	var lines strings.Builder
+	if d.ComposeFirst && !d.Quiet { // "stack deploy" keeps Docker's output, and finds no file by itself.
+		source.nameFiles(&lines)
+	}
+	if !d.Quiet {
+		source.nameRepeatedFiles(&lines)
+	}
+
+	if d.NameSources == nil {
+		fmt.Fprint(d.cli.Err(), lines.String())
+		return
+	}
+	d.NameSources(strings.FieldsFunc(lines.String(), func(c rune) bool { return c == '\n' }))
+}
+
 // nameFiles says which Compose files were read, if there are several and the line of nameRepeatedFiles does not have them all.
 func (s *Source) nameFiles(w io.Writer) {
 	var names []string

@@ -48,8 +48,10 @@ type Options struct {
 	LookUpImage func(image, auth string) (client.DistributionInspectResult, error)
 	// LookUpAhead may fetch together what is about to be inspected. It may be nil.
 	LookUpAhead func(Lookups)
-	// AfterReading is called when the loaders have logged all their warnings. It may be nil.
-	AfterReading func()
+	// LoaderWarnings returns the lines that the loaders have logged, when they are done. It may be nil.
+	LoaderWarnings func() []string
+	// NameSources prints what there is to say about the choice of files, which may be nothing. If it is nil, each fact gets a line.
+	NameSources func(facts []string)
 	// RefuseRisks returns the gate's refusal of the risks that are known before the builds, if that refusal is certain. It may be nil.
 	// With askNow, a person who can be asked decides before the builds.
 	RefuseRisks func(risks []project.Risk, askNow bool) error
@@ -110,13 +112,8 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 		}
 		source.in.Reader, source.preview = readerCompose, &previewer{Preview: *o.Preview, builds: o.Build != BuildNone}
 	}
-	if o.ComposeFirst && !o.Quiet { // "stack deploy" keeps Docker's output, and finds no file by itself.
-		source.nameFiles(cli.Err())
-	}
-	if !o.Quiet {
-		source.nameRepeatedFiles(cli.Err())
-	}
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
+	d.nameSources(source)
 	err = d.prepare(ctx, source)
 	if errors.As(err, new(refusedRisks)) { // It ends with the command that passes.
 		return nil, err
@@ -142,9 +139,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	d.lastRemarks = source.app.deployedRemarks()
 	notices := hidingWriter{d, source}
 	d.stack, err = d.read(ctx, source, d.Name, notices)
-	if d.AfterReading != nil {
-		d.AfterReading()
-	}
+	d.printLoaderWarnings(notices, err != nil)
 	if err == nil {
 		d.stack.findCredentials = source.credentialFinder(ctx, d.stack)
 		err = cmp.Or(d.pullWithoutDockerfile(ctx), d.addBinds(ctx, source))
@@ -180,7 +175,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	d.judgeKeptNetworks(ctx, source)
 	d.warnOfUnexpectedBuilds()
 	builds := d.stack.orderBuilds()
-	fmt.Fprint(notices, stackfile.Format(slices.Concat(d.shownOf(d.stack.warnings), d.stack.missingValues)))
+	fmt.Fprint(notices, stackfile.Format(d.shownOf(slices.Concat(d.stack.warnings, d.stack.missingValues))))
 	d.addAliasNotices()
 	d.recordRemarks(source.app.Record)
 	if d.ImagesFrom != "" {

@@ -3,6 +3,7 @@ package stack
 import (
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"slices"
 
 	"skein/cmd/cli/stackfile"
@@ -35,6 +36,19 @@ func (d *Deployment) shownOf(notes []stackfile.Note) (shown []stackfile.Note) {
 		}
 	}
 	return shown
+}
+
+// printLoaderWarnings repeats them all if the files cannot be read, since a blank variable may be the cause.
+func (d *Deployment) printLoaderWarnings(w io.Writer, hasFailed bool) {
+	if d.LoaderWarnings == nil {
+		return
+	}
+
+	for _, line := range d.LoaderWarnings() {
+		if d.shows(line) || hasFailed {
+			fmt.Fprintln(w, line)
+		}
+	}
 }
 
 // deployedRemarks returns those that hold for the stack as it runs.

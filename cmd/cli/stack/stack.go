@@ -103,7 +103,7 @@ func (s *Stack) warn(text string, path ...string) {
 	s.warnings = append(s.warnings, stackfile.At(s.files, "warning: "+text, path...))
 }
 
-// warnOfMissingValue is about the folder or the shell of this very deploy, so it is printed each time.
+// warnOfMissingValue is about the folder or the shell of this very deploy.
 func (s *Stack) warnOfMissingValue(text string, path ...string) {
 	s.missingValues = append(s.missingValues, stackfile.At(s.files, "warning: "+text, path...))
 }
