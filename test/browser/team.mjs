@@ -16,6 +16,8 @@ const site = 'https://skein.test';
 const nodes = JSON.parse(env.NODES);
 const file = await fs.readFile('testdata/team.yaml', 'utf8');
 const variables = `GREETING=${markup}\nCOMPOSE_PROFILES=data`;
+// A quoted log hides the values of variables, so the markup that it must show as text differs from GREETING.
+const loggedMarkup = '<img alt=y src=x>';
 const [ann, bob, root] = [await person('skein.test', '127.0.0.1'), await person('skein.test'), await person('skein.test')]; // deploy:shop, read:shop, admin
 
 // Without a node it is the namespace of the browsers.
@@ -128,10 +130,10 @@ await walk({
     assert.equal(await ann.page.locator('[name=variables]').inputValue(), 'COMPOSE_PROFILES=data');
     await refused('keep it with the variable COMPOSE_PROFILES=data', file, 'GREETING=hello');
     await ann.page.getByLabel('Roll back by itself').uncheck();
-    await plan(file.replace(/command: \[sh.*/, () => `command: [sh, -c, 'echo "no $$GREETING"; exit 3']\n    healthcheck: {test: [CMD, "false"]}`));
+    await plan(file.replace(/command: \[sh.*/, () => `command: [sh, -c, 'echo "${loggedMarkup} $$GREETING"; exit 3']\n    healthcheck: {test: [CMD, "false"]}`));
     await ann.finish('Deploy');
     await deployEnds('shop.2', 'failed');
-    await ann.see(`no ${markup}`, '.cause pre');
+    await ann.see(`${loggedMarkup} (hidden)`, '.cause pre');
     await ann.check('team-cause');
   },
 
@@ -140,7 +142,7 @@ await walk({
     assert.doesNotMatch(await bob.page.locator('body').innerText(), /bank|Deploy a file|Sessions/);
     await bob.check('team-apps');
     await bob.go('deploys/shop.2');
-    await bob.see(`no ${markup}`, '.cause pre');
+    await bob.see(`${loggedMarkup} (hidden)`, '.cause pre');
     assert.deepEqual(await bob.page.locator('.heading button').allInnerTexts(), []);
     for (const request of [
       ['POST', '/compose', {Stack: 'shop', Files: []}], ['POST', '/api/skein/stacks/shop/apply', {}], ['POST', '/api/skein/stacks/shop/rollback', {}],
