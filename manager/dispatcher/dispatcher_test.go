@@ -39,6 +39,8 @@ type lab struct {
 	conn  *grpc.ClientConn
 	deps  []string // secrets of the services to come
 
+	resign func() // ends the term of d
+
 	leader string // as the front knows it
 	nodes  int    // as it counts them
 }
@@ -62,21 +64,34 @@ func bubble(t *testing.T, f func(l *lab)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithCancel(context.Background())
-		d := dispatcher.New(dispatcher.Config{Store: s, NodeID: id("m"), Identify: func(ctx context.Context) (string, error) {
-			md, _ := metadata.FromIncomingContext(ctx)
-			return md.Get("node")[0], nil
-		}})
-		done := make(chan struct{})
-		go func() { defer close(done); _ = d.Run(ctx) }()
-		l.d = d
-		l.front.Set(d)
+		l.elect()
 		f(l)
-		cancel()
-		<-done
+		l.resign()
 		l.conn.Close()
 		srv.Stop()
 	})
+}
+
+// elect ends the term of the dispatcher, if there is one, and starts one that knows only the store.
+func (l *lab) elect() {
+	if l.resign != nil {
+		l.resign()
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	d := dispatcher.New(dispatcher.Config{Store: l.store, NodeID: id("m"), Identify: func(ctx context.Context) (string, error) {
+		md, _ := metadata.FromIncomingContext(ctx)
+		return md.Get("node")[0], nil
+	}})
+	done := make(chan struct{})
+	go func() { defer close(done); _ = d.Run(ctx) }()
+
+	l.d = d
+	l.front.Set(d)
+	l.resign = func() {
+		cancel()
+		<-done
+	}
 }
 
 func (l *lab) apply(changes ...*api.Change) {

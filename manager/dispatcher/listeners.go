@@ -24,7 +24,8 @@ type listeners struct {
 	reports map[string]*api.TaskListeners // by live task, also if it listens nowhere
 	surveys map[string]listenerSurvey     // by service
 
-	targetSurveys map[string]*targetSurvey // by service
+	unrecorded  map[string]bool // the services whose entry in targetListeners may be out of date
+	isRecording bool            // a write to targetListeners is on its way
 }
 
 type taskListeners struct {
@@ -44,7 +45,7 @@ func newListeners() *listeners {
 	return &listeners{
 		tasks: map[string]taskListeners{}, services: map[string]*serviceListeners{}, changed: map[string]bool{},
 		reports: map[string]*api.TaskListeners{}, surveys: map[string]listenerSurvey{},
-		targetSurveys: map[string]*targetSurvey{},
+		unrecorded: map[string]bool{},
 	}
 }
 
@@ -78,6 +79,9 @@ func (l *listeners) set(serviceID, taskID string, ports []uint32) {
 func (l *listeners) noteTask(id string, t *store.Task) {
 	if t != nil && l.services[t.ServiceID] != nil {
 		l.changed[t.ServiceID] = true
+	}
+	if t != nil && l.reports[id] != nil { // A report may come before its task runs.
+		l.unrecorded[t.ServiceID] = true
 	}
 
 	if t != nil && t.Live() {
@@ -133,6 +137,10 @@ func (d *Dispatcher) noteListeners(n *node, batch *api.ListenerBatch) {
 				d.dirty.mark(store.KindTask, report.TaskId)
 				d.schedule()
 			}
+			if svc := tx.Service(t.ServiceID()); svc != nil && len(svc.Ports) > 0 {
+				d.listeners.unrecorded[t.ServiceID()] = true
+				d.schedule()
+			}
 			if len(report.Ports) == 0 {
 				continue
 			}
@@ -157,7 +165,14 @@ func (d *Dispatcher) refreshListeners(tx store.ReadTx, x *dirty) {
 		d.listeners.changed[id] = true
 	}
 
+	if x.all { // A service may have been removed under the last leader.
+		for _, id := range targetListeners.Names(tx, "") {
+			d.listeners.unrecorded[id] = true
+		}
+	}
+
 	for id := range d.listeners.changed {
+		d.listeners.unrecorded[id] = true
 		d.refreshHold(tx, id)
 
 		service := d.listeners.services[id]
@@ -167,6 +182,8 @@ func (d *Dispatcher) refreshListeners(tx store.ReadTx, x *dirty) {
 		}
 	}
 	clear(d.listeners.changed)
+
+	d.recordTargetListeners(tx)
 }
 
 // expectsSuccessor reports whether a task is still to take over from the last one that listened. The service may be nil.

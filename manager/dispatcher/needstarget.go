@@ -3,112 +3,148 @@
 package dispatcher
 
 import (
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/lineage"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
-// targetSurvey is how the tasks of a service have listened since its update began. It also lasts through the updates that supersede
-// that one, because the old tasks that are left by then prove nothing: there may be none, or only a standby that has taken over.
-type targetSurvey struct {
-	hadOldTask bool
-	// sawException says that some task did not listen on a published target, or that its node had yet to say so.
-	sawException bool
+// targetListeners has, by their ids, the services in whose last good version every task has listened on a published TCP target.
+// It is stored because the tasks that are left during an update prove nothing: there may be none, or only a standby that has taken over.
+const targetListeners store.Collection[struct{}] = "listens-on-published-target"
 
-	oldTaskRuns bool   // at the last look
-	lookedAt    uint64 // the version of the store, so that a large batch costs one look
+// recordRetry is the pause after a write to targetListeners has failed.
+const recordRetry = time.Second
+
+func hasListenedOnTarget(tx store.ReadTx, serviceID string) bool {
+	return tx.Document(targetListeners.ID(serviceID)) != nil
 }
 
 // needsTarget decides for a task that was just placed. Its node reads only the first assignment, so the answer is never revised.
-func (d *Dispatcher) needsTarget(tx store.ReadTx, t *store.Task) bool {
-	if t.State >= api.TaskRunning {
-		return false
-	}
-
-	survey := d.refreshTargetSurvey(tx, t.ServiceID)
-	if survey == nil || !survey.hadOldTask || survey.sawException {
-		return false
-	}
-
+func needsTarget(tx store.ReadTx, t *store.Task) bool {
 	svc := tx.Service(t.ServiceID)
-	if t.Revision < lineage.UpdateRevision(svc) {
+	if svc == nil || t.State >= api.TaskRunning || t.Revision < lineage.UpdateRevision(svc) || !hasListenedOnTarget(tx, svc.Id) {
 		return false
 	}
 
-	// A paused update has had its verdict. A further failure is of use only if it leaves the clients to an old task.
-	isPaused := swarm.UpdateState(svc.UpdateStatus.GetState()) == swarm.UpdateStatePaused
-	return !isPaused || survey.oldTaskRuns
+	switch swarm.UpdateState(svc.UpdateStatus.GetState()) {
+	case swarm.UpdateStateUpdating:
+		return true
+	case swarm.UpdateStatePaused:
+		// It has had its verdict. A further failure is of use only if it leaves the clients to an old task.
+		return runsOldTask(tx, svc)
+	}
+	return false
 }
 
-// refreshTargetSurvey returns the survey of a service whose update is running or paused, and otherwise nil.
-func (d *Dispatcher) refreshTargetSurvey(tx store.ReadTx, serviceID string) *targetSurvey {
-	svc := tx.Service(serviceID)
-	if svc == nil || svc.Job() {
-		delete(d.listeners.targetSurveys, serviceID)
-		return nil
-	}
-
-	survey := d.listeners.targetSurveys[serviceID]
-	state := swarm.UpdateState(svc.UpdateStatus.GetState())
-	if survey == nil && state != swarm.UpdateStateUpdating {
-		return nil
-	}
-	if survey == nil {
-		survey = &targetSurvey{sawException: hasStartingOldTask(tx, svc)}
-		d.listeners.targetSurveys[serviceID] = survey
-	}
-
-	switch state {
-	case swarm.UpdateStateUpdating, swarm.UpdateStatePaused:
-		d.lookAtTargets(tx, svc, survey)
-		return survey
-	case swarm.UpdateStateCompleted, swarm.UpdateStateRollbackCompleted:
-		delete(d.listeners.targetSurveys, serviceID)
-	case "": // A write has cleared the state, and the orchestrator may be about to begin the next update.
-		if lineage.Proven(tx, svc) {
-			delete(d.listeners.targetSurveys, serviceID)
-		}
-	}
-	return nil
-}
-
-// hasStartingOldTask reports whether a task from before the update is still on its way. It may be a standby, which is slow to be let run.
-func hasStartingOldTask(tx store.ReadTx, svc *store.Service) (found bool) {
+func runsOldTask(tx store.ReadTx, svc *store.Service) (found bool) {
 	update := lineage.UpdateRevision(svc)
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-		found = t.Revision() < update && t.State() >= api.TaskAssigned && t.State() < api.TaskRunning
+		found = t.Revision() < update && t.State() == api.TaskRunning && isOnLiveNode(tx, t)
 		return !found
 	})
 	return found
 }
 
-// lookAtTargets adds the running tasks to a survey. New ones count too: they show a standby that has been replaced already.
-func (d *Dispatcher) lookAtTargets(tx store.ReadTx, svc *store.Service, survey *targetSurvey) {
-	if survey.sawException || survey.lookedAt == tx.Version() {
+func isOnLiveNode(tx store.ReadTx, t store.TaskRef) bool {
+	n := tx.Node(t.NodeID())
+	return n != nil && n.Status.GetState() != nodeDown
+}
+
+// recordTargetListeners brings targetListeners up to date for the services in listeners.unrecorded. One write is on its way at a time.
+func (d *Dispatcher) recordTargetListeners(tx store.ReadTx) {
+	l := d.listeners
+	if l.isRecording {
 		return
 	}
-	survey.lookedAt = tx.Version()
-	survey.oldTaskRuns = false
 
-	update := lineage.UpdateRevision(svc)
+	var services []string
+	var txns []*api.Txn
+	for id := range l.unrecorded {
+		if change := l.changeOfTargetListeners(tx, id); change != nil {
+			services = append(services, id)
+			txns = append(txns, &api.Txn{Changes: []*api.Change{change}})
+		}
+	}
+	clear(l.unrecorded)
+	if len(txns) == 0 {
+		return
+	}
+
+	l.isRecording = true
+	d.wg.Go(func() {
+		_, refusals, err := d.cfg.Store.Batch(d.ctx, txns)
+		if err = errors.Join(append(refusals, err)...); err != nil && d.ctx.Err() == nil {
+			d.cfg.Log.Warn("record which services listen on their published ports", "err", err)
+			_ = backoff.Sleep(d.ctx, recordRetry) // do looks at the context
+		}
+
+		// The write may have failed, and the services may have changed meanwhile.
+		_ = d.do(d.ctx, func() {
+			l.isRecording = false
+			for _, id := range services {
+				d.lookAgainAt(id)
+			}
+		})
+	})
+}
+
+// changeOfTargetListeners returns nil if what is stored of a service is right, or nothing better is known.
+func (l *listeners) changeOfTargetListeners(tx store.ReadTx, serviceID string) *api.Change {
+	svc := tx.Service(serviceID)
+	allListen, known := false, true
+	if svc != nil && !svc.Job() {
+		allListen, known = l.listensOnTargets(tx, svc)
+	}
+
+	switch {
+	case !known || allListen == hasListenedOnTarget(tx, serviceID):
+		return nil
+	case allListen:
+		return targetListeners.Put(serviceID, struct{}{})
+	}
+	return targetListeners.Delete(serviceID)
+}
+
+// listensOnTargets reports whether each task of a service listens on a published TCP target. That is known only of a good version.
+func (l *listeners) listensOnTargets(tx store.ReadTx, svc *store.Service) (allListen, known bool) {
+	switch swarm.UpdateState(svc.UpdateStatus.GetState()) {
+	case "", swarm.UpdateStateCompleted, swarm.UpdateStateRollbackCompleted:
+	default:
+		return false, false
+	}
+	if !slices.ContainsFunc(svc.Ports, isTCP) && !hasListenedOnTarget(tx, svc.Id) {
+		return false, true // Most services end here, without a look at their tasks.
+	}
+
+	var someListen, someMiss, someUnheard bool
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-		n := d.nodes[t.NodeID()]
-		if t.State() != api.TaskRunning || n == nil || n.rec.Status.GetState() == nodeDown {
+		if t.State() < api.TaskAssigned || t.State() > api.TaskRunning || !isOnLiveNode(tx, t) {
 			return true
 		}
 
-		if t.Revision() < update {
-			survey.hadOldTask = true
-			survey.oldTaskRuns = true
+		report := l.reports[t.ID()]
+		ports := portsOfRevision(svc, t.Revision())
+		isOpenTarget := func(p *api.PortConfig) bool { return isTCP(p) && slices.Contains(report.GetPorts(), p.Target) }
+		switch {
+		case !slices.ContainsFunc(ports, isTCP):
+			someMiss = true // Its node may never report.
+		case t.State() < api.TaskRunning || report == nil:
+			someUnheard = true // It may be a standby, which is slow to be let run.
+		case slices.ContainsFunc(ports, isOpenTarget):
+			someListen = true
+		default:
+			someMiss = true
 		}
-
-		open := d.listeners.reports[t.ID()].GetPorts()
-		isOpenTarget := func(p *api.PortConfig) bool { return p.Protocol == "tcp" && slices.Contains(open, p.Target) }
-		survey.sawException = !slices.ContainsFunc(portsOfRevision(svc, t.Revision()), isOpenTarget)
-		return !survey.sawException
+		return !someMiss
 	})
+
+	allListen = someListen && !someMiss && !someUnheard
+	return allListen, (allListen || someMiss) && lineage.Proven(tx, svc)
 }

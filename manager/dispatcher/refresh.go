@@ -130,7 +130,8 @@ func (d *Dispatcher) flush() {
 	d.told = 0
 	d.dirty.add(d.watcher.Take())
 	x := d.dirty
-	if x.all || x.drains || x.graphs || x.stops || x.gathered || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
+	mayRecord := len(d.listeners.unrecorded) > 0 && !d.listeners.isRecording
+	if x.all || x.drains || x.graphs || x.stops || x.gathered || mayRecord || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
 		d.dirty = dirty{}
 		d.cfg.Store.View(func(tx store.ReadTx) { d.round(tx, &x) })
 	}
@@ -200,7 +201,6 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	}
 	for _, id := range x.keys[store.KindService] {
 		d.refreshSurvey(tx, id)
-		d.refreshTargetSurvey(tx, id)
 		if rerouted := d.spread.setRoutes(tx, id); d.spread.setService(id, tx.Service(id)) || rerouted {
 			for _, t := range tx.TasksByService(id) {
 				x.mark(store.KindTask, t.ID)
@@ -313,7 +313,7 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 	case e == nil:
 		e = &now
 		e.listenerWait = d.listenerWaitOf(tx, t, e)
-		e.needsTarget = d.needsTarget(tx, t)
+		e.needsTarget = needsTarget(tx, t)
 		d.tasks[id] = e
 	case e.node != now.node: // never a live one: tasks do not move
 		d.drop(e, id)
