@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/volumes"
 	"skein/manager/api/project"
 	"skein/runtime/backoff"
 )
@@ -22,7 +23,7 @@ import (
 const lastLookLimit = 5 * time.Second
 
 // AwaitRestarted waits until the replicas of a service run again, after the managers have told its tasks to end. It prints no progress.
-// The command's context bounds it. Its error says why the service is not back.
+// The command's context bounds it. Its error says why the service is not back, and is a volumes.FailingError if it keeps failing.
 func AwaitRestarted(c daemon.Client, cmd *cobra.Command, name string) error {
 	docker, err := c.Docker(cmd)
 	if err != nil {
@@ -49,9 +50,13 @@ func (r *run) awaitRestarted(docker command.Cli, name string) error {
 		return nil
 	}
 
+	// Crashes on the former data say nothing about the new. Without this list, all count.
+	var earlier []swarm.Task
+	_ = r.Get(r.cmd, "/tasks?"+filterBy("service", service.ID), &earlier)
+
 	err := w.awaitReplicas()
 	if err != nil && errors.Is(r.cmd.Context().Err(), context.DeadlineExceeded) {
-		return w.explainTimeout()
+		return w.explainTimeout(earlier)
 	}
 	return err
 }
@@ -76,7 +81,7 @@ func (w *serviceWait) awaitReplicas() error {
 		case verdict.Ready >= verdict.Wanted:
 			return nil
 		case verdict.State == project.Failed && verdict.Cause != nil:
-			return errors.New(verdict.Cause.Message)
+			return volumes.FailingError{Cause: verdict.Cause.Message}
 		}
 
 		// The verdict does not wait for all replicas during an unfinished update, nor for an unhealthy one.
@@ -87,8 +92,9 @@ func (w *serviceWait) awaitReplicas() error {
 	return err
 }
 
-// explainTimeout returns nil if all replicas run, and only a long monitor period has kept the verdict open.
-func (w *serviceWait) explainTimeout() error {
+// explainTimeout returns nil if all replicas run, and only a long monitor period has kept the verdict open. earlier are the tasks
+// as the wait has found them.
+func (w *serviceWait) explainTimeout(earlier []swarm.Task) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.run.cmd.Context()), lastLookLimit)
 	defer cancel()
 	cmd := *w.run.cmd // The client takes its deadline from the command.
@@ -100,6 +106,9 @@ func (w *serviceWait) explainTimeout() error {
 		return fmt.Errorf("its state cannot be read: %w", err)
 	}
 	if failure := latestFailure(tasks); failure != "" {
+		if keepsFailing(earlier, tasks) {
+			return volumes.FailingError{Cause: failure}
+		}
 		return errors.New(failure)
 	}
 
@@ -114,6 +123,22 @@ func (w *serviceWait) explainTimeout() error {
 		return errors.New(verdict.Warnings[0])
 	}
 	return errors.New(cmp.Or(verdict.Waiting, fmt.Sprintf("%d of %d replicas are ready", verdict.Ready, verdict.Wanted)))
+}
+
+// keepsFailing reports whether tasks have failed during the wait: several, or one whose place no other has taken.
+func keepsFailing(earlier, tasks []swarm.Task) bool {
+	failures := 0
+	isAnyUnderWay := false
+	for _, t := range tasks {
+		hadFailed := slices.ContainsFunc(earlier, func(e swarm.Task) bool { return e.ID == t.ID && hasFailed(e.Status) })
+		if hasFailed(t.Status) && !hadFailed {
+			failures++
+		}
+		if t.Status.State == swarm.TaskStateStarting || t.Status.State == swarm.TaskStateRunning {
+			isAnyUnderWay = true
+		}
+	}
+	return failures > 1 || failures == 1 && !isAnyUnderWay
 }
 
 // latestFailure describes the task that has ended last, if that has failed. The tasks that a restart ends have not.

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/docker/cli/cli/streams"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/cmd/cli/volumes"
 	"skein/manager/api/project"
 )
 
@@ -38,27 +40,36 @@ func TestWhenARestartedServiceIsBack(t *testing.T) {
 	givenUp.Cause = &project.Cause{Message: "no restart"}
 
 	ended := func(state swarm.TaskState, second int64) swarm.Task {
-		return swarm.Task{Status: swarm.TaskStatus{State: state, Err: "exit (3)", Timestamp: time.Unix(second, 0)}}
+		return swarm.Task{ID: fmt.Sprint(second), Status: swarm.TaskStatus{State: state, Err: "exit (3)", Timestamp: time.Unix(second, 0)}}
 	}
 
 	tests := []struct {
 		name     string
 		service  swarm.Service
 		verdicts []any
+		earlier  []swarm.Task // as the wait begins
 		tasks    []swarm.Task
+		failing  bool
 		timesOut bool
 		want     string // in the error; "": there is none
 	}{
 		{name: "a new task", service: db, verdicts: []any{starting, starting, back}},
 		{name: "a global service between two tasks", service: service(swarm.ServiceMode{Global: &swarm.GlobalService{}}, 0),
-			verdicts: []any{starting, givenUp}, want: "no restart"},
-		{name: "during a paused update", service: db, verdicts: []any{notReady, notReady, givenUp}, want: "no restart"},
+			verdicts: []any{starting, givenUp}, want: "no restart", failing: true},
+		{name: "during a paused update", service: db, verdicts: []any{notReady, notReady, givenUp}, want: "no restart", failing: true},
 		{name: "unhealthy", service: db, verdicts: []any{unhealthy}, timesOut: true, want: "db.1 is not ready"},
-		{name: "a crash with an exit code", service: db, verdicts: []any{notReady}, timesOut: true, want: "(exit code 7)", tasks: []swarm.Task{{
+		{name: "a crash with an exit code", service: db, verdicts: []any{notReady}, timesOut: true, want: "(exit code 7)", failing: true, tasks: []swarm.Task{{
 			Status: swarm.TaskStatus{State: swarm.TaskStateFailed, Timestamp: time.Unix(1, 0), ContainerStatus: &swarm.ContainerStatus{ExitCode: 7}},
 		}}},
-		{name: "a crash loop", service: db, verdicts: []any{notReady}, timesOut: true, want: "exit (3)",
+		{name: "a crash loop", service: db, verdicts: []any{notReady}, timesOut: true, want: "exit (3)", failing: true,
 			tasks: []swarm.Task{ended(swarm.TaskStateFailed, 2), ended(swarm.TaskStateShutdown, 1)}},
+		{name: "a crash loop between two crashes", service: db, verdicts: []any{notReady}, timesOut: true, want: "exit (3)", failing: true,
+			tasks: []swarm.Task{ended(swarm.TaskStateFailed, 1), ended(swarm.TaskStateFailed, 2), ended(swarm.TaskStateRunning, 3)}},
+		{name: "one crash, then a slow start", service: db, verdicts: []any{notReady}, timesOut: true, want: "exit (3)",
+			tasks: []swarm.Task{ended(swarm.TaskStateFailed, 1), ended(swarm.TaskStateStarting, 2)}},
+		{name: "crashes on the former data, then a slow start", service: db, verdicts: []any{notReady}, timesOut: true, want: "exit (3)",
+			earlier: []swarm.Task{ended(swarm.TaskStateFailed, 1), ended(swarm.TaskStateFailed, 2)},
+			tasks:   []swarm.Task{ended(swarm.TaskStateFailed, 1), ended(swarm.TaskStateFailed, 2), ended(swarm.TaskStateStarting, 3)}},
 		{name: "a crash before the restart", service: db, verdicts: []any{notReady}, timesOut: true, want: "0 of 1",
 			tasks: []swarm.Task{ended(swarm.TaskStateFailed, 1), ended(swarm.TaskStateShutdown, 2)}},
 		{name: "stopped, asleep or scaled to 0", service: service(replicated, 0)},
@@ -71,7 +82,7 @@ func TestWhenARestartedServiceIsBack(t *testing.T) {
 				r, printed := script{
 					"/services":         {[]swarm.Service{test.service}},
 					"/skein/updates/id": test.verdicts,
-					"/tasks":            {test.tasks},
+					"/tasks":            {test.earlier, test.tasks},
 				}.run(t)
 				ctx, cancel := context.WithTimeout(t.Context(), limit)
 				defer cancel()
@@ -81,6 +92,9 @@ func TestWhenARestartedServiceIsBack(t *testing.T) {
 
 				if (err == nil) != (test.want == "") || !strings.Contains(fmt.Sprint(err), test.want) {
 					t.Errorf("got %v, want %q", err, test.want)
+				}
+				if _, failing := errors.AsType[volumes.FailingError](err); failing != test.failing {
+					t.Errorf("keeps failing: %v, want %v", failing, test.failing)
 				}
 				if timedOut := ctx.Err() != nil; timedOut != test.timesOut || printed.Len() > 0 {
 					t.Errorf("timed out: %v, want %v; printed %q", timedOut, test.timesOut, printed)
@@ -106,7 +120,7 @@ func TestDockersBarsJudgeARestartWithoutAVerdict(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			db := swarm.Service{ID: "id", Spec: swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "db"}}}
-			r, _ := script{"/services": {[]swarm.Service{db}}, "/skein/updates/id": {test.verdict}}.run(t)
+			r, _ := script{"/services": {[]swarm.Service{db}}, "/tasks": {[]swarm.Task{}}, "/skein/updates/id": {test.verdict}}.run(t)
 			var drawn strings.Builder
 			docker := redirectedCli{Cli: cliOfService{service: test.bars}, out: streams.NewOut(&drawn)}
 

@@ -136,7 +136,7 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	}
 
 	if to.Replaces {
-		r.await.forUsers(r.Client, cmd, append(out.Together, name), out.Users)
+		return r.await.forUsers(r.Client, cmd, append(out.Together, name), out.Users)
 	}
 	return nil
 }

@@ -271,7 +271,8 @@ func restoreBackups(d daemon.Client, await AwaitService) *cobra.Command {
 		}
 		err = printOutcomes(cmd, outcomes)
 		if r.As == "" {
-			await.forUsers(d, cmd, replacedVolumes(plans, outcomes), nil)
+			// Both exit with 1, and printOutcomes has told its part already.
+			err = cmp.Or(await.forUsers(d, cmd, replacedVolumes(plans, outcomes), nil), err)
 		}
 		for _, o := range outcomes {
 			if o.LoginFix != nil {

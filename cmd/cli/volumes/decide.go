@@ -38,10 +38,10 @@ that volume instead, as when you undo a restore. Their tasks restart. The former
 				r.Node = args[1]
 			}
 			out, err := decide(c, cmd, "adopt", r, "is")
-			if err == nil {
-				await.forUsers(c, cmd, append(out.Together, r.Name), out.Users)
+			if err != nil {
+				return err
 			}
-			return err
+			return await.forUsers(c, cmd, append(out.Together, r.Name), out.Users)
 		},
 	}
 	reset := &cobra.Command{

@@ -23,12 +23,19 @@ const (
 	restartLimit = time.Minute
 	// heldPoll is the time between two looks for services that other data holds up. A replacement task may appear only after the first.
 	heldPoll = time.Second
+	// lastLookLimit bounds a request after the wait.
+	lastLookLimit = 5 * time.Second
 )
 
 // AwaitService returns when a service runs again, or else why it does not. The command's context bounds it.
 //
 // It is deploy.AwaitRestarted, whose package imports this one.
 type AwaitService func(c daemon.Client, cmd *cobra.Command, name string) error
+
+// FailingError is the error of an AwaitService whose service keeps failing. Any other error may be that of a service which is only slow.
+type FailingError struct{ Cause string }
+
+func (e FailingError) Error() string { return e.Cause }
 
 // heldError is why a service cannot start until a person sees to a volume.
 type heldError struct{ volume volume.Volume }
@@ -40,11 +47,11 @@ func (e heldError) Error() string {
 	return e.volume.Waiting
 }
 
-// forUsers waits for the services of volumes whose data was replaced, and warns of those that are not back. It knows no error,
-// because the data is in place whatever becomes of them. named are services that the response has named.
-func (await AwaitService) forUsers(c daemon.Client, cmd *cobra.Command, volumes, named []string) {
+// forUsers waits for the services of volumes whose data was replaced. Its error names those that keep failing, and it warns of the
+// others that are not back. named are services that the response has named.
+func (await AwaitService) forUsers(c daemon.Client, cmd *cobra.Command, volumes, named []string) error {
 	if len(volumes) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), restartLimit)
 	defer cancel()
@@ -58,11 +65,39 @@ func (await AwaitService) forUsers(c daemon.Client, cmd *cobra.Command, volumes,
 	slices.Sort(services)
 	services = slices.Compact(services)
 
-	for i, cause := range await.forAll(c, withContext(ctx, cmd), services) {
-		if cause != nil {
+	causes := await.forAll(c, withContext(ctx, cmd), services)
+
+	var failures []string
+	for i, cause := range causes {
+		if cause == nil {
+			continue
+		}
+
+		_, keepsFailing := errors.AsType[FailingError](cause)
+		if keepsFailing && !stackAwaitsVolume(c, cmd, services[i]) {
+			failures = append(failures, fmt.Sprintf(`service %s keeps failing: %v: see "skein why %[1]s"`, services[i], cause))
+		} else {
 			warnUnlessInterrupted(cmd, fmt.Sprintf(`service %s is not back: %v: see "skein why %[1]s"`, services[i], cause))
 		}
 	}
+
+	if len(failures) > 0 {
+		return errors.New(printable.Line("the data is restored and stays in place, but " + strings.Join(failures, "; ")))
+	}
+	return nil
+}
+
+// stackAwaitsVolume reports whether some service in the stack of another waits for a volume. An app crashes while its database
+// does, so a script that restores one volume after the other must go on.
+func stackAwaitsVolume(c daemon.Client, cmd *cobra.Command, service string) bool {
+	ctx, cancel := context.WithTimeout(cmd.Context(), lastLookLimit)
+	defer cancel()
+
+	all, _ := list(c, withContext(ctx, cmd), nil) // Without it no excuse is known.
+	return slices.ContainsFunc(all, func(v volume.Volume) bool {
+		isOfStack := v.Stack != "" && strings.HasPrefix(service, v.Stack+"_")
+		return slices.Contains(v.Waiters, service) || isOfStack && len(v.Waiters) > 0
+	})
 }
 
 // forAll waits for services side by side, and returns for each why it is not back, or nil.

@@ -31,6 +31,8 @@ func TestCommandsWaitForTheServicesThatTheyRestart(t *testing.T) {
 	volumes := []volume.Volume{
 		usedBy("pg", "db"), usedBy("wal", "db"), usedBy("uploads", "web"), usedBy("bad", "crasher"), usedBy("first", "held"),
 		usedBy("/app/data", "web"), usedBy("/app/data/media", "thumbs"), usedBy("/app/database", "db"),
+		usedBy("big", "slow"), usedBy("shop_uploads", "shop_web"), usedBy("blog_uploads", "blog_web"),
+		{Name: "shop_pg", Stack: "shop", Waiters: []string{"shop_db"}, Waiting: "volume shop_pg is lost"},
 		{Name: "second", Waiters: []string{"held"}, Waiting: "volume second is lost"},
 	}
 	restored := func(names ...string) backup.Outcome { return backup.Outcome{Subjects: names} }
@@ -44,6 +46,7 @@ func TestCommandsWaitForTheServicesThatTheyRestart(t *testing.T) {
 		took          time.Duration
 		warning       string
 		fails         bool
+		inError       string
 	}{
 		{name: "several volumes", command: "backup restore --all", outcomes: []backup.Outcome{restored("pg", "wal"), restored("uploads")},
 			awaited: []string{"db", "web"}, took: startTime},
@@ -53,7 +56,18 @@ func TestCommandsWaitForTheServicesThatTheyRestart(t *testing.T) {
 			plans: []volume.Plan{{Volumes: []string{"bad"}, Skipped: "it is healthy"}}},
 		{name: "into a new volume", command: "backup restore --as trial pg", outcomes: []backup.Outcome{restored("pg")}},
 		{name: "a crash", command: "backup restore bad pg", outcomes: []backup.Outcome{restored("bad"), restored("pg")},
-			awaited: []string{"crasher", "db"}, took: restartLimit, warning: `service crasher is not back: it crashes: see "skein why crasher"`},
+			awaited: []string{"crasher", "db"}, took: restartLimit, fails: true,
+			inError: `the data is restored and stays in place, but service crasher keeps failing: it crashes: see "skein why crasher"`},
+		{name: "a crash on an archive", command: "restore --replace bad -", adopted: volume.Outcome{Replaces: true},
+			awaited: []string{"crasher"}, took: restartLimit, fails: true, inError: "crasher keeps failing"},
+		{name: "a crash on an adopted copy", command: "adopt bad n1",
+			awaited: []string{"crasher"}, took: restartLimit, fails: true, inError: "crasher keeps failing"},
+		{name: "a slow start", command: "backup restore big", outcomes: []backup.Outcome{restored("big")},
+			awaited: []string{"slow"}, took: restartLimit, warning: `service slow is not back: it is starting: see "skein why slow"`},
+		{name: "a crash while its database awaits a volume", command: "backup restore shop_uploads", outcomes: []backup.Outcome{restored("shop_uploads")},
+			awaited: []string{"shop_web"}, took: restartLimit, warning: "service shop_web is not back: it crashes"},
+		{name: "a crash while another stack awaits a volume", command: "backup restore blog_uploads", outcomes: []backup.Outcome{restored("blog_uploads")},
+			awaited: []string{"blog_web"}, took: restartLimit, fails: true, inError: "blog_web keeps failing"},
 		{name: "a second restore is needed", command: "backup restore first", outcomes: []backup.Outcome{restored("first")},
 			awaited: []string{"held"}, took: heldPoll, warning: "service held is not back: volume second is lost"},
 		{name: "an archive", command: "restore --replace pg -", adopted: volume.Outcome{Replaces: true, Users: []string{"db"}},
@@ -82,9 +96,13 @@ func TestCommandsWaitForTheServicesThatTheyRestart(t *testing.T) {
 					mu.Lock()
 					awaited = append(awaited, name)
 					mu.Unlock()
-					if name == "crasher" || name == "held" {
+					switch name {
+					case "crasher", "held", "shop_web", "blog_web":
 						<-cmd.Context().Done()
-						return errors.New("it crashes")
+						return FailingError{"it crashes"}
+					case "slow":
+						<-cmd.Context().Done()
+						return errors.New("it is starting")
 					}
 					return backoff.Sleep(cmd.Context(), startTime)
 				}
@@ -103,6 +121,9 @@ func TestCommandsWaitForTheServicesThatTheyRestart(t *testing.T) {
 				slices.Sort(awaited)
 				if took := time.Since(begun); !slices.Equal(awaited, test.awaited) || took != test.took || (err != nil) != test.fails {
 					t.Errorf("waited %v for %v, and ended with %v; want %v for %v", took, awaited, err, test.took, test.awaited)
+				}
+				if !strings.Contains(fmt.Sprint(err), test.inError) {
+					t.Errorf("got the error %v, want %q", err, test.inError)
 				}
 				wantWarnings := min(len(test.warning), 1)
 				if strings.Count(fmt.Sprint(&stdout, &stderr), "warning:") != wantWarnings || !strings.Contains(stderr.String(), test.warning) {
