@@ -38,7 +38,7 @@ import (
 )
 
 // cluster is a leader with four nodes of 4 GiB, in virtual time. The nodes take random times, and a task does what its image is called:
-// crash, sick, missing, hang (never healthy), exit, client. Other tasks run, and complete if they are a job's.
+// crash, sick, missing, hang (never healthy), exit, client, endless (as a job). Other tasks run, and complete if they are a job's.
 type cluster struct {
 	*testing.T
 	api.UnimplementedAgentServer
@@ -222,6 +222,7 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 		return to(t.Desired(), 0, "")
 	case image == "crash", image == "client" && !databaseRuns(tx):
 		return to(api.TaskFailed, 3, "non-zero exit (3)")
+	case image == "endless":
 	case image == "exit" || svc.Job():
 		return to(api.TaskComplete, 0, "")
 	}

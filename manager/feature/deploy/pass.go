@@ -181,6 +181,11 @@ func (p *pass) judgeStep(st *step) *failure {
 	if st.Written.IsZero() {
 		return p.judgeWaitingStep(st)
 	}
+	if p.leavesJobAlone(st) {
+		st.State = project.Succeeded
+		return nil
+	}
+
 	svc := p.service(st.Name)
 	want := p.target.Services[st.Name].Spec
 	meantToBeGone := want == nil && (st.Action == project.Remove || st.Inherited)

@@ -43,6 +43,7 @@ func (p *planner) planServices(ctx context.Context) error {
 			delete(p.target.Services, name)
 		}
 	}
+	p.view(p.leaveBackgroundJobs)
 	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *step) bool { return st.Action != "" })
 	for _, st := range p.rec.Steps {
 		st.Base = digest(p.before.Services[st.Name].Spec)

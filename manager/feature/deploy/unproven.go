@@ -30,7 +30,7 @@ func (p *pass) stakeIn(st *step, svc *store.Service, found *swarm.ServiceSpec) s
 func (p *pass) isUnproven(svc *store.Service, found *swarm.ServiceSpec) bool {
 	isInForce := hasTemplateOf(svc.Spec, found)
 	if svc.Job() {
-		return isInForce && !servicestatus.HasCompleted(p.tx, svc) && !p.sawCompletion(svc)
+		return isInForce && !hasEverCompleted(p.tx, svc)
 	}
 
 	if isInForce && lineage.Proven(p.tx, svc) {
@@ -81,13 +81,18 @@ func awaitsFirstStart(tx store.ReadTx, svc *store.Service) bool {
 	return time.Duration(newest-change.Created) < specdefault.Monitor
 }
 
+// hasEverCompleted reports whether the current execution of a job has completed on any node, even one that is gone.
+func hasEverCompleted(tx store.ReadTx, job *store.Service) bool {
+	return servicestatus.HasCompleted(tx, job) || sawCompletion(tx, job)
+}
+
 // sawCompletion reports whether an earlier deploy has seen the current execution of a global job complete. Its tasks go with their nodes.
-func (p *pass) sawCompletion(job *store.Service) bool {
+func sawCompletion(tx store.ReadTx, job *store.Service) bool {
 	if job.Spec.Mode.GlobalJob == nil {
 		return false
 	}
 
-	return slices.ContainsFunc(history(p.tx, p.Stack), func(rec *record) bool {
+	return slices.ContainsFunc(history(tx, job.Spec.Labels[api.StackLabel]), func(rec *record) bool {
 		st := rec.step(job.Name)
 		isOfThisExecution := rec.State.Done() && rec.Ended.UnixNano() >= job.RevisionCreated()
 		return isOfThisExecution && st != nil && st.State == project.Succeeded && st.Ready > 0

@@ -51,10 +51,7 @@ func (c *cluster) keepNoEndedTasks() {
 }
 
 func TestDeployBesideAServiceWithoutNode(t *testing.T) {
-	const (
-		unfinished  = `undo that change with \"skein rollback shop_worker\"`
-		notComplete = "has not completed"
-	)
+	const unfinished = `undo that change with \"skein rollback shop_worker\"`
 	update := func(c *cluster) { c.updateImage("worker", "v2") }
 	restart := func(c *cluster) { c.forceUpdate("worker") }
 	removeNode := func(c *cluster) {
@@ -100,8 +97,8 @@ func TestDeployBesideAServiceWithoutNode(t *testing.T) {
 		{name: "a job whose node was removed", options: []option{asJob}, noHistory: true, then: removeNode},
 		{name: "a global job that has completed", options: []option{asGlobalJob}},
 		{name: "a global job whose tasks are gone", options: []option{asGlobalJob}, then: moveToDeadNode},
-		{name: "a job that waits", options: []option{asJob}, then: update, failsWith: notComplete},
-		{name: "a global job that waits", options: []option{asGlobalJob}, then: update, failsWith: notComplete},
+		{name: "a job that waits", options: []option{asJob}, then: update},
+		{name: "a global job that waits", options: []option{asGlobalJob}, then: update},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inCluster(t, func(cl *cluster) {
