@@ -172,7 +172,7 @@ func TestAReleaseFolderThatIsNotUsedIsNamed(t *testing.T) {
 		d := c.apply(second)
 		time.Sleep(3 * time.Second) // In virtual time: the new task has its node, and is still monitored.
 		c.must(c.resolveSeeds(c.conflictOfWeb("1", true)))
-		if cause := c.await(d, project.RolledBack).Cause; !explains(cause.Message) {
+		if cause := c.await(d, project.Failed).Cause; !explains(cause.Message) {
 			t.Errorf("the failure: %s", cause.Message)
 		}
 
