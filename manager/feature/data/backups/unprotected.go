@@ -63,13 +63,28 @@ func SingleFiles(tx store.ReadTx) map[string][]string {
 // explainNoJob returns the error for a request to back up or verify a volume that no job has.
 func (b *Backups) explainNoJob(name string) error {
 	var advice string
-	if err := b.Store.View(func(tx store.ReadTx) { advice = readPolicies(tx).adviceFor(name) }); err != nil {
+	var isStack bool
+	err := b.Store.View(func(tx store.ReadTx) {
+		advice = readPolicies(tx).adviceFor(name)
+		isStack = namesOnlyAStack(tx, name)
+	})
+	if err != nil {
 		return err
+	}
+
+	if isStack {
+		return errkind.NotFound("%s is a stack, not a volume: use --stack %[1]s", name)
 	}
 	if advice == "" {
 		return errkind.NotFound("volume %.200s has no backup setting: add x-skein: {backup: {to: TARGET}} at the top of the Compose file, and deploy", name)
 	}
 	return errkind.NotFound("%.200s gets no backups. %s", name, advice)
+}
+
+// namesOnlyAStack reports whether a stack has the name, and no volume has.
+func namesOnlyAStack(tx store.ReadTx, name string) bool {
+	isInStack := func(s *store.Service) bool { return s.Spec.Labels[api.StackLabel] == name }
+	return name != "" && slices.ContainsFunc(tx.Services(), isInStack) && len(volumes.Open(tx, nil).Data(name)) == 0
 }
 
 // adviceFor is for a volume that no job has. It returns "" unless a setting at the top of the Compose file is known not to help.

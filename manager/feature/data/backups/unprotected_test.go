@@ -47,6 +47,18 @@ func TestWhatTheSettingOfAStackLeavesOut(t *testing.T) {
 	}
 }
 
+func TestAStackInPlaceOfAVolume(t *testing.T) {
+	w := newWorld(t)
+	w.changeShop([]string{"default"})
+	w.runService("web", "v", "enabled=off")
+
+	outcomes, err := w.runNow(t.Context(), feature.Request{}, backup.Selection{Volumes: []string{"shop"}})
+	w.must(err)
+	if !outcomes[0].Failed || !strings.Contains(outcomes[0].Message, "--stack shop") {
+		t.Errorf("got %+v, want the advice to use --stack", outcomes)
+	}
+}
+
 func TestAPlanAdvisesNoSettingForAVolumeThatIsTurnedOff(t *testing.T) {
 	w := newWorld(t)
 	w.changeShop([]string{"default"})
