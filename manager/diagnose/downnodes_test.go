@@ -24,6 +24,7 @@ func TestWhySummarizesADeadMachine(t *testing.T) {
 	}{
 		{"all services and data", func(*world, *volume.Volume) {}, "wait for it: web Their data on it: pg, uploads"},
 		{"one restore", func(*world, *volume.Volume) {}, "skein backup restore pg uploads"},
+		{"the restore before the replacement", func(*world, *volume.Volume) {}, "restore pg uploads. If it is lost for good"},
 		{"a standby copy", func(_ *world, pg *volume.Volume) { pg.Standby = &volume.Standby{Node: "c"} }, "skein volume failover pg"},
 		{"a standby copy that is down too", func(w *world, pg *volume.Volume) {
 			pg.Standby = &volume.Standby{Node: "c"}

@@ -139,8 +139,8 @@ func (c *cluster) unavailable(n swarm.Node, services ...string) Finding {
 	for _, name := range c.volumesToFailOver(n.ID) {
 		f.Fix = f.Fix.WithNote("If it does not come back soon, start the tasks on their standby copy: skein volume failover %s. A volume with automatic failover does that by itself.", shellquote.Word(name))
 	}
+	f.Fix = c.withRestores(f.Fix, n.ID) // A restore needs no new machine, so it comes first.
 	f.Fix = f.Fix.WithNote("If it is lost for good, make sure that it is off, and replace it: skein machine replace %s USER@HOST. Without SSH, remove it: skein node rm --force %[1]s.", shellquote.Word(c.ref(n)))
-	f.Fix = c.withRestores(f.Fix, n.ID)
 	f.Fix = c.withUnpinning(f.Fix, n, services)
 	return f.With(r.err.Error())
 }

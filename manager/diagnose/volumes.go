@@ -82,7 +82,7 @@ func (c *cluster) withRestores(fix Fix, nodeID string) Fix {
 		}
 	}
 	if len(saved) > 0 {
-		fix = fix.WithNote(`Then run "skein backup restore %s".`, strings.Join(saved, " "))
+		fix = fix.WithNote("If it does not come back soon, restore its data on another node, without the writes since the last backup: skein backup restore %s.", strings.Join(saved, " "))
 	}
 	if len(unsaved) > 0 {
 		fix = fix.WithNote("No backup of %s is on record: see docs/guides/volumes.md#a-task-waits.", strings.Join(unsaved, ", "))
