@@ -40,6 +40,10 @@ func Command(d daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := refuseUnknownValues(o.Filters, e.Findings); err != nil {
+			return err
+		}
+
 		if *bundle != "" {
 			if err := writeBundle(*bundle, e.Bundle); err != nil {
 				return fmt.Errorf("--bundle wants a new file: %w", err)

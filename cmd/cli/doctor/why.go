@@ -39,6 +39,9 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 			a, err = checkup.Answer{Kind: "cluster", State: "does not answer", Findings: []checkup.Finding{checkup.RefusedToken(err)}}, nil
 		}
 		if err == nil {
+			err = refuseUnknownValues(o.Filters, a.Findings)
+		}
+		if err == nil {
 			a.Findings, err = findingTable.Filter(o, a.Findings)
 		}
 		if err != nil {
@@ -55,12 +58,20 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 		}
 		fmt.Fprintln(w)
 		if err = printFindings(w, foldDownNodes(a)); isAllClear(a.Findings) && a.Kind != "node" {
-			for _, what := range a.Checked {
-				fmt.Fprintln(w, "  checked:", printable.Line(what))
+			if len(a.Checked) > 0 {
+				fmt.Fprintln(output.Wrapped(w), printable.Line(summarizeChecks(a)))
 			}
 			fmt.Fprintln(output.Wrapped(w), `If requests still fail, run "skein doctor" to check the nodes and the network between them.`)
 		}
 		return verdict(a.Findings, err)
 	}
 	return cmd
+}
+
+// summarizeChecks says in one line what was looked at. The answer about a stack has a whole list for each service.
+func summarizeChecks(a checkup.Answer) string {
+	if a.Kind == "stack" && len(a.Checked) > 1 {
+		return fmt.Sprintf(`Checked %d services. "skein why SERVICE" lists the checks of one.`, len(a.Checked))
+	}
+	return "Checked " + strings.Join(a.Checked, "; ") + "."
 }
