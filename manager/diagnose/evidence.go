@@ -34,6 +34,8 @@ type inquiry struct {
 	ailing bool
 	stalls bool  // requests wait long
 	err    error // why there is no Evidence
+	// refusesVisitors: what the app logs about refused requests is not just the trace of test requests and scanners.
+	refusesVisitors bool
 }
 
 func (s *service) inquire(t api.Task) *inquiry {
@@ -89,6 +91,7 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 	ailing = ailing || refused
 	causes := firstOfEachCheck(each(inquiries, func(q *inquiry) []Finding {
 		q.ailing, q.stalls, q.log = ailing, stalls && ailing, s.recentLog(q.task)
+		q.refusesVisitors = s.health().Has(health.Refuses) || refused && s.health().Traffic.Errors == 0
 		if !ailing {
 			q.log = withoutClientErrors(q.log)
 		}

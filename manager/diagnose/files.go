@@ -77,7 +77,7 @@ func (q *inquiry) checkMount(m mount.Mount) []Finding {
 		state := map[bool]string{true: "is empty", false: "lacks a file that the program needs"}[is.Empty]
 		fix := Fix{}.WithNote("A mount hides what the image has at its place, and each node has files of its own.")
 		return []Finding{q.weigh(problem("mount-content", fix, "%s %s on node %s", what, state, q.hostOf(q.task.NodeID)), missing)}
-	case m.ReadOnly && m.Type == mount.TypeVolume && q.health().Has(health.Requests) && !slices.ContainsFunc(q.log, complaint().MatchString):
+	case m.ReadOnly && m.Type == mount.TypeVolume && q.health().Has(health.Requests) && !slices.ContainsFunc(withoutRefusals(q.log), complaint().MatchString):
 		return []Finding{advice("mount-read-only", Fix{}, "%s is read-only, in case the requests that fail write there", what)}
 	case q.ailing && is.Empty && m.Type != mount.TypeTmpfs:
 		return []Finding{advice("mount-content", Fix{}, "%s is empty on node %s", what, q.hostOf(q.task.NodeID))}

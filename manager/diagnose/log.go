@@ -20,6 +20,8 @@ var (
 	// clientError takes what Django, nginx, Apache and Rails log when anybody asks for something that is not there or not theirs.
 	clientError = pattern(`\b(Not Found|Forbidden|Unauthorized|Bad Request|Method Not Allowed)( \(.*\))?: /|` +
 		`(\(2: No such file or directory\)|is forbidden|forbidden by rule), client: |File does not exist: |not found or unable to stat|No route matches`)
+	// notFound is also what most frameworks log for a path that they do not serve, such as that of a test request.
+	notFound = pattern(`(?i)not found`)
 	// stackFrame also takes lines of an access log, in which clients choose the words.
 	stackFrame = pattern(frame + `|^(During handling|The above exception)|HTTP/[\d.]+" \d`)
 	traceLine  = pattern(frame)
@@ -98,7 +100,12 @@ func linesAboveLastTrace(log []string) []string {
 
 // checkLog quotes the errors that no other finding does.
 func (q *inquiry) checkLog(known []Finding) []Finding {
-	count, lines := complaints(q.log)
+	log := q.log
+	if !q.refusesVisitors {
+		log = withoutRefusals(log)
+	}
+
+	count, lines := complaints(log)
 	lines = where(lines, func(line string) bool {
 		return !slices.ContainsFunc(known, func(f Finding) bool { return slices.Contains(f.Logs, line) })
 	})
@@ -115,11 +122,24 @@ func withoutClientErrors(log []string) []string {
 	return where(log, func(line string) bool { return !clientError().MatchString(line) })
 }
 
+// withoutRefusals is for quoting a task that runs. A line does not say which request has caused it, so "not found" alone counts as no error.
+func withoutRefusals(log []string) []string {
+	return where(withoutClientErrors(log), func(line string) bool {
+		rest := notFound().ReplaceAllString(line, "")
+		return rest == line || complaint().MatchString(rest)
+	})
+}
+
 // TellingLine returns the line of a log that best explains why a service is not healthy, or "".
 func TellingLine(log []string, s health.Service) string {
-	if !s.Has(health.Refuses) {
+	switch {
+	case s.Has(health.Refuses): // The refusals are the fault.
+	case s.Has(ofTasks...): // "not found" may be why a task has ended.
 		log = withoutClientErrors(log)
+	default:
+		log = withoutRefusals(log)
 	}
+
 	candidates := where(log, exception().MatchString)
 	if len(candidates) == 0 {
 		_, candidates = complaints(log)

@@ -224,7 +224,7 @@ func (q *inquiry) checkPeer(o swarm.Service, refused bool) []Finding {
 		return []Finding{problem("peer", run("skein why {}", name), "it calls service %s, which has no running task", name)}
 	case !refused:
 		f := advice("peer", run("skein why {}", name), "it calls service %s, which reports errors", name)
-		if _, f.Logs = complaints(q.recentLog(peer.running[0])); f.Logs == nil {
+		if _, f.Logs = complaints(withoutRefusals(q.recentLog(peer.running[0]))); f.Logs == nil {
 			return nil
 		}
 		return []Finding{f}

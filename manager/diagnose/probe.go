@@ -254,6 +254,8 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 		f = problem("redirect", fix, "%s is a redirect loop: it leads to %s again and again", r, bare(worst.location))
 	case worst.location != nil && internal(worst.location, r):
 		f = problem("redirect", Fix{}.WithNote("Tell the app its public address."), "%s redirects to %s, which clients cannot reach", r, bare(worst.location))
+	case worst.lacksHTTPS() && len(r.TrustedProxies) > 0 && s.hasOneRoute() && seen.Succeeded > 0: // Visitors come by HTTPS to the proxy in front.
+		return found
 	case worst.lacksHTTPS():
 		fix := Fix{}.WithNote("If a proxy in front takes HTTPS, the route needs trusted-proxies and the app must trust X-Forwarded-Proto, or clients are sent in a loop.")
 		if f = problem("redirect", fix, "%s redirects to HTTPS, which the nodes do not serve for it: %v", r, errors.Unwrap(worst.err)); len(r.TrustedProxies) > 0 {
@@ -268,8 +270,10 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 	case alike < len(reached) && worst.status != http.StatusTooManyRequests: // the tasks differ
 	case worst.status == http.StatusBadGateway && seen.Errors+seen.Statuses[http.StatusBadRequest] == 0 && s.speaksGRPC(r, worst): // a proxy counts a vain call as 400
 		return found
+	case worst.status < http.StatusInternalServerError && s.refusesOnlyTests(worst.status):
+		return found
 	case worst.status < http.StatusInternalServerError:
-		f.Fix = refusalHint(r, worst.status)
+		f.Fix = s.refusalHint(r, worst.status)
 		if !s.health().Has(health.Refuses) { // many apps serve nothing at the route's own path
 			f.Severity = checkup.Advice
 		}
@@ -277,16 +281,6 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 		f.Severity = checkup.Advice
 	}
 	return append(found, f)
-}
-
-func refusalHint(r route.Route, status int) Fix {
-	switch {
-	case status == http.StatusBadRequest, status == http.StatusMisdirectedRequest:
-		return Fix{}.WithNote("Apps refuse a plain GET when %s is not among their allowed hosts, or when port %d expects TLS.", r.Host, r.Port)
-	case status == http.StatusNotFound && r.Path != "/" && !r.StripPath:
-		return Fix{}.WithNote("The app gets the path with its prefix %s. If it expects none, give the route strip-path.", r.Path)
-	}
-	return Fix{}
 }
 
 // bare leaves out the query, which may hold a token.

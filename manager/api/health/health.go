@@ -21,11 +21,12 @@ const (
 
 // Traffic is what the routes of a service have counted lately.
 type Traffic struct {
-	Requests uint64
-	Errors   uint64         // status 500 or above, or no answer
-	Statuses map[int]uint64 `json:",omitempty"` // see route.Statuses
-	Median   time.Duration
-	Rates    Rates `json:",omitzero"`
+	Requests  uint64
+	Errors    uint64         // status 500 or above, or no answer
+	Succeeded uint64         `json:",omitempty"` // neither errors, nor redirects, nor among Statuses
+	Statuses  map[int]uint64 `json:",omitempty"` // see route.Statuses
+	Median    time.Duration
+	Rates     Rates `json:",omitzero"`
 }
 
 // Rates are requests a second through all nodes, within the last half minute.

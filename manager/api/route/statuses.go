@@ -1,6 +1,9 @@
 package route
 
-import "slices"
+import (
+	"net/http"
+	"slices"
+)
 
 // ClientGone stands for a request whose client has left before the answer.
 const ClientGone = 499
@@ -29,4 +32,15 @@ func (s Statuses) Map() (counts map[int]uint64) {
 		}
 	}
 	return counts
+}
+
+// Succeeded counts the attempts that got no server error, no redirect and no telling status.
+func (c Counters) Succeeded() uint64 {
+	others := c.Errors + c.Redirects
+	for i, n := range c.Statuses {
+		if telling[i] < http.StatusInternalServerError { // Errors has the rest.
+			others += n
+		}
+	}
+	return c.Requests - min(c.Requests, others)
 }

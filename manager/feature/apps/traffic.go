@@ -115,7 +115,7 @@ func tooManyErrors(c route.Counters) bool {
 func (v *verdict) requests(h history) {
 	const text = "%d of the last %d requests failed"
 	c := h.latest(enough, v.now).sum()
-	v.Traffic = health.Traffic{Requests: c.Requests, Errors: c.Errors, Statuses: c.Statuses.Map(), Median: c.Latency.Quantile(0.5)}
+	v.Traffic = health.Traffic{Requests: c.Requests, Errors: c.Errors, Succeeded: c.Succeeded(), Statuses: c.Statuses.Map(), Median: c.Latency.Quantile(0.5)}
 	longer := h.latest(enoughForRate, v.now).sinceFirstError()
 	switch {
 	case answers.FailsEverybody(c):
