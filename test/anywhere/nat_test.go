@@ -36,7 +36,7 @@ func TestNAT(t *testing.T) {
 		r.pathsAre(usual)
 		r.deploy(manager, "")
 		r.allConnect()
-		t.Log("\n" + r.run(manager, "skein net status"))
+		t.Log("\n" + r.run(manager, "skein net paths"))
 		r.says("skein net check", "4 of 4 nodes agree")
 		r.underLoad("a rolling update", func() { r.run(manager, "skein service update -q --env-add A=b web") })
 		r.reachesWorkers(natted, blocked)

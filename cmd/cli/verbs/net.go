@@ -57,9 +57,9 @@ func checkFormat(format string) error {
 func netStatusCommand(d daemon.Client) *cobra.Command {
 	var o *output.Options
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the endpoint tables that each node has applied, and the paths between nodes", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the endpoint tables that each node has applied, and whether traffic is encrypted", Args: cobra.NoArgs,
 		Long: "Show the version of each endpoint table that each node should have and has applied, for how long it has been behind, and why a node is stale.\n" +
-			"Then measure the paths between the nodes, as \"net paths\" does. It may be asked on every node of the cluster.",
+			"It may be asked on every node of the cluster.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var rows []endpoint.NetStatusRow
 			if err := d.Get(cmd, "/skein/net/status", &rows); err != nil {
@@ -68,7 +68,12 @@ func netStatusCommand(d daemon.Client) *cobra.Command {
 			if err := printNet(cmd.OutOrStdout(), o, rows); err != nil || !o.IsTable() {
 				return err
 			}
-			return printUnderlay(cmd, d, o, meshRows(rows))
+
+			if nodes := meshRows(rows); len(nodes) > 0 {
+				fmt.Fprintf(cmd.OutOrStdout(), "\nEncryption between nodes is %s.%s\n", nodes[0].Encryption, waiting(nodes))
+				fmt.Fprintln(cmd.OutOrStdout(), "To measure the paths between them: skein net paths")
+			}
+			return nil
 		},
 	}
 	o = output.ListFlags(cmd)

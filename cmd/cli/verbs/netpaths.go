@@ -11,9 +11,6 @@ import (
 	"skein/manager/api/endpoint"
 )
 
-// pathsShown is the largest cluster whose paths fit under "net status".
-const pathsShown = 12
-
 func netPathsCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "paths", Short: "Measure the paths between nodes: direct or relayed, encryption, delay, loss, MTU", Args: cobra.NoArgs}
 	o, nodes := output.ListFlags(cmd), cmd.Flags().StringSlice("node", nil, "Only from this node (id or hostname; may be repeated)")
@@ -31,19 +28,6 @@ func printPaths(cmd *cobra.Command, d daemon.Client, o *output.Options, nodes []
 		return nil
 	}
 	return pathTable.Print(cmd.OutOrStdout(), o, paths)
-}
-
-// printUnderlay ends "net status".
-func printUnderlay(cmd *cobra.Command, d daemon.Client, o *output.Options, nodes []endpoint.NetStatusRow) error {
-	if len(nodes) == 0 {
-		return nil
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "\nEncryption between nodes is %s.%s\n", nodes[0].Encryption, waiting(nodes))
-	if len(nodes) > pathsShown {
-		fmt.Fprintln(cmd.OutOrStdout(), "For the paths of a node: skein net paths --node NAME")
-		return nil
-	}
-	return printPaths(cmd, d, o, nil)
 }
 
 var pathTable = output.Table[endpoint.NetPath]{

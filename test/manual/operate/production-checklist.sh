@@ -19,7 +19,7 @@ await shop_pg skein doctor
 said 'memory limit' 'health check' shop_pg
 @run skein status
 said 5432
-@run net status
+@run net paths
 said 'direct, [0-9.]+ +no '
 @run certificate ls
 said 'shop.example.com .*missing'
