@@ -77,6 +77,7 @@ func extendServices(root *cobra.Command, d daemon.Client, docker *command.Docker
 	deploy.ReplaceStackDeploy(d, child(stack, "deploy"))
 	deploy.ReplaceStackConfig(d, child(stack, "config"))
 	stack.AddCommand(deploy.StackCommands(d)...)
+	verbs.HideProjectFiles(child(child(root, "secret"), "ls"), docker)
 	for _, kind := range []string{"secret", "config"} {
 		child(root, kind).AddCommand(verbs.VersionCommands(d, kind, deploy.AwaitUpdates)...)
 	}

@@ -249,6 +249,7 @@ await walk({
     await ann.finish('Remove');
     await ann.see('No apps yet');
     assert.equal(await skein('secret ls --format {{.Name}}'), 'notes_salt'); // It was rotated, so it has outlasted its own stack.
+    assert.equal(await skein('secret ls --quiet --filter label=io.skein.stack.file'), '');
     assert.match(await skein('volume ls --cluster'), /shop_data\s/);
   },
 
