@@ -99,7 +99,9 @@ func TestVerbs(t *testing.T) {
 		not  string
 	}{
 		{args: "", want: "First steps:", not: "Docker Desktop"},
-		{args: "--help", want: " local,"},
+		{args: "help more", want: "A verb of the composition root"},
+		{args: "help nonsense", code: 1, want: `no command or help topic "nonsense"`},
+		{args: "doctor --filter chek=disk", code: 1, want: "object, severity, check, cause"},
 		{args: "--version", want: "Skein version 9.8.7\n"},
 		{args: "local", want: "ran\n"},
 		{args: "nonsense", code: 1, want: "skein: unknown command: skein nonsense"},

@@ -39,6 +39,7 @@ const (
 // AddRunLike adds run --like, which runs a command as a job of one task.
 func AddRunLike(d daemon.Client, c *cobra.Command) {
 	like := c.Flags().String("like", "", "Run COMMAND as one task with the image, environment, networks, secrets and volumes of this service; name no IMAGE")
+	c.Short = "Run a command like a service (--like), or a new container"
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if !cmd.Flags().Changed("like") {
