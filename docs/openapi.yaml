@@ -2569,6 +2569,9 @@ components:
           type:
             - object
             - "null"
+        Succeeded:
+          description: neither errors, nor redirects, nor among Statuses
+          type: integer
       type: object
     health.Update:
       description: Update is an update or a rollback of a service that has not finished. These are the details of the code updating.
