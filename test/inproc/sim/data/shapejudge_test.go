@@ -262,6 +262,9 @@ func (h *shaped) judgeVerdict(tx store.ReadTx, a *attempt, verdict project.Verdi
 	h.awaited = nil
 	h.note("the change to %v: %s %s", a.release, verdict.State, encode(verdict.Cause))
 	h.counts[string(verdict.State)]++
+	if verdict.State == project.Succeeded && a.leavesJob {
+		return // Nothing depends on the job, so the deploy does not wait for it.
+	}
 	if verdict.State == project.Succeeded {
 		h.judgeCompletion(tx, a.release)
 		h.judgeSuccess(tx, a.release, at)

@@ -43,6 +43,8 @@ type attempt struct {
 	fromRest bool // the version before was good, and fully rolled out
 	mayFail  bool
 	wasOut   bool // an update has completed with its values
+
+	leavesJob bool // it is a deploy that neither changes the job nor runs it again
 }
 
 // seat is a slot. That of a global service is its node.
@@ -302,6 +304,8 @@ func (h *shaped) verdictOf(a *attempt) (project.Verdict, time.Time) {
 		panic(err)
 	}
 	deploy := response.(project.Deploy)
+	isWritten := func(s project.Progress) bool { return s.Name == "shop_web" && s.Action != "" }
+	a.leavesJob = h.isJob() && a.release == a.before && !slices.ContainsFunc(deploy.Services, isWritten)
 	return deploy.Verdict, deploy.Ended
 }
 
