@@ -21,8 +21,7 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 	changes := misfitsFirst(r.foldChosenOrders(p.Changes))
 	if r.routine {
 		printRoutineChanges(w, changes, r.jobs)
-		// The run of a job is no new task of the app, so it is no reason to list the volumes.
-		p.Changes = withoutTasksOf(r.jobs, p.Changes)
+		p.Changes = withoutReruns(p.Changes)
 	} else {
 		printBriefChanges(w, changes)
 	}
@@ -50,10 +49,16 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 	r.planShown = true
 }
 
-func withoutTasksOf(services []string, changes []project.Change) []project.Change {
+// withoutReruns leaves out the tasks of services that keep their replicas and placement. A new one of those only runs a job or a script
+// again, which is no reason to list the stack's volumes.
+func withoutReruns(changes []project.Change) []project.Change {
+	movesTasks := func(f project.Field) bool {
+		return strings.HasPrefix(f.Path, "Mode.") || strings.HasPrefix(f.Path, "TaskTemplate.Placement.")
+	}
+
 	changes = slices.Clone(changes)
 	for i, c := range changes {
-		if slices.Contains(services, c.Name) {
+		if !slices.ContainsFunc(c.Fields, movesTasks) {
 			changes[i].Tasks = nil
 		}
 	}

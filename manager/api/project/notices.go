@@ -23,8 +23,6 @@ const (
 type PlanNotice struct {
 	Severity Severity
 	Text     string
-	// Asks has a client ask before it goes on, if a person is there to answer.
-	Asks bool `json:",omitempty"`
 	// Refuses marks the reason for which managers will not apply the plan.
 	Refuses bool `json:",omitempty"`
 	// Allow is the name that lifts the refusal, if it can be lifted: see Risk.

@@ -213,6 +213,9 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 		}
 		rec = clone(p.rec)
 		rec.keepNotices(p.plan.Notices)
+		if s.shown.hasWarnedOfMemory(p.plan.Digest) {
+			rec.RoutineNotices = append(rec.RoutineNotices, memoryMayRunShort)
+		}
 		rec.Commit = p.commit(tx)
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
@@ -221,7 +224,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 			rec.log("Allowed: %.2000s", p.confidential(tx).Message(strings.Join(p.namesAtStake(), ", ")))
 		}
 		if req.change != nil && p.plan.Rollout != "" { // A change of variables shows no plan.
-			rec.log("Rollout: %.2000s", p.plan.Rollout)
+			rec.logRoutine("Rollout: %.2000s", p.plan.Rollout)
 		}
 		if rec.judgesSite() {
 			for _, id := range p.target.serviceIDs() {

@@ -3,16 +3,18 @@ package deploy
 import (
 	"slices"
 
+	"skein/manager/api/project"
 	"skein/manager/api/protection"
 )
 
 // This file orders the steps of a deploy that hands a password or an allowlist from one service to another.
 
 // handOverGates has a service that gives up a protected route wait for those that protect its host afterwards. Otherwise the routes of
-// other services would be open in between. It returns a text for each handover that hooks or depends_on rule out.
-func handOverGates(rec *record, before, target revision) (gaps []string) {
+// other services would be open in between. It returns a risk for each handover that hooks or depends_on rule out.
+func handOverGates(rec *record, before, target revision) (gaps []project.Risk) {
 	remaining := protection.RoutesOf(target.allSpecs()...)
-	for _, was := range protection.RoutesOf(before.allSpecs()...) {
+	former := protection.RoutesOf(before.allSpecs()...)
+	for _, was := range former {
 		giver := rec.step(was.Service)
 		stays := slices.ContainsFunc(remaining.At(was.Address), func(r *protection.Route) bool { return r.Service == was.Service && r.Gated() })
 		if giver == nil || stays || !was.Gated() {
@@ -25,14 +27,26 @@ func handOverGates(rec *record, before, target revision) (gaps []string) {
 			}
 			switch {
 			case taker.Phase > giver.Phase || rec.waitsFor(taker, giver.Name, map[string]bool{}):
-				gaps = append(gaps, "service "+giver.Name+" gives up the protected route "+was.String()+" before "+taker.Name+
-					" takes it over, so other routes of that host may be open in between: deploy it on both services first")
+				if !hasOpenRoute(former, was.Address, giver.Name) && !hasOpenRoute(remaining, was.Address, taker.Name) {
+					continue // Nothing serves the address in between, as when a service is renamed.
+				}
+				gaps = append(gaps, project.Risk{
+					Name: was.Host,
+					Cause: "service " + giver.Name + " gives up the protected route " + was.String() + " before " + taker.Name +
+						" takes it over, so other routes of that host may be open in between",
+					Fix: "Deploy it on both services first",
+				})
 			case giver.After[taker.Name] == "":
 				giver.After[taker.Name] = written
 			}
 		}
 	}
 	return gaps
+}
+
+// hasOpenRoute reports whether a route without protection of its own overlaps an address. Those of one service do not count.
+func hasOpenRoute(routes protection.Routes, at protection.Address, except string) bool {
+	return slices.ContainsFunc(routes, func(r *protection.Route) bool { return r.Service != except && !r.Gated() && r.Overlaps(at) })
 }
 
 // waitsFor reports whether a step waits for a service, directly or through others.

@@ -25,7 +25,7 @@ const (
 
 // order gives the steps their phases and conditions, and sorts them. It returns them in waves, of which each waits only for earlier ones.
 // exposes is told where the order leaves a route open for a while.
-func order(rec *record, before, target revision, exposes func(text string)) (waves [][]*step, _ error) {
+func order(rec *record, before, target revision, exposes func(project.Risk)) (waves [][]*step, _ error) {
 	setConditions(rec, before, target)
 	setPhases(rec, target)
 	for _, gap := range handOverGates(rec, before, target) {

@@ -205,7 +205,7 @@ func (p *planner) digest(tx store.ReadTx) string {
 
 // planTasks writes the services to the copy in the order of the deploy, and notes what becomes of their tasks.
 func (p *planner) planTasks(ctx context.Context) error {
-	waves, err := order(p.rec, p.before, p.target, func(text string) { p.notice(project.Exposes, "%s", text) })
+	waves, err := order(p.rec, p.before, p.target, p.refuseExposure)
 	if err != nil {
 		return err
 	}

@@ -24,15 +24,16 @@ type shownPlans struct {
 }
 
 type shownPlan struct {
-	digest string
-	room   placement.Room
+	digest        string
+	room          placement.Room
+	warnsOfMemory bool
 }
 
 func (s *shownPlans) remember(digest string, room placement.Room) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.plans = slices.DeleteFunc(s.plans, func(plan shownPlan) bool { return plan.digest == digest })
-	s.plans = append(s.plans, shownPlan{digest, room})
+	s.plans = append(s.plans, shownPlan{digest: digest, room: room})
 	s.plans = s.plans[max(0, len(s.plans)-rememberedPlans):]
 }
 
@@ -45,6 +46,22 @@ func (s *shownPlans) roomOf(digest string) (_ placement.Room, found bool) {
 		}
 	}
 	return nil, false
+}
+
+func (s *shownPlans) noteMemoryWarning(digest string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, plan := range s.plans {
+		if plan.digest == digest {
+			s.plans[i].warnsOfMemory = true
+		}
+	}
+}
+
+func (s *shownPlans) hasWarnedOfMemory(digest string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.plans, func(plan shownPlan) bool { return plan.digest == digest && plan.warnsOfMemory })
 }
 
 // roomFor returns the measurements by which a request is planned.
@@ -105,7 +122,10 @@ func (p *planner) overlaps(tx store.ReadTx, svc *store.Service, replaced map[str
 	return overlaps
 }
 
-// warnOfMemory is only for plans that are shown. It is an estimate, so it asks for no consent and is not part of the digest.
+// memoryMayRunShort stands in a deploy's record for the warning of its plan, whose figures differ each time.
+const memoryMayRunShort = "memory may run short during this deploy"
+
+// warnOfMemory is only for plans that are shown. It is an estimate, so it refuses nothing and is not part of the digest.
 func (s *server) warnOfMemory(ctx context.Context, p *planner) {
 	shortage := s.Headroom.Warning(ctx, p.growth)
 	if shortage == "" {
@@ -116,6 +136,21 @@ func (s *server) warnOfMemory(ctx context.Context, p *planner) {
 	if slices.ContainsFunc(p.growth, func(g headroom.Growth) bool { return len(g.Overlaps) > 0 }) {
 		fix += `. With "order: stop-first" in update_config, old and new tasks do not run side by side`
 	}
-	p.event(project.Warns, "%s: %s", shortage, fix)
+
+	notice := project.PlanNotice{Severity: project.Warns, Text: shortage + ": " + fix}
+	if !slices.ContainsFunc(p.growth, addsTasks) {
+		p.view(func(tx store.ReadTx) { notice.Routine = slices.Contains(p.saidByLastDeploy(tx), memoryMayRunShort) })
+	}
+
+	s.shown.noteMemoryWarning(p.plan.Digest)
+	p.plan.Notices = append(p.plan.Notices, notice)
 	p.rankNotices()
+}
+
+func addsTasks(growth headroom.Growth) bool {
+	total := 0
+	for _, added := range growth.Added {
+		total += added
+	}
+	return total > 0
 }

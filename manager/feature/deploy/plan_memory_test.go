@@ -161,3 +161,29 @@ func TestNewServicesShareTheRoom(t *testing.T) {
 		})
 	}
 }
+
+func TestTheSameShortageOfMemoryIsRoutine(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.measure(new("none"))
+		version := func(image string, count int) project.Project {
+			return shop(routedWeb(image, replicas(count), with(`"UpdateConfig":{"Parallelism":0}`)))
+		}
+		c.deploy(version("v1", 8), project.Succeeded)
+
+		for _, step := range []struct {
+			name      string
+			files     project.Project
+			isRoutine bool
+		}{
+			{name: "the first update", files: version("v2", 8)},
+			{name: "the second", files: version("v3", 8), isRoutine: true},
+			{name: "the third", files: version("v4", 8), isRoutine: true},
+			{name: "more replicas", files: version("v5", 12)},
+		} {
+			if notices := c.plan(step.files).Notices; len(notices) != 1 || notices[0].Routine != step.isRoutine {
+				c.Errorf("%s has %+v", step.name, notices)
+			}
+			c.deploy(step.files, project.Succeeded)
+		}
+	})
+}

@@ -42,7 +42,7 @@ func TestMovedTags(t *testing.T) {
 				if leads := len(notices) > 0 && strings.Contains(notices[0].Text, "--resolve-image changed"); leads != test.warns {
 					c.Errorf("notices: %v", notices)
 				}
-				if slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return n.Refuses || n.Asks }) {
+				if slices.ContainsFunc(notices, func(n project.PlanNotice) bool { return n.Refuses }) {
 					c.Errorf("the deploy would ask or refuse: %v", notices)
 				}
 			})

@@ -84,8 +84,7 @@ func (p *planner) rankNotices() {
 			}
 			notice.Text = values.Message(notice.Text)
 
-			isGrave := notice.Severity != project.Warns && notice.Severity != project.Informs
-			notice.Routine = !isGrave && slices.Contains(said, notice.Text)
+			notice.Routine = slices.Contains(said, notice.Text)
 			p.plan.Notices = append(p.plan.Notices, notice)
 		}
 	})
@@ -103,8 +102,12 @@ func (p *planner) saidByLastDeploy(tx store.ReadTx) []string {
 	if len(p.before.Services) == 0 {
 		return nil
 	}
+	return saidBy(history(tx, p.stack))
+}
 
-	for _, rec := range history(tx, p.stack) {
+// saidBy is saidByLastDeploy for a history that begins with the newest deploy.
+func saidBy(past []*record) []string {
+	for _, rec := range past {
 		keepsFiles := rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.Source == project.FromUpdate
 		if keepsFiles {
 			continue
@@ -126,4 +129,12 @@ func (r *record) keepNotices(notices []project.PlanNotice) {
 			r.Warnings = append(r.Warnings, n.Text)
 		}
 	}
+}
+
+// warnOnce is for what a deploy finds out about the app as it runs, and would find again each time.
+func (p *pass) warnOnce(text string) {
+	earlier := slices.DeleteFunc(slices.Clone(history(p.tx, p.Stack)), func(rec *record) bool { return rec.Revision >= p.Revision })
+	isRoutine := slices.Contains(saidBy(earlier), text)
+
+	p.keepNotices([]project.PlanNotice{{Text: text, Routine: isRoutine}})
 }

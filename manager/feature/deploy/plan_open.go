@@ -20,7 +20,7 @@ func (p *planner) warnOfOpenRoutes(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		p.warnOfOpenSuccessors(protection.RoutesOf(p.before.allSpecs()...).With(formerRoutes(tx, p.stack)), after)
 		if preview, ok := previewstate.Get(tx, p.stack); ok {
-			p.warnOfOpenPreview(preview.Of, protection.RoutesOf(capture(tx, preview.Of).allSpecs()...), after)
+			p.checkOpenPreview(preview.Of, protection.RoutesOf(capture(tx, preview.Of).allSpecs()...), after)
 		}
 	})
 	return nil
@@ -41,12 +41,17 @@ func (p *planner) warnOfOpenSuccessors(before, after protection.Routes) {
 			}
 
 			cause := fmt.Sprintf("the new route %s is open to everybody, and the protected route %s goes away", open, was)
-			if p.isGated {
-				p.addRisk(project.Risk{Name: open.Host, Cause: cause, Fix: `If it is the same site, give it "password" or "allow"`})
-			} else {
-				p.event(project.Exposes, "%s", cause)
-			}
+			p.refuseExposure(project.Risk{Name: open.Host, Cause: cause, Fix: `If it is the same site, give it "password" or "allow"`})
 		}
+	}
+}
+
+// refuseExposure only warns where the gate does not judge, as in a rollback.
+func (p *planner) refuseExposure(risk project.Risk) {
+	if p.isGated {
+		p.addRisk(risk)
+	} else {
+		p.event(project.Exposes, "%s", risk.Cause)
 	}
 }
 
@@ -71,8 +76,8 @@ func (p *planner) checkWaysAroundRoutes(context.Context) error {
 	return nil
 }
 
-// warnOfOpenPreview does not copy production's password, since whoever deploys previews could read its hash.
-func (p *planner) warnOfOpenPreview(of string, production, preview protection.Routes) {
+// checkOpenPreview does not copy production's password, since whoever deploys previews could read its hash.
+func (p *planner) checkOpenPreview(of string, production, preview protection.Routes) {
 	for _, original := range production {
 		service := p.stack + strings.TrimPrefix(original.Service, of)
 		hasOwnGate := slices.ContainsFunc(preview, func(r *protection.Route) bool { return r.Service == service && r.Path == original.Path && r.Gated() })
@@ -81,8 +86,23 @@ func (p *planner) warnOfOpenPreview(of string, production, preview protection.Ro
 		}
 		for _, open := range preview.Unguarded() {
 			if open.Service == service && open.Overlaps(protection.Address{Host: open.Host, Path: original.Path}) {
-				p.notice(project.Exposes, `route %s is open to everybody, although production protects that service: add "password" or "allow" to the file`, open)
+				p.judgeOpenPreviewRoute(open, original)
 			}
 		}
+	}
+}
+
+// judgeOpenPreviewRoute refuses a new route, although the gate's other rules spare previews: a preview's data is throwaway, but its pages
+// are production's. The name at stake is production's host, so that one flag serves a pipeline for all of its previews.
+func (p *planner) judgeOpenPreviewRoute(open, original *protection.Route) {
+	cause := fmt.Sprintf("route %s is open to everybody, although production protects that service", open)
+	const fix = `Add "password" or "allow" to the file`
+
+	deploysFile := !p.single && p.earlier == nil && p.change == nil
+	wasServed := len(protection.RoutesOf(p.before.allSpecs()...).At(open.Address)) > 0
+	if deploysFile && !wasServed {
+		p.risks = append(p.risks, project.Risk{Name: original.Host, Cause: cause, Fix: fix})
+	} else {
+		p.notice(project.Exposes, "%s. %s", cause, fix)
 	}
 }

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"slices"
 	"testing"
 
 	"skein/manager/api/project"
@@ -50,7 +51,7 @@ func TestNewWaysToProtectedPages(t *testing.T) {
 	}
 }
 
-func TestOpenPreviewsAreNamed(t *testing.T) {
+func TestOpenPreviewsAreRefused(t *testing.T) {
 	closed, open := map[string]string{"allow": "::1"}, map[string]string{}
 	site := func(service string, options map[string]string) protection.Routes {
 		return protection.Routes{{Address: protection.Address{Host: service + ".test", Path: "/"}, Service: service, Options: options}}
@@ -65,9 +66,15 @@ func TestOpenPreviewsAreNamed(t *testing.T) {
 		{site("shop_web", open), site("shop--pr_web", open), false},
 	} {
 		p := planner{request: &request{stack: previewStack}}
-		p.warnOfOpenPreview("shop", row.production, row.preview)
-		if warns := len(p.states) > 0; warns != row.want {
-			t.Errorf("row %d: got %v", i, p.states)
+		p.checkOpenPreview("shop", row.production, row.preview)
+		if refuses := slices.Equal(p.namesAtStake(), []string{"shop_web.test"}); refuses != row.want {
+			t.Errorf("row %d: got %v", i, p.risks)
+		}
+
+		rollback := planner{request: &request{stack: previewStack, earlier: &revision{}}}
+		rollback.checkOpenPreview("shop", row.production, row.preview)
+		if warns := len(rollback.states) > 0; warns != row.want || len(rollback.risks) > 0 {
+			t.Errorf("row %d: a rollback has %v and %v", i, rollback.states, rollback.risks)
 		}
 	}
 }
@@ -79,6 +86,22 @@ func TestGatesOutlastRemoval(t *testing.T) {
 		c.playWithPolicies("deploy web:sick routes.0=a.test; deploy web:b routes.0=a.test")
 		if got := c.describeGates(); got != "web:b a.test!" {
 			c.Errorf("got %s", got)
+		}
+	})
+}
+
+func TestALateHandoverOfAProtectedRouteIsRefused(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.playWithPolicies("deploy web:a routes.0=a.test routes.1=a.test/admin routes.1.allow=::1 + api:a")
+
+		after := fileWithPolicies("web:b routes.0=a.test + api:b routes.0=a.test/admin routes.0.allow=::1")
+		if plan := c.plan(after); atStake(plan) != "" {
+			c.Errorf("a handover that can be ordered has %+v", plan.Notices)
+		}
+
+		after.Services[1].DependsOn = map[string]string{"shop_web": "service_started"}
+		if plan := c.plan(after); atStake(plan) != "a.test" {
+			c.Errorf("got %+v", plan.Notices)
 		}
 	})
 }

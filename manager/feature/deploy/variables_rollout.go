@@ -195,7 +195,7 @@ func (p *planner) warnOfLastChange(tx store.ReadTx) {
 	text := fmt.Sprintf(`the last deploy changed variables (%[1]s), and a rollback does not undo that: it returns to the code of revision %[2]d. `+
 		`See the earlier values with "skein stack diff --show-credentials %[3]s %[4]d", and set them with "skein env set --stack %[3]s NAME=VALUE"`,
 		past[i].Message, p.returnsTo.Revision, p.stack, past[i].Revision)
-	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: project.Warns, Text: text, Asks: true})
+	p.event(project.Warns, "%s", text)
 }
 
 // pinChangedData gives services the new versions of the secrets and configs that a change of variables feeds, and of no others.

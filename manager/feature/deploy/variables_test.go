@@ -273,10 +273,10 @@ func TestAVariableKeepsItsScope(t *testing.T) {
 	})
 }
 
-func (c *cluster) wantQuestion(plan project.Plan, want bool) {
+func (c *cluster) wantRefusal(plan project.Plan, want bool) {
 	c.Helper()
-	if slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Asks || n.Refuses }) != want {
-		c.Errorf("want a question: %t, got %v", want, plan.Notices)
+	if slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Refuses }) != want {
+		c.Errorf("want a refusal: %t, got %v", want, plan.Notices)
 	}
 }
 
@@ -284,11 +284,17 @@ func TestConsentAroundAVariable(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
 		c.deploy(c.fromFiles("b", "old"), project.Succeeded)
-		c.wantQuestion(ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{}), false)
+		c.wantRefusal(ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{}), false)
 		change := settingOf("PASS", "new")
 		change.Explicit = true
 		c.changeVariables(change)
-		c.wantQuestion(ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{}), true)
+
+		plan := ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{})
+		c.wantRefusal(plan, false)
+		if !strings.Contains(strings.Join(plan.Warnings, "\n"), "PASS: a rollback does not undo") {
+			c.Errorf("the rollback does not name the variable that stays: %q", plan.Warnings)
+		}
+
 		c.play("rotate")
 		c.changeVariables(change)
 		c.webHas("b x1 [URL=pg://new@db] new")
@@ -326,11 +332,11 @@ func TestConsentAfterRemoval(t *testing.T) {
 		c.deploy(file("leaked"), project.Succeeded)
 		c.play("rotate")
 		c.purgeShop(2)
-		c.wantQuestion(c.plan(file("leaked")), true)
-		c.wantQuestion(c.plan(file("rotated")), false)
+		c.wantRefusal(c.plan(file("leaked")), true)
+		c.wantRefusal(c.plan(file("rotated")), false)
 		agreed := file("leaked")
 		agreed.RestoreSecrets = []string{"key"}
-		c.wantQuestion(c.plan(agreed), false)
+		c.wantRefusal(c.plan(agreed), false)
 		c.deploy(file("rotated"), project.Succeeded)
 		c.deploy(file("leaked"), project.Succeeded)
 		c.webHas("a x1 [] rotated")

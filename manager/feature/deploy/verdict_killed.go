@@ -88,5 +88,5 @@ func (p *pass) warnOfKilledTasks() {
 	}
 
 	const text = `warning: old tasks of %.500s were killed after their grace period: have the program handle SIGTERM (in a shell, start it with "exec"), or raise stop_grace_period`
-	p.Warnings = append(p.Warnings, fmt.Sprintf(text, strings.Join(slices.Sorted(maps.Keys(services)), ", ")))
+	p.warnOnce(fmt.Sprintf(text, strings.Join(slices.Sorted(maps.Keys(services)), ", ")))
 }

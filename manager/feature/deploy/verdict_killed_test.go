@@ -33,27 +33,35 @@ func TestWarningOfKilledTasks(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
 				c.deploy(shop(app("a", "v1", with(`"TaskTemplate":{"ContainerSpec":{%s}}`, tc.oldSpec))), project.Succeeded)
-				old := c.newestTask("a")
 
-				// The long monitor time keeps the verdict until the old task has ended.
-				started := c.apply(shop(app("a", "v2", with(`"UpdateConfig":{"Monitor":%d}`, 2*late))))
-				for old.Desired == api.TaskRunning {
-					time.Sleep(10 * time.Millisecond) // virtual time, and less than a node takes to report
-					c.store.View(func(tx store.ReadTx) { old = tx.Task(old.ID) })
+				replace := func(image string) (warns bool) {
+					old := c.newestTask("a")
+
+					// The long monitor time keeps the verdict until the old task has ended.
+					started := c.apply(shop(app("a", image, with(`"UpdateConfig":{"Monitor":%d}`, 2*late))))
+					for old.Desired == api.TaskRunning {
+						time.Sleep(10 * time.Millisecond) // virtual time, and less than a node takes to report
+						c.store.View(func(tx store.ReadTx) { old = tx.Task(old.ID) })
+					}
+					c.silence(old.NodeID)
+					if tc.nodeLost {
+						c.killNode(old.NodeID)
+					}
+
+					time.Sleep(tc.takes)
+					report := &api.TaskReport{TaskId: old.ID, NodeId: old.NodeID, State: uint32(tc.state), ExitCode: tc.code}
+					storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
+					c.reviveNode(old.NodeID)
+
+					said := strings.Join(c.await(started, project.Succeeded).Warnings, "\n")
+					return strings.Contains(said, "old tasks of shop_a were killed")
 				}
-				c.silence(old.NodeID)
-				if tc.nodeLost {
-					c.killNode(old.NodeID)
+
+				if warns := replace("v2"); warns != tc.warns {
+					c.Errorf("warns: %t", warns)
 				}
-
-				time.Sleep(tc.takes)
-				report := &api.TaskReport{TaskId: old.ID, NodeId: old.NodeID, State: uint32(tc.state), ExitCode: tc.code}
-				storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
-				c.reviveNode(old.NodeID)
-
-				said := strings.Join(c.await(started, project.Succeeded).Warnings, "\n")
-				if strings.Contains(said, "old tasks of shop_a were killed") != tc.warns {
-					c.Errorf("warnings: %q", said)
+				if tc.warns && replace("v3") {
+					c.Error("the next deploy repeats the warning")
 				}
 			})
 		})

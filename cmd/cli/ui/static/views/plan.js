@@ -110,8 +110,8 @@ const allowBox = name => h('label.check', h('input', {type: 'checkbox', name: 'a
 export async function planStep(planning, verb, submit, {warnings = [], none = 'Nothing would change.'} = {}) {
   const plan = await planning;
   const notices = rankedNotices(plan, warnings);
-  const asks = plan.Notices?.some(n => n.Asks || n.Refuses || n.Severity === 'breaks');
-  const danger = asks || plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
+  const isRefused = plan.Notices?.some(n => n.Refuses || n.Severity === 'breaks');
+  const danger = isRefused || plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
   return {
     body: [
       h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
