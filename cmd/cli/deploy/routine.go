@@ -78,7 +78,9 @@ func isSameChange(a, b project.Change) bool {
 
 // printRoutineChange keeps a single edit on one line, however long that is.
 func printRoutineChange(w io.Writer, c project.Change) {
-	if strings.Contains(c.Name, ", ") {
+	if names := strings.Split(c.Name, ", "); len(names) > 1 {
+		slices.Sort(names)
+		c.Name = strings.Join(names, ", ")
 		c.Kind += "s"
 	}
 

@@ -14,6 +14,12 @@ shows() {
 # at_most LINES does not count warnings, nor the counts of tasks that only a slow deploy prints.
 at_most() { [ "$(grep -Evc '^warning: |^  [a-z_]+  [0-9]+/[0-9]+ ' ~/said)" -le "$1" ] || fail "the deploy has printed more than $1 lines"; }
 
+# is_routine counts every line but those of the build.
+is_routine() {
+	[ "$(grep -vc '^Building ' ~/said)" -le 6 ] || fail "a routine deploy has printed more than 6 lines"
+	! grep -Ei 'warning|note:' ~/said || fail "a routine deploy has warned"
+}
+
 publish() {
 	skein tag "$1" "registry.example.com/$1"
 	skein push -q "registry.example.com/$1"
@@ -57,11 +63,16 @@ on_node() { echo "  $2: {deploy: {placement: {constraints: [node.role == $1]}}}"
 @run skein deploy shop
 at_most 30
 @run skein deploy shop
-at_most 8
+is_routine
 prints 2/2 replicas shop_web
 @run skein deploy shop
 said '^exit code 2$'
 sed -i /PAYMENT_KEY/d app.py
+echo '# new code' >>app.py
+skein deploy shop 2>&1 | tee ~/said
+said 'shop_migrate: runs with the same change' succeeded
+is_routine
+echo '# more new code, which the last plan shows' >>app.py
 
 mkdir /srv/monitor
 cd /srv/monitor
@@ -78,7 +89,7 @@ git add .
 @run skein deploy monitor
 at_most 30
 @run skein deploy monitor
-at_most 10
+is_routine
 prints 30s skein exec monitor_prometheus -- cat /etc/prometheus/prometheus.yml
 @run skein deploy monitor
 said '^exit code 2$'
