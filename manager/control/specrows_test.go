@@ -61,7 +61,7 @@ func serviceRows() map[string][]row {
 	for _, more := range []map[string][]row{updateRows("UpdateConfig."), updateRows("RollbackConfig."), taskRows(), containerRows(), processRows(), mountRows()} {
 		maps.Copy(all, more)
 	}
-	all["RollbackConfig.FailureAction"] = []row{kept(`"pause"`), kept(`"continue"`), bad(`"rollback"`, "cannot be rolled back"), bad(`"cry"`, "unrecognized rollback failure action")}
+	all["RollbackConfig.FailureAction"] = []row{kept(`"pause"`), kept(`"continue"`), bad(`"cry"`, "unrecognized rollback failure action")}
 	all["EndpointSpec.Ports"] = []row{bad(`[{"TargetPort":80,"PublishedPort":81},{"TargetPort":82,"PublishedPort":81}]`, "duplicate published ports provided: 81/tcp").named("EndpointSpec.Ports[1].PublishedPort"),
 		bad("["+strings.Repeat(`{"TargetPort":80},`, 500)+`{"TargetPort":80}]`, "at most 500")}
 	return all

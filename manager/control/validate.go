@@ -258,7 +258,7 @@ func validateUpdates(root at, spec *swarm.ServiceSpec) error {
 		return err
 	}
 	if r := spec.RollbackConfig; r != nil && r.FailureAction == swarm.UpdateFailureActionRollback {
-		return a.field("FailureAction").bad(r.FailureAction, "a rollback that fails cannot be rolled back: want pause or continue")
+		r.FailureAction = swarm.UpdateFailureActionPause // Docker accepts the value too, and pauses a rollback that fails.
 	}
 	return nil
 }
