@@ -63,10 +63,13 @@ func (m model) project() (*types.Project, error) {
 	for _, service := range object(m.tree["services"]) {
 		renameKey(object(service), "routes", routesExtension)
 	}
+	containerNames := takeContainerNames(m.tree)
 	p, err := loader.ModelToProject(m.tree, m.options, m.details)
 	if err != nil {
 		return nil, err
 	}
+	restoreContainerNames(p, containerNames)
+
 	registerEnvFormats()
 	for _, service := range p.Services {
 		for i, f := range service.EnvFiles {
@@ -77,6 +80,31 @@ func (m model) project() (*types.Project, error) {
 		m.beforeEnvFiles(p)
 	}
 	return p, m.readEnvFiles(p)
+}
+
+// takeContainerNames removes container_name from the services that set their replicas, and returns it by service. compose-go refuses
+// that key for several replicas, but here it is only an alias of the service.
+func takeContainerNames(tree map[string]any) map[string]string {
+	names := map[string]string{}
+	for key, value := range object(tree["services"]) {
+		service := object(value)
+		name, hasName := service["container_name"].(string)
+		setsReplicas := service["scale"] != nil || object(service["deploy"])["replicas"] != nil
+		if hasName && setsReplicas {
+			names[key] = name
+			delete(service, "container_name")
+		}
+	}
+	return names
+}
+
+func restoreContainerNames(p *types.Project, names map[string]string) {
+	for _, services := range []types.Services{p.Services, p.DisabledServices} {
+		for key, service := range services {
+			service.ContainerName = cmp.Or(names[key], service.ContainerName)
+			services[key] = service
+		}
+	}
 }
 
 // loadProject also returns the keys of the files that no stack honours.
