@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature/deploy/forecast"
 	"skein/manager/store"
+	"skein/scheduler"
 )
 
 // This file is about reverse proxies that find containers through docker.sock. The socket lists those of one node only.
@@ -81,12 +82,21 @@ func (p *planner) warnOfSockets(context.Context) error {
 			case !project.ReadAsCompose(svc.Spec.Labels):
 			case announcesItself(svc.Spec) && !readsSocket(svc.Spec):
 				p.warnIfHidden(tx, svc, isNew)
-			case watches && svc.Spec.Mode.Global == nil && isNew && !hasApps:
+			case watches && svc.Spec.Mode.Global == nil && isNew && !hasApps && !runsOnlyOnManagers(svc.Spec):
 				p.noticeAbout(project.Warns, svc.Name, `docker.sock lists only the containers of one node, named SERVICE.SLOT.TASK. To watch all nodes, set "deploy: {mode: global}"`)
 			}
 		}
 	})
 	return nil
+}
+
+// runsOnlyOnManagers reports whether the role in a service's constraints keeps it off workers. Its socket then has the API of the
+// whole cluster, which is what such a service reads.
+func runsOnlyOnManagers(spec *swarm.ServiceSpec) bool {
+	return slices.ContainsFunc(sortedConstraints(spec), func(text string) bool {
+		constraint, err := scheduler.ParseConstraint(text)
+		return err == nil && constraint.Attribute == "node.role" && !constraint.Matches(&scheduler.Node{Role: string(swarm.NodeRoleWorker)})
+	})
 }
 
 // warnIfHidden looks for the proxy of an app: a service with the socket on one of its networks, of whichever stack.
