@@ -37,6 +37,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	if err != nil {
 		return nil, err
 	}
+	if err := check.NewRoutes(ctx, spec.Labels, nil); err != nil {
+		return nil, err
+	}
 	named := spec.Name != ""
 	rec := &api.ServiceRecord{Id: api.NewID(), RegistryAuth: auth}
 	facts := s.portFacts(ctx, spec, check.NewPorts(spec, nil))
@@ -172,6 +175,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		}
 		var put *api.Change
 		if r.Rollback == "" {
+			if err := check.NewRoutes(ctx, spec.Labels, old.Spec.Labels); err != nil {
+				return err
+			}
 			if warnings, err = images.Admit(tx, spec, old.Spec, r.CheckedImage); err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/control/check"
 	"skein/manager/revise"
 	"skein/manager/servicestatus"
 	"skein/manager/store"
@@ -206,6 +207,10 @@ func asHook(spec *swarm.ServiceSpec) {
 
 // check returns the service as package control would store it.
 func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth string, have *store.Service) (svc service, _ error) {
+	if p.earlier != nil {
+		ctx = check.Restoring(ctx)
+	}
+
 	verified := api.CheckedImages(p.verified)
 	var reply interface{ GetWarnings() []string }
 	var err error

@@ -4,8 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/control/check"
 )
 
 func TestARouteThatIsSpeltAnewIsNoVersion(t *testing.T) {
@@ -37,4 +41,31 @@ func TestARouteThatIsSpeltAnewIsNoVersion(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARollbackBringsBackARouteWithAMisplacedPort(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		file := func(image, address string) project.Project {
+			return shop(app("web", image, with(`"Labels":{"skein.routes":%q}`, address)))
+		}
+
+		// An earlier release has accepted the route.
+		c.deploy(file("a", "a.test/api"), project.Succeeded)
+		svc := c.service("web")
+		spec := clone(svc.Spec)
+		spec.Labels[route.Label] = "a.test/api:3000"
+		update := &api.UpdateRequest{Ref: svc.Id, Version: svc.Meta.GetVersion(), SpecJson: encode(spec)}
+		if _, err := c.control.UpdateService(c.Context(), update); !errdefs.IsInvalidArgument(err) {
+			c.Fatalf("a new route: %v", err)
+		}
+		c.must(c.control.UpdateService(check.Restoring(c.Context()), update))
+
+		c.deploy(file("b", "a.test/api:3000"), project.Succeeded)
+		c.deploy(file("c", "a.test:3000/api"), project.Succeeded)
+		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded)
+
+		if got := route.Of(c.service("web").Spec.Labels)[0].Path; got != "/api:3000" {
+			c.Errorf("the path is %s", got)
+		}
+	})
 }
