@@ -4119,6 +4119,13 @@ components:
           type:
             - array
             - "null"
+        HiddenImages:
+          additionalProperties:
+            type: string
+          description: HiddenImages has, by name, the digest of a registry's image to which a deploy was allowed to prefer the cluster's. It needs Record.TakesDetails.
+          type:
+            - object
+            - "null"
         Ignored:
           additionalProperties:
             type: string

@@ -93,18 +93,32 @@ func TestRegistryWithPasswords(t *testing.T) {
 	g.expire("")
 	create("late", 1, g.host+"/team/late:v1")
 
-	// The cluster's login also serves FROM. Once it has expired, a plan names the image that it could not check.
+	// The cluster's login also serves FROM. Once it has expired, a deploy is refused.
 	project := t.TempDir()
 	write(t, filepath.Join(project, "Dockerfile"), "FROM "+g.offer(t, l, "team/base", "v1"), 0o600)
 	skein(t, l, "", "build", project)
 	compose := filepath.Join(project, "compose.yaml")
 	write(t, compose, fmt.Sprintf("services: {web: {image: '%s/team/late:v1', deploy: {replicas: 0}}}", g.host), 0o600)
-	skein(t, l, "", "deploy", "--strict", "-f", compose, "shop")
-	g.expire("second")
-	plan := skein(t, l, "", "plan", "-f", compose, "--format", "{{range .UncheckedImages}}{{.Service}} {{.Cause}} {{.Kept}}{{end}}", "shop")
-	if !strings.Contains(plan, "shop_web credential-refused true") {
-		t.Errorf("plan with an expired login:\n%s", plan)
+	skein(t, l, "", "deploy", "-f", compose, "shop")
+
+	// A name of the cluster hides the registry's image only if somebody allows it, and only that image.
+	late := g.host + "/team/late:v1"
+	l.Must(0, "tag", l.Image("v1"), late)
+	_, advice, _ := strings.Cut(skeinFails(t, l, "image rm --cluster "+late, "deploy", "-f", compose, "shop"), "--allow ")
+	allowed := strings.Trim(strings.Fields(advice)[0], "'")
+	skein(t, l, "", "deploy", "-f", compose, "--allow", allowed, "shop")
+	skein(t, l, "", "deploy", "-f", compose, "shop")
+	release := webapp(t, l, "/release")
+	if _, err := g.reg.Put("team/late:v1", release.MediaType, release.Manifest, release.Blobs()...); err != nil {
+		t.Fatal(err)
 	}
+	skeinFails(t, l, "its registry has another image", "deploy", "-f", compose, "--allow", allowed, "shop")
+	skein(t, l, "", "image", "rm", "--cluster", late)
+	skein(t, l, "", "deploy", "-f", compose, "shop")
+
+	g.expire("second")
+	skeinFails(t, l, "Renew the login", "deploy", "-f", compose, "shop")
+	skein(t, l, "", "deploy", "--resolve-image", "changed", "-f", compose, "shop")
 
 	skein(t, l, "", "registry", "login", "--helper", "mock", g.host)
 	g.expire("second")
@@ -117,14 +131,29 @@ func TestRegistryWithPasswords(t *testing.T) {
 // skein runs our own command line against the first node.
 func skein(t *testing.T, l *lab.Lab, stdin string, args ...string) string {
 	t.Helper()
+	out, err := runSkein(t, l, stdin, args)
+	if err != nil {
+		t.Fatalf("skein %v: %v\n%s", args, err, out)
+	}
+	return out
+}
+
+// skeinFails is skein for a command that must fail with a certain message.
+func skeinFails(t *testing.T, l *lab.Lab, want string, args ...string) string {
+	t.Helper()
+	out, err := runSkein(t, l, "", args)
+	if err == nil || !strings.Contains(out, want) {
+		t.Fatalf("skein %v: %v, want an error with %q:\n%s", args, err, want, out)
+	}
+	return out
+}
+
+func runSkein(t *testing.T, l *lab.Lab, stdin string, args []string) (string, error) {
 	cmd := exec.CommandContext(t.Context(), l.Binary, args...)
 	cmd.Env = append(os.Environ(), "DOCKER_HOST=unix://"+l.Nodes[0].Socket)
 	cmd.Stdin = strings.NewReader(stdin)
 	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("skein %v: %v\n%s", args, err, out)
-	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(string(out)), err
 }
 
 func write(t *testing.T, path, text string, mode os.FileMode) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/agent/api/dockerapi/legacy"
+	"skein/manager/api/imagecheck"
 	"skein/runtime/errkind"
 
 	"github.com/distribution/reference"
@@ -282,7 +283,12 @@ func (h *handlers) distribution(w http.ResponseWriter, r *http.Request) error {
 	if _, err := reference.ParseNormalizedNamed(ref); err != nil {
 		return errkind.Invalid("invalid reference format: %q: %v", ref, err)
 	}
-	d, err := h.Images.Distribution(r.Context(), ref, registryAuth(r))
+
+	ctx := r.Context()
+	if r.URL.Query().Has(imagecheck.CompareQuery) {
+		ctx = imagecheck.WithComparison(ctx)
+	}
+	d, err := h.Images.Distribution(ctx, ref, registryAuth(r))
 	if err != nil {
 		return err
 	}

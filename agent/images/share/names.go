@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,11 +20,15 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/imagecheck"
 	"skein/manager/api/project"
 )
 
 // nameTimeout bounds how long an image that is on this node already waits for the managers to hear of its name.
 const nameTimeout = 5 * time.Second
+
+// compareTimeout bounds the wait for a registry that the deploy does not need. A firewall may drop the request without a response.
+const compareTimeout = 5 * time.Second
 
 // SetName has a name mean an image in the whole cluster, because a person made or named that image on this node. how is the verb: "build",
 // "load", "tag", "push". The image must be in this node's store. Outside a cluster, and while no manager answers, it does nothing: the name is good
@@ -160,6 +165,9 @@ func (n Named) Distribution(ctx context.Context, ref string, auth *registry.Auth
 	if rec.GetByManager() {
 		own := inspect(rec)
 		own.Descriptor.Annotations[project.AnnotationRegistryNotAsked] = "true"
+		if imagecheck.WantsComparison(ctx) {
+			own.Descriptor.Annotations[imagecheck.AnnotationRegistryDigest] = n.hiddenDigest(ctx, ref, auth, own.Descriptor.Digest).String()
+		}
 		return own, nil
 	}
 	out, err := n.Images.Distribution(ctx, ref, auth)
@@ -167,6 +175,25 @@ func (n Named) Distribution(ctx context.Context, ref string, auth *registry.Auth
 		return out, nil
 	}
 	return n.substitute(ctx, reference.TagNameOnly(named), rec, err)
+}
+
+// hiddenDigest returns the digest that the registry has for a name of the cluster, if that is another image.
+func (n Named) hiddenDigest(ctx context.Context, ref string, auth *registry.AuthConfig, own digest.Digest) digest.Digest {
+	bounded, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+
+	found, err := n.Images.Distribution(bounded, ref, auth)
+	served := found.Descriptor.Digest
+	if err != nil || served == own {
+		return ""
+	}
+
+	// A node that has only one platform of an index pushes that platform's manifest.
+	local, err := n.ImageInspect(ctx, own.String())
+	if err == nil && slices.ContainsFunc(local.Manifests, func(m image.ManifestSummary) bool { return m.Descriptor.Digest == served }) {
+		return ""
+	}
+	return served
 }
 
 func inspect(rec *api.ImageNameRecord) registry.DistributionInspect {

@@ -13,6 +13,7 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/imagecheck"
 )
 
 // meanings is the image that a name means to each who may say; empty: none.
@@ -53,7 +54,8 @@ func (o own) ImageInspect(context.Context, string, ...ocispec.Platform) (image.I
 	if o.here == "" {
 		return image.InspectResponse{}, errdefs.ErrNotFound
 	}
-	return image.InspectResponse{Descriptor: &ocispec.Descriptor{Digest: o.here}}, nil
+	platform := image.ManifestSummary{Descriptor: ocispec.Descriptor{Digest: digest.FromString("one platform")}}
+	return image.InspectResponse{Descriptor: &ocispec.Descriptor{Digest: o.here}, Manifests: []image.ManifestSummary{platform}}, nil
 }
 
 // TestWhoseWordCounts: a manager's, the registry's, this manager's copy, and a worker's only where nobody else knows the name. Nothing is written.
@@ -74,5 +76,35 @@ func TestWhoseWordCounts(t *testing.T) {
 		if got.Descriptor.Digest != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("known %+v: %s %v, want %s", c.known, got.Descriptor.Digest, err, c.want)
 		}
+	}
+}
+
+func TestComparisonWithTheRegistry(t *testing.T) {
+	built, pushed := digest.FromString("built"), digest.FromString("pushed")
+	tests := []struct {
+		name         string
+		served, want digest.Digest
+		isUnasked    bool
+	}{
+		{name: "another image", served: pushed, want: pushed},
+		{name: "an ordinary lookup", served: pushed, isUnasked: true},
+		{name: "the same image", served: built},
+		{name: "one platform of the same image", served: digest.FromString("one platform")},
+		{name: "no response"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			ctx := t.Context()
+			if !test.isUnasked {
+				ctx = imagecheck.WithComparison(ctx)
+			}
+			known := meanings{manager: built, registry: test.served, here: built}
+
+			got, err := New(&leader{meanings: known}, nil).Named(own{meanings: known}, historyOf(nil, 0)).Distribution(ctx, "acme/web:1", nil)
+
+			if err != nil || got.Descriptor.Digest != built || got.Descriptor.Annotations[imagecheck.AnnotationRegistryDigest] != test.want.String() {
+				t.Errorf("got %+v, %v", got.Descriptor, err)
+			}
+		})
 	}
 }

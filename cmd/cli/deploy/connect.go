@@ -16,6 +16,7 @@ import (
 func (r *run) connect(o *stack.Options) {
 	o.Builder = r.build
 	o.LookUpImage = r.lookUpImage
+	o.CompareImage = r.compareImage
 	o.LookUpAhead = r.lookUpAhead
 	o.Record = func() (*project.Record, error) { return r.record(o.Name) }
 	o.Release = func() (project.Release, error) { return r.release(o.ImagesFrom) }

@@ -62,6 +62,9 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	if !canBeAllowed(plan) {
 		return p, plan.Refusal()
 	}
+	if err := r.refuseBlindPlan(plan); err != nil {
+		return p, err
+	}
 
 	canAsk := output.CanAsk(r.cmd)
 	if canAsk && !yes {

@@ -45,7 +45,10 @@ func planCommand(c daemon.Client) *cobra.Command {
 		if r.rememberPlan(f.Name, plan.Digest) != nil {
 			next += " --plan " + plan.Digest
 		}
-		if err := r.showPlan(plan); err != nil || len(plan.Changes) == 0 {
+		if err := r.showPlan(plan); err != nil {
+			return err
+		}
+		if err := r.refuseBlindPlan(plan); err != nil || len(plan.Changes) == 0 {
 			return err
 		}
 		fmt.Fprintf(output.Wrapped(r.log()), "To apply exactly this plan, run %q with the same arguments.\n", next)
@@ -76,6 +79,9 @@ func applyCommand(c daemon.Client) *cobra.Command {
 			p, err := f.project(r, source, stack.BuildPlanned)
 			if err == nil {
 				err = r.checkFitsIfStrict(f.Options, p)
+			}
+			if err == nil {
+				err = r.refuseBlindProject(f.Name, p)
 			}
 			if err != nil {
 				return project.Deploy{}, err

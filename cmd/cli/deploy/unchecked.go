@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/moby/moby/client"
@@ -31,8 +32,18 @@ type deployResult struct {
 }
 
 // lookUpImage is stack.Options.LookUpImage.
-func (r *run) lookUpImage(image, auth string) (found client.DistributionInspectResult, _ error) {
+func (r *run) lookUpImage(image, auth string) (client.DistributionInspectResult, error) {
+	return r.readImage(imageRead(image, auth))
+}
+
+// compareImage is stack.Options.CompareImage.
+func (r *run) compareImage(image, auth string) (client.DistributionInspectResult, error) {
 	read := imageRead(image, auth)
+	read.Path += "?" + imagecheck.CompareQuery
+	return r.readImage(read)
+}
+
+func (r *run) readImage(read daemon.Read) (found client.DistributionInspectResult, _ error) {
 	response, err := r.Request(r.cmd, http.MethodGet, read.Path, read.Header, nil)
 	if err != nil {
 		return found, err
@@ -43,29 +54,41 @@ func (r *run) lookUpImage(image, auth string) (found client.DistributionInspectR
 	return found, err
 }
 
-// noChanges is the last line of an empty plan. Scripts look for its first sentence.
+// noChanges is the last line of an empty plan. Scripts look for "No changes.", which must not hide a release.
 func (r *run) noChanges() string {
 	if len(r.unchecked) == 0 {
 		return "No changes."
 	}
-	return "No changes. But " + counted(len(r.uncheckedServices()), "image") + " could not be checked for a new release."
+	return "The files change nothing."
 }
 
-// printUnchecked keeps a verdict from being read as "the newest release runs".
-func (r *run) printUnchecked(w io.Writer) {
-	services := r.uncheckedServices()
+// refuseBlindPlan fails an empty plan with images that could not be looked up. A new release under the same tag is the usual reason to
+// deploy unchanged files, so success would tell a pipeline that this release runs.
+func (r *run) refuseBlindPlan(plan project.Plan) error {
+	hasChanges := slices.ContainsFunc(plan.Changes, func(c project.Change) bool { return !c.Internal })
+	if hasChanges || len(r.unchecked) == 0 {
+		return nil
+	}
+
+	var images []string
 	for _, u := range r.unchecked {
-		if names := services[u.Image]; names[0] == u.Service {
-			fmt.Fprintln(w, printable.Line(fmt.Sprintf("Not checked: image %s of service %s: %s", u.Image, strings.Join(names, ", "), u.Error)))
+		if !slices.Contains(images, u.Image) {
+			images = append(images, u.Image)
 		}
 	}
+	return fmt.Errorf("%s could not be checked for a new release, and there is nothing else to deploy.\n"+
+		"Try again when the lookup works, or pass --resolve-image changed to keep the deployed images", printable.Line(strings.Join(images, ", ")))
 }
 
-// uncheckedServices returns the services of each unchecked image.
-func (r *run) uncheckedServices() map[string][]string {
-	services := map[string][]string{}
-	for _, u := range r.unchecked {
-		services[u.Image] = append(services[u.Image], u.Service)
+// refuseBlindProject is refuseBlindPlan for a command that shows no plan.
+func (r *run) refuseBlindProject(stack string, p project.Project) error {
+	if len(r.unchecked) == 0 {
+		return nil
 	}
-	return services
+
+	plan, err := r.planOfManagers(stack, p)
+	if err != nil {
+		return err
+	}
+	return r.refuseBlindPlan(plan)
 }

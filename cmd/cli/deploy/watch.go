@@ -121,7 +121,6 @@ func (r *run) conclude(w io.Writer, d project.Deploy) error {
 		return r.failure(headline, d.Verdict)
 	}
 	fmt.Fprintln(output.Wrapped(w), headline+".")
-	r.printUnchecked(w)
 	return nil
 }
 

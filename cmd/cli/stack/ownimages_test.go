@@ -177,6 +177,7 @@ func TestNoBuildDoesNotLeaveOwnImageForAnotherBuild(t *testing.T) {
 			wanted := serviceWithImage("staging", "web", "acme/web").Spec
 			d := &Deployment{cluster: &cluster{services: []swarm.Service{serviceWithImage("staging", "web", test.runs)}}}
 			d.Name = "staging"
+			d.ResolveImage = "always"
 			d.stack = &Stack{Services: map[string]*swarm.ServiceSpec{"web": &wanted}, repositories: map[string]string{"acme/web": "staging-web"}}
 			d.LookUpImage = func(string, string) (found client.DistributionInspectResult, _ error) {
 				if test.isClustersImage {
@@ -185,7 +186,7 @@ func TestNoBuildDoesNotLeaveOwnImageForAnotherBuild(t *testing.T) {
 				return found, nil
 			}
 
-			d.warnOfHiddenImages(t.Context(), map[string]string{"acme/web:latest": ""})
+			d.judgeHiddenImages(t.Context(), &appRecord{})
 
 			if len(d.stack.risks) != test.wantRisks {
 				t.Errorf("risks: %v", d.stack.risks)

@@ -46,6 +46,8 @@ type Options struct {
 	Preview *preview.Preview
 	// LookUpImage is Docker's DistributionInspect with errors that keep their reason. It may be nil.
 	LookUpImage func(image, auth string) (client.DistributionInspectResult, error)
+	// CompareImage is LookUpImage with imagecheck.CompareQuery. It is called concurrently, and may be nil.
+	CompareImage func(image, auth string) (client.DistributionInspectResult, error)
 	// LookUpAhead may fetch together what is about to be inspected. It may be nil.
 	LookUpAhead func(Lookups)
 	// LoaderWarnings returns the lines that the loaders have logged, when they are done. It may be nil.
@@ -122,9 +124,8 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", d.confidential(source).Error(err), o.Name)
 	}
 
-	lookups := d.imageLookups()
-	d.expect(lookups)
-	d.warnOfHiddenImages(ctx, lookups.Images)
+	d.expect(d.imageLookups())
+	d.judgeHiddenImages(ctx, &source.app)
 	return d, nil
 }
 

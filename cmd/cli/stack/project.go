@@ -34,6 +34,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 	p.MaskingHooks = append([]string{}, s.maskingHooks...) // An empty list says that the files have none any more.
 	keptTags := map[string]bool{}                          // the services whose digest is not what the registry says now
 	var notes []stackfile.Note
+	isNoted := map[uncheckedOutcome]bool{}
 	defer func() { fmt.Fprint(output.Wrapped(d.cli.Err()), stackfile.Format(notes)) }()
 	for key, spec := range sorted(s.Services) {
 		service := project.Service{Spec: *spec, DependsOn: map[string]string{}}
@@ -78,7 +79,10 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 				if err := d.recordUnchecked(*unchecked, have, hasSubstitute); err != nil {
 					return p, err
 				}
-				notes = append(notes, s.uncheckedNote(key, *unchecked, hasSubstitute))
+				if outcome := (uncheckedOutcome{image, keep}); !isNoted[outcome] {
+					isNoted[outcome] = true
+					notes = append(notes, s.uncheckedNote(key, *unchecked, hasSubstitute))
+				}
 			}
 		}
 		if keep {

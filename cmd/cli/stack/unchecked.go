@@ -86,7 +86,7 @@ func judgeLookup(service, image string, have swarm.ServiceSpec, found client.Dis
 	}
 }
 
-// recordUnchecked adds an image to UncheckedImages. It returns an error if --strict refuses the deploy for it.
+// recordUnchecked adds an image to UncheckedImages. It returns an error if the deploy is refused for it.
 func (d *Deployment) recordUnchecked(u imagecheck.Unchecked, have swarm.ServiceSpec, hasSubstitute bool) error {
 	if strings.Contains(u.Image, "@") {
 		return nil // A digest cannot move.
@@ -94,7 +94,8 @@ func (d *Deployment) recordUnchecked(u imagecheck.Unchecked, have swarm.ServiceS
 	d.unchecked = append(d.unchecked, u)
 
 	// An outage ends by itself, but with an expired credential no later deploy would get its release either.
-	if !d.Strict || u.Cause != imagecheck.CredentialRefused {
+	keepsDockersBehaviour := !d.ComposeFirst && !d.Strict // "stack deploy" only warns.
+	if keepsDockersBehaviour || u.Cause != imagecheck.CredentialRefused {
 		return nil
 	}
 
@@ -106,7 +107,13 @@ func (d *Deployment) recordUnchecked(u imagecheck.Unchecked, have swarm.ServiceS
 	}
 	return fmt.Errorf("image %s of service %s cannot be checked for a new release: %s\n"+
 		"Renew the login, or deploy your other changes with the deployed tag and --resolve-image changed.\n"+
-		"--strict refuses this: nothing was changed", u.Image, u.Service, printable.Line(u.Error))
+		"Nothing was changed", u.Image, u.Service, printable.Line(u.Error))
+}
+
+// uncheckedOutcome is what services must have in common to share one uncheckedNote.
+type uncheckedOutcome struct {
+	image  string
+	isKept bool
 }
 
 // uncheckedNote is the warning at the image's line of the files. hasSubstitute says that the service gets a digest all the same.

@@ -20,19 +20,19 @@ func TestUncheckedImages(t *testing.T) {
 		err                  error
 		substitute           digest.Digest
 		ofService            string
-		kept, strictRefuses  bool
+		kept, refuses        bool
 	}{
-		{name: "expired", image: "app:1", running: pinned, err: refused, kept: true, strictRefuses: true},
+		{name: "expired", image: "app:1", running: pinned, err: refused, kept: true, refuses: true},
 		{name: "outage", image: "app:1", running: pinned, err: errdefs.ErrUnavailable, kept: true},
 		{name: "no credential", image: "app:1", running: pinned, err: errdefs.ErrUnauthenticated, kept: true},
 		{name: "digest", image: pinned, running: pinned, err: refused, kept: true},
 		{name: "never resolved", image: "app:1", running: "app:1", err: refused, kept: true},
-		{name: "another tag", image: "app:2", running: pinned, err: refused, strictRefuses: true},
+		{name: "another tag", image: "app:2", running: pinned, err: refused, refuses: true},
 		{name: "another tag in an outage", image: "app:2", running: pinned, err: errdefs.ErrUnavailable},
 		{name: "another registry", image: "images.example.com/app:2", running: pinned, err: refused},
 		{name: "newer copy", image: "app:1", running: pinned, substitute: other},
-		{name: "same copy", image: "app:1", running: pinned, substitute: deployed, kept: true, strictRefuses: true},
-		{name: "another service's image", image: "app:1", running: pinned, substitute: other, ofService: "true", kept: true, strictRefuses: true},
+		{name: "same copy", image: "app:1", running: pinned, substitute: deployed, kept: true, refuses: true},
+		{name: "another service's image", image: "app:1", running: pinned, substitute: other, ofService: "true", kept: true, refuses: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			have := swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: c.running}}}
@@ -47,10 +47,10 @@ func TestUncheckedImages(t *testing.T) {
 			if unchecked == nil || unchecked.Kept != c.kept {
 				t.Fatalf("got %+v, want Kept %t", unchecked, c.kept)
 			}
-			for _, strict := range []bool{false, true} {
-				d := Deployment{Options: Options{Strict: strict}}
-				if err := d.recordUnchecked(*unchecked, have, c.err == nil); (err != nil) != (strict && c.strictRefuses) {
-					t.Errorf("strict %t: %v", strict, err)
+			for command, o := range map[string]Options{"deploy": {ComposeFirst: true}, "stack deploy --strict": {Strict: true}, "stack deploy": {}} {
+				d := Deployment{Options: o}
+				if err := d.recordUnchecked(*unchecked, have, c.err == nil); (err != nil) != (c.refuses && command != "stack deploy") {
+					t.Errorf("%s: %v", command, err)
 				}
 			}
 		})

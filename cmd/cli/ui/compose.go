@@ -16,6 +16,7 @@ import (
 
 	"skein/cmd/cli/stack"
 	"skein/manager/api/account"
+	"skein/manager/api/imagecheck"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 	"skein/runtime/errkind"
@@ -93,11 +94,22 @@ type connected struct {
 
 func (c connected) Client() client.APIClient { return c.docker }
 
+// imageLookup asks the daemon directly, because Docker's client drops the reason that tells an expired login from an outage.
+func (s *server) imageLookup(ctx context.Context, query string) func(image, auth string) (client.DistributionInspectResult, error) {
+	return func(image, _ string) (found client.DistributionInspectResult, _ error) {
+		target := url.URL{Path: "/distribution/" + image + "/json", RawQuery: query}
+		err := s.get(ctx, target.RequestURI(), &found)
+		return found, err
+	}
+}
+
 // deployOptions are the defaults of skein deploy.
 func (s *server) deployOptions(ctx context.Context, name string) stack.Options {
 	path := "/skein/stacks/" + url.PathEscape(name)
 	return stack.Options{
 		Name: name, ResolveImage: "always", Prune: true, ComposeFirst: true,
+		LookUpImage:  s.imageLookup(ctx, ""),
+		CompareImage: s.imageLookup(ctx, imagecheck.CompareQuery),
 		Record: sync.OnceValues(func() (record *project.Record, _ error) {
 			err := s.get(ctx, path+"/record?"+redact.Query+"=true", &record)
 			return record, err

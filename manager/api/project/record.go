@@ -94,6 +94,8 @@ type Source struct {
 
 	// Remarks has a digest of each warning and ignored key of the files, so that the next deploy does not repeat them.
 	Remarks []string `json:",omitempty"`
+	// HiddenImages has, by name, the digest of a registry's image to which a deploy was allowed to prefer the cluster's. It needs Record.TakesDetails.
+	HiddenImages map[string]string `json:",omitempty"`
 
 	Inputs Inputs `json:",omitzero"`
 	Commit Commit `json:",omitzero"`
