@@ -3675,9 +3675,6 @@ components:
         Allow:
           description: 'Allow is the name that lifts the refusal, if it can be lifted: see Risk.'
           type: string
-        Asks:
-          description: Asks has a client ask before it goes on, if a person is there to answer.
-          type: boolean
         Refuses:
           description: Refuses marks the reason for which managers will not apply the plan.
           type: boolean
