@@ -113,21 +113,6 @@ func Origin(tx store.ReadTx, rec *store.ImageName) string {
 	return fmt.Sprintf("image %s is %s of this cluster (%s); %s", familiar(rec.Name), short(rec.Digest), madeBy(tx, rec), registry)
 }
 
-// Origins is Origin in one line for one or more names that managers gave.
-func Origins(tx store.ReadTx, recs []*store.ImageName) string {
-	if len(recs) == 1 {
-		return Origin(tx, recs[0])
-	}
-	var names, makers []string
-	for _, rec := range recs {
-		names = append(names, familiar(rec.Name))
-		if maker := madeBy(tx, rec); !slices.Contains(makers, maker) {
-			makers = append(makers, maker)
-		}
-	}
-	return fmt.Sprintf("images %s are those of this cluster (%s); their registry was not asked", strings.Join(names, ", "), strings.Join(makers, ", "))
-}
-
 func madeBy(tx store.ReadTx, rec *store.ImageName) string {
 	node := rec.NodeId
 	if n := tx.Node(rec.NodeId); n != nil {

@@ -58,7 +58,6 @@ type planner struct {
 
 	plan           project.Plan
 	states         []stateNotice
-	clusterImages  []*store.ImageName // see warnOfClusterImages
 	rec            *record
 	before, target revision
 	prepare        []*api.Change // of networks, secrets and configs
@@ -174,7 +173,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.planPromotion,
 		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.setPlaceholdersAside,
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
-		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers, p.warnOfClusterImages,
+		p.aboutData(p.planBinds), p.recordStorage, p.recordReturn, p.planServices, p.checkDatabaseServers,
 		p.keepWhatFilesSaid, p.planFiles, p.discardUnneededData, p.checkPreviewCredentials, p.checkGlobalConstraints,
 		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.checkLostHosts, p.planTasks, p.checkDevices,
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),

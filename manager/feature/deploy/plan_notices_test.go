@@ -172,21 +172,18 @@ func TestWhenAnUpdateLeavesTasksUnlisted(t *testing.T) {
 	}
 }
 
-func TestImagesOfTheClusterShareAWarning(t *testing.T) {
+func TestImagesThatAManagerNamedNeedNoWarning(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		mentions := map[string]int{"redis:1": 1, "nginx:1": 1, "shop-api:1": 0}
 		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
-			for image := range mentions {
+			for _, image := range []string{"redis:1", "nginx:1", "shop-api:1"} {
 				name := &api.ImageNameRecord{Name: "docker.io/library/" + image, Digest: "sha256:" + strings.Repeat("a", 64), NodeId: "n0", ByManager: true}
 				tx.Add(&api.Change{Kind: &api.Change_PutImageName{PutImageName: name}})
 			}
 			return nil
 		}))
 		warnings := c.plan(shop(app("a", "redis:1"), app("b", "redis:1"), app("web", "nginx:1"), app("api", "shop-api:1"))).Warnings
-		for image, want := range mentions {
-			if len(warnings) != 1 || strings.Count(warnings[0], image) != want {
-				c.Errorf("want one warning that names %s %d times: %q", image, want, warnings)
-			}
+		if len(warnings) > 0 {
+			c.Errorf("got %q", warnings)
 		}
 	})
 }

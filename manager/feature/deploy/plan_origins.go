@@ -1,35 +1,32 @@
-// This file warns of images that the cluster has under their name, because they hide a registry's images of the same name.
-
 package deploy
 
 import (
-	"context"
 	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/project"
 	"skein/manager/images"
 	"skein/manager/store"
 )
 
-// setOriginAside returns the warnings about a service without the one that warnOfClusterImages gives for all services together.
+// setOriginAside returns the warnings about a service without the one that its image is the cluster's, where that is expected.
+// A name that a manager gave needs none: the gate refuses it if it hides a registry's image.
 func (p *planner) setOriginAside(tx store.ReadTx, spec *swarm.ServiceSpec, warnings []string) []string {
 	_, name := images.PinToName(tx, spec.TaskTemplate.ContainerSpec.Image)
 	if name == nil {
 		return warnings
 	}
 	at := slices.Index(warnings, images.Origin(tx, name))
-	switch {
-	case at < 0: // The image is the same as before.
+	if at < 0 { // The image is the same as before.
 		return warnings
-	case runsOwnBuild(spec) || p.hasBuilt(name.Digest): // Nobody expects that from a registry.
-	case !name.ByManager: // That a worker has supplied the image deserves its own line.
+	}
+
+	isOwnBuild := runsOwnBuild(spec) || p.hasBuilt(name.Digest)
+	isJudgedByClient := name.ByManager && !p.single
+	if !isOwnBuild && !isJudgedByClient {
 		return warnings
-	case !slices.ContainsFunc(p.clusterImages, func(other *store.ImageName) bool { return other.Name == name.Name }):
-		p.clusterImages = append(p.clusterImages, name)
 	}
 	return slices.Delete(warnings, at, at+1)
 }
@@ -53,11 +50,4 @@ func runsOwnBuild(spec *swarm.ServiceSpec) bool {
 	// A service may also run the build of another one, as a migration does.
 	isBuildOfStack := strings.HasPrefix(name, spec.Labels[api.StackLabel]+"-") && !strings.Contains(name, "/")
 	return isBuildOfStack || name == spec.Name
-}
-
-func (p *planner) warnOfClusterImages(context.Context) error {
-	if len(p.clusterImages) > 0 {
-		p.view(func(tx store.ReadTx) { p.event(project.Warns, "%s", images.Origins(tx, p.clusterImages)) })
-	}
-	return nil
 }

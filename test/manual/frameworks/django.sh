@@ -63,8 +63,7 @@ echo 'USER nobody' >>Dockerfile
 @run S3_ENDPOINT
 said 'warning: stack shop is not deployed'
 @run skein deploy
-# The only warning is about the stand-ins, which come from no registry.
-refused '^$' eval 'grep ^warning: ~/said | grep -v "their registry was not asked"'
+refused '^$' grep ^warning: ~/said
 prints '^3$' eval 'node_of shop_web | sort -u | wc -l'
 for node in n1 n2 n3; do await ordered customer $node; done
 prints 308 status http://shop.example.com
