@@ -22,6 +22,7 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 	if r.routine {
 		printRoutineChanges(w, changes, r.jobs)
 		p.Changes = withoutReruns(p.Changes)
+		p.Volumes = slices.DeleteFunc(slices.Clone(p.Volumes), awaitsFirstTask)
 	} else {
 		printBriefChanges(w, changes)
 	}
@@ -47,6 +48,12 @@ func (r *run) printBriefPlan(w io.Writer, p project.Plan) {
 		fmt.Fprintln(w, planTotals(p))
 	}
 	r.planShown = true
+}
+
+// awaitsFirstTask reports whether a volume is planned only because no task has had it yet, as that of a cron job before its first run.
+// The deploy that added the mount has named it.
+func awaitsFirstTask(v volume.Planned) bool {
+	return v.Effect == volume.CreatedEmpty && v.Kind != volume.Unnamed && len(v.Nodes) == 0
 }
 
 // withoutReruns leaves out the tasks of services that keep their replicas and placement. A new one of those only runs a job or a script

@@ -17,6 +17,7 @@ func TestWhatADeployAnnounces(t *testing.T) {
 	}
 	restart := project.TaskChange{Action: project.Restart, Count: 2}
 	create := project.TaskChange{Action: project.Create, Count: 1}
+	volumes := []volume.Planned{{Name: "uploads", Effect: volume.Kept}, {Name: "reports", Effect: volume.CreatedEmpty}}
 
 	for _, test := range []struct {
 		name    string
@@ -36,7 +37,7 @@ func TestWhatADeployAnnounces(t *testing.T) {
 		{
 			name:    "a removal is no routine",
 			changes: []project.Change{update("web", "v2", restart), {Kind: "service", Name: "old", Action: project.Remove}},
-			want:    "~ service web: v2; restart 2 tasks\n- service old\nRollout: slow\nPlan: 1 to update, 1 to remove.\n\n",
+			want:    "~ service web: v2; restart 2 tasks\n- service old\n+ volume reports: created empty\nRollout: slow\nPlan: 1 to update, 1 to remove.\n\n",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -46,7 +47,7 @@ func TestWhatADeployAnnounces(t *testing.T) {
 			r.verbose = false
 			r.jobs = []string{"migrate"}
 
-			r.announce(project.Plan{Changes: test.changes, Rollout: "slow", Volumes: []volume.Planned{{Name: "uploads", Effect: volume.Kept}}})
+			r.announce(project.Plan{Changes: test.changes, Rollout: "slow", Volumes: volumes})
 			r.endPlan()
 			if out.String() != test.want {
 				t.Errorf("got\n%swant\n%s", &out, test.want)
