@@ -23,6 +23,181 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// PathQuestion asks about a path of the node that a deploy would bind.
+type PathQuestion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Samples       []*FileSample          `protobuf:"bytes,2,rep,name=samples,proto3" json:"samples,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathQuestion) Reset() {
+	*x = PathQuestion{}
+	mi := &file_volumes_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathQuestion) ProtoMessage() {}
+
+func (x *PathQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathQuestion.ProtoReflect.Descriptor instead.
+func (*PathQuestion) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PathQuestion) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *PathQuestion) GetSamples() []*FileSample {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
+// FileSample is a file that the deploying client has at that path.
+type FileSample struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // below the path; empty if the path is the file
+	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Modified      int64                  `protobuf:"varint,3,opt,name=modified,proto3" json:"modified,omitempty"` // Unix time in nanoseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileSample) Reset() {
+	*x = FileSample{}
+	mi := &file_volumes_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileSample) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileSample) ProtoMessage() {}
+
+func (x *FileSample) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileSample.ProtoReflect.Descriptor instead.
+func (*FileSample) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FileSample) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FileSample) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *FileSample) GetModified() int64 {
+	if x != nil {
+		return x.Modified
+	}
+	return 0
+}
+
+// PathAnswer is what the node has at the path.
+type PathAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HasFiles      bool                   `protobuf:"varint,1,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`       // it is neither missing nor an empty folder
+	HasSamples    bool                   `protobuf:"varint,2,opt,name=has_samples,json=hasSamples,proto3" json:"has_samples,omitempty"` // it is the client's own folder, or an up-to-date copy that has kept the times
+	InCheckout    bool                   `protobuf:"varint,3,opt,name=in_checkout,json=inCheckout,proto3" json:"in_checkout,omitempty"` // it is in a Git checkout, whose files the node never replaces
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathAnswer) Reset() {
+	*x = PathAnswer{}
+	mi := &file_volumes_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathAnswer) ProtoMessage() {}
+
+func (x *PathAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_volumes_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathAnswer.ProtoReflect.Descriptor instead.
+func (*PathAnswer) Descriptor() ([]byte, []int) {
+	return file_volumes_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PathAnswer) GetHasFiles() bool {
+	if x != nil {
+		return x.HasFiles
+	}
+	return false
+}
+
+func (x *PathAnswer) GetHasSamples() bool {
+	if x != nil {
+		return x.HasSamples
+	}
+	return false
+}
+
+func (x *PathAnswer) GetInCheckout() bool {
+	if x != nil {
+		return x.InCheckout
+	}
+	return false
+}
+
 // Found is a volume or a bind as its node sees it.
 type Found struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -46,7 +221,7 @@ type Found struct {
 
 func (x *Found) Reset() {
 	*x = Found{}
-	mi := &file_volumes_proto_msgTypes[0]
+	mi := &file_volumes_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -58,7 +233,7 @@ func (x *Found) String() string {
 func (*Found) ProtoMessage() {}
 
 func (x *Found) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[0]
+	mi := &file_volumes_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -71,7 +246,7 @@ func (x *Found) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Found.ProtoReflect.Descriptor instead.
 func (*Found) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{0}
+	return file_volumes_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Found) GetName() string {
@@ -184,7 +359,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_volumes_proto_msgTypes[1]
+	mi := &file_volumes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -196,7 +371,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[1]
+	mi := &file_volumes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -209,7 +384,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{1}
+	return file_volumes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Stamp) GetName() string {
@@ -248,7 +423,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_volumes_proto_msgTypes[2]
+	mi := &file_volumes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -260,7 +435,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[2]
+	mi := &file_volumes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -273,7 +448,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{2}
+	return file_volumes_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReportRequest) GetNodeId() string {
@@ -335,7 +510,7 @@ type Untracked struct {
 
 func (x *Untracked) Reset() {
 	*x = Untracked{}
-	mi := &file_volumes_proto_msgTypes[3]
+	mi := &file_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +522,7 @@ func (x *Untracked) String() string {
 func (*Untracked) ProtoMessage() {}
 
 func (x *Untracked) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[3]
+	mi := &file_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +535,7 @@ func (x *Untracked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Untracked.ProtoReflect.Descriptor instead.
 func (*Untracked) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{3}
+	return file_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Untracked) GetNames() []string {
@@ -385,7 +560,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_volumes_proto_msgTypes[4]
+	mi := &file_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +572,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[4]
+	mi := &file_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +585,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{4}
+	return file_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClaimRequest) GetNodeId() string {
@@ -473,7 +648,7 @@ type Database struct {
 
 func (x *Database) Reset() {
 	*x = Database{}
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +660,7 @@ func (x *Database) String() string {
 func (*Database) ProtoMessage() {}
 
 func (x *Database) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[5]
+	mi := &file_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +673,7 @@ func (x *Database) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Database.ProtoReflect.Descriptor instead.
 func (*Database) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{5}
+	return file_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Database) GetProgram() string {
@@ -532,7 +707,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -544,7 +719,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[6]
+	mi := &file_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,7 +732,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{6}
+	return file_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Answer) GetStamps() []*Stamp {
@@ -634,7 +809,7 @@ type MissingFolder struct {
 
 func (x *MissingFolder) Reset() {
 	*x = MissingFolder{}
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +821,7 @@ func (x *MissingFolder) String() string {
 func (*MissingFolder) ProtoMessage() {}
 
 func (x *MissingFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[7]
+	mi := &file_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +834,7 @@ func (x *MissingFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFolder.ProtoReflect.Descriptor instead.
 func (*MissingFolder) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{7}
+	return file_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MissingFolder) GetPath() string {
@@ -699,7 +874,7 @@ type Switch struct {
 
 func (x *Switch) Reset() {
 	*x = Switch{}
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +886,7 @@ func (x *Switch) String() string {
 func (*Switch) ProtoMessage() {}
 
 func (x *Switch) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[8]
+	mi := &file_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +899,7 @@ func (x *Switch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Switch.ProtoReflect.Descriptor instead.
 func (*Switch) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{8}
+	return file_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Switch) GetStamp() *Stamp {
@@ -787,7 +962,7 @@ type ReplaceRequest struct {
 
 func (x *ReplaceRequest) Reset() {
 	*x = ReplaceRequest{}
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +974,7 @@ func (x *ReplaceRequest) String() string {
 func (*ReplaceRequest) ProtoMessage() {}
 
 func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[9]
+	mi := &file_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +987,7 @@ func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{9}
+	return file_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReplaceRequest) GetNodeId() string {
@@ -846,7 +1021,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +1033,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[10]
+	mi := &file_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +1046,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{10}
+	return file_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Replaced) GetAside() string {
@@ -899,7 +1074,7 @@ type SeedConflicts struct {
 
 func (x *SeedConflicts) Reset() {
 	*x = SeedConflicts{}
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +1086,7 @@ func (x *SeedConflicts) String() string {
 func (*SeedConflicts) ProtoMessage() {}
 
 func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[11]
+	mi := &file_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1099,7 @@ func (x *SeedConflicts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflicts.ProtoReflect.Descriptor instead.
 func (*SeedConflicts) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{11}
+	return file_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SeedConflicts) GetNodeId() string {
@@ -960,7 +1135,7 @@ type SeedConflict struct {
 
 func (x *SeedConflict) Reset() {
 	*x = SeedConflict{}
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1147,7 @@ func (x *SeedConflict) String() string {
 func (*SeedConflict) ProtoMessage() {}
 
 func (x *SeedConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[12]
+	mi := &file_volumes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1160,7 @@ func (x *SeedConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedConflict.ProtoReflect.Descriptor instead.
 func (*SeedConflict) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{12}
+	return file_volumes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SeedConflict) GetTarget() string {
@@ -1018,7 +1193,7 @@ type SeedResolution struct {
 
 func (x *SeedResolution) Reset() {
 	*x = SeedResolution{}
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1205,7 @@ func (x *SeedResolution) String() string {
 func (*SeedResolution) ProtoMessage() {}
 
 func (x *SeedResolution) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[13]
+	mi := &file_volumes_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1218,7 @@ func (x *SeedResolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedResolution.ProtoReflect.Descriptor instead.
 func (*SeedResolution) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{13}
+	return file_volumes_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SeedResolution) GetReplace() []string {
@@ -1065,7 +1240,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1252,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[14]
+	mi := &file_volumes_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1265,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{14}
+	return file_volumes_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RefreshRequest) GetMeasure() bool {
@@ -1130,7 +1305,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_volumes_proto_msgTypes[15]
+	mi := &file_volumes_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1317,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[15]
+	mi := &file_volumes_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1330,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{15}
+	return file_volumes_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemoveRequest) GetName() string {
@@ -1174,7 +1349,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_volumes_proto_msgTypes[16]
+	mi := &file_volumes_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1361,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_volumes_proto_msgTypes[16]
+	mi := &file_volumes_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1374,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_volumes_proto_rawDescGZIP(), []int{16}
+	return file_volumes_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Done) GetKnowsInner() bool {
@@ -1213,7 +1388,22 @@ var File_volumes_proto protoreflect.FileDescriptor
 
 const file_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\rvolumes.proto\x12\x10skein.volumes.v1\"\xdd\x02\n" +
+	"\rvolumes.proto\x12\x10skein.volumes.v1\"Z\n" +
+	"\fPathQuestion\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x126\n" +
+	"\asamples\x18\x02 \x03(\v2\x1c.skein.volumes.v1.FileSampleR\asamples\"P\n" +
+	"\n" +
+	"FileSample\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x1a\n" +
+	"\bmodified\x18\x03 \x01(\x03R\bmodified\"k\n" +
+	"\n" +
+	"PathAnswer\x12\x1b\n" +
+	"\thas_files\x18\x01 \x01(\bR\bhasFiles\x12\x1f\n" +
+	"\vhas_samples\x18\x02 \x01(\bR\n" +
+	"hasSamples\x12\x1f\n" +
+	"\vin_checkout\x18\x03 \x01(\bR\n" +
+	"inCheckout\"\xdd\x02\n" +
 	"\x05Found\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -1320,10 +1510,11 @@ const file_volumes_proto_rawDesc = "" +
 	"\x06Report\x12\x1f.skein.volumes.v1.ReportRequest\x1a\x18.skein.volumes.v1.Answer\x12A\n" +
 	"\x05Claim\x12\x1e.skein.volumes.v1.ClaimRequest\x1a\x18.skein.volumes.v1.Answer\x12G\n" +
 	"\aReplace\x12 .skein.volumes.v1.ReplaceRequest\x1a\x1a.skein.volumes.v1.Replaced\x12Q\n" +
-	"\fResolveSeeds\x12\x1f.skein.volumes.v1.SeedConflicts\x1a .skein.volumes.v1.SeedResolution2\x95\x01\n" +
+	"\fResolveSeeds\x12\x1f.skein.volumes.v1.SeedConflicts\x1a .skein.volumes.v1.SeedResolution2\xe2\x01\n" +
 	"\vNodeVolumes\x12C\n" +
 	"\aRefresh\x12 .skein.volumes.v1.RefreshRequest\x1a\x16.skein.volumes.v1.Done\x12A\n" +
-	"\x06Remove\x12\x1f.skein.volumes.v1.RemoveRequest\x1a\x16.skein.volumes.v1.DoneB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
+	"\x06Remove\x12\x1f.skein.volumes.v1.RemoveRequest\x1a\x16.skein.volumes.v1.Done\x12K\n" +
+	"\vInspectPath\x12\x1e.skein.volumes.v1.PathQuestion\x1a\x1c.skein.volumes.v1.PathAnswerB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
 
 var (
 	file_volumes_proto_rawDescOnce sync.Once
@@ -1337,62 +1528,68 @@ func file_volumes_proto_rawDescGZIP() []byte {
 	return file_volumes_proto_rawDescData
 }
 
-var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_volumes_proto_goTypes = []any{
-	(*Found)(nil),          // 0: skein.volumes.v1.Found
-	(*Stamp)(nil),          // 1: skein.volumes.v1.Stamp
-	(*ReportRequest)(nil),  // 2: skein.volumes.v1.ReportRequest
-	(*Untracked)(nil),      // 3: skein.volumes.v1.Untracked
-	(*ClaimRequest)(nil),   // 4: skein.volumes.v1.ClaimRequest
-	(*Database)(nil),       // 5: skein.volumes.v1.Database
-	(*Answer)(nil),         // 6: skein.volumes.v1.Answer
-	(*MissingFolder)(nil),  // 7: skein.volumes.v1.MissingFolder
-	(*Switch)(nil),         // 8: skein.volumes.v1.Switch
-	(*ReplaceRequest)(nil), // 9: skein.volumes.v1.ReplaceRequest
-	(*Replaced)(nil),       // 10: skein.volumes.v1.Replaced
-	(*SeedConflicts)(nil),  // 11: skein.volumes.v1.SeedConflicts
-	(*SeedConflict)(nil),   // 12: skein.volumes.v1.SeedConflict
-	(*SeedResolution)(nil), // 13: skein.volumes.v1.SeedResolution
-	(*RefreshRequest)(nil), // 14: skein.volumes.v1.RefreshRequest
-	(*RemoveRequest)(nil),  // 15: skein.volumes.v1.RemoveRequest
-	(*Done)(nil),           // 16: skein.volumes.v1.Done
-	nil,                    // 17: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	nil,                    // 18: skein.volumes.v1.Switch.LabelsEntry
+	(*PathQuestion)(nil),   // 0: skein.volumes.v1.PathQuestion
+	(*FileSample)(nil),     // 1: skein.volumes.v1.FileSample
+	(*PathAnswer)(nil),     // 2: skein.volumes.v1.PathAnswer
+	(*Found)(nil),          // 3: skein.volumes.v1.Found
+	(*Stamp)(nil),          // 4: skein.volumes.v1.Stamp
+	(*ReportRequest)(nil),  // 5: skein.volumes.v1.ReportRequest
+	(*Untracked)(nil),      // 6: skein.volumes.v1.Untracked
+	(*ClaimRequest)(nil),   // 7: skein.volumes.v1.ClaimRequest
+	(*Database)(nil),       // 8: skein.volumes.v1.Database
+	(*Answer)(nil),         // 9: skein.volumes.v1.Answer
+	(*MissingFolder)(nil),  // 10: skein.volumes.v1.MissingFolder
+	(*Switch)(nil),         // 11: skein.volumes.v1.Switch
+	(*ReplaceRequest)(nil), // 12: skein.volumes.v1.ReplaceRequest
+	(*Replaced)(nil),       // 13: skein.volumes.v1.Replaced
+	(*SeedConflicts)(nil),  // 14: skein.volumes.v1.SeedConflicts
+	(*SeedConflict)(nil),   // 15: skein.volumes.v1.SeedConflict
+	(*SeedResolution)(nil), // 16: skein.volumes.v1.SeedResolution
+	(*RefreshRequest)(nil), // 17: skein.volumes.v1.RefreshRequest
+	(*RemoveRequest)(nil),  // 18: skein.volumes.v1.RemoveRequest
+	(*Done)(nil),           // 19: skein.volumes.v1.Done
+	nil,                    // 20: skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	nil,                    // 21: skein.volumes.v1.Switch.LabelsEntry
 }
 var file_volumes_proto_depIdxs = []int32{
-	0,  // 0: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
-	1,  // 1: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
-	17, // 2: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
-	1,  // 3: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
-	3,  // 4: skein.volumes.v1.ReportRequest.untracked:type_name -> skein.volumes.v1.Untracked
-	0,  // 5: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
-	1,  // 6: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
-	5,  // 7: skein.volumes.v1.ClaimRequest.database:type_name -> skein.volumes.v1.Database
-	1,  // 8: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
-	8,  // 9: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
-	7,  // 10: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
-	1,  // 11: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
-	18, // 12: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
-	1,  // 13: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
-	12, // 14: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
-	8,  // 15: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
-	2,  // 16: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
-	4,  // 17: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
-	9,  // 18: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
-	11, // 19: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
-	14, // 20: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
-	15, // 21: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
-	6,  // 22: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
-	6,  // 23: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
-	10, // 24: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
-	13, // 25: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
-	16, // 26: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
-	16, // 27: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
-	22, // [22:28] is the sub-list for method output_type
-	16, // [16:22] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	1,  // 0: skein.volumes.v1.PathQuestion.samples:type_name -> skein.volumes.v1.FileSample
+	3,  // 1: skein.volumes.v1.ReportRequest.found:type_name -> skein.volumes.v1.Found
+	4,  // 2: skein.volumes.v1.ReportRequest.removed:type_name -> skein.volumes.v1.Stamp
+	20, // 3: skein.volumes.v1.ReportRequest.switch_problems:type_name -> skein.volumes.v1.ReportRequest.SwitchProblemsEntry
+	4,  // 4: skein.volumes.v1.ReportRequest.cleared:type_name -> skein.volumes.v1.Stamp
+	6,  // 5: skein.volumes.v1.ReportRequest.untracked:type_name -> skein.volumes.v1.Untracked
+	3,  // 6: skein.volumes.v1.ClaimRequest.found:type_name -> skein.volumes.v1.Found
+	4,  // 7: skein.volumes.v1.ClaimRequest.removed:type_name -> skein.volumes.v1.Stamp
+	8,  // 8: skein.volumes.v1.ClaimRequest.database:type_name -> skein.volumes.v1.Database
+	4,  // 9: skein.volumes.v1.Answer.stamps:type_name -> skein.volumes.v1.Stamp
+	11, // 10: skein.volumes.v1.Answer.switches:type_name -> skein.volumes.v1.Switch
+	10, // 11: skein.volumes.v1.Answer.missing_folder:type_name -> skein.volumes.v1.MissingFolder
+	4,  // 12: skein.volumes.v1.Switch.stamp:type_name -> skein.volumes.v1.Stamp
+	21, // 13: skein.volumes.v1.Switch.labels:type_name -> skein.volumes.v1.Switch.LabelsEntry
+	4,  // 14: skein.volumes.v1.Switch.inner:type_name -> skein.volumes.v1.Stamp
+	15, // 15: skein.volumes.v1.SeedConflicts.files:type_name -> skein.volumes.v1.SeedConflict
+	11, // 16: skein.volumes.v1.RefreshRequest.check:type_name -> skein.volumes.v1.Switch
+	5,  // 17: skein.volumes.v1.Volumes.Report:input_type -> skein.volumes.v1.ReportRequest
+	7,  // 18: skein.volumes.v1.Volumes.Claim:input_type -> skein.volumes.v1.ClaimRequest
+	12, // 19: skein.volumes.v1.Volumes.Replace:input_type -> skein.volumes.v1.ReplaceRequest
+	14, // 20: skein.volumes.v1.Volumes.ResolveSeeds:input_type -> skein.volumes.v1.SeedConflicts
+	17, // 21: skein.volumes.v1.NodeVolumes.Refresh:input_type -> skein.volumes.v1.RefreshRequest
+	18, // 22: skein.volumes.v1.NodeVolumes.Remove:input_type -> skein.volumes.v1.RemoveRequest
+	0,  // 23: skein.volumes.v1.NodeVolumes.InspectPath:input_type -> skein.volumes.v1.PathQuestion
+	9,  // 24: skein.volumes.v1.Volumes.Report:output_type -> skein.volumes.v1.Answer
+	9,  // 25: skein.volumes.v1.Volumes.Claim:output_type -> skein.volumes.v1.Answer
+	13, // 26: skein.volumes.v1.Volumes.Replace:output_type -> skein.volumes.v1.Replaced
+	16, // 27: skein.volumes.v1.Volumes.ResolveSeeds:output_type -> skein.volumes.v1.SeedResolution
+	19, // 28: skein.volumes.v1.NodeVolumes.Refresh:output_type -> skein.volumes.v1.Done
+	19, // 29: skein.volumes.v1.NodeVolumes.Remove:output_type -> skein.volumes.v1.Done
+	2,  // 30: skein.volumes.v1.NodeVolumes.InspectPath:output_type -> skein.volumes.v1.PathAnswer
+	24, // [24:31] is the sub-list for method output_type
+	17, // [17:24] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_volumes_proto_init() }
@@ -1406,7 +1603,7 @@ func file_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volumes_proto_rawDesc), len(file_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

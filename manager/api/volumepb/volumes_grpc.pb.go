@@ -249,18 +249,21 @@ var Volumes_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	NodeVolumes_Refresh_FullMethodName = "/skein.volumes.v1.NodeVolumes/Refresh"
-	NodeVolumes_Remove_FullMethodName  = "/skein.volumes.v1.NodeVolumes/Remove"
+	NodeVolumes_Refresh_FullMethodName     = "/skein.volumes.v1.NodeVolumes/Refresh"
+	NodeVolumes_Remove_FullMethodName      = "/skein.volumes.v1.NodeVolumes/Remove"
+	NodeVolumes_InspectPath_FullMethodName = "/skein.volumes.v1.NodeVolumes/InspectPath"
 )
 
 // NodeVolumesClient is the client API for NodeVolumes service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// NodeVolumes is offered by each node to managers. Both methods return when the node has reported.
+// NodeVolumes is offered by each node to managers. Refresh and Remove return when the node has reported.
 type NodeVolumesClient interface {
 	Refresh(ctx context.Context, in *RefreshRequest, opts ...grpc.CallOption) (*Done, error)
 	Remove(ctx context.Context, in *RemoveRequest, opts ...grpc.CallOption) (*Done, error)
+	// InspectPath changes nothing, and reads no content.
+	InspectPath(ctx context.Context, in *PathQuestion, opts ...grpc.CallOption) (*PathAnswer, error)
 }
 
 type nodeVolumesClient struct {
@@ -291,14 +294,26 @@ func (c *nodeVolumesClient) Remove(ctx context.Context, in *RemoveRequest, opts 
 	return out, nil
 }
 
+func (c *nodeVolumesClient) InspectPath(ctx context.Context, in *PathQuestion, opts ...grpc.CallOption) (*PathAnswer, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PathAnswer)
+	err := c.cc.Invoke(ctx, NodeVolumes_InspectPath_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeVolumesServer is the server API for NodeVolumes service.
 // All implementations must embed UnimplementedNodeVolumesServer
 // for forward compatibility.
 //
-// NodeVolumes is offered by each node to managers. Both methods return when the node has reported.
+// NodeVolumes is offered by each node to managers. Refresh and Remove return when the node has reported.
 type NodeVolumesServer interface {
 	Refresh(context.Context, *RefreshRequest) (*Done, error)
 	Remove(context.Context, *RemoveRequest) (*Done, error)
+	// InspectPath changes nothing, and reads no content.
+	InspectPath(context.Context, *PathQuestion) (*PathAnswer, error)
 	mustEmbedUnimplementedNodeVolumesServer()
 }
 
@@ -314,6 +329,9 @@ func (UnimplementedNodeVolumesServer) Refresh(context.Context, *RefreshRequest) 
 }
 func (UnimplementedNodeVolumesServer) Remove(context.Context, *RemoveRequest) (*Done, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Remove not implemented")
+}
+func (UnimplementedNodeVolumesServer) InspectPath(context.Context, *PathQuestion) (*PathAnswer, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method InspectPath not implemented")
 }
 func (UnimplementedNodeVolumesServer) mustEmbedUnimplementedNodeVolumesServer() {}
 func (UnimplementedNodeVolumesServer) testEmbeddedByValue()                     {}
@@ -372,6 +390,24 @@ func _NodeVolumes_Remove_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeVolumes_InspectPath_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PathQuestion)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeVolumesServer).InspectPath(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeVolumes_InspectPath_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeVolumesServer).InspectPath(ctx, req.(*PathQuestion))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeVolumes_ServiceDesc is the grpc.ServiceDesc for NodeVolumes service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -386,6 +422,10 @@ var NodeVolumes_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Remove",
 			Handler:    _NodeVolumes_Remove_Handler,
+		},
+		{
+			MethodName: "InspectPath",
+			Handler:    _NodeVolumes_InspectPath_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

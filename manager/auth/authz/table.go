@@ -65,11 +65,12 @@ func rules() map[string]rule {
 		api.Images_MayHaveImage_FullMethodName:  {who: nodes}, // of another one, to which it is to send the image
 
 		// A node says which data it has, and asks for its own tasks.
-		volumepb.Volumes_Report_FullMethodName:      {who: nodes, speaksFor: nodeOf},
-		volumepb.Volumes_Replace_FullMethodName:     {who: nodes, speaksFor: nodeOf},
-		volumepb.Volumes_Claim_FullMethodName:       {who: nodes, speaksFor: nodeOf},
-		volumepb.NodeVolumes_Refresh_FullMethodName: {who: managers},
-		volumepb.NodeVolumes_Remove_FullMethodName:  {who: managers},
+		volumepb.Volumes_Report_FullMethodName:          {who: nodes, speaksFor: nodeOf},
+		volumepb.Volumes_Replace_FullMethodName:         {who: nodes, speaksFor: nodeOf},
+		volumepb.Volumes_Claim_FullMethodName:           {who: nodes, speaksFor: nodeOf},
+		volumepb.NodeVolumes_Refresh_FullMethodName:     {who: managers},
+		volumepb.NodeVolumes_InspectPath_FullMethodName: {who: managers},
+		volumepb.NodeVolumes_Remove_FullMethodName:      {who: managers},
 
 		volumepb.Volumes_ResolveSeeds_FullMethodName: {who: nodes, speaksFor: nodeOf},
 

@@ -32,13 +32,13 @@ func Conflicts(path string, files map[string]File, withheld []string) (conflicts
 		if beingWritten {
 			sum = ""
 		}
-		conflicts = append(conflicts, Conflict{Name: name, Digest: sum, InCheckout: inCheckout(filepath.Join(path, name))})
+		conflicts = append(conflicts, Conflict{Name: name, Digest: sum, InCheckout: InCheckout(filepath.Join(path, name))})
 	}
 	return conflicts, nil
 }
 
-// inCheckout reports whether a folder above a path has .git, which in a worktree or a submodule is a file.
-func inCheckout(path string) bool {
+// InCheckout reports whether a folder above a path has .git, which in a worktree or a submodule is a file.
+func InCheckout(path string) bool {
 	for path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 		if _, err := os.Lstat(filepath.Join(path, ".git")); err == nil {

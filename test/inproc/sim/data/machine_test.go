@@ -343,6 +343,10 @@ func (n toNode) Remove(ctx context.Context, r *volumepb.RemoveRequest, _ ...grpc
 	return s.Remove(ctx, r)
 }
 
+func (toNode) InspectPath(context.Context, *volumepb.PathQuestion, ...grpc.CallOption) (*volumepb.PathAnswer, error) {
+	return nil, errors.New("a model machine has no paths")
+}
+
 // machine finds one by its id in the cluster. The caller has the lock.
 func (w *world) machine(id string) *machine {
 	if i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.id == id }); i >= 0 {
