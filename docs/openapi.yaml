@@ -3805,7 +3805,7 @@ components:
           $ref: '#/components/schemas/project.Source'
           description: Source becomes part of the stack's Record.
         StrictBinds:
-          description: StrictBinds refuses a new bind that may be files or data, instead of warning.
+          description: FormerStrictBinds has no effect. A client of 0.15.0 sends it with --strict, and an unknown field would be refused.
           type: boolean
         Supersede:
           description: Supersede ends a deploy in progress instead of being refused.

@@ -20,6 +20,10 @@ func (r *run) connect(o *stack.Options) {
 	o.LookUpAhead = r.lookUpAhead
 	o.Record = func() (*project.Record, error) { return r.record(o.Name) }
 	o.Release = func() (project.Release, error) { return r.release(o.ImagesFrom) }
+	o.PlanBeforeBuilds = func(draft project.Project, review project.Review) (plan project.Plan, _ error) {
+		err := r.read(http.MethodPost, stackPath(o.Name, "plan?"+review.Query()), draft, &plan)
+		return plan, err
+	}
 	o.Check = func(c project.Check) (refused project.Refusals, _ error) {
 		err := r.read(http.MethodPost, stackPath(o.Name, "check"), c, &refused)
 		return refused, err

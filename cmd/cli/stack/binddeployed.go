@@ -53,22 +53,3 @@ func (m deployedMount) seeds() (names []string) {
 	}
 	return names
 }
-
-// isCovered reports whether tasks see another mount, a secret or a config in the place of a file of this mount.
-func (m deployedMount) isCovered(name string) bool {
-	spec := m.service.Spec.TaskTemplate.ContainerSpec
-	var targets []string
-	for _, other := range spec.Mounts {
-		targets = append(targets, other.Target)
-	}
-	for _, ref := range spec.Secrets {
-		targets = append(targets, orZero(ref.File).Name)
-	}
-	for _, ref := range spec.Configs {
-		targets = append(targets, orZero(ref.File).Name)
-	}
-
-	return slices.ContainsFunc(targets, func(target string) bool {
-		return project.Within(path.Join(m.target, name), target) && !project.Within(m.target, target)
-	})
-}

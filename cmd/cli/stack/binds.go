@@ -240,9 +240,9 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 	}
 	if source.edited == nil { // Files from the web UI have no folder on this machine.
 		s.addSeeds(ctx, binds)
+		s.localFiles = s.sampleBinds(binds)
 	}
-	d.markLiveData(ctx, binds)
-	if err := d.refuseOutgrownFolders(ctx, binds); err != nil {
+	if err := d.refuseOutgrownFolders(binds, source.app.TakesDetails); err != nil {
 		return err
 	}
 	s.adviseOnBinds(binds)

@@ -57,6 +57,8 @@ type Options struct {
 	// RefuseRisks returns the gate's refusal of the risks that are known before the builds, if that refusal is certain. It may be nil.
 	// With askNow, a person who can be asked decides before the builds.
 	RefuseRisks func(risks []project.Risk, askNow bool) error
+	// PlanBeforeBuilds returns the managers' plan for a draft of the project. It may be nil.
+	PlanBeforeBuilds func(project.Project, project.Review) (project.Plan, error)
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }

@@ -24,13 +24,7 @@ import (
 func (d *Deployment) Project(ctx context.Context) (p project.Project, err error) {
 	s, deployed := d.stack, d.deployed(d.Name)
 	p = project.Project{Secrets: ownData(s.Secrets), Configs: ownData(s.Configs), Notify: s.notify, Prune: d.Prune}
-	p.Binds, p.StrictBinds = s.binds, d.Strict && len(s.binds) > 0
-	for _, n := range sorted(s.Networks) {
-		if !n.External && !slices.ContainsFunc(p.Networks, func(r network.CreateRequest) bool { return r.Name == n.Name }) {
-			n.Driver = cmp.Or(n.Driver, "overlay")
-			p.Networks = append(p.Networks, n.request())
-		}
-	}
+	p.Binds, p.Networks = s.binds, s.ownNetworks()
 	p.MaskingHooks = append([]string{}, s.maskingHooks...) // An empty list says that the files have none any more.
 	keptTags := map[string]bool{}                          // the services whose digest is not what the registry says now
 	var notes []stackfile.Note
@@ -113,6 +107,16 @@ func ownData(all map[string]Data) (own []swarm.SecretSpec) {
 	for _, d := range sorted(all) {
 		if !d.External && !seen[d.Name] {
 			own, seen[d.Name] = append(own, d.SecretSpec), true
+		}
+	}
+	return own
+}
+
+func (s *Stack) ownNetworks() (own []network.CreateRequest) {
+	for _, n := range sorted(s.Networks) {
+		if !n.External && !slices.ContainsFunc(own, func(r network.CreateRequest) bool { return r.Name == n.Name }) {
+			n.Driver = cmp.Or(n.Driver, "overlay")
+			own = append(own, n.request())
 		}
 	}
 	return own

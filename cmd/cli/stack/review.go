@@ -41,7 +41,7 @@ func (d *Deployment) refuseBeforeBuilds(source *Source) error {
 	}
 
 	confidential := d.confidential(source)
-	risks := slices.Concat(d.stack.risks, ofEnvFiles)
+	risks := slices.Concat(d.stack.risks, ofEnvFiles, d.bindRisks())
 	for i, risk := range risks {
 		risks[i].Cause = confidential.Message(risk.Cause)
 		risks[i].Fix = confidential.Message(risk.Fix)
@@ -91,6 +91,7 @@ func (d *Deployment) addsService(source *Source, key string) bool {
 func (d *Deployment) Review(ctx context.Context, p project.Project, allow []string) project.Review {
 	review := project.Review{Allow: slices.Clone(allow), Risks: slices.Clone(d.stack.risks), ImageVolumes: map[string][]string{}}
 	review.NewEnvFiles = d.newEnvFiles
+	review.LocalFiles = d.stack.localFiles
 	deployed := d.Before()
 
 	for _, b := range p.Binds {

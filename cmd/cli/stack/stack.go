@@ -65,6 +65,8 @@ type Stack struct {
 
 // binding is what a stack knows of the paths that its services bind. The maps have the paths as keys.
 type binding struct {
+	localFiles []project.LocalFiles // see sampleBinds
+
 	dir     string // of the project
 	bound   map[string]*boundPath
 	decided map[string]string // by bindsKey

@@ -33,6 +33,10 @@ type Review struct {
 	Risks []Risk `json:",omitempty"`
 	// SingleFiles has the Path of each Bind that is a file, and no folder.
 	SingleFiles []string `json:",omitempty"`
+	// LocalFiles describes the binds at which the client has files.
+	LocalFiles []LocalFiles `json:",omitempty"`
+	// BeforeBuilds asks a plan for nothing but the refusals of binds that are certain. Its services may lack their images.
+	BeforeBuilds bool `json:",omitempty"`
 	// ImageVolumes has, for each service that gives up a mount or gets another image, the paths that its image declares as volumes.
 	// The list is nil if they are not known.
 	ImageVolumes map[string][]string `json:",omitempty"`
@@ -42,7 +46,7 @@ type Review struct {
 
 // Query returns the review as the query of a request.
 func (r Review) Query() string {
-	facts, _ := json.Marshal(r) // It has only texts.
+	facts, _ := json.Marshal(r) // It has only texts and numbers.
 	return url.Values{AllowQuery: r.Allow, ReviewQuery: {string(facts)}}.Encode()
 }
 

@@ -44,8 +44,8 @@ type Project struct {
 	Secrets, Configs []swarm.SecretSpec      `json:",omitempty"`
 	// Binds are the paths of the project that services bind.
 	Binds []Bind `json:",omitempty"`
-	// StrictBinds refuses a new bind that may be files or data, instead of warning.
-	StrictBinds bool `json:",omitempty"`
+	// FormerStrictBinds has no effect. A client of 0.15.0 sends it with --strict, and an unknown field would be refused.
+	FormerStrictBinds bool `json:"StrictBinds,omitempty"`
 	// Notify lists URLs to which the start and the verdict of the stack's deploys are posted. They are never shown.
 	Notify []string `json:",omitempty"`
 	// Backup has the keys of x-skein.backup at the top of the files, as backup.Settings. Without any, the stack's settings stay.

@@ -50,6 +50,10 @@ func (s *server) applyProject(ctx context.Context, r feature.Request, p project.
 }
 
 func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) (project.Plan, error) {
+	if req.review.BeforeBuilds {
+		return s.planBeforeBuilds(ctx, req)
+	}
+
 	p, err := s.plan(ctx, req)
 	if err != nil {
 		return project.Plan{}, s.hideInRefusal(req, err)
@@ -191,6 +195,10 @@ func withKey(tx store.ReadTx, name, key string) *record {
 
 // start stores a deploy. It also returns the notices that the record must not have: see noticesForAuthor.
 func (s *server) start(ctx context.Context, req *request) (rec *record, forAuthor []project.PlanNotice, _ error) {
+	if req.review.BeforeBuilds {
+		return nil, nil, errkind.Invalid("a review with BeforeBuilds is only for a plan")
+	}
+
 	p, err := s.plan(ctx, req)
 	if err != nil {
 		return nil, nil, s.hideInRefusal(req, err)

@@ -43,6 +43,12 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 		notices = append(notices, project.PlanNotice{Severity: project.Warns, Text: text, AboutData: true})
 	}
 
+	ofPaths, err := s.pathRisks(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	p.addRisk(ofPaths...)
+
 	err = p.cluster.View(func(tx store.ReadTx) {
 		if len(p.plan.Changes) > 0 {
 			change := p.asSeenByNeighbours(tx)

@@ -4,37 +4,248 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
-// leaveToNodes is for a bind whose files are not uploaded, so that tasks get the path of their node.
-func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) error {
+// This file finds the binds at which tasks would miss the project's files, or keep old ones. Only the nodes know what they have at a
+// path, so each rule ends in a pathCheck.
+
+// leaveToNodes is for a bind whose files are not uploaded, so that tasks get the path of their node. former is what formerBind has found.
+func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
+	isNew := !p.hadBind(b, former)
+	local, hasLocal := p.localFiles(b)
+	if len(b.Files) > 0 || len(b.Seeds) > 0 && taken {
+		b.Why = "a service binds that, or has bound it"
+	}
+
+	// The user may well expect an upload of such a bind, although it is not new.
+	gainsReadOnly := former.Source == b.Source && !former.ReadOnly && !mayWrite(p.Services, b)
+	seemsUploaded := len(b.Files) > 0 || gainsReadOnly
+
+	isAsked := false
 	switch {
-	case former.Source != "" && former.Source != b.Source:
-		return p.warnOfChangedSource(b, former)
 	case b.Decided == project.BindNode, b.Data && taken:
-		return nil
 	case b.Data:
 		p.noticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
 		p.warnOfUntracked(b)
-		return nil
-	case len(b.Files) > 0, len(b.Seeds) > 0 && taken:
-		b.Why = "a service binds that, or has bound it"
+	case p.isDatabaseDirectory(b), p.getsSeedsFromAbove(b):
+	case isNew && hasLocal && p.asksNodes():
+		isAsked = p.checkHiddenFiles(b, local, taken)
+		if seemsUploaded {
+			p.warnOfNodePath(b)
+		}
+	case isNew, seemsUploaded:
+		p.warnOfNodePath(b)
 	}
-	text := "not uploaded, since " + b.Why + ". Tasks get the path of their node, an empty folder where it is missing. " + p.howToDecide(b)
-	if p.before.bindsPath(b.Source) || former.Source == b.Source { // it is not new, so StrictBinds has nothing to prevent
-		p.noticeAbout(project.Warns, b.Path, text)
-		return nil
+
+	if !isAsked && former.Source != "" && former.Source != b.Source {
+		p.checkChangedSource(b, former)
 	}
-	if b.Empty || !b.Relative {
-		return p.doubt(project.Warns, b, text)
+}
+
+// hadBind reports whether the stack has the path of a bind, or had it before its removal.
+func (p *planner) hadBind(b project.Bind, former mount.Mount) (had bool) {
+	if former.Source != "" {
+		return former.Source == b.Source
 	}
-	return p.doubt(project.Breaks, b, text)
+	p.view(func(tx store.ReadTx) { had = p.former(tx).bindsPath(b.Source) })
+	return had
+}
+
+// localFiles returns what the client has at the path of a bind.
+func (p *planner) localFiles(b project.Bind) (_ project.LocalFiles, found bool) {
+	for _, local := range p.review.LocalFiles {
+		if local.Path == b.Path && len(local.Samples) > 0 {
+			return local, true
+		}
+	}
+	return project.LocalFiles{}, false
+}
+
+// asksNodes reports whether the gate judges this plan, and all nodes can answer a pathCheck.
+func (p *planner) asksNodes() (asks bool) {
+	p.view(func(tx store.ReadTx) { asks = p.isGated && tx.Cluster().GetFeatureLevel() >= api.LevelSafeDefaults })
+	return asks
+}
+
+// isDatabaseDirectory reports whether the files at a bind are those of a database that has run on the client's machine.
+func (p *planner) isDatabaseDirectory(b project.Bind) bool {
+	return slices.ContainsFunc(p.Services, func(s project.Service) bool {
+		return slices.ContainsFunc(bindsOf(&s.Spec), func(m mount.Mount) bool {
+			return sourceIs(b.Source)(m) && volume.HoldsDatabase(s.Spec.TaskTemplate.ContainerSpec, m)
+		})
+	})
+}
+
+// getsSeedsFromAbove reports whether the node copies tracked files to the path of a bind, as a part of a writable folder around it.
+func (p *planner) getsSeedsFromAbove(b project.Bind) bool {
+	return slices.ContainsFunc(p.Binds, func(outer project.Bind) bool {
+		isWithin := func(f project.File) bool { return project.Within(path.Join(outer.Source, f.Name), b.Source) }
+		return !project.Within(outer.Source, b.Source) && slices.ContainsFunc(outer.Seeds, isWithin)
+	})
+}
+
+func (p *planner) warnOfNodePath(b project.Bind) {
+	p.noticeAbout(project.Warns, b.Path, "not uploaded, since "+b.Why+". Tasks get the path of their node, an empty folder where it is missing. "+p.howToDecide(b))
+}
+
+// checkHiddenFiles refuses a new bind unless the nodes have the client's files there, or data of their own.
+func (p *planner) checkHiddenFiles(b project.Bind, local project.LocalFiles, taken bool) (isAsked bool) {
+	var hasData bool
+	p.view(func(tx store.ReadTx) {
+		hasData = slices.ContainsFunc(volumes.Open(tx, nil).Data(b.Source), func(cp *volumes.Copy) bool { return !cp.Empty })
+		taken = taken && boundBefore(tx, b.Source)
+	})
+	if hasData {
+		return false
+	}
+
+	p.pathChecks = append(p.pathChecks, pathCheck{
+		source:     b.Source,
+		needsProof: true,
+		isAtRisk: func(node nodePaths) (bool, error) {
+			there, err := node.inspect(b.Source, local.Samples)
+			isInUse := taken && there.GetHasFiles()
+			return !there.GetHasSamples() && !isInUse, err
+		},
+		risk: func(nodes string) project.Risk { return hiddenFilesRisk(b, local, nodes) },
+	})
+	return true
+}
+
+func hiddenFilesRisk(b project.Bind, local project.LocalFiles, nodes string) project.Risk {
+	cause := fmt.Sprintf("%s is not uploaded, so tasks on %s would not see its files, such as %s", b.Path, nodes, printable.Line(local.Samples[0].Name))
+	useNode := "To start with the node's folder, set " + bindSetting(b, project.BindNode)
+	if local.Samples[0].Name == "" {
+		cause = fmt.Sprintf("%s is not uploaded, so tasks on %s would not see that file", b.Path, nodes)
+		useNode = "To use the node's file, copy it there and set " + bindSetting(b, project.BindNode)
+	}
+
+	var upload string
+	switch {
+	case isUploadable(b):
+		upload = "To upload it read-only, set " + bindSetting(b, project.BindFiles)
+	case local.LacksReadOnly && local.Oversized:
+		upload = "It is too large for a writable folder: " + b.Why + ". If no task writes there, add :ro to upload it"
+	case local.LacksReadOnly:
+		upload = "To upload it, add :ro to its bind"
+	default:
+		upload = "That is because " + b.Why
+	}
+	return project.Risk{Name: b.Path, Cause: cause, Fix: upload + ". " + useNode}
+}
+
+// checkChangedSource refuses to exchange a path of the nodes that has files for one without. checkAbandonedData judges written data.
+func (p *planner) checkChangedSource(b project.Bind, former mount.Mount) {
+	if !former.ReadOnly && !isWholeProject(b) {
+		return
+	}
+
+	fix := "Write the former path to keep what is there"
+	if isUploadable(b) {
+		fix += ", or set " + bindSetting(b, project.BindFiles) + " to upload the project's files"
+	}
+	if !p.asksNodes() {
+		p.noticeAbout(project.Warns, b.Path, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is empty where it is missing. %s", former.Source, b.Source, fix))
+		return
+	}
+
+	p.pathChecks = append(p.pathChecks, pathCheck{
+		source: b.Source,
+		isAtRisk: func(node nodePaths) (bool, error) {
+			next, err := node.inspect(b.Source, nil)
+			if err != nil || next.HasFiles {
+				return false, err
+			}
+			was, err := node.inspect(former.Source, nil)
+			return was.GetHasFiles(), err
+		},
+		risk: func(nodes string) project.Risk {
+			cause := fmt.Sprintf("%s was the path %s of the nodes, and would be %s, which has no files on %s", b.Path, former.Source, b.Source, nodes)
+			return project.Risk{Name: b.Path, Cause: cause, Fix: fix}
+		},
+	})
+}
+
+// checkOutgrownFolder refuses a deploy after which tasks would keep the seeds of an earlier one. On the server, they need none.
+func (p *planner) checkOutgrownFolder(b project.Bind) (isAsked bool) {
+	local, hasLocal := p.localFiles(b)
+	if !hasLocal || !local.Oversized || !p.asksNodes() {
+		return false
+	}
+
+	p.pathChecks = append(p.pathChecks, pathCheck{
+		source:     b.Source,
+		needsProof: true,
+		isAtRisk: func(node nodePaths) (bool, error) {
+			there, err := node.inspect(b.Source, local.Samples)
+			return !there.GetHasSamples(), err
+		},
+		risk: func(nodes string) project.Risk {
+			return project.Risk{
+				Name:  b.Path,
+				Cause: fmt.Sprintf("%s is now too large to upload, so tasks on %s would keep the files of an earlier deploy: %s", b.Path, nodes, b.Why),
+				Fix:   "Keep binds for the folders in it that tasks write to. Or set " + bindSetting(b, project.BindNode) + " to keep the node's folder as it is",
+			}
+		},
+	})
+	return true
+}
+
+// checkReleaseFolder refuses a deploy from a new folder on the node, while a bind of the whole project stays on the first one.
+func (p *planner) checkReleaseFolder(b project.Bind) {
+	local, hasLocal := p.localFiles(b)
+	staysElsewhere := hasLocal && isWholeProject(b) && b.Relative && local.Source != b.Source
+	if !staysElsewhere || !p.before.bindsPath(b.Source) || !p.asksNodes() {
+		return
+	}
+
+	var bind mount.Mount
+	for _, spec := range p.bindersOf(b.Source) {
+		mounts := bindsOf(spec)
+		bind = mounts[slices.IndexFunc(mounts, sourceIs(b.Source))]
+	}
+
+	p.pathChecks = append(p.pathChecks, pathCheck{
+		source: b.Source,
+		isAtRisk: func(node nodePaths) (bool, error) {
+			release, err := node.inspect(local.Source, local.Samples)
+			if err != nil || !release.HasSamples {
+				return false, err
+			}
+
+			// A folder that the node has made for a laptop's deploy gets the tracked files, wherever they come from.
+			first, err := node.inspect(b.Source, nil)
+			return len(b.Seeds) == 0 || first.GetInCheckout(), err
+		},
+		risk: func(nodes string) project.Risk {
+			return project.Risk{
+				Name:  b.Path,
+				Cause: fmt.Sprintf("tasks on %s would go on running the code in %s, not that in %s, because %q stands for the stack's first folder", nodes, b.Source, local.Source, b.Path),
+				Fix:   fmt.Sprintf("To use the folder of each release, write %q. Files that tasks have written would stay behind", bindOfEachCheckout(b.Path, bind)),
+			}
+		},
+	})
+}
+
+// bindOfEachCheckout spells a bind of the whole project so that it follows the folder of the deploy.
+func bindOfEachCheckout(inProject string, m mount.Mount) string {
+	bind := strings.TrimSuffix("${PWD}/"+inProject, "/.") + ":" + m.Target
+	if m.ReadOnly {
+		bind += ":ro"
+	}
+	return bind
 }
 
 // howToDecide names the setting that ends a doubt. Binds with the same cause share one notice, which then cannot name a path.
@@ -56,25 +267,6 @@ func isUploadable(b project.Bind) bool {
 	return len(b.Files) > 0 || hasOnlySeeds && len(b.Seeds) <= project.MaxServiceFiles
 }
 
-// warnOfChangedSource is for a bind that takes the place of one with another path of the nodes.
-func (p *planner) warnOfChangedSource(b project.Bind, former mount.Mount) error {
-	text := fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there",
-		former.Source, b.Source)
-	if isUploadable(b) {
-		text += ", or set " + bindSetting(b, project.BindFiles) + " to send the project's files"
-	}
-	return p.doubt(project.Breaks, b, text)
-}
-
-// doubt is a notice about a bind, or an error if the project is strict.
-func (p *planner) doubt(severity project.Severity, b project.Bind, text string) error {
-	if p.StrictBinds {
-		return errkind.Invalid("--strict: %s: %s", b.Path, text)
-	}
-	p.noticeAbout(severity, b.Path, text)
-	return nil
-}
-
 // checkRemainingBinds looks at the binds that did not become files.
 func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[string]file) error {
 	old := p.before.Services[spec.Name].Spec
@@ -83,15 +275,53 @@ func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[strin
 			return errkind.Denied("service %s: %s may not bind %.200s: it is not uploaded, since a service binds or has bound that path: ask an admin for the grant",
 				spec.Name, p.author, m.Source)
 		}
-		if old == nil || slices.ContainsFunc(bindsOf(old), sourceIs(path.Clean(m.Source))) {
+
+		source := path.Clean(m.Source)
+		if old == nil || slices.ContainsFunc(bindsOf(old), sourceIs(source)) || p.isAnswered(source) {
 			continue
 		}
-		for _, ref := range old.TaskTemplate.ContainerSpec.Secrets {
-			if carried[ref.SecretName].id != "" && project.Within(ref.File.Name, m.Target) {
-				p.notice(project.Breaks, "service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
-					spec.Name, m.Source, m.Target)
-			}
+		isLost := func(ref *swarm.SecretReference) bool {
+			return carried[ref.SecretName].id != "" && project.Within(ref.File.Name, m.Target) && !hasSecretAt(spec, ref.File.Name)
+		}
+		if slices.ContainsFunc(old.TaskTemplate.ContainerSpec.Secrets, isLost) {
+			p.checkReplacedUpload(spec.Name, source, m.Target)
 		}
 	}
 	return nil
+}
+
+// isAnswered reports whether the file leaves a path to the nodes, the nodes copy files there, or another rule asks them about it.
+func (p *planner) isAnswered(source string) bool {
+	isSettled := func(b project.Bind) bool {
+		return b.Source == source && (b.Decided == project.BindNode || len(b.Seeds) > 0)
+	}
+	isAsked := func(c pathCheck) bool { return c.source == source }
+	return slices.ContainsFunc(p.Binds, isSettled) || slices.ContainsFunc(p.pathChecks, isAsked)
+}
+
+func hasSecretAt(spec *swarm.ServiceSpec, target string) bool {
+	return slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Secrets, func(ref *swarm.SecretReference) bool {
+		return ref.File != nil && ref.File.Name == target
+	})
+}
+
+// checkReplacedUpload refuses a path of the nodes that has no files in the place of uploaded ones.
+func (p *planner) checkReplacedUpload(service, source, target string) {
+	if !p.asksNodes() {
+		p.notice(project.Warns, "service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
+			service, source, target)
+		return
+	}
+
+	p.pathChecks = append(p.pathChecks, pathCheck{
+		source: source,
+		isAtRisk: func(node nodePaths) (bool, error) {
+			there, err := node.inspect(source, nil)
+			return !there.GetHasFiles(), err
+		},
+		risk: func(nodes string) project.Risk {
+			cause := fmt.Sprintf("service %s would lose the project's files at %s, because %s takes their place and has no files on %s", service, target, source, nodes)
+			return project.Risk{Name: source, Cause: cause, Fix: "Copy the files there first, or bind them by their path in the project"}
+		},
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -131,6 +132,10 @@ func (c *cluster) readManualFile(text string) (project.Project, project.Review) 
 	}
 	write("Dockerfile", "FROM scratch\n")
 	write("compose.yaml", text)
+	if strings.Contains(text, "- .:") { // The manual binds the whole project only in a checkout.
+		c.must(exec.Command("git", "-C", dir, "init").Output())
+		c.must(exec.Command("git", "-C", dir, "add", "Dockerfile").Output())
+	}
 
 	var env []string
 	for _, match := range regexp.MustCompile(`\$\{(\w+)(?::?\?|\})|environment: (\w+)`).FindAllStringSubmatch(text, -1) {

@@ -71,6 +71,8 @@ type planner struct {
 	risks   []project.Risk               // see addRisk
 	written map[string][]volumes.Written // by service, before this deploy
 
+	pathChecks []pathCheck // see pathRisks
+
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
 
@@ -169,6 +171,10 @@ func (p *planner) run(ctx context.Context) error {
 	if req.earlier != nil {
 		p.rec.Source = project.FromRollback
 	}
+	if req.review.BeforeBuilds {
+		return p.planBinds(ctx)
+	}
+
 	parts := []func(context.Context) error{
 		p.planPromotion,
 		p.warnOfFailingServices, p.noteWrittenData, p.noteFailover, p.setPlaceholdersAside,

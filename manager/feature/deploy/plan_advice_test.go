@@ -13,11 +13,10 @@ import (
 	"skein/manager/store/storetest"
 )
 
-// warnsPlainly reports whether a plan shows a notice with a text. It fails if that asks, or is refused by --strict.
+// warnsPlainly reports whether a plan shows a notice with a text. It fails if that is more than a warning.
 func (c *cluster) warnsPlainly(p project.Project, text string) bool {
 	c.Helper()
 
-	p.StrictBinds = true
 	for _, n := range c.plan(p).Notices {
 		if n.Routine || !strings.Contains(n.Text, text) {
 			continue

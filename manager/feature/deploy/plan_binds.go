@@ -39,6 +39,7 @@ func (p *planner) planBinds(ctx context.Context) error {
 	p.view(func(tx store.ReadTx) { carried, seeded = deployedFiles(tx, p.stack, p.before) })
 	for _, b := range p.Binds {
 		p.ofProject[b.Source] = p.ofProject[b.Source] || b.Relative
+		p.checkReleaseFolder(b)
 		if err := p.planBind(ctx, b, carried, seeded[b.Path], formerBind(p.Services, b, p.past)); err != nil {
 			return err
 		}
@@ -96,7 +97,8 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
 		return p.carry(ctx, b)
 	}
-	return p.leaveToNodes(b, former, taken)
+	p.leaveToNodes(b, former, taken)
+	return nil
 }
 
 // isTaken reports whether the files of a bind could hide something that the nodes have.

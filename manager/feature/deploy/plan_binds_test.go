@@ -113,7 +113,6 @@ func TestFilesTravel(t *testing.T) {
 		has("v3")
 
 		c.refuses("plan", bound(app("web", "web", binds("/p/conf:/etc/app:ro")), found("/p/conf")), "was uploaded with earlier deploys of stack shop")
-		c.deploy(shop(app("web", "web", binds("/p/conf:/etc/app:ro"))), project.Succeeded, "takes the place of the project's files")
 	})
 }
 
@@ -140,10 +139,10 @@ func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
 		"beside an agent of the node": {first: "/:/host", next: laptop("db", "/ci/data"), sees: "/data<tmpfs /data/rows=test"},
 		"decided":                     {first: "/ci/data:/data", next: decided, sees: "/data<tmpfs /data/rows=test", says: "no longer sees it", abandons: "/ci/data"},
 		"files from another checkout": {first: "/ci/data:/data", next: laptop("pg", "/me/data"), sees: stays, says: decides},
-		"read in another checkout":    {first: "/ci/data:/data:ro", next: laptop("db", "/me/data"), sees: "/data<bind/me/data", says: "EMPTY"},
+		"read in another checkout":    {first: "/ci/data:/data:ro", next: laptop("db", "/me/data"), sees: "/data<bind/me/data", says: decides},
 		"data from another checkout": {first: "/ci/data:/data", removed: true, next: bound(app("pg", "db", binds("/me/data:/data")), found("/me/data")),
 			sees: stays, says: "is the path /ci/data"},
-		"another name": {first: "/ci/db:/data", next: bound(app("db", "db", binds("/ci/data:/data")), found("/ci/data")), sees: stays, says: "EMPTY", abandons: "/ci/db"},
+		"another name": {first: "/ci/db:/data", next: bound(app("db", "db", binds("/ci/data:/data")), found("/ci/data")), sees: stays, says: "Allowed: /ci/db", abandons: "/ci/db"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -162,7 +161,6 @@ func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
 func TestAdviceOnAWritableFile(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		p := bound(app("web", "web", binds("/p/.env:/app/.env")), found("/p/.env", "", "A=1"))
-		p.StrictBinds = true
 		c.deploy(p, project.Succeeded, "on the node first")
 	})
 }
@@ -170,12 +168,16 @@ func TestAdviceOnAWritableFile(t *testing.T) {
 func TestBindsInDoubt(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		p := bound(app("web", "web", binds("/p/www:/www", "/p/data:/data")), project.Bind{Path: "./www", Source: "/p/www", Why: "it may be data"}, found("/p/data"))
-		p.StrictBinds = true
-		c.refuses("plan", p, "--strict: ./www: not uploaded, since it may be data")
+		isOfDoubt := func(text string) bool { return strings.HasPrefix(text, "./www: not uploaded, since it may be data") }
+		if plan := c.plan(p); !slices.ContainsFunc(plan.Warnings, isOfDoubt) {
+			t.Errorf("without samples, a new bind gets no warning: %s", encode(plan))
+		}
 		p.Binds[0].Decided = project.BindNode
 		c.deploy(p, project.Succeeded, "./data: treated as data")
 		p.Binds[0].Decided = ""
-		c.deploy(p, project.Succeeded, "./www: not uploaded")
+		if plan := c.plan(p); slices.ContainsFunc(plan.Warnings, isOfDoubt) {
+			t.Errorf("a deployed bind gets a warning: %s", encode(plan))
+		}
 
 		ungranted := bound(app("web", "web", binds("/p/www:/www:ro")), found("/p/www", "a", "1"))
 		ungranted.Services[0].Spec.TaskTemplate.ContainerSpec.Mounts[0].Type = project.MountFiles

@@ -25,7 +25,7 @@ func TestAPlanLeadsWithWhatMatters(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		db := app("db", "postgres", binds("/p/a:/a", "/p/b:/b", "/p/www:/www"), with(`"EndpointSpec":{"Ports":[{"PublishedPort":5433,"TargetPort":5432}]}`))
 		plan := c.plan(bound(db, found("/p/a"), found("/p/b"), project.Bind{Path: "./www", Source: "/p/www", Relative: true, Why: "it is too large"}))
-		if !slices.Equal(severities(plan), []project.Severity{project.Breaks, project.Informs, project.Informs}) || len(plan.Warnings) != 3 {
+		if !slices.Equal(severities(plan), []project.Severity{project.Warns, project.Informs, project.Informs}) || len(plan.Warnings) != 3 {
 			c.Errorf("notices: %v", plan.Notices)
 		}
 		created := plan.Changes[len(plan.Changes)-1]

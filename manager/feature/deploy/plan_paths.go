@@ -76,20 +76,13 @@ func (p *planner) settlePaths() error {
 	for _, b := range p.Binds {
 		onNodes, differs := settled[b.Source]
 		if !differs {
-			// A deployer's paths arrive settled, so the checkout may have been any.
-			isRecorded := b.Relative && p.paths.OnNodes[path.Clean(b.Path)] == b.Source
-			if p.Checked != "" && isRecorded && isWholeProject(b) && p.before.bindsPath(b.Source) {
-				p.noteFixedCheckout(b, b.Source)
-			}
 			continue
 		}
 		if p.Checked != "" {
 			return errkind.Denied("%s is the path %s of the nodes, but the grants of %s were checked for %s: upgrade all managers, and deploy again",
 				b.Path, onNodes, p.author, b.Source)
 		}
-		if isWholeProject(b) {
-			p.noteFixedCheckout(b, onNodes)
-		} else if !p.before.bindsPath(onNodes) {
+		if !isWholeProject(b) && !p.before.bindsPath(onNodes) {
 			p.noticeAbout(project.Informs, b.Path, fmt.Sprintf("is the path %s of the nodes, where the stack has its data: write %s to use that instead", onNodes, b.Source))
 		}
 	}
@@ -99,26 +92,10 @@ func (p *planner) settlePaths() error {
 	return nil
 }
 
-// noteFixedCheckout speaks in each deploy: a release that differs only in untracked files has a plan without changes.
-func (p *planner) noteFixedCheckout(b project.Bind, onNodes string) {
-	for _, s := range p.Services {
-		for _, m := range bindsOf(&s.Spec) {
-			if sourceIs(b.Source)(m) {
-				m.Source = onNodes
-				p.event(project.Informs, "%s", describeFixedCheckout(b.Path, m))
-			}
-		}
-	}
-}
-
 // describeFixedCheckout is for the mount of a bind of the whole project.
 func describeFixedCheckout(inProject string, m mount.Mount) string {
-	bind := strings.TrimSuffix("${PWD}/"+inProject, "/.") + ":" + m.Target
-	if m.ReadOnly {
-		bind += ":ro"
-	}
-	return fmt.Sprintf("%q stands for the folder %s of the nodes. If you deploy from another folder on the server, write %q to use that one, "+
-		"and deploy with --yes and without --strict. Files that tasks have written would stay behind", inProject, m.Source, bind)
+	return fmt.Sprintf("%q stands for the folder %s of the nodes. If you deploy from another folder on the server, write %q to use that one. "+
+		"Files that tasks have written would stay behind", inProject, m.Source, bindOfEachCheckout(inProject, m))
 }
 
 // settleAll also adds the writable binds to s.record.

@@ -51,7 +51,6 @@ func TestPathsFromAnotherCheckout(t *testing.T) {
 		name       string
 		before     []string // checkouts, "rm", "rollback", or "upgrade" for a stack without a record
 		next, want string
-		changes    bool   // the source of a bind, which --strict refuses
 		deployer   string // what a deployer gets, if not want
 	}{
 		{name: "unchanged", before: []string{first}, next: "/b/q web ./up:/up", want: "/a/p/up"},
@@ -62,18 +61,18 @@ func TestPathsFromAnotherCheckout(t *testing.T) {
 		{name: "after stack rm", before: []string{first, "rm"}, next: "/b/q app ./up:/x", want: "/a/p/up"},
 		{name: "after a rollback", before: []string{first, "/a/p web /mnt/up:/up", "/a/p web ./up:/up", "rollback"}, next: "/b/q web ./up:/up", want: "/a/p/up"},
 		{name: "moved by an absolute path", before: []string{first, "/a/p web /mnt/up:/up"}, next: "/b/q web ./up:/up", want: "/mnt/up"},
-		{name: "another folder", before: []string{"/a/p web ./old/up:/up"}, next: "/b/q web ./up:/up", want: "/a/p/up", changes: true},
+		{name: "another folder", before: []string{"/a/p web ./old/up:/up"}, next: "/b/q web ./up:/up", want: "/a/p/up"},
 		{name: "released", before: []string{first, "upgrade"}, next: "/b/q web ./logs:/l ./up:/up", want: "/a/p/logs /a/p/up"},
 		{name: "released, another target", before: []string{first, "upgrade"}, next: "/b/q web ./up:/x", want: "/a/p/up"},
 		{name: "released, the project itself", before: []string{"/a/p web .:/app+", "upgrade"}, next: "/b/q web .:/app+", want: "/a/p"},
 		{name: "released, a folder that ends alike", before: []string{"/a/p web ./db/up:/db", "upgrade"}, next: "/b/q web ./db/up:/db ./up:/up", want: "/a/p/db/up /a/p/up"},
 		{name: "released, in two directories", before: []string{"/ web /a/db:/db /c/up:/up"}, next: "/b/q web ./db:/db ./up:/up ./up/faces:/f", want: "/a/db /c/up /c/up/faces"},
 		{name: "a release's large folder", before: []string{"/r/1 web ./up:/up ./www:/www:ro"}, next: "/r/2 web ./up:/up ./www:/www:ro",
-			want: "/r/1/up /r/2/www", changes: true, deployer: "/r/1/up /r/1/www"},
+			want: "/r/1/up /r/2/www", deployer: "/r/1/up /r/1/www"},
 		{name: "released, a new clone each time", before: []string{"/ web /r/1:/app", "rm", "/r/2 web .:/app+ ./up:/up", "upgrade"}, next: "/r/3 web .:/app+ ./up:/up",
-			want: "/r/3 /r/2/up", changes: true, deployer: "/r/2 /r/2/up"},
+			want: "/r/3 /r/2/up", deployer: "/r/2 /r/2/up"},
 		{name: "a release itself", before: []string{"/r/1 web .:/app ./up:/up"}, next: "/r/2 web .:/app ./up:/up",
-			want: "/r/2 /r/1/up", changes: true, deployer: "/r/1 /r/1/up"},
+			want: "/r/2 /r/1/up", deployer: "/r/1 /r/1/up"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -88,11 +87,6 @@ func TestPathsFromAnotherCheckout(t *testing.T) {
 				c.settlesForDeployer(checkout(test.next), forDeployer)
 
 				next := checkout(test.next)
-				next.StrictBinds = true
-				if test.changes {
-					c.refuses("plan", next, "--strict")
-					next.StrictBinds = false
-				}
 				c.deployAllowing(next, project.Succeeded, "/a/p/old/up")
 				if got := boundSources(project.Service{Spec: *c.service(strings.Fields(test.next)[1]).Spec}); got != test.want {
 					t.Errorf("the service binds %s, want %s", got, test.want)
@@ -150,23 +144,12 @@ func boundSources(s project.Service) string {
 
 func TestAReleaseFolderThatIsNotUsedIsNamed(t *testing.T) {
 	explains := func(text string) bool {
-		return strings.Contains(text, "/r/1") && strings.Contains(text, `"${PWD}:/conf"`) && strings.Contains(text, "stay behind") && strings.Contains(text, "--yes")
+		return strings.Contains(text, "/r/1") && strings.Contains(text, `"${PWD}:/conf"`) && strings.Contains(text, "stay behind")
 	}
-	isShown := func(n project.PlanNotice) bool { return !n.Routine && explains(n.Text) }
 
 	inCluster(t, func(c *cluster) {
 		first, second := checkout("/r/1 web .:/conf+"), checkout("/r/2 web .:/conf+")
 		c.deploy(first, project.Succeeded)
-		if plan := c.plan(first); slices.ContainsFunc(plan.Notices, isShown) {
-			t.Errorf("from the same folder: %s", encode(plan))
-		}
-		if plan := c.plan(second); !slices.ContainsFunc(plan.Notices, isShown) {
-			t.Errorf("from another folder: %s", encode(plan))
-		}
-		first.Checked = ask[project.Stored](c, project.RouteStored, "shop", nil).Digest
-		if plan := c.plan(first); !slices.ContainsFunc(plan.Notices, isShown) {
-			t.Errorf("with a deployer's settled paths: %s", encode(plan))
-		}
 
 		second.Binds[0].Seeds[0].Content = []byte("2")
 		d := c.apply(second)

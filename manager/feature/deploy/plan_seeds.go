@@ -91,9 +91,12 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 			}
 		}
 	}
-	p.describeSeeds(b, names)
-	if former.Source != "" && former.Source != b.Source {
-		return p.warnOfChangedSource(b, former)
+
+	changesSource := former.Source != "" && former.Source != b.Source
+	if len(b.Seeds) == 0 && changesSource {
+		p.leaveToNodes(b, former, true)
+	} else if !p.checkOutgrownFolder(b) {
+		p.describeSeeds(b, names)
 	}
 	return nil
 }
