@@ -65,7 +65,8 @@ func planTotals(p project.Plan) string {
 
 // printNotices notes what it has said, since the deploy's record repeats it.
 func (r *run) printNotices(notices []project.PlanNotice) {
-	headings := map[project.Severity]string{project.Breaks: "WILL BREAK", project.Exposes: "EXPOSED"}
+	// A manager of 0.15.0 has the severity "breaks".
+	headings := map[project.Severity]string{project.Exposes: "EXPOSED", "breaks": string(project.Warns)}
 	for _, n := range notices {
 		if !r.warned[n.Text] {
 			r.warn([]string{cmp.Or(headings[n.Severity], string(n.Severity)) + ": " + n.Text})

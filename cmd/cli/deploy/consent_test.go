@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
-	dockercli "github.com/docker/cli/cli"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -49,26 +47,14 @@ func TestEnvReportsTheRefusalOfItsOwnRoute(t *testing.T) {
 	}
 }
 
-func TestWhatWillBreakAsksAndComesLast(t *testing.T) {
-	plan := project.Plan{Notices: []project.PlanNotice{{Severity: project.Breaks, Text: "./www is empty"}, {Severity: project.Warns, Text: "no backup"}}}
-	for _, state := range []project.State{project.Succeeded, project.RolledBack} {
-		t.Run(string(state), func(t *testing.T) {
-			var none daemon.Client
-			var said strings.Builder
-			r := newRun(none, &cobra.Command{})
-			r.cmd.SetErr(&said)
-			if err := r.checkFits(true, plan); err != nil || !isRisky(plan) {
-				t.Errorf("asks: %t, --strict: %v", isRisky(plan), err)
-			}
+func TestAnOlderManagersGravestNoticeIsAWarning(t *testing.T) {
+	var none daemon.Client
+	var said strings.Builder
+	r := newRun(none, &cobra.Command{})
+	r.cmd.SetErr(&said)
 
-			var d project.Deploy
-			d.State = state
-			r.breakages = breakages(plan)
-			failed, _ := errors.AsType[dockercli.StatusError](r.repeatBreakages(r.conclude(&said, d)))
-			text := strings.TrimSpace(said.String() + failed.Status)
-			if failed.StatusCode != state.ExitCode() || !strings.HasSuffix(text, "\nWILL BREAK: ./www is empty") {
-				t.Errorf("exit code %d after %q", failed.StatusCode, text)
-			}
-		})
+	r.printNotices([]project.PlanNotice{{Severity: "breaks", Text: "./www is empty"}})
+	if got := said.String(); got != "warning: ./www is empty\n" {
+		t.Errorf("got %q", got)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
-	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -98,26 +97,14 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 		options.Plan = plan.Digest
 	}
 	r.endPlan()
-	r.breakages = breakages(plan)
 	p.Options = options
 	return p, nil
 }
 
 // isRisky reports whether a person at a terminal is asked before a plan is deployed.
 func isRisky(plan project.Plan) bool {
-	asks := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.Severity == project.Breaks })
 	unfit, _ := misfits(plan)
-	return asks || removesServices(plan) || len(unfit) > 0
-}
-
-// breakages returns a line for each thing that a plan will break. Tasks can be healthy all the same, so a verdict alone would mislead.
-func breakages(plan project.Plan) (lines string) {
-	for _, n := range plan.Notices {
-		if n.Severity == project.Breaks {
-			lines += "WILL BREAK: " + printable.Text(n.Text) + "\n"
-		}
-	}
-	return lines
+	return removesServices(plan) || len(unfit) > 0
 }
 
 func removesServices(plan project.Plan) bool {

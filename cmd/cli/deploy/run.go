@@ -52,7 +52,6 @@ type run struct {
 	jobs           []string // the hooks and other jobs of the files
 	readsFiles     bool
 	unnamedContext string // see nameSources
-	breakages      string // the lines of the plan that the verdict repeats
 
 	review         project.Review         // for the gate of the managers
 	allowedEarly   []string               // what a person has allowed before the builds

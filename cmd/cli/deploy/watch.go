@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -59,17 +58,7 @@ func (r *run) attach(d project.Deploy) error {
 	if err = r.conclude(r.log(), d); err == nil {
 		r.showAddresses(d)
 	}
-	return r.repeatBreakages(err)
-}
-
-// repeatBreakages makes them the last lines. A failure is printed when the command has returned, so they become a part of its text.
-func (r *run) repeatBreakages(verdict error) error {
-	if failed, ok := errors.AsType[dockercli.StatusError](verdict); ok {
-		failed.Status = strings.TrimSuffix(failed.Status+"\n"+r.breakages, "\n")
-		return failed
-	}
-	fmt.Fprint(output.Wrapped(r.cmd.ErrOrStderr()), r.breakages)
-	return verdict
+	return err
 }
 
 // isLeftShort reports whether a deploy has accepted a service that lacks tasks, as it does if the service's node is down.

@@ -13,7 +13,6 @@ type Severity string
 
 // The severities, the gravest first.
 const (
-	Breaks  Severity = "breaks"  // the app will probably not work as its files mean it to
 	Exposes Severity = "exposes" // somebody can reach or read what they could not before
 	Warns   Severity = "warning" // the user should check or decide something
 	Informs Severity = "note"    // what Skein does by itself, and the user might not expect
@@ -35,7 +34,7 @@ type PlanNotice struct {
 
 // rank orders severities. One that a later version has added comes first, since it may be grave.
 func (s Severity) rank() int {
-	return slices.Index([]Severity{Breaks, Exposes, Warns, Informs}, s)
+	return slices.Index([]Severity{Exposes, Warns, Informs}, s)
 }
 
 // RankedNotices returns all that a plan has to say, each text once and the gravest first. The plan of a drain has only Warnings.

@@ -54,8 +54,8 @@ export function changes(list) {
  */
 const severities = {
   refuses: {tone: 'bad', label: 'Refused: '},
-  breaks: {tone: 'bad', label: 'Will break: '},
   exposes: {tone: 'bad', label: 'Exposed: '},
+  breaks: {tone: 'warn'}, // From a manager of 0.15.0.
   warning: {tone: 'warn'},
   note: {tone: 'busy'},
 };
@@ -110,7 +110,7 @@ const allowBox = name => h('label.check', h('input', {type: 'checkbox', name: 'a
 export async function planStep(planning, verb, submit, {warnings = [], none = 'Nothing would change.'} = {}) {
   const plan = await planning;
   const notices = rankedNotices(plan, warnings);
-  const isRefused = plan.Notices?.some(n => n.Refuses || n.Severity === 'breaks');
+  const isRefused = plan.Notices?.some(n => n.Refuses);
   const danger = isRefused || plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
   return {
     body: [
