@@ -83,9 +83,10 @@ func newSkeinPlatform(m *month, oracle map[string]observation) *skeinPlatform {
 	m.separateDisks()
 	m.makeExternalVolume(monthWorkers[0])
 	m.until(manager, "made-by-hand", "volume", "ls", "--cluster")
-	// A deploy uploads no database. Its plan says that the nodes must have the file.
+	// A deploy uploads no database. It is refused unless the nodes have the same file, with its time.
 	for _, node := range monthWorkers {
 		m.writeFiles(m.projectOn(node), databaseFile)
+		m.shell("", "touch -r app.db "+m.projectOn(node)+"/app.db")
 	}
 	return &skeinPlatform{month: m, oracle: oracle}
 }
