@@ -52,11 +52,15 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	history := metrics.NewHistory(env, proxies.Traffic)
 	autoscaler := autoscale.New(env, proxies)
 	relayWatcher := relays.New(env)
+	siteAnswers := answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}
+	if m.cfg.OwnProxy != nil {
+		siteAnswers.Inside = m.cfg.OwnProxy.Test
+	}
 	judge := &apps.Judge{
 		Store:         m.store,
 		Counted:       proxies.Totals,
 		Open:          proxies.Open,
-		Test:          answers.Source{Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}.FrontPages(m.store),
+		Test:          siteAnswers.FrontPages(m.store),
 		LastKill:      history.LastKill,
 		FailedLookups: history.FailedLookups,
 		MetricError:   autoscaler.MetricError,
@@ -84,7 +88,6 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	volumes.OfOtherStacks = deploy.VolumesOfOtherStacks
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
-	siteAnswers := answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),

@@ -36,6 +36,7 @@ import (
 	"skein/manager/consensus/keyring"
 	"skein/manager/consensus/recall"
 	"skein/manager/control"
+	"skein/manager/diagnose"
 	"skein/manager/dispatcher"
 	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
@@ -87,6 +88,8 @@ type Config struct {
 	Certificate func() *tls.Certificate
 	// ACME is what this node allows for the certificates of routes.
 	ACME ACME
+	// OwnProxy takes test requests for this node's proxy; may be nil.
+	OwnProxy diagnose.Inside
 	// Disconnect cuts all accepted connections of a node that was removed or lost its role.
 	Disconnect func(nodeID string)
 	// Events is told what happens to services, nodes, networks, secrets and configs; may be nil. It must not block.

@@ -297,7 +297,14 @@ func (x *exchange) transport(out *http.Request, b *backend) http.RoundTripper {
 }
 
 // isTest reports whether the request comes from "skein why" or from a deploy.
-func (x *exchange) isTest() bool { return !x.grpc && x.in.UserAgent() == checkup.ProbeAgent }
+func (x *exchange) isTest() bool {
+	if x.in.UserAgent() != checkup.ProbeAgent {
+		return false
+	}
+
+	_, isFromInside := testedRoute(x.in)
+	return isFromInside || !x.grpc
+}
 
 // count leaves out the requests of "skein why": asking must not change the answer, nor end a canary.
 func (x *exchange) count(revision uint64, began time.Time, status int) {

@@ -68,7 +68,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if to.Log {
 		defer x.log(began)
 	}
-	x.serve(t.gatesBefore(to, host, r.URL.Path))
+	x.serve(t.gatesLeftFor(r, to, host))
 }
 
 // serve answers what needs no task, and forwards the rest.

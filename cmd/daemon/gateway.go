@@ -56,7 +56,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Registry:   d.registry,
 		Version:    d.version,
 		Logger:     log,
-	}, endpoint.Bind(endpoint.Why, why), endpoint.Bind(endpoint.Doctor, doctor))
+	}, endpoint.Bind(endpoint.Why, d.why), endpoint.Bind(endpoint.Doctor, doctor))
 	self := machine.Checkup{
 		StateDir: d.cfg.StateDir, RunDir: d.cfg.RunDir, Reserve: d.cfg.reserve, Engine: d.engine.API(), Network: d.network.Driver, Cluster: d.cluster,
 		Conditions: d.conditions.Current, Warnings: d.setupWarnings, MemoryUsers: d.engine.Memory.Users, RollbackBytes: d.images.RollbackBytes,
@@ -71,8 +71,9 @@ func (d *daemon) newGateway() *gateway.Gateway {
 	})
 }
 
-func why(ctx context.Context, r skeinapi.Request) (checkup.Answer, error) {
-	return diagnose.Why(ctx, diagnose.Through(r.Caller), new(net.Dialer).DialContext, r.Query.Get("name"))
+func (d *daemon) why(ctx context.Context, r skeinapi.Request) (checkup.Answer, error) {
+	ways := &diagnose.Ways{Dial: new(net.Dialer).DialContext, Inside: d.proxy.TestTransport}
+	return diagnose.Why(ctx, diagnose.Through(r.Caller), ways, r.Query.Get("name"))
 }
 
 func doctor(ctx context.Context, r skeinapi.Request) (checkup.Examination, error) {

@@ -61,13 +61,14 @@ func Through(transport http.RoundTripper) Source {
 
 // cluster is what one question has read. The functions ask at their first call.
 type cluster struct {
-	ctx   context.Context
-	src   Source
-	dial  Dial
-	asked string // the route that the question is about, if any
-	now   time.Time
-	nodes []swarm.Node // by host name
-	byID  map[string]swarm.Node
+	ctx    context.Context
+	src    Source
+	dial   Dial
+	inside Inside
+	asked  string // the route that the question is about, if any
+	now    time.Time
+	nodes  []swarm.Node // by host name
+	byID   map[string]swarm.Node
 
 	tasks        func() []api.Task
 	routes       func() []route.Status

@@ -17,7 +17,7 @@ import (
 
 func (w *world) first(t *testing.T, dial Dial, name string) string {
 	t.Helper()
-	a, err := Why(t.Context(), w.get, dial, name)
+	a, err := Why(t.Context(), w.get, &Ways{Dial: dial}, name)
 	if err != nil || len(a.Checked) == 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}

@@ -72,7 +72,11 @@ func (c *cluster) speaksGRPC(r route.Route, get outcome) bool {
 	transport.Protocols = new(http.Protocols)
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
-	ctx, cancel := context.WithTimeout(c.ctx, probeWait)
+	return answersGRPC(c.ctx, transport, r, get)
+}
+
+func answersGRPC(ctx context.Context, transport http.RoundTripper, r route.Route, get outcome) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeWait)
 	defer cancel()
 	const kind, emptyMessage = "application/grpc", "\x00\x00\x00\x00\x00"
 	call := http.Request{Method: http.MethodPost, Body: io.NopCloser(strings.NewReader(emptyMessage)),
@@ -86,10 +90,17 @@ func (c *cluster) speaksGRPC(r route.Route, get outcome) bool {
 	return resp.StatusCode == http.StatusOK && strings.HasPrefix(resp.Header.Get("Content-Type"), kind)
 }
 
-// request follows redirects within the route, as a browser would.
-func (c *cluster) request(n swarm.Node, r route.Route, to url.URL, revisions ...uint64) (o outcome) {
+// request asks through a node's ports.
+func (c *cluster) request(n swarm.Node, r route.Route, to url.URL, revisions ...uint64) outcome {
+	o := follow(c.ctx, c.via(n), probeWait, r, to, revisions)
+	o.node = n
+	return o
+}
+
+// follow sends a GET, and follows redirects within the route, as a browser would.
+func follow(ctx context.Context, transport http.RoundTripper, limit time.Duration, r route.Route, to url.URL, revisions []uint64) (o outcome) {
 	jar, _ := cookiejar.New(nil) // cannot fail
-	client := http.Client{Transport: c.via(n), Jar: jar, Timeout: probeWait, CheckRedirect: func(next *http.Request, via []*http.Request) error {
+	client := http.Client{Transport: transport, Jar: jar, Timeout: limit, CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		if o.redirects = len(via); next.URL.Host != to.Host || !r.Covers(next.URL.Path) || len(via) >= maxRedirects {
 			o.location = next.URL
 			return http.ErrUseLastResponse
@@ -101,8 +112,9 @@ func (c *cluster) request(n swarm.Node, r route.Route, to url.URL, revisions ...
 	for _, revision := range revisions {
 		header.Add(route.TestRevisionHeader, fmt.Sprint(revision))
 	}
-	resp, err := client.Do((&http.Request{URL: &to, Header: header}).WithContext(c.ctx))
-	if o.node, o.err = n, err; err == nil {
+	resp, err := client.Do((&http.Request{URL: &to, Header: header}).WithContext(ctx))
+	o.err = err
+	if err == nil {
 		o.status, o.assets = resp.StatusCode, assetsOf(resp)
 		o.noSuchTask = resp.Header.Get(route.NoSuchTaskHeader) != ""
 		o.beganAt = time.Now()
@@ -129,6 +141,10 @@ func SendTestRequest(ctx context.Context, dial Dial, address string, r route.Rou
 	c := &cluster{ctx: ctx, dial: dial}
 	began := time.Now()
 	o := c.request(swarm.Node{Status: swarm.NodeStatus{Addr: address}}, r, url.URL{Scheme: "http", Host: r.Host, Path: r.Path}, revisions...)
+	return o.answer(r, began)
+}
+
+func (o outcome) answer(r route.Route, began time.Time) TestAnswer {
 	if failed, ok := errors.AsType[*net.OpError](o.err); ok && failed.Op == "dial" || o.noSuchTask {
 		return TestAnswer{}
 	}
@@ -207,17 +223,23 @@ func (c *cluster) nodesToTestThrough() []swarm.Node {
 	})
 }
 
-// probeRoutes sends two requests for each route through each node that serves routes. It wakes no service, and passes no gate.
+// probeRoutes sends two requests for each route through each node that serves routes. A route with a password or an allowlist
+// gets one, from inside. It wakes no service.
 func (s *service) probeRoutes() (found []Finding, sent int) {
 	if len(s.running) == 0 || len(route.OfSpec(&s.Spec)) == 0 {
 		return nil, 0
 	}
 	routes := where(s.routes(), func(r route.Status) bool {
-		return r.ServiceID == s.ID && r.Testable() && (s.asked == "" || s.asked == r.Name)
+		return r.ServiceID == s.ID && r.Testable() && (s.inside != nil || !r.IsGuarded()) && (s.asked == "" || s.asked == r.Name)
 	})
 	nodes := s.nodesToTestThrough()
 	routes, nodes = routes[:min(len(routes), maxProbed)], nodes[:min(len(nodes), atOnce)]
+	guarded := len(where(routes, route.Status.IsGuarded))
 	return each(routes, func(r route.Status) []Finding {
+		if r.IsGuarded() {
+			return s.probeGuarded(r.Route)
+		}
+
 		to := url.URL{Scheme: "http", Host: r.Host, Path: r.Path}
 		outcomes := make([]outcome, 2*len(nodes))
 		var all sync.WaitGroup
@@ -226,7 +248,7 @@ func (s *service) probeRoutes() (found []Finding, sent int) {
 		}
 		all.Wait()
 		return s.judgeProbes(r.Route, outcomes)
-	}), 2 * len(nodes) * len(routes)
+	}), guarded + 2*len(nodes)*(len(routes)-guarded)
 }
 
 func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Finding) {

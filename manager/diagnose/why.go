@@ -20,25 +20,25 @@ import (
 
 // Why explains a service, a node, a task, a stack or a route, looked for in that order. The name may begin with its kind and a slash.
 // A route is named by a host or a URL. The name of a stack wins over an id that only begins with it.
-// "address/ROUTE" is for deploys: it only sends that route one test request.
-func Why(ctx context.Context, src Source, dial Dial, name string) (checkup.Answer, error) {
+// ways may be nil if no route gets a test request.
+func Why(ctx context.Context, src Source, ways *Ways, name string) (checkup.Answer, error) {
 	kind, ref, typed := strings.Cut(name, "/")
-	if !slices.Contains([]string{"service", "node", "task", "stack", "route", "address"}, kind) || !typed {
+	if !slices.Contains([]string{"service", "node", "task", "stack", "route"}, kind) || !typed {
 		kind, ref = "route", name
 	}
-	if strings.Trim(ref, ".") == "" || strings.Contains(ref, "/") && kind != "route" && kind != "address" {
+	if strings.Trim(ref, ".") == "" || strings.Contains(ref, "/") && kind != "route" {
 		return checkup.Answer{}, errkind.Invalid("invalid name %.200q: want NAME, a URL, or service/NAME, node/NAME, task/NAME or stack/NAME", name)
 	}
 	c := newCluster(ctx, src)
-	c.dial = dial
+	if ways != nil {
+		c.dial = ways.Dial
+		c.inside = ways.Inside
+	}
 	if err := c.readNodes(); err != nil {
 		if found := c.refused(err); found != nil {
 			return checkup.Answer{Kind: "cluster", State: "does not answer", Findings: found}, nil
 		}
 		return checkup.Answer{}, err
-	}
-	if kind == "address" {
-		return c.testAddress(ref)
 	}
 	if !typed && c.namesOnlyAStack(ref) {
 		kind = "stack"

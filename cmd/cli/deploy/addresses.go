@@ -43,12 +43,10 @@ func (r *run) showAddresses(d project.Deploy) {
 	countGlobalTasks(ctx, daemon, d.Stack, services.Items)
 	var certificates []certificate.Status
 	var apps []health.App
-	var faults routeFaults
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.LenientOf(s.Spec.Labels)) > 0 }) {
 		_ = r.Get(r.cmd, certificatesPath, &certificates)
 		if d.State.Done() {
 			certificates = r.offerCertificates(d, services.Items, certificates)
-			faults = r.testRoutes(newRoutes(d, services.Items, r.isFirstSuccess(d)))
 		}
 		_ = r.Get(r.cmd, endpoint.ListApps.Path, &apps)
 	}
@@ -56,7 +54,7 @@ func (r *run) showAddresses(d project.Deploy) {
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(s.Endpoint.Ports) > 0 }) {
 		info, _ = daemon.Info(ctx, client.InfoOptions{})
 	}
-	printAddresses(r.log(), services.Items, apps, faults, certificates, cmp.Or(r.VisitAddress(r.cmd, info.Info.Swarm), "NODE"), r.verbose)
+	printAddresses(r.log(), services.Items, apps, certificates, cmp.Or(r.VisitAddress(r.cmd, info.Info.Swarm), "NODE"), r.verbose)
 }
 
 // countGlobalTasks sets the ServiceStatus of a stack's global services. That takes a second list, since one with counts lacks some ports.
@@ -80,7 +78,7 @@ func runsNowhere(s swarm.Service) bool {
 }
 
 // printAddresses names published ports at the address of one node.
-func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, faults routeFaults, certificates []certificate.Status, node string, verbose bool) {
+func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, certificates []certificate.Status, node string, verbose bool) {
 	judged := map[string]health.Service{}
 	for _, app := range apps {
 		for _, s := range app.Services {
@@ -96,7 +94,7 @@ func printAddresses(to io.Writer, services []swarm.Service, apps []health.App, f
 		portsPerLine = 1
 	}
 	for _, s := range services {
-		lines := addressLines(judgedAddresses(s, judged[s.Spec.Name], faults, certificates, node), portsPerLine)
+		lines := addressLines(judgedAddresses(s, judged[s.Spec.Name], certificates, node), portsPerLine)
 		if len(lines) > 0 && runsNowhere(s) {
 			lines = []string{"NOT SERVED: it runs on no node. See: skein why " + s.Spec.Name}
 		}
@@ -136,7 +134,7 @@ func addressLines(addresses []serviceAddress, portsPerLine int) (lines []string)
 
 // Addresses are where a service answers.
 func Addresses(s swarm.Service, certificates []certificate.Status, node string) []string {
-	return addressLines(judgedAddresses(s, health.Service{}, nil, certificates, node), 1)
+	return addressLines(judgedAddresses(s, health.Service{}, certificates, node), 1)
 }
 
 // RankedAddress is one of the Addresses, with its place among those of an app.
@@ -147,7 +145,7 @@ type RankedAddress struct {
 
 // RankedAddresses returns the Addresses with their ranks.
 func RankedAddresses(s swarm.Service, certificates []certificate.Status, node string) (ranked []RankedAddress) {
-	addresses := judgedAddresses(s, health.Service{}, nil, certificates, node)
+	addresses := judgedAddresses(s, health.Service{}, certificates, node)
 	for i, text := range addressLines(addresses, 1) {
 		ranked = append(ranked, RankedAddress{Text: text, Rank: addresses[i].rank})
 	}
@@ -155,12 +153,10 @@ func RankedAddresses(s swarm.Service, certificates []certificate.Status, node st
 }
 
 // judgedAddresses has the reason in the place of each address that the leader knows not to work.
-func judgedAddresses(s swarm.Service, judged health.Service, faults routeFaults, certificates []certificate.Status, node string) (list []serviceAddress) {
+func judgedAddresses(s swarm.Service, judged health.Service, certificates []certificate.Status, node string) (list []serviceAddress) {
 	for _, r := range route.LenientOf(s.Spec.Labels) {
 		if why := judged.Unserved[r.String()]; why != "" {
 			list = append(list, serviceAddress{text: fmt.Sprintf("%s is NOT SERVED: %s", r, why)})
-		} else if fault := faults[r.String()]; fault != "" {
-			list = append(list, serviceAddress{text: fmt.Sprintf("%s %s. See: skein why %s", routeURL(r, certificates), fault, s.Spec.Name)})
 		} else if r.Host != route.AnyHost {
 			list = append(list, serviceAddress{text: routeURL(r, certificates), rank: knownport.Route})
 		}

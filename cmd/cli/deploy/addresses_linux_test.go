@@ -8,6 +8,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sys/unix"
+
+	"skein/manager/api/health"
 )
 
 // sizedRecorder keeps what is written, and has the width of a terminal.
@@ -28,14 +30,15 @@ func TestAddressesFitTheTerminal(t *testing.T) {
 	var web swarm.Service
 	web.Spec.Name = "web"
 	web.Spec.Labels = map[string]string{"skein.routes": "a.test"}
+	apps := []health.App{{Services: []health.Service{{Name: "web", Unserved: map[string]string{"a.test": "its port is taken by another program"}}}}}
 
 	for _, tc := range []struct {
 		name    string
 		columns uint16
 		want    string
 	}{
-		{"wide", 80, "  web  http://a.test is a redirect loop. See: skein why web\n"},
-		{"narrow", 50, "  web  http://a.test is a redirect loop. See:\n    skein why web\n"},
+		{"wide", 80, "  web  a.test is NOT SERVED: its port is taken by another program\n"},
+		{"narrow", 50, "  web  a.test is NOT SERVED: its port is taken by\n    another program\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: tc.columns}); err != nil {
@@ -43,7 +46,7 @@ func TestAddressesFitTheTerminal(t *testing.T) {
 			}
 
 			got := &sizedRecorder{terminal: terminal}
-			printAddresses(got, []swarm.Service{web}, nil, routeFaults{"a.test": "is a redirect loop"}, nil, "", false)
+			printAddresses(got, []swarm.Service{web}, apps, nil, "", false)
 
 			if got.String() != tc.want {
 				t.Errorf("got %q, want %q", got.String(), tc.want)

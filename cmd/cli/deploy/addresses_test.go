@@ -15,7 +15,7 @@ import (
 func TestPrintAddresses(t *testing.T) {
 	var services []swarm.Service
 	if err := json.Unmarshal([]byte(`[
-		{"Spec":{"Name":"web","Labels":{"skein.routes":"a.test:81/api,b.test,c.test,x.d.test,e.test,f.test","skein.routes.0.host":"a.test/off","skein.routes.0.https":"off"}}},
+		{"Spec":{"Name":"web","Labels":{"skein.routes":"a.test:81/api,b.test,c.test,x.d.test,e.test","skein.routes.0.host":"a.test/off","skein.routes.0.https":"off"}}},
 		{"Spec":{"Name":"worker"}},
 		{"Spec":{"Name":"off","Mode":{"Global":{}}},"ServiceStatus":{},"Endpoint":{"Ports":[{"Protocol":"tcp","PublishedPort":81}]}},
 		{"Spec":{"Name":"on","Mode":{"Global":{}}},"ServiceStatus":{"DesiredTasks":1},"Endpoint":{"Ports":[{"Protocol":"tcp","PublishedPort":82}]}},
@@ -24,7 +24,7 @@ func TestPrintAddresses(t *testing.T) {
 	}
 	var got strings.Builder
 	apps := []health.App{{Services: []health.Service{{Name: "web", Unserved: map[string]string{"e.test": "its port is taken"}}}}}
-	printAddresses(&got, services, apps, routeFaults{"f.test": "is a redirect loop"}, []certificate.Status{
+	printAddresses(&got, services, apps, []certificate.Status{
 		{Details: certificate.Details{Hosts: []string{"a.test", "*.d.test"}, NotAfter: time.Now().Add(time.Hour)}},
 		{Name: "b.test", State: certificate.Ordering},
 		{Details: certificate.Details{Hosts: []string{"c.test"}, NotAfter: time.Now().Add(-time.Hour)}},
@@ -38,7 +38,6 @@ func TestPrintAddresses(t *testing.T) {
   web  http://c.test
   web  https://x.d.test
   web  e.test is NOT SERVED: its port is taken
-  web  http://f.test is a redirect loop. See: skein why web
   web  http://a.test/off
 `
 	if got.String() != want {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -21,6 +22,7 @@ import (
 	"skein/agent"
 	"skein/agent/task/tasktest"
 	"skein/manager/api"
+	"skein/manager/api/route"
 )
 
 // patience bounds each wait. None takes it unless the test fails.
@@ -292,6 +294,7 @@ func (fakeNode) Facts(context.Context) (*api.NodeFacts, error)         { return 
 func (fakeNode) CryptKeys() *api.NodeCrypt                             { return nil }
 func (fakeNode) CryptKeysChanged() <-chan struct{}                     { return nil }
 func (fakeNode) Routes() ([]netip.Prefix, error)                       { return nil, nil }
+func (fakeNode) TestTransport(route.Route) http.RoundTripper           { return nil }
 func (fakeNode) AskApp(context.Context, string) error                  { return nil }
 func (fakeNode) Parts(Links) map[string]func(context.Context) error    { return nil }
 func (fakeNode) Connected()                                            {}

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"net"
+	"net/http"
 	"net/netip"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"skein/agent/volumes/lease"
 	"skein/agent/volumes/volumesync"
 	"skein/manager/api"
+	"skein/manager/api/route"
 )
 
 // Node is what a Member needs of its machine. All members are required.
@@ -69,6 +71,7 @@ type Host interface {
 type Proxy interface {
 	Follow(ctx context.Context, nodeID string, dial func(context.Context) (*grpc.ClientConn, error)) error
 	AskApp(ctx context.Context, domain string) error
+	TestTransport(route.Route) http.RoundTripper
 	Leave(context.Context)
 }
 

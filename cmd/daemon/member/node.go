@@ -193,6 +193,7 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 		DialRaft:     func(ctx context.Context, addr string) (net.Conn, error) { return n.mux.Dial(ctx, addr, api.ALPNRaft) },
 		DialManager:  n.dialManager, DialNode: n.dialNode, Join: n.settings.Seeds, Known: n.managers, Disconnect: n.mux.Disconnect,
 		Reserve: m.cfg.Reserve, ResticDir: m.cfg.ResticDir, Keys: m.keys, Certificate: n.id.Certificate, ACME: acme,
+		OwnProxy:   m.node.Proxy.TestTransport,
 		Events:     m.cfg.Events,
 		Conditions: m.node.Conditions,
 		Followed:   n.followedCluster,

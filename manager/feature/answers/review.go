@@ -50,6 +50,7 @@ type watch struct {
 	round           *round
 	asked           time.Time
 	unansweredSince time.Time
+	newRoutes       *newRouteTests
 
 	// The checks keep their own state.
 	doubt    *doubt // nil: neither an outage nor a regression is suspected

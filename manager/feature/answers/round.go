@@ -28,10 +28,11 @@ const (
 	beforeChange side = iota
 	oldVersion
 	newVersion
+	newRoute
 )
 
 type test struct {
-	route     route.Route
+	route     route.Status
 	side      side
 	revisions []uint64 // nil: any task may answer
 	stage     stage
@@ -64,7 +65,7 @@ func (r *round) send(ctx context.Context, source Source) {
 	for _, t := range r.tests {
 		var telling bool
 		for try := 1; ; try++ {
-			t.answer, telling = source.ask(ctx, r.nodes, t.route, t.revisions)
+			t.answer, telling = source.ask(ctx, r.nodes, t)
 			mayBeBlip := t.side == beforeChange && SymptomOfTest(t.answer) == health.Requests
 			if !mayBeBlip || try == triesBefore {
 				break

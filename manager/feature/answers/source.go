@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"time"
 
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
@@ -22,6 +23,9 @@ type Source struct {
 	Comparing func(serviceID string, oldRevisions []uint64)
 	// Probe sends one test request through the proxy of a node. If revisions are given, it reaches only a task of those that is in rotation.
 	Probe func(ctx context.Context, n *store.Node, r route.Route, revisions []uint64) diagnose.TestAnswer
+	// Inside sends one through the proxy of this daemon, past the route's password and allowlist. Without it, routes that have those
+	// and new routes get no test request.
+	Inside func(ctx context.Context, r route.Route, revisions []uint64, limit time.Duration) diagnose.TestAnswer
 	// NodeID is the manager's own node. It is tried first, because no firewall lies in between.
 	NodeID string
 }
@@ -36,10 +40,13 @@ func ProbeHTTP(ctx context.Context, n *store.Node, r route.Route, revisions []ui
 }
 
 // targets returns the routes of a service that may get test requests, and the nodes to send them through.
-func (s Source) targets(tx store.ReadTx, serviceID string) ([]route.Route, []*store.Node) {
+func (s Source) targets(tx store.ReadTx, serviceID string) ([]route.Status, []*store.Node) {
 	testable, nodes := routes.TestTargets(tx, serviceID)
 	if s.Probe == nil || len(nodes) == 0 {
 		return nil, nil
+	}
+	if s.Inside == nil {
+		testable = slices.DeleteFunc(testable, route.Status.IsGuarded)
 	}
 	if own := slices.IndexFunc(nodes, func(n *store.Node) bool { return n.Id == s.NodeID }); own > 0 {
 		nodes[0], nodes[own] = nodes[own], nodes[0]
@@ -48,11 +55,18 @@ func (s Source) targets(tx store.ReadTx, serviceID string) ([]route.Route, []*st
 }
 
 // ask sends a test request through the first node that takes it. If none does, the answer says nothing about the service.
-func (s Source) ask(ctx context.Context, nodes []*store.Node, r route.Route, revisions []uint64) (a diagnose.TestAnswer, telling bool) {
-	for _, n := range nodes {
-		a = s.Probe(ctx, n, r, revisions)
-		if a.Reached {
-			break
+func (s Source) ask(ctx context.Context, nodes []*store.Node, t test) (a diagnose.TestAnswer, telling bool) {
+	switch {
+	case t.side == newRoute: // Its certificate comes later.
+		a = s.Inside(ctx, t.route.Route, t.revisions, firstPageTimeout)
+	case t.route.IsGuarded():
+		a = s.Inside(ctx, t.route.Route, t.revisions, diagnose.TestTimeout)
+	default:
+		for _, n := range nodes {
+			a = s.Probe(ctx, n, t.route.Route, t.revisions)
+			if a.Reached {
+				break
+			}
 		}
 	}
 	return a, a.Reached || a.Loops
@@ -62,7 +76,7 @@ func (s Source) ask(ctx context.Context, nodes []*store.Node, r route.Route, rev
 // taken a request for, and wakes no service that sleeps.
 func (s Source) FrontPages(st *store.Store) func(ctx context.Context, serviceID string) []diagnose.TestAnswer {
 	return func(ctx context.Context, serviceID string) (list []diagnose.TestAnswer) {
-		var testable []route.Route
+		var testable []route.Status
 		var nodes []*store.Node
 		st.View(func(tx store.ReadTx) {
 			if VersionOf(tx, serviceID, anyTask).Tasks > 0 {
@@ -70,7 +84,7 @@ func (s Source) FrontPages(st *store.Store) func(ctx context.Context, serviceID 
 			}
 		})
 		for _, r := range testable {
-			if a, telling := s.ask(ctx, nodes, r, nil); telling {
+			if a, telling := s.ask(ctx, nodes, test{route: r}); telling {
 				list = append(list, a)
 			}
 		}

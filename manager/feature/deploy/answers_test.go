@@ -53,7 +53,12 @@ func TestAnswersDecideTheVerdict(t *testing.T) {
 		"cold, short monitor":     {"v1", "cold", shortMonitor, project.Succeeded},
 	} {
 		atEachRate(t, name, func(p *proxies) {
-			p.establish(routedWeb(tc.from, tc.option))
+			// The first version passes the test of its new route, whatever it does afterwards.
+			p.respondWith(func(visit) reply { return okay })
+			p.deploy(shop(routedWeb(tc.from, tc.option)), project.Succeeded)
+			p.respondWith(byImage)
+			time.Sleep(20 * time.Second)
+
 			p.deploy(shop(routedWeb(tc.to, tc.option)), tc.want)
 			if tc.want == project.RolledBack {
 				p.is(shop(routedWeb(tc.from, tc.option)))
@@ -193,12 +198,12 @@ func TestRotationLeavesAFailedDeployPaused(t *testing.T) {
 	})
 }
 
-func TestAnswersBehindAnAllowlist(t *testing.T) {
-	guarded := with(`"Labels":{"skein.routes.0.allow":"10.0.0.0/8"}`)
+func TestAnswersWithoutTestRequests(t *testing.T) {
+	h2c := with(`"Labels":{"skein.routes.0.protocol":"h2c"}`)
 	for rate, want := range map[int]project.State{0: project.Succeeded, 1: project.RolledBack, 30: project.RolledBack} {
 		withProxies(t, rate, func(p *proxies) {
-			p.establish(routedWeb("v1", guarded))
-			d := p.apply(shop(routedWeb("errors", guarded)))
+			p.establish(routedWeb("v1", h2c))
+			d := p.apply(shop(routedWeb("errors", h2c)))
 			time.Sleep(time.Second)
 			p.changeLeader(time.Minute)
 			saysSo := strings.Contains(string(encode(p.await(d, want).Events)), "not compare")

@@ -19,13 +19,12 @@ var manualRows = map[[3]string]func(matrixCase) bool{
 	{"`skein deploy`", "a route", "one, stop-first"}: func(m matrixCase) bool {
 		return m.isDeployed(byRoute, byAllowlist) && m.isSingleStopFirst()
 	},
-	{"`skein deploy`", "a route without visitors", "any"}:                func(m matrixCase) bool { return m.isDeployed(byQuietRoute) },
-	{"`skein deploy`", "the same, with an allowlist or password", "any"}: func(m matrixCase) bool { return m.isDeployed(byQuietAllowlist) },
-	{"`skein deploy`", "name, from a service with a route", "several"}:   func(m matrixCase) bool { return m.isDeployed(byName) && m.replicas > 1 },
-	{"`skein deploy`", "name, from a service with a route", "one"}:       func(m matrixCase) bool { return m.isDeployed(byName) && m.replicas == 1 },
-	{"`skein deploy`", "the same, through a connection pool", "any"}:     func(m matrixCase) bool { return m.isDeployed(byPool) },
-	{"`skein deploy`", "a published port", "any"}:                        func(m matrixCase) bool { return m.isDeployed(byPort) },
-	{"`service update`", "anything", "any"}:                              func(m matrixCase) bool { return m.command == updateCommand },
+	{"`skein deploy`", "a route without visitors", "any"}:              func(m matrixCase) bool { return m.isDeployed(byQuietRoute, byQuietAllowlist) },
+	{"`skein deploy`", "name, from a service with a route", "several"}: func(m matrixCase) bool { return m.isDeployed(byName) && m.replicas > 1 },
+	{"`skein deploy`", "name, from a service with a route", "one"}:     func(m matrixCase) bool { return m.isDeployed(byName) && m.replicas == 1 },
+	{"`skein deploy`", "the same, through a connection pool", "any"}:   func(m matrixCase) bool { return m.isDeployed(byPool) },
+	{"`skein deploy`", "a published port", "any"}:                      func(m matrixCase) bool { return m.isDeployed(byPort) },
+	{"`service update`", "anything", "any"}:                            func(m matrixCase) bool { return m.command == updateCommand },
 }
 
 func (m matrixCase) isDeployed(ways ...access) bool {

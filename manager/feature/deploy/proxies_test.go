@@ -142,7 +142,7 @@ func byImage(v visit) reply {
 func withProxies(t *testing.T, rate int, test func(*proxies)) {
 	inCluster(t, func(c *cluster) {
 		p := &proxies{cluster: c, random: rand.New(rand.NewPCG(1, 0)), respond: byImage, clients: []client{{path: "/", perSecond: float64(rate)}}}
-		c.answers = answers.Source{Traffic: p.traffic, Probe: p.probe}
+		c.answers = answers.Source{Traffic: p.traffic, Probe: p.probe, Inside: p.probeInside}
 		p.changeLeader(0)
 		go func() {
 			for backoff.Sleep(c.Context(), route.ReportBusy) == nil {
@@ -197,6 +197,10 @@ func (p *proxies) probe(ctx context.Context, _ *store.Node, r route.Route, revis
 		return diagnose.TestAnswer{Reached: true}
 	}
 	return diagnose.TestAnswer{Reached: true, Status: got.status, Loops: got.status == http.StatusTemporaryRedirect}
+}
+
+func (p *proxies) probeInside(ctx context.Context, r route.Route, revisions []uint64, _ time.Duration) diagnose.TestAnswer {
+	return p.probe(ctx, nil, r, revisions)
 }
 
 // report counts the requests of one second.

@@ -55,6 +55,8 @@ type record struct {
 	Stands bool `json:",omitempty"`
 	// Site is nil if no answers are judged.
 	Site *answers.Record `json:",omitempty"`
+	// NewRoutes is nil unless the deploy had such routes, and came as far as their test.
+	NewRoutes *newRoutesVerdict `json:",omitempty"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
 	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. A deploy in progress has both.

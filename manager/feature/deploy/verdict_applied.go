@@ -2,12 +2,21 @@
 
 package deploy
 
-import "skein/manager/api/project"
+import (
+	"cmp"
+
+	"skein/manager/api/project"
+)
 
 // finish gives the verdict on a deploy that has nothing left to wait for.
 func (p *pass) finish() {
 	if lockedOut := p.failureOfLockedOut(); lockedOut != nil {
 		p.fail(*lockedOut)
+		return
+	}
+
+	siteFailure, waits := p.judgeNewRoutes()
+	if waits {
 		return
 	}
 
@@ -18,7 +27,7 @@ func (p *pass) finish() {
 	p.warnOfKilledTasks()
 	p.completeFinishedUpdates()
 
-	if shortfall := p.lostEdit(); shortfall != nil {
+	if shortfall := cmp.Or(p.lostEdit(), siteFailure); shortfall != nil {
 		p.fail(failureAfterApplying(shortfall))
 		return
 	}

@@ -8,8 +8,8 @@ import (
 	"skein/manager/store"
 )
 
-// TestTargets returns the routes of a service that may get test requests, and the nodes through which those may be sent.
-func TestTargets(tx store.ReadTx, serviceID string) (testable []route.Route, nodes []*store.Node) {
+// OfService returns the routes of a service, with the passwords and allowlists that stand before them.
+func OfService(tx store.ReadTx, serviceID string) []route.Status {
 	var all []route.Status // a route can inherit basic auth or an IP allowlist from another service's
 	for _, svc := range tx.Services() {
 		for _, r := range route.OfSpec(svc.Spec) {
@@ -17,11 +17,17 @@ func TestTargets(tx store.ReadTx, serviceID string) (testable []route.Route, nod
 		}
 	}
 	showGates(all)
-	for _, s := range all {
-		if s.ServiceID == serviceID && s.Testable() && len(testable) < route.MaxTested {
-			testable = append(testable, s.Route)
+	return slices.DeleteFunc(all, func(s route.Status) bool { return s.ServiceID != serviceID })
+}
+
+// TestTargets returns the routes of a service that may get test requests, and the nodes through which those may be sent.
+func TestTargets(tx store.ReadTx, serviceID string) (testable []route.Status, nodes []*store.Node) {
+	for _, s := range OfService(tx, serviceID) {
+		if s.Testable() && len(testable) < route.MaxTested {
+			testable = append(testable, s)
 		}
 	}
+
 	nodes, _ = serving(tx)
 	clusterSize := len(tx.Nodes())
 	return testable, slices.DeleteFunc(nodes, func(n *store.Node) bool {
