@@ -27,7 +27,7 @@ func TestTrackedFilesReachAWritableBind(t *testing.T) {
 	u.write("first/conf/state", "rows")
 	u.write("second/conf/state", "still empty")
 	u.write("second/conf/page", "two")
-	u.run("cd second && skein deploy $NAME", 0, "./conf/state: not updated")
+	u.run("cd second && skein deploy $NAME", 1, "./conf/state: not updated")
 	u.awaitPage(files+"page", "two")
 	u.awaitPage(files+"state", "rows")
 
