@@ -42,7 +42,7 @@ func (e *Engine) runtimeConfig(r record.Container, rootfs []runtime.Mount, netns
 
 // createProcess has the supervisor create a container with the images that it mounts, and runs the hooks of its devices.
 func createProcess(ctx context.Context, node Config, r record.Container, cfg runtime.Config) error {
-	trees, err := snapshots.Open(ctx, node.Images, r)
+	trees, err := snapshots.Open(ctx, node.Images, r, cfg.Spec.Mounts...)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,8 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Registry:   d.registry,
 		Version:    d.version,
 		Logger:     log,
-	}, endpoint.Bind(endpoint.Why, d.why), endpoint.Bind(endpoint.Doctor, doctor))
+	}, endpoint.Bind(endpoint.Why, d.why), endpoint.Bind(endpoint.Doctor, doctor),
+		endpoint.Bind(endpoint.KeepFiles, d.keepFiles), endpoint.Bind(endpoint.UploadFiles, d.uploadFiles))
 	self := machine.Checkup{
 		StateDir: d.cfg.StateDir, RunDir: d.cfg.RunDir, Reserve: d.cfg.reserve, Engine: d.engine.API(), Network: d.network.Driver, Cluster: d.cluster,
 		Conditions: d.conditions.Current, Warnings: d.setupWarnings, MemoryUsers: d.engine.Memory.Users, RollbackBytes: d.images.RollbackBytes,

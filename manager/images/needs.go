@@ -9,8 +9,10 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/stopstate"
+	"skein/runtime/packed"
 )
 
 // A service's history is bounded by bytes alone, so its images cannot all stay. As many do as a stack has revisions.
@@ -24,6 +26,9 @@ const (
 	stackRevisions store.Collection[stackRevision] = "deploy-revisions"
 	stackFallbacks store.Collection[stackRevision] = "stack-fallbacks"
 )
+
+// stackRecords has, for each stack, its newest revision at the last "stack rm -v".
+const stackRecords store.Collection[struct{ PurgedAt uint64 }] = "stacks"
 
 type stackRevision struct {
 	Services map[string]struct{ Spec *swarm.ServiceSpec }
@@ -99,18 +104,29 @@ func readNeeds(tx store.ReadTx, m *memo[[]need]) (all []need) {
 	}
 	for _, c := range []store.Collection[stackRevision]{stackRevisions, stackFallbacks} {
 		tx.EachDocument(c.ID(""), func(d *api.Document) bool {
-			all = append(all, m.get(d.Id, d.Meta.GetVersion(), func() (out []need) {
-				name := strings.TrimPrefix(d.Id, c.ID(""))
+			name := strings.TrimPrefix(d.Id, c.ID(""))
+			needs := m.get(d.Id, d.Meta.GetVersion(), func() (out []need) {
 				for _, svc := range c.Get(tx, name).Value.Services {
 					out = append(out, needsOf(svc.Spec, "a rollback to "+name, false)...)
 				}
 				return out
-			})...)
+			})
+			for _, n := range needs {
+				if c != stackRevisions || !packed.IsImage(n.repository) || !isPurged(tx, name) {
+					all = append(all, n)
+				}
+			}
 			return true
 		})
 	}
 	slices.SortStableFunc(all, func(a, b need) int { return trueFirst(a.current, b.current) })
 	return all
+}
+
+// isPurged reports whether a stack was removed with its data after a revision. Its history stays then, but not its project files.
+func isPurged(tx store.ReadTx, revision string) bool {
+	stack, number := project.ParseID(revision)
+	return number <= stackRecords.Get(tx, stack).Value.PurgedAt
 }
 
 func needsOfStopped(tx store.ReadTx) (all []need) {

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/imagetag"
 	"skein/manager/store"
+	"skein/runtime/packed"
 )
 
 // Admit has all tasks of a spec run and mount the images that their names mean in the cluster now, and refuses one that the cluster's policy does
@@ -42,6 +43,9 @@ func Admit(tx store.ReadTx, spec, old *swarm.ServiceSpec, checked string) (notes
 	err = admit(&c.Image, ran)
 	DropStaleTag(tx, spec)
 	for i, m := range c.Mounts {
+		if packed.PathOf(m) != "" {
+			continue // The policy is about what registries serve. It does not cover smaller project files either.
+		}
 		// A mount that was stored without a digest stays so: pinning it would replace the tasks of a service that is only scaled.
 		if err == nil && m.Type == mount.TypeImage && !slices.Contains(mounted, m.Source) {
 			err = admit(&c.Mounts[i].Source, mounted)

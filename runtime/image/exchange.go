@@ -15,6 +15,8 @@ import (
 	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"skein/runtime/packed"
 )
 
 // Exchange is another source of blobs than their registry: other nodes.
@@ -44,6 +46,9 @@ func (s *store) share(ctx context.Context, image digest.Digest, d ocispec.Descri
 // digest and that another node has.
 func (s *store) locate(ctx context.Context, named reference.Named, o PullOptions) (source, ocispec.Descriptor, error) {
 	connect := func() (source, ocispec.Descriptor, error) {
+		if reference.Domain(named) == packed.Host {
+			return source{}, ocispec.Descriptor{}, kind(errdefs.ErrFailedPrecondition, "these are uploaded project files, which a deploy from the project's folder sends again")
+		}
 		if o.PeersOnly {
 			return source{}, ocispec.Descriptor{}, kind(errdefs.ErrFailedPrecondition, "the registry is not asked for a copy")
 		}

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"archive/tar"
 	"context"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 
 	"skein/runtime/image/lazysnap"
 	"skein/runtime/layer"
+	"skein/runtime/packed"
 )
 
 // maxReserve is left free on the disk by unpacking, or a fiftieth of it when it is small.
@@ -84,7 +86,15 @@ func (s *store) extract(ctx context.Context, d *details, i int, mounts []mount.M
 		return layer.Usage{}, err
 	}
 	defer z.Close()
-	res, err := layer.Apply(ctx, upper, z, layer.Options{Lowers: lowers, Check: s.checkDisk, Measure: true})
+
+	options := layer.Options{Lowers: lowers, Check: s.checkDisk, Measure: true}
+	if d.config.Config.Labels[packed.LabelStack] != "" {
+		// Web servers make ETag and Last-Modified of a file's time. With a fixed one, browsers would never fetch an edited file.
+		now := time.Now()
+		options.Each = func(_ string, h *tar.Header) { h.ModTime = now }
+	}
+
+	res, err := layer.Apply(ctx, upper, z, options)
 	if err != nil {
 		return layer.Usage{}, diskError(s.root, err)
 	}

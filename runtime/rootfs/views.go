@@ -1,6 +1,8 @@
 package rootfs
 
 import (
+	"path"
+
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
@@ -29,8 +31,15 @@ func WithRootOf(pidfd int, dir string, f func() error) error {
 	return withAttached(tree, dir, f)
 }
 
+// MountPoint is where something will be mounted in a part of a root filesystem.
+type MountPoint struct {
+	Name string // below the part
+	Like int    // a descriptor, which says whether that is a file or a directory
+}
+
 // OpenPart mounts a file or directory of a root filesystem read-only, attached nowhere. No link leads subpath out of the root.
-func OpenPart(m runtime.Mount, subpath string) (int, error) {
+// Mount points that are missing are made first, and stay.
+func OpenPart(m runtime.Mount, subpath string, points ...MountPoint) (int, error) {
 	root, err := mountDetached(m)
 	if err != nil {
 		return -1, err
@@ -38,6 +47,14 @@ func OpenPart(m runtime.Mount, subpath string) (int, error) {
 	defer unix.Close(root)
 	fd := -1
 	err = withAttached(root, "/proc", func() (err error) { // older kernels clone nothing of a mount that is attached nowhere
+		for _, p := range points {
+			point, err := mountPoint(root, p.Like, path.Join("/", subpath, p.Name))
+			if err != nil {
+				return failure("make the mount point "+p.Name, err)
+			}
+			unix.Close(point)
+		}
+
 		fd, err = Inner{Source: "/proc", Subpath: subpath, ReadOnly: true}.clone()
 		return err
 	})

@@ -34,7 +34,7 @@ type rule struct {
 var leaves = []string{
 	"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/immutable", "skein/runtime/reason",
 	"skein/runtime/cloudmetadata", "skein/runtime/textfile", "skein/runtime/retryafter", "skein/runtime/instant",
-	"skein/runtime/diskfault", "skein/runtime/shellquote",
+	"skein/runtime/diskfault", "skein/runtime/shellquote", "skein/runtime/packed",
 }
 
 var rules = []rule{
@@ -51,6 +51,7 @@ var rules = []rule{
 	{pkg: "runtime/backoff", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/diskfault", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/packed", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/shellquote", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/reason/...", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},

@@ -68,7 +68,7 @@ func (q *request) onlyAsFiles(p *project.Project) {
 			continue
 		}
 		for i, m := range c.Mounts {
-			hasFiles := func(b project.Bind) bool { return b.Source == path.Clean(m.Source) && len(b.Files) > 0 }
+			hasFiles := func(b project.Bind) bool { return b.Source == path.Clean(m.Source) && b.HasFiles() }
 			if slices.ContainsFunc(p.Binds, hasFiles) && q.isUngrantedBind(m) {
 				c.Mounts[i].Type = project.MountFiles
 			}

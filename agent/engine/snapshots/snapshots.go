@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/mount"
+	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/record"
@@ -108,21 +111,68 @@ func (t Trees) Close() {
 	}
 }
 
-// Open mounts the container's images, in the order of spec.ImageMounts.
-func Open(ctx context.Context, s image.Store, r record.Container) (Trees, error) {
-	var trees Trees
-	for i, m := range spec.ImageMounts(r.HostConfig) {
-		fd, err := open(ctx, s, mountKey(r.ID, i), m)
+// Open mounts the container's images, in the order of spec.ImageMounts. Those of all that lie within an image get their mount points
+// here, since it is read-only afterwards.
+func Open(ctx context.Context, s image.Store, r record.Container, all ...specs.Mount) (Trees, error) {
+	images := spec.ImageMounts(r.HostConfig)
+	order := make([]int, len(images))
+	for i := range order {
+		order[i] = i
+	}
+	// An image within another comes first: only its tree tells whether it needs a file or a directory.
+	slices.SortFunc(order, func(a, b int) int { return len(path.Clean(images[b].Target)) - len(path.Clean(images[a].Target)) })
+
+	trees := slices.Repeat(Trees{-1}, len(images))
+	for _, i := range order {
+		m := images[i]
+		points, err := mountPointsIn(m.Target, all, trees)
+		if err == nil {
+			trees[i], err = open(ctx, s, mountKey(r.ID, i), m, points)
+		}
+		for _, p := range points {
+			unix.Close(p.Like)
+		}
 		if err != nil {
 			trees.Close()
 			return nil, fmt.Errorf("mount image %s on %s: %w", m.Source, m.Target, err)
 		}
-		trees = append(trees, fd)
 	}
 	return trees, nil
 }
 
-func open(ctx context.Context, s image.Store, key string, m mount.Mount) (int, error) {
+// mountPointsIn returns the mounts below a target. The caller closes their descriptors, also after an error.
+func mountPointsIn(target string, all []specs.Mount, trees Trees) (points []rootfs.MountPoint, _ error) {
+	for _, m := range all {
+		name, isBelow := strings.CutPrefix(path.Clean(m.Destination), path.Clean(target)+"/")
+		if !isBelow {
+			continue
+		}
+
+		like, err := openSource(m, trees)
+		if err != nil {
+			return points, fmt.Errorf("open the source of %s: %w", m.Destination, err)
+		}
+		points = append(points, rootfs.MountPoint{Name: name, Like: like})
+	}
+	return points, nil
+}
+
+// openSource returns a descriptor of what a mount shows, or of any directory for a new filesystem.
+func openSource(m specs.Mount, trees Trees) (int, error) {
+	for i, tree := range trees {
+		if m.Source == runtime.TreePath+strconv.Itoa(i) {
+			return unix.FcntlInt(uintptr(tree), unix.F_DUPFD_CLOEXEC, 0)
+		}
+	}
+
+	source := "/"
+	if m.Type == "bind" {
+		source = m.Source
+	}
+	return unix.Open(source, unix.O_PATH|unix.O_CLOEXEC, 0)
+}
+
+func open(ctx context.Context, s image.Store, key string, m mount.Mount, points []rootfs.MountPoint) (int, error) {
 	mounts, err := s.Mounts(ctx, key)
 	if err != nil {
 		return -1, err
@@ -131,7 +181,7 @@ func open(ctx context.Context, s image.Store, key string, m mount.Mount) (int, e
 	if m.ImageOptions != nil {
 		subpath = m.ImageOptions.Subpath
 	}
-	fd, err := rootfs.OpenPart(mounts[0], subpath)
+	fd, err := rootfs.OpenPart(mounts[0], subpath, points...)
 	if errors.Is(err, unix.ENOENT) && subpath != "" {
 		return -1, errkind.Invalid("cannot access path %s: the image has no subpath %[1]s", subpath)
 	}

@@ -13,10 +13,11 @@ import (
 
 	"skein/runtime"
 	"skein/runtime/errkind"
+	"skein/runtime/packed"
 )
 
 // maxImageMounts bounds the descriptors that go to the supervisor with one container.
-const maxImageMounts = 16
+const maxImageMounts = packed.MaxMounts
 
 // StorageSize is how many bytes a container may write to its root filesystem; 0: there is no limit.
 func StorageSize(hc *container.HostConfig) (size int64, err error) {

@@ -140,6 +140,12 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	r.deployment = d
 	r.review = d.Review(r.cmd.Context(), p, slices.Concat(f.allow, r.allowedEarly))
 	r.review.Risks = append(r.review.Risks, ofName...)
+
+	if mode != stack.BuildForPlan {
+		if err := d.UploadPacked(r.cmd.Context(), packedStore{r, f.Name}); err != nil {
+			return p, err
+		}
+	}
 	return p, f.preview.seed(r, f.Preview, source)
 }
 

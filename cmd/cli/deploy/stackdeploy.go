@@ -88,6 +88,9 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options, allow []string)
 	if err := r.checkFitsIfStrict(o, p); err != nil {
 		return err
 	}
+	if err := d.UploadPacked(ctx, packedStore{r, o.Name}); err != nil {
+		return err
+	}
 	// A stack that is sent piece by piece would silently lose Skein's own options and settings.
 	needsOnlyDocker := r.options == project.Options{} && !o.Strict && !d.HasSettings()
 	p.Options = r.startOptions()

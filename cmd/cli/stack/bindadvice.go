@@ -69,7 +69,7 @@ func (s *Stack) wouldUpload(b project.Bind, all []project.Bind) bool {
 
 	b.Why = ""
 	s.examine(&b, &room, mounted)
-	return len(b.Files) > 0
+	return b.HasFiles()
 }
 
 // contextAdvice is "" unless a folder is the build context of every service that binds it. Such a bind is usually meant for development.

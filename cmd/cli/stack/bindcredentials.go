@@ -72,7 +72,7 @@ func hasSecretAt(spec swarm.ServiceSpec, target string) bool {
 // noteLeftOutCredentials tells the plan about each credential file that a service would miss in an uploaded folder.
 func (d *Deployment) noteLeftOutCredentials(b project.Bind) {
 	s := d.stack
-	if len(b.Files) == 0 {
+	if !b.HasFiles() {
 		return
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
+	"skein/runtime/packed"
 )
 
 // This file reads from the deployed services what earlier deploys have made of a bind.
@@ -52,4 +53,14 @@ func (m deployedMount) seeds() (names []string) {
 		}
 	}
 	return names
+}
+
+// hasPackedPaths reports whether a service mounts files of the project as an image.
+func hasPackedPaths(services map[string]swarm.Service) bool {
+	for _, service := range services {
+		if slices.ContainsFunc(orZero(service.Spec.TaskTemplate.ContainerSpec).Mounts, func(m mount.Mount) bool { return packed.PathOf(m) != "" }) {
+			return true
+		}
+	}
+	return false
 }

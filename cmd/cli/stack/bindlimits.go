@@ -13,14 +13,14 @@ import (
 	"skein/manager/api/project"
 )
 
-// This file deals with the binds that are too large to upload.
+// This file deals with the binds that are too large for secrets and cannot be packed: folders that tasks write to.
 
 // limitError says that files are too large or too many to upload.
 type limitError struct{ error }
 
 func isPastLimits(err error) bool { return errors.As(err, new(limitError)) }
 
-// imageAdvice gives the Dockerfile lines that replace the binds of a path.
+// imageAdvice gives the Dockerfile lines that replace the binds of a writable folder.
 func (s *Stack) imageAdvice(source string) string {
 	if advice := s.contextAdvice(source); advice != "" {
 		return advice

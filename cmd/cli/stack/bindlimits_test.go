@@ -87,7 +87,6 @@ func TestDockerfileLinesForALargeFolder(t *testing.T) {
 	track("web")
 	for _, c := range []struct{ name, service, want string }{
 		{"an image", `image: "node:22", volumes: [./web:/app]`, `"FROM node:22" and "COPY ./web /app"`},
-		{"read-only", `build: ., volumes: ["./web:/app:ro"]`, "COPY ./web /app"},
 		{"the whole context", `build: web, volumes: [./web:/app]`, "COPY . /app"},
 		{"below the context", `build: web, volumes: [./web/src:/app]`, "COPY ./src /app"},
 		{"outside the context", `build: api, volumes: [./web/src:/app]`, "build context"},

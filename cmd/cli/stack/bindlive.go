@@ -119,7 +119,7 @@ func (d *Deployment) bindRisks() (risks []project.Risk) {
 // mayBeRefused spares routine deploys a request.
 func (s *Stack) mayBeRefused(b project.Bind) bool {
 	i := slices.IndexFunc(s.localFiles, func(local project.LocalFiles) bool { return local.Path == b.Path })
-	if i < 0 || len(b.Files) > 0 {
+	if i < 0 || b.HasFiles() {
 		return false
 	}
 

@@ -21,6 +21,8 @@ import (
 // bindsKey, below the x-skein at the top of the files, says of a path whether it is files that travel, or a path of the nodes.
 const bindsKey = "binds"
 
+const mayBeData = "it has no :ro and is empty or not text, so it may be data"
+
 // boundPath is a source of binds, with what the files say about it.
 type boundPath struct {
 	services []string  // that are deployed
@@ -29,6 +31,8 @@ type boundPath struct {
 	uses     []bindUse // by the services that are deployed
 
 	credentials []string // the files below it that are not uploaded with it
+
+	listing *listing // if it is uploaded as an image
 
 	outsideGit bool // it has no seeds, because it is in no checkout
 }
@@ -115,7 +119,7 @@ func (s *Stack) readBinds() (binds []project.Bind) {
 		if b.Decided != project.BindNode {
 			s.examine(&b, &room, mounted)
 		}
-		if b.Decided == project.BindFiles && len(b.Files) == 0 {
+		if b.Decided == project.BindFiles && !b.HasFiles() {
 			s.refuse(b.Path+" cannot be uploaded: "+b.Why, extension, bindsKey)
 		}
 		binds = append(binds, b)
@@ -167,21 +171,22 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	full := slices.IndexFunc(bound.services, func(key string) bool { return mounted[key]+len(files) > project.MaxServiceFiles })
 	switch {
 	case isPastLimits(err):
-		b.Why = err.Error() + ". " + s.imageAdvice(b.Source)
+		s.examineLarge(b, skip, err)
 	case err != nil:
 		b.Why = err.Error()
 	case !asked && len(bound.writable) > 0 && !looksLikeText(files):
-		b.Why = "it has no :ro and is empty or not text, so it may be data"
+		b.Why = mayBeData
 	case full >= 0:
-		b.Why = fmt.Sprintf("with it service %s has more than %d files. %s", bound.services[full], project.MaxServiceFiles, s.imageAdvice(b.Source))
+		s.examineLarge(b, skip, fmt.Errorf("with it service %s has more than %d files", bound.services[full], project.MaxServiceFiles))
 	default:
 		b.Files, *room = files, left
-		if overlay {
-			b.Decided = project.BindFiles // The leader would not otherwise cover a part of a folder that tasks write to.
-		}
 		for _, key := range bound.services {
 			mounted[key] += len(files)
 		}
+	}
+
+	if overlay && b.HasFiles() {
+		b.Decided = project.BindFiles // The leader would not otherwise cover a part of a folder that tasks write to.
 	}
 }
 
@@ -228,11 +233,12 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 	}
 	if !d.ComposeFirst && len(s.decided) == 0 {
 		list, err := d.SecretList(ctx, client.SecretListOptions{Filters: client.Filters{}.Add("label", convert.LabelNamespace+"="+d.Name, project.LabelFile)})
-		if err != nil || len(list.Items) == 0 {
+		if err != nil || len(list.Items) == 0 && !hasPackedPaths(d.deployed(d.Name)) {
 			return err
 		}
 	}
 	s.before = d.deployed(d.Name)
+	s.packsLargeBinds = source.app.TakesDetails
 	s.findBoundCredentials()
 	binds := s.readBinds()
 	if len(s.Refused) > 0 {

@@ -38,7 +38,7 @@ func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
 	room := roomAfter(binds)
 	for i := range binds {
 		b := &binds[i]
-		if len(b.Files) > 0 || b.Decided != "" || b.Data {
+		if b.HasFiles() || b.Decided != "" || b.Data {
 			continue
 		}
 		folder, lacks := lookAt(b.Source, s.skipClutter(b.Source))

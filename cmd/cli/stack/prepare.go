@@ -160,6 +160,9 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if source.preview != nil {
 		source.preview.replaceBinds(d.stack)
 	}
+	if err := d.stack.hashPackedBinds(ctx, source.preview); err != nil {
+		return err
+	}
 	source.recordValues(d.stack)
 	d.newEnvFiles = source.recordInputs(ctx, d.stack)
 	source.forgetStandIns(d.stack)

@@ -129,7 +129,7 @@ func (s *Stack) leaveOut(key string) {
 // replaceBinds has all files travel that can, and puts an empty volume in the place of each path with data.
 func (v *previewer) replaceBinds(s *Stack) {
 	seeded := slices.DeleteFunc(slices.Clone(s.binds), func(b project.Bind) bool { return len(b.Seeds) == 0 })
-	s.binds = slices.DeleteFunc(s.binds, func(b project.Bind) bool { return len(b.Files) == 0 })
+	s.binds = slices.DeleteFunc(s.binds, func(b project.Bind) bool { return !b.HasFiles() })
 	for i := range s.binds {
 		s.binds[i].Decided = project.BindFiles
 	}

@@ -96,7 +96,7 @@ func (d *Deployment) Review(ctx context.Context, p project.Project, allow []stri
 
 	for _, b := range p.Binds {
 		info, err := os.Stat(filepath.Join(d.stack.dir, b.Path))
-		if err == nil && info.Mode().IsRegular() && len(b.Files) == 0 {
+		if err == nil && info.Mode().IsRegular() && !b.HasFiles() {
 			review.SingleFiles = append(review.SingleFiles, b.Path)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
+	"skein/runtime/packed"
 )
 
 // keptKeys need the project's folder, so a Text may have them only as they were deployed. The values say what to do instead.
@@ -161,6 +162,8 @@ func (a *deployedApp) keepBinds(s *Stack, key string) {
 		isItsFile := func(ref *swarm.SecretReference) bool { return a.isFileOf(m, ref) }
 		was := mountAt(deployed.Mounts, m.Target)
 		switch {
+		case isUnchanged && packed.PathOf(was) != "":
+			mounts = append(mounts, was)
 		case isUnchanged && slices.ContainsFunc(deployed.Secrets, isItsFile):
 			uploaded = append(uploaded, m)
 		case m.Type != mount.TypeBind || path.IsAbs(m.Source):

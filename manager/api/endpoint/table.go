@@ -42,6 +42,10 @@ var (
 		Doc:   "Tells what a deploy of the project would change. A notice with `Refuses` stops the deploy, unless the query repeats its `Allow` as `allow`. `review` has what only the client sees in the files, as JSON."})
 	ApplyStack = add[project.Project, project.Deploy]("POST /skein/stacks/{id}/apply", Row{By: Leader, Right: MayApplyProject,
 		Query: "allow review", Doc: "Starts a deploy. 400 if its plan is refused. 409 if the stack is locked or busy, or `Plan` is out of date."})
+	KeepFiles = add[None, project.KeptFiles]("POST /skein/stacks/{id}/files", Row{By: Manager, Right: MayDeployStack, Audit: Never,
+		Query: "digest size", Doc: "Tells whether the cluster has the layer of a `Packed` bind, and keeps it for the next deploy."})
+	UploadFiles = add[Bytes, None]("PUT /skein/stacks/{id}/files", Row{By: Manager, Right: MayDeployStack,
+		Query: "digest size", Doc: "Stores the layer of a `Packed` bind as an image of the stack."})
 	RollBackStack = add[project.Rollback, any]("POST /skein/stacks/{id}/rollback", Row{By: Leader, Right: MayRollBackStack,
 		OneOf: []any{project.Deploy{}, project.Plan{}},
 		Query: "plan show-credentials", Doc: "Deploys an earlier revision, or with `plan` tells what that would change."})

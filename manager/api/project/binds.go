@@ -6,9 +6,11 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/mount"
+
+	"skein/runtime/packed"
 )
 
-// Bounds of the files that travel with one deploy. With their specs they fit into one request.
+// Bounds of the files that travel with one deploy. With their specs they fit into one request. A bind that is past them is Packed.
 const (
 	MaxFiles        = 400
 	MaxFilesBytes   = 1536 << 10
@@ -51,6 +53,8 @@ type Bind struct {
 	Files []File `json:",omitempty"`
 	Why   string `json:",omitempty"`
 	Data  bool   `json:",omitempty"`
+	// Packed takes the place of Files that are too large. It needs Record.TakesDetails.
+	Packed *Packed `json:",omitempty"`
 	// Seeds are the files that git tracks in a writable folder. The folder stays a path of
 	// the node, which copies them there.
 	Seeds []File `json:",omitempty"`
@@ -59,6 +63,23 @@ type Bind struct {
 	// Untracked names some of the other files in that folder.
 	Untracked []string `json:",omitempty"`
 }
+
+// HasFiles reports whether a bind can be uploaded, in either form.
+func (b Bind) HasFiles() bool { return len(b.Files) > 0 || b.Packed != nil }
+
+// HasSingleFile reports whether a bind can be uploaded, and is a file and no folder.
+func (b Bind) HasSingleFile() bool {
+	return len(b.Files) == 1 && b.Files[0].Name == "" || b.Packed != nil && b.Packed.IsFile
+}
+
+// Packed is a bound path whose files are uploaded before the deploy, and mounted as an image of the stack.
+type Packed struct {
+	packed.Layer
+	IsFile bool `json:",omitempty"`
+}
+
+// KeptFiles says whether a Packed needs no upload.
+type KeptFiles struct{ Stored bool }
 
 // File is one file of a Bind.
 type File struct {

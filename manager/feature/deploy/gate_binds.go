@@ -16,6 +16,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
+	"skein/runtime/packed"
 )
 
 // This file finds the binds at which tasks would miss the project's files, or keep old ones. Only the nodes know what they have at a
@@ -25,13 +26,13 @@ import (
 func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 	isNew := !p.hadBind(b, former)
 	local, hasLocal := p.localFiles(b)
-	if len(b.Files) > 0 || len(b.Seeds) > 0 && taken {
+	if b.HasFiles() || len(b.Seeds) > 0 && taken {
 		b.Why = "a service binds that, or has bound it"
 	}
 
 	// The user may well expect an upload of such a bind, although it is not new.
 	gainsReadOnly := former.Source == b.Source && !former.ReadOnly && !mayWrite(p.Services, b)
-	seemsUploaded := len(b.Files) > 0 || gainsReadOnly
+	seemsUploaded := b.HasFiles() || gainsReadOnly
 
 	isAsked := false
 	switch {
@@ -264,7 +265,7 @@ func (p *planner) howToDecide(b project.Bind) string {
 // isUploadable reports whether the request shows that "files" would be accepted for a bind. Of other binds, the client says that in Why.
 func isUploadable(b project.Bind) bool {
 	hasOnlySeeds := len(b.Seeds) > 0 && len(b.Untracked) == 0
-	return len(b.Files) > 0 || hasOnlySeeds && len(b.Seeds) <= project.MaxServiceFiles
+	return b.HasFiles() || hasOnlySeeds && len(b.Seeds) <= project.MaxServiceFiles
 }
 
 // checkRemainingBinds looks at the binds that did not become files.
@@ -283,7 +284,8 @@ func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[strin
 		isLost := func(ref *swarm.SecretReference) bool {
 			return carried[ref.SecretName].id != "" && project.Within(ref.File.Name, m.Target) && !hasSecretAt(spec, ref.File.Name)
 		}
-		if slices.ContainsFunc(old.TaskTemplate.ContainerSpec.Secrets, isLost) {
+		isPackedThere := func(was mount.Mount) bool { return packed.PathOf(was) != "" && was.Target == path.Clean(m.Target) }
+		if slices.ContainsFunc(old.TaskTemplate.ContainerSpec.Secrets, isLost) || slices.ContainsFunc(mountsIn(old), isPackedThere) {
 			p.checkReplacedUpload(spec.Name, source, m.Target)
 		}
 	}

@@ -73,7 +73,7 @@ func checkBinds(binds []project.Bind) error {
 // planBind decides about one path, and has the plan say why one does not travel. former is what formerBind has found.
 func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[string]file, seeded bool, former mount.Mount) error {
 	if staysUploaded(b, carried) {
-		if len(b.Files) == 0 {
+		if !b.HasFiles() {
 			return errkind.Invalid("%s was uploaded with earlier deploys of stack %s, but cannot be now: %s. Fix that, or set %s to mount a path of the nodes, which is empty where it is missing",
 				b.Path, p.stack, b.Why, bindSetting(b, project.BindNode))
 		}
@@ -88,12 +88,12 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	var taken bool
 	p.view(func(tx store.ReadTx) { taken = isTaken(tx, b, former) })
 	switch {
-	case len(b.Files) > 0 && !taken:
+	case b.HasFiles() && !taken:
 		if b.Decided == "" && mayWrite(p.Services, b) {
 			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`+copyFileFirst)
 		}
 		return p.carry(ctx, b)
-	case len(b.Files) > 0 && b.Decided == project.BindFiles:
+	case b.HasFiles() && b.Decided == project.BindFiles:
 		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
 		return p.carry(ctx, b)
 	}
@@ -115,8 +115,7 @@ func isTaken(tx store.ReadTx, b project.Bind, former mount.Mount) bool {
 // isFolderForFile reports whether a bind is a file in the project, and a path only the empty folder that nodes make for a missing file.
 func isFolderForFile(tx store.ReadTx, b project.Bind, hostPath string) bool {
 	catalog := volumes.Open(tx, nil)
-	isFile := len(b.Files) == 1 && b.Files[0].Name == ""
-	if !isFile || !catalog.IsEmptyFolder(hostPath) {
+	if !b.HasSingleFile() || !catalog.IsEmptyFolder(hostPath) {
 		return false
 	}
 

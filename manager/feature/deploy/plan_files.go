@@ -63,8 +63,12 @@ func (r revision) markData(used map[string]bool) {
 	}
 }
 
-// carry makes secrets of the files of a bind, and gives them to the services in its place.
+// carry gives the services the files of a bind in its place, as secrets or as an image.
 func (p *planner) carry(ctx context.Context, b project.Bind) error {
+	if b.Packed != nil {
+		return p.mountPacked(b)
+	}
+
 	names, err := p.storeFiles(ctx, b.Path, b.Files)
 	if err != nil {
 		return err
@@ -159,6 +163,8 @@ func (p *planner) planFiles(ctx context.Context) error {
 		return secrets
 	}
 	was, is := secretsByPath(before), secretsByPath(after)
+	maps.Copy(was, p.before.packedPaths())
+	maps.Copy(is, p.target.packedPaths())
 	for _, name := range keys(was, is) {
 		switch {
 		case was[name] == "":

@@ -110,7 +110,7 @@ func (s *settler) settleAll() project.SettledPaths {
 		switch {
 		case existing != "":
 			s.settleExisting(b, existing)
-		case len(b.Files) > 0: // It is uploaded.
+		case b.HasFiles(): // It is uploaded.
 		case mayWrite(s.Services, b):
 			newWriters = append(newWriters, b)
 		default:

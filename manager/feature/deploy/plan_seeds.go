@@ -48,6 +48,10 @@ func deployedFiles(tx store.ReadTx, stack string, deployed revision) (carried ma
 			}
 		}
 	}
+
+	for inProject, image := range deployed.packedPaths() {
+		carried[image] = file{bind: inProject, path: inProject}
+	}
 	return carried, seeded
 }
 
@@ -105,7 +109,7 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 	deployed := p.filesOf(p.before)
 	if len(secrets) == 0 {
 		why := b.Why
-		if len(b.Files) > 0 {
+		if b.HasFiles() {
 			why = "it was a writable folder, which may hold data"
 		}
 		p.noticeAbout(project.Warns, b.Path, "not uploaded, so tasks get the folder as it is on their node: "+why+". "+p.howToDecide(b))

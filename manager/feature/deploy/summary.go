@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/specfields"
 	"skein/manager/api/stackvolume"
 	"skein/manager/store"
+	"skein/runtime/packed"
 )
 
 // summarize hides credentials in the changes between two revisions, unless hidden is nil, and then fills in Summary and Internal. files has
@@ -37,6 +38,8 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 		}
 
 		was, is := from.byNames(c.Name), to.byNames(c.Name)
+		showPackedAsBinds(was)
+		showPackedAsBinds(is)
 		changed := specChanges(was, is, hidden)
 		login := slices.DeleteFunc(c.Fields, func(f project.Field) bool { return f.Path != fieldRegistryAuth })
 		c.Fields = append(asFields(changed), login...)
@@ -64,6 +67,9 @@ func summarize(changes []project.Change, from, to revision, files map[string]fil
 		changes[i].Internal = onlyDeployerDiffers(c)
 		for _, ref := range slices.Concat(before.TaskTemplate.ContainerSpec.Secrets, after.TaskTemplate.ContainerSpec.Secrets) {
 			namedByService[files[ref.SecretName].path] = true
+		}
+		for inProject := range packedPaths(before, after) {
+			namedByService[inProject] = true
 		}
 	}
 	for i, c := range changes {
@@ -99,11 +105,12 @@ func isDerivedGroup(group string, r revision) bool {
 	return group == ""
 }
 
-// blankFoldersOfFiles clears each mount that replaceBind puts below the files of a folder, and returns their number.
+// blankFoldersOfFiles clears each mount that replaceBind puts below the files of a folder or showPackedAsBinds has made, and returns their number.
 func blankFoldersOfFiles(spec *swarm.ServiceSpec) (count int) {
 	mounts := spec.TaskTemplate.ContainerSpec.Mounts
 	for i, m := range mounts {
-		if m.Type == mount.TypeTmpfs && m.TmpfsOptions != nil && m.TmpfsOptions.Mode == project.FolderMode && m.TmpfsOptions.SizeBytes == 1 {
+		isFolder := m.Type == mount.TypeTmpfs && m.TmpfsOptions != nil && m.TmpfsOptions.Mode == project.FolderMode && m.TmpfsOptions.SizeBytes == 1
+		if isFolder || m.Type == project.MountFiles {
 			mounts[i] = mount.Mount{}
 			count++
 		}
@@ -310,6 +317,11 @@ func describeSecrets(before, after *swarm.ServiceSpec, files map[string]file) (s
 		for _, ref := range spec.TaskTemplate.ContainerSpec.Secrets {
 			name := cmp.Or(strings.TrimPrefix(files[ref.SecretName].path, "./"), "secret "+ref.SecretName)
 			uses[name] += string(encode(ref))
+		}
+		for _, m := range mountsIn(spec) {
+			if inProject := packed.PathOf(m); inProject != "" {
+				uses[strings.TrimPrefix(inProject, "./")] += string(encode(m))
+			}
 		}
 		return uses
 	}

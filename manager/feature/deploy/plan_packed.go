@@ -1,0 +1,87 @@
+// This file puts images in the place of the binds whose files are too large for secrets.
+
+package deploy
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+	"skein/runtime/packed"
+)
+
+// mountPacked replaces the binds of a path where they are, since another order of the mounts would replace the tasks.
+func (p *planner) mountPacked(b project.Bind) error {
+	if err := b.Packed.Check(); err != nil {
+		return errkind.Invalid("bind %.200q: %v", b.Path, err)
+	}
+
+	var level uint32
+	p.view(func(tx store.ReadTx) { level = tx.Cluster().GetFeatureLevel() })
+	if level < api.LevelSafeDefaults {
+		return api.LevelTooLow("%s is uploaded as an image, which needs feature level %d", b.Path, api.LevelSafeDefaults)
+	}
+
+	image := packed.ImageOf(p.stack, b.Packed.Layer)
+	for _, s := range p.Services {
+		mounts := mountsIn(&s.Spec)
+		for i, m := range mounts {
+			if !sourceIs(b.Source)(m) {
+				continue
+			}
+			mounts[i] = image.Mount(b.Path, path.Clean(m.Target))
+			if !m.ReadOnly {
+				p.noteWritableUpload(s.Spec.Name, b.Path)
+			}
+		}
+	}
+	return nil
+}
+
+func mountsIn(spec *swarm.ServiceSpec) []mount.Mount {
+	if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
+		return nil
+	}
+	return spec.TaskTemplate.ContainerSpec.Mounts
+}
+
+// packedPaths returns the images that specs mount, by the path of the project that they hold.
+func packedPaths(specs ...*swarm.ServiceSpec) map[string]string {
+	images := map[string]string{}
+	for _, spec := range specs {
+		for _, m := range mountsIn(spec) {
+			inProject := packed.PathOf(m)
+			if inProject != "" && !strings.Contains(images[inProject], m.Source) {
+				images[inProject] += m.Source
+			}
+		}
+	}
+	return images
+}
+
+// packedPaths covers all services of the revision.
+func (r revision) packedPaths() map[string]string {
+	var specs []*swarm.ServiceSpec
+	for _, name := range keys(r.Services) {
+		specs = append(specs, r.Services[name].Spec)
+	}
+	return packedPaths(specs...)
+}
+
+// showPackedAsBinds changes a copy of a spec, so that its differences name the project's paths and no image.
+func showPackedAsBinds(spec *swarm.ServiceSpec) {
+	mounts := mountsIn(spec)
+	for i, m := range mounts {
+		if inProject := packed.PathOf(m); inProject != "" {
+			_, content, _ := strings.Cut(m.Source, "@sha256:")
+			mounts[i] = mount.Mount{Type: project.MountFiles, Source: fmt.Sprintf("%s (%.12s)", inProject, content), Target: m.Target, ReadOnly: true}
+		}
+	}
+}
