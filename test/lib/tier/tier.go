@@ -129,6 +129,7 @@ var Suites = []Suite{
 	{Folder: "test/data", Test: "TestStackOfFeatureLevel9", Tier: Release, Needs: "postgresql cf4e8699"},
 	{Folder: "test/data", Test: "TestAppsFromBeforeTheirRecords", Tier: Release, Needs: "postgresql 76719064"},
 	{Folder: "test/deploy", Test: "TestVendorsComposeFile", Tier: Release},
+	{Folder: "test/deploy", Test: "TestALargeSiteSurvivesANodesLoss", Tier: Release},
 	{Folder: "test/deploy", Test: "TestClosingAnUndeclaredPortCostsOneWait", Tier: Release},
 	{Folder: "test/deploy", Test: "TestFirstStartOutlastsATightCheck", Tier: Release, Needs: "plugins"},
 	{Folder: "test/machines", Test: "TestMachines", Tier: Release, Needs: "machines postgresql apps python plugins", LongNeeds: "swarm last-release netplan"},
