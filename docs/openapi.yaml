@@ -3148,6 +3148,9 @@ components:
           type:
             - array
             - "null"
+        Packed:
+          $ref: '#/components/schemas/project.Packed'
+          description: Packed takes the place of Files that are too large. It needs Record.TakesDetails.
         Path:
           description: from the project's directory, such as ./conf
           type: string
@@ -3537,6 +3540,12 @@ components:
             - array
             - "null"
       type: object
+    project.KeptFiles:
+      description: KeptFiles says whether a Packed needs no upload.
+      properties:
+        Stored:
+          type: boolean
+      type: object
     project.Lock:
       description: Lock refuses deploys and the removal of a stack, until somebody unlocks it.
       properties:
@@ -3602,6 +3611,16 @@ components:
           type:
             - array
             - "null"
+      type: object
+    project.Packed:
+      description: Packed is a bound path whose files are uploaded before the deploy, and mounted as an image of the stack.
+      properties:
+        Digest:
+          type: string
+        IsFile:
+          type: boolean
+        Size:
+          type: integer
       type: object
     project.Plan:
       description: Plan is what a deploy would do. It has no Changes if the stack is as it should be.
@@ -9513,6 +9532,69 @@ paths:
       tags:
         - The web page
       x-answered-by: the leader
+      x-audited: true
+      x-right: deploy
+  /skein/stacks/{id}/files:
+    post:
+      description: Tells whether the cluster has the layer of a `Packed` bind, and keeps it for the next deploy.
+      operationId: KeepFiles
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: digest
+          schema:
+            type: string
+        - in: query
+          name: size
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.KeptFiles'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: deploy
+    put:
+      description: Stores the layer of a `Packed` bind as an image of the stack.
+      operationId: UploadFiles
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: digest
+          schema:
+            type: string
+        - in: query
+          name: size
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/octet-stream: {}
+        required: true
+      responses:
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the node, if it is a manager
       x-audited: true
       x-right: deploy
   /skein/stacks/{id}/lock:
