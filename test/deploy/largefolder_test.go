@@ -82,7 +82,7 @@ func TestALargeSiteSurvivesANodesLoss(t *testing.T) {
 	defer cancel()
 
 	// The shared cluster must keep its nodes.
-	name := shared.name + "s"
+	name := "l" + shared.name[1:]
 	t.Cleanup(func() { _ = dev.Down(name) })
 	own, err := dev.Up(ctx, dev.Options{Name: name, Managers: 3, Binary: filepath.Join(shared.dir, "skein")})
 	if err != nil {
