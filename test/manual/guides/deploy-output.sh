@@ -70,7 +70,7 @@ said '^exit code 2$'
 sed -i /PAYMENT_KEY/d app.py
 echo '# new code' >>app.py
 skein deploy shop 2>&1 | tee ~/said
-said 'shop_migrate: runs with the same change' succeeded
+said 'shop_migrate: ' 'shop_web: image ' succeeded
 is_routine
 echo '# more new code, which the last plan shows' >>app.py
 
