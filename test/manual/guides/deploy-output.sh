@@ -65,14 +65,13 @@ at_most 30
 @run skein deploy shop
 is_routine
 prints 2/2 replicas shop_web
+echo '# new code' >>app.py
+skein deploy shop 2>&1 | tee ~/said
+said 'shop_migrate: runs with the same change' succeeded
+is_routine
 @run skein deploy shop
 said '^exit code 2$'
 sed -i /PAYMENT_KEY/d app.py
-echo '# new code' >>app.py
-skein deploy shop 2>&1 | tee ~/said
-said 'shop_migrate: ' 'shop_web: image ' succeeded
-is_routine
-echo '# more new code, which the last plan shows' >>app.py
 
 mkdir /srv/monitor
 cd /srv/monitor
