@@ -23,8 +23,8 @@ func (p *pass) warnOfClosedPorts(st *step, svc *store.Service) {
 		}
 
 		text := fmt.Sprintf("warning: service %s: %.500s", svc.Name, t.Status().Err)
-		if !slices.Contains(p.Warnings, text) {
-			p.Warnings = append(p.Warnings, text)
+		if !slices.Contains(p.Warnings, text) && !slices.Contains(p.RoutineNotices, text) {
+			p.warnOnce(text)
 		}
 		return false
 	})
