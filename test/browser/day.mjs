@@ -94,7 +94,7 @@ export function teamDay({admin, deployer, reader}) {
       production.salt = 'hunter2-rotated';
       await admin.go('secrets');
       await admin.row('notes_salt').waitFor();
-      assert.match(await skein('secret ls'), /motd/);
+      assert.match(await skein('secret ls --filter label=io.skein.stack.file'), /motd/);
       assert.equal(await admin.row('motd').count(), 0, 'a project file is listed as a secret');
       await admin.go('secrets/secrets/notes_salt');
       await admin.press('Rotate');
