@@ -122,8 +122,8 @@ func NewOnDisks(t testing.TB, name string, managers, workers, diskMiB int, flags
 func NewEncrypted(t testing.TB, name string, managers, workers int) *Lab {
 	t.Helper()
 	l := start(t, dev.Options{Name: name, Managers: managers, Workers: workers, Binary: Binary(t), DefaultEncryption: true})
-	if status := l.Must(0, "net", "status"); !strings.Contains(status, "Encryption between nodes is on") {
-		t.Fatalf("the new cluster is not encrypted:\n%s", status)
+	if status, stderr, _ := l.Skein(0, "net", "status"); !strings.Contains(status, "Encryption between nodes is on") {
+		t.Fatalf("the new cluster is not encrypted:\n%s%s", status, stderr)
 	}
 	return l
 }
