@@ -120,7 +120,10 @@ func (d *day) deployPreview() {
 	d.wantMentions(careless.refused("deploy --preview careless"), "STRIPE_KEY")
 
 	d.deployer.run("env set --previews STRIPE_KEY=sk_test_0")
-	d.wantNoCredentials(d.ci.at("pr").run("deploy --preview pr-1 --from-backup postgres"))
+
+	// Production's password was set by hand, so the file would give the preview an open copy of the site.
+	d.wantMentions(d.ci.at("pr").refused("deploy --preview pr-1 --from-backup postgres"), "--allow shop.test")
+	d.wantNoCredentials(d.ci.at("pr").run("deploy --preview pr-1 --from-backup postgres --allow shop.test"))
 	d.wantNoCredentials(d.ci.run("env ls --stack shop--pr-1 --show-credentials"))
 
 	const host = "shop-test--pr-1.previews.test"

@@ -113,7 +113,7 @@ func (s *shop) deploy(want string) string {
 	if err := os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, composeFile, s.service, s.version), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	return s.do(manager, want, "deploy", "--yes", "shop")
+	return s.do(manager, want, "deploy", "--yes", "--verbose", "shop")
 }
 
 // client runs a program of PostgreSQL against the published port.
