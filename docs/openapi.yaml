@@ -3907,6 +3907,13 @@ components:
         TakesServices:
           description: These are always true. Clients of 0.15.0 ask for both.
           type: boolean
+        UnfilledBinds:
+          description: UnfilledBinds has the paths of the project, such as "dist", that were deployed without files and still count as new binds.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Variables:
           description: Variables are those that were set for the stack and those that its last deploy took from a folder, by name. A preview has those that were set for previews here, and never production's.
           items:

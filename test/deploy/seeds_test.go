@@ -31,11 +31,10 @@ func TestTrackedFilesReachAWritableBind(t *testing.T) {
 	u.awaitPage(files+"page", "two")
 	u.awaitPage(files+"state", "rows")
 
-	// The bind that the warning prints sends an untracked file.
+	// A bind of its own sends an untracked file.
 	const bind = "./conf/.env:/conf/.env:ro"
 	u.write("second/conf/.env", "KEY=1")
 	u.write("second/conf/page", "needs a key")
-	u.run("cd second && skein deploy $NAME", 0, bind)
 	u.run("cd second && sed -i 's|./conf:/conf|&, "+bind+"|' compose.yaml && skein deploy --strict $NAME", 0)
 	u.awaitPage(files+".env", "KEY=1")
 

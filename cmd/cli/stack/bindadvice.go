@@ -46,8 +46,12 @@ func (s *Stack) bindAdvice(b project.Bind, all []project.Bind) string {
 		return s.adviceOutsideGit(b.Source, isUploadable)
 	}
 
+	// The gate advises :ro for a new folder that is too large for seeds.
+	_, isOversized := s.oversized[b.Source]
+	needsOnlyReadOnly := isOversized && len(s.deployedMounts(b.Source)) == 0 && s.writerOf(b.Source) == ""
+
 	var cures []string
-	if isUploadable {
+	if isUploadable && !needsOnlyReadOnly {
 		cures = append(cures, `To upload it read-only, set it to "files" under x-skein.binds`)
 	}
 	isNewFile := !isFolder && lacks == "" && len(s.deployedMounts(b.Source)) == 0

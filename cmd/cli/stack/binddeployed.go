@@ -17,8 +17,9 @@ import (
 
 // deployedMount is where a deployed service has a path of the project that is stored on its node.
 type deployedMount struct {
-	service swarm.Service
-	target  string
+	service    swarm.Service
+	target     string
+	isWritable bool
 }
 
 // deployedMounts also finds the mounts that were deployed from another checkout, and the volume that a preview has in their place.
@@ -37,11 +38,24 @@ func (s *Stack) deployedMounts(source string) (found []deployedMount) {
 			standsForSource := samePlace && (otherCheckout || m.Source == previewVolume)
 
 			if path.Clean(m.Source) == nodePath(source) || standsForSource {
-				found = append(found, deployedMount{service: service, target: target})
+				found = append(found, deployedMount{service: service, target: target, isWritable: !m.ReadOnly})
 			}
 		}
 	}
 	return found
+}
+
+// staysOnNodes reports whether a bind is deployed as a path of the nodes, and the leader will not judge it like a new read-only one.
+func (s *Stack) staysOnNodes(source string) bool {
+	mounts := s.deployedMounts(source)
+	if len(mounts) == 0 {
+		return false
+	}
+
+	wasWritable := slices.ContainsFunc(mounts, func(m deployedMount) bool { return m.isWritable })
+	wasUnfilled := slices.Contains(s.unfilledBinds, path.Clean(s.projectPath(source)))
+	isLateReadOnly := len(s.bound[source].writable) == 0 && (wasWritable || wasUnfilled)
+	return !isLateReadOnly || !s.packsLargeBinds
 }
 
 // seeds returns the names of the files that the node copies into the mount.

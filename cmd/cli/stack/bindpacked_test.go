@@ -24,6 +24,8 @@ func TestWhatIsPacked(t *testing.T) {
 		name, bind, more string
 		oldCluster       bool
 		onNodes          bool
+		wasWritable      bool
+		unfilled         []string
 		wantPacked       bool
 		wantWhy          string
 	}{
@@ -36,13 +38,16 @@ func TestWhatIsPacked(t *testing.T) {
 		{name: "a link out of the folder", bind: "./out:/www:ro", wantWhy: "leads out"},
 		{name: "a lower feature level", bind: "./site:/www:ro", oldCluster: true, wantWhy: "500 KiB"},
 		{name: "a deployed path of the nodes", bind: "./site:/www:ro", onNodes: true, wantWhy: "500 KiB"},
+		{name: "that path gains :ro", bind: "./site:/www:ro", onNodes: true, wasWritable: true, wantPacked: true},
+		{name: "that path had no files", bind: "./site:/www:ro", onNodes: true, unfilled: []string{"site"}, wantPacked: true},
 		{name: "that path set to files", bind: "./site:/www:ro", more: "x-skein: {binds: {./site: files}}", onNodes: true, wantPacked: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := readText(t, "services: {web: {image: a, volumes: [%q]}}\n%s", c.bind, c.more)
 			s.packsLargeBinds = !c.oldCluster
+			s.unfilledBinds = c.unfilled
 			if c.onNodes {
-				container := &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeBind, Source: "/ci/site", Target: "/www", ReadOnly: true}}}
+				container := &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeBind, Source: "/ci/site", Target: "/www", ReadOnly: !c.wasWritable}}}
 				s.before = map[string]swarm.Service{s.Name + "_web": {Spec: swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: container}}}}
 			}
 

@@ -142,7 +142,7 @@ func (s *Stack) projectPath(source string) string {
 func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	bound, asked := s.bound[b.Source], b.Decided == project.BindFiles
 	skip := s.skipUnwanted(b.Source)
-	if !asked && len(s.deployedMounts(b.Source)) > 0 {
+	if !asked && s.staysOnNodes(b.Source) {
 		// It stays a path of the nodes. If its clutter is what ruled out an upload, it must not now take the room of other binds, or lose its seeds.
 		skip = s.skipCredentials(b.Source)
 	}
@@ -239,6 +239,7 @@ func (d *Deployment) addBinds(ctx context.Context, source *Source) error {
 	}
 	s.before = d.deployed(d.Name)
 	s.packsLargeBinds = source.app.TakesDetails
+	s.unfilledBinds = source.app.UnfilledBinds
 	s.findBoundCredentials()
 	binds := s.readBinds()
 	if len(s.Refused) > 0 {

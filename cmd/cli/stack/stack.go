@@ -76,6 +76,7 @@ type binding struct {
 	oversized map[string][]string      // the tracked files of the writable folders that are past the limits
 
 	packsLargeBinds bool         // the cluster takes images in the place of binds
+	unfilledBinds   []string     // see project.Record
 	packed          []packedPath // see UploadPacked
 }
 

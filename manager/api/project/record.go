@@ -20,6 +20,8 @@ type Record struct {
 	OthersImages OthersImages `json:",omitzero"`
 	// EnvFilesByProject has the env files of the deployed stacks, by the NameDigest of their project. A client keeps them out of its images.
 	EnvFilesByProject map[string][]EnvFiles `json:",omitempty"`
+	// UnfilledBinds has the paths of the project, such as "dist", that were deployed without files and still count as new binds.
+	UnfilledBinds []string `json:",omitempty"`
 	// RemovedEnv has, by service, the environment that a removed stack last had, unless it is Purged. It is set only if the request asks for credentials.
 	RemovedEnv map[string][]string `json:",omitempty"`
 	// Purged: the stack was removed with its volumes, so its next deploy neither keeps nor protects the values of the last one.

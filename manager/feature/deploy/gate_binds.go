@@ -14,7 +14,6 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
-	"skein/manager/volumes"
 	"skein/runtime/errkind"
 	"skein/runtime/packed"
 )
@@ -30,9 +29,9 @@ func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 		b.Why = "a service binds that, or has bound it"
 	}
 
-	// The user may well expect an upload of such a bind, although it is not new.
-	gainsReadOnly := former.Source == b.Source && !former.ReadOnly && !mayWrite(p.Services, b)
-	seemsUploaded := b.HasFiles() || gainsReadOnly
+	gainsReadOnly := p.gainsReadOnly(b, former)
+	isUnfilled := p.isUnfilled(b)
+	p.recordUnfilled(b, isNew || gainsReadOnly)
 
 	isAsked := false
 	switch {
@@ -41,12 +40,12 @@ func (p *planner) leaveToNodes(b project.Bind, former mount.Mount, taken bool) {
 		p.noticeAbout(project.Informs, b.Path, "treated as data and not uploaded: tasks get that path on their node, which starts empty if it is missing")
 		p.warnOfUntracked(b)
 	case p.isDatabaseDirectory(b), p.getsSeedsFromAbove(b):
-	case isNew && hasLocal && p.asksNodes():
-		isAsked = p.checkHiddenFiles(b, local, taken)
-		if seemsUploaded {
-			p.warnOfNodePath(b)
+	case hasLocal && p.asksNodes():
+		if (isNew || isUnfilled) && !p.hasReportedData(b) {
+			p.checkHiddenFiles(b, local, taken)
+			isAsked = true
 		}
-	case isNew, seemsUploaded:
+	case isNew, gainsReadOnly, b.HasFiles():
 		p.warnOfNodePath(b)
 	}
 
@@ -97,20 +96,14 @@ func (p *planner) getsSeedsFromAbove(b project.Bind) bool {
 	})
 }
 
+// warnOfNodePath is for what the gate cannot judge: the client has no files there, or the nodes cannot be asked.
 func (p *planner) warnOfNodePath(b project.Bind) {
-	p.noticeAbout(project.Warns, b.Path, "not uploaded, since "+b.Why+". Tasks get the path of their node, an empty folder where it is missing. "+p.howToDecide(b))
+	p.noticeAbout(project.Warns, b.Path, "not uploaded, since "+b.Why+". Tasks get the path of their node, an empty folder where it is missing. "+howToDecide(b))
 }
 
-// checkHiddenFiles refuses a new bind unless the nodes have the client's files there, or data of their own.
-func (p *planner) checkHiddenFiles(b project.Bind, local project.LocalFiles, taken bool) (isAsked bool) {
-	var hasData bool
-	p.view(func(tx store.ReadTx) {
-		hasData = slices.ContainsFunc(volumes.Open(tx, nil).Data(b.Source), func(cp *volumes.Copy) bool { return !cp.Empty })
-		taken = taken && boundBefore(tx, b.Source)
-	})
-	if hasData {
-		return false
-	}
+// checkHiddenFiles refuses a bind unless the nodes have the client's files there. If it is taken, data of their own will do too.
+func (p *planner) checkHiddenFiles(b project.Bind, local project.LocalFiles, taken bool) {
+	p.view(func(tx store.ReadTx) { taken = taken && boundBefore(tx, b.Source) })
 
 	p.pathChecks = append(p.pathChecks, pathCheck{
 		source:     b.Source,
@@ -122,29 +115,32 @@ func (p *planner) checkHiddenFiles(b project.Bind, local project.LocalFiles, tak
 		},
 		risk: func(nodes string) project.Risk { return hiddenFilesRisk(b, local, nodes) },
 	})
-	return true
 }
 
 func hiddenFilesRisk(b project.Bind, local project.LocalFiles, nodes string) project.Risk {
 	cause := fmt.Sprintf("%s is not uploaded, so tasks on %s would not see its files, such as %s", b.Path, nodes, printable.Line(local.Samples[0].Name))
-	useNode := "To start with the node's folder, set " + bindSetting(b, project.BindNode)
+	setNode := "set " + bindSetting(b, project.BindNode)
+	useNode := "To start with the node's folder, " + setNode
+	ifWritten := "If they write there, " + setNode + " to start with the node's folder"
 	if local.Samples[0].Name == "" {
 		cause = fmt.Sprintf("%s is not uploaded, so tasks on %s would not see that file", b.Path, nodes)
-		useNode = "To use the node's file, copy it there and set " + bindSetting(b, project.BindNode)
+		useNode = "To use the node's file, copy it there and " + setNode
+		ifWritten = "If they write to it, copy it to the node and " + setNode
 	}
 
-	var upload string
+	const ifRead = "If tasks only read it, add :ro to upload it. "
+	var fix string
 	switch {
 	case isUploadable(b):
-		upload = "To upload it read-only, set " + bindSetting(b, project.BindFiles)
+		fix = "To upload it read-only, set " + bindSetting(b, project.BindFiles) + ". " + useNode
 	case local.LacksReadOnly && local.Oversized:
-		upload = "It is too large for a writable folder: " + b.Why + ". If no task writes there, add :ro to upload it"
+		fix = ifRead + ifWritten + ". For tasks that need its files and write there too, it is too large: " + b.Why
 	case local.LacksReadOnly:
-		upload = "To upload it, add :ro to its bind"
+		fix = ifRead + ifWritten
 	default:
-		upload = "That is because " + b.Why
+		fix = "That is because " + b.Why + ". " + useNode
 	}
-	return project.Risk{Name: b.Path, Cause: cause, Fix: upload + ". " + useNode}
+	return project.Risk{Name: b.Path, Cause: cause, Fix: fix}
 }
 
 // checkChangedSource refuses to exchange a path of the nodes that has files for one without. checkAbandonedData judges written data.
@@ -249,17 +245,12 @@ func bindOfEachCheckout(inProject string, m mount.Mount) string {
 	return bind
 }
 
-// howToDecide names the setting that ends a doubt. Binds with the same cause share one notice, which then cannot name a path.
-func (p *planner) howToDecide(b project.Bind) string {
+// howToDecide names the setting that ends a doubt.
+func howToDecide(b project.Bind) string {
 	if isUploadable(b) {
-		return `Decide with "x-skein: {binds: {PATH: files}}" or "node"`
+		return "Decide with " + sharedSetting(project.BindFiles) + ` or "node"`
 	}
-
-	sameCause := func(other project.Bind) bool { return other.Path != b.Path && other.Why == b.Why }
-	if slices.ContainsFunc(p.Binds, sameCause) {
-		b.Path = "PATH"
-	}
-	return "Set " + bindSetting(b, project.BindNode) + " to keep the node's path"
+	return "Set " + sharedSetting(project.BindNode) + " to keep the node's path"
 }
 
 // isUploadable reports whether the request shows that "files" would be accepted for a bind. Of other binds, the client says that in Why.

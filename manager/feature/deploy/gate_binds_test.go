@@ -40,6 +40,11 @@ func (s pathServer) InspectPath(ctx context.Context, q *volumepb.PathQuestion) (
 // refusalsWithDisks returns the refusals of a plan. The nodes answer nothing else afterwards.
 func (c *cluster) refusalsWithDisks(disks nodeDisks, p project.Project, review project.Review, author api.Author) string {
 	c.Helper()
+	return refusalsIn(c.planWithDisks(disks, p, review, author))
+}
+
+func (c *cluster) planWithDisks(disks nodeDisks, p project.Project, review project.Review, author api.Author) project.Plan {
+	c.Helper()
 	synctest.Wait() // The first server must have taken its listener.
 	c.logs = bufconn.Listen(1 << 16)
 	nodes := grpc.NewServer()
@@ -51,9 +56,12 @@ func (c *cluster) refusalsWithDisks(disks nodeDisks, p project.Project, review p
 	request.Query, _ = url.ParseQuery(review.Query())
 	plan, err := c.routes[post+"plan"](c.Context(), request)
 	c.must(nil, err)
+	return plan.(project.Plan)
+}
 
+func refusalsIn(plan project.Plan) string {
 	var refusals []string
-	for _, n := range plan.(project.Plan).Notices {
+	for _, n := range plan.Notices {
 		if n.Refuses {
 			refusals = append(refusals, n.Allow+": "+n.Text)
 		}

@@ -33,6 +33,8 @@ const (
 type pathCheck struct {
 	// source is the path that the tasks bind.
 	source string
+	// formerNodes are asked beside the nodes of the planned tasks. They have had a path that those no longer bind.
+	formerNodes []*store.Node
 	// needsProof has a node count as at risk if isAtRisk fails. Otherwise it counts as safe.
 	needsProof bool
 	isAtRisk   func(nodePaths) (bool, error)
@@ -74,7 +76,7 @@ func (s *server) pathRisks(ctx context.Context, p *planner) (risks []project.Ris
 	err := p.cluster.View(func(tx store.ReadTx) {
 		user = userOf(tx, p.author)
 		for i, check := range p.pathChecks {
-			for _, node := range p.nodesOfPath(tx, check.source) {
+			for _, node := range distinctNodes(slices.Concat(check.formerNodes, p.nodesOfPath(tx, check.source))) {
 				verdicts[i] = append(verdicts[i], pathVerdict{node: node})
 			}
 		}
@@ -166,7 +168,10 @@ func (p *planner) nodesOfPath(tx store.ReadTx, source string) (nodes []*store.No
 			nodes = append(nodes, possibleNodes(tx, spec)...)
 		}
 	}
+	return nodes
+}
 
+func distinctNodes(nodes []*store.Node) []*store.Node {
 	slices.SortFunc(nodes, func(a, b *store.Node) int { return strings.Compare(a.Id, b.Id) })
 	return slices.CompactFunc(nodes, func(a, b *store.Node) bool { return a.Id == b.Id })
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
@@ -50,6 +51,7 @@ func (p *planner) planBinds(ctx context.Context) error {
 			return err
 		}
 	}
+	p.nameSinglePaths()
 	return nil
 }
 
@@ -90,12 +92,14 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	switch {
 	case b.HasFiles() && !taken:
 		if b.Decided == "" && mayWrite(p.Services, b) {
-			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`+copyFileFirst)
+			p.noticeAbout(project.Warns, b.Path, `uploaded and mounted read-only, although the bind has no :ro. If tasks write there, set `+sharedSetting(project.BindNode)+copyFileFirst)
 		}
 		return p.carry(ctx, b)
 	case b.HasFiles() && b.Decided == project.BindFiles:
 		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
 		return p.carry(ctx, b)
+	case p.isLateReadOnly(b, former):
+		return p.planLateReadOnly(ctx, b)
 	}
 	p.leaveToNodes(b, former, taken)
 	return nil
@@ -153,6 +157,24 @@ func bindSetting(b project.Bind, value string) string {
 	return fmt.Sprintf(`"x-skein: {binds: {%s: %s}}"`, printable.YAMLPath(b.Path), value)
 }
 
+// sharedSetting is bindSetting for a notice that several binds may share.
+func sharedSetting(value string) string {
+	return fmt.Sprintf(`"x-skein: {binds: {PATH: %s}}"`, value)
+}
+
+// nameSinglePaths fills in each sharedSetting whose notice has turned out to be about only one bind.
+func (p *planner) nameSinglePaths() {
+	for i := range p.states {
+		notice := &p.states[i]
+		if len(notice.subjects) != 1 {
+			continue
+		}
+		for _, value := range []string{project.BindFiles, project.BindNode} {
+			notice.Text = strings.ReplaceAll(notice.Text, sharedSetting(value), bindSetting(project.Bind{Path: notice.subjects[0]}, value))
+		}
+	}
+}
+
 func isBind(m mount.Mount) bool { return m.Type == mount.TypeBind || m.Type == project.MountFiles }
 
 func bindsOf(spec *swarm.ServiceSpec) []mount.Mount {
@@ -172,12 +194,17 @@ func boundBefore(tx store.ReadTx, hostPath string) bool {
 	return slices.ContainsFunc(tx.Services(), binds) || writtenBefore(tx, hostPath)
 }
 
-// writtenBefore reports whether a task has written to a path of the nodes, or to one in or above it, or a service or a kept revision may have.
-func writtenBefore(tx store.ReadTx, hostPath string) bool {
-	writes := func(m mount.Mount) bool {
+// writesAround matches the writable binds of a path of the nodes, and of those in or above it.
+func writesAround(hostPath string) func(mount.Mount) bool {
+	return func(m mount.Mount) bool {
 		overlaps := project.Within(m.Source, hostPath) || project.Within(hostPath, m.Source)
 		return !m.ReadOnly && overlaps && m.Source != "/" // an agent that has the whole node says nothing about one path
 	}
+}
+
+// writtenBefore reports whether a task has written to a path of the nodes, or to one in or above it, or a service or a kept revision may have.
+func writtenBefore(tx store.ReadTx, hostPath string) bool {
+	writes := writesAround(hostPath)
 	for _, svc := range tx.Services() {
 		if slices.ContainsFunc(bindsOf(svc.Spec), writes) {
 			return true

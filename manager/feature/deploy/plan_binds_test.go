@@ -117,7 +117,7 @@ func TestFilesTravel(t *testing.T) {
 }
 
 func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
-	const stays, decides = "/data<bind/ci/data", "x-skein: {binds: {PATH: files}}"
+	const stays, decides = "/data<bind/ci/data", "x-skein: {binds: {./data: files}}"
 	laptop := func(service, source string) project.Project {
 		return bound(app(service, "db", binds(source+":/data:ro")), found(source, "rows", "test"))
 	}

@@ -97,9 +97,14 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 	}
 
 	changesSource := former.Source != "" && former.Source != b.Source
-	if len(b.Seeds) == 0 && changesSource {
+	switch {
+	case len(b.Seeds) == 0 && changesSource:
 		p.leaveToNodes(b, former, true)
-	} else if !p.checkOutgrownFolder(b) {
+	case p.gainsReadOnly(b, former) && p.isLateReadOnly(b, former):
+		// The nodes have the seeds of earlier deploys there, and would get no more.
+		local, _ := p.localFiles(b)
+		p.checkHiddenFiles(b, local, false)
+	case !p.checkOutgrownFolder(b):
 		p.describeSeeds(b, names)
 	}
 	return nil
@@ -112,7 +117,7 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 		if b.HasFiles() {
 			why = "it was a writable folder, which may hold data"
 		}
-		p.noticeAbout(project.Warns, b.Path, "not uploaded, so tasks get the folder as it is on their node: "+why+". "+p.howToDecide(b))
+		p.noticeAbout(project.Warns, b.Path, "not uploaded, so tasks get the folder as it is on their node: "+why+". "+howToDecide(b))
 	}
 	if !slices.ContainsFunc(secrets, func(name string) bool { return deployed[name].id == "" }) {
 		return
@@ -121,11 +126,12 @@ func (p *planner) describeSeeds(b project.Bind, secrets []string) {
 	wasSeeded := slices.ContainsFunc(keys(deployed), func(name string) bool { return deployed[name].bind == b.Path })
 	if !wasSeeded {
 		p.noticeAbout(project.Informs, b.Path, "the files that git tracks are copied to the node, but never over one that was changed there: the log of that node's daemon names those. Add :ro if no task writes there")
+		p.warnOfUntracked(b)
 	}
-	p.warnOfUntracked(b)
 }
 
-// warnOfUntracked advises "git add" only for source code, since other files often hold passwords.
+// warnOfUntracked is for the deploy that adds a bind, since later files are often those of a run on the client.
+// It advises "git add" only for source code, since other files often hold passwords.
 func (p *planner) warnOfUntracked(b project.Bind) {
 	if len(b.Untracked) == 0 {
 		return

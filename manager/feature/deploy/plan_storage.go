@@ -32,7 +32,7 @@ func (p *planner) recordStorage(ctx context.Context) error {
 		if _, isPreview := previewstate.Get(tx, p.stack); isPreview {
 			return // A path that it binds is another stack's.
 		}
-		if len(p.paths.OnNodes) > 0 {
+		if len(p.paths.OnNodes) > 0 || p.paths.Unfilled != nil { // An empty list has just lost its last entry.
 			changes = append(changes, volumes.Projects.Put(p.stack, p.paths))
 		}
 		for _, path := range folders {

@@ -13,6 +13,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/volumes"
 )
 
 func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record, error) {
@@ -28,6 +29,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.OthersImages = othersImages(tx, r.Ref, source, userOf(tx, r.Author))
 		out.EnvFilesByProject = envFilesByProject(tx, source.Inputs.Project)
+		out.UnfilledBinds = volumes.Projects.Get(tx, r.Ref).Value.Unfilled
 		out.Source = &source
 		if source.Deploy == "" {
 			out.Source = pageSource(tx, r.Ref)
