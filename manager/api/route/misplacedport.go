@@ -24,12 +24,30 @@ func RefuseMisplacedPorts(labels, former map[string]string) error {
 			continue
 		}
 
-		colon := strings.LastIndex(written.Path, ":")
-		if colon < 0 || written.setPort(written.Path[colon+1:]) != nil {
+		pathWithoutPort, found := written.takePortFromPath()
+		if !found {
 			continue
 		}
 		return fmt.Errorf("route %s has its port after its path: write %s:%d%s. If the path really is %s, give it in the route's option path",
-			written, written.Host, written.Port, strings.TrimSuffix(written.Path[:colon], "/"), written.Path)
+			written, written.Host, written.Port, pathWithoutPort, written.Path)
 	}
 	return nil
+}
+
+// takePortFromPath sets the port from the first segment of the path that ends in one, and returns the path without it.
+func (r *Route) takePortFromPath() (path string, found bool) {
+	segments := strings.Split(r.Path, "/")
+	for i, segment := range segments {
+		colon := strings.LastIndex(segment, ":")
+		if colon < 0 || r.setPort(segment[colon+1:]) != nil {
+			continue
+		}
+
+		segments[i] = segment[:colon]
+		if segments[i] == "" {
+			segments = slices.Delete(segments, i, i+1)
+		}
+		return strings.Join(segments, "/"), true
+	}
+	return "", false
 }
