@@ -225,11 +225,12 @@ func (r *review) describeDoubt(recall *route.Split) string {
 func (r *review) notes() []string {
 	total := CountOf(r.clients.Samples.sum().New)
 	replaced := len(r.before.Old) > 0 && !slices.Contains(r.before.Old, r.next.Revisions[0])
+	isTested := r.passesSomeTest() || r.newRoutes != nil // The tests of new routes report their own result.
 	switch {
 	case r.hadErrors:
 		const text = "%d of %d requests to %s failed during this change%s. Check it with: skein logs %[3]s"
 		return []string{fmt.Sprintf(text, total.Failed, total.Requests, r.svc.Name, r.failedPaths())}
-	case replaced && total.Requests == 0 && !r.passesSomeTest():
+	case replaced && total.Requests == 0 && !isTested:
 		return []string{"Did not compare the error rate of " + r.svc.Name + ": no request has reached the new version"}
 	}
 	return nil

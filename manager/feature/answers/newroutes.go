@@ -8,11 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"skein/manager/api/health"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/diagnose"
 	"skein/manager/feature/routes"
 	"skein/manager/store"
+	"skein/runtime/instant"
 )
 
 // This file tests the routes that have never worked. There is no old version to compare with, so one response is all that counts.
@@ -43,7 +45,9 @@ type FirstResponses struct {
 	Detail string
 
 	// Failure is set if the service has given nothing but server errors, or no response.
-	Failure  *project.Cause
+	Failure *project.Cause
+	// Down is the same failure for "skein status".
+	Down     Down
 	Warnings []string
 }
 
@@ -62,10 +66,12 @@ type newRouteTest struct {
 	answerAsked time.Time            // when its request was sent
 }
 
-// provesRunning reports whether the app has given any response but a server error.
-func (t *newRouteTest) provesRunning() bool {
-	return t.answer != nil && (t.answer.Loops || t.answer.Status > 0 && t.answer.Status < http.StatusInternalServerError)
+// ProvesRunning reports whether the app has given any response but a server error.
+func ProvesRunning(a diagnose.TestAnswer) bool {
+	return a.Loops || a.Status > 0 && a.Status < http.StatusInternalServerError
 }
+
+func (t *newRouteTest) provesRunning() bool { return t.answer != nil && ProvesRunning(*t.answer) }
 
 // LookAtNewRoutes takes in the responses of a service's new routes, and asks for further test requests. It waits for none beyond a
 // deadline, unless that is zero.
@@ -80,7 +86,7 @@ func (s *Site) LookAtNewRoutes(tx store.ReadTx, of NewRoutes, deadline, now time
 
 	// A route that gets no test request may be the one that works.
 	needsProof := of.NeedsProof && isComplete && !s.hasServedVisitors(of.Service.Id, serving) && !tests.some((*newRouteTest).provesRunning)
-	end := tests.since.Add(tests.patience(of.Service))
+	end := instant.Latest(tests.since.Add(tests.patience(of.Service)), serving.LastStart.Add(startPeriod(of.Service)))
 	if !needsProof {
 		tests.provenAt = cmp.Or(tests.provenAt, now)
 		end = tests.provenAt.Add(otherRoutesWait)
@@ -103,7 +109,10 @@ func (s *Site) LookAtNewRoutes(tx store.ReadTx, of NewRoutes, deadline, now time
 		s.askNewRoutes(tests, awaited, serving, now)
 		return FirstResponses{Waits: true, Detail: describeFirstWait(failed)}
 	case needsProof && len(failed) > 0:
-		return FirstResponses{Failure: failureOfNewRoutes(tx, of.Service, serving, failed)}
+		return FirstResponses{
+			Failure: failureOfNewRoutes(tx, of.Service, serving, failed),
+			Down:    Down{Service: of.Service.Name, Symptom: health.Requests, Text: strings.Join(failed, ", "), Tested: true},
+		}
 	case needsProof:
 		const text = "warning: %s has not responded to a test request yet. See: skein why %[1]s"
 		return FirstResponses{Warnings: []string{fmt.Sprintf(text, of.Service.Name)}}
@@ -195,6 +204,15 @@ func (tests *newRouteTests) patience(svc *store.Service) time.Duration {
 	return firstResponsePatience
 }
 
+// startPeriod is how long the owner says that a task may take to start. It needs no test in the health check.
+func startPeriod(svc *store.Service) time.Duration {
+	c := svc.Spec.TaskTemplate.ContainerSpec
+	if c == nil || c.Healthcheck == nil {
+		return 0
+	}
+	return c.Healthcheck.StartPeriod
+}
+
 func (tests *newRouteTests) describeFailures(testable []route.Route) (failed []string) {
 	for _, r := range testable {
 		if t := tests.routes[r.String()]; t.answer != nil && !t.provesRunning() {
@@ -212,7 +230,8 @@ func describeFirstWait(failed []string) string {
 }
 
 func failureOfNewRoutes(tx store.ReadTx, svc *store.Service, serving Version, failed []string) *project.Cause {
-	const text = `%s runs, but none of its routes works: %s. See "skein why %[1]s" and "skein logs %[1]s"`
+	const text = `%s runs, but none of its routes works: %s. See "skein why %[1]s" and "skein logs %[1]s". ` +
+		`If it only starts slowly, give it a longer healthcheck.start_period`
 	return &project.Cause{
 		Service: svc.Name,
 		Task:    serving.oldest.ID,

@@ -36,6 +36,8 @@ type change struct {
 type outage struct {
 	answers.Down
 	found time.Time
+	// neverWorked says that no route of the service has worked yet. One good response on any of them ends such an outage.
+	neverWorked bool
 }
 
 // lastChanges returns that of each service, by id.
@@ -60,8 +62,23 @@ func lastChanges(tx store.ReadTx) map[string]change {
 				changes[svc.Id] = change{ended: ofStack.ended}
 			}
 		}
+		_ = store.Try(func() { addRoutesThatNeverWorked(tx, stack, changes) })
 	}
 	return changes
+}
+
+func addRoutesThatNeverWorked(tx store.ReadTx, stack string, changes map[string]change) {
+	all, tested := deploy.NeverWorked(tx, stack)
+	for _, down := range all {
+		svc := tx.ServiceByName(down.Service)
+		if svc == nil || !route.IsRouted(svc.Spec) || changes[svc.Id].outage != nil {
+			continue
+		}
+
+		c := changes[svc.Id]
+		c.outage = &outage{Down: down, found: tested, neverWorked: true}
+		changes[svc.Id] = c
+	}
 }
 
 func lastVerdict(tx store.ReadTx, stack string) deploy.Ending {
@@ -117,6 +134,10 @@ func (t *outageTests) note(o *outage, tests []diagnose.TestAnswer, now time.Time
 }
 
 func (o *outage) showsIn(tests []diagnose.TestAnswer) bool {
+	if o.neverWorked {
+		return !slices.ContainsFunc(tests, answers.ProvesRunning)
+	}
+
 	refused := 0
 	for _, a := range tests {
 		if symptom := answers.SymptomOfTest(a); symptom == health.Refuses {
@@ -142,8 +163,12 @@ func (o *outage) servesMost(clients route.Counters) bool {
 	return 2*served > clients.Requests
 }
 
-// isOverForClients reports whether the requests since the verdict show the end of an outage that only clients saw. It may be nil.
+// isOverForClients reports whether the requests since the verdict show the end of an outage that clients can end. It may be nil.
 func (o *outage) isOverForClients(h history, now time.Time) bool {
+	if o != nil && o.neverWorked {
+		clients := h.since(o.found).sum()
+		return answers.Good(clients) > clients.Redirects // The proxy itself may have redirected them.
+	}
 	if o == nil || o.Tested {
 		return false
 	}
@@ -171,15 +196,20 @@ func (v *verdict) leftDown(o *outage, tests outageTests, h history, leaderSince 
 		return
 	}
 
+	if o.neverWorked && v.Wanted == 0 {
+		return // Without tasks, no request could end it.
+	}
+
 	// A later leader does not know whether the one before it saw the site recover.
-	sawAllClients := !o.Tested && !leaderSince.IsZero() && leaderSince.Before(o.found)
+	clientsCanEndIt := !o.Tested || o.neverWorked
+	sawAllClients := clientsCanEndIt && !leaderSince.IsZero() && leaderSince.Before(o.found)
 	isFresh := v.now.Sub(o.found) < outageLife || v.now.Sub(tests.failed) < outageLife
 	if !isFresh && !sawAllClients {
 		return
 	}
 
 	state := health.Down
-	if o.Partial || o.servesMost(h.since(o.found).latest(enough, v.now).sum()) {
+	if o.Partial || !o.neverWorked && o.servesMost(h.since(o.found).latest(enough, v.now).sum()) {
 		state = health.Degraded
 	}
 	v.add(state, o.Symptom, "the last change ended with failing requests: %s", o.Text)

@@ -137,3 +137,48 @@ func TestAFailedVerdictStandsUntilClientsAreServed(t *testing.T) {
 		})
 	}
 }
+
+func TestSiteThatNeverWorkedIsDownUntilARequestSucceeds(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		tests   []diagnose.TestAnswer
+		visitor int // the status of one request; 0: none
+		asleep  bool
+		want    health.State
+	}{
+		{name: "tests keep failing", tests: []diagnose.TestAnswer{{Status: 500}, {}}, want: health.Down},
+		{name: "no test gets through", want: health.Down},
+		{name: "one of two routes works", tests: []diagnose.TestAnswer{{Status: 500}, {Status: 404}}, want: health.Healthy},
+		{name: "a visitor is served", tests: []diagnose.TestAnswer{{Status: 500}}, visitor: 200, want: health.Healthy},
+		{name: "a visitor gets an error", visitor: 500, want: health.Down},
+		{name: "no task is wanted", asleep: true, want: health.Healthy},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			now := time.Unix(1e9, 0)
+			down := answers.Down{Service: "front", Symptom: health.Requests, Tested: true}
+			last := change{outage: &outage{Down: down, found: now, neverWorked: true}}
+
+			var all sites
+			all.reset(now.Add(-time.Second))
+			var total route.Counters
+			for i := range time.Hour / readEvery {
+				now = now.Add(readEvery)
+				if i == 1 && tc.visitor != 0 {
+					total.Observe(tc.visitor, time.Millisecond, true)
+				}
+				for _, due := range all.read(reading{now, map[string]route.Counters{"front": total}}, map[string]change{"front": last}) {
+					all.noteTests(due, tc.tests, 0, now)
+				}
+			}
+
+			got := newVerdict(&store.Service{ServiceRecord: &api.ServiceRecord{Id: "front"}, Spec: &swarm.ServiceSpec{}}, now)
+			if !tc.asleep {
+				got.Wanted = 1
+			}
+			all.judge(got, total, last)
+			if got.State != tc.want {
+				t.Errorf("%s %v, want %s", got.State, got.Reasons, tc.want)
+			}
+		})
+	}
+}

@@ -4,7 +4,9 @@ package deploy
 
 import (
 	"cmp"
+	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -12,12 +14,15 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/feature/answers"
+	"skein/manager/store"
 )
 
 // newRoutesVerdict is what the tests of a deploy's new routes have shown.
 type newRoutesVerdict struct {
 	// Failing names the services none of whose routes has worked. Later deploys test them again.
 	Failing []string `json:",omitempty"`
+	// Down has what their test requests got.
+	Down []answers.Down `json:",omitempty"`
 }
 
 // judgeNewRoutes runs when all steps are done, since a post-deploy hook may be what makes the site work. It returns the cause for which the
@@ -25,6 +30,9 @@ type newRoutesVerdict struct {
 func (p *pass) judgeNewRoutes() (cause *project.Cause, waits bool) {
 	all := p.newRoutes()
 	if len(all) == 0 {
+		if p.Source == project.FromRollback && len(p.servicesWithoutWorkingRoute()) > 0 {
+			p.NewRoutes = &newRoutesVerdict{} // It has left the version that failed.
+		}
 		return nil, false
 	}
 
@@ -47,6 +55,7 @@ func (p *pass) judgeNewRoutes() (cause *project.Cause, waits bool) {
 		if heard.Failure != nil {
 			cause = cmp.Or(cause, heard.Failure)
 			verdict.Failing = append(verdict.Failing, routes.Service.Name)
+			verdict.Down = append(verdict.Down, heard.Down)
 		}
 	}
 
@@ -62,7 +71,11 @@ func (p *pass) judgeNewRoutes() (cause *project.Cause, waits bool) {
 
 // newRoutes returns, for each service, the routes that the stack's last good revision lacks, or that have failed ever since.
 func (p *pass) newRoutes() (all []answers.NewRoutes) {
-	// Scripts expect Docker's result of "stack deploy", and a rollback is never held up.
+	if p.Source == project.FromRollback {
+		return p.routesToRetest()
+	}
+
+	// Scripts expect Docker's result of "stack deploy".
 	isJudged := p.Source == project.FromProject && !p.isStackDeploy() || p.Source == project.FromEnv
 	if !isJudged {
 		return nil
@@ -101,6 +114,55 @@ func (p *pass) newRoutes() (all []answers.NewRoutes) {
 	return all
 }
 
+// routesToRetest returns the routes that a rollback brings back, and that had never worked. Other routes do not delay its verdict.
+func (p *pass) routesToRetest() (all []answers.NewRoutes) {
+	for _, name := range p.Retests {
+		if svc := p.service(name); svc != nil {
+			all = append(all, answers.NewRoutes{Service: svc, Routes: route.OfSpec(svc.Spec), NeedsProof: true})
+		}
+	}
+	return all
+}
+
+// planRouteRetests lets a rollback return to a revision whose routes had failed, since a migration by hand may have cured it.
+func (p *planner) planRouteRetests(context.Context) error {
+	if p.earlier == nil {
+		return nil
+	}
+
+	var tested *record
+	p.view(func(tx store.ReadTx) { tested = lastRouteTest(tx, p.stack, p.returnsTo.Revision) })
+	if tested == nil {
+		return nil
+	}
+
+	p.rec.Retests = p.earlier.withTestedRoutes(tested.NewRoutes.Failing)
+	for _, name := range p.rec.Retests {
+		p.event(project.Warns, "revision %d had failed, because no route of %s worked. "+
+			"If none works now, this rollback stays in place and exits with 1", tested.Revision, name)
+	}
+	return nil
+}
+
+// admitFailingRoutes keeps anybody from taking a finished rollback for the return of a site that works.
+func (p *pass) admitFailingRoutes() {
+	failing := fallbacks.Get(p.tx, p.Stack).Value.withTestedRoutes(p.servicesWithoutWorkingRoute())
+	if len(failing) > 0 {
+		p.Cause.Message += ". The earlier version is back, but no route of " + strings.Join(failing, ", ") + " worked at its last test"
+	}
+}
+
+// withTestedRoutes returns those of some services that have routes in the revision, and are not exempt from tests.
+func (r revision) withTestedRoutes(services []string) (tested []string) {
+	for _, name := range services {
+		spec := r.Services[name].Spec
+		if spec != nil && route.IsRouted(spec) && rollout.ComparesAnswers(spec.Labels) {
+			tested = append(tested, name)
+		}
+	}
+	return tested
+}
+
 func (p *pass) hadWorkingRoute(service string, failing []string) bool {
 	before := fallbacks.Get(p.tx, p.Stack).Value.Services[service].Spec
 	return before != nil && route.IsRouted(before) && !slices.Contains(failing, service)
@@ -108,9 +170,17 @@ func (p *pass) hadWorkingRoute(service string, failing []string) bool {
 
 // servicesWithoutWorkingRoute returns those that have failed the stack's latest test of new routes.
 func (p *pass) servicesWithoutWorkingRoute() []string {
-	for _, rec := range history(p.tx, p.Stack) {
-		if rec != nil && rec.NewRoutes != nil {
-			return rec.NewRoutes.Failing
+	if tested := lastRouteTest(p.tx, p.Stack, p.Revision); tested != nil {
+		return tested.NewRoutes.Failing
+	}
+	return nil
+}
+
+// lastRouteTest returns the newest deploy up to a revision that has a verdict on new routes; nil if there is none.
+func lastRouteTest(tx store.ReadTx, stack string, upTo uint64) *record {
+	for _, rec := range history(tx, stack) {
+		if rec != nil && rec.Revision <= upTo && rec.NewRoutes != nil {
+			return rec
 		}
 	}
 	return nil

@@ -1,11 +1,13 @@
 package deploy
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/store"
 )
@@ -35,6 +37,7 @@ func TestFirstDeployNeedsAWorkingRoute(t *testing.T) {
 		}
 	}
 	const secondRoute = `"Labels":{"skein.routes.1.host":"other.test"}`
+	const startPeriod = `"TaskTemplate":{"ContainerSpec":{"Healthcheck":{"StartPeriod":120000000000}}}`
 
 	for _, tc := range []struct {
 		name     string
@@ -57,6 +60,8 @@ func TestFirstDeployNeedsAWorkingRoute(t *testing.T) {
 		{name: "no response", respond: func(visit) reply { return reply{status: 200, took: time.Hour} }, fails: "no answer in time"},
 		{name: "the timeout comes first", respond: always(500), timeout: 15 * time.Second, fails: "gets 500", within: 16 * time.Second},
 		{name: "errors while it starts", respond: until(20*time.Second, 500)},
+		{name: "errors within its start_period", spec: startPeriod, respond: until(100*time.Second, 500)},
+		{name: "errors beyond its start_period", spec: startPeriod, respond: always(500), fails: "start_period", within: 130 * time.Second},
 		{name: "a backend that starts slowly", respond: until(50*time.Second, 502)},
 		{name: "two routes that start slowly", spec: secondRoute, respond: until(20*time.Second, 500)},
 		{name: "one of two routes", spec: secondRoute, respond: onlyFor(func(v visit) bool { return v.host != "other.test" }), warns: "other.test returns 500"},
@@ -148,4 +153,104 @@ func TestFurtherRouteOnlyWarns(t *testing.T) {
 			p.Errorf("the next deploy repeats %q", d.Warnings)
 		}
 	})
+}
+
+func (p *proxies) expectNeverWorked(want int) {
+	p.Helper()
+	p.store.View(func(tx store.ReadTx) {
+		if down, _ := NeverWorked(tx, "shop"); len(down) != want {
+			p.Errorf("status is told of %v, want %d services", down, want)
+		}
+	})
+}
+
+func TestRollbackToASiteThatNeverWorked(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		respond func(visit) reply
+		want    project.State
+		down    int
+	}{
+		{name: "it still fails", respond: byImage, want: project.Failed, down: 1},
+		{name: "a migration has cured it", respond: func(visit) reply { return okay }, want: project.Succeeded},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			withProxies(t, 0, func(p *proxies) {
+				first := p.deploy(shop(routedWeb("errors")), project.Failed)
+				if said := fmt.Sprint(first.Events); !strings.Contains(said, noGoodRevision) {
+					p.Errorf("the first deploy says %s", said)
+				}
+				p.expectNeverWorked(1)
+
+				fix := p.deploy(shop(routedWeb("v1")), project.Succeeded)
+				if said := fmt.Sprint(fix.Events); strings.Contains(said, "Did not compare") {
+					p.Errorf("the fix says %s", said)
+				}
+				p.expectNeverWorked(0)
+
+				p.respondWith(tc.respond)
+				plan := ask[project.Plan](p.cluster, post+"rollback", "shop?plan", project.Rollback{})
+				if said := fmt.Sprint(plan); !strings.Contains(said, "revision 1 had failed") {
+					p.Errorf("the plan says %s", said)
+				}
+				p.await(ask[project.Deploy](p.cluster, post+"rollback", "shop", project.Rollback{}), tc.want)
+				p.is(shop(routedWeb("errors")))
+				p.expectNeverWorked(tc.down)
+
+				// A revision that has worked is not tested.
+				p.respondWith(func(visit) reply { return serverError })
+				p.await(ask[project.Deploy](p.cluster, post+"rollback", "shop", project.Rollback{To: fix.Revision}), project.Succeeded)
+				p.expectNeverWorked(0)
+			})
+		})
+	}
+}
+
+func TestCrashOnTopOfASiteThatNeverWorked(t *testing.T) {
+	withProxies(t, 0, func(p *proxies) {
+		p.deploy(shop(routedWeb("errors")), project.Failed)
+
+		crash := p.deploy(shop(routedWeb("crash")), project.RolledBack)
+		if !strings.Contains(crash.Cause.Message, "no route of shop_web worked") {
+			p.Errorf("cause %q hides that the site is down", crash.Cause.Message)
+		}
+		p.expectNeverWorked(1)
+
+		p.deploy(shop(routedWeb("errors")), project.Failed)
+	})
+}
+
+// atFeatureLevel shows a store with a lower level, which the store itself would refuse.
+type atFeatureLevel struct {
+	store.ReadTx
+	level uint32
+}
+
+func (tx atFeatureLevel) Cluster() *api.ClusterRecord {
+	return &api.ClusterRecord{FeatureLevel: tx.level}
+}
+
+func TestNewRoutesFailNoDeployBesideOlderManagers(t *testing.T) {
+	for _, tc := range []struct {
+		name       string
+		level      uint32
+		needsProof bool
+	}{
+		{name: "during the upgrade", level: api.LevelSafeDefaults - 1},
+		{name: "after it", level: api.LevelSafeDefaults, needsProof: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			withProxies(t, 0, func(p *proxies) {
+				first := p.deploy(shop(routedWeb("v1")), project.Succeeded)
+
+				p.store.View(func(tx store.ReadTx) {
+					look := pass{record: load(tx, first.ID), target: revisions.Get(tx, first.ID).Value}
+					look.tx = &collector{ReadTx: atFeatureLevel{tx, tc.level}}
+					if got := look.newRoutes(); len(got) != 1 || got[0].NeedsProof != tc.needsProof {
+						p.Errorf("got %+v, want one service with NeedsProof %t", got, tc.needsProof)
+					}
+				})
+			})
+		})
+	}
 }

@@ -33,3 +33,18 @@ func LastChange(tx store.ReadTx, stack string) Ending {
 	}
 	return Ending{}
 }
+
+// NeverWorked returns the services that have failed the stack's latest test of new routes, and its time. It returns none once a later
+// change has succeeded. One that was rolled back has only brought them back.
+func NeverWorked(tx store.ReadTx, stack string) (down []answers.Down, tested time.Time) {
+	for _, revision := range slices.Backward(stacks.Get(tx, stack).Value.Revisions) {
+		switch r := load(tx, project.ID(stack, revision)); {
+		case r == nil:
+		case r.NewRoutes != nil:
+			return r.NewRoutes.Down, r.Ended
+		case r.State == project.Succeeded && isResponsibleForAny(r.Steps):
+			return nil, time.Time{}
+		}
+	}
+	return nil, time.Time{}
+}

@@ -184,7 +184,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.checkLostHosts, p.planTasks, p.checkDevices,
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
-		p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,
+		p.planRouteRetests, p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,
 		p.checkAbandonedData, p.checkSplitVolumes, p.checkWaysAroundRoutes, p.checkPortsAroundRoutes, p.checkUncoveredData, p.checkKeptSwitches,
 		p.checkBorrowedImages,
 	}

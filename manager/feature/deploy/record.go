@@ -57,6 +57,8 @@ type record struct {
 	Site *answers.Record `json:",omitempty"`
 	// NewRoutes is nil unless the deploy had such routes, and came as far as their test.
 	NewRoutes *newRoutesVerdict `json:",omitempty"`
+	// Retests names the services whose routes had never worked in the revision that a rollback by hand returns to.
+	Retests []string `json:",omitempty"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
 	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. A deploy in progress has both.

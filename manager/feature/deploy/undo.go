@@ -19,6 +19,8 @@ import (
 	"skein/runtime/reason"
 )
 
+const noGoodRevision = "the stack has no good revision yet"
+
 // fail begins the rollback of the stack, or ends the deploy and says why there is none.
 func (p *pass) fail(f failure) {
 	explainEnd(f.cause, p.service(f.cause.Service))
@@ -66,7 +68,7 @@ func (p *pass) noRollback(fallback revision, cause *project.Cause) string {
 	case p.Options.NoRollback:
 		return "it was turned off for this deploy"
 	case len(fallback.Services) == 0:
-		return "the stack has no good revision yet"
+		return noGoodRevision
 	case p.Cancelled == "" && decision.Frozen(p.tx, p.service(cause.Service)):
 		// A freeze stops what Skein does by itself. A cancellation is a person's order.
 		return "the cluster or the service is frozen"
@@ -305,6 +307,7 @@ func (p *pass) watchRollback() {
 	case cause != nil:
 		p.end(p.tx, project.Failed, cause)
 	case !p.hasStep(project.RollingBack):
+		p.admitFailingRoutes()
 		p.end(p.tx, project.RolledBack, nil)
 	case p.Cancelled != "":
 		p.end(p.tx, project.Failed, &project.Cause{Message: "cancelled by " + p.Cancelled})

@@ -28,7 +28,7 @@ func (p *pass) finish() {
 	p.completeFinishedUpdates()
 
 	if shortfall := cmp.Or(p.lostEdit(), siteFailure); shortfall != nil {
-		p.fail(failureAfterApplying(shortfall))
+		p.fail(p.failureAfterApplying(shortfall))
 		return
 	}
 	p.end(p.tx, project.Succeeded, nil)
@@ -36,8 +36,16 @@ func (p *pass) finish() {
 
 // failureAfterApplying is the failure of a deploy that has made all its changes, while the result is not what its files say. Nothing is
 // rolled back, the next deploy starts from this one, and a rollback by hand may choose it.
-func failureAfterApplying(shortfall *project.Cause) failure {
+func (p *pass) failureAfterApplying(shortfall *project.Cause) failure {
 	cause := *shortfall
 	cause.Message += ". The deploy's changes stay in place"
-	return failure{cause: &cause, whyNoRollback: "that would not remove the cause", stands: true}
+
+	why := "that would not remove the cause"
+	switch {
+	case p.Source == project.FromRollback:
+		why = "a rollback by hand is not undone for that"
+	case len(fallbacks.Get(p.tx, p.Stack).Value.Services) == 0:
+		why = noGoodRevision
+	}
+	return failure{cause: &cause, whyNoRollback: why, stands: true}
 }
