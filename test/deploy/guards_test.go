@@ -90,7 +90,15 @@ func TestTheGate(t *testing.T) {
 	name := fmt.Sprint("gate", u.port())
 	u.env = append(u.env, "NAME="+name, "CI=", "XDG_CACHE_HOME="+t.TempDir())
 	useVolume := func(volume string) {
-		const file = "name: %s\nservices:\n  db: {image: \"${APP}:v1\", volumes: [\"%s:/data\"], deploy: {update_config: {monitor: 1s}}}\nvolumes: {%[2]s: {}}\n"
+		const file = `name: %s
+services:
+  db:
+    image: ${APP}:v1
+    volumes: ["%s:/data"]
+    # A plan covers its nodes, and other tests change which one is the emptiest.
+    deploy: {update_config: {monitor: 1s}, placement: {constraints: [node.role==manager]}}
+volumes: {%[2]s: {}}
+`
 		u.write("compose.yaml", fmt.Sprintf(file, name, volume))
 	}
 	mounted := "skein service inspect -f '{{(index .Spec.TaskTemplate.ContainerSpec.Mounts 0).Source}}' ${NAME}_db"

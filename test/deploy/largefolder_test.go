@@ -21,7 +21,7 @@ type largeSite struct {
 }
 
 // deployLargeSite deploys from one checkout, and then the same files from another. Each file has 40 kB.
-func deployLargeSite(u *user, files int) largeSite {
+func deployLargeSite(u *user, files int, constraint string) largeSite {
 	s := largeSite{user: u, port: u.port(), files: files}
 	s.name = fmt.Sprint("site", s.port)
 	for i := range files {
@@ -34,8 +34,12 @@ func deployLargeSite(u *user, files int) largeSite {
     image: ${APP}:v1
     ports: ["%d:8080"]
     volumes: [./site:/www:ro, ./robots.txt:/www/new/robots.txt:ro]
-    deploy: {replicas: 3, update_config: {monitor: 100ms, parallelism: 0}, rollback_config: {monitor: 100ms, parallelism: 0}}
-`, s.port))
+    deploy:
+      replicas: 3
+      placement: {constraints: [%s]}
+      update_config: {monitor: 100ms, parallelism: 0}
+      rollback_config: {monitor: 100ms, parallelism: 0}
+`, s.port, constraint))
 
 	// These nodes see our disk. With the checkout moved away, a path of the node would be empty.
 	u.run("cd first && skein deploy --strict "+s.name+" && cd .. && cp -r first second && rm -r first", 0, "Uploading ./site")
@@ -68,7 +72,8 @@ func (s largeSite) edit(version string) {
 }
 
 func TestALargeFolderIsUploaded(t *testing.T) {
-	s := deployLargeSite(newUser(t), 60)
+	// A plan covers its nodes, and other tests change which one is the emptiest.
+	s := deployLargeSite(newUser(t), 60, "node.role==manager")
 	s.edit("two")
 
 	s.run("skein rollback "+s.name, 0)
@@ -99,7 +104,7 @@ func TestALargeSiteSurvivesANodesLoss(t *testing.T) {
 	}
 	u.env = append(u.env, "APP="+registry+"/app")
 	connectTo(own.Nodes[2])
-	s := deployLargeSite(u, 5000)
+	s := deployLargeSite(u, 5000, "")
 	s.edit("two")
 
 	t.Log("The node that took both uploads is lost.")

@@ -15,7 +15,8 @@ func TestPromotionRunsTheImagesOfStaging(t *testing.T) {
   web:
     build: {context: ., args: {RELEASE: "${RELEASE:?}", API: "${API}"}}
     routes: ["${COMPOSE_PROJECT_NAME}.test:8080"]
-    deploy: {update_config: {monitor: 100ms}}
+    # A plan covers its nodes, and other tests change which one is the emptiest.
+    deploy: {update_config: {monitor: 100ms}, placement: {constraints: [node.role==manager]}}
 `)
 	u.write(".env", "API=one\n")
 	u.write("staging.env", "API=one\n")

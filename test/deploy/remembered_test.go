@@ -15,7 +15,8 @@ services:
   web:
     image: ${APP}:v1
     environment: {API_KEY: "${API_KEY}"}
-    deploy: {update_config: {monitor: 100ms}}
+    # A plan covers its nodes, and other tests change which one is the emptiest.
+    deploy: {update_config: {monitor: 100ms}, placement: {constraints: [node.role==manager]}}
 `)
 	u.write("staging.yaml", "services: {web: {environment: {STAGE: staging}}}")
 	u.write(".env", "API_KEY=live-4711")
