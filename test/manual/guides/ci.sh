@@ -144,7 +144,7 @@ serves 'bbbbbbb fixed'
 # The registry stays down from here on, so n1 can get its copy only from n2.
 echo 503 >~/registry/status
 admin node update --availability active "$CLUSTER-n1"
-prints 'shop/web:bbbbbbb.*503' step Deploy
+refused 'shop/web:bbbbbbb.*503' step Deploy
 serves 'bbbbbbb fixed'
 
 be_admin
