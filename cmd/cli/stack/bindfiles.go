@@ -45,6 +45,20 @@ func lookAt(source string, skip skipFunc) (folder bool, why string) {
 	}
 }
 
+// errLinkToFolder is about what an image can hold, and secrets cannot.
+var errLinkToFolder = errors.New("is a link to a folder")
+
+// needsImage reports whether an error of budget.read only rules out secrets.
+func needsImage(err error) bool { return isPastLimits(err) || errors.Is(err, errLinkToFolder) }
+
+func errStrayLink(name string) error {
+	return fmt.Errorf("the link %s leads out of it, or to nothing. Remove the link, or point it at something in the folder", name)
+}
+
+func errSpecialFile(name string) error {
+	return fmt.Errorf("%s is no plain file. Remove it, or move it out of the folder", name)
+}
+
 // budget is how much more may travel with a deploy.
 type budget struct{ files, bytes int }
 
@@ -93,9 +107,9 @@ func (b *budget) read(source string, skip skipFunc) (files []project.File, err e
 func (b *budget) readWithin(source, name string) (project.File, error) {
 	real, err := filepath.EvalSymlinks(name)
 	if err != nil || !project.Within(filepath.ToSlash(real), filepath.ToSlash(source)) {
-		return project.File{}, fmt.Errorf("the link %s leads out of it, or to nothing", name)
+		return project.File{}, errStrayLink(name)
 	}
-	f, err := b.readFile(real)
+	f, err := b.readFile(name)
 	if name != source {
 		f.Name = filepath.ToSlash(name[len(source)+1:])
 	}
@@ -107,8 +121,10 @@ func (b *budget) readFile(name string) (f project.File, err error) {
 	switch {
 	case err != nil:
 		return f, err
+	case st.IsDir():
+		return f, fmt.Errorf("%s %w", name, errLinkToFolder)
 	case !st.Mode().IsRegular():
-		return f, fmt.Errorf("%s is no plain file", name)
+		return f, errSpecialFile(name)
 	case st.Size() > project.MaxFileBytes:
 		return f, limitError{fmt.Errorf("%s has %d KiB or more", name, (project.MaxFileBytes+1)>>10)}
 	case b.files == 0 || st.Size() > int64(b.bytes):

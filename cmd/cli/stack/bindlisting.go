@@ -80,7 +80,7 @@ func (l *listing) add(name string, entry fs.DirEntry) error {
 	f := listedFile{name: name}
 	switch {
 	case strings.Contains("/"+name, "/.wh."):
-		return fmt.Errorf(`%s has a name that begins with ".wh.", which an image cannot hold`, l.pathOf(f))
+		return fmt.Errorf(`%s has a name that begins with ".wh.", which an image cannot hold. Rename or remove it`, l.pathOf(f))
 	case info.Mode().IsRegular():
 		f.size = info.Size()
 		f.executable = info.Mode()&0o100 != 0
@@ -89,13 +89,16 @@ func (l *listing) add(name string, entry fs.DirEntry) error {
 			return err
 		}
 	default:
-		return fmt.Errorf("%s is no plain file", l.pathOf(f))
+		return errSpecialFile(l.pathOf(f))
 	}
 
 	l.entries = append(l.entries, f)
 	l.bytes += f.size
-	if len(l.entries) > packed.MaxFiles || l.bytes > packed.MaxBytes {
-		return fmt.Errorf("it has more than %d GiB or %d files", packed.MaxBytes>>30, packed.MaxFiles)
+	if len(l.entries) > packed.MaxFiles {
+		return fmt.Errorf("it has more than %d files, the limit of one bind", packed.MaxFiles)
+	}
+	if l.bytes > packed.MaxBytes {
+		return fmt.Errorf("it has more than %d GiB, the limit of one bind", packed.MaxBytes>>30)
 	}
 	return nil
 }
@@ -106,7 +109,7 @@ func (l *listing) pathOf(f listedFile) string { return filepath.Join(l.source, f
 func (l *listing) linkWithin(link string) (string, error) {
 	real, err := filepath.EvalSymlinks(link)
 	if err != nil || !project.Within(filepath.ToSlash(real), filepath.ToSlash(l.source)) {
-		return "", fmt.Errorf("the link %s leads out of it, or to nothing", link)
+		return "", errStrayLink(link)
 	}
 
 	target, err := filepath.Rel(filepath.Dir(link), real)

@@ -32,13 +32,13 @@ type packedPath struct {
 	rewrite   rewriteFunc
 }
 
-// examineLarge is examine for a bind that is past the limits of secrets, as tooLarge says. It leaves the layer to hashPackedBinds.
-func (s *Stack) examineLarge(b *project.Bind, skip skipFunc, tooLarge error) {
+// examineLarge is examine for a bind that secrets cannot hold, as cause says. It leaves the layer to hashPackedBinds.
+func (s *Stack) examineLarge(b *project.Bind, skip skipFunc, cause error) {
 	bound, asked := s.bound[b.Source], b.Decided == project.BindFiles
 
 	// Somebody may fill a deployed path of the nodes by other means. The leader would keep it too, so nothing is read or sent in vain.
 	if !s.packsLargeBinds || !asked && s.staysOnNodes(b.Source) {
-		b.Why = tooLarge.Error()
+		b.Why = cause.Error()
 		return
 	}
 

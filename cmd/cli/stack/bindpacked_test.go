@@ -15,8 +15,10 @@ import (
 )
 
 func TestWhatIsPacked(t *testing.T) {
-	writeTree(t, map[string]string{"site/photo": tooLarge, "small/a": "a", "dump.sql": tooLarge, "app.db": tooLarge + "\x00", "huge/a": "", "out/a": tooLarge})
-	if err := errors.Join(os.Truncate("huge/a", packed.MaxBytes+1), os.Symlink("../dump.sql", "out/b")); err != nil {
+	writeTree(t, map[string]string{"site/photo": tooLarge, "small/a": "a", "dump.sql": tooLarge, "app.db": tooLarge + "\x00", "huge/a": "", "out/a": tooLarge,
+		"linked/v2/a": "a", "dangling/a": "a"})
+	if err := errors.Join(os.Truncate("huge/a", packed.MaxBytes+1), os.Symlink("../dump.sql", "out/b"),
+		os.Symlink("v2", "linked/latest"), os.Symlink("gone", "dangling/b")); err != nil {
 		t.Fatal(err)
 	}
 
@@ -36,6 +38,9 @@ func TestWhatIsPacked(t *testing.T) {
 		{name: "a database without :ro", bind: "./app.db:/www", wantWhy: "may be data"},
 		{name: "past the limit", bind: "./huge:/www:ro", wantWhy: "more than 2 GiB"},
 		{name: "a link out of the folder", bind: "./out:/www:ro", wantWhy: "leads out"},
+		{name: "a small folder with a link to a folder", bind: "./linked:/www:ro", wantPacked: true},
+		{name: "that link at a lower feature level", bind: "./linked:/www:ro", oldCluster: true, wantWhy: "latest is a link to a folder"},
+		{name: "a link to nothing", bind: "./dangling:/www:ro", wantWhy: "Remove the link"},
 		{name: "a lower feature level", bind: "./site:/www:ro", oldCluster: true, wantWhy: "500 KiB"},
 		{name: "a deployed path of the nodes", bind: "./site:/www:ro", onNodes: true, wantWhy: "500 KiB"},
 		{name: "that path gains :ro", bind: "./site:/www:ro", onNodes: true, wasWritable: true, wantPacked: true},

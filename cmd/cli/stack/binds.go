@@ -170,7 +170,7 @@ func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
 	files, err := left.read(b.Source, skip)
 	full := slices.IndexFunc(bound.services, func(key string) bool { return mounted[key]+len(files) > project.MaxServiceFiles })
 	switch {
-	case isPastLimits(err):
+	case needsImage(err):
 		s.examineLarge(b, skip, err)
 	case err != nil:
 		b.Why = err.Error()
