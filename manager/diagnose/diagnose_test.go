@@ -268,6 +268,8 @@ func TestWhy(t *testing.T) {
 		{`{}`, "failed", code(reason.CommandPlatform), "problem platform"},
 		{`{}`, "preparing", code(reason.RegistryCA), "/etc/docker/certs.d/r.test/ca.crt"},
 		{`{}`, "preparing", code(reason.RegistryTrouble), "problem registry $"},
+		{`{"ContainerSpec":{"Mounts":[{"Type":"image","Source":"files.skein.invalid/a","ImageOptions":{"Subpath":"project/d"}}]}}`,
+			"preparing", reason.RegistryTrouble.About("files.skein.invalid/a"), "problem image-missing $ skein deploy"},
 		{`{}`, "preparing", code(reason.DiskFull), "problem disk a$"},
 		{`{}`, "failed", reason.Reason{Code: reason.Exited, Cause: reason.ByNode}, "problem interrupted"},
 		{`{}`, "preparing", reason.Reason{}, "advice slow-start"},

@@ -16,6 +16,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
+	"skein/runtime/packed"
 	"skein/runtime/reason"
 )
 
@@ -95,6 +96,11 @@ func (s *service) startFailure(t api.Task) Finding {
 	case reason.CommandPlatform, reason.ImagePlatform:
 		return s.wrongPlatform(s.byID[t.NodeID], cmp.Or(why.Name, "another processor"))
 	case reason.ImageMissing, reason.RegistryLogin, reason.RegistryCA, reason.RegistryPlain, reason.RegistryTrouble:
+		for _, m := range spec.Mounts {
+			if m.Source == why.Name && packed.PathOf(m) != "" {
+				return s.missingUpload(packed.PathOf(m), host)
+			}
+		}
 		return s.pullFailure(spec.Image, why.Code, host)
 	case reason.UnknownUser:
 		fix := s.update("--user {}", "65534:65534").WithNote("65534 is the user nobody. A numeric user needs no entry in the image.")
@@ -154,6 +160,12 @@ func (s *service) wrongPlatform(n swarm.Node, have string) Finding {
 	p := n.Description.Platform
 	want := p.OS + "/" + cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[p.Architecture], p.Architecture)
 	return problem("platform", s.update("--image {}", need("IMAGE")).WithNote("Build it with --platform %s.", want), "the image is for %s, and node %s is %s", have, hostname(n), want)
+}
+
+// missingUpload explains a task whose node cannot get the image of a large bind. No registry has those.
+func (s *service) missingUpload(inProject, host string) Finding {
+	fix := run("skein deploy {}", s.Spec.Labels[stackLabel]).WithNote("Run it in the project's folder: it uploads the files again.")
+	return problem("image-missing", fix, "node %s lacks the uploaded files of %s, and cannot get them from another node", host, inProject)
 }
 
 func (s *service) pullFailure(image string, why reason.Code, host string) Finding {

@@ -38,12 +38,12 @@ const (
 	CommandNotRun   Code = "command-not-executable"
 	CommandPlatform Code = "command-platform" // it is for another processor
 	ImagePlatform   Code = "image-platform"   // Name: the platforms that the image is for
-	ImageMissing    Code = "image-missing"
-	ImageRefused    Code = "image-refused" // by the cluster's policy; Name: the image
+	ImageMissing    Code = "image-missing"    // Name: the image, if it holds project files
+	ImageRefused    Code = "image-refused"    // by the cluster's policy; Name: the image
 	RegistryLogin   Code = "registry-login"
 	RegistryCA      Code = "registry-ca" // its certificate is not trusted
 	RegistryPlain   Code = "registry-plain-http"
-	RegistryTrouble Code = "registry"
+	RegistryTrouble Code = "registry" // Name: as for ImageMissing
 )
 
 // What is wrong with a task that runs, and why one has ended.

@@ -17,6 +17,7 @@ import (
 	"skein/manager/api"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
+	"skein/runtime/packed"
 	"skein/runtime/reason"
 )
 
@@ -66,6 +67,9 @@ func (t *controller) fetch(ctx context.Context, ref string) (image.Image, error)
 	why := api.ReasonOf(err)
 	if why.Code == reason.Other || why.Code == reason.NoSuchFile { // these say less than that a pull has failed
 		why.Code = ""
+	}
+	if packed.IsImage(ref) && why.Code == "" {
+		why.Name = ref
 	}
 	if cerrdefs.IsNotFound(err) || cerrdefs.IsInvalidArgument(err) {
 		why.Code = cmp.Or(why.Code, reason.ImageMissing)
