@@ -48,6 +48,7 @@ type ACME = certificates.Config
 // addFeatures puts the parts above services together.
 func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Headroom: m.headroom, Log: m.cfg.Logger.With("component", "manager")}
+	env.OpenPacked = m.cfg.OpenPacked
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
 	autoscaler := autoscale.New(env, proxies)

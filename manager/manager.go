@@ -90,6 +90,8 @@ type Config struct {
 	ACME ACME
 	// OwnProxy takes test requests for this node's proxy; may be nil.
 	OwnProxy diagnose.Inside
+	// OpenPacked is feature.Env.OpenPacked; may be nil.
+	OpenPacked func(ctx context.Context, image string) (io.ReadCloser, error)
 	// Disconnect cuts all accepted connections of a node that was removed or lost its role.
 	Disconnect func(nodeID string)
 	// Events is told what happens to services, nodes, networks, secrets and configs; may be nil. It must not block.

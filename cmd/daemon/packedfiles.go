@@ -3,12 +3,14 @@
 package daemon
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"strconv"
 
 	"github.com/opencontainers/go-digest"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/api/skeinapi"
 	"skein/manager/api/endpoint"
@@ -35,14 +37,44 @@ func (d *daemon) keepFiles(ctx context.Context, r skeinapi.Request) (project.Kep
 		return project.KeptFiles{}, err
 	}
 
-	_, err = d.store.Get(ctx, img.Name())
-	if err != nil {
-		_, err = d.store.Pull(ctx, img.Name(), image.PullOptions{})
-	}
-	if err != nil {
+	if _, err := d.fetchPacked(ctx, img.Name()); err != nil {
 		return project.KeptFiles{}, ctx.Err() // Whatever the cause, an upload replaces the image.
 	}
 	return project.KeptFiles{Stored: true}, d.claimFiles(ctx, r.Ref, img)
+}
+
+func (d *daemon) fetchPacked(ctx context.Context, name string) (image.Image, error) {
+	if img, err := d.store.Get(ctx, name); err == nil {
+		return img, nil
+	}
+	return d.store.Pull(ctx, name, image.PullOptions{})
+}
+
+// openPacked is manager.Config.OpenPacked.
+func (d *daemon) openPacked(ctx context.Context, name string) (io.ReadCloser, error) {
+	parts, err := image.PartsOf(d.store)
+	if err != nil {
+		return nil, err
+	}
+	img, err := d.fetchPacked(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+
+	// The layer is not compressed, so its ID is also the digest of its blob.
+	layers := img.Config.RootFS.DiffIDs
+	if len(layers) != 1 {
+		return nil, fmt.Errorf("image %s has %d layers, and uploaded files have one", name, len(layers))
+	}
+	blob, err := parts.Content.ReaderAt(parts.Context(ctx), ocispec.Descriptor{Digest: layers[0]})
+	if err != nil {
+		return nil, err
+	}
+
+	return struct {
+		io.Reader
+		io.Closer
+	}{bufio.NewReader(io.NewSectionReader(blob, 0, blob.Size())), blob}, nil
 }
 
 func (d *daemon) uploadFiles(ctx context.Context, r skeinapi.Request) (endpoint.None, error) {

@@ -4,6 +4,7 @@ package feature
 
 import (
 	"context"
+	"io"
 	"log/slog"
 
 	"google.golang.org/grpc"
@@ -22,6 +23,8 @@ type Env struct {
 	Linearize func(context.Context) error
 	// DialNode connects to a node's RpcAddr, and refuses any other node there. The caller closes the connection.
 	DialNode func(id, addr string) (*grpc.ClientConn, error)
+	// OpenPacked reads the layer of an image of package packed, which it fetches from other nodes if need be. May be nil.
+	OpenPacked func(ctx context.Context, image string) (io.ReadCloser, error)
 	// Headroom measures what the nodes have left. May be nil.
 	Headroom *headroom.Meter
 	Log      *slog.Logger

@@ -116,8 +116,12 @@ func PathOf(m mount.Mount) string {
 	if m.Type != mount.TypeImage || !IsImage(m.Source) || m.ImageOptions == nil {
 		return ""
 	}
+	return InProject(m.ImageOptions.Subpath)
+}
 
-	rest := strings.TrimPrefix(m.ImageOptions.Subpath, root)
+// InProject is the reverse of Subpath.
+func InProject(subpath string) string {
+	rest := strings.TrimPrefix(subpath, root)
 	if strings.HasPrefix(rest, "/"+parent) {
 		return strings.ReplaceAll(rest[1:], parent, "..")
 	}

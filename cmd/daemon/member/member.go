@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -43,12 +44,13 @@ type Config struct {
 	Hostname string
 	// The daemon's flags; what a request to init or join says comes first.
 	ListenAddr, AdvertiseAddr, DataPathAddr string
-	// Reserve, ResticDir, ACME and Events are for the manager, see manager.Config.
-	Reserve   int64
-	ResticDir string
-	ACME      manager.ACME
-	Events    func(events.Message)
-	Logger    *slog.Logger
+	// Reserve, ResticDir, ACME, OpenPacked and Events are for the manager, see manager.Config.
+	Reserve    int64
+	ResticDir  string
+	ACME       manager.ACME
+	Events     func(events.Message)
+	OpenPacked func(ctx context.Context, image string) (io.ReadCloser, error)
+	Logger     *slog.Logger
 }
 
 // Member changes this node's place in a cluster: none, worker or manager (dockerapi.Swarm). One operation at a time.

@@ -194,6 +194,7 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 		DialManager:  n.dialManager, DialNode: n.dialNode, Join: n.settings.Seeds, Known: n.managers, Disconnect: n.mux.Disconnect,
 		Reserve: m.cfg.Reserve, ResticDir: m.cfg.ResticDir, Keys: m.keys, Certificate: n.id.Certificate, ACME: acme,
 		OwnProxy:   m.node.Proxy.TestTransport,
+		OpenPacked: m.cfg.OpenPacked,
 		Events:     m.cfg.Events,
 		Conditions: m.node.Conditions,
 		Followed:   n.followedCluster,

@@ -203,6 +203,9 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, forAutho
 	if err != nil {
 		return nil, nil, s.hideInRefusal(req, err)
 	}
+	if p.unsearched != nil {
+		return nil, nil, p.unsearched
+	}
 	if forAuthor, err = s.noticesForAuthor(ctx, p); err != nil {
 		return nil, nil, err
 	}

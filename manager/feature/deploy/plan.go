@@ -76,6 +76,9 @@ type planner struct {
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
 
+	packedSearch packedSearch
+	unsearched   error // refuses the deploy, but not its plan: see noteUnsearched
+
 	writableUploads map[string][]string // by service: see noteWritableUpload
 
 	room   placement.Room    // the measurements by which tasks were placed
@@ -116,6 +119,18 @@ func (alone) Linearize(context.Context) error { return nil }
 
 // plan changes nothing. Its error is what the cluster would refuse.
 func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
+	p, err := s.planOnCopy(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.searchPackedFiles(ctx, p); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// planOnCopy is the part of plan that runs for one request at a time.
+func (s *server) planOnCopy(ctx context.Context, req *request) (*planner, error) {
 	var stopped error
 	undecodable := s.Store.View(func(tx store.ReadTx) { stopped = stopstate.Refuse(tx, req.stack) })
 	if err := cmp.Or(undecodable, stopped); err != nil {

@@ -155,10 +155,12 @@ func replaceBind(c *swarm.ContainerSpec, target string, files []project.File, na
 // planFiles lists the files that change, and removes the contents that nothing needs any more.
 func (p *planner) planFiles(ctx context.Context) error {
 	before, after := p.filesOf(p.before), p.filesOf(p.target)
+	packedBinds := p.before.packedPaths()
+	maps.Copy(packedBinds, p.target.packedPaths())
 	secretsByPath := func(files map[string]file) map[string]string {
 		secrets := map[string]string{}
 		for _, secret := range keys(files) {
-			secrets[files[secret].path] += secret
+			secrets[files[secret].shownPath(packedBinds)] += secret
 		}
 		return secrets
 	}

@@ -75,6 +75,45 @@ func (r revision) packedPaths() map[string]string {
 	return packedPaths(specs...)
 }
 
+// purgedPackedPath returns a path whose image a rollback needs and "stack rm -v" has given up, or "". That a node still has the image
+// does not count, since it may go at any moment. A later deploy of the same files does.
+func (r *request) purgedPackedPath(tx store.ReadTx) string {
+	st := stacks.Get(tx, r.stack).Value
+	if r.returnsTo.Revision > st.PurgedAt {
+		return ""
+	}
+
+	kept := map[string]bool{}
+	for _, n := range st.Revisions {
+		if n <= st.PurgedAt {
+			continue
+		}
+		for _, svc := range revisions.Get(tx, project.ID(r.stack, n)).Value.Services {
+			for _, m := range mountsIn(svc.Spec) {
+				kept[m.Source] = true
+			}
+		}
+	}
+
+	for _, s := range r.Services {
+		for _, m := range mountsIn(&s.Spec) {
+			if inProject := packed.PathOf(m); inProject != "" && !kept[m.Source] {
+				return inProject
+			}
+		}
+	}
+	return ""
+}
+
+// shownPath is the path under which a plan lists a file. That is its whole bind if it is an image before or after the change, since
+// nobody compares the files of an image.
+func (f file) shownPath(packedBinds map[string]string) string {
+	if packedBinds[f.bind] != "" {
+		return f.bind
+	}
+	return f.path
+}
+
 // showPackedAsBinds changes a copy of a spec, so that its differences name the project's paths and no image.
 func showPackedAsBinds(spec *swarm.ServiceSpec) {
 	mounts := mountsIn(spec)

@@ -22,9 +22,14 @@ import (
 func (p *planner) checkPreviewCredentials(context.Context) error {
 	var of string
 	var found []leaks.Leak
+	var production leaks.Stack
+	var allowed []string
 	p.view(func(tx store.ReadTx) {
 		if pre, isPreview := previewstate.Get(tx, p.stack); isPreview {
-			of, found = pre.Of, p.findLeaks(tx, pre)
+			of = pre.Of
+			production = givenTo(tx, of, of, capture(tx, of))
+			allowed = allowedSources(tx, pre)
+			found = leaks.Find(production, givenTo(tx, of, pre.Stack, p.target), allowed)
 		}
 	})
 	// A deploy that changes nothing runs no hook, and gives the preview nothing that it does not have.
@@ -44,6 +49,9 @@ func (p *planner) checkPreviewCredentials(context.Context) error {
 	if len(refused) > 0 {
 		return errLeaks(p.stack, of, refused)
 	}
+	if of != "" && changes && !isDryRun && len(p.target.packedPaths()) > 0 {
+		p.packedSearch = packedSearch{production: of, searcher: leaks.NewSearcher(production, allowed)}
+	}
 	if len(shared) > 0 {
 		p.warn(fmt.Sprintf(`the preview has production's value of %.500s: give previews their own with "skein env set --previews", or accept it with "skein preview allow"`,
 			strings.Join(keys(shared), ", ")))
@@ -62,8 +70,8 @@ func errLeaks(stack, of string, servicesBySource map[string][]string) error {
 		stack, list.String(), of, shellquote.Words(keys(servicesBySource)))
 }
 
-func (p *planner) findLeaks(tx store.ReadTx, pre preview.Preview) []leaks.Leak {
-	var allowed []string
+// allowedSources returns the sources whose values a preview may share with production.
+func allowedSources(tx store.ReadTx, pre preview.Preview) (allowed []string) {
 	for _, credential := range previewstate.SharedCredentials.Get(tx, pre.Of).Value {
 		allowed = append(allowed, credential.Name)
 	}
@@ -71,7 +79,7 @@ func (p *planner) findLeaks(tx store.ReadTx, pre preview.Preview) []leaks.Leak {
 		kind, name, _ := strings.Cut(item, ":")
 		allowed = append(allowed, dataSource(pre.Of, kind, name))
 	}
-	return leaks.Find(givenTo(tx, pre.Of, pre.Of, capture(tx, pre.Of)), givenTo(tx, pre.Of, pre.Stack, p.target), allowed)
+	return allowed
 }
 
 func dataSource(stack, kind, name string) string {

@@ -94,6 +94,11 @@ func dataExists(tx store.ReadTx, kind, name string) bool {
 // includeRemovedData adds the secrets and configs that a rollback has to bring back to its request, without their contents. It fails
 // if one of the stack's own is gone for good.
 func (r *request) includeRemovedData(tx store.ReadTx) error {
+	if inProject := r.purgedPackedPath(tx); inProject != "" {
+		return errkind.NotFound("stack %s cannot return to revision %d, because its upload of %.100s was deleted: deploy the stack's files again",
+			r.stack, r.returnsTo.Revision, inProject)
+	}
+
 	missing := map[string]data{} // by id
 	for _, s := range r.Services {
 		eachData(r.earlier.Services[s.Spec.Name].Spec, func(kind, name string, id *string) {

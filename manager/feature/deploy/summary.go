@@ -312,10 +312,11 @@ func describeImage(before, after string) string {
 
 // describeSecrets names the project files and the secrets that a service gains, loses, or gets in another form.
 func describeSecrets(before, after *swarm.ServiceSpec, files map[string]file) (summary []string) {
+	packedBinds := packedPaths(before, after)
 	byName := func(spec *swarm.ServiceSpec) map[string]string {
 		uses := map[string]string{}
 		for _, ref := range spec.TaskTemplate.ContainerSpec.Secrets {
-			name := cmp.Or(strings.TrimPrefix(files[ref.SecretName].path, "./"), "secret "+ref.SecretName)
+			name := cmp.Or(strings.TrimPrefix(files[ref.SecretName].shownPath(packedBinds), "./"), "secret "+ref.SecretName)
 			uses[name] += string(encode(ref))
 		}
 		for _, m := range mountsIn(spec) {

@@ -61,25 +61,17 @@ const minSearched = 10
 
 // Find returns the leaks, sorted. allowed has the sources whose values previews may have.
 func Find(production, preview Stack, allowed []string) []Leak {
-	originals := map[string][]use{}
-	for _, u := range production.uses() {
-		originals[u.value] = append(originals[u.value], u)
-	}
-	copies := map[string][]use{}
-	for _, u := range preview.uses() {
-		copies[u.value] = append(copies[u.value], u)
-	}
+	copies := preview.usesByValue()
 	var found []Leak
-	for value, original := range originals {
-		if slices.ContainsFunc(original, func(u use) bool { return slices.Contains(allowed, u.source) }) {
+	for value, original := range production.usesByValue() {
+		if isAllowed(original, allowed) {
 			continue
 		}
-		opensOutside := slices.ContainsFunc(original, func(u use) bool { return u.reach == outside })
-		if copies[value] == nil && opensOutside && len(value) >= minSearched {
+		if copies[value] == nil && isSearched(value, original) {
 			copies[value] = preview.search(value)
 		}
 		for _, u := range copies[value] {
-			if u.reach == inside && !opensOutside {
+			if u.reach == inside && !opensOutside(original) {
 				continue
 			}
 			sameSource := slices.IndexFunc(original, func(o use) bool { return o.source == u.source })
@@ -90,6 +82,19 @@ func Find(production, preview Stack, allowed []string) []Leak {
 		return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Service, b.Service), cmp.Compare(a.Place, b.Place))
 	})
 	return mergeEqual(found)
+}
+
+func isAllowed(uses []use, allowed []string) bool {
+	return slices.ContainsFunc(uses, func(u use) bool { return slices.Contains(allowed, u.source) })
+}
+
+func opensOutside(uses []use) bool {
+	return slices.ContainsFunc(uses, func(u use) bool { return u.reach == outside })
+}
+
+// isSearched reports whether a value of production is looked for in any text.
+func isSearched(value string, uses []use) bool {
+	return opensOutside(uses) && len(value) >= minSearched
 }
 
 // mergeEqual leaves one leak for a place that has several values, as a file may.
@@ -137,6 +142,14 @@ func (s Stack) uses() (all []use) {
 		}
 	}
 	return all
+}
+
+func (s Stack) usesByValue() map[string][]use {
+	byValue := map[string][]use{}
+	for _, u := range s.uses() {
+		byValue[u.value] = append(byValue[u.value], u)
+	}
+	return byValue
 }
 
 // search finds a credential that stands under a name or in a form that does not give it away.
