@@ -221,6 +221,7 @@ func badReleases() []release {
 		{name: "fails everything, stop-first", layout: routed(stopsFirst), clients: users, next: always(500), maxBadSeconds: 18},
 		{name: "fails everything, sticky", layout: routed(stickyRoute), clients: users, next: always(500), maxBadSeconds: 2},
 		{name: "fails everything behind an allowlist", layout: routed(allowlisted), clients: users, next: always(500), maxBadSeconds: 5, says: []string{"/ gets 500"}},
+		{name: "fails behind an allowlist, no clients", layout: routed(allowlisted), next: always(500), says: []string{"/ gets 500"}},
 		{name: "fails everything beside a worker that is not ready", layout: routed().beside("worker", "v1", "hang"), clients: users, next: always(500), maxBadSeconds: 2},
 		{name: "fails everything while the database restarts", layout: routed().beside("db", "v1", "v1"), clients: users, next: always(500), during: restartDatabase},
 		{name: "fails everything after a blip of the old version", layout: routed(), next: always(500), both: outage(-1, 1)},
@@ -275,7 +276,7 @@ func ambiguousReleases() []release {
 		{name: "fails one page behind a front server", layout: behindFront(), clients: crowd, next: always(500).at("/cart"), says: []string{"/cart gets 500"}},
 		{name: "fails one page, sticky", layout: routed(stickyRoute), clients: crowd, next: always(500).at("/cart"), says: []string{"/cart gets 500"}},
 		{name: "fails a page that nobody asks for", layout: routed(), next: always(500).at("/cart")},
-		{name: "fails behind an allowlist, no clients", layout: routed(allowlisted), next: always(500), says: []string{"Did not compare"}},
+		{name: "fails on a route that gets no test request", layout: routed(with(`"Labels":{"skein.routes.0.protocol":"h2c"}`)), next: always(500), says: []string{"Did not compare"}},
 	}))
 }
 

@@ -173,7 +173,7 @@ func TestPlanSaysThatFailoverEnds(t *testing.T) {
 				r.check(r.call("POST /skein/stacks/{id}/plan", "app", projectOfLayout([]layoutService{test.after}), &plan))
 
 				warns := slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool {
-					return strings.Contains(n.Text, "ends failover") && !n.Refuses && !n.Asks && !n.Routine
+					return strings.Contains(n.Text, "ends failover") && !n.Refuses && !n.Routine
 				})
 				if warns != test.warns {
 					t.Errorf("warns: %v, want %v: %+v", warns, test.warns, plan.Notices)
