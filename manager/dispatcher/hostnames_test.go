@@ -21,27 +21,31 @@ func TestStableHostnamesOnlyWithoutOverlap(t *testing.T) {
 		three      = `"Mode":{"Replicated":{"Replicas":3}}`
 		startFirst = `"UpdateConfig":{"Order":"start-first"}`
 	)
+	const always, withAnonymousData, never = "always", "with anonymous data", "never"
+
 	for _, test := range []struct {
 		name   string
 		fields []string
-		want   bool
+		want   string
 	}{
-		{"an image's volume", nil, true},
-		{"replicas", []string{named, three}, true},
-		{"start-first", []string{named, three, startFirst}, false},
-		{"start-first with an image's volume", []string{startFirst}, false},
-		{"start-first, but a sole writer", []string{named, startFirst}, true},
-		{"start-first, but a volume for each slot", []string{perSlot, three, startFirst}, true},
-		{"start-first, but members", []string{three, startFirst, `"Labels":{"skein.member-of":"db"}`}, true},
-		{"start-first with many writers", []string{named, startFirst, `"Labels":{"skein.volume.writers":"many"}`}, false},
-		{"start-first rollbacks", []string{`"RollbackConfig":{"Order":"start-first"}`}, false},
-		{"start-first drains", []string{`"Labels":{"skein.drain.order":"start-first"}`}, false},
-		{"a canary", []string{named, three, `"Labels":{"skein.canary":"on"}`}, false},
-		{"runs anywhere", []string{named, `"Labels":{"skein.volume.home":"off"}`}, false},
-		{"a remote volume", []string{remote}, true},
-		{"replicas on a remote volume", []string{remote, three}, false},
-		{"those without rebalancing", []string{remote, three, `"Labels":{"skein.rebalance":"off"}`}, true},
-		{"global", []string{remote, `"Mode":{"Global":{}}`}, true},
+		{"an image's volume", nil, always},
+		{"replicas", []string{named, three}, always},
+		{"start-first", []string{named, three, startFirst}, withAnonymousData},
+		{"start-first with an image's volume", []string{startFirst}, withAnonymousData},
+		{"start-first, but a sole writer", []string{named, startFirst}, always},
+		{"start-first, but a volume for each slot", []string{perSlot, three, startFirst}, always},
+		{"start-first, but members", []string{three, startFirst, `"Labels":{"skein.member-of":"db"}`}, always},
+		{"start-first with many writers", []string{named, startFirst, `"Labels":{"skein.volume.writers":"many"}`}, never},
+		{"start-first rollbacks", []string{`"RollbackConfig":{"Order":"start-first"}`}, withAnonymousData},
+		{"start-first drains", []string{`"Labels":{"skein.drain.order":"start-first"}`}, withAnonymousData},
+		{"a canary", []string{named, three, `"Labels":{"skein.canary":"on"}`}, never},
+		{"runs anywhere", []string{named, `"Labels":{"skein.volume.home":"off"}`}, never},
+		{"a remote volume", []string{remote}, always},
+		{"replicas on a remote volume", []string{remote, three}, never},
+		{"those without rebalancing", []string{remote, three, `"Labels":{"skein.rebalance":"off"}`}, always},
+		{"global", []string{remote, `"Mode":{"Global":{}}`}, always},
+		{"start-first replicas with an image's volume", []string{three, startFirst}, withAnonymousData},
+		{"a canary of one replica", []string{`"Labels":{"skein.canary":"on"}`}, withAnonymousData},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			spec := markedSpec()
@@ -49,8 +53,18 @@ func TestStableHostnamesOnlyWithoutOverlap(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if got := labelsForNodes(spec)[hostname.Label] != ""; got != test.want {
-				t.Errorf("nodes get the mark: %v, want %v", got, test.want)
+			task := hostname.Task{Service: spec.Name, ServiceLabels: labelsForNodes(spec), Container: spec.TaskTemplate.ContainerSpec, Slot: 1}
+			withData := task
+			withData.HasAnonymousData = true
+
+			got := never
+			if hostname.Of(task) != "" {
+				got = always
+			} else if hostname.Of(withData) != "" {
+				got = withAnonymousData
+			}
+			if got != test.want {
+				t.Errorf("a task has a stable name: %s, want %s", got, test.want)
 			}
 			if spec.Labels[hostname.Label] == "" {
 				t.Error("the stored spec has lost its mark")

@@ -7,6 +7,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/hostname"
+	"skein/runtime/image"
 )
 
 func markedTask() *api.Assignment {
@@ -37,6 +39,44 @@ func TestStableHostname(t *testing.T) {
 			}
 
 			task.setStableHostname(req, test.hasLocalData)
+			if req.Config.Hostname != test.want {
+				t.Errorf("got %q, want %q", req.Config.Hostname, test.want)
+			}
+		})
+	}
+}
+
+func TestStableHostnameOfAStartFirstService(t *testing.T) {
+	for _, test := range []struct {
+		name, container, imageVolume, want string
+	}{
+		{"an image's volume", `{}`, "/var/lib/rabbitmq", "shop-db-1"},
+		{"an anonymous volume in the file", `{"Mounts":[{"Type":"volume","Target":"/data"}]}`, "", "shop-db-1"},
+		{"an image's volume beside a shared one", `{"Mounts":[{"Type":"volume","Source":"files","Target":"/files"}]}`, "/data", "shop-db-1"},
+		{"a shared volume over the image's", `{"Mounts":[{"Type":"volume","Source":"files","Target":"/data"}]}`, "/data", ""},
+		{"a cache", `{}`, "/var/cache/nginx", ""},
+		{"no volume", `{}`, "", ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			task := &controller{a: markedTask()}
+			task.a.ServiceLabelsJson, _ = json.Marshal(map[string]string{
+				hostname.LabelIfAnonymousData: hostname.BySlot, "io.skein.stack.reader": "compose",
+			})
+			if err := json.Unmarshal([]byte(`{"ContainerSpec":`+test.container+`}`), &task.spec); err != nil {
+				t.Fatal(err)
+			}
+			req, err := task.request()
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			var img image.Image
+			if test.imageVolume != "" {
+				img.Config.Config.Volumes = map[string]struct{}{test.imageVolume: {}}
+			}
+			req.HostConfig.Mounts = task.withSlotVolumes(req.HostConfig, img)
+
+			task.setStableHostname(req, len(req.HostConfig.Mounts) > 0)
 			if req.Config.Hostname != test.want {
 				t.Errorf("got %q, want %q", req.Config.Hostname, test.want)
 			}

@@ -21,6 +21,10 @@ import (
 // Label is the mark. It is a label of the service, which older versions accept and for which they replace no task.
 const Label = "io.skein.stack.hostname"
 
+// LabelIfAnonymousData is what nodes get in place of Label if the tasks of a slot overlap unless it has an anonymous volume with data.
+// It has the value of Label, and is never stored. Nodes of 0.15.0 ignore it.
+const LabelIfAnonymousData = "io.skein.stack.hostname.if-anonymous-data"
+
 // Values of Label: what tells the tasks of the service apart.
 const (
 	BySlot = "slot"
@@ -34,11 +38,16 @@ type Task struct {
 	Container     *swarm.ContainerSpec
 	Slot          uint64
 	NodeID        string
+
+	HasAnonymousData bool // it keeps an anonymous volume that is no cache
 }
 
 // Of returns the stable name of a task, "" if it has none. Data is stored under these names, so their form must never change.
 func Of(t Task) string {
 	mark := t.ServiceLabels[Label]
+	if mark == "" && t.HasAnonymousData {
+		mark = t.ServiceLabels[LabelIfAnonymousData]
+	}
 	if mark == "" || t.Container == nil || t.Container.Hostname != "" || usesEngineAPI(t.Container) {
 		return ""
 	}
