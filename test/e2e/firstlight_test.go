@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -35,6 +36,22 @@ func TestFirstLight(t *testing.T) {
 		running(t, l, 0, "web", 1, lab.Patience)
 		answers(t, l, l.Nodes[1].Address, 1, lab.Patience)
 		l.Must(2, "service", "scale", "web=6")
+	})
+	t.Run("four clients scale at once", func(t *testing.T) {
+		var clients sync.WaitGroup
+		for client := range 4 {
+			clients.Go(func() {
+				for round := range 10 {
+					replicas := fmt.Sprint("web=", 6+(client+round)%2)
+					if _, stderr, code := l.Skein(client%3, "service", "scale", "-d", replicas); code != 0 {
+						t.Errorf("scale %s: exit code %d: %s", replicas, code, stderr)
+					}
+				}
+			})
+		}
+		clients.Wait()
+
+		l.Must(0, "service", "scale", "web=6")
 	})
 	t.Run("update and roll back", func(t *testing.T) {
 		l.Must(0, "service", "update", "--update-parallelism", "3", "--image", l.Image("v2"), "web")

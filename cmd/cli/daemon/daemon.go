@@ -96,7 +96,7 @@ func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, opti
 		options.Hosts, options.Context = []string{host}, ""
 	}
 	options.SetDefaultOptions(cmd.Root().Flags())
-	if err := docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(UserAgent()), withClaim()); err != nil {
+	if err := docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(UserAgent()), withClaim(), withLostRaces()); err != nil {
 		return err
 	}
 

@@ -26,6 +26,8 @@ type lastGoodClient struct {
 	daemon daemon.Client
 	cmd    *cobra.Command
 	ask    bool // a person is there to answer
+
+	isConfirmed bool // so that a rollback which has lost a race does not ask again
 }
 
 func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (result client.ServiceUpdateResult, _ error) {
@@ -43,6 +45,7 @@ func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.
 		if err := c.confirmUndoOfAdjustment(o.Spec.Name); err != nil {
 			return result, err
 		}
+		c.isConfirmed = true
 		return c.APIClient.ServiceUpdate(ctx, id, o)
 	}
 	if request.To == 0 {
@@ -54,6 +57,10 @@ func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.
 
 // confirmUndoOfAdjustment announces that scaling or a rotation is the only change left to roll back.
 func (c *lastGoodClient) confirmUndoOfAdjustment(service string) error {
+	if c.isConfirmed {
+		return nil
+	}
+
 	fmt.Fprintf(output.Wrapped(c.cmd.ErrOrStderr()), "warning: service %s has no earlier good version, so this undoes its last scaling or secret rotation\n", service)
 	if !c.ask {
 		return nil

@@ -134,18 +134,25 @@ func Restart(c daemon.Client, cmd *cobra.Command, id string) error {
 	if err != nil {
 		return err
 	}
-	before, err := docker.Client().ServiceInspect(cmd.Context(), id, client.ServiceInspectOptions{})
+
+	var write serviceWrite
+	err = daemon.UntilInSequence(cmd.Context(), func(ctx context.Context) error {
+		before, err := docker.Client().ServiceInspect(ctx, id, client.ServiceInspectOptions{})
+		if err != nil {
+			return err
+		}
+		write = writeOf(project.ServiceUpdate, before.Service)
+
+		next := client.ServiceUpdateOptions{Version: before.Service.Version, Spec: before.Service.Spec}
+		next.Spec.TaskTemplate.ForceUpdate++
+		_, err = docker.Client().ServiceUpdate(ctx, id, next)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 
-	next := client.ServiceUpdateOptions{Version: before.Service.Version, Spec: before.Service.Spec}
-	next.Spec.TaskTemplate.ForceUpdate++
-	if _, err := docker.Client().ServiceUpdate(cmd.Context(), id, next); err != nil {
-		return err
-	}
-
-	w := &serviceWait{run: newRun(c, cmd), docker: docker, write: writeOf(project.ServiceUpdate, before.Service)}
+	w := &serviceWait{run: newRun(c, cmd), docker: docker, write: write}
 	if w.write.isJob {
 		w.write.kind = "" // Nothing would show its crashes here, so they fail it as in a deploy.
 	}

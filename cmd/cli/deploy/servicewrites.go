@@ -1,11 +1,14 @@
 package deploy
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/docker/cli/cli/command"
@@ -13,7 +16,9 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api/project"
+	"skein/runtime/errkind"
 )
 
 // serviceWrite is a change that the managers have accepted, with what they need to know of the service before it.
@@ -68,12 +73,44 @@ func (r *run) send(docker *command.DockerCli, verb dockerVerb, args []string, ki
 		return nil, err
 	}
 
-	recorder := &writeRecorder{APIClient: docker.Client(), kind: kind}
-	if err := command.WithAPIClient(recorder)(docker); err != nil {
-		return nil, err
+	// Scale writes once for each argument. A repeat for one service must not write the others again.
+	edits := [][]string{args}
+	if kind == project.ServiceScale {
+		edits = slices.Collect(slices.Chunk(args, 1))
 	}
-	err := verb(r.cmd, args)
 
+	var writes []serviceWrite
+	var errs []error
+	for _, args := range edits {
+		written, err := editService(r.cmd, docker, kind, func() error { return verb(r.cmd, args) })
+		writes = append(writes, written...)
+		errs = append(errs, err)
+	}
+	return writes, errors.Join(errs...)
+}
+
+// editService runs an edit that reads and writes one service through docker's client, and runs it again if its write has lost a race.
+// Each run applies the user's change to what it has read itself.
+func editService(cmd *cobra.Command, docker *command.DockerCli, kind project.ServiceChange, edit func() error) ([]serviceWrite, error) {
+	recorder := &writeRecorder{APIClient: docker.Client(), kind: kind}
+
+	// Only the notes of the last run are true of what was written.
+	var notes bytes.Buffer
+	stderr := cmd.ErrOrStderr()
+	cmd.SetErr(&notes)
+
+	err := daemon.RunUntilInSequence(cmd, func() error {
+		notes.Reset()
+
+		// This also drops the wrappers that the flags of the last run have put around the client.
+		if err := command.WithAPIClient(recorder)(docker); err != nil {
+			return err
+		}
+		return edit()
+	})
+
+	cmd.SetErr(stderr)
+	_, _ = notes.WriteTo(stderr)
 	return recorder.writes, errors.Join(err, command.WithAPIClient(recorder.APIClient)(docker))
 }
 
@@ -83,15 +120,29 @@ type writeRecorder struct {
 	kind   project.ServiceChange
 	next   serviceWrite
 	writes []serviceWrite
+
+	// The service's current and previous spec, as the first and the last inspection have found them.
+	firstSpecs, lastSpecs []byte
 }
 
 func (c *writeRecorder) ServiceInspect(ctx context.Context, ref string, o client.ServiceInspectOptions) (client.ServiceInspectResult, error) {
 	result, err := c.APIClient.ServiceInspect(ctx, ref, o)
 	c.next = writeOf(c.kind, result.Service) // now, because the command edits the spec in place
+
+	c.lastSpecs, _ = json.Marshal([]*swarm.ServiceSpec{&result.Service.Spec, result.Service.PreviousSpec}) // They came as JSON.
+	if c.firstSpecs == nil {
+		c.firstSpecs = c.lastSpecs
+	}
 	return result, err
 }
 
 func (c *writeRecorder) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (client.ServiceUpdateResult, error) {
+	// The progress of an update gives a service new versions too, and must not block a rollback. But a new spec is not what the user saw.
+	if o.Rollback == "previous" && !bytes.Equal(c.firstSpecs, c.lastSpecs) {
+		return client.ServiceUpdateResult{}, errkind.Conflict(
+			`service %s has changed meanwhile, so nothing was rolled back: choose a revision of "skein service history %[1]s", and pass it to "skein service rollback --to"`, c.next.name)
+	}
+
 	if c.next.wouldOnlyRetry(&o.Spec) {
 		c.next.isSkipped = true
 		c.writes = append(c.writes, c.next)

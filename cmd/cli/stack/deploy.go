@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api/protection"
 )
 
@@ -146,10 +147,29 @@ func freedPorts(have swarm.Service, want *swarm.ServiceSpec) int {
 
 func (d *Deployment) update(ctx context.Context, id string, spec *swarm.ServiceSpec, auth string) error {
 	fmt.Fprintf(d.cli.Out(), "Updating service %s (id: %s)\n", spec.Name, id)
+
+	var notes []string
+	err := daemon.UntilInSequence(ctx, func(ctx context.Context) (err error) {
+		notes, err = d.tryUpdate(ctx, id, *spec, auth)
+		return err
+	})
+	for _, note := range notes {
+		fmt.Fprintln(d.cli.Err(), note)
+	}
+	return err
+}
+
+// tryUpdate reads a service and writes the file's spec over it, once.
+func (d *Deployment) tryUpdate(ctx context.Context, id string, spec swarm.ServiceSpec, auth string) (notes []string, _ error) {
 	now, err := d.ServiceInspect(ctx, id, client.ServiceInspectOptions{}) // its version moves while an earlier update rolls
 	if err != nil {
-		return err
+		return nil, err
 	}
+
+	// What this try takes from the service must not reach the next one.
+	spec.TaskTemplate.ContainerSpec = new(*spec.TaskTemplate.ContainerSpec)
+	spec.TaskTemplate.Placement = new(orZero(spec.TaskTemplate.Placement))
+
 	have, task := now.Service.Spec, &spec.TaskTemplate
 	keepImage := d.ResolveImage != "always" && have.Labels[convert.LabelImage] == task.ContainerSpec.Image && d.built[tagged(task.ContainerSpec.Image)] == ""
 	key := strings.TrimPrefix(spec.Name, d.Name+"_")
@@ -158,7 +178,7 @@ func (d *Deployment) update(ctx context.Context, id string, spec *swarm.ServiceS
 		found, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{EncodedRegistryAuth: auth})
 		if unchecked := judgeLookup(spec.Name, image, have, found, err); unchecked != nil {
 			keepImage = unchecked.Kept
-			fmt.Fprintln(d.cli.Err(), d.stack.uncheckedNote(key, *unchecked, err == nil))
+			notes = append(notes, d.stack.uncheckedNote(key, *unchecked, err == nil).String())
 		}
 	}
 	if keepImage { // with what was resolved for it
@@ -166,10 +186,7 @@ func (d *Deployment) update(ctx context.Context, id string, spec *swarm.ServiceS
 	}
 	task.ForceUpdate = have.TaskTemplate.ForceUpdate
 	r, err := d.ServiceUpdate(ctx, id, client.ServiceUpdateOptions{
-		Version: now.Service.Version, Spec: *spec, EncodedRegistryAuth: auth, QueryRegistry: !keepImage && d.ResolveImage != "never",
+		Version: now.Service.Version, Spec: spec, EncodedRegistryAuth: auth, QueryRegistry: !keepImage && d.ResolveImage != "never",
 	})
-	for _, warning := range r.Warnings {
-		fmt.Fprintln(d.cli.Err(), warning)
-	}
-	return err
+	return append(notes, r.Warnings...), err
 }

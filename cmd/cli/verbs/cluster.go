@@ -17,7 +17,6 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api/setting"
 	"skein/manager/api/site"
-	"skein/runtime/reason"
 )
 
 const optionPrefix = "skein."
@@ -131,7 +130,7 @@ func changeOptions(cmd *cobra.Command, d daemon.Client, change func(labels map[s
 	if err != nil {
 		return err
 	}
-	return untilInSequence(func() error {
+	return daemon.RunUntilInSequence(cmd, func() error {
 		now, err := docker.Client().SwarmInspect(cmd.Context(), client.SwarmInspectOptions{})
 		if err != nil {
 			return err
@@ -143,15 +142,4 @@ func changeOptions(cmd *cobra.Command, d daemon.Client, change func(labels map[s
 		}
 		return d.Ask(cmd, http.MethodPost, fmt.Sprint("/swarm/update?version=", now.Swarm.Version.Index), spec, nil)
 	})
-}
-
-// untilInSequence repeats an update when the managers wrote the object between its read and its write.
-func untilInSequence(update func() error) (err error) {
-	for range 10 {
-		err = update()
-		if !reason.Is(err, reason.OutOfSequence) {
-			break
-		}
-	}
-	return err
 }

@@ -11,7 +11,6 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
-	"skein/runtime/reason"
 )
 
 // JoinTokensPath lists the join tokens that are limited.
@@ -65,16 +64,8 @@ const joinTokenGood = "good"
 func RepeatOutOfSequence(command *cobra.Command) {
 	run := command.RunE
 	command.RunE = func(cmd *cobra.Command, args []string) error {
-		return untilInSequence(func() error { return markOutOfSequence(run(cmd, args)) })
+		return daemon.RunUntilInSequence(cmd, func() error { return run(cmd, args) })
 	}
-}
-
-// markOutOfSequence restores the reason that Docker's client has dropped. In Docker's API, only these words mark the error for a stale version.
-func markOutOfSequence(err error) error {
-	if err != nil && strings.Contains(err.Error(), "update out of sequence") {
-		return reason.OutOfSequence.Mark(err)
-	}
-	return err
 }
 
 // WarnOfLimitedTokens has "swarm join-token --rotate" list the tokens that it leaves valid. It revokes none: machines may still need them.

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/manager/api/endpoint"
+	"skein/runtime/reason"
 )
 
 func TestValidTokensWarning(t *testing.T) {
@@ -37,7 +38,7 @@ func TestValidTokensWarning(t *testing.T) {
 }
 
 func TestRepeatOutOfSequence(t *testing.T) {
-	stale := errors.New("Error response from daemon: the cluster has version 136 by now, the update was made for 135: inspect it and update again: update out of sequence")
+	stale := reason.OutOfSequence.Mark(errors.New("the cluster has version 136 by now"))
 	refused := errors.New("Error response from daemon: no leader elected")
 
 	tests := []struct {
@@ -57,6 +58,7 @@ func TestRepeatOutOfSequence(t *testing.T) {
 				runs++
 				return test.results[runs-1]
 			}}
+			command.SetContext(t.Context())
 			RepeatOutOfSequence(command)
 
 			if err := command.RunE(command, nil); !errors.Is(err, test.want) || runs != len(test.results) {

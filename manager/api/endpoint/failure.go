@@ -26,6 +26,12 @@ func SetReason(h http.Header, why reason.Reason) {
 	h.Set(ReasonHeader, url.QueryEscape(why.Encode()))
 }
 
+// ReasonOf reads what SetReason wrote.
+func ReasonOf(h http.Header) reason.Reason {
+	why, _ := url.QueryUnescape(h.Get(ReasonHeader))
+	return reason.Decode(why)
+}
+
 // ReadFailure returns the error that an answer tells, with its kind and reason, and closes the answer.
 func ReadFailure(resp *http.Response) error {
 	defer resp.Body.Close()
@@ -35,6 +41,5 @@ func ReadFailure(resp *http.Response) error {
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 		kind = errdefs.ErrPermissionDenied
 	}
-	why, _ := url.QueryUnescape(resp.Header.Get(ReasonHeader))
-	return reason.Decode(why).Mark(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)))
+	return ReasonOf(resp.Header).Mark(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)))
 }
