@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
@@ -94,25 +93,19 @@ func makeRoom(c *api.ClusterRecord, now time.Time) error {
 
 // changeCluster changes the cluster's record, again when somebody else did at the same time.
 func (s *Server) changeCluster(ctx context.Context, f func(*api.ClusterRecord) error) error {
-	const tries = 20
-	for try := 1; ; try++ {
-		err := s.write(ctx, func(tx store.WriteTx) error {
-			old := tx.Cluster()
-			if old == nil {
-				return errkind.Unavailable("the cluster's state is not there yet; try again")
-			}
-			c := proto.Clone(old).(*api.ClusterRecord)
-			if err := f(c); err != nil {
-				return err
-			}
-			tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
-			tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
-			return nil
-		})
-		if !errdefs.IsConflict(err) || try == tries || ctx.Err() != nil {
+	return s.writeRetrying(ctx, func(tx store.WriteTx) error {
+		old := tx.Cluster()
+		if old == nil {
+			return errkind.Unavailable("the cluster's state is not there yet; try again")
+		}
+		c := proto.Clone(old).(*api.ClusterRecord)
+		if err := f(c); err != nil {
 			return err
 		}
-	}
+		tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
+		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
+		return nil
+	})
 }
 
 func tokenInfo(l *api.LimitedToken, now time.Time) *api.TokenInfo {

@@ -147,11 +147,16 @@ func (s *Server) write(ctx context.Context, f func(store.WriteTx) error) error {
 	if err := s.cfg.Managers.Linearize(ctx); err != nil {
 		return api.NotDone(err)
 	}
-	for {
-		if _, err := s.cfg.Store.Update(ctx, f); !check.Overtaken(err) || ctx.Err() != nil {
-			return err
-		}
-	}
+	return store.Repeat(ctx, check.Overtaken, func() error {
+		_, err := s.cfg.Store.Update(ctx, f)
+		return err
+	})
+}
+
+// writeRetrying is write for a change that the caller has not based on a version, so that no other write need fail it.
+func (s *Server) writeRetrying(ctx context.Context, f func(store.WriteTx) error) error {
+	isStale := func(err error) bool { return reason.Is(err, reason.OutOfSequence) }
+	return store.Repeat(ctx, isStale, func() error { return s.write(ctx, f) })
 }
 
 func (s *Server) observer() Observer {

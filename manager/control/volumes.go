@@ -8,7 +8,6 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
-	"skein/runtime/reason"
 )
 
 // MoveVolumes finds the nodes of a move and checks that nothing is in its way. Asked to apply, it has the services' tasks follow: the caller has
@@ -55,12 +54,8 @@ func (s *Server) MoveVolumes(ctx context.Context, r *api.VolumeMoveRequest) (*ap
 		tx.Add(changes...)
 		return nil
 	}
-	err := s.write(ctx, apply)
 	// The target reports what it has received at this very moment. That must not fail a move whose files are all copied.
-	for reason.Is(err, reason.OutOfSequence) && ctx.Err() == nil {
-		err = s.write(ctx, apply)
-	}
-	if err != nil {
+	if err := s.writeRetrying(ctx, apply); err != nil {
 		return nil, err
 	}
 	s.log.Info("volumes moved", "volumes", r.Volumes, "from", plan.FromHostname, "to", plan.ToHostname)

@@ -1,11 +1,14 @@
 package store_test
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/runtime/errkind"
 )
 
 func TestLostRace(t *testing.T) {
@@ -40,6 +43,50 @@ func TestLostRace(t *testing.T) {
 			if (err != nil) != tt.wantRefusal || store.LostRace(err) != tt.want {
 				t.Errorf("LostRace(%v) is %t, want %t", err, store.LostRace(err), tt.want)
 			}
+		})
+	}
+}
+
+func TestUpdateRetrying(t *testing.T) {
+	for _, test := range []struct {
+		name      string
+		races     int
+		refusal   error
+		cancels   bool
+		wantTries int
+		wantError bool
+	}{
+		{name: "no race", wantTries: 1},
+		{name: "it wins in a crowd", races: 30, wantTries: 31},
+		{name: "it never wins", races: 1000, wantTries: 100, wantError: true},
+		{name: "its own conflict is final", refusal: errkind.Conflict("no"), wantTries: 1, wantError: true},
+		{name: "the caller has left", races: 1000, cancels: true, wantTries: 1, wantError: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := storetest.NewCluster(t, nil)
+				storetest.Commit(t, s, notes.Put("a", note{"1"}))
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+
+				tries := 0
+				err := s.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+					tries++
+					if test.cancels {
+						cancel()
+					}
+
+					version := notes.Get(tx, "a").Version
+					if tries <= test.races {
+						version++
+					}
+					tx.Add(notes.Expect("a", version), notes.Put("a", note{"2"}))
+					return test.refusal
+				})
+				if (err != nil) != test.wantError || tries != test.wantTries {
+					t.Errorf("got %v after %d tries, want %d tries", err, tries, test.wantTries)
+				}
+			})
 		})
 	}
 }

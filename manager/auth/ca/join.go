@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
@@ -97,17 +96,8 @@ func TokenState(l *api.LimitedToken, now time.Time) string {
 // register puts the node into the store. A node that is there already keeps what it is; its addresses are brought up to date. A limited
 // token is used by the transaction that makes the node, so that a join sent again does not use it twice.
 func (s *Server) register(ctx context.Context, rec *store.Node, g grant) error {
-	for try := 1; ; try++ {
-		err := s.tryRegister(ctx, rec, g)
-		raced := errdefs.IsConflict(err) || errdefs.IsAlreadyExists(err) // others join at the same time, or change the cluster
-		if !raced || try == registerTries || ctx.Err() != nil {
-			return err
-		}
-	}
+	return store.Repeat(ctx, store.LostRace, func() error { return s.tryRegister(ctx, rec, g) })
 }
-
-// registerTries bounds how often a join gives way to others: nodes that use limited tokens at the same time change one record.
-const registerTries = 100
 
 func (s *Server) tryRegister(ctx context.Context, rec *store.Node, g grant) error {
 	_, err := s.store.Update(ctx, func(tx store.WriteTx) error {

@@ -76,15 +76,10 @@ func (s *server) enable(ctx context.Context, r feature.Request, p account.Page) 
 		return none, err
 	}
 	old, _ := s.settings() // it may be off
-	for {
-		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
-			tx.Add(routestate.Pages.Put(routestate.PageName, p))
-			return check.ClaimForPage(tx, p.Host)
-		})
-		if !check.Overtaken(err) {
-			break
-		}
-	}
+	err = s.store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		tx.Add(routestate.Pages.Put(routestate.PageName, p))
+		return check.ClaimForPage(tx, p.Host)
+	})
 	// Browsers would send their session cookies to whoever gets the former host next.
 	if err == nil && old.Host != p.Host {
 		err = s.users.EndSessions(ctx)

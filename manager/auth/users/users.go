@@ -12,7 +12,6 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
@@ -161,28 +160,24 @@ func (s *Server) read(ctx context.Context) (rec *api.AccessRecord, err error) {
 func (s *Server) change(ctx context.Context, f func(store.ReadTx, *api.AccessRecord) error) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	for {
-		if err := s.linearize(ctx); err != nil {
-			return api.NotDone(err)
+	if err := s.linearize(ctx); err != nil {
+		return api.NotDone(err)
+	}
+
+	return s.store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		old := tx.Cluster()
+		c := proto.CloneOf(old)
+		if c.Access == nil {
+			c.Access = &api.AccessRecord{}
 		}
-		_, err := s.store.Update(ctx, func(tx store.WriteTx) error {
-			old := tx.Cluster()
-			c := proto.CloneOf(old)
-			if c.Access == nil {
-				c.Access = &api.AccessRecord{}
-			}
-			if err := f(tx, c.Access); err != nil {
-				return err
-			}
-			if proto.Size(c.Access) > maxRecordBytes {
-				return errkind.Exhausted("users and tokens would take more than %d bytes: remove some", maxRecordBytes)
-			}
-			tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
-			tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
-			return nil
-		})
-		if !errdefs.IsConflict(err) || ctx.Err() != nil {
+		if err := f(tx, c.Access); err != nil {
 			return err
 		}
-	}
+		if proto.Size(c.Access) > maxRecordBytes {
+			return errkind.Exhausted("users and tokens would take more than %d bytes: remove some", maxRecordBytes)
+		}
+		tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
+		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
+		return nil
+	})
 }

@@ -19,9 +19,6 @@ import (
 	"skein/runtime/errkind"
 )
 
-// maxTries bounds the tries of a command whose write meets those of the controllers.
-const maxTries = 10
-
 // New returns the feature. traffic has the counters of the proxies.
 func New(env feature.Env, traffic func(serviceID string) route.Traffic) feature.Feature {
 	return feature.Feature{
@@ -81,25 +78,20 @@ func promote(s *canarystate.State, set *rollout.Settings) {
 // command answers a request by changing the canary of a service.
 func command(s *store.Store, change func(*canarystate.State, *rollout.Settings)) func(context.Context, feature.Request) (rollout.Status, error) {
 	return func(ctx context.Context, r feature.Request) (answer rollout.Status, err error) {
-		for range maxTries {
-			_, err = s.Update(ctx, func(tx store.WriteTx) error {
-				svc, err := tx.FindService(r.Ref)
-				if err != nil {
-					return err
-				}
-				doc, set := running(tx, svc)
-				if set == nil {
-					return errkind.Conflict("service %s has no canary or blue/green update in progress", svc.Name)
-				}
-				change(&doc.Value, set)
-				tx.Add(canarystate.Put(doc)...)
-				answer = status(svc, doc.Value, set)
-				return nil
-			})
-			if !store.LostRace(err) {
-				break
+		err = s.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+			svc, err := tx.FindService(r.Ref)
+			if err != nil {
+				return err
 			}
-		}
+			doc, set := running(tx, svc)
+			if set == nil {
+				return errkind.Conflict("service %s has no canary or blue/green update in progress", svc.Name)
+			}
+			change(&doc.Value, set)
+			tx.Add(canarystate.Put(doc)...)
+			answer = status(svc, doc.Value, set)
+			return nil
+		})
 		return answer, err
 	}
 }

@@ -111,21 +111,17 @@ func (s server) inspect(ctx context.Context, r feature.Request) (answer cronjob.
 
 // run adds a run outside the schedule.
 func (s server) run(ctx context.Context, r feature.Request) (run *cronjob.Run, err error) {
-	for {
-		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
-			j, err := find(tx, r.Ref)
-			if err != nil {
-				return err
-			}
-			if err := stopstate.Refuse(tx, j.svc.Spec.Labels[api.StackLabel]); err != nil {
-				return errkind.Invalid("%v", err) // A conflict would be tried again.
-			}
-			run = j.add(j.now, r.Author.String())
-			tx.Add(j.changes()...)
-			return nil
-		})
-		if !store.LostRace(err) { // else the controller wrote first
-			return run, err
+	err = s.store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		j, err := find(tx, r.Ref)
+		if err != nil {
+			return err
 		}
-	}
+		if err := stopstate.Refuse(tx, j.svc.Spec.Labels[api.StackLabel]); err != nil {
+			return errkind.Invalid("%v", err)
+		}
+		run = j.add(j.now, r.Author.String())
+		tx.Add(j.changes()...)
+		return nil
+	})
+	return run, err
 }

@@ -161,17 +161,10 @@ func expectService(svc *store.Service) *api.Change {
 	return api.Expecting("service", svc.Id, svc.Meta.GetVersion())
 }
 
-// maxAttempts bounds how often a transaction is made again because what it read has changed.
+// maxAttempts bounds the rounds of a deploy or a removal that decides anew after each refusal.
 const maxAttempts = 20
 
-// update is Store.Update that tries again after a conflict in the store. Errors of f are final.
-func (s *server) update(ctx context.Context, f func(store.WriteTx) error) (err error) {
-	for range maxAttempts {
-		var own error
-		_, err = s.Store.Update(ctx, func(tx store.WriteTx) error { own = f(tx); return own })
-		if own != nil || !store.LostRace(err) {
-			break
-		}
-	}
-	return err
+// update commits what f adds, again if it has lost a race. Errors of f are final.
+func (s *server) update(ctx context.Context, f func(store.WriteTx) error) error {
+	return s.Store.UpdateRetrying(ctx, f)
 }

@@ -22,21 +22,15 @@ type dataName struct{ kind, name string }
 
 // keepHandUpdates stores the updates since the last deploy as revisions. They are read from the services, which are about to go, and
 // a rollback would otherwise start older code on the data.
-func (r Removal) keepHandUpdates(ctx context.Context, state *store.Store) (err error) {
-	for range maxAttempts {
-		_, err = state.Update(ctx, func(tx store.WriteTx) error {
-			writes := &collector{ReadTx: tx}
-			// A history that does not decode must not keep a stack from being removed.
-			if store.Try(func() { r.storeHandUpdates(writes) }) == nil {
-				tx.Add(writes.changes...)
-			}
-			return nil
-		})
-		if !store.LostRace(err) {
-			break
+func (r Removal) keepHandUpdates(ctx context.Context, state *store.Store) error {
+	return state.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		writes := &collector{ReadTx: tx}
+		// A history that does not decode must not keep a stack from being removed.
+		if store.Try(func() { r.storeHandUpdates(writes) }) == nil {
+			tx.Add(writes.changes...)
 		}
-	}
-	return err
+		return nil
+	})
 }
 
 func (r Removal) storeHandUpdates(tx store.WriteTx) {

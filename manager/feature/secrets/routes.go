@@ -18,7 +18,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// maxTries bounds the tries of a write that meets others, such as the progress of a service's update.
+// maxTries bounds the tries of a verdict whose write meets others, such as the progress of a service's update.
 const maxTries = 10
 
 // New returns the feature with the routes of versions. Without a source, rotations go by their tasks alone.
@@ -78,33 +78,28 @@ type chooser func(store.WriteTx, *store.Dependency) (uint64, error)
 
 // change has choose make a version current, and updates the services in the same transaction: a leader that dies leaves nothing half done.
 func (s routes) change(ctx context.Context, r feature.Request, sites map[string]*openSite, choose chooser) (result rotation.Result, err error) {
-	for range maxTries {
-		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
-			d, err := tx.FindDependency(s.kind, r.Ref)
-			if err != nil {
-				return err
-			}
-			tx.Add(api.Expecting(d.Kind, d.Id, d.Meta.GetVersion()))
-			number, err := choose(tx, d)
-			if err != nil {
-				return err
-			}
-			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
-			for _, name := range lineage.Rotate(tx, d.Id, number, r.Author.String()) {
-				if lineage.HoldsRotations(tx, tx.ServiceByName(name)) {
-					result.Paused = append(result.Paused, name)
-				} else {
-					result.Restarting = append(result.Restarting, name)
-				}
-			}
-			for stack, site := range sites {
-				s.judge.begin(tx, stack, site, d, result.Restarting)
-			}
-			return nil
-		})
-		if !store.LostRace(err) {
-			break
+	err = s.store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		d, err := tx.FindDependency(s.kind, r.Ref)
+		if err != nil {
+			return err
 		}
-	}
+		tx.Add(api.Expecting(d.Kind, d.Id, d.Meta.GetVersion()))
+		number, err := choose(tx, d)
+		if err != nil {
+			return err
+		}
+		result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
+		for _, name := range lineage.Rotate(tx, d.Id, number, r.Author.String()) {
+			if lineage.HoldsRotations(tx, tx.ServiceByName(name)) {
+				result.Paused = append(result.Paused, name)
+			} else {
+				result.Restarting = append(result.Restarting, name)
+			}
+		}
+		for stack, site := range sites {
+			s.judge.begin(tx, stack, site, d, result.Restarting)
+		}
+		return nil
+	})
 	return result, err
 }

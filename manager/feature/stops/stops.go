@@ -143,25 +143,15 @@ func removeOneOffs(tx store.WriteTx, rec *stopstate.Record) {
 
 // change writes what edit makes of a stack's record, and tries again if another write has come first.
 func (s *server) change(ctx context.Context, stack string, edit func(store.WriteTx, *stopstate.Record) error) error {
-	const maxAttempts = 20
+	return s.Store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		doc := stopstate.Records.Get(tx, stack)
+		refused := edit(tx, &doc.Value)
 
-	var err error
-	for range maxAttempts {
-		var refused error
-		_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
-			doc := stopstate.Records.Get(tx, stack)
-			refused = edit(tx, &doc.Value)
-
-			if !reflect.DeepEqual(doc, stopstate.Records.Get(tx, stack)) {
-				tx.Add(stopstate.Records.Expect(stack, doc.Version), stopstate.Records.Put(stack, doc.Value))
-			}
-			return refused
-		})
-		if refused != nil || !store.LostRace(err) {
-			break
+		if !reflect.DeepEqual(doc, stopstate.Records.Get(tx, stack)) {
+			tx.Add(stopstate.Records.Expect(stack, doc.Version), stopstate.Records.Put(stack, doc.Value))
 		}
-	}
-	return err
+		return refused
+	})
 }
 
 // servicesOf returns those of a stack, sorted by name.

@@ -110,25 +110,20 @@ func (s *state) end(run backup.Run) {
 
 // update changes the states of a job, in one transaction.
 func (b *Backups) update(ctx context.Context, j *job, change func(*state)) error {
-	for {
-		_, err := b.Store.Update(ctx, func(tx store.WriteTx) error {
-			if _, err := findTarget(tx, j.To); err != nil {
-				return err
-			}
-			for _, key := range j.keys() {
-				doc := states.Get(tx, key)
-				if doc.Value.Since.IsZero() {
-					doc.Value.Since = time.Now().UTC()
-				}
-				change(&doc.Value)
-				tx.Add(states.Expect(key, doc.Version), states.Put(key, doc.Value))
-			}
-			return nil
-		})
-		if !store.LostRace(err) || ctx.Err() != nil {
+	return b.Store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		if _, err := findTarget(tx, j.To); err != nil {
 			return err
 		}
-	}
+		for _, key := range j.keys() {
+			doc := states.Get(tx, key)
+			if doc.Value.Since.IsZero() {
+				doc.Value.Since = time.Now().UTC()
+			}
+			change(&doc.Value)
+			tx.Add(states.Expect(key, doc.Version), states.Put(key, doc.Value))
+		}
+		return nil
+	})
 }
 
 // forgetStates removes those of a target that no job has.

@@ -66,21 +66,8 @@ func (s *Server) plan(tx store.ReadTx) []feature.Job {
 	return jobs
 }
 
-// maxConflicts bounds how often an update is tried again because another was faster.
-const maxConflicts = 10
-
-func (s *Server) commit(ctx context.Context, f func(store.WriteTx) error) (err error) {
-	for range maxConflicts {
-		var refused error
-		_, err = s.env.Store.Update(ctx, func(tx store.WriteTx) error {
-			refused = f(tx)
-			return refused
-		})
-		if refused != nil || !store.LostRace(err) {
-			break
-		}
-	}
-	return err
+func (s *Server) commit(ctx context.Context, f func(store.WriteTx) error) error {
+	return s.env.Store.UpdateRetrying(ctx, f)
 }
 
 // update commits what f changes in the record of a volume.

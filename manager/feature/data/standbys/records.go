@@ -129,25 +129,16 @@ func (s *volumeSet) changes() (changes []*api.Change) {
 	return append(changes, s.catalog.Changes()...)
 }
 
-// maxConflicts bounds how often an update is tried again because another was faster.
-const maxConflicts = 10
-
 // updateSet commits what change does to the set of a volume, and what it adds to the transaction.
-func (s *Server) updateSet(ctx context.Context, name string, change func(*volumeSet, store.WriteTx) error) (err error) {
-	for range maxConflicts {
-		_, err = s.env.Store.Update(ctx, func(tx store.WriteTx) error {
-			set := indexSlots(tx).setOf(name)
-			if err := change(set, tx); err != nil {
-				return err
-			}
-			tx.Add(set.changes()...)
-			return nil
-		})
-		if !store.LostRace(err) {
-			break
+func (s *Server) updateSet(ctx context.Context, name string, change func(*volumeSet, store.WriteTx) error) error {
+	return s.env.Store.UpdateRetrying(ctx, func(tx store.WriteTx) error {
+		set := indexSlots(tx).setOf(name)
+		if err := change(set, tx); err != nil {
+			return err
 		}
-	}
-	return err
+		tx.Add(set.changes()...)
+		return nil
+	})
 }
 
 // updateSource is updateSet for a change that holds only if the source is still the same data. change gets its current records.
