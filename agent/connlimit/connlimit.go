@@ -79,7 +79,7 @@ func New(l net.Listener, limit int, trusted func(netip.Addr) bool) *Listener {
 	}
 }
 
-// Accept implements net.Listener. Its connections have the methods of *net.TCPConn.
+// Accept implements net.Listener. Its connections have the methods of *net.TCPConn, and Reset.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		accepted, err := l.Listener.Accept()
@@ -232,6 +232,16 @@ func (c *conn) Close() error {
 		}
 	}()
 	return nil
+}
+
+// Reset frees the connection's place, and ends it with a TCP reset. The client never sees a normal end, as it would after Close.
+func (c *conn) Reset() error {
+	if c.closing.Swap(true) {
+		return net.ErrClosed
+	}
+
+	_ = c.SetLinger(0) // It fails only if the socket is closed already.
+	return c.free()
 }
 
 func (c *conn) unread() bool {

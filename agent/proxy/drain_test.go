@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -10,23 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api/checkup"
 	"skein/manager/api/route"
 )
 
 // setStreamGrace changes the record of the service "web".
 func (r *rig) setStreamGrace(grace time.Duration) {
-	record := proto.CloneOf(r.mesh.Services.Get("web"))
-
-	var s route.Service
-	r.must(json.Unmarshal(record.RoutesJson, &s))
-	s.StreamGrace = grace
-	record.RoutesJson, _ = json.Marshal(s)
-
-	r.mesh.Services = r.mesh.Services.With("web", record)
-	r.apply()
+	r.editWebRecord(func(s *route.Service) { s.StreamGrace = grace })
 }
 
 // awaitEnd returns what else the proxy has sent.

@@ -78,6 +78,7 @@ type exchange struct {
 	lasting     *lasting.Response // nil: no drain ends the response
 	isEndless   bool              // the response is a WebSocket, an event stream or of gRPC
 	wasCut      bool              // a drain has ended the response early
+	unfinished  *gatheringConn    // the client's, if only its close ends the response
 
 	grpcStream  *grpcStream   // nil: the response is none
 	missedAsset bool          // the client's task lacked it, and another version was asked; such a request sets no cookie
@@ -116,6 +117,7 @@ func (x *exchange) forward() {
 	x.response.in = x.in
 	x.reverse = httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, FlushInterval: flushAfter, BufferPool: &buffers, ErrorLog: silent}
 	x.reverse.ServeHTTP(&x.response, x.in)
+	x.endBody() // not reached if the body breaks off, since that aborts the handler
 
 	if x.grpcStream != nil {
 		x.grpcStream.addTrailer(x.response.Header())
@@ -283,6 +285,10 @@ func (x *exchange) deliver() *http.Response {
 	x.fitAnswer()
 	if x.to.Compress {
 		compress(x.in, x.answer)
+	}
+
+	if !hasArrivedWhole {
+		x.beginBody()
 	}
 
 	x.lasting = x.followForDrain(conn, hasArrivedWhole)

@@ -42,6 +42,8 @@ type gatheringConn struct {
 	account unread.Conn
 	isHTTP1 atomic.Bool // it needs no account, because its unread bodies stay in the socket
 
+	isUnfinished atomic.Bool // a normal close would pass for the end of a response that is not whole
+
 	mu      sync.Mutex // held during a write, so a client that does not read holds up the next
 	pending []byte     // of buffers; nil: nothing waits
 	err     error      // of a write that nobody waited for
@@ -90,7 +92,12 @@ func (c *gatheringConn) flush() {
 }
 
 // SetWriteDeadline ends the gathering, since its caller wants to know what became of a write. TLS sets one for its last words.
+// Those tell the client that nothing is missing, so an unfinished response gets its reset before them.
 func (c *gatheringConn) SetWriteDeadline(t time.Time) error {
+	if c.isUnfinished.Load() {
+		return c.Close()
+	}
+
 	c.gathers.Store(false)
 	return c.halfCloser.SetWriteDeadline(t)
 }

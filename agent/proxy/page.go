@@ -49,5 +49,12 @@ func (x *exchange) forwardToPage() {
 		http.Error(w, "no manager of the cluster answers", http.StatusBadGateway)
 	}
 	reverse := httputil.ReverseProxy{Rewrite: rewrite, Transport: x.proxy.page, ErrorHandler: fail, FlushInterval: flushAfter, BufferPool: &buffers, ErrorLog: silent}
+	reverse.ModifyResponse = func(answer *http.Response) error {
+		x.answer = answer
+		x.beginBody()
+		return nil
+	}
+
 	reverse.ServeHTTP(&x.response, x.in)
+	x.endBody()
 }

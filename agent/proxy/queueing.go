@@ -115,11 +115,7 @@ func (x *exchange) clientHasClosed() bool {
 		return false
 	}
 
-	conn := client.halfCloser
-	if balanced, ok := conn.(*balancedConn); ok {
-		conn = balanced.halfCloser
-	}
-	socket, ok := conn.(syscall.Conn)
+	socket, ok := client.unwrap().(syscall.Conn)
 	if !ok {
 		return false
 	}
