@@ -8,11 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// keptUnit is the unit of Kept.Index. Supervisors of other releases read and write that field, so it does not follow arenaLen.
+const keptUnit = 256 << 10
+
 // Kept is a child at its gate as data, so that the supervisor's next program can lead it on. Descriptors are numbers of this process.
 type Kept struct {
 	PID    int    `json:"pid"`
 	Ready  bool   `json:"ready"`
-	Index  int    `json:"index"` // of the arena in the pool's memory
+	Index  int    `json:"index"` // where the arena begins in the pool's memory, in keptUnit
 	Memory int    `json:"memory"`
 	Reply  int    `json:"reply"`
 	Record Record `json:"record"`
@@ -20,7 +23,7 @@ type Kept struct {
 
 // Keep describes the child; its descriptors stay open until Close and Release.
 func (c *Child) Keep() (Kept, error) {
-	k := Kept{PID: c.PID, Ready: c.ready, Index: c.prog.index, Memory: c.prog.memory(), Record: c.prog.Record(0)}
+	k := Kept{PID: c.PID, Ready: c.ready, Index: c.prog.offset / keptUnit, Memory: c.prog.memory(), Record: c.prog.Record(0)}
 	rc, err := c.reply.SyscallConn()
 	if err == nil {
 		err = rc.Control(func(fd uintptr) { k.Reply = int(fd) })
@@ -41,12 +44,13 @@ func Resume(k Kept) (*Child, *Program, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("memory of process %d: %w", k.PID, err)
 	}
-	m, err := unix.Mmap(file, int64(k.Index)*arenaLen, opsOff, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	offset := k.Index * keptUnit
+	m, err := unix.Mmap(file, int64(offset), opsOff, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
 		unix.Close(file)
 		return nil, nil, fmt.Errorf("memory of process %d: %w", k.PID, err)
 	}
-	p := &Program{mem: m, index: k.Index, file: file, built: uintptr(k.Record.Base), names: k.Record.Names}
+	p := &Program{mem: m, offset: offset, file: file, built: uintptr(k.Record.Base), names: k.Record.Names}
 	return &Child{PID: k.PID, prog: p, reply: os.NewFile(uintptr(k.Reply), "reply"), ready: k.Ready}, p, nil
 }
 

@@ -28,12 +28,17 @@ func NewPool(n int) (*Pool, error) {
 		unix.Close(fd)
 		return nil, fmt.Errorf("map %d program arenas: %w", n, err)
 	}
+	avoidHugePages(m)
+
 	p := &Pool{mem: m, file: fd, free: make(chan int, n)}
 	for i := range n {
 		p.free <- i
 	}
 	return p, nil
 }
+
+// avoidHugePages keeps a small program small where shared memory gets huge pages by default. A kernel without them refuses the advice.
+func avoidHugePages(arenas []byte) { _ = unix.Madvise(arenas, unix.MADV_NOHUGEPAGE) }
 
 // The program of a container with the default mounts has about so many.
 const usualOps, usualStrings = 512, 128
@@ -44,7 +49,7 @@ func (p *Pool) Program() (*Program, error) {
 	case i := <-p.free:
 		m := p.mem[i*arenaLen : (i+1)*arenaLen : (i+1)*arenaLen]
 		clear(m[:opsOff])
-		return &Program{mem: m, pool: p, index: i, data: dataOff, names: make([]string, 0, usualOps), strs: make(map[string]Addr, usualStrings)}, nil
+		return &Program{mem: m, pool: p, offset: i * arenaLen, data: dataOff, names: make([]string, 0, usualOps), strs: make(map[string]Addr, usualStrings)}, nil
 	default:
 		return nil, fmt.Errorf("%d containers are being created or wait for their start: start or remove some", cap(p.free))
 	}
@@ -57,5 +62,5 @@ func (p *Pool) put(g *Program) {
 		clear(g.mem[:dataOff]) // not before: most of these pages would be allocated only to be dropped
 	}
 	g.mem = nil
-	p.free <- g.index
+	p.free <- g.offset / arenaLen
 }

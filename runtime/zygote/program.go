@@ -33,10 +33,13 @@ const (
 	opSize   = 64
 	maxOps   = 1536
 	dataOff  = opsOff + opSize*maxOps
-	arenaLen = 1 << 18
 	noSlot   = 255
 	fatal    = 0xffff
 )
+
+// arenaLen is address space: an arena has memory only in the pages that its program has written. It is twice what execve takes of
+// arguments and environment under the usual limit of the stack.
+const arenaLen = 4 << 20
 
 // Slot is a result of an earlier call, used as an argument of a later one.
 type Slot uint8
@@ -49,7 +52,7 @@ type Addr uintptr
 type Program struct {
 	mem    []byte
 	pool   *Pool
-	index  int
+	offset int // of the arena in the pool's memory
 	nops   int
 	data   int
 	slots  int // used from below

@@ -255,7 +255,7 @@ func (p *Program) Seclude() {
 	p.copyAt = p.nops
 	for _, from := range copied() { // lengths come with the end of the program, see seal
 		at := Addr(p.base() + uintptr(from))
-		p.Do("copy the program", unix.SYS_MMAP, at, 0, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_FIXED, memoryFD, p.index*arenaLen+from)
+		p.Do("copy the program", unix.SYS_MMAP, at, 0, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_FIXED, memoryFD, p.offset+from)
 		p.Do("copy the program", unix.SYS_MADVISE, at, 0, unix.MADV_POPULATE_WRITE)
 		p.Do("hide the rest", unix.SYS_MUNMAP, at, 0)
 	}
