@@ -64,7 +64,7 @@ func (m model) project() (*types.Project, error) {
 		renameKey(object(service), "routes", routesExtension)
 	}
 	containerNames := takeContainerNames(m.tree)
-	p, err := loader.ModelToProject(m.tree, m.options, m.details)
+	p, err := m.checkedProject()
 	if err != nil {
 		return nil, err
 	}
@@ -80,6 +80,26 @@ func (m model) project() (*types.Project, error) {
 		m.beforeEnvFiles(p)
 	}
 	return p, m.readEnvFiles(p)
+}
+
+// checkedProject is compose-go's ModelToProject, with our own check of depends_on.
+func (m model) checkedProject() (*types.Project, error) {
+	if m.options.SkipConsistencyCheck {
+		return loader.ModelToProject(m.tree, m.options, m.details)
+	}
+
+	dependsOn, err := takeDependsOn(m.tree)
+	if err != nil {
+		return nil, err
+	}
+
+	p, err := loader.ModelToProject(m.tree, m.options, m.details)
+	if err != nil {
+		return nil, err
+	}
+
+	restoreDependsOn(p, dependsOn)
+	return p, checkDependsOn(p)
 }
 
 // takeContainerNames removes container_name from the services that set their replicas, and returns it by service. compose-go refuses
