@@ -200,8 +200,11 @@ func validateLabels(a at, labels map[string]string) error {
 		return a.bad(labels, "more than %d labels", maxLabels)
 	}
 	for _, k := range sortedKeys(labels) {
-		if v := labels[k]; k == "" || len(k)+len(v) > maxLabelLength || strings.ContainsFunc(k, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-			return a.key(k).bad(v, "want a name without control characters, and at most %d bytes of name and value", maxLabelLength)
+		switch v := labels[k]; {
+		case k == "" || strings.ContainsFunc(k, func(r rune) bool { return r < ' ' || r == 0x7f }):
+			return a.key(k).bad(v, "want a name without control characters")
+		case len(k)+len(v) > maxLabelLength:
+			return a.key(k).bad(v, "the label has %d bytes with its name, but can have at most %d: shorten it", len(k)+len(v), maxLabelLength)
 		}
 	}
 	return nil

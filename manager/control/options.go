@@ -14,6 +14,12 @@ import (
 // validateOptions checks an object's labels, and brings Skein's settings among them into their stored form. One that is unknown or has a
 // wrong value is refused, for it would do nothing.
 func validateOptions(a at, on setting.Object, labels map[string]string) error {
+	if on == setting.Service {
+		if err := validateRouteLimits(a, labels); err != nil {
+			return err
+		}
+	}
+
 	if err := validateLabels(a, labels); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"reflect"
@@ -23,6 +24,15 @@ const maxFeatureBody = 3 << 20
 // specBodies lead to new specs of services, whose images may have to be verified.
 var specBodies = []reflect.Type{reflect.TypeFor[project.Project](), reflect.TypeFor[project.Rollback](), reflect.TypeFor[swarm.ServiceSpec]()}
 
+// tooLargeError is for a body of more than maxFeatureBody.
+func tooLargeError(c *call) error {
+	if c.route.Row.In == reflect.TypeFor[project.Project]() {
+		return errkind.Invalid("stack %.100s is larger than the limit of %d MiB, which includes its variables, secrets and configs: "+
+			"split it, or copy large files into an image", c.route.Ref, maxFeatureBody>>20)
+	}
+	return errkind.Invalid("the request to %s is larger than the limit of %d MiB: send less at a time", c.route.Row.Pattern(), maxFeatureBody>>20)
+}
+
 // askLeader passes a request on to its handler in manager/feature.
 func askLeader(ctx context.Context, c *call) (any, error) {
 	m, err := c.manager()
@@ -30,8 +40,11 @@ func askLeader(ctx context.Context, c *call) (any, error) {
 		return nil, err
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, maxFeatureBody))
+	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
+		return nil, tooLargeError(c)
+	}
 	if err != nil {
-		return nil, errkind.Invalid("read the request, of at most %d bytes: %v", maxFeatureBody, err)
+		return nil, errkind.Invalid("read the request: %v", err)
 	}
 	if c.r.Method != http.MethodGet {
 		c.passClaimOn()

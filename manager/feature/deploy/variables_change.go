@@ -68,9 +68,13 @@ func (s *server) changeVariables(ctx context.Context, r feature.Request, body pr
 func (c *variableChange) names() []string { return slices.Concat(keys(c.Set), c.Unset) }
 
 func (c *variableChange) check() error {
-	if count := len(c.names()); count == 0 || count > maxVariables {
-		return errkind.Invalid("name between 1 and %d variables to set or unset", maxVariables)
+	switch count := len(c.names()); {
+	case count == 0:
+		return errkind.Invalid("name at least one variable to set or unset")
+	case count > maxVariables:
+		return errkind.Invalid("%d variables are named, but stack %s can store at most %d: keep the others in an env_file", count, c.stack, maxVariables)
 	}
+
 	for _, name := range c.names() {
 		value, isSet := c.Set[name]
 		switch {
@@ -80,8 +84,10 @@ func (c *variableChange) check() error {
 			return errkind.Invalid("%s decides how Compose files are read, and is no variable of the app: set it in the shell or in .env", name)
 		case isSet && slices.Contains(c.Unset, name):
 			return errkind.Invalid("variable %s is both set and unset: choose one", name)
-		case len(value) > maxVariableBytes || strings.ContainsRune(value, 0):
-			return errkind.Invalid("variable %s has a NUL byte or more than %d bytes: make it a secret", name, maxVariableBytes)
+		case len(value) > maxVariableBytes:
+			return errkind.Invalid("variable %s has %d bytes, but a value can have at most %d KiB: make it a secret", name, len(value), maxVariableBytes>>10)
+		case strings.ContainsRune(value, 0):
+			return errkind.Invalid("variable %s has a NUL byte: make it a secret", name)
 		}
 	}
 	return nil
@@ -151,8 +157,11 @@ func (c *variableChange) storeOrRollOut(tx store.WriteTx) (*request, error) {
 		return nil, err
 	}
 	*set = c.applyTo(*set, revision)
-	if len(set.Values()) > maxVariables || len(encode(set)) > maxSetBytes {
-		return nil, errkind.Invalid("stack %s would have more than %d variables, or %d bytes of them: unset some", c.stack, maxVariables, maxSetBytes)
+	if count := len(set.Values()); count > maxVariables {
+		return nil, errkind.Invalid("stack %s would have %d variables, but can store at most %d: unset some", c.stack, count, maxVariables)
+	}
+	if len(encode(set)) > maxSetBytes {
+		return nil, errkind.Invalid("stack %s would have more than %d KiB of variables: unset some, or make large ones secrets", c.stack, maxSetBytes>>10)
 	}
 	if !c.Previews {
 		if rollout, err := c.rollout(tx, *set); rollout != nil || err != nil {

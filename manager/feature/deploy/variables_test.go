@@ -178,6 +178,8 @@ func TestRefusedChangesOfVariables(t *testing.T) {
 		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
 		c.refuses("variables", settingOf("A B", "x"), "invalid name")
 		c.refuses("variables", settingOf("A", "\x00"), "NUL")
+		c.refuses("variables", settingOf("A", string(make([]byte, maxVariableBytes+1))), "at most 100 KiB")
+		c.refuses("variables", project.VariableChange{Unset: make([]string, 5000)}, "5000 variables are named, but stack shop can store at most 1000")
 		c.refuses("variables", settingOf("COMPOSE_PROFILES", "preview"), "COMPOSE_PROFILES")
 		c.refuses("variables", settingOf("PASS", ""), "shop_key")
 		c.refuses("variables", project.VariableChange{Unset: []string{"PAS"}}, "no variable PAS")
