@@ -61,6 +61,7 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 		return unanswered{err}
 	}
 	c.checkServices(s)
+	c.checkHostPorts(s)
 	portAdvice := c.checkPorts(s)
 	for key, n := range s.Networks {
 		err := c.checkNetwork(ctx, n)

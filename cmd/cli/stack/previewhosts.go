@@ -54,6 +54,11 @@ func movePorts(spec *swarm.ServiceSpec, hasRoutes bool) {
 			continue
 		}
 
+		// The app may have that number on the node, and no free one is chosen in host mode.
+		if port.PublishMode == swarm.PortConfigPublishModeHost {
+			continue
+		}
+
 		isMarked := spec.Labels[hostaddr.Key(port)] == hostaddr.Public
 		port.PublishedPort = 0
 		ports = append(ports, port)
