@@ -3631,17 +3631,6 @@ components:
           type:
             - array
             - "null"
-        CouldStartFirst:
-          additionalProperties:
-            items:
-              type: string
-            type:
-              - array
-              - "null"
-          description: CouldStartFirst lists the services whose tasks could overlap in an update although they bind paths of the project without :ro, because those are uploaded. It has these paths. Only a client knows whether they are what made it choose stop-first.
-          type:
-            - object
-            - "null"
         Digest:
           description: 'Digest stands for the project and the plan: see Options.Plan.'
           type: string

@@ -155,7 +155,7 @@ func (p *pass) mayGiveWay(s *slot, old *store.Task) bool {
 	}
 	// A slot that is in the middle of its own handover may be about to free the extra room, or may just have, before placement has seen it.
 	s.blocked = true
-	return othersServe && p.sum.inFlight == 0 && !p.room().FitsBeside(old)
+	return (othersServe || p.rules().OptionalOverlap) && p.sum.inFlight == 0 && !p.room().FitsBeside(old)
 }
 
 // endSurplus leaves one task to each slot that has several side by side, as soon as mayStop agrees.

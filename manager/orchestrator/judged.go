@@ -20,7 +20,8 @@ func UpdateConfigOf(spec *swarm.ServiceSpec) swarm.UpdateConfig {
 
 // StartsFirst reports whether the updates of a service are start-first, and its data allows that.
 func StartsFirst(view store.ReadTx, svc *store.Service) bool {
-	return UpdateConfigOf(svc.Spec).Order == swarm.UpdateOrderStartFirst && MayStartFirst(view, svc)
+	v := newCache().viewOf(view, svc, time.Now())
+	return v.allowedOrder(v.orderInForce(UpdateConfigOf(svc.Spec).Order)) == swarm.UpdateOrderStartFirst
 }
 
 // MayStartFirst reports whether the data of a service allows start-first updates, whatever order it has.

@@ -25,7 +25,7 @@ func (v *serviceView) moveOrder(t *store.Task) swarm.UpdateOrder {
 
 // drainOrder is the order for a task that has to go, because its node is drained or it is unhealthy.
 func (v *serviceView) drainOrder() swarm.UpdateOrder {
-	return v.allowedOrder(cmp.Or(v.opts.drainOrder, specdefault.UpdateConfig(v.svc.Spec.UpdateConfig).Order))
+	return v.allowedOrder(cmp.Or(v.opts.drainOrder, v.orderInForce(specdefault.UpdateConfig(v.svc.Spec.UpdateConfig).Order)))
 }
 
 // namesStopFirst reports whether the service is stop-first because its file says so, and not by default.

@@ -106,7 +106,9 @@ func rollbackConfig(svc *store.Service) *swarm.UpdateConfig {
 }
 
 // order is the order in force, as far as the service's data allows it.
-func (v *serviceView) order() swarm.UpdateOrder { return v.allowedOrder(configOf(v.svc).Order) }
+func (v *serviceView) order() swarm.UpdateOrder {
+	return v.allowedOrder(v.orderInForce(configOf(v.svc).Order))
+}
 
 // rollsBack reports whether a rollback is in progress.
 func (v *serviceView) rollsBack() bool {

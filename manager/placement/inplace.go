@@ -204,7 +204,7 @@ func suggestStopFirst(view store.ReadTx, next *store.Task, why explanation) expl
 	if svc == nil || next.Desired != api.TaskRunning || next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
 		return why
 	}
-	if updatestate.Read(view, svc.Id).DefaultOrder && adjusted.Replicas(view, svc) > 1 {
+	if rules := updatestate.Read(view, svc.Id); rules.OptionalOverlap || rules.DefaultOrder && adjusted.Replicas(view, svc) > 1 {
 		return why // the orchestrator goes on stop-first by itself
 	}
 	room := NewInPlace(view, svc)

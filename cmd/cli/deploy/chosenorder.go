@@ -1,5 +1,5 @@
-// Skein updates a routed service start-first unless its files say otherwise. That adds an update_config and a rollback_config full of
-// defaults to its spec, which read as if somebody had turned rollbacks off. This file folds them for the brief plan.
+// Skein updates many services start-first unless their files say otherwise. That adds an update_config and a rollback_config full of
+// defaults to a spec, which read as if somebody had turned rollbacks off. This file folds them for the brief plan.
 
 package deploy
 
@@ -32,7 +32,9 @@ func (r *run) foldChosenOrders(changes []project.Change) (folded []project.Chang
 
 // foldChosenOrder returns the summary of a change, given which configs the files have. Those are never folded.
 func foldChosenOrder(c project.Change, hasUpdateConfig, hasRollbackConfig bool) []string {
-	if len(c.Summary) == 0 || !slices.ContainsFunc(c.Fields, decidesOrder) {
+	// An order that is new to a service comes with its next change, whatever that is.
+	isNew, _ := chosenConfigChange(c.Fields, "UpdateConfig.")
+	if len(c.Summary) == 0 || !isNew && !slices.ContainsFunc(c.Fields, decidesOrder) {
 		return c.Summary
 	}
 
@@ -51,10 +53,10 @@ func foldChosenOrder(c project.Change, hasUpdateConfig, hasRollbackConfig bool) 
 	return summary
 }
 
-// decidesOrder reports whether a field is one by which Skein chooses the order: a route or a mount.
+// decidesOrder reports whether a field is one by which Skein chooses the order: a route, a mount or the replicas.
 func decidesOrder(f project.Field) bool {
 	label, isLabel := strings.CutPrefix(f.Path, "Labels.")
-	return isLabel && route.IsLabel(label) || strings.HasPrefix(f.Path, composekey.InContainer+"Mounts")
+	return isLabel && route.IsLabel(label) || strings.HasPrefix(f.Path, composekey.InContainer+"Mounts") || strings.HasPrefix(f.Path, "Mode.")
 }
 
 // chosenConfigChange reports whether the fields under a prefix go from nothing to exactly chosenConfig, or back.

@@ -49,7 +49,7 @@ func (r *run) plan(stack string, p project.Project) (project.Plan, error) {
 		r.unsaved = unsavedDatabases(p, plan.Volumes)
 	}
 
-	for _, notice := range slices.Concat(r.noticesOfFiles, r.deployment.OrderAdvice(plan)) {
+	for _, notice := range r.noticesOfFiles {
 		plan.Notices = append(plan.Notices, notice)
 		plan.Warnings = append(plan.Warnings, notice.Text)
 	}

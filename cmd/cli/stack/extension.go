@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
+	"skein/manager/api/specdefault"
 )
 
 const (
@@ -57,7 +58,6 @@ func (c *converter) addSettings(spec *swarm.ServiceSpec) {
 		spec.Mode = c.mode()
 	}
 	if routes != nil || object(settings)["routes"] != nil {
-		c.stack.routed = append(c.stack.routed, c.Name)
 		preferStartFirst(spec)
 	}
 }
@@ -122,24 +122,13 @@ func labelValue(value any) string {
 	return fmt.Sprint(value)
 }
 
-// defaultsToStartFirst reports whether Skein chooses that order for a routed service. Two tasks must not write to one volume unasked.
-func defaultsToStartFirst(spec *swarm.ServiceSpec) bool {
-	writes := func(m mount.Mount) bool { return !m.ReadOnly && m.Source != "" }
-	return spec.Mode.Replicated != nil && orZero(spec.UpdateConfig).Order == "" && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes)
-}
-
-// preferStartFirst keeps a web service of one replica answering while it is updated.
+// preferStartFirst keeps a routed service answering while it is updated, also with "stack deploy" and with a leader of 0.15.0.
+// For the services that it leaves without an order, the planner of "skein deploy" chooses: only that knows which binds are uploaded.
 func preferStartFirst(spec *swarm.ServiceSpec) {
-	if !defaultsToStartFirst(spec) {
-		return
-	}
-	for _, u := range []**swarm.UpdateConfig{&spec.UpdateConfig, &spec.RollbackConfig} {
-		if *u == nil {
-			*u = &swarm.UpdateConfig{Parallelism: 1}
-		}
-		if (*u).Order == "" {
-			(*u).Order = swarm.UpdateOrderStartFirst
-		}
+	writes := func(m mount.Mount) bool { return !m.ReadOnly && m.Source != "" }
+	hasNoOrder := spec.Mode.Replicated != nil && orZero(spec.UpdateConfig).Order == ""
+	if hasNoOrder && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes) {
+		specdefault.PreferStartFirst(spec)
 	}
 }
 

@@ -57,7 +57,7 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	}
 	c.addPorts(spec)
 	c.addSettings(spec)
-	if u := orZero(c.Deploy.UpdateConfig); u.Parallelism == nil && u.Delay == 0 && orZero(spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst {
+	if u := orZero(c.Deploy.UpdateConfig); u.Parallelism == nil && u.Delay == 0 && orZero(spec.UpdateConfig).Order != swarm.UpdateOrderStopFirst {
 		c.stack.unpaced = append(c.stack.unpaced, c.Name)
 	}
 	if orZero(c.Deploy.UpdateConfig).Order == "" && orZero(spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst {

@@ -46,8 +46,7 @@ type Stack struct {
 	settings  map[string][]labelOrigin
 	notify    []string
 	backup    map[string]string // see project.Project.Backup
-	routed    []string          // services with the key routes, which a label does not stand for
-	unpaced   []string          // start-first services for which the files name neither parallelism nor delay
+	unpaced   []string          // services that may start first, and for which the files name neither parallelism nor delay
 	unordered []string          // start-first services for which the files name no order
 	pullOnce  []string          // services whose pull_policy keeps the deployed image
 

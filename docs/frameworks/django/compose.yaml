@@ -53,7 +53,6 @@ services:
       redis: {condition: service_healthy}
     deploy:
       replicas: 2
-      update_config: {order: start-first}   # new workers start while the old ones finish their jobs
 
   beat:
     <<: *app

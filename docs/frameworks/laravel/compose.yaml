@@ -66,9 +66,6 @@ services:
     stop_grace_period: 75s
     deploy:
       replicas: 2
-      # A new worker starts while the old one finishes its job.
-      update_config: {order: start-first}
-      rollback_config: {order: start-first}
 
   scheduler:
     <<: *artisan

@@ -55,9 +55,6 @@ services:
     depends_on: *stores
     deploy:
       replicas: 2
-      # New workers start while the old ones finish their jobs.
-      update_config: {order: start-first}
-      rollback_config: {order: start-first}
 
   migrate:
     image: shop-web

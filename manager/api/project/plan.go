@@ -29,9 +29,6 @@ type Plan struct {
 	Rollout string `json:",omitempty"`
 	// WaitForAnonymous lists the services whose tasks wait for what they write to anonymous volumes, other than caches.
 	WaitForAnonymous []string `json:",omitempty"`
-	// CouldStartFirst lists the services whose tasks could overlap in an update although they bind paths of the project without :ro,
-	// because those are uploaded. It has these paths. Only a client knows whether they are what made it choose stop-first.
-	CouldStartFirst map[string][]string `json:",omitempty"`
 }
 
 // Change is what happens to one object.

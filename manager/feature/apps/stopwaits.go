@@ -102,7 +102,7 @@ func startFirstHelps(tx store.ReadTx, svc *store.Service, handovers []handover) 
 	// Whoever has written stop-first may rely on it.
 	isNamed := updatestate.Read(tx, svc.Id).NamedStopFirst || swarm.UpdateOrder(setting.DrainOrder.Get(svc.Spec.Labels)) == swarm.UpdateOrderStopFirst
 	hasItAlready := orchestrator.UpdateConfigOf(svc.Spec).Order == swarm.UpdateOrderStartFirst
-	if isNamed || hasItAlready || !orchestrator.MayStartFirst(tx, svc) || excludesNeighbours(svc.Spec) {
+	if isNamed || hasItAlready || !orchestrator.MayStartFirst(tx, svc) || orchestrator.ExcludesNeighbours(svc.Spec) {
 		return false
 	}
 
@@ -119,23 +119,6 @@ func startFirstHelps(tx store.ReadTx, svc *store.Service, handovers []handover) 
 		}
 	}
 	return true
-}
-
-// excludesNeighbours reports whether a new task may be unable to run on the node of the old one.
-func excludesNeighbours(spec *swarm.ServiceSpec) bool {
-	if placement := spec.TaskTemplate.Placement; placement != nil && placement.MaxReplicas > 0 {
-		return true
-	}
-
-	isHostPort := func(p swarm.PortConfig) bool {
-		return p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0
-	}
-	if spec.EndpointSpec != nil && slices.ContainsFunc(spec.EndpointSpec.Ports, isHostPort) {
-		return true
-	}
-
-	isHostNetwork := func(n swarm.NetworkAttachmentConfig) bool { return n.Target == store.NetworkHost }
-	return slices.ContainsFunc(spec.TaskTemplate.Networks, isHostNetwork)
 }
 
 func gracePeriodOf(spec *swarm.ServiceSpec) time.Duration {

@@ -79,8 +79,6 @@ type planner struct {
 	packedSearch packedSearch
 	unsearched   error // refuses the deploy, but not its plan: see noteUnsearched
 
-	writableUploads map[string][]string // by service: see noteWritableUpload
-
 	room   placement.Room    // the measurements by which tasks were placed
 	growth []headroom.Growth // of the services that have tasks already
 
@@ -199,7 +197,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.warnOfMissingMembers, p.warnOfNetworkMoves, p.checkLostHosts, p.planTasks, p.checkDevices,
 		p.warnOfSharedNodes, p.warnOfNameClashes, p.aboutData(p.planBackups), p.aboutData(p.planVolumes),
 		p.warnOfSockets, p.warnOfOpenRoutes, p.warnOfMovedTags, p.describeExposure, p.warnOfEmptyRollback, p.warnOfKeptSecrets,
-		p.planRouteRetests, p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.listCouldStartFirst, p.describeRollout,
+		p.planRouteRetests, p.warnOfEndedFailover, p.warnOfTargets, p.warnOfDockerRoot, p.noteOneOffs, p.describeRollout,
 		p.checkAbandonedData, p.checkSplitVolumes, p.checkWaysAroundRoutes, p.checkPortsAroundRoutes, p.checkUncoveredData, p.checkKeptSwitches,
 		p.checkBorrowedImages,
 	}

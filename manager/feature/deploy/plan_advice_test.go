@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -99,44 +98,6 @@ func TestWarningOfDockersDirectory(t *testing.T) {
 				}
 				if c.warnsPlainly(version("v2"), tt.says) {
 					c.Error("an update warns")
-				}
-			})
-		})
-	}
-}
-
-func TestWhichServicesCouldStartFirst(t *testing.T) {
-	writable := binds("/p/conf:/conf")
-	hostPort := with(`"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":81,"PublishMode":"host"}]}`)
-
-	for _, tt := range []struct {
-		name    string
-		options []option
-		want    []string
-	}{
-		{name: "an uploaded file", options: []option{writable}, want: []string{"./conf"}},
-		{name: "bound twice", options: []option{writable, binds("/p/conf:/again")}, want: []string{"./conf"}},
-		{name: "it has :ro", options: []option{binds("/p/conf:/conf:ro")}},
-		{name: "a path of the node", options: []option{binds("/srv/conf:/conf")}},
-		{name: "a volume too", options: []option{withVolume("data"), writable}},
-		{name: "a host port", options: []option{writable, hostPort}},
-		{name: "a limit per node", options: []option{writable, placed(`"MaxReplicas":1`)}},
-		{name: "start-first already", options: []option{writable, with(`"UpdateConfig":{"Order":"start-first"}`)}},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			inCluster(t, func(c *cluster) {
-				version := func(image string) project.Project {
-					return bound(app("web", image, tt.options...), found("/p/conf", "", "text"))
-				}
-				for _, image := range []string{"v1", "v2"} {
-					if got := c.plan(version(image)).CouldStartFirst["shop_web"]; !slices.Equal(got, tt.want) {
-						c.Errorf("%s: got %q, want %q", image, got, tt.want)
-					}
-					c.deploy(version(image), project.Succeeded)
-				}
-
-				if got := c.plan(version("v2")).CouldStartFirst; len(got) > 0 {
-					c.Errorf("a plan without changes has %q", got)
 				}
 			})
 		})

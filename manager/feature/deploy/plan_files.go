@@ -78,9 +78,6 @@ func (p *planner) carry(ctx context.Context, b project.Bind) error {
 		for _, m := range bindsOf(&s.Spec) {
 			if sourceIs(b.Source)(m) {
 				replaceBind(c, path.Clean(m.Target), b.Files, names)
-				if !m.ReadOnly {
-					p.noteWritableUpload(s.Spec.Name, b.Path)
-				}
 			}
 		}
 	}

@@ -37,9 +37,6 @@ func (p *planner) mountPacked(b project.Bind) error {
 				continue
 			}
 			mounts[i] = image.Mount(b.Path, path.Clean(m.Target))
-			if !m.ReadOnly {
-				p.noteWritableUpload(s.Spec.Name, b.Path)
-			}
 		}
 	}
 	return nil

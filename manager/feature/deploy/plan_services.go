@@ -105,7 +105,7 @@ func (p *planner) prepareService(want *project.Service) error {
 func (p *planner) planService(ctx context.Context, want project.Service, revised revise.Revised) error {
 	name := want.Spec.Name
 	have, st := p.service(name), p.rec.step(name)
-	svc, err := p.check(ctx, revised.Spec(), want.RegistryAuth, have)
+	svc, err := p.check(ctx, p.withChosenOrder(want, revised.Spec()), want.RegistryAuth, have)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 	}
 	p.view(func(tx store.ReadTx) {
 		svc.NamesStopFirst = p.namesStopFirst(want)
-		svc.Rules = p.planUpdateRules(want, svc.Spec)
+		svc.Rules = p.planUpdateRules(tx, want, svc.Spec)
 		if have == nil {
 			svc.ID = p.newServiceID(tx, svc.Spec)
 			st.Action = project.Create
@@ -127,7 +127,7 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 			svc.Pace = paceOf(tx, have, svc.Spec)
 		}
 		p.target.add(tx, svc)
-		if st.Action = p.action(tx, have, svc); st.Action != project.Update {
+		if st.Action = p.action(tx, have, svc, want); st.Action != project.Update {
 			svc.Spec = have.Spec
 			p.target.add(tx, svc)
 		}
@@ -136,14 +136,15 @@ func (p *planner) planService(ctx context.Context, want project.Service, revised
 }
 
 // action says what is to be done with a service that exists, and notes its changed fields.
-func (p *planner) action(tx store.ReadTx, have *store.Service, want service) string {
+func (p *planner) action(tx store.ReadTx, have *store.Service, want service, sent project.Service) string {
 	before := p.before.byNames(have.Name)
 	after := p.target.byNames(have.Name)
 	changed := asFields(specChanges(before, after, nil))
 
 	// "service update" may name the deployer's label on purpose.
 	onlySenderDiffers := changed != nil && !p.single && sameApartFromSender(before, after)
-	if onlySenderDiffers && !deployerLabelMayBlock(tx, have) {
+	onlyChoiceDiffers := changed != nil && p.sameApartFromChoice(tx, sent, have.Id, before, after)
+	if (onlySenderDiffers || onlyChoiceDiffers) && !deployerLabelMayBlock(tx, have) {
 		changed = nil
 		p.relabelled[have.Name] = want
 	}

@@ -54,7 +54,10 @@ func (p *planner) reviseServices(ctx context.Context, services []project.Service
 			return nil, about(kindService, have.Name, err)
 		}
 		p.states = states // planService checks it again.
-		wanted[i].Changed = !sameApartFromSender(have.Spec, stored.Spec)
+		p.view(func(tx store.ReadTx) {
+			isSame := sameApartFromSender(have.Spec, stored.Spec) || p.sameApartFromChoice(tx, services[i], have.Id, have.Spec, stored.Spec)
+			wanted[i].Changed = !isSame
+		})
 	}
 	if slices.ContainsFunc(wanted, func(want revise.Wanted) bool { return want.Changed }) {
 		result = p.revise(wanted)

@@ -14,19 +14,27 @@ import (
 
 // updateRules are what a deploy tells the orchestrator about a service beside its spec: see package updatestate.
 type updateRules struct {
-	KeepsFallback bool `json:",omitempty"`
-	DefaultOrder  bool `json:",omitempty"`
+	KeepsFallback   bool `json:",omitempty"`
+	DefaultOrder    bool `json:",omitempty"`
+	OptionalOverlap bool `json:",omitempty"`
 }
 
 // planUpdateRules returns the rules for a service of the project, given its spec as it will be stored.
-func (p *planner) planUpdateRules(want project.Service, spec *swarm.ServiceSpec) updateRules {
-	startFirst := spec.UpdateConfig != nil && spec.UpdateConfig.Order == swarm.UpdateOrderStartFirst
-	if !startFirst || p.earlier != nil {
+func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *swarm.ServiceSpec) updateRules {
+	if !hasStartFirst(spec) || p.earlier != nil {
 		return updateRules{}
 	}
 	// A canary keeps all old tasks by itself. Only "stack deploy" sets RunJobs, and that command keeps Docker's pace.
 	canary, _ := rollout.Parse(spec.Labels) // control has checked them
-	return updateRules{KeepsFallback: canary == nil && !p.RunJobs && (!p.single || p.change != nil), DefaultOrder: want.DefaultOrder}
+	rules := updateRules{KeepsFallback: canary == nil && !p.RunJobs && (!p.single || p.change != nil)}
+
+	rules.OptionalOverlap = p.leavesOrderOpen(want)
+	if have := tx.ServiceByName(spec.Name); p.single && have != nil && hasStartFirst(have.Spec) {
+		// A stored spec cannot tell who has chosen its order.
+		rules.OptionalOverlap = updatestate.Read(tx, have.Id).OptionalOverlap
+	}
+	rules.DefaultOrder = want.DefaultOrder || rules.OptionalOverlap
+	return rules
 }
 
 // namesStopFirst returns the value of service.NamesStopFirst. Only a file can tell: all other requests are made of stored specs.
@@ -56,7 +64,16 @@ func (r *record) writeUpdateRules(tx store.WriteTx, want service) {
 	if want.Pace.LeftToSkein {
 		tx.Add(updatestate.SetPace(want.ID, want.Pace))
 	}
-	if r.Source == project.FromProject && want.Rules.DefaultOrder != updatestate.Read(tx, want.ID).DefaultOrder {
+	if r.Source != project.FromProject {
+		return
+	}
+
+	switch have := updatestate.Read(tx, want.ID); {
+	case want.Rules.DefaultOrder == have.DefaultOrder && want.Rules.OptionalOverlap == have.OptionalOverlap:
+	case have.OptionalOverlap && !hasStartFirst(want.Spec): // The note does not count for this spec, and a rollback needs it again.
+	case want.Rules.OptionalOverlap:
+		tx.Add(updatestate.SetOptionalOverlap(want.ID))
+	default:
 		tx.Add(updatestate.SetDefaultOrder(want.ID, want.Rules.DefaultOrder))
 	}
 }

@@ -13,7 +13,7 @@ import (
 const (
 	paces          store.Collection[Pace]        = "update-batches"
 	keepsFallback  store.Collection[bool]        = "update-keeps-fallback"
-	defaultOrder   store.Collection[bool]        = "update-default-order"
+	defaultOrder   store.Collection[bool]        = "update-default-order" // false: also OptionalOverlap
 	forced         store.Collection[bool]        = "update-forced"
 	holds          store.Collection[bool]        = "update-awaits-answers" // true: HoldCapacity; false: HoldCompletion
 	recalls        store.Collection[route.Split] = "update-recalled"
@@ -50,6 +50,7 @@ func Read(tx store.ReadTx, serviceID string) Rules {
 		DefaultOrder:   has(tx, defaultOrder, serviceID),
 		NamedStopFirst: has(tx, namedStopFirst, serviceID),
 	}
+	r.OptionalOverlap = r.DefaultOrder && !decode(tx, defaultOrder, serviceID, &r.Undecodable)
 	r.Pace = decode(tx, paces, serviceID, &r.Undecodable)
 
 	switch {
@@ -117,6 +118,11 @@ func SetForced(serviceID string, on bool) *api.Change {
 // SetDefaultOrder returns the change that writes Rules.DefaultOrder.
 func SetDefaultOrder(serviceID string, on bool) *api.Change {
 	return putOrDelete(defaultOrder, serviceID, true, on)
+}
+
+// SetOptionalOverlap returns the change that sets Rules.OptionalOverlap and Rules.DefaultOrder. SetDefaultOrder clears it.
+func SetOptionalOverlap(serviceID string) *api.Change {
+	return defaultOrder.Put(serviceID, false)
 }
 
 // SetNamedStopFirst returns the change that writes Rules.NamedStopFirst.
