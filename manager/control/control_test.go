@@ -322,7 +322,7 @@ func TestBadServices(t *testing.T) {
 		{"invalid", with("UpdateConfig", `{"MaxFailureRatio":1.5}`), "update-maxfailureratio"},
 		{"invalid", with("UpdateConfig", `{"Order":"sideways"}`), "order"},
 		{"invalid", with("UpdateConfig", `{"FailureAction":"cry"}`), "failure action"},
-		{"invalid", with("RollbackConfig", `{"FailureAction":"rollback"}`), "rolled back"},
+		{"invalid", with("RollbackConfig", `{"FailureAction":"cry"}`), "rollback failure action"},
 		{"invalid", with("EndpointSpec", `{"Mode":"magic"}`), "endpoint mode"},
 		{"invalid", with("EndpointSpec", `{"Mode":"dnsrr","Ports":[{"TargetPort":80}]}`), "dnsrr"},
 		{"invalid", port(`{"TargetPort":0}`), "invalid port"},
