@@ -9,8 +9,16 @@ import (
 	"github.com/mattn/go-shellwords"
 )
 
+// neverRespelled are characters that no shell, quoting or JSON changes. They include those of base64.
+const neverRespelled = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=_-.,:"
+
 // spellings returns the forms that Skein gives a value on its way into a spec or a message.
 func spellings(value string) []string {
+	// Splitting into words takes quadratic time, which is seconds for a value of 100 KiB.
+	if strings.Trim(value, neverRespelled) == "" {
+		return []string{value}
+	}
+
 	forms := []string{value}
 	// A command that is one string is split after its variables are replaced. The file may have quotes around the variable.
 	for _, quote := range []string{"", `"`, "'"} {
