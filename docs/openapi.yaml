@@ -4977,6 +4977,7 @@ components:
           description: 'of AnyHost: the path at which the app agrees to a certificate'
           type: string
         BufferUploads:
+          description: buffer-uploads is on
           type: boolean
         ClosedOnOlderNodes:
           description: ClosedOnOlderNodes says to disregard Maintenance. Leaders up to 0.15.0 set both on routes with a password or an allowlist.
@@ -5087,6 +5088,9 @@ components:
         Stack:
           type: string
         Sticky:
+          type: boolean
+        StreamUploads:
+          description: buffer-uploads is off; with neither, most bodies of up to 100 MiB are buffered
           type: boolean
         StripPath:
           type: boolean

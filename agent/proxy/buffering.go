@@ -12,7 +12,7 @@ import (
 	"skein/agent/proxy/spool"
 )
 
-// This file reads a whole body before a task is chosen, on a route with buffer-uploads.
+// This file reads a whole body before a task is chosen. With "buffer-uploads: on", a body that cannot be stored is refused.
 
 const (
 	// firstBufferBytes is small because any number of clients can begin an upload.
@@ -26,31 +26,42 @@ var errNotBuffered = &refusal{http.StatusServiceUnavailable, "the upload cannot 
 // uploads are the buffered bodies of a node.
 type uploads struct {
 	*spool.Spool
+	// byDefault has limits of its own, or idle headers could reserve the room of routes with "buffer-uploads: on".
+	byDefault *spool.Spool
+
 	// When each was last logged. They are apart so that a lack of room hides no broken disk.
 	noRoomLogged, diskErrorLogged atomic.Pointer[time.Time]
 }
 
-// newSpool takes at most as many descriptors as one port does.
-func newSpool(cfg Config, maxConns int) *spool.Spool {
+// newSpool takes at most maxFiles descriptors.
+func newSpool(cfg Config, maxFiles int) *spool.Spool {
 	return spool.New(spool.Config{
 		Dir:     cfg.UploadDir,
 		Reserve: cfg.DiskReserve,
 		Memory:  spool.MaxMemory,
 		Disk:    spool.MaxDisk,
-		Files:   int64(min(spool.MaxFiles, maxConns)),
+		Files:   int64(min(spool.MaxFiles, maxFiles)),
 	})
 }
 
-// bufferUpload gives the request a stored body, if its route asks for that. An upgrade never has a body.
+// bufferUpload gives the request a stored body, if its route or the default asks for that. An upgrade never has a body.
 func (x *exchange) bufferUpload(out *http.Request) error {
-	if !x.to.BufferUploads || x.body == nil || x.grpc {
-		return nil
+	switch {
+	case x.body == nil || x.grpc:
+	case x.to.BufferUploads:
+		return x.bufferOrRefuse(out)
+	case x.to.service.BuffersByDefault && suitsBuffering(x.in, &x.to.Route):
+		if err := x.bufferByDefault(); err != nil {
+			return x.refuseUpload(err)
+		}
 	}
+	return nil
+}
 
+func (x *exchange) bufferOrRefuse(out *http.Request) error {
 	if err := x.receiveUpload(); err != nil {
 		return x.refuseUpload(err)
 	}
-	x.response.upload = nil // the client's connection can be kept, however little the task reads
 
 	out.ContentLength = x.buffered.Size()
 	out.TransferEncoding = nil
@@ -60,10 +71,16 @@ func (x *exchange) bufferUpload(out *http.Request) error {
 	if out.ContentLength == 0 && len(x.in.Trailer) == 0 { // to net/http, a body of length 0 has an unknown one
 		out.Body = nil
 		x.body = nil
+		x.response.upload = nil
 		return nil
 	}
-	x.body.replay(storedBody{Body: x.buffered, proxy: x.proxy, service: x.to.service})
+	x.replayBody(storedBody{Body: x.buffered, proxy: x.proxy, service: x.to.service})
 	return nil
+}
+
+func (x *exchange) replayBody(whole io.ReadCloser) {
+	x.response.upload = nil // the client's connection can be kept, however little the task reads
+	x.body.replay(whole)
 }
 
 func (x *exchange) receiveUpload() (err error) {

@@ -153,6 +153,10 @@ func (c *call) writeBody(body io.Reader) bool {
 
 // readFirst lets the header wait a moment for the body, so that a small request is one write. A client may wait for an answer to the header.
 func (c *call) readFirst(body io.Reader, buffer []byte) (int, error) {
+	if upload, ok := body.(*requestBody); ok && upload.stored {
+		return body.Read(buffer) // All of it is here, and a timer is costly.
+	}
+
 	flushed := make(chan struct{})
 	alone := time.AfterFunc(flushAfter, func() {
 		defer close(flushed)

@@ -49,6 +49,12 @@ func TestTransparent(t *testing.T) {
 	}
 	for seed := *firstSeed; seed < *firstSeed+cases && !t.Failed(); seed++ {
 		s := newScript(seed)
+		if s.behaviour == readsFirst {
+			r.service("http", "http.test", nil)
+		} else { // The client waits for the response in the middle of its upload.
+			r.service("http", "http.test buffer-uploads=off", nil)
+		}
+
 		var saw [2]string
 		for i, addr := range []string{task.Listener.Addr().String(), r.addrs[80]} {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -41,7 +41,7 @@ type Config struct {
 	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
 	Silent func(ctx context.Context, nodes []uint32) ([]uint32, error)
 
-	UploadDir   string // for the bodies of routes with buffer-uploads
+	UploadDir   string // for buffered bodies
 	DiskReserve int64  // the daemon's, in bytes
 
 	// Memory reads that of the node. It may be nil.
@@ -91,6 +91,7 @@ func New(cfg Config) *Proxy {
 	p.activity = make(chan struct{}, 1)
 	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)
 	p.uploads.Spool = newSpool(cfg, p.ports.maxConns)
+	p.uploads.byDefault = newSpool(cfg, p.ports.maxConns/2)
 	p.ports.trusted = func(a netip.Addr) bool { return p.ports.balancer(a) || p.table.Load().trusts(a) }
 	p.ports.balancer = func(a netip.Addr) bool { return contains(p.table.Load().clusterProxies(), a) }
 	return p

@@ -192,7 +192,7 @@ func TestWhatFreesAPlace(t *testing.T) {
 			r.abandonFirst()
 			r.state("a", stateDraining)
 		}},
-		{"a broken upload", "", func(r *busyRig) {
+		{"a broken upload", "buffer-uploads=off", func(r *busyRig) {
 			r.release <- struct{}{}
 			upload := r.visit("POST /slow", "Content-Length: 9")
 			<-r.arrived

@@ -56,7 +56,7 @@ func newRig(t *testing.T) *rig {
 
 // start is that of a daemon.
 func (r *rig) start() {
-	r.Proxy = New(Config{Network: noNetwork{}, Store: r, Logger: slog.New(slog.NewTextHandler(r, nil)), HostInfo: func(context.Context) (*api.NodeFacts, error) {
+	r.Proxy = New(Config{Network: noNetwork{}, Store: r, UploadDir: r.t.TempDir(), Logger: slog.New(slog.NewTextHandler(r, nil)), HostInfo: func(context.Context) (*api.NodeFacts, error) {
 		defer r.lock()()
 		return &api.NodeFacts{Ports: r.held}, nil
 	}})
@@ -129,7 +129,7 @@ func (r *rig) service(id, text string, split *route.Split) {
 	}
 	routes, err := route.Parse(labels)
 	r.must(err)
-	b, _ := json.Marshal(route.Service{Routes: routes, Split: split, Created: int64(r.mesh.Services.Len())})
+	b, _ := json.Marshal(route.Service{Routes: routes, Split: split, BuffersByDefault: true, Created: int64(r.mesh.Services.Len())})
 	r.mesh.Services = r.mesh.Services.With(id, &api.ServiceEndpoint{ServiceId: id, Name: id, RoutesJson: b})
 	r.apply()
 }

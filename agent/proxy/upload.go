@@ -23,6 +23,7 @@ type requestBody struct {
 	atEnd   func()                   // is called when the trailer has arrived
 	closed  chan struct{}            // the transport is done with it
 	reading sync.Mutex               // held during a Read
+	head    io.Reader                // was taken from the client already, and is read first; nil: there is none
 
 	mu      sync.Mutex
 	touched bool
@@ -38,7 +39,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	if err := b.begin(); err != nil {
 		return 0, err
 	}
-	n, err := b.from.Read(p)
+	n, err := b.readNext(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.readsStream() && b.pause > 0 && b.end == nil { // there the deadline also runs while the task is slow to read
@@ -52,7 +53,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	case err == io.EOF:
 		b.end = err
 		b.atEnd()
-	case b.stored:
+	case b.stored, err == errNotBuffered:
 		b.end = errNotBuffered
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		b.end = errBodyStalls
@@ -60,6 +61,21 @@ func (b *requestBody) Read(p []byte) (int, error) {
 		b.end = errBodyBroken
 	}
 	return n, b.end
+}
+
+func (b *requestBody) readNext(p []byte) (int, error) {
+	if b.head == nil {
+		return b.from.Read(p)
+	}
+
+	n, err := b.head.Read(p)
+	switch {
+	case err == io.EOF:
+		b.head = nil
+	case err != nil:
+		return 0, errNotBuffered
+	}
+	return n, nil
 }
 
 func (b *requestBody) begin() error {
@@ -109,6 +125,13 @@ func (b *requestBody) replay(stored io.ReadCloser) {
 	b.touched = false
 	b.read = 0
 	b.end = nil
+}
+
+// resume begins again with a copy of what was read so far, and then goes on with the client. No transport has got the body yet.
+func (b *requestBody) resume(head io.Reader) {
+	b.head = head
+	b.touched = false
+	b.read = 0
 }
 
 // touch notes that the request has reached a task.

@@ -64,6 +64,6 @@ func (p *Proxy) warnOfDroppedBody() {
 	last := p.dropLogged.Load()
 	isDue := last == nil || time.Since(*last) >= uploadWarningEvery
 	if isDue && p.dropLogged.CompareAndSwap(last, new(time.Now())) {
-		p.cfg.Logger.Warn("uploads are refused, because this node has no more memory for those that wait for an app: set buffer-uploads on their route, or add replicas")
+		p.cfg.Logger.Warn("uploads are refused, because this node has no more memory for those that wait for an app: add replicas")
 	}
 }

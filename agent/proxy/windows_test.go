@@ -80,7 +80,7 @@ func TestBudgetIsAQuarterOfTheMemory(t *testing.T) {
 func TestWaitingUploadAboveTheBudgetIsRefused(t *testing.T) {
 	r := newRig(t)
 	r.ports.unread = unread.NewBudget(5*unread.StreamWindow/2, unknownMemory)
-	r.service("web", "a.test:80 max-concurrency=1 queue-timeout=50s", nil)
+	r.service("web", "a.test:80 max-concurrency=1 queue-timeout=50s buffer-uploads=off", nil)
 
 	busy := make(chan struct{})
 	proceed := make(chan struct{})

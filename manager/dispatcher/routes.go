@@ -92,6 +92,7 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 		return r
 	}
 	record.OrdersCertificates = shared.ordersCertificates
+	record.BuffersByDefault = true
 	record.Split = splitOf(tx, svc)
 	if stopstate.IsStopped(tx, svc) {
 		for i := range record.Routes {

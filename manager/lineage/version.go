@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -26,8 +27,17 @@ func VersionOf(spec *swarm.ServiceSpec) string {
 }
 
 // MatchesStoredVersion reports whether a stored result of VersionOf is that of a spec. Up to 0.10.0 it covered routes as they were spelt.
+// Up to 0.15.0 it left out "buffer-uploads: off", which was the default.
 func MatchesStoredVersion(spec *swarm.ServiceSpec, version string) bool {
-	return version == VersionOf(spec) || version == versionDigest(withoutSettings(spec))
+	if version == VersionOf(spec) || version == versionDigest(withoutSettings(spec)) {
+		return true
+	}
+
+	plain := withParsedRoutes(*withoutSettings(spec))
+	if parsed, hasRoutes := plain.Labels[route.Label]; hasRoutes {
+		plain.Labels[route.Label] = strings.ReplaceAll(parsed, `,"StreamUploads":true`, "")
+	}
+	return version == versionDigest(plain)
 }
 
 // withParsedRoutes replaces the labels of routes by one that has their meaning. The result is only for comparing.

@@ -23,6 +23,7 @@ func TestVersionsCompareParsedRoutes(t *testing.T) {
 		{"default spelt out", labels{"skein.routes": "a.test:8080", "skein.routes.sticky": "off"}, true},
 		{"another port", labels{"skein.routes.0.host": "a.test:8080", "skein.routes.0.port": "81"}, false},
 		{"another option", labels{"skein.routes": "a.test:8080", "skein.routes.sticky": "on"}, false},
+		{"streamed uploads", labels{"skein.routes": "a.test:8080", "skein.routes.buffer-uploads": "off"}, false},
 		{"another label", labels{"skein.routes": "a.test:8080", "team": "a"}, false},
 		{"no route", nil, false},
 	} {
@@ -35,5 +36,15 @@ func TestVersionsCompareParsedRoutes(t *testing.T) {
 				t.Error("the digest of an earlier release does not match")
 			}
 		})
+	}
+}
+
+func TestStoredVersionWithoutStreamedUploadsMatches(t *testing.T) {
+	spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: map[string]string{"skein.routes": "a.test:8080"}}}
+	stored := VersionOf(spec)
+
+	spec.Labels["skein.routes.buffer-uploads"] = "off"
+	if !MatchesStoredVersion(spec, stored) {
+		t.Error("the digest of 0.15.0 does not match")
 	}
 }

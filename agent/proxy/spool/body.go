@@ -11,6 +11,8 @@ type Body struct {
 	spool   *Spool
 	service string
 
+	isReserved bool // it has had all its room from the start
+
 	mu         sync.Mutex
 	memory     []byte   // is charged by its capacity
 	file       *os.File // nil while the body is in memory
@@ -19,7 +21,7 @@ type Body struct {
 	closed     bool
 }
 
-// Write appends to the body. An error closes it, so that other uploads get its room at once.
+// Write appends to the body. An error closes one from Begin, so that other uploads get its room at once.
 func (b *Body) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -28,7 +30,9 @@ func (b *Body) Write(p []byte) (int, error) {
 		return 0, os.ErrClosed
 	}
 	if err := b.store(p); err != nil {
-		b.free()
+		if !b.isReserved {
+			b.free()
+		}
 		return 0, err
 	}
 
@@ -37,6 +41,10 @@ func (b *Body) Write(p []byte) (int, error) {
 }
 
 func (b *Body) store(p []byte) error {
+	if b.isReserved {
+		return b.storeReserved(p)
+	}
+
 	if b.file == nil && b.growMemory(len(b.memory)+len(p)) {
 		b.memory = append(b.memory, p...)
 		return nil

@@ -21,6 +21,7 @@ const (
 type diskSpace struct {
 	size, free  int64
 	lacksInodes bool
+	isInMemory  bool
 }
 
 // measureDisk makes the directory if it is missing.
@@ -42,7 +43,13 @@ func measureDisk(dir string) (diskSpace, error) {
 		free: int64(fs.Bavail) * int64(fs.Bsize),
 		// File systems that allocate inodes on demand report a total of zero.
 		lacksInodes: fs.Files > 0 && fs.Ffree < keptInodes,
+		isInMemory:  uint32(fs.Type) == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC,
 	}, nil
+}
+
+// beyondReserve is negative on a disk that has less free space than it should keep.
+func (s *Spool) beyondReserve(space diskSpace) int64 {
+	return space.free - backup.KeptFree(space.size, s.cfg.Reserve)
 }
 
 // usableSpace returns the free bytes that bodies may take. It fails for a body that would not even fit on the empty disk.
@@ -59,7 +66,7 @@ func (s *Spool) usableSpace(bodySize int64) (int64, error) {
 	case space.lacksInodes:
 		return 0, ErrNoRoom
 	}
-	return space.free - kept, nil
+	return s.beyondReserve(space), nil
 }
 
 // diskLimit shrinks with the free space, so that one service cannot take all that is left of a tight disk.

@@ -1,6 +1,7 @@
 // Package spool keeps the bodies of requests until a task takes them: small ones in memory, the others in files without a name.
 //
-// A body is charged for the bytes that have arrived, so a header alone takes no room. No service gets more than half of any limit.
+// A body from Begin is charged for the bytes that have arrived, and one from Reserve for its whole length.
+// No service gets more than half of any limit.
 package spool
 
 import (

@@ -280,6 +280,7 @@ func (r *Route) setOption(option setting.Match, v string) (err error) {
 		r.ScriptQueueTimeout = 0 // an explicit timeout holds for all requests
 	case setting.RouteBufferUploads.Setting:
 		r.BufferUploads, err = setting.RouteBufferUploads.Parse(v)
+		r.StreamUploads = !r.BufferUploads
 	case setting.RouteRetries.Setting:
 		r.Retries, err = setting.RouteRetries.Parse(v)
 	case setting.RouteProxies.Setting:

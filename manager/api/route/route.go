@@ -51,7 +51,9 @@ type Route struct {
 
 	MaxConcurrency int           `json:",omitempty"` // open requests of one node at one task; 0: no limit
 	QueueTimeout   time.Duration `json:",omitempty"` // how long further ones wait; 0 without a limit
-	BufferUploads  bool          `json:",omitempty"`
+
+	BufferUploads bool `json:",omitempty"` // buffer-uploads is on
+	StreamUploads bool `json:",omitempty"` // buffer-uploads is off; with neither, most bodies of up to 100 MiB are buffered
 
 	ScriptQueueTimeout time.Duration `json:",omitempty"` // for the site's scripts and styles; 0: QueueTimeout. Only nodes are sent it
 
@@ -85,6 +87,8 @@ type Service struct {
 	ClusterProxies []netip.Prefix `json:",omitempty"` // the cluster's trusted proxies; the same in all services
 	// OrdersCertificates says that ACME is on, so a host without a certificate awaits one. It is the same in all services.
 	OrdersCertificates bool `json:",omitempty"`
+	// BuffersByDefault says that the leader sets Route.StreamUploads. Those up to 0.15.0 send "buffer-uploads: off" as if it were not set.
+	BuffersByDefault bool `json:",omitempty"`
 	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
 	Updating bool `json:",omitempty"`
 	// FormerVersions numbers the version of each revision that runs something else than the service's spec. Scaling makes a new revision

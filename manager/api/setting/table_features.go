@@ -62,8 +62,8 @@ var (
 		Title: "wait in the queue", Default: "5s",
 		Help: "With `max-concurrency`, how long a request waits for a task with room before it gets 503; 0: it gets 503 at once. Unless it is set, the site's own scripts and styles may wait three times as long."})
 	RouteBufferUploads = add(routes, "buffer-uploads", boolean().storingTrueAndFalse(), Setting{
-		Title: "upload buffering", Default: "off",
-		Help: "The node reads the whole body of a request before a task gets it."})
+		Title: "upload buffering",
+		Help:  "Whether the node reads the whole body of a request before a task gets it. Unless it is set, the node does so for most bodies of up to 100 MiB."})
 	RouteResponseHeader = add(routes, "response-headers.NAME", text("one line of text"), Setting{
 		Title: "response header",
 		Help:  "Sets this header on the route's responses, in place of the app's. An empty value removes the header."})

@@ -32,6 +32,12 @@ type abandonedService struct {
 
 func (a abandonedService) isIn(r revision) bool {
 	spec := r.Services[a.name].Spec
+	return spec != nil && versionInStack(spec) == a.version
+}
+
+// isRecordedIn is isIn for a digest that an earlier release may have made, and that may so fit more than one version.
+func (a abandonedService) isRecordedIn(r revision) bool {
+	spec := r.Services[a.name].Spec
 	return spec != nil && lineage.MatchesStoredVersion(specWithoutMaintenance(*spec), a.version)
 }
 
@@ -43,7 +49,7 @@ func (p returnPoint) abandonedServices(older []returnPoint) (found []abandonedSe
 		for _, earlier := range older {
 			// An automatic rollback is no revision, so the spec that it wrote may be stored only without the values that it kept.
 			forms := []revision{earlier.stored, earlier.stored.withGatesOf(p.stored), earlier.content, earlier.outcome}
-			if slices.ContainsFunc(forms, asRecorded.isIn) {
+			if slices.ContainsFunc(forms, asRecorded.isRecordedIn) {
 				version := versionInStack(earlier.outcome.Services[name].Spec)
 				found = append(found, abandonedService{name: name, version: version, foundIn: earlier.Revision})
 			}
