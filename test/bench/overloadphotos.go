@@ -114,7 +114,7 @@ func (b *bench) timeSinglePhotos(ctx context.Context, sites []overload.Site) err
 func (b *bench) playPhotoCases(ctx context.Context) error {
 	recipe := b.newPhotoSite("recipe", siteWorkers)
 	recipe.BufferUploads = true
-	sites := []overload.Site{recipe, b.newPhotoSite("no-options", 0), b.newPhotoSite("unbuffered", siteWorkers)}
+	sites := []overload.Site{recipe, b.newPhotoSite("no-options", 0), b.newPhotoSite("limit-only", siteWorkers)}
 
 	return whileDeployed(ctx, sites, func() error {
 		for _, visitors := range []int{photoVisitors, photoCrowd} {

@@ -59,7 +59,7 @@ func playSlowUploads(ctx context.Context, site overload.Site) []figure {
 		noFailures("pages", finish(0)),
 		{"uploads: " + uploads.String(), "no failed request", uploads.AreAllServed()},
 	}
-	if !site.BufferUploads { // it is there for comparison
+	if site.BehindNginx { // it is there for comparison
 		for i := range figures {
 			figures[i].goal = ""
 		}

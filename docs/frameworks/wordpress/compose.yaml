@@ -40,7 +40,6 @@ services:
       - host: ${DOMAIN:?}
         port: 80
         max-concurrency: 4   # PHP requests at once, from each node to each replica
-        buffer-uploads: on   # a slow upload occupies no PHP process
         max-body: 65M
     configs:
       - {source: apache, target: /etc/apache2/sites-available/000-default.conf}
