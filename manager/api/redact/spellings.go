@@ -9,23 +9,17 @@ import (
 	"github.com/mattn/go-shellwords"
 )
 
-// neverRespelled are characters that no shell, quoting or JSON changes. They include those of base64.
-const neverRespelled = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=_-.,:"
+// maxSplitBytes bounds the values that are split into words, which takes quadratic time. A longer one is still hidden line by line, and
+// in a spec by the place where the files use its variable.
+const maxSplitBytes = 8 << 10
 
 // spellings returns the forms that Skein gives a value on its way into a spec or a message.
 func spellings(value string) []string {
-	// Splitting into words takes quadratic time, which is seconds for a value of 100 KiB.
-	if strings.Trim(value, neverRespelled) == "" {
-		return []string{value}
+	forms := []string{value}
+	if len(value) <= maxSplitBytes {
+		forms = append(forms, asWords(value)...)
 	}
 
-	forms := []string{value}
-	// A command that is one string is split after its variables are replaced. The file may have quotes around the variable.
-	for _, quote := range []string{"", `"`, "'"} {
-		if words, err := shellwords.Parse(quote + value + quote); err == nil {
-			forms = append(forms, strings.Join(words, " "))
-		}
-	}
 	// A label may hold JSON, and a refusal quotes that label.
 	for range 2 {
 		forms = distinct(forms)
@@ -38,6 +32,16 @@ func spellings(value string) []string {
 		forms = append(forms, strings.TrimSpace(line))
 	}
 	return slices.DeleteFunc(distinct(forms), func(form string) bool { return form != value && len(form) < minValue })
+}
+
+// asWords is for a command that is one string, which is split after its variables are replaced. The file may have quotes around the variable.
+func asWords(value string) (forms []string) {
+	for _, quote := range []string{"", `"`, "'"} {
+		if words, err := shellwords.Parse(quote + value + quote); err == nil {
+			forms = append(forms, strings.Join(words, " "))
+		}
+	}
+	return forms
 }
 
 // escaped returns what stands between the quotes when a text is written by %q, and as JSON with and without escapes for HTML.
