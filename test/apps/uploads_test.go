@@ -39,15 +39,21 @@ func TestUploadsBesideADatabase(t *testing.T) {
 	}
 	for i, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			l := lab.New(t, fmt.Sprint("photo", i), 1, 0)
+			l := lab.NewOnDisks(t, fmt.Sprint("photo", i), 1, 0, small.DiskMiB)
 			site := deployPhotoSite(t, l, packages)
 			restartAsSmallMachine(t, l)
 			startDatabase(l, test.databaseMiB)
 
 			// The second burst meets the heap that the first has left.
 			for range 2 {
-				photos, forms := uploadBesideForms(t, site, test.visitors)
-				t.Logf("photos: %s; forms: %s", photos, forms)
+				before := freeBytes(t, l)
+				least := before
+				photos, forms := uploadBesideForms(t, site, test.visitors, func() { least = min(least, freeBytes(t, l)) })
+				t.Logf("photos: %s; forms: %s; free disk: %d MiB before, at least %d MiB", photos, forms, before>>20, least>>20)
+
+				if least < before/2 {
+					t.Error("the uploads have taken more than half of the free disk")
+				}
 
 				served := photos.Count(overload.Visit.IsServed)
 				shed := photos.Count(overload.Visit.IsShed)
@@ -125,8 +131,16 @@ func startDatabase(l *lab.Lab, mebibytes int64) {
 	})
 }
 
+func freeBytes(t *testing.T, l *lab.Lab) int64 {
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(l.Nodes[0].StateDir, &disk); err != nil {
+		t.Fatal(err)
+	}
+	return int64(disk.Bavail) * disk.Bsize
+}
+
 // uploadBesideForms has each visitor send all photos at once. Another one sends small forms until they are done.
-func uploadBesideForms(t *testing.T, site overload.Site, visitors int) (photos, forms overload.Visits) {
+func uploadBesideForms(t *testing.T, site overload.Site, visitors int, afterForm func()) (photos, forms overload.Visits) {
 	photo := make([]byte, photoBytes)
 	byVisitor := make([]overload.Visits, visitors)
 	var uploading sync.WaitGroup
@@ -142,6 +156,7 @@ func uploadBesideForms(t *testing.T, site overload.Site, visitors int) (photos, 
 
 	for {
 		forms = append(forms, site.UploadAtOnce(t.Context(), []byte("user=ann"), 1)...)
+		afterForm()
 		select {
 		case <-done:
 			return slices.Concat(byVisitor...), forms
