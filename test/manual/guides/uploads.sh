@@ -1,16 +1,9 @@
-# SeaweedFS runs outside the nodes, at the address of the other servers that pages name.
+start_s3
 PATH=$PATH:$SKEIN_S3_PROGRAMS/conda/bin
-s3_address=$(getent hosts nas.example.com | cut -d' ' -f1)
 unset "${!AWS_@}" # they lead to the S3 mock of the other pages
-export S3_KEY=shop S3_SECRET=sesame AWS_EC2_METADATA_DISABLED=true
-mkdir -p /mnt/s3 ~/.config/rclone
-jq -n '{identities: [{name: "shop", credentials: [{accessKey: env.S3_KEY, secretKey: env.S3_SECRET}], actions: ["Admin", "Read", "Write", "List"]}]}' >/mnt/s3.json
-# It gets its own /tmp, because its sockets there have fixed names.
-unshare --mount sh -c 'mount -t tmpfs tmpfs /tmp && exec "$@"' - \
-	weed server -dir=/mnt/s3 -ip=127.0.0.1 -master.telemetry=false -master.volumeSizeLimitMB=16 -volume.max=40 -volume.preStopSeconds=0 \
-	-s3 -s3.ip.bind="$s3_address" -s3.port.iceberg=0 -s3.config=/mnt/s3.json >~/s3.log 2>&1 &
-s3_server=$!
-with_endpoint() { sed "s|https://s3.example.com|http://$s3_address:8333|"; }
+export S3_KEY=$s3_key S3_SECRET=$s3_secret AWS_EC2_METADATA_DISABLED=true
+mkdir -p ~/.config/rclone
+with_endpoint() { sed "s|https://s3.example.com|$s3_endpoint|"; }
 for remote in store offsite; do
 	code text '[store]' | with_endpoint | sed "s/store/$remote/; s/KEY/$S3_KEY/; s/SECRET/$S3_SECRET/"
 done >~/.config/rclone/rclone.conf
@@ -72,7 +65,6 @@ write_compose
 @run skein deploy
 
 # Uploads arrive after the first copy, all through the deploy, and before the second copy.
-await '' rclone mkdir store:shop-uploads
 @run rclone copy /srv
 upload n1 late
 code python STORAGES | with_endpoint >>shop/settings.py
@@ -94,7 +86,7 @@ said ' 0 differences'
 rm -r uploads
 serves_all n1
 prints '^old$' site n1 /link/old.txt -L
-refused 403 curl -fsS "http://$s3_address:8333/shop-uploads/old.txt"
+refused 403 curl -fsS "$s3_endpoint/shop-uploads/old.txt"
 
 @run rclone copy store:
 rclone deletefile store:shop-uploads/old.txt
@@ -148,7 +140,3 @@ while [ -n "$remaining" ]; do
 		await shop_pg skein volume rm --force --node "$CLUSTER-$victim" shop_pg
 	fi
 done
-
-# SeaweedFS has inherited the test's output as descriptor 3, so it must end before this script does. Its data is of no further use.
-kill -KILL "$s3_server"
-wait "$s3_server" || true
