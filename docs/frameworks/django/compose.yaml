@@ -15,6 +15,8 @@ x-app: &app
     AWS_DEFAULT_REGION: ${S3_REGION:-us-east-1}
     AWS_ACCESS_KEY_ID: ${S3_KEY:-}
     AWS_SECRET_ACCESS_KEY: ${S3_SECRET:-}
+    # Several S3 providers refuse the checksums that Amazon's client adds by default.
+    AWS_REQUEST_CHECKSUM_CALCULATION: when_required
   healthcheck: {disable: true}   # a HEALTHCHECK in the Dockerfile would fail where no web server runs
 
 services:
@@ -85,6 +87,8 @@ services:
 volumes:
   pg:
   beat:
+    # Its loss costs at most one scheduled run, and "verify" would take it for a loss of data when a restart shrinks it.
+    x-skein: {backup: off}
   redis:
     # Without "verify", which would take it for a loss of data when Redis compacts its file.
     x-skein: {backup: {to: offsite}}

@@ -12,6 +12,8 @@ x-environment: &environment
   S3_BUCKET: ${S3_BUCKET:?}
   S3_KEY: ${S3_KEY:?}
   S3_SECRET: ${S3_SECRET:?}
+  # Several S3 providers refuse the checksums that Amazon's client adds by default.
+  AWS_REQUEST_CHECKSUM_CALCULATION: when_required
 
 services:
   web:

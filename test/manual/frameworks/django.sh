@@ -47,12 +47,26 @@ standin redis redis:8
 postgres_image
 turn_on_https
 add_backup_target
+start_s3
 
+# The project is what Django's generator makes, with the test's own app in it.
+skein run --rm --network none python:3.13-slim sh -ec 'cd /srv && django-admin startproject shop . && tar -c .' | tar -x
 project django
-mv version-2 bucket.py ~
-skein service create -d --name bucket --publish 9000:9000 --stop-signal KILL python:3.13-slim python -c "$(cat ~/bucket.py)"
-fill https://s3.example.com "http://$NODE_ADDRESS:9000"
+mv version-2 ~
+cat >>shop/settings.py <<-'END'
+	from celery.schedules import crontab
 
+	INSTALLED_APPS.append("shop")
+	CELERY_BEAT_SCHEDULE = {"every minute": {"task": "shop.tasks.write_report", "schedule": crontab()}}
+END
+cat >>shop/urls.py <<-'END'
+	from . import views
+
+	urlpatterns += views.urlpatterns
+END
+
+# What the page has the user paste.
+printf '%s\n' .env compose.yaml >.dockerignore
 code python 'def behind_proxy' >shop/middleware.py
 for setting in DATABASES ALLOWED_HOSTS SECURE_PROXY_SSL_HEADER STATIC_ROOT S3Storage CELERY_BROKER_URL; do
 	code python $setting >>shop/settings.py
@@ -83,8 +97,20 @@ submit n1 /admin/login/ "$(browse n1 /admin/login/)" -d username=admin -d passwo
 require_from_every_replica "${NODE_ADDRESS%.*}.254 https admin" browse n1 /client -H 'X-Real-Ip: 192.0.2.1' -H 'X-Forwarded-Proto: http'
 refused 403 browse n1 /order -d csrfmiddlewaretoken=wrong
 
+# An upload is in the bucket, every replica can read it, and its signed link works.
 echo photo | visit n2 /upload -F 'file=@-;filename=photo.txt'
+prints '^photo$' bucket cat photo.txt
 require_from_every_replica photo visit n3 /uploads/photo.txt
+prints '^photo$' curl -fsSL https://shop.example.com/links/photo.txt
+
+# From 8 MiB on, boto3 uploads in parts.
+head -c 20M /dev/urandom >~/film
+visit n1 /upload -F "file=@$HOME/film"
+bucket cat film | cmp - ~/film
+
+# SeaweedFS accepts the checksums that other stores refuse, so ask the client.
+prints '^when_required$' skein exec shop_web -- python manage.py shell -c \
+	'from django.core.files.storage import default_storage; print(default_storage.connection.meta.client.meta.config.request_checksum_calculation)'
 
 start_traffic customer
 @run skein scale
@@ -142,4 +168,5 @@ prints "^$orders\$" shop_sql 'select count(*) from shop_order'
 for node in n1 n2 n3; do prints ordered customer $node; done
 require_orders_confirmed_once
 
+prints '^shop_pg shop_redis$' eval "skein backup status | grep -o '^shop[^ ]*' | sort | xargs"
 await 'shop is healthy' skein status shop

@@ -1,9 +1,8 @@
 import socket
 
-from django.contrib import admin
 from django.core.files.storage import default_storage
 from django.http import HttpResponse, HttpResponseForbidden
-from django.shortcuts import render
+from django.shortcuts import redirect, render
 from django.urls import path
 from django.views.decorators.csrf import csrf_exempt
 
@@ -41,6 +40,10 @@ def download(request, name):
         return replica_says(file.read().decode().strip())
 
 
+def link(request, name):
+    return redirect(default_storage.url(name))
+
+
 def long_job(request):
     tasks.outlast_shutdown.delay()
     return replica_says("queued")
@@ -48,10 +51,10 @@ def long_job(request):
 
 urlpatterns = [
     path("", front_page),
-    path("admin/", admin.site.urls),
     path("order", order),
     path("client", client),
     path("upload", upload),
     path("uploads/<name>", download),
+    path("links/<name>", link),
     path("long-job", long_job),
 ]
