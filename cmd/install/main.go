@@ -71,13 +71,6 @@ func install(archList, version string) error {
 		return err
 	}
 
-	// The go command compiles Skein, and need not be the one that has compiled this program.
-	goVersion, err := packaging.Run(nil, "go", "env", "GOVERSION")
-	if err != nil {
-		return err
-	}
-	fmt.Fprint(os.Stderr, flawedGoWarning(goVersion))
-
 	if err := packaging.FetchUILibraries(); err != nil && !packaging.HasUILibraries() {
 		fmt.Printf("The web UI will have a line-by-line terminal and simple charts, because %v.\n", err)
 		fmt.Println("All else works. For the full ones, run this again with npm (on Windows, in Git Bash).")
