@@ -2,7 +2,7 @@
 // project.Deploy becomes the JSDoc type project.Deploy, and the web UI fails its check if it reads a field that the API does not have.
 
 import {readFileSync} from 'node:fs';
-import yaml from 'js-yaml';
+import {load} from 'js-yaml';
 
 function typeOf(schema) {
   if (schema.$ref) return schema.$ref.split('/').at(-1);
@@ -38,7 +38,7 @@ function objectType({properties = {}, additionalProperties}) {
   return `{${fields.join('; ')}}`;
 }
 
-const api = yaml.load(readFileSync(process.argv[2], 'utf8'));
+const api = load(readFileSync(process.argv[2], 'utf8'));
 
 for (const [fullName, schema] of Object.entries(api.components.schemas)) {
   const [goPackage, name] = fullName.split('.');
