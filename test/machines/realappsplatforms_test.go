@@ -20,7 +20,7 @@ type baseImage struct {
 
 var (
 	celeryImage = baseImage{name: "celery:5", archive: "celery.tar"}
-	nodeImage   = baseImage{name: "node:18", archive: "node.tar"}
+	nodeImage   = baseImage{name: "node:26", archive: "node.tar"}
 	phpImage    = baseImage{name: "php:8-fpm", archive: "php-fpm.tar"}
 	nginxImage  = baseImage{name: "nginx:1", archive: "nginx.tar", instructions: []string{`CMD ["nginx", "-g", "daemon off;"]`}}
 	redisImage  = baseImage{name: "redis:7", archive: "redis.tar", instructions: []string{

@@ -1,4 +1,4 @@
-FROM node:18
+FROM node:26
 WORKDIR /app
 # In place of "npm ci", since the machines reach no registry.
 COPY packages node_modules
