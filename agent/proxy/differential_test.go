@@ -190,7 +190,7 @@ func (r *run) await(c <-chan struct{}) {
 	}
 }
 
-// ownFields are those that docs/reference/routes.md names: they describe one connection, or the proxy sets them.
+// ownFields are those that docs/reference/routes.md and DESIGN.md name: they describe one connection, or the proxy sets them.
 var ownFields = []string{"Connection", "Content-Length", "Date", "Expect", "Te", "Trailer", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Proto", "X-Real-Ip"}
 
 func show(h http.Header) (text string) {
