@@ -49,6 +49,9 @@ const transcriptsPage = "guides/deploy-output"
 // uploadsPage runs Django and an S3 server, and waits for the failover of each of three machines.
 const uploadsPage = "guides/uploads"
 
+// s3Pages upload files to a real S3 server.
+var s3Pages = []string{uploadsPage, "frameworks/django", "frameworks/laravel", "frameworks/rails"}
+
 // severalAppsPage runs Django, nginx and PostgreSQL, first under docker compose.
 const severalAppsPage = "guides/several-apps"
 
@@ -177,12 +180,19 @@ func runApart(t *testing.T, name, tools string) {
 		}
 	}
 	if name == uploadsPage {
-		for _, variable := range []string{"SKEIN_APPS_PACKAGES", "SKEIN_DJANGO_LIBRARIES", "SKEIN_S3_PROGRAMS"} {
+		for _, variable := range []string{"SKEIN_APPS_PACKAGES", "SKEIN_DJANGO_LIBRARIES"} {
 			if os.Getenv(variable) == "" {
-				t.Skip("needs " + variable + ", which test/run -long sets on a machine that has micromamba")
+				t.Skip("needs " + variable + ", which test/run -long sets")
 			}
 			cmd.Env = append(cmd.Env, variable+"="+os.Getenv(variable))
 		}
+	}
+	if slices.Contains(s3Pages, name) {
+		programs := os.Getenv("SKEIN_S3_PROGRAMS")
+		if programs == "" {
+			t.Skip("needs SKEIN_S3_PROGRAMS, which test/run -long sets on a machine that has micromamba")
+		}
+		cmd.Env = append(cmd.Env, "SKEIN_S3_PROGRAMS="+programs)
 	}
 	if isRecipe(name) {
 		cmd.Env = append(cmd.Env, standinVariables(t)...)
