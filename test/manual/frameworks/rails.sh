@@ -76,17 +76,25 @@ standin redis redis:8
 postgres_image
 add_backup_target
 turn_on_https
+start_s3
 
-# The app is what the generator of Rails makes, with the migration of Active Storage, and the test's own files over it.
-skein run --rm --network none ruby:3.3-slim sh -ec '
-	rails new /shop --quiet --database postgresql --asset-pipeline propshaft --skip-bundle --skip-git --skip-javascript --skip-bootsnap --skip-test --skip-action-mailbox --skip-action-text >&2
-	cp -r /usr/share/rubygems-integration/all/gems/activestorage-*/db/migrate /shop/db
-	tar -c -C /shop .
+# The app is what the generator of Rails makes, with its Dockerfile and the page's gems. Debian lacks what is skipped.
+skein run --rm --network none -e GEMS="$(code ruby 'gem "sidekiq"')" ruby:3.3-slim sh -ec '
+	{
+		rails new /shop --quiet --database postgresql --asset-pipeline propshaft --skip-bundle --skip-git \
+			--skip-javascript --skip-bootsnap --skip-test --skip-brakeman --skip-rubocop
+		cd /shop
+		echo "$GEMS" >>Gemfile
+		bundle install --quiet
+		bin/rails active_storage:install
+	} >&2
+	tar -c .
 ' | tar -x
+skein tag ruby:3.3-slim "ruby:$(sed -n 's/^ARG RUBY_VERSION=//p' Dockerfile)-slim"
 project rails
+sed -i '$i draw :shop' config/routes.rb
 
 # What the page has the user paste.
-code ruby 'gem "sidekiq"' >>Gemfile
 code ruby assume_ssl >>config/environments/production.rb
 code ruby sidekiq-ready >config/initializers/sidekiq.rb
 yaml 'service: S3' >>config/storage.yml
@@ -94,10 +102,8 @@ sed -i '/^production:/,$d' config/cable.yml
 yaml 'adapter: redis' >>config/cable.yml
 sed -i 's/^  pool: .*/  pool: 7/' config/database.yml
 
-skein run -d --name bucket -p 9100:9100 ruby:3.3-slim ruby -e "$(cat bucket.rb)"
-fill https://s3.example.com "http://$NODE_ADDRESS:9100"
-
 @run skein deploy
+refused '^$' grep ^warning: ~/said
 prints '^3$' eval 'node_of shop_web | sort -u | wc -l'
 for node in n1 n2 n3; do
 	await 'Version 1' visit $node /
@@ -116,9 +122,10 @@ knows_visitor() {
 on_every_replica knows_visitor
 refused 422 visit n1 /orders -b ~/cookies -F item=without-token
 
-# Every replica can read an upload, and its link leads to the bucket.
+# An upload is in the bucket, every replica can read it, and its signed link works.
 echo 'a teapot' >~/photo.txt
 order n1 teapot -F "photo=@$HOME/photo.txt"
+prints '^a teapot$' bucket cat "$(query 'select key from active_storage_blobs')"
 reads_photo() {
 	visit "$1" /photo/teapot -o ~/photo -w '%header{replica}\n'
 	cmp ~/photo.txt ~/photo
