@@ -30,7 +30,7 @@ func serviceFormat(host string) string {
 		return slices.ContainsFunc(domains, func(d string) bool { return strings.HasSuffix(host, "."+d) })
 	}
 	switch {
-	case under("hooks.slack.com", "webhook.office.com"):
+	case under("hooks.slack.com"):
 		return formatJSON
 	case under("discord.com", "discordapp.com"):
 		return formatDiscord

@@ -19,7 +19,6 @@ func TestBody(t *testing.T) {
 	)
 	for url, want := range map[string]string{
 		"https://hooks.slack.com/services/T":                  whole,
-		"https://shop.webhook.office.com/webhookb2/T":         whole,
 		"https://chat.test/hooks/T#other":                     whole,
 		"https://notdiscord.com/T":                            whole,
 		"https://discord.com/api/webhooks/1/T/slack?wait=1":   whole,
