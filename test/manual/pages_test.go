@@ -54,7 +54,7 @@ func commandBlocks(page string) (blocks [][]command, err error) {
 	for i := 1; i < len(parts); i += 2 {
 		language, body, _ := strings.Cut(parts[i], "\n")
 		switch language {
-		case "yaml", "json", "python", "dockerfile", "text", "mermaid", "ruby", "php", "js", "nginx":
+		case "yaml", "json", "python", "dockerfile", "text", "mermaid", "ruby", "php", "js", "ts", "nginx":
 		case "output":
 			if len(blocks) == 0 {
 				return nil, fmt.Errorf("no command stands before the output: %s", body)

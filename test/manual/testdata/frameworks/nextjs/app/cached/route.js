@@ -1,9 +1,12 @@
-import { hostname } from "node:os";
+import { cacheLife } from "next/cache";
+import { renderer } from "../renderer";
 
-export const dynamic = "force-static";
+async function cachedText() {
+  "use cache";
+  cacheLife("max");
+  return renderer();
+}
 
-// Says who has rendered it: the build, or a replica after a revalidation.
-export function GET() {
-  const inBuild = process.env.NEXT_PHASE === "phase-production-build";
-  return new Response(`rendered by ${inBuild ? "the build" : hostname()}\n`);
+export async function GET() {
+  return new Response(await cachedText());
 }

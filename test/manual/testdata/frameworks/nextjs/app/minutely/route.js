@@ -1,0 +1,12 @@
+import { cacheLife } from "next/cache";
+import { renderer } from "../renderer";
+
+async function cachedText() {
+  "use cache";
+  cacheLife("minutes");
+  return renderer();
+}
+
+export async function GET() {
+  return new Response(await cachedText());
+}
