@@ -12,7 +12,7 @@ COPY apache.conf /etc/apache2/sites-available/000-default.conf
 # not tested: the test has scripts in place of Composer and npm
 FROM base AS build
 COPY --from=composer:2 /usr/bin/composer /usr/bin/composer
-COPY --from=node:24-slim /usr/local/ /usr/local/
+COPY --from=node:26-slim /usr/local/ /usr/local/
 ENV COMPOSER_ALLOW_SUPERUSER=1
 COPY composer.* package*.json ./
 RUN composer install --no-dev --no-scripts --no-autoloader && npm ci

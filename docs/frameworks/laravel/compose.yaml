@@ -8,6 +8,7 @@ x-app: &app
   build: .
   image: shop-app
   environment:
+    APP_NAME: Shop # mail shows it as the sender
     APP_ENV: production
     APP_DEBUG: "false"
     APP_URL: https://${DOMAIN:-shop.example.com}
@@ -30,6 +31,14 @@ x-app: &app
     APP_MAINTENANCE_DRIVER: cache
     APP_MAINTENANCE_STORE: database
 
+    # Laravel's default mailer only writes to the log, at a level that is dropped here.
+    MAIL_MAILER: smtp
+    MAIL_HOST: ${PROD_MAIL_HOST:-}
+    MAIL_PORT: ${PROD_MAIL_PORT:-587}
+    MAIL_USERNAME: ${PROD_MAIL_USER:-}
+    MAIL_PASSWORD: ${PROD_MAIL_PASSWORD:-}
+    MAIL_FROM_ADDRESS: noreply@${DOMAIN:-shop.example.com}
+
     # Uploads are in a bucket. An app without uploads needs none of these variables.
     FILESYSTEM_DISK: s3 # not tested with Laravel's own S3 driver
     AWS_ENDPOINT: ${S3_ENDPOINT:-null} # Laravel reads "null" as no value, which means Amazon
@@ -37,6 +46,10 @@ x-app: &app
     AWS_BUCKET: ${S3_BUCKET:-}
     AWS_ACCESS_KEY_ID: ${S3_KEY:-}
     AWS_SECRET_ACCESS_KEY: ${S3_SECRET:-}
+    # A store of your own seldom has a host name for each bucket. Set S3_PATH_STYLE=false if yours demands that name.
+    AWS_USE_PATH_STYLE_ENDPOINT: ${S3_PATH_STYLE:-true}
+    # Several S3 providers refuse the checksums that Amazon's client adds by default.
+    AWS_REQUEST_CHECKSUM_CALCULATION: when_required
 
 x-artisan: &artisan
   <<: *app

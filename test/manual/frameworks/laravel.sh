@@ -1,9 +1,9 @@
 shop_sql() { skein exec shop_db -- psql -U shop -Atc "$1"; }
 
-# paste_into_middleware CLASS TEXT puts the page's snippet that has TEXT into that class.
-paste_into_middleware() {
+# paste_into FILE TEXT puts the page's snippet that has TEXT into that file.
+paste_into() {
 	code php "$2" >~/snippet
-	sed -i "/The page's line goes here/r $HOME/snippet" "app/Http/Middleware/$1.php"
+	sed -i "/The page's line goes here/r $HOME/snippet" "$1"
 }
 
 # tool_image IMAGE PATH makes an image that has only the app's script of that name.
@@ -54,24 +54,24 @@ standin php php:8.4-apache
 postgres_image
 turn_on_https
 add_backup_target
+start_s3
 
 project laravel
 tool_image composer:2 /usr/bin/composer
-tool_image node:24-slim /usr/local/bin/npm
-paste_into_middleware TrustProxies "\$proxies"
-paste_into_middleware PreventRequestsDuringMaintenance "\$except"
+tool_image node:26-slim /usr/local/bin/npm
+paste_into app/Http/Middleware/TrustProxies.php "\$proxies"
+paste_into app/Http/Middleware/PreventRequestsDuringMaintenance.php "\$except"
+paste_into config/filesystems.php throw
 code php "'/up'" >>routes/web.php
 code php orders:remind >>routes/console.php
 
 # A Laravel project has a developer's .env, whose key would fail every page.
 printf 'APP_KEY=too-short\nAPP_DEBUG=true\n' >.env
 
-fill https://s3.example.com "$AWS_ENDPOINT_URL"
-fill us-east-1 eu-test-1
-fill shop-uploads backups
-fill KEY-ID "$AWS_ACCESS_KEY_ID"
-fill KEY-SECRET "'$AWS_SECRET_ACCESS_KEY'"
-@run S3_ENDPOINT
+busybox nc -ll -p 587 -e tools/smtp-server 3>&- &
+fill smtp.example.com "$(getent hosts nas.example.com | cut -d' ' -f1)"
+fill YOUR-PASSWORD sesame
+@run PROD_MAIL_HOST
 @run skein deploy
 # Only the test has a postgres:17 that is not from a registry.
 if grep -i warning ~/said | grep -v 'image postgres:17'; then fail "the first deploy has a warning"; fi
@@ -96,6 +96,17 @@ require_from_every_replica /cart ~/cart
 head -c 9M /dev/urandom >~/photo
 browse n1 /photo -F "_token=$(browse n1 / | csrf_token)" -F "photo=@$HOME/photo"
 require_from_every_replica /photo ~/photo
+bucket cat photo | cmp - ~/photo
+
+# An upload that the store refuses is an error.
+refused SignatureDoesNotMatch skein run --like web -e AWS_SECRET_ACCESS_KEY=wrong -- php artisan photo:replace
+
+# Mail reaches the server, with the login. Without a server, it is an error.
+skein exec web -- php artisan receipt:send
+prints "^AUTH PLAIN $(printf 'shop\0shop\0sesame' | base64)" cat ~/mail
+prints '^From: Shop <noreply@shop.example.com>' cat ~/mail
+prints '^Thank you' cat ~/mail
+refused 'Connection could not be established' skein run --like web -e MAIL_HOST= -- php artisan receipt:send
 
 start_traffic place_order
 @run skein scale

@@ -2,48 +2,50 @@
 
 namespace App;
 
-use RuntimeException;
+use League\Flysystem\Config;
+use League\Flysystem\Local\LocalFilesystemAdapter;
+use League\Flysystem\UnableToReadFile;
+use League\Flysystem\UnableToWriteFile;
 
-/** Stands in for Laravel's S3 driver, which Debian lacks. */
-class Bucket
+/** Stands in for Flysystem's S3 adapter, which Debian lacks. The parent class only supplies the methods that the shop never calls. */
+class Bucket extends LocalFilesystemAdapter
 {
     public function __construct(private array $config)
     {
     }
 
-    public function get(string $name): string
+    public function read(string $path): string
     {
-        return $this->request('GET', $name);
+        [$status, $response] = $this->request('GET', $path);
+        if ($status !== 200) {
+            throw UnableToReadFile::fromLocation($path, $response);
+        }
+
+        return $response;
     }
 
-    /** The tests' S3 server takes only multipart uploads, whose ID is the object's name. */
-    public function put(string $name, string $content): void
+    public function write(string $path, string $contents, Config $config): void
     {
-        $checksum = 'Content-MD5: '.base64_encode(md5($content, true));
-        $part = '<Part><PartNumber>1</PartNumber><ETag>"'.md5($content).'"</ETag></Part>';
-
-        $this->request('POST', "$name?uploads=");
-        $this->request('PUT', "$name?partNumber=1&uploadId=$name", $content, [$checksum]);
-        $this->request('POST', "$name?uploadId=$name", "<CompleteMultipartUpload>$part</CompleteMultipartUpload>");
+        [$status, $response] = $this->request('PUT', $path, $contents);
+        if ($status !== 200) {
+            throw UnableToWriteFile::atLocation($path, $response);
+        }
     }
 
-    private function request(string $method, string $path, string $body = '', array $headers = []): string
+    /** Returns the status, and the response or the reason why there is none. */
+    private function request(string $method, string $path, string $body = ''): array
     {
         $curl = curl_init("{$this->config['endpoint']}/{$this->config['bucket']}/$path");
         curl_setopt_array($curl, [
             CURLOPT_CUSTOMREQUEST => $method,
             CURLOPT_POSTFIELDS => $body,
-            CURLOPT_HTTPHEADER => ['X-Amz-Content-Sha256: '.hash('sha256', $body), ...$headers],
+            CURLOPT_HTTPHEADER => ['Content-Type: application/octet-stream', 'X-Amz-Content-Sha256: '.hash('sha256', $body)],
             CURLOPT_AWS_SIGV4 => "aws:amz:{$this->config['region']}:s3",
             CURLOPT_USERPWD => "{$this->config['key']}:{$this->config['secret']}",
             CURLOPT_RETURNTRANSFER => true,
         ]);
-
         $response = curl_exec($curl);
-        if (curl_getinfo($curl, CURLINFO_RESPONSE_CODE) !== 200) {
-            throw new RuntimeException("$method $path: $response".curl_error($curl));
-        }
 
-        return $response;
+        return [curl_getinfo($curl, CURLINFO_RESPONSE_CODE), $response.curl_error($curl)];
     }
 }

@@ -1,7 +1,7 @@
 <?php
 
 return [
-    'name' => 'Shop',
+    'name' => env('APP_NAME'),
     'env' => env('APP_ENV'),
     'debug' => env('APP_DEBUG'),
     'url' => env('APP_URL', 'http://localhost'),
