@@ -30,6 +30,9 @@ x-wordpress: &wordpress
       define('WP_SITEURL', WP_HOME);
       define('WP_AUTO_UPDATE_CORE', false); // the image's tag decides the version
       define('DISABLE_WP_CRON', true);      // the service cron does that work
+      // Nobody gets the button "Update now" for WordPress itself: that update would reach one replica, until its restart.
+      require_once ABSPATH . 'wp-includes/plugin.php';
+      add_filter('map_meta_cap', fn ($$needed, $$action) => $$action === 'update_core' ? ['do_not_allow'] : $$needed, 10, 2);
   depends_on:
     db: {condition: service_healthy}
 
@@ -45,8 +48,8 @@ services:
       - {source: apache, target: /etc/apache2/sites-available/000-default.conf}
       - {source: php, target: /usr/local/etc/php/conf.d/uploads.ini}
     healthcheck:
-      # This page loads WordPress but no plugin, and never redirects.
-      test: [CMD, curl, -fsS, -o, /dev/null, "http://127.0.0.1/wp-admin/install.php"]
+      # This file runs in PHP, but needs no database, and never redirects.
+      test: [CMD, curl, -fsS, -o, /dev/null, "http://127.0.0.1/wp-includes/version.php"]
       interval: 10s
       start_period: 1m
     deploy:
@@ -64,10 +67,13 @@ services:
       - php
       - -r
       - |
+        // WordPress exits with 0 if it cannot reach the database, but the deploy must stop then.
+        register_shutdown_function(fn () => defined('MIGRATED') || exit(1));
         define('WP_INSTALLING', true);
         require 'wp-load.php';
         require 'wp-admin/includes/upgrade.php';
         if (is_blog_installed()) wp_upgrade();
+        define('MIGRATED', true);
     x-skein: {hook: before}
 
   # Publishes scheduled posts, and runs the scheduled work of plugins.

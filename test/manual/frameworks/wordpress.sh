@@ -60,8 +60,20 @@ visit n2 /wp-login.php -c ~/cookies -d log=admin -d pwd=sesame
 prints Dashboard dashboard
 await '^2$' count_logins
 
-# The health check's page is no redirect, which curl would count as a success.
-prints '^200$' skein exec shop_web -- curl -s -o /dev/null -w '%{http_code}' http://127.0.0.1/wp-admin/install.php
+# The dashboard tells of a new WordPress, but neither offers that update nor accepts it. Plugins can still be updated.
+prints 'WordPress 99.0</a> is available! Please notify' as_admin n1 /wp-admin/
+as_admin n1 /wp-admin/update-core.php >~/updates
+prints '<h2>Plugins' cat ~/updates
+if grep do-core-upgrade ~/updates; then fail "the dashboard offers to update WordPress"; fi
+prints 'not allowed to update this site' as_admin n1 '/wp-admin/update-core.php?action=do-core-upgrade' --no-fail
+
+# Without the database the site fails, but the health check's page does not. Nor is it a redirect, which curl would count as a success.
+health_url=$(grep -o 'http://127.0.0.1/[^"]*' compose.yaml)
+skein scale shop_db=0
+refused 'error: 500' visit n1 /
+prints '^200$' skein exec shop_web -- curl -s -o /dev/null -w '%{http_code}' "$health_url"
+skein scale shop_db=1
+await Dashboard dashboard
 
 # WordPress sees the client's address, whatever the client claims.
 client=$(visit n2 / -o /dev/null -w '%{local_ip}')
@@ -125,6 +137,13 @@ prints 'Database Update Required' dashboard
 use_tag 7.2
 skein deploy
 prints Dashboard dashboard
+
+# The health check cannot notice a wrong setting for the database, so the migration stops that deploy.
+sed -i 's/WORDPRESS_DB_USER: wordpress/WORDPRESS_DB_USER: nobody/' compose.yaml
+refused 'shop_migrate.*(failed|exit)' skein deploy
+echo "$got"
+sed -i 's/WORDPRESS_DB_USER: nobody/WORDPRESS_DB_USER: wordpress/' compose.yaml
+prints '^wordpress$' skein exec shop_web -- printenv WORDPRESS_DB_USER
 
 rest n1 posts/1 -d title=Before >/dev/null
 @run backup run

@@ -4,6 +4,16 @@
 // The test's network has no way out, so WordPress need not look for updates.
 add_filter('pre_http_request', fn () => new WP_Error('offline', 'The test has no network.'));
 
+// It is told of a newer version instead.
+add_filter('pre_site_transient_update_core', fn () => (object) [
+	'last_checked' => time(),
+	'version_checked' => $GLOBALS['wp_version'],
+	'updates' => [(object) [
+		'response' => 'upgrade', 'current' => '99.0', 'version' => '99.0', 'locale' => 'en_US', 'php_version' => '7.4', 'mysql_version' => '5.5',
+		'download' => '', 'packages' => (object) ['full' => '', 'partial' => ''],
+	]],
+]);
+
 add_action('send_headers', function () {
 	header('Replica: ' . gethostname());
 	header("Client: {$_SERVER['REMOTE_ADDR']} " . (is_ssl() ? 'https' : 'http'));
