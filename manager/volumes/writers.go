@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 	"skein/runtime/errkind"
 )
 
@@ -105,6 +106,14 @@ func (c *Catalog) CanaryRefused(spec *swarm.ServiceSpec) string {
 	return fmt.Sprintf("%s: if the app allows that, set the label %s=%s", why, volume.LabelWriters, volume.WritersMany)
 }
 
+// hasChosenOrder reports whether a service is start-first by Skein's default, and not by its file.
+func (c *Catalog) hasChosenOrder(spec *swarm.ServiceSpec) bool {
+	svc := c.tx.ServiceByName(spec.Name)
+	return svc != nil && updatestate.Read(c.tx, svc.Id).DefaultOrder
+}
+
+func isNamedAndWritable(m mount.Mount) bool { return m.Source != "" && !m.ReadOnly }
+
 // CheckWriters returns notices for a spec that asks for two tasks on one volume, and refuses one that would begin a canary of them.
 // replacesTasks is nil for a new service.
 func (c *Catalog) CheckWriters(spec *swarm.ServiceSpec, replacesTasks func() bool) (notices []string, _ error) {
@@ -117,6 +126,8 @@ func (c *Catalog) CheckWriters(spec *swarm.ServiceSpec, replacesTasks func() boo
 	case hasCanary(spec):
 		notices = append(notices, fmt.Sprintf("service %s: %s", spec.Name, c.CanaryRefused(spec)))
 	case c.isDatabase(spec): // No label changes its order, so there is nothing to decide.
+	case c.hasChosenOrder(spec) && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, isNamedAndWritable):
+		// Nobody has asked for start-first, and the label would cost the service its stable host name.
 	case startFirst(spec.UpdateConfig) || startFirst(spec.RollbackConfig):
 		notices = append(notices, fmt.Sprintf("service %s is updated stop-first, not start-first: two tasks would write to volume %s. If the app allows that, set the label %s=%s",
 			spec.Name, name, volume.LabelWriters, volume.WritersMany))

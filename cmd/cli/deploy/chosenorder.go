@@ -10,7 +10,6 @@ import (
 
 	"skein/manager/api/composekey"
 	"skein/manager/api/project"
-	"skein/manager/api/route"
 )
 
 // chosenConfig has the fields of an update_config or rollback_config that exists only because Skein chose the order.
@@ -32,9 +31,7 @@ func (r *run) foldChosenOrders(changes []project.Change) (folded []project.Chang
 
 // foldChosenOrder returns the summary of a change, given which configs the files have. Those are never folded.
 func foldChosenOrder(c project.Change, hasUpdateConfig, hasRollbackConfig bool) []string {
-	// An order that is new to a service comes with its next change, whatever that is.
-	isNew, _ := chosenConfigChange(c.Fields, "UpdateConfig.")
-	if len(c.Summary) == 0 || !isNew && !slices.ContainsFunc(c.Fields, decidesOrder) {
+	if len(c.Summary) == 0 {
 		return c.Summary
 	}
 
@@ -51,12 +48,6 @@ func foldChosenOrder(c project.Change, hasUpdateConfig, hasRollbackConfig bool) 
 		summary = append(withoutFacts(summary, "UpdateConfig."), "updates now stop the old task first")
 	}
 	return summary
-}
-
-// decidesOrder reports whether a field is one by which Skein chooses the order: a route, a mount or the replicas.
-func decidesOrder(f project.Field) bool {
-	label, isLabel := strings.CutPrefix(f.Path, "Labels.")
-	return isLabel && route.IsLabel(label) || strings.HasPrefix(f.Path, composekey.InContainer+"Mounts") || strings.HasPrefix(f.Path, "Mode.")
 }
 
 // chosenConfigChange reports whether the fields under a prefix go from nothing to exactly chosenConfig, or back.

@@ -32,7 +32,7 @@ func TestFoldChosenOrder(t *testing.T) {
 		{name: "the files spell out defaults", fields: slices.Concat(routed, added), written: true, facts: 9, says: "update_config.failure_action"},
 		{name: "a value of the user goes too", fields: slices.Concat(routed, removed, delay), facts: 6, says: "update_config.delay"},
 		{name: "the first change after an upgrade", fields: added, facts: 1, says: "updates now start the new task first, where possible"},
-		{name: "no route changes", fields: removed, facts: 8, says: "rollback_config.order"},
+		{name: "a task has written to an anonymous volume", fields: removed, facts: 1, says: "updates now stop the old task first"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			change := project.Change{Fields: test.fields}
