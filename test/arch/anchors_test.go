@@ -167,7 +167,7 @@ func TestMessagesNameHeadingsThatExist(t *testing.T) {
 		for _, message := range stringsOf(t, name, source) {
 			pointers += len(pageInMessage.FindAllString(message, -1))
 			for _, pointer := range brokenPointers(message, documents) {
-				t.Errorf("%s names %s, which does not exist: keep that heading, with a link if its text has moved", name, pointer)
+				t.Errorf("%s names %s, which does not exist: name the heading that has the text now", name, pointer)
 			}
 		}
 	}

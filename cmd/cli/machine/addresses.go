@@ -120,4 +120,4 @@ func checkPrivateRoute(ctx context.Context, h, manager *host) error {
 		"or give the managers public addresses first (%[4]s)", h, manager.address, manager, addressAdvice)
 }
 
-const addressAdvice = `see "A machine gets another address" in docs/operate/nodes.md`
+const addressAdvice = `see "Give a node another address" in docs/operate/nodes.md`

@@ -53,5 +53,5 @@ func adviseOnCuts(result requestspb.Result) string {
 	if len(cures) == 0 {
 		return ""
 	}
-	return "Cut responses outlasted a task that was being stopped. " + strings.Join(cures, " ") + ` See "What ends when" in docs/guides/streams.md`
+	return "Cut responses outlasted a task that was being stopped. " + strings.Join(cures, " ") + ` See "Let long responses finish" in docs/guides/streams.md`
 }
