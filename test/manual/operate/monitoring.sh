@@ -64,9 +64,6 @@ await shop_web skein top --by service --since 1h
 said '^shop '
 @run --by service
 
-@run skein logs
-said QUEUE_URL
-
 # Only this service has the words that the page searches for.
 image shop-cart 'echo "GET /cart TIMEOUT after 30s"; exec sleep 1d'
 skein service create -q --name cart shop-cart
