@@ -124,9 +124,7 @@ func (w *worker) checkChanged(change CheckChange) {
 	}
 	w.status.check = change.State
 	w.status.checkText = change.Text
-	report := w.newReport(api.TaskRunning, w.status.message, w.status.notice)
-	report.Time = cmp.Or(w.latest().GetTime(), report.Time) // clients show it as the time of the start
-	w.publish(report)
+	w.report(api.TaskRunning, w.status.message, w.status.notice)
 }
 
 // addCheck adds a failing health check to the report of a task that is in service. Another error of the task keeps its place.

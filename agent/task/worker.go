@@ -437,7 +437,13 @@ func (w *worker) removeContainer(ctx context.Context) error {
 func (w *worker) report(state api.TaskState, message string, err error) {
 	w.status.message = message
 	w.status.notice = err
-	w.publish(w.newReport(state, message, err))
+
+	// Clients show the time as that of the start, so news of a task that goes on running, such as a pause, does not move it.
+	r := w.newReport(state, message, err)
+	if last := w.latest(); state == api.TaskRunning && last.GetState() == r.State {
+		r.Time = cmp.Or(last.Time, r.Time)
+	}
+	w.publish(r)
 }
 
 func (w *worker) reportExit(state api.TaskState, message string, err error, exit Exit) {
