@@ -245,7 +245,7 @@ func TestBadAgentsAreRefused(t *testing.T) {
 			p.report(big...)
 			return p
 		}, codes.InvalidArgument, "batch of 1001 reports, at most 1000 are taken"},
-		{"silence", func(l *lab) *peer { return l.dial("w1").hello(&api.Hello{}) }, codes.Unavailable, "nothing heard for 4s"},
+		{"silence", func(l *lab) *peer { return l.dial("w1").hello(&api.Hello{}) }, codes.Unavailable, "no response within 4s"},
 		{"follower", func(l *lab) *peer {
 			l.front.Set(nil)
 			return l.dial("w1").hello(&api.Hello{})

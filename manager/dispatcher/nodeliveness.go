@@ -217,7 +217,7 @@ func (d *Dispatcher) expire() {
 		case n.isRefused:
 			d.removeRefused(n)
 		case !seen.IsZero():
-			d.absent(n, fmt.Sprintf("heartbeat failure: nothing heard for %v", end.Sub(seen)), now)
+			d.absent(n, fmt.Sprintf("heartbeat failure: no response within %v", end.Sub(seen)), now)
 		case d.cfg.Waits != nil && d.cfg.Waits(n.id):
 			d.lease(n, now.Add(heartbeat))
 		case now.Sub(d.came) < herd && now.Sub(d.began) < herdBound:

@@ -110,10 +110,10 @@ func (d *Dispatcher) hold(n *node, why string) {
 // recheck looks at a node that is held back: it counts as down when it goes with few others now, when somebody drains it, or in the end.
 func (d *Dispatcher) recheck(n *node, now time.Time) {
 	if now.Sub(n.since) >= d.caution.hold {
-		d.down(n, fmt.Sprintf("nothing heard for %v, and held back for %v since many nodes were silent", d.silence(n, now).Round(time.Second), d.caution.hold))
+		d.down(n, fmt.Sprintf("no response within %v, and held back for %v since many nodes were silent", d.silence(n, now).Round(time.Second), d.caution.hold))
 		return
 	}
-	d.absent(n, fmt.Sprintf("nothing heard for %v", d.silence(n, now).Round(time.Second)), now)
+	d.absent(n, fmt.Sprintf("no response within %v", d.silence(n, now).Round(time.Second)), now)
 	if n.held {
 		d.lease(n, now.Add(heartbeat))
 	}

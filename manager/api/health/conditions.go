@@ -150,6 +150,8 @@ type Condition struct {
 	// HeldUntil is set in the NodeDown of a node that fell silent together with many others. Until then it is not marked down, and keeps
 	// its tasks.
 	HeldUntil time.Time `json:",omitzero"`
+	// DownSince is set in the NodeDown of a node that is marked down.
+	DownSince time.Time `json:",omitzero"`
 }
 
 // Subject names the object with its type, as in "service shop_db".

@@ -68,6 +68,9 @@ func (f *findings) nodeDown(n *store.Node) {
 	case state == "ready", n.IsHeld():
 	case state == "down":
 		c.State = health.Down
+		if since := n.Status.GetSince(); since != 0 {
+			c.DownSince = time.Unix(0, since).UTC()
+		}
 		f.raise(c, "node %s is down: %s", n.Hostname, cmp.Or(n.Status.Message, "no heartbeat"))
 	default:
 		f.doubt(c)
