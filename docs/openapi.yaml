@@ -2301,6 +2301,10 @@ components:
           type: string
         Code:
           type: string
+        DownSince:
+          description: DownSince is set in the NodeDown of a node that is marked down.
+          format: date-time
+          type: string
         Fix:
           description: Fix says what to do, in whole sentences.
           type: string
@@ -4035,6 +4039,20 @@ components:
           description: '0: the last good one that differs from the current one'
           type: integer
       type: object
+    project.RollbackChoices:
+      description: RollbackChoices are the revisions that a stack can return to.
+      properties:
+        Default:
+          description: Default is where a rollback that names no revision goes. Without one, such a rollback is refused.
+          type: integer
+        Good:
+          description: Good lists the revisions that have worked, apart from the one in force. The newest is first.
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+      type: object
     project.Service:
       description: Service is a service of a project. Its spec names networks, secrets and configs; managers fill in their ids, and keep ForceUpdate.
       properties:
@@ -4261,6 +4279,9 @@ components:
           type:
             - array
             - "null"
+        Rollback:
+          $ref: '#/components/schemas/project.RollbackChoices'
+          description: Rollback is set if the query has `rollback=true`. A leader of 0.15.0 never sets it.
         SecretsKept:
           description: SecretsKept names the secrets that were rotated in the cluster, if that removal would keep them.
           items:
@@ -9342,7 +9363,7 @@ paths:
       x-audited: true
       x-right: deploy
     get:
-      description: Shows a stack's lock and latest deploy. `removing`, once for each stack that is about to be removed, adds what this one's removal would take, and mean for other services. `purge` is as for that removal.
+      description: Shows a stack's lock and latest deploy. `rollback=true` adds the revisions that it can return to. `removing`, once for each stack that is about to be removed, adds what this one's removal would take, and mean for other services. `purge` is as for that removal.
       operationId: GetStack
       parameters:
         - in: path
@@ -9356,6 +9377,10 @@ paths:
             type: string
         - in: query
           name: purge
+          schema:
+            type: string
+        - in: query
+          name: rollback
           schema:
             type: string
       responses:
@@ -9442,7 +9467,7 @@ paths:
       x-right: deploy
   /skein/stacks/{id}/diff:
     get:
-      description: Compares two revisions. `to` defaults to the newest, `from` to the one before it.
+      description: Compares two revisions. `to` defaults to the newest, `from` to the one before it. `planned=true` compares `to` with the stack as its deploy found it, as that deploy's plan did.
       operationId: DiffStack
       parameters:
         - in: path
@@ -9456,6 +9481,10 @@ paths:
             type: string
         - in: query
           name: to
+          schema:
+            type: string
+        - in: query
+          name: planned
           schema:
             type: string
         - in: query

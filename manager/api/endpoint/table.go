@@ -33,7 +33,7 @@ import (
 // Stacks and deploys
 var (
 	GetStack = add[None, project.Stack]("GET /skein/stacks/{id}", Row{By: Leader, Right: MayReadStack,
-		Query: "removing purge", Doc: "Shows a stack's lock and latest deploy. " +
+		Query: "removing purge rollback", Doc: "Shows a stack's lock and latest deploy. `rollback=true` adds the revisions that it can return to. " +
 			"`removing`, once for each stack that is about to be removed, adds what this one's removal would take, and mean for other services. `purge` is as for that removal."})
 	CheckStack = add[project.Check, project.Refusals]("POST /skein/stacks/{id}/check", Row{By: Leader, Right: MayDeployStack, Audit: Never,
 		Doc: "Tells what the managers would refuse of services, networks and env files. Only for env files does it look at the cluster's state."})
@@ -50,7 +50,8 @@ var (
 		OneOf: []any{project.Deploy{}, project.Plan{}},
 		Query: "plan show-credentials", Doc: "Deploys an earlier revision, or with `plan` tells what that would change."})
 	DiffStack = add[None, []project.Change]("GET /skein/stacks/{id}/diff", Row{By: Leader, Right: MayDeployStack, // it quotes the environment
-		Query: "from to show-credentials", Doc: "Compares two revisions. `to` defaults to the newest, `from` to the one before it."})
+		Query: "from to planned show-credentials", Doc: "Compares two revisions. `to` defaults to the newest, `from` to the one before it. " +
+			"`planned=true` compares `to` with the stack as its deploy found it, as that deploy's plan did."})
 	TakeTurn = add[None, project.Turn]("GET /skein/stacks/{id}/turn", Row{By: Leader, Right: MayDeployStack,
 		Query: "key waited wait leave", Doc: "Takes a place in line for the word `key` and the duration `waited`, or keeps it for 20 s. " +
 			"`wait` waits up to 5 s for the turn, `leave` gives the place up. 409 if the stack is locked."})

@@ -125,7 +125,23 @@ type Stack struct {
 	SecretsKept []string `json:",omitempty"`
 	// SecretsLost names them if it would delete them, as it does with `purge=1`.
 	SecretsLost []string `json:",omitempty"`
+	// Rollback is set if the query has `rollback=true`. A leader of 0.15.0 never sets it.
+	Rollback *RollbackChoices `json:",omitempty"`
 }
+
+// RollbackChoices are the revisions that a stack can return to.
+type RollbackChoices struct {
+	// Default is where a rollback that names no revision goes. Without one, such a rollback is refused.
+	Default uint64 `json:",omitempty"`
+	// Good lists the revisions that have worked, apart from the one in force. The newest is first.
+	Good []uint64 `json:",omitempty"`
+}
+
+// RollbackQuery, with the value true, asks for Stack.Rollback.
+const RollbackQuery = "rollback"
+
+// PlannedQuery, with the value true, has a revision compared with the stack as its deploy found it.
+const PlannedQuery = "planned"
 
 // RemovingQuery asks for Stack.RemovalNotices. It is repeated for each stack that is about to be removed.
 const RemovingQuery = "removing"

@@ -173,6 +173,11 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	if err := cmp.Or(errFrom, errTo); err != nil {
 		return nil, err
 	}
+	isPlanned := r.Query.Get(project.PlannedQuery) == "true"
+	if isPlanned && from != 0 {
+		return nil, errkind.Invalid(`"planned" compares a revision with the stack as its deploy found it, so it does not go with "from"`)
+	}
+
 	var a, b revision
 	var hidden *redact.Values
 	var files map[string]file
@@ -188,7 +193,10 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 		if i := slices.Index(st.Revisions, to); from == 0 && i > 0 {
 			from = st.Revisions[i-1]
 		}
-		if b, errTo = loadRevision(tx, r.Ref, to); from != 0 {
+		b, errTo = loadRevision(tx, r.Ref, to)
+		if isPlanned {
+			a, errFrom = stackFoundBy(tx, r.Ref, to, b)
+		} else if from != 0 {
 			a, errFrom = loadRevision(tx, r.Ref, from)
 		}
 	})

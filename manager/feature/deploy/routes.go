@@ -118,6 +118,9 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		if removed := r.Query[project.RemovingQuery]; removed != nil {
 			removalOf(r).describe(tx, removed, r.Author, &out)
 		}
+		if r.Query.Get(project.RollbackQuery) == "true" {
+			out.Rollback = rollbackChoices(tx, r.Ref)
+		}
 		st := stacks.Get(tx, r.Ref).Value
 		out.Stopped = stopstate.OfStack(tx, r.Ref)
 		out.Commit = liveCommit(tx, r.Ref)

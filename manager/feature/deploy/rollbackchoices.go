@@ -1,0 +1,24 @@
+package deploy
+
+import (
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// rollbackChoices tells a client which rollbacks are worth offering.
+func rollbackChoices(tx store.ReadTx, name string) *project.RollbackChoices {
+	choices := &project.RollbackChoices{}
+	if _, n, err := earlier(tx, name, 0); err == nil { // An error means that such a rollback would be refused.
+		choices.Default = n
+	}
+
+	// The newest revision that took effect is in force, unless the stack was removed.
+	isPastCurrent := len(capture(tx, name).Services) == 0
+	for _, point := range returnPoints(tx, name) {
+		if isPastCurrent && point.isGood() && point.content.Services != nil {
+			choices.Good = append(choices.Good, point.Revision)
+		}
+		isPastCurrent = isPastCurrent || point.tookEffect()
+	}
+	return choices
+}
