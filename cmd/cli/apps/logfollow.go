@@ -19,6 +19,8 @@ const (
 var (
 	errLogInterrupted = errors.New("the connection to the daemon was lost")
 	errDaemonAway     = errors.New("the daemon does not serve logs")
+	// errLogMayGoOn is the end of the stream of a task or container that is not known to have ended. That is no news for the user.
+	errLogMayGoOn = errors.New("the log may go on")
 )
 
 // printNew follows all services. Their past lines were requested at the time began.
@@ -63,11 +65,11 @@ func (s *serviceLog) follow(ctx context.Context, since time.Time, output *follow
 		if printErr != nil {
 			return printErr
 		}
-		if !errors.Is(err, errLogInterrupted) && !errors.Is(err, errDaemonAway) {
+		if !errors.Is(err, errLogInterrupted) && !errors.Is(err, errDaemonAway) && !errors.Is(err, errLogMayGoOn) {
 			return err
 		}
 
-		if errors.Is(err, errLogInterrupted) || connection == 1 {
+		if errors.Is(err, errLogInterrupted) || errors.Is(err, errDaemonAway) && connection == 1 {
 			if err := output.reportLoss(connection); err != nil {
 				return err
 			}

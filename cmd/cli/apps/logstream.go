@@ -29,6 +29,13 @@ type logLine struct {
 
 // readLogStream reads the response to GET /services/ID/logs with timestamps and details.
 func readLogStream(body io.Reader, emit func(logLine) error) error {
+	return readEntries(body, parseLogEntry, emit)
+}
+
+// entryParser reads one entry of a log. It returns false for a text that is none.
+type entryParser func(entry []byte) (line logLine, ok bool)
+
+func readEntries(body io.Reader, parse entryParser, emit func(logLine) error) error {
 	stream := bufio.NewReader(body)
 	first, err := stream.Peek(1)
 	if errors.Is(err, io.EOF) {
@@ -41,20 +48,21 @@ func readLogStream(body io.Reader, emit func(logLine) error) error {
 	// A frame begins with the number of its stream, and a terminal's line with a date.
 	// The spec would not tell which to expect: a deploy may change "tty" between two connections.
 	if stdcopy.StdType(first[0]) > stdcopy.Systemerr {
-		return readTerminalLog(stream, emit)
+		return readTerminalLog(stream, parse, emit)
 	}
-	_, err = stdcopy.StdCopy(logFrames{emit: emit}, logFrames{emit: emit, stderr: true}, stream)
+	_, err = stdcopy.StdCopy(logFrames{parse: parse, emit: emit}, logFrames{parse: parse, emit: emit, stderr: true}, stream)
 	return err
 }
 
 // logFrames takes the frames of one stream. Each has one entry.
 type logFrames struct {
+	parse  entryParser
 	emit   func(logLine) error
 	stderr bool
 }
 
 func (f logFrames) Write(frame []byte) (int, error) {
-	line, ok := parseLogEntry(bytes.Clone(frame))
+	line, ok := f.parse(bytes.Clone(frame))
 	if !ok {
 		return 0, fmt.Errorf("the daemon sent an invalid log entry: %.100q", frame)
 	}
@@ -64,7 +72,7 @@ func (f logFrames) Write(frame []byte) (int, error) {
 }
 
 // readTerminalLog reads the log of a service with "tty: true", which has no frames and only one stream.
-func readTerminalLog(stream *bufio.Reader, emit func(logLine) error) error {
+func readTerminalLog(stream *bufio.Reader, parse entryParser, emit func(logLine) error) error {
 	for {
 		entry, err := stream.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
@@ -75,7 +83,7 @@ func readTerminalLog(stream *bufio.Reader, emit func(logLine) error) error {
 		}
 
 		// The daemon's own error, which is last, is the only text without a time and a task.
-		line, ok := parseLogEntry(entry)
+		line, ok := parse(entry)
 		if !ok {
 			return fmt.Errorf("error from daemon in stream: %s", entry)
 		}

@@ -42,7 +42,6 @@ var (
 	}
 	removals     = []string{"/skein/stacks/{id}", "/skein/previews/{id}", "/skein/silences/{id}", "/skein/tokens/{id}"}
 	nodeRemovals = []string{"/containers/{id}", "/images/{id...}", "/volumes/{id}"}
-	streams      = []string{"/events", "/services/{id}/logs", "/tasks/{id}/logs", "/containers/{id}/logs"}
 )
 
 // ask sends a request to the daemon. No header of the browser gets there. The caller closes the answer.

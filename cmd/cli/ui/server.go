@@ -102,14 +102,16 @@ func clusterRoutes() map[string]route {
 		"GET /terminal/{id}": socket((*server).terminal),
 		"GET /changes":       socket((*server).changes),
 		"POST /pin":          (*server).pin,
+
+		"GET /api/events":               socket((*server).follow),
+		"GET /api/services/{id}/logs":   socket((*server).serviceLog),
+		"GET /api/tasks/{id}/logs":      socket((*server).taskLog),
+		"GET /api/containers/{id}/logs": socket((*server).containerLog),
 	}
 	for method, paths := range map[string][]string{"GET ": reads, "POST ": writes, "DELETE ": removals} {
 		for _, path := range paths {
 			routes[method+apiPrefix+path] = (*server).pass
 		}
-	}
-	for _, path := range streams {
-		routes["GET "+apiPrefix+path] = socket((*server).follow)
 	}
 	return routes
 }

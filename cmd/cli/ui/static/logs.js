@@ -1,8 +1,8 @@
 // Follows and searches the log of a container, a task or all tasks of some services.
 
-import {byLine, connect} from './api.js';
 import {batched, h, patch} from './dom.js';
-import {count, plain, sentence} from './format.js';
+import {count, sentence} from './format.js';
+import {readLog} from './logreader.js';
 import {button, checkbox, search, select} from './parts.js';
 import {state} from './route.js';
 import {redraw} from './store.js';
@@ -15,51 +15,14 @@ import {redraw} from './store.js';
  * @property {string} tail
  * @property {Map<string, string>} [tasks]
  * @property {() => void} [draw]
- * @property {number} [received] counts the lines
- * @property {number} [until] the key of the last line that is shown while the log is not followed
+ * @property {() => void} [read] ends the present read, and begins one that obeys follow
  */
 
-/** @typedef {{key: number, stamp?: string, time: number, task?: string, text: string, clock?: string}} Line */
+/** @typedef {import('./logreader.js').Line} Line */
 
-const maxKept = 50_000; // lines that a search covers
 const maxShown = 1000;
-const maxLength = 4000; // characters of a line
+const retryPause = 1000; // ms
 const clock = new Intl.DateTimeFormat('en-GB', {timeStyle: 'medium'});
-
-/**
- * Without a terminal, Docker puts eight bytes before each piece: its stream, and in the last four its length.
- * @param {(payload: Uint8Array, stream: number) => void} onPayload
- * @returns {(bytes: Uint8Array) => void}
- */
-function byFrame(onPayload) {
-  /** @type {number[]} */
-  let header = [];
-  let left = 0;
-  return bytes => {
-    for (let at = 0; at < bytes.length; ) {
-      if (header.length < 8) {
-        if (header.push(bytes[at++]) === 8) left = header.slice(4).reduce((n, byte) => n * 256 + byte);
-        continue;
-      }
-      const payload = bytes.subarray(at, at + left);
-      onPayload(payload, header[0]);
-      at += payload.length;
-      if ((left -= payload.length) === 0) header = [];
-    }
-  };
-}
-
-/**
- * Lines begin with their time, so a first byte below 4 is that of a frame.
- * @param {(line: string) => void} onLine
- * @returns {(bytes: Uint8Array) => void}
- */
-function byLogLine(onLine) {
-  const [out, err] = [byLine(onLine), byLine(onLine)];
-  /** @type {(bytes: Uint8Array) => void} */
-  let take;
-  return bytes => (take ??= bytes[0] < 4 ? byFrame((payload, stream) => (stream === 1 ? out : err)(payload)) : out)(bytes);
-}
 
 /**
  * @param {string} text
@@ -90,54 +53,95 @@ export function logs(path, {tasks, run, tools} = {}) {
       search('Search logs', view.wanted, wanted => change({wanted})),
       tools,
       select('Lines', tails, view.tail, tail => change({tail})),
-      checkbox('Follow', view.follow, follow => change({follow, until: view.received})),
+      checkbox('Follow', view.follow, follow => {
+        change({follow});
+        view.read();
+      }),
       button('Reload', () => change({attempt: view.attempt + 1}))),
-    h('div.stack', {key: [path, run, view.tail, view.attempt].join(), mount: (element, signal) => follow(element, signal, path, view)}),
+    h('div.stack', {key: [path, run, view.tail, view.attempt].join(), mount: (element, signal) => show(element, signal, [path].flat(), view)}),
   ];
 }
 
 /**
  * @param {HTMLElement} element
- * @param {AbortSignal} signal
- * @param {string | string[]} path
+ * @param {AbortSignal} mounted
+ * @param {string[]} paths
  * @param {View} view
  */
-async function follow(element, signal, path, view) {
-  /** @type {Line[]} */
-  const lines = [];
-  /** @param {Line} line */
-  const source = line => view.tasks?.get(line.task) ?? line.task?.slice(0, 12) ?? '';
-  let ending = '';
-  const draw = batched(() => {
-    const wanted = view.wanted.toLowerCase();
-    const seen = view.follow ? lines : lines.filter(line => line.key <= view.until);
-    const found = wanted ? seen.filter(line => `${source(line)} ${line.text}`.toLowerCase().includes(wanted)) : seen;
-    const box = element.firstElementChild;
-    const atEnd = !box || box.scrollHeight - box.scrollTop - box.clientHeight < 40;
-    patch(element,
-      h('div.output.log', {tabindex: 0, role: 'log', 'aria-live': 'off', 'aria-label': 'Log'}, found.sort((a, b) => a.time - b.time).slice(-maxShown).map(line =>
-        h('div', {key: line.key},
-          h('time', {title: line.stamp}, (line.clock ??= clock.format(line.time))), ' ',
-          line.task && h('b', {class: `hue${line.task.charCodeAt(9) % 5}`}, source(line), ' '), marked(line.text, wanted)))),
-      h('p.muted', wanted && `${found.length} of `, count(seen.length, 'line'), found.length > maxShown && `; the last ${maxShown} are shown`, '. ', ending));
-    if (atEnd) element.firstElementChild.scrollTop = element.firstElementChild.scrollHeight;
-  });
-  Object.assign(view, {draw, received: 0, until: Infinity});
-  draw();
-  const query = `stdout=1&stderr=1&timestamps=1&follow=1&details=${Boolean(view.tasks)}&tail=${view.tail}`;
-  /** @param {string} text */
-  const addLine = text => {
-    const [prefix = '', stamp, task] = text.match(/^(\d{4}-\S+) (?:\S*com\.docker\.swarm\.task\.id=(\w+)\S* )?/) ?? [];
-    lines.push({key: ++view.received, stamp, time: Date.parse(stamp) || Date.now(), task: view.tasks && task, text: plain(text.substr(prefix.length, maxLength))});
-    if (lines.length > maxKept * 1.1) lines.splice(0, lines.length - maxKept);
-    if (view.follow || view.until === Infinity) draw();
-  };
-  await Promise.all([path].flat().map(async one => {
-    // The failure of one log is shown at once, while the others go on.
-    const error = await connect(`${one}?${query}`, signal, byLogLine(addLine)).ended;
-    ending ||= sentence(error);
+function show(element, mounted, paths, view) {
+  /** @type {import('./logreader.js').Kept} */
+  const kept = {lines: [], received: 0};
+  /** @type {Map<string, string>} by path; a log that is being read has none */
+  const endings = new Map();
+  const draw = batched(() => drawLines(element, kept.lines, view, summarize(endings, paths, view)));
+
+  /**
+   * @param {string} path
+   * @param {AbortSignal} signal
+   */
+  async function keepReading(path, signal) {
+    const onLine = () => {
+      endings.delete(path);
+      draw();
+    };
+
+    while (!signal.aborted) {
+      const {isLost, error} = await readLog(path, kept, {tail: view.tail, follow: view.follow, signal, onLine});
+      if (signal.aborted) return;
+
+      endings.set(path, isLost ? 'The connection was lost. The log continues when it is back.' : sentence(error));
+      draw();
+      if (!isLost) return;
+      await new Promise(resolve => setTimeout(resolve, retryPause));
+    }
+  }
+
+  let reading = new AbortController();
+  mounted.addEventListener('abort', () => reading.abort());
+  view.draw = draw;
+  view.read = () => {
+    reading.abort();
+    reading = new AbortController();
+    endings.clear();
+    for (const path of paths) keepReading(path, reading.signal);
     draw();
-  }));
-  ending ||= 'The log has ended.';
-  draw();
+  };
+  view.read();
+}
+
+/**
+ * The failure of one log is shown at once, while the others go on.
+ * @param {Map<string, string>} endings
+ * @param {string[]} paths
+ * @param {View} view
+ */
+function summarize(endings, paths, view) {
+  const failure = [...endings.values()].find(Boolean);
+  if (failure) return failure;
+  if (endings.size < paths.length) return '';
+  return view.follow ? 'The log has ended.' : 'Tick Follow to see new lines.';
+}
+
+/**
+ * @param {HTMLElement} element
+ * @param {Line[]} lines
+ * @param {View} view
+ * @param {string} ending
+ */
+function drawLines(element, lines, view, ending) {
+  /** @param {Line} line */
+  const source = line => (view.tasks && line.Task ? view.tasks.get(line.Task) ?? line.Task.slice(0, 12) : '');
+  const wanted = view.wanted.toLowerCase();
+  const found = wanted ? lines.filter(line => `${source(line)} ${line.Text}`.toLowerCase().includes(wanted)) : lines;
+  const shown = found.toSorted((a, b) => Number(a.Stamp > b.Stamp) - Number(a.Stamp < b.Stamp)).slice(-maxShown);
+
+  const box = element.firstElementChild;
+  const atEnd = !box || box.scrollHeight - box.scrollTop - box.clientHeight < 40;
+  patch(element,
+    h('div.output.log', {tabindex: 0, role: 'log', 'aria-live': 'off', 'aria-label': 'Log'}, shown.map(line =>
+      h('div', {key: line.key},
+        h('time', {title: line.Stamp}, (line.clock ??= clock.format(Date.parse(line.Stamp)))), ' ',
+        source(line) && h('b', {class: `hue${line.Task.charCodeAt(9) % 5}`}, source(line), ' '), marked(line.Text, wanted)))),
+    h('p.muted', wanted && `${found.length} of `, count(lines.length, 'line'), found.length > maxShown && `; the last ${maxShown} are shown`, '. ', ending));
+  if (atEnd) element.firstElementChild.scrollTop = element.firstElementChild.scrollHeight;
 }
