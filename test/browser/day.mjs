@@ -234,7 +234,7 @@ export function teamDay({admin, deployer, reader}) {
 
       for (const place of ['apps', 'apps/notes']) {
         await reader.go(place);
-        await reader.see(/Stopped .* ago by user /, 'main');
+        await reader.see(/Stopped .* ago by ann@/, 'main');
       }
       assert.equal(await reader.page.getByRole('button', {name: 'Start', exact: true}).count(), 0);
 

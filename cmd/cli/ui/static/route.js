@@ -18,7 +18,7 @@ export function place() {
 let visit = {};
 
 /**
- * What a view remembers until the user leaves it, such as a filter.
+ * What a view remembers until the user leaves it.
  * @template State
  * @param {string} name
  * @param {State} initial
@@ -27,4 +27,22 @@ let visit = {};
 export function state(name, initial) {
   if (visit.hash !== location.hash) visit = {hash: location.hash, states: {}};
   return /** @type {State} */ (visit.states[name] ??= initial);
+}
+
+/** @type {Map<string, unknown>} */
+const chosen = new Map();
+
+/**
+ * Like state, for filters and the like: Back and Forward find them again. A link to the same address begins anew.
+ * @template State
+ * @param {string} name
+ * @param {State} initial
+ * @returns {State}
+ */
+export function choices(name, initial) {
+  if (!history.state?.entry) history.replaceState({entry: Math.random()}, '');
+
+  const key = [history.state.entry, location.hash, name].join(' ');
+  if (!chosen.has(key)) chosen.set(key, initial);
+  return /** @type {State} */ (chosen.get(key));
 }

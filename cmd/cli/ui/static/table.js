@@ -3,7 +3,7 @@
 import {h} from './dom.js';
 import {bytes, compare, number} from './format.js';
 import {empty, search} from './parts.js';
-import {state} from './route.js';
+import {choices} from './route.js';
 import {redraw} from './store.js';
 
 /**
@@ -18,6 +18,7 @@ import {redraw} from './store.js';
  * @template Row
  * @typedef {object} Options
  * @property {Content} [none] is shown for an empty list
+ * @property {Content} [noMatch] is shown if the filter leaves no row
  * @property {Content} [tools] stand beside the filter
  * @property {string[]} [largestFirst] the columns that sort downwards at the first click
  * @property {string} [sort] the column that sorts until the user chooses another
@@ -64,9 +65,9 @@ const cellOf = (column, row) => column && column(row);
  * @param {Columns<NoInfer<Row>>} columns
  * @param {Options<NoInfer<Row>>} [options]
  */
-export function table(name, all, columns, {none = `No ${name}.`, tools, largestFirst = [], sort, remark} = {}) {
+export function table(name, all, columns, {none = `No ${name}.`, noMatch = 'Nothing matches the filter.', tools, largestFirst = [], sort, remark} = {}) {
   /** @type {View} */
-  const view = state(name, {filter: '', page: 0, sort, down: largestFirst.includes(sort)});
+  const view = choices(name, {filter: '', page: 0, sort, down: largestFirst.includes(sort)});
   /** @param {Partial<View>} to */
   const change = to => (Object.assign(view, {page: 0}, to), redraw());
   const titles = Object.keys(columns).filter(title => columns[title]);
@@ -89,7 +90,7 @@ export function table(name, all, columns, {none = `No ${name}.`, tools, largestF
     (filters || tools) && h('div.tools', filters && search(`Filter ${name}`, view.filter, filter => change({filter})), tools),
     rows.length
       ? h('table', {'aria-label': name}, h('thead', h('tr', titles.map(header))), h('tbody', rows.slice(page * pageSize, (page + 1) * pageSize).map(withRemark)))
-      : empty(all.length ? 'Nothing matches the filter.' : none),
+      : empty(all.length ? noMatch : none),
     rows.length > pageSize && pager(page, rows.length, change));
 }
 

@@ -1,7 +1,7 @@
 // Stacks and single services, with the leader's judgement of their health.
 
 import {number, sortBy, sum} from '../format.js';
-import {badge, button, heading, link, load, note, time} from '../parts.js';
+import {button, heading, link, load, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 import {addresses} from './addresses.js';
@@ -9,7 +9,9 @@ import {editFile} from './app/editor.js';
 import {clusterConditions, conditionsCard, firstCause} from './app/health.js';
 import {appsPath} from './app/model.js';
 import {appPage} from './app/page.js';
+import {removedAppPage} from './app/removed.js';
 import {stateBadge, stoppedBy} from './app/stop.js';
+import {deployBadge} from './deploys.js';
 
 /** @param {health.Service[]} services */
 const tasks = services => `${number(sum(services, s => s.Running))}/${number(sum(services, s => s.Wanted))}`;
@@ -17,13 +19,23 @@ const tasks = services => `${number(sum(services, s => s.Running))}/${number(sum
 /** @param {health.App[]} list */
 const worstFirst = list => sortBy(list, app => `${['down', 'degraded', 'healthy'].indexOf(app.State)} ${app.Name}`);
 
+/**
+ * An app can be healthy although its last deploy has failed.
+ * @param {health.App} app
+ */
+function lastDeploy({Stack, Deploy: latest}) {
+  if (!latest) return null;
+  if (latest.State === 'succeeded') return time(latest.Started);
+  return [time(latest.Started), ' ', link(deployBadge({...latest, Stack}), 'deploys', `${Stack}.${latest.Revision}`)];
+}
+
 /** @param {health.App[]} list */
 const appTable = list => table('apps', list.map(app => ({...app, ID: app.Services[0].ID})), {
   App: app => link(app.Name, app.Stack ? 'apps' : 'services', app.Name),
   State: app => stateBadge(app),
   Address: app => addresses(app.Services),
   Tasks: app => tasks(app.Services),
-  Deployed: app => [time(app.Deploy?.Started), app.Deploy?.Stuck && [' ', badge('stuck', 'warn')]],
+  'Last deploy': lastDeploy,
   Cause: list.some(app => app.Stopped || app.State !== 'healthy') && (app => [stoppedBy(app), firstCause(app)]),
 }, {none: 'No apps yet.'});
 
@@ -43,7 +55,6 @@ export function apps(name, tab, service) {
   if (!name) return appList();
   return load(appsPath, list => {
     const found = list.find(app => app.Stack === name);
-    if (found) return appPage(found, tab, service);
-    return [heading(name), note('warn', 'There is no such stack, or you may not see it.')];
+    return found ? appPage(found, tab, service) : removedAppPage(name, tab);
   });
 }

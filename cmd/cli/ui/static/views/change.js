@@ -45,7 +45,10 @@ function propose(service, spec, verb, {warnings, send = version => post(url`/api
   }, {warnings});
 }
 
-/** @param {docker.Service} s */
+/**
+ * This does not hold for scaling: a deploy keeps the number of replicas unless the file has one.
+ * @param {docker.Service} s
+ */
 const undone = s => (stackOf(s) ? [`The next deploy of stack ${stackOf(s)} takes this back: change its file too.`] : []);
 
 /** @param {docker.Service} s */
@@ -73,7 +76,7 @@ export const scale = service => open('Scale', service, s => ({
     if (s.Spec.Labels?.['skein.autoscale.max']) throw new Error(`${s.Spec.Name} is autoscaled: change its labels skein.autoscale.min and skein.autoscale.max`);
     if (replicas.valueAsNumber === s.Spec.Mode.Replicated.Replicas) throw new Error(`${s.Spec.Name} has that number of replicas already`);
 
-    return propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale', {warnings: undone(s)});
+    return propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale');
   },
 }));
 

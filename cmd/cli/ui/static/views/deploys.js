@@ -4,10 +4,10 @@ import {h} from '../dom.js';
 import {duration, plain} from '../format.js';
 import {badge, button, card, code, empty, heading, link, load, meter, note, optional, output, tabs, time} from '../parts.js';
 import {go} from '../route.js';
-import {me} from '../store.js';
+import {me, read} from '../store.js';
 import {table} from '../table.js';
 import {editFile} from './app/editor.js';
-import {appsPath} from './app/model.js';
+import {appsPath, stackPath} from './app/model.js';
 import {cause, changes, planStep} from './plan.js';
 import {deployedBy} from './tasks.js';
 
@@ -66,6 +66,19 @@ export const deploys = (id, tab) => (id
   : [heading('Deploys'), load('/api/skein/deploys', deployTable)]);
 
 /**
+ * Returns whether the managers have somewhere to roll a stack back to: a given revision, or else the last good one.
+ * @param {string} stack
+ * @param {number} [revision]
+ */
+export function canRollBack(stack, revision) {
+  /** @type {{data?: project.Stack}} */
+  const {data} = read(`${stackPath(stack)}?rollback=true`);
+  if (!data || data.Stopped) return false;
+  if (!data.Rollback) return true; // A leader of 0.15.0 does not say, and refuses what it cannot do.
+  return revision ? Boolean(data.Rollback.Good?.includes(revision)) : data.Rollback.Default > 0;
+}
+
+/**
  * Without a revision it is to the last good one.
  * @param {project.Deploy} target
  */
@@ -94,8 +107,8 @@ function deploy(d, tab) {
       ],
       actions: mine && [
         d.State === 'running' && confirmed('Stop', `deploy ${d.ID}`, 'It is cancelled, and ends as a failed deploy does.', () => post(url`/api/skein/deploys/${d.ID}/cancel`)),
-        d.State === 'succeeded' && button('Roll back to this', () => rollBack(d)),
-        d.State === 'failed' && d.Revision > 1 && isLatest(d) && button('Roll back', () => rollBack({Stack: d.Stack})),
+        d.State === 'succeeded' && canRollBack(d.Stack, d.Revision) && button('Roll back to this', () => rollBack(d)),
+        d.State === 'failed' && isLatest(d) && canRollBack(d.Stack) && button('Roll back', () => rollBack({Stack: d.Stack})),
         d.Cause && isLatest(d) && button('Edit file', () => editFile(d.Stack)),
       ],
     }),
@@ -113,8 +126,8 @@ function deploy(d, tab) {
         }),
         d.Events && card('Steps', output('Steps', d.Events.map(e => `${new Date(e.Time).toLocaleTimeString('en-GB')} ${plain(e.Message)}\n`))),
       ],
-      Changes: mine && (() => load(url`/api/skein/stacks/${d.Stack}/diff?to=${d.Revision}`,
-        (/** @type {project.Change[]} */ list) => (list.length ? changes(list) : empty('The same as the revision before.')))),
+      Changes: mine && (() => load(url`/api/skein/stacks/${d.Stack}/diff?to=${d.Revision}&planned=true`,
+        (/** @type {project.Change[]} */ list) => (list.length ? changes(list) : empty('This deploy found the stack as it should be.')))),
     }),
   ];
 }

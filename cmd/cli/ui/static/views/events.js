@@ -1,7 +1,8 @@
+import {h} from '../dom.js';
 import {plain, shortID} from '../format.js';
-import {badge, checkbox, heading, load, muted, tabs, time} from '../parts.js';
+import {badge, checkbox, failure, heading, load, muted, tabs, time} from '../parts.js';
 import {state} from '../route.js';
-import {events, me, redraw} from '../store.js';
+import {events, me, read, redraw} from '../store.js';
 import {table} from '../table.js';
 import {alertTable} from './metrics.js';
 import {audit} from './search.js';
@@ -29,6 +30,12 @@ const attributes = e => Object.entries(e.Actor.Attributes ?? {}).filter(([key]) 
  */
 const isBareNodeUpdate = e => e.Type === 'node' && e.Action === 'update' && !attributes(e);
 
+// A stream of events that has stopped looks like a quiet one. So the view also asks for something that only their source can answer.
+function outageNote() {
+  const {error} = read(me().cluster ? '/api/nodes' : '/api/info');
+  return error && failure(error, h('p', h('b', 'Newer events may be missing.')));
+}
+
 function eventTable() {
   const view = state('bare node updates', {shown: false});
   const listed = view.shown ? events : events.filter(e => !isBareNodeUpdate(e));
@@ -49,7 +56,7 @@ function eventTable() {
 export const activity = tab => [
   heading('Events'),
   tabs(['events'], tab, {
-    Events: eventTable,
+    Events: () => [outageNote(), eventTable()],
     Alerts: me().cluster && (() => load('/api/skein/alerts?all=1', alertTable)),
     Decisions: me().cluster && (() => load('/api/skein/decisions', decisionTable)),
     Audit: me().admin && audit,

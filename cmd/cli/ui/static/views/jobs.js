@@ -34,7 +34,11 @@ export const jobs = name => (name ? load(url`/api/skein/cron/${name}`, runs) : [
 
 /** @param {cronjob.Job} job */
 const runs = job => [
-  heading(job.Name, {about: [code(job.Schedule), job.Next && [' · next ', time(job.Next)], ' · ', link('Service', 'services', job.Name)], actions: runNow(job)}),
+  heading(job.Name, {
+    status: job.Frozen && badge('frozen'),
+    about: [code(job.Schedule), ' ', job.Zone, !job.Frozen && job.Next && [' · next ', time(job.Next)], ' · ', link('Service', 'services', job.Name)],
+    actions: runNow(job),
+  }),
   table('runs', newestFirst(job), {
     Run: r => r.Number,
     State: r => badge(r.State),

@@ -13,6 +13,7 @@ import {lossOf} from './lostnodes.js';
  * @property {(amount: number) => string} format
  * @property {number | null} used null if it was not measured
  * @property {string} usedText
+ * @property {string} [shareText] how much of what is used falls to tasks
  * @property {number} [reserved]
  */
 
@@ -93,8 +94,9 @@ function machineOf(node, row) {
  * @param {number | null} ofTasks
  */
 function memoryUse(size, available, ofTasks) {
-  if (available) return {used: Math.max(0, size - available), usedText: `${bytes(available)} available`};
-  return {used: ofTasks, usedText: `${bytes(ofTasks ?? 0)} in tasks`};
+  const inTasks = `${bytes(ofTasks ?? 0)} in tasks`;
+  if (!available) return {used: ofTasks, usedText: inTasks};
+  return {used: Math.max(0, size - available), usedText: `${bytes(available)} available`, shareText: ofTasks > 0 ? inTasks : ''};
 }
 
 /**
@@ -103,7 +105,7 @@ function memoryUse(size, available, ofTasks) {
  * @param {Resource} resource
  * @param {string} [title] where no column names it
  */
-export function gauge({size, format, used, usedText, reserved}, title) {
+export function gauge({size, format, used, usedText, shareText, reserved}, title) {
   const isMeasured = size > 0 && used !== null;
 
   /** @param {number} amount */
@@ -119,5 +121,6 @@ export function gauge({size, format, used, usedText, reserved}, title) {
     isMeasured && h('span.bar', {'aria-hidden': 'true'}, fill('used', used), fill('reserved', reserved)),
     h('span.figures',
       isMeasured && h('span', usedText),
+      isMeasured && shareText && h('span', shareText),
       reserved > 0 && h('span.reservation', `${format(reserved)} reserved`)));
 }

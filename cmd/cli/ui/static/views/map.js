@@ -3,7 +3,7 @@
 import {h} from '../dom.js';
 import {count, plain, sortBy, sum} from '../format.js';
 import {badge, empty, heading, link, load, muted, note, search, select} from '../parts.js';
-import {state} from '../route.js';
+import {choices} from '../route.js';
 import {redraw} from '../store.js';
 import {lostNodesCard} from './app/health.js';
 import {lossOf} from './lostnodes.js';
@@ -20,7 +20,7 @@ const maxNamed = 150; // with more tasks, each is a square
 
 export function map() {
   /** @type {View} */
-  const view = state('map', {filter: ''});
+  const view = choices('map', {filter: ''});
   return [
     heading('Map', {
       about: 'Tasks by node. The larger a task, the more memory it uses.',

@@ -7,7 +7,7 @@ import {badge, code, empty, failure, note, time} from '../parts.js';
 import {state} from '../route.js';
 import {redraw} from '../store.js';
 import {table} from '../table.js';
-import {withoutTaskID} from './tasks.js';
+import {withHostnames, withoutTaskID} from './tasks.js';
 
 const limit = 1000;
 
@@ -53,7 +53,7 @@ const auditColumns = {
   Request: c => code(plain(c.Request)),
   State: c => badge(c.Status, c.Status < 400 ? 'good' : 'bad'),
   Object: c => plain(c.Object ?? ''),
-  Author: c => [c.Author, c.ClaimedBy && h('div.muted', `claims to be ${plain(c.ClaimedBy)}`)],
+  Author: c => [withHostnames(c.Author), c.ClaimedBy && h('div.muted', `claims to be ${plain(c.ClaimedBy)}`)],
   Node: c => c.Node,
   Time: c => time(c.Time),
 };

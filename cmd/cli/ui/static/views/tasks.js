@@ -62,10 +62,11 @@ function taskBadge(task, lost) {
 const cpuShare = cpus => h('data', {value: Math.round(cpus * 1e6)}, `${number(cpus * 100)} %`);
 
 /**
- * The managers record the ids of nodes and of their accounts, where a person wants names.
+ * The managers record the ids of nodes and of their accounts, where a person wants names. A user is named as in the sidebar.
  * @param {string} [text]
  */
 export const withHostnames = (text = '') => text
+  .replace(/^user (?=\S+$)/, '')
   .replace(/(?<=node )\w{25}/g, id => hostname(optional('/api/nodes').find(n => n.ID === id) ?? {ID: id}))
   .replace(/\buid (\d+) on node /g, (_, uid) => (uid === '0' ? 'root on ' : `local user ${uid} on `));
 
@@ -73,10 +74,14 @@ export const withHostnames = (text = '') => text
 export const withoutTaskID = (name = '') => name.replace(/\.[0-9a-z]{25}$/, '');
 
 /**
- * Names the person behind a deploy. Without a user of the cluster, that is who the client said it was.
+ * Names the author of a deploy as all other authors are named. Without a user of the cluster, it adds who the client said it was.
  * @param {{Author?: string, ClaimedBy?: string}} deploy
  */
-export const deployedBy = ({Author, ClaimedBy}) => ClaimedBy || withHostnames(Author);
+export function deployedBy({Author, ClaimedBy}) {
+  const author = withHostnames(Author);
+  const saysMore = ClaimedBy && ClaimedBy.replace('@', ' on ') !== author;
+  return saysMore ? `${author} (${ClaimedBy})` : author;
+}
 
 /**
  * Returns functions that name a task of the services, and its node.

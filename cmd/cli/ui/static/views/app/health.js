@@ -2,7 +2,7 @@
 
 import {h} from '../../dom.js';
 import {count, plain, sentence} from '../../format.js';
-import {badge, card, linkTo, muted, optional, output} from '../../parts.js';
+import {badge, card, linkTo, muted, optional, output, time} from '../../parts.js';
 import {conditionsPath, lossOf} from '../lostnodes.js';
 import {appsPath, shortName} from './model.js';
 
@@ -65,10 +65,11 @@ export function conditionsCard(title, conditions, stack) {
   if (!conditions.length) return null;
   const {causes, effects} = separateCauses(conditions);
   /** @param {health.Condition} condition */
-  const draw = ({State, ObjectType, Object: name, Text, Fix, Log, HeldUntil}) => h('div.condition',
+  const draw = ({State, ObjectType, Object: name, Text, Fix, Log, HeldUntil, DownSince}) => h('div.condition',
     h('div.title',
       linkTo(ObjectType, name, h('b', plain(shortName(stack, name || ObjectType)))),
-      HeldUntil ? badge('unreachable') : badge(State === 'healthy' ? 'notice' : State)),
+      HeldUntil ? badge('unreachable') : badge(State === 'healthy' ? 'notice' : State),
+      DownSince && muted('marked down ', time(DownSince))),
     h('p', sentence(plain(Text))),
     Fix && h('p', plain(Fix)),
     Log && output('Line of the log', plain(Log)));
@@ -88,7 +89,7 @@ export function conditionsCard(title, conditions, stack) {
  * @param {import('../lostnodes.js').Loss} loss
  */
 function manyLostNodes(conditions, loss) {
-  const [first, ...others] = conditions.map(c => h('p', sentence(plain(c.Text))));
+  const [first, ...others] = conditions.map(c => h('p', sentence(plain(c.Text)), c.DownSince && muted(' (', time(c.DownSince), ')')));
   return h('div.condition',
     h('div.title', h('b', count(conditions.length, 'node')), badge(loss), conditions.map(c => linkTo('node', c.ObjectID, plain(c.Object)))),
     first,

@@ -6,18 +6,16 @@ import {plain, sentence} from '../../format.js';
 import {button, link, load, muted, time} from '../../parts.js';
 import {me} from '../../store.js';
 import {table} from '../../table.js';
-import {commitLabel, deployBadge, rollBack} from '../deploys.js';
+import {canRollBack, commitLabel, deployBadge, rollBack} from '../deploys.js';
 import {deployedBy} from '../tasks.js';
 
 /** @param {string} stack */
 export function historyTab(stack) {
   return load(url`/api/skein/deploys?stack=${stack}&variables=true`, (/** @type {project.Deploy[]} */ changes) => {
-    // A rollback steps over changes of variables, so these alone give it nothing to do.
-    const revisions = changes.filter(change => change.Revision && change.Source !== 'env');
-    const mayRollBack = me().mayDeploy(stack) && revisions.length > 1;
+    const mayRollBack = me().mayDeploy(stack);
     /** @param {project.Deploy} change */
-    const isTarget = ({State, Revision}) => State === 'succeeded' && Revision > 0 && Revision < revisions[0].Revision;
-    const tools = mayRollBack && [
+    const isTarget = ({State, Revision}) => State === 'succeeded' && Revision > 0 && canRollBack(stack, Revision);
+    const tools = mayRollBack && canRollBack(stack) && [
       button('Roll back', () => rollBack({Stack: stack})),
       muted('You see the plan first. Variables that were set, and rotated secrets, stay.'),
     ];
@@ -28,7 +26,7 @@ export function historyTab(stack) {
       Commit: changes.some(change => change.Commit) && (r => r.Commit && commitLabel(r.Commit)),
       Author: deployedBy,
       Started: r => time(r.Started),
-      Actions: mayRollBack && (r => isTarget(r) && button(`Roll back to ${r.Revision}`, () => rollBack(r))),
+      Actions: mayRollBack && changes.some(isTarget) && (r => isTarget(r) && button(`Roll back to ${r.Revision}`, () => rollBack(r))),
     }, {tools, none: 'No change is recorded yet.'});
   });
 }

@@ -4,28 +4,37 @@ import {url} from '../../api.js';
 import {h} from '../../dom.js';
 import {count, duration, number, plain} from '../../format.js';
 import {badge, button, code, load, muted, note, select, time} from '../../parts.js';
-import {state} from '../../route.js';
+import {choices} from '../../route.js';
 import {redraw, refresh} from '../../store.js';
 import {table} from '../../table.js';
 import {shortName} from './model.js';
 
-/** @type {Record<string, {status?: string, by?: string}>} */
-const choices = {
+/** @type {Record<string, {status?: string, by?: string, noun?: string}>} */
+const lists = {
   'Latest requests': {},
-  'Server errors (5xx)': {status: '5xx'},
-  'Client errors (4xx)': {status: '4xx'},
+  'Server errors (5xx)': {status: '5xx', noun: 'server error'},
+  'Client errors (4xx)': {status: '4xx', noun: 'client error'},
+  'Cut by a drain': {status: 'cut', noun: 'cut response'},
   'By path': {by: 'path'},
   'By client': {by: 'client'},
 };
 
 const maxNodeNames = 10;
-const none = 'No requests in this period. Skein sees only the requests to routes.';
+
+// Nodes send their long list to a client that names a time. The table's filter searches that list, as the one of skein requests does.
+const allTimes = new Date(0).toISOString();
+
+/** @param {string} noun */
+const noneOf = noun => `No ${noun}s in this period. Skein sees only the requests to routes.`;
+
+/** @param {string} searched */
+const noMatchAmong = searched => `Nothing matches among ${searched}. Without the route option "log: on", paths and clients are masked: /products/*, 192.0.2.0/24.`;
 
 /** @param {string} stack */
 export function requestsTab(stack) {
-  const titles = Object.keys(choices);
-  const view = state('shown requests', {title: titles[0]});
-  const {status = '', by = ''} = choices[view.title];
+  const titles = Object.keys(lists);
+  const view = choices('shown requests', {title: titles[0]});
+  const {status = '', by = '', noun = 'request'} = lists[view.title];
   const chooser = select('Show', titles.map(title => [title, title]), view.title, title => {
     view.title = title;
     redraw();
@@ -35,13 +44,13 @@ export function requestsTab(stack) {
   const draw = result => [
     result.Problems?.map(text => note('warn', `Requests are missing from ${plain(text)}`)),
     coverage(result),
-    by ? sumTable(by, result.Sums ?? []) : requestTable(stack, result.Requests ?? []),
+    by ? sumTable(by, result.Sums ?? []) : requestTable(stack, result.Requests ?? [], noun),
   ];
 
   // Each load asks all nodes, so changes of the cluster do not repeat it.
   return [
     h('div.tools', chooser, button('Refresh', () => refresh({all: true}))),
-    load(url`/api/skein/requests?stack=${stack}&status=${status}&by=${by}`, draw, {slow: true}),
+    load(url`/api/skein/requests?stack=${stack}&status=${status}&by=${by}&since=${allTimes}`, draw, {slow: true}),
   ];
 }
 
@@ -64,8 +73,9 @@ function someNodes(names) {
 /**
  * @param {string} stack
  * @param {requestspb.Request[]} requests
+ * @param {string} noun what was asked for
  */
-function requestTable(stack, requests) {
+function requestTable(stack, requests, noun) {
   return table('requests', requests.toReversed(), {
     Time: r => time(r.Time),
     Status: statusBadge,
@@ -74,7 +84,7 @@ function requestTable(stack, requests) {
     Path: r => code(plain(r.Host + r.Path)),
     Client: r => plain(r.Client),
     Task: r => shortName(stack, plain(r.Task)),
-  }, {none});
+  }, {none: noneOf(noun), noMatch: noMatchAmong(`the newest ${count(requests.length, noun)}`)});
 }
 
 /**
@@ -95,13 +105,15 @@ function sumTable(by, sums) {
     'Total time': s => elapsed(s.Total),
     Mean: s => elapsed(s.Mean),
     Longest: s => elapsed(s.Longest),
-  }, {none});
+    Cut: sums.some(s => s.Cut > 0) && (s => amount(s.Cut ?? 0)),
+  }, {none: noneOf('request'), noMatch: noMatchAmong(`the ${count(sums.length, 'largest sum')}`)});
 }
 
 /** @param {requestspb.Request} request */
-function statusBadge({Status, Shed, BrokeOff}) {
+function statusBadge({Status, Shed, BrokeOff, Cut}) {
   if (BrokeOff) return badge(`${Status} broken`, 'bad');
   if (Shed) return badge(`${Status} overload`, 'warn');
+  if (Cut) return badge(`${Status} cut`, Status >= 500 ? 'bad' : 'warn');
   if (Status >= 500) return badge(Status, 'bad');
   return badge(Status, Status >= 400 ? 'warn' : 'good');
 }
