@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,7 +51,7 @@ func StartTracing(ctx context.Context, hostname, version string, log *slog.Logge
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("cannot send traces", "err", err) }))
 	own := resource.NewSchemaless(attribute.String("service.name", "skein"), attribute.String("service.version", version), attribute.String("host.name", hostname))
 	own, _ = resource.Merge(own, resource.Environment()) // fails only for two schemas
-	provider := trace.NewTracerProvider(trace.WithBatcher(exporter), trace.WithResource(own))
+	provider := trace.NewTracerProvider(trace.WithSpanProcessor(queryEraser{}), trace.WithBatcher(exporter), trace.WithResource(own))
 	otel.SetTracerProvider(provider)
 	otel.SetTextMapPropagator(propagation.TraceContext{})
 	return func() {
@@ -61,6 +62,21 @@ func StartTracing(ctx context.Context, hostname, version string, log *slog.Logge
 		}
 	}
 }
+
+// queryEraser keeps the queries of requests out of spans, since they hold build arguments and other credentials.
+type queryEraser struct{}
+
+const queryKey attribute.Key = "url.query"
+
+func (queryEraser) OnStart(_ context.Context, span trace.ReadWriteSpan) {
+	if slices.ContainsFunc(span.Attributes(), func(a attribute.KeyValue) bool { return a.Key == queryKey }) {
+		span.SetAttributes(queryKey.String(""))
+	}
+}
+
+func (queryEraser) OnEnd(trace.ReadOnlySpan)         {}
+func (queryEraser) ForceFlush(context.Context) error { return nil }
+func (queryEraser) Shutdown(context.Context) error   { return nil }
 
 func newExporter(ctx context.Context) (trace.SpanExporter, error) {
 	switch protocol := setting("PROTOCOL"); protocol {
