@@ -204,7 +204,7 @@ func validateLabels(a at, labels map[string]string) error {
 		case k == "" || strings.ContainsFunc(k, func(r rune) bool { return r < ' ' || r == 0x7f }):
 			return a.key(k).bad(v, "want a name without control characters")
 		case len(k)+len(v) > maxLabelLength:
-			return a.key(k).bad(v, "the label has %d bytes with its name, but can have at most %d: shorten it", len(k)+len(v), maxLabelLength)
+			return a.key(k).bad(v, "the label has %d bytes with its name, but can have at most %d bytes: shorten it", len(k)+len(v), maxLabelLength)
 		}
 	}
 	return nil
