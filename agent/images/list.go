@@ -166,8 +166,9 @@ func (b *Backend) get(ctx context.Context, ref string) (store.Image, error) {
 
 // user is a container that stands on an image.
 type user struct {
-	id     string
-	active bool
+	id      string
+	active  bool
+	service string // empty unless the container is a task's
 }
 
 // usage has the containers of each image ID.
@@ -190,7 +191,7 @@ func (b *Backend) uses(ctx context.Context) (usage, error) {
 	out := usage{}
 	for _, c := range list {
 		active := slices.Contains([]string{"running", "paused"}, strings.ToLower(string(c.State)))
-		out[c.ImageID] = append(out[c.ImageID], user{c.ID, active})
+		out[c.ImageID] = append(out[c.ImageID], user{c.ID, active, c.Labels["com.docker.swarm.service.name"]})
 	}
 	return out, nil
 }

@@ -148,14 +148,22 @@ func (b *Backend) checkUnused(ctx context.Context, ref string, lost []store.Imag
 	for _, img := range lost {
 		for _, u := range uses[img.ID.String()] {
 			if u.active {
-				return errkind.Conflict("conflict: unable to delete %s (cannot be forced) - image is being used by running container %s", ref, u.id[:12])
+				return errkind.Conflict("conflict: unable to delete %s (cannot be forced) - image is being used by running container %s%s", ref, u.id[:12], u.ofService())
 			}
 			if !force {
-				return errkind.Conflict("conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s", ref, u.id[:12], img.ID.Encoded()[:12])
+				return errkind.Conflict("conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s%s", ref, u.id[:12], img.ID.Encoded()[:12], u.ofService())
 			}
 		}
 	}
 	return nil
+}
+
+// ofService ends a refusal with the service of a task's container. Docker's words before it stay, because clients match them.
+func (u user) ofService() string {
+	if u.service == "" {
+		return ""
+	}
+	return " (a task of service " + u.service + ")"
 }
 
 // remove removes one name from the store and says so in events.

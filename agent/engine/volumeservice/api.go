@@ -177,21 +177,30 @@ func (vs *Service) takeAway(name string) (deleteData func() error, err error) {
 // copy. They do hold the copy in use, which guards it while its service is scaled to 0 or between two tasks.
 func (vs *Service) unused(name string) error {
 	v, _ := vs.cfg.Store.Get(name) // The removal reports a volume that does not exist.
-	var ids []string
+	var holders []string
 	for _, r := range vs.mountedBy(name) {
-		ids = append(ids, r.ID)
+		holders = append(holders, holderName(r))
 	}
 	for _, r := range vs.Users(name) {
 		isEndedTask := r.Task != "" && r.State.Status == container.StateExited
-		if isSpareCopy(v) && isEndedTask || slices.Contains(ids, r.ID) {
+		if isSpareCopy(v) && isEndedTask {
 			continue
 		}
-		ids = append(ids, r.ID)
+		holders = append(holders, holderName(r))
 	}
-	if len(ids) > 0 {
-		return errkind.Conflict("remove %s: volume is in use - [%s]", name, strings.Join(ids, ", "))
+	if len(holders) > 0 {
+		slices.Sort(holders)
+		return errkind.Conflict("remove %s: volume is in use - [%s]", name, strings.Join(slices.Compact(holders), ", "))
 	}
 	return nil
+}
+
+// holderName is the ID of a container, as in Docker's refusal. For a task it is the service, which is what the user has to change.
+func holderName(r record.Container) string {
+	if r.Task == "" || r.Config == nil {
+		return r.ID
+	}
+	return "service " + r.Config.Labels["com.docker.swarm.service.name"]
 }
 
 // isSpareCopy reports whether the copy that tasks start on is on another node, as after a failover.
