@@ -14,6 +14,27 @@ components:
           schema:
             type: string
   schemas:
+    account.Caller:
+      description: Caller is the user who asks.
+      properties:
+        Grants:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Name:
+          type: string
+        Rights:
+          $ref: '#/components/schemas/account.Rights'
+          description: Rights is set if the query has `rights=1`, unless the user is an admin, who may do everything.
+        Roles:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
     account.Link:
       description: Link is the answer.
       properties:
@@ -69,6 +90,16 @@ components:
           description: TrustUnverified accepts mail addresses that the provider does not mark as verified.
           type: boolean
       type: object
+    account.Rights:
+      description: Rights is what the access rules allow a user, for a client that offers nothing else.
+      properties:
+        Deploy:
+          description: 'Deploy: the user may deploy at least one stack.'
+          type: boolean
+        Stack:
+          $ref: '#/components/schemas/account.StackRights'
+          description: Stack is about the stack that the query names.
+      type: object
     account.StackFile:
       description: 'StackFile is the Compose file that was last sent from the page. It is stored: add fields, change none.'
       properties:
@@ -89,6 +120,43 @@ components:
           type: string
         Variables:
           description: 'only their names: values are often secret'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    account.StackRights:
+      description: StackRights is what a user may do with a stack as it is now. A change can need further grants for what it brings.
+      properties:
+        BackUp:
+          description: 'BackUp: the user may start all its backups at once.'
+          type: boolean
+        Change:
+          description: 'Change: the user has the grants of all its services too, and so may deploy, roll back, stop and start it, and change its variables.'
+          type: boolean
+        Deploy:
+          description: 'Deploy: the user has the role, and so may read its files, variables and requests, silence its alerts, and remove it.'
+          type: boolean
+        Preview:
+          description: 'Preview: the user may make and remove its previews.'
+          type: boolean
+        Protected:
+          description: Protected has the ids of the secrets and configs whose content the user may not change.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Services:
+          description: Services names those that the user may update, run and enter.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Volumes:
+          description: Volumes names those whose backup the user may start.
           items:
             type: string
           type:
@@ -10524,14 +10592,23 @@ paths:
       x-right: admin
   /skein/whoami:
     get:
-      description: Shows the caller's name and rights.
+      description: Shows the caller's name, roles and grants. `rights=1` adds what they allow, and `stack` what they allow with that stack.
       operationId: WhoAmI
+      parameters:
+        - in: query
+          name: rights
+          schema:
+            type: string
+        - in: query
+          name: stack
+          schema:
+            type: string
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/account.User'
+                $ref: '#/components/schemas/account.Caller'
           description: Done.
         default:
           $ref: '#/components/responses/Error'

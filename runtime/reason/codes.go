@@ -77,6 +77,9 @@ const (
 	NoDaemon           Code = "no-daemon" // the client gets no answer
 	NoRoute            Code = "no-route"  // the daemon does not know the path
 	NoLeader           Code = "no-leader"
+	NotManager         Code = "not-manager"
+	StackStopped       Code = "stack-stopped"
+	DeployRunning      Code = "deploy-running" // another one of the same stack
 	LevelTooLow        Code = "feature-level"
 	UnknownToken       Code = "unknown-token"
 	OutOfSequence      Code = "out-of-sequence"    // Name, where it is known: kind and id of the object that has changed

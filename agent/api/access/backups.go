@@ -35,14 +35,19 @@ func runBackups(q *request) error {
 		if err != nil {
 			return err
 		}
-		for _, name := range sel.Volumes {
-			own := func(s backup.Status) bool { return s.Name == name && q.user.MayDeploy(s.Stack) }
-			if !slices.ContainsFunc(statuses, own) {
-				return q.denied(`back up volume %.200q: no stack that the user deploys has backups of it. See "skein backup status"`, name)
-			}
-		}
-		return q.needFolderGrants(sel, statuses)
+		return q.checkSelection(sel, statuses)
 	})
+}
+
+// checkSelection allows the volumes that a backup names, and the folders that it would read.
+func (q *request) checkSelection(sel *backup.Selection, statuses []backup.Status) error {
+	for _, name := range sel.Volumes {
+		own := func(s backup.Status) bool { return s.Name == name && q.user.MayDeploy(s.Stack) }
+		if !slices.ContainsFunc(statuses, own) {
+			return q.denied(`back up volume %.200q: no stack that the user deploys has backups of it. See "skein backup status"`, name)
+		}
+	}
+	return q.needFolderGrants(sel, statuses)
 }
 
 // needFolderGrants wants the grant for the path of each project folder that a backup would read. The volumes of a service are saved together.

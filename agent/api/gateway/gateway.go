@@ -20,6 +20,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Config is what New needs. All members but Audit and NameOf are required.
@@ -142,9 +143,9 @@ func (c *call) setAuthor(a api.Author) { c.r = c.r.WithContext(api.WithAuthor(c.
 func (c *call) manager() (*Manager, error) {
 	switch {
 	case c.cluster == nil:
-		return nil, dockerapi.ErrNoSwarm
+		return nil, reason.NotManager.Mark(dockerapi.ErrNoSwarm)
 	case c.cluster.Manager == nil:
-		return nil, dockerapi.ErrNotManager
+		return nil, reason.NotManager.Mark(dockerapi.ErrNotManager)
 	}
 	return c.cluster.Manager, nil
 }

@@ -99,11 +99,7 @@ func (c *call) check(target *api.TaskContainer) (access.Filter, error) {
 		_ = rc.SetReadDeadline(time.Now().Add(bodyTimeout))
 		defer func() { _ = rc.SetReadDeadline(time.Time{}) }()
 	}
-	m := c.cluster.Manager
-	filter, err := access.Check(c.r, &c.route, c.user, access.Cluster{
-		Control: m.Control, Features: m.Features, Stacks: m.Index.Stacks, DriverVolumes: m.Index.DriverVolumes,
-		RequireOnNode: func(cond stackvolume.Condition) { c.volumes = &cond },
-	}, target)
+	filter, err := access.Check(c.r, &c.route, c.user, c.accessCluster(), target)
 	reads := c.r.Method == http.MethodHead || c.r.Method == http.MethodGet && c.route.Verb != "/archive" && c.route.Verb != "/attach/ws"
 	switch {
 	case errdefs.IsPermissionDenied(err):
@@ -112,6 +108,15 @@ func (c *call) check(target *api.TaskContainer) (access.Filter, error) {
 		c.emit("allow", c.user.Name)
 	}
 	return filter, err
+}
+
+// accessCluster is where the access rules look things up.
+func (c *call) accessCluster() access.Cluster {
+	m := c.cluster.Manager
+	return access.Cluster{
+		Control: m.Control, Features: m.Features, Stacks: m.Index.Stacks, DriverVolumes: m.Index.DriverVolumes,
+		RequireOnNode: func(cond stackvolume.Condition) { c.volumes = &cond },
+	}
 }
 
 // emit publishes an event about a user on this manager.

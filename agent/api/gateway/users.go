@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
+	"skein/agent/api/access"
 	"skein/manager/api"
 	"skein/manager/api/account"
 	"skein/runtime/errkind"
@@ -19,11 +20,18 @@ const (
 	secretPrefix = "skein_"
 )
 
-func whoAmI(ctx context.Context, c *call) (account.User, error) {
+func whoAmI(ctx context.Context, c *call) (caller account.Caller, err error) {
 	if c.user == nil {
-		return account.User{Name: api.AuthorFrom(ctx).String(), Roles: []string{api.UserAdmin}}, nil
+		caller.User = account.User{Name: api.AuthorFrom(ctx).String(), Roles: []string{api.UserAdmin}}
+		return caller, nil
 	}
-	return account.User{Name: c.user.Name, Roles: c.user.Roles, Grants: c.user.Grants}, nil
+
+	caller.User = account.User{Name: c.user.Name, Roles: c.user.Roles, Grants: c.user.Grants}
+	query := c.r.URL.Query()
+	if query.Get("rights") == "1" && !c.user.IsAdmin() {
+		caller.Rights, err = access.RightsOf(c.r, c.user, c.accessCluster(), query.Get("stack"))
+	}
+	return caller, err
 }
 
 func listUsers(ctx context.Context, c *call) ([]account.User, error) {

@@ -377,8 +377,8 @@ var (
 
 // Users and tokens
 var (
-	WhoAmI = add[None, account.User]("GET /skein/whoami", Row{By: AnyManager, Right: AnyUser,
-		Doc: "Shows the caller's name and rights."})
+	WhoAmI = add[None, account.Caller]("GET /skein/whoami", Row{By: AnyManager, Right: AnyUser,
+		Query: "rights stack", Doc: "Shows the caller's name, roles and grants. `rights=1` adds what they allow, and `stack` what they allow with that stack."})
 	ListUsers = add[None, []account.User]("GET /skein/users", Row{By: Manager,
 		Doc: "Lists users."})
 	CreateUser = add[account.UserChange, struct{}]("POST /skein/users/create", Row{By: Manager,

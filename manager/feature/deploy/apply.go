@@ -24,6 +24,7 @@ import (
 	"skein/manager/store/appvars"
 	"skein/manager/store/stopstate"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 const (
@@ -265,7 +266,8 @@ func admit(tx store.ReadTx, name string, supersede bool) error {
 		return errLocked(name, l)
 	}
 	if last := loadLatest(tx, name); last != nil && !last.State.Done() && !supersede {
-		return errkind.Conflict("stack %s is being deployed by %s (deploy %s): queue behind it with --wait-turn 30m, take over with --supersede, or cancel it with \"skein deploy cancel %[1]s\"", name, cmp.Or(last.ClaimedBy, last.Author), last.ID)
+		err := errkind.Conflict("stack %s is being deployed by %s (deploy %s): queue behind it with --wait-turn 30m, take over with --supersede, or cancel it with \"skein deploy cancel %[1]s\"", name, cmp.Or(last.ClaimedBy, last.Author), last.ID)
+		return reason.DeployRunning.Mark(err)
 	}
 	return nil
 }

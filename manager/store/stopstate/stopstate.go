@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Records has the latest stop of each stack, by its name. It outlasts the start, which schedules count from.
@@ -58,7 +59,7 @@ func OfStack(tx store.ReadTx, stack string) *project.Stop {
 // Refuse returns the error for a change of a stack that is stopped, and nil for any other.
 func Refuse(tx store.ReadTx, stack string) error {
 	if stop := OfStack(tx, stack); stop != nil {
-		return errkind.Conflict("%s", stop.Refusal(stack))
+		return reason.StackStopped.Mark(errkind.Conflict("%s", stop.Refusal(stack)))
 	}
 	return nil
 }
