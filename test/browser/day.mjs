@@ -137,6 +137,7 @@ export function teamDay({admin, deployer, reader}) {
       await admin.go('apps/notes/previews');
       await admin.check('app-previews');
       await admin.press('Remove', admin.row('pr-1'));
+      await admin.fill('again', 'pr-1');
       await admin.finish('Remove');
       await deployer.see('No previews');
       await assertTaskHas('notes', production);

@@ -117,11 +117,12 @@ const steps = {
   async 'scale with the keyboard'() {
     await page.getByRole('button', {name: 'Scale'}).press('Enter');
     await page.locator('[name=replicas]:focus').waitFor();
+    await page.locator('dialog .primary:enabled').waitFor();
     await page.keyboard.press('Enter');
     await see('has that number of replicas already', 'dialog');
     for (const key of ['ArrowUp', 'ArrowUp', 'Enter']) await page.keyboard.press(key);
     await see(/Create \d tasks? on/);
-    await page.locator('dialog').getByRole('button', {name: 'Scale'}).press('Enter');
+    await page.locator('dialog').getByRole('button', {name: 'Scale', disabled: false}).press('Enter');
     await see('5 of 5 tasks running');
     await page.locator('main button:focus', {hasText: 'Scale'}).waitFor();
   },

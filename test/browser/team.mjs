@@ -5,6 +5,7 @@ import {execFile, spawn} from 'node:child_process';
 import {once} from 'node:events';
 import fs from 'node:fs/promises';
 import {promisify} from 'node:util';
+import {dataSteps} from './data.mjs';
 import {teamDay} from './day.mjs';
 import {volumeKinds} from './kinds.mjs';
 import {startProvider} from './provider.mjs';
@@ -209,6 +210,8 @@ await walk({
   ...teamDay({admin: root, deployer: ann, reader: bob}),
 
   ...volumeKinds(root),
+
+  ...dataSteps({deployer: ann, reader: bob}),
 
   async 'allow what the gate refuses'() {
     await root.go('apps');

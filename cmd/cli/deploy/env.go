@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -146,18 +145,12 @@ func envImportCommand(c daemon.Client) *cobra.Command {
 			defer file.Close()
 			name, input = args[0], file
 		}
-		values, err := stack.ReadVariables(name, input)
+		values, warnings, err := stack.ImportVariables(name, input)
+		for _, warning := range warnings {
+			target.warn([]string{"warning: " + warning})
+		}
 		if err != nil {
 			return err
-		}
-		for _, key := range slices.Sorted(maps.Keys(values)) {
-			if strings.HasPrefix(key, "COMPOSE_") {
-				target.warn([]string{"warning: " + key + " is left out: it decides how Compose files are read, so keep it in .env"})
-				delete(values, key)
-			}
-		}
-		if len(values) == 0 {
-			return fmt.Errorf("%s has no variables: want lines of NAME=VALUE", name)
 		}
 		return target.set(project.VariableChange{Set: values})
 	}

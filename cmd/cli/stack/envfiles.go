@@ -50,6 +50,26 @@ func ReadVariables(name string, r io.Reader) (map[string]string, error) {
 	return values, nil
 }
 
+// ImportVariables returns the variables of an env file that an app can store, and a warning for each other one.
+func ImportVariables(name string, r io.Reader) (values map[string]string, warnings []string, err error) {
+	values, err = ReadVariables(name, r)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if strings.HasPrefix(key, "COMPOSE_") {
+			warnings = append(warnings, key+" is left out: it decides how Compose files are read, so keep it in .env")
+			delete(values, key)
+		}
+	}
+
+	if len(values) == 0 {
+		return nil, warnings, fmt.Errorf("%s has no variables: want lines of NAME=VALUE", name)
+	}
+	return values, warnings, nil
+}
+
 // noteEnvFiles takes the env files out of a project that are missing and whose values the cluster has.
 func (s *Source) noteEnvFiles(p *types.Project) {
 	s.reading.envFiles = nil

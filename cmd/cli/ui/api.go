@@ -33,7 +33,7 @@ var (
 		"/skein/stacks/{id}/record", "/skein/previews", "/skein/silences", "/skein/conditions", "/skein/requests",
 	}
 	writes = []string{
-		"/services/{id}/update", "/nodes/{id}/update", "/containers/{id}/start", "/containers/{id}/stop", "/containers/{id}/restart",
+		"/services/{id}/update", "/nodes/{id}/update", "/containers/{id}/start", "/containers/{id}/stop", "/containers/{id}/restart", "/containers/{id}/unpause",
 		"/skein/canaries/{id}/promote", "/skein/canaries/{id}/abort", "/skein/certificates/{id}/renew", "/skein/cron/{id}/run", "/skein/deploys/{id}/cancel",
 		"/skein/drains/{id}/plan", "/skein/services/{id}/rollback", "/skein/stacks/{id}/rollback", "/skein/updates/{id}/plan",
 		"/skein/stacks/{id}/plan", "/skein/stacks/{id}/apply", "/skein/stacks/{id}/file", "/secrets/create",

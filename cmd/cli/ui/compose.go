@@ -4,15 +4,20 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/moby/moby/client"
 	"github.com/sirupsen/logrus"
+	"go.yaml.in/yaml/v3"
 
 	"skein/cmd/cli/stack"
 	"skein/manager/api/account"
@@ -24,12 +29,54 @@ import (
 
 // typedFile is what the page's editor sends.
 type typedFile struct {
-	Stack string
-	stack.Text
+	Stack string // empty: the one that the files name
+	Files []project.SourceFile
+	Env   string // the text of an env file
+}
+
+// stackPattern has the names that can begin the name of a service, and stand in a path.
+var stackPattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]*$`)
+
+func (f typedFile) stackName() (string, error) {
+	name := f.Stack
+	for _, file := range slices.Backward(f.Files) {
+		if name != "" {
+			break
+		}
+
+		var top struct{ Name string }
+		if err := yaml.Unmarshal([]byte(file.Text), &top); err != nil {
+			return "", fmt.Errorf("%s: %w", file.Name, err)
+		}
+		name = top.Name
+	}
+
+	if name == "" {
+		return "", errors.New("the stack has no name: type one, or put name: at the top of the file")
+	}
+	if !stackPattern.MatchString(name) {
+		return "", fmt.Errorf("invalid stack name %.100q: type one of letters, digits, - and _", name)
+	}
+	return name, nil
+}
+
+// text is what the loader reads.
+func (f typedFile) text() (stack.Text, error) {
+	values, err := stack.ReadVariables(envName, strings.NewReader(f.Env))
+	if err != nil {
+		return stack.Text{}, err
+	}
+
+	text := stack.Text{Files: f.Files}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		text.Variables = append(text.Variables, name+"="+values[name])
+	}
+	return text, nil
 }
 
 // composed is what the browser then plans and applies, as any client does.
 type composed struct {
+	Stack   string
 	Project project.Project
 	Notes   string // lines
 	Query   string // for plan and apply: see project.Review
@@ -73,7 +120,17 @@ func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
 	if err != nil {
 		return c, err
 	}
-	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, f.Text, s.deployOptions(ctx, f.Stack))
+
+	c.Stack, err = f.stackName()
+	if err != nil {
+		return c, err
+	}
+	text, err := f.text()
+	if err != nil {
+		return c, err
+	}
+
+	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, text, s.deployOptions(ctx, c.Stack))
 	if err != nil {
 		return c, err
 	}

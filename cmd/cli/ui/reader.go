@@ -1,4 +1,4 @@
-// This file has a process of its own read a visitor's Compose file. A few lines of aliases, variables or ranges of ports can cost the
+// This file has a process of its own read a visitor's Compose file or env file. A few lines of aliases, variables or ranges of ports can cost the
 // loader gigabytes, and it cannot be stopped: that must not happen in a manager.
 
 package ui
@@ -13,11 +13,13 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"skein/manager/api"
 	"skein/runtime/errkind"
 )
 
@@ -33,15 +35,37 @@ const (
 type readerInput struct {
 	Socket, Session string
 	File            typedFile
+	OnlyEnv         bool // The answer is an imported, not a composed.
 }
 
 func (t *team) compose(w http.ResponseWriter, r *http.Request, v visit) error {
-	in := readerInput{Socket: t.socket, Session: v.session}
+	return t.runReader(w, r, v, readerInput{})
+}
+
+func (t *team) env(w http.ResponseWriter, r *http.Request, v visit) error {
+	return t.runReader(w, r, v, readerInput{OnlyEnv: true})
+}
+
+// refuseReading refuses what the API would refuse too, but only after the work. Without a stack, the file has to name it.
+func refuseReading(user *api.User, stack string) error {
+	isDeployRole := func(role string) bool { return strings.HasPrefix(role, api.UserDeploy) }
+	switch {
+	case user.MayDeploy(stack), stack == "" && slices.ContainsFunc(user.Roles, isDeployRole):
+		return nil
+	case stack == "":
+		return errkind.Denied("user %s may not deploy: that needs the role deploy", user.Name)
+	}
+	return errkind.Denied("user %s may not deploy stack %.100s: that needs the role deploy:%.100[2]s", user.Name, stack)
+}
+
+func (t *team) runReader(w http.ResponseWriter, r *http.Request, v visit, in readerInput) error {
+	in.Socket = t.socket
+	in.Session = v.session
 	if err := readJSON(w, r, &in.File); err != nil {
 		return err
 	}
-	if !v.user.MayDeploy(in.File.Stack) { // the API would refuse too, but only after the work
-		return errkind.Denied("user %s may not deploy stack %.100s: that needs the role deploy:%.100[2]s", v.user.Name, in.File.Stack)
+	if err := refuseReading(v.user, in.File.Stack); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), readerTime)
 	defer cancel()
@@ -73,21 +97,29 @@ func ReaderCommand() *cobra.Command {
 		if err := json.NewDecoder(cmd.InOrStdin()).Decode(&in); err != nil {
 			return err
 		}
-		s, err := serverOfSession(in.Socket, in.Session)
-		if err != nil {
-			return err
-		}
-		c, err := s.read(cmd.Context(), in.File)
+		c, err := in.read(cmd.Context())
 		if err != nil {
 			return fmt.Errorf("%.10000v", err)
 		}
 		out, _ := json.Marshal(c) // plain data
 		if len(out) > maxComposed {
-			return fmt.Errorf("stack %s has more than %d bytes: split it", in.File.Stack, maxComposed)
+			return fmt.Errorf("the stack has more than %d bytes: split it", maxComposed)
 		}
 		_, err = cmd.OutOrStdout().Write(out)
 		return err
 	}}
+}
+
+func (in readerInput) read(ctx context.Context) (any, error) {
+	if in.OnlyEnv {
+		return importEnv(in.File)
+	}
+
+	s, err := serverOfSession(in.Socket, in.Session)
+	if err != nil {
+		return nil, err
+	}
+	return s.read(ctx, in.File)
 }
 
 // exitAtLimits watches the time too, since the daemon may have died.

@@ -120,6 +120,7 @@ func clusterRoutes() map[string]route {
 func ownRoutes() map[string]route {
 	routes := map[string]route{
 		"POST /compose":    (*server).compose,
+		"POST /env":        (*server).env,
 		"POST /pull":       (*server).pull,
 		"POST /builds":     (*server).build,
 		"GET /builds":      (*server).builds,

@@ -68,6 +68,7 @@ func ForTeam(m Manager, logins Logins, socket string) http.Handler {
 	mux.Handle("POST /logout", t.private(t.logout))
 	mux.Handle("GET /standing", t.private(t.standing))
 	mux.Handle("POST /compose", t.private(t.compose))
+	mux.Handle("POST /env", t.private(t.env))
 	for pattern, serve := range clusterRoutes() {
 		mux.Handle(pattern, t.private(t.asVisitor(serve)))
 	}

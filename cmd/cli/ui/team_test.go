@@ -55,7 +55,7 @@ func TestTeam(t *testing.T) {
 	check("POST /api/skein/tokens/create", "", 405, "")
 	check("POST /login", "Origin: https://app.example.test", 403, "origin")
 	check("POST /login/begin", "Origin: ", 403, "origin")
-	for _, pattern := range append(slices.Collect(maps.Keys(clusterRoutes())), "POST /compose", "POST /logout", "GET /standing") {
+	for _, pattern := range append(slices.Collect(maps.Keys(clusterRoutes())), "POST /compose", "POST /env", "POST /logout", "GET /standing") {
 		line := strings.ReplaceAll(pattern, "{id}", "a")
 		check(line, "Cookie: ", 401, "not logged in")
 		check(line, keyName+": ", 401, "session")

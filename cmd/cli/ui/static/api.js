@@ -8,6 +8,18 @@ export const session = {ended: '', Libraries: false, Team: false, Provider: '', 
 let logins = 0;
 
 /**
+ * The daemon's own words for these refusals advise a command, where the web UI has a button.
+ * @type {Map<string, string>}
+ */
+const ownWords = new Map([
+  ['stack-stopped', 'the app is stopped: first press "Start" on its page'],
+  ['deploy-running', 'another deploy of this app is running: wait for its end, or open it under Deploys and press "Stop"'],
+]);
+
+// A logout in another tab ends this tab's session too, and so its drafts.
+addEventListener('storage', ({key, newValue}) => key === keyName && newValue === null && sessionStorage.clear());
+
+/**
  * A template that escapes its values: url`/api/services/${name}`.
  * @param {TemplateStringsArray} parts
  * @param {...(string | number)} values
@@ -38,7 +50,7 @@ export async function request(method, path, body, signal) {
   if (answer.ok) return answer;
   const {message, code} = await answer.json().catch(() => ({message: answer.status === 502 ? 'no manager answers' : answer.statusText || `status ${answer.status}`}));
   if (answer.status === 401 && login === logins) session.ended ||= message; // a late answer says nothing of the next session
-  throw Object.assign(new Error(message), {status: answer.status, code});
+  throw Object.assign(new Error(ownWords.get(code) ?? message), {status: answer.status, code});
 }
 
 /**
@@ -108,6 +120,7 @@ export async function logOut() {
   let failure;
   await post('/logout').catch(error => (failure = error));
   localStorage.removeItem(keyName);
+  sessionStorage.clear(); // It has the editor's drafts.
   session.ended = failure && failure.status !== 401 ? 'you have logged out of this browser, but the session could not be revoked' : 'you have logged out';
 }
 

@@ -8,6 +8,13 @@ import {refresh} from './store.js';
 
 const noticeTime = 6000;
 const maxOutput = 200_000; // characters
+const settleTime = 500; // ms: the usual limit between the two clicks of a double click
+
+// A held Enter key would confirm each step as it appears, and then press the button that has opened the dialog again.
+addEventListener('keydown', event => {
+  const isHeldEnter = event.key === 'Enter' && event.repeat;
+  if (isHeldEnter && /** @type {Element} */ (event.target).closest('dialog, button')) event.preventDefault();
+});
 
 /** @type {number | undefined} */
 let noticeTimer;
@@ -44,6 +51,7 @@ export function action(text, work, done, kind) {
 /**
  * Leads through steps. A step is {body, verb, danger, submit(fields)}, where submit returns the next step, or nothing at the end.
  * first returns the first step. Earlier steps stay in the document, hidden, so that Back finds what was typed.
+ * No step takes a click in its first moment: that click was meant for what was in its place before.
  * @param {string} title
  * @param {() => Step | Promise<Step>} first
  */
@@ -54,19 +62,54 @@ export function dialog(title, first) {
   let busy = false;
   /** @type {Error | null} */
   let error;
+  let settling = false;
+  /** @type {number | undefined} */
+  let settleTimer;
+
+  /**
+   * @param {string} text
+   * @param {() => void} onclick
+   */
+  const exit = (text, onclick) => h('button', {type: 'button', key: text, disabled: settling, onclick}, text);
   /**
    * @param {Step} step
    * @param {number} i
    */
-  const form = (step, i) => h('form.stack', {key: i, hidden: i < steps.length - 1, onsubmit: e => (e.preventDefault(), advance(() => step.submit(e.target.elements)))},
+  const form = (step, i) => h('form.stack',
+    {
+      key: i,
+      hidden: i < steps.length - 1,
+      class: settling && 'settling',
+      oninput: e => step.changed?.(/** @type {Fields} */ (/** @type {unknown} */ (e.target.form.elements))),
+      onsubmit: e => (e.preventDefault(), advance(() => step.submit(e.target.elements))),
+    },
     h('div.stack', step.body),
     error && failure(error),
     h('div.actions',
-      i > 0 && button('Back', () => busy || (steps.pop(), (error = null), draw(), focus())),
-      button(step.verb ? 'Cancel' : 'Close', () => element.close()),
-      step.verb && h('button', {class: step.danger ? 'danger' : 'primary', 'aria-disabled': busy && 'true'}, step.verb)));
+      i > 0 && exit('Back', back),
+      exit(step.verb ? 'Cancel' : 'Close', () => element.close()),
+      step.verb && h('button', {class: step.danger ? 'danger' : 'primary', disabled: settling, 'aria-disabled': busy && 'true'}, step.verb)));
   const draw = () => patch(element, h('h2', {id: 'dialog-title', tabindex: -1}, title), (steps.length ? steps : [{body: busy && h('p.empty', 'Loading…')}]).map(form));
   const focus = () => /** @type {HTMLElement} */ (element.querySelector('form:not([hidden]) :is(input, textarea)') ?? element.firstChild).focus();
+
+  function settle() {
+    settling = true;
+    clearTimeout(settleTimer);
+    settleTimer = setTimeout(() => {
+      settling = false;
+      if (element.open) draw();
+    }, settleTime);
+  }
+
+  function back() {
+    if (busy) return;
+    steps.pop();
+    error = null;
+
+    settle();
+    draw();
+    focus();
+  }
 
   /** @param {() => NextStep | Promise<NextStep>} next */
   async function advance(next) {
@@ -83,6 +126,7 @@ export function dialog(title, first) {
     }
     busy = false;
     if (!element.open) return;
+    if (!error) settle();
     draw();
     if (error) element.querySelector('form:not([hidden]) [role=alert]').scrollIntoView({block: 'nearest'});
     else focus();
@@ -91,11 +135,12 @@ export function dialog(title, first) {
   element.setAttribute('aria-labelledby', 'dialog-title');
   element.onclose = () => (remove(element), refresh({all: true}));
   element.showModal();
+  settle();
   advance(first);
 }
 
 /**
- * A button that asks before it does what cannot be undone.
+ * A button that asks before it does what cannot be undone. What deletes an app's data needs removalStep.
  * @param {string} verb
  * @param {string} object
  * @param {string} consequence
@@ -103,6 +148,25 @@ export function dialog(title, first) {
  */
 export function confirmed(verb, object, consequence, work) {
   return button(verb, () => dialog(`${verb} ${object}?`, () => ({body: h('p', consequence), verb, danger: true, submit: async () => void (await work())})));
+}
+
+/**
+ * The step before something goes for good. It does its work only when the name is typed.
+ * @param {string} name
+ * @param {Content} consequence
+ * @param {() => Promise<unknown>} work
+ * @returns {Step}
+ */
+export function removalStep(name, consequence, work) {
+  return {
+    body: [consequence, field(`Type ${plain(name)} to remove it`, 'again', {required: true})],
+    verb: 'Remove',
+    danger: true,
+    async submit({again}) {
+      if (again.value.trim() !== name) throw new Error(`that is another name: type ${plain(name)} to remove it`);
+      await work();
+    },
+  };
 }
 
 /**

@@ -5,9 +5,10 @@ import {action, notify} from './dialog.js';
 import {batched, h, patch} from './dom.js';
 import {sentence} from './format.js';
 import {home, navigation} from './menu.js';
-import {button, empty, failure, heading, icon, select} from './parts.js';
+import {button, empty, failure, heading, icon, note, select} from './parts.js';
 import {place, state} from './route.js';
-import {dropUnused, forget, me, outage, redraw, refresh, stayCurrent} from './store.js';
+import {awaitedRights, dropUnused, forget, me, outage, redraw, refresh, stayCurrent} from './store.js';
+import {discardDeployedDrafts} from './views/app/drafts.js';
 import {apps} from './views/apps.js';
 import {containers} from './views/containers.js';
 import {deploys} from './views/deploys.js';
@@ -73,10 +74,23 @@ function page() {
   if (session.ended) return h('main.welcome', brand(), login());
   if (outage()) return h('main.stack.alone', brand(), noQuorum(outage(), leave()));
   const user = me();
-  if (!user.known) return h('main.welcome', brand(), h('h1', 'Connecting…'), user.error && failure(user.error));
+  if (!user.known) return h('main.welcome', brand(), h('h1', 'Connecting…'), user.error && [failure(user.error), leave()]);
+  discardDeployedDrafts();
   const [first, ...rest] = place();
   const name = first || home();
-  return [sidebar(user, name), h('main.stack', {key: location.hash, tabindex: -1}, content(name, rest))];
+  return [sidebar(user, name), h('main.stack', {key: location.hash, tabindex: -1}, withRights(content(name, rest)))];
+}
+
+/**
+ * Holds a view back until the rights that it has asked for are known, so that its tabs and buttons do not move under the pointer.
+ * @param {Content} view
+ */
+function withRights(view) {
+  const awaited = awaitedRights();
+  if (awaited.some(entry => !entry.error)) return h('p.empty.loading', 'Loading…');
+
+  const problem = awaited[0]?.error.message ?? (me().lacksRights && 'the manager is older than this web UI');
+  return [problem && note('warn', `Your rights are not known, so no changes are offered: ${problem}`), view];
 }
 
 /**

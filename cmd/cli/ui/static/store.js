@@ -1,6 +1,6 @@
 // The answers that the present view shows, kept current. A view calls read while it is drawn; what no view reads is dropped.
 
-import {byLine, connect, get, session} from './api.js';
+import {byLine, connect, get, session, url} from './api.js';
 
 /**
  * @typedef {object} Entry what is known about one path
@@ -18,6 +18,7 @@ const maxAge = 15_000; // measurements and ages change without an event
 const timeout = 60_000;
 const retryPause = 3000;
 const maxEvents = 1000;
+const rightsPath = '/api/skein/whoami?rights=1';
 
 /** @type {Map<string, Entry>} */
 const entries = new Map();
@@ -95,24 +96,51 @@ export function refresh({all = false} = {}) {
   for (const entry of entries.values()) if (all || !(entry.slow || entry.error?.status === 403)) load(entry);
 }
 
-// What the daemon is, and who asks.
+// What the daemon is, who asks, and what the daemon's access rules let that user do. Without their answer, nothing is allowed.
 export function me() {
   const {data: info, error} = read('/api/info');
   const member = Boolean(info?.Swarm?.NodeID);
-  /** @type {{data?: account.User, error?: RequestError}} */
-  const who = member ? read('/api/skein/whoami', {slow: true}) : {};
-  const roles = who.data?.Roles ?? (session.Team ? [] : ['admin']); // a socket has all rights
-  const admin = roles.includes('admin');
+  /** @type {{data?: account.Caller, error?: RequestError}} */
+  const who = member ? read(rightsPath, {slow: true}) : {};
+
+  // Only managers know users. Any other daemon that has answered by itself was asked at its socket, which has all rights.
+  const hasNoUsers = Boolean(info) && !session.Team && (!member || who.error?.code === 'not-manager');
+  const admin = hasNoUsers || Boolean(who.data?.Roles?.includes('admin'));
+
+  /**
+   * @param {string | undefined} stack
+   * @param {(rights: account.StackRights) => boolean | undefined} allows
+   */
+  function may(stack, allows) {
+    if (admin) return true;
+    const rights = stack && /** @type {account.Caller} */ (read(rightsPath + url`&stack=${stack}`).data)?.Rights?.Stack;
+    return Boolean(rights && allows(rights));
+  }
+
   return {
-    info, error, admin,
-    known: Boolean(info && (!member || who.data || who.error)),
+    info, admin,
+    error: error ?? who.error,
+    known: hasNoUsers || Boolean(who.data),
     name: who.data?.Name,
     cluster: Boolean(info?.Swarm?.ControlAvailable || who.data),
-    deploysAny: admin || roles.some(role => role.startsWith('deploy')),
-    mayPreview: (/** @type {string} */ stack) => admin || roles.includes('preview') || roles.includes(`preview:${stack}`),
-    mayDeploy: (/** @type {string} */ stack) => admin || roles.includes('deploy') || roles.includes(`deploy:${stack}`),
+    // A manager of 0.15.0 does not say what a user may do.
+    lacksRights: !admin && !who.data?.Rights,
+    deploysAny: admin || Boolean(who.data?.Rights?.Deploy),
+    mayPreview: (/** @type {string} */ stack) => may(stack, rights => rights.Preview),
+    mayDeploy: (/** @type {string} */ stack) => may(stack, rights => rights.Deploy),
+    mayChangeStack: (/** @type {string} */ stack) => may(stack, rights => rights.Change),
+    mayBackUpStack: (/** @type {string} */ stack) => may(stack, rights => rights.BackUp),
+    mayChangeService: (/** @type {string} */ stack, /** @type {string} */ name) => may(stack, rights => rights.Services?.includes(name)),
+    mayBackUp: (/** @type {string} */ stack, /** @type {string} */ volume) => may(stack, rights => rights.Volumes?.includes(volume)),
+    mayRotate: (/** @type {string} */ stack, /** @type {string} */ id) => may(stack, rights => rights.Deploy && !rights.Protected?.includes(id)),
   };
 }
+
+/**
+ * The requests for a stack's rights that the present view has made, and that have no answer yet.
+ * @returns {{error?: RequestError}[]}
+ */
+export const awaitedRights = () => [...entries.values()].filter(entry => entry.used && entry.path.startsWith(`${rightsPath}&`) && !entry.data);
 
 /**
  * The daemon repeats the events that it keeps to each new connection.

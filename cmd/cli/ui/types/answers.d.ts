@@ -58,6 +58,12 @@ interface PinnedImage {
   Warnings?: string[];
 }
 
+/** The answer of /env: what `skein env import` takes from an env file. */
+interface ImportedVariables {
+  Values: Record<string, string>;
+  Warnings?: string[];
+}
+
 /** What logs in: the token of a link, or the answer of the OpenID provider. */
 interface Proof {
   Token?: string;

@@ -38,6 +38,8 @@ interface Step {
   body: Content;
   verb?: string;
   danger?: boolean;
+  /** Runs after each input. */
+  changed?: (fields: Fields) => void;
   submit?: (fields: Fields) => NextStep | Promise<NextStep>;
 }
 

@@ -1,10 +1,11 @@
 // Saving and restoring a volume of the cluster: with a file of the browser's, or with the target that its stack names.
 
 import {get, post, url, withKey} from '../api.js';
-import {dialog, field} from '../dialog.js';
+import {action, dialog, field, notify} from '../dialog.js';
 import {h} from '../dom.js';
 import {plain, sentence} from '../format.js';
-import {badge, muted, note} from '../parts.js';
+import {badge, button, muted, note} from '../parts.js';
+import {me} from '../store.js';
 
 /** Lists the data without backups too. Its entries have no target. */
 export const statusPath = '/api/skein/backups/status?unprotected=true';
@@ -14,9 +15,39 @@ export const statusPath = '/api/skein/backups/status?unprotected=true';
  * @param {volume.Volume} v
  * @param {backup.Status[]} statuses
  */
-export function canBackUp(v, statuses) {
+function canBackUp(v, statuses) {
   if (v.Kind !== 'bind') return v.Kind !== 'cluster';
   return Boolean(v.Folder) && !statuses.some(s => s.Name === v.Name && s.Unprotected === 'single-file');
+}
+
+/**
+ * An admin chooses between a file and the target, and can restore. A deployer can start the backup that the stack has.
+ * @param {volume.Volume} v
+ * @param {backup.Status[]} statuses
+ * @param {{atOnce?: boolean}} [options] atOnce: an admin gets no choice either, if the volume has a target
+ */
+export function backUpButtons(v, statuses, {atOnce = false} = {}) {
+  const status = statuses.find(s => s.Service && s.Name === v.Name && s.Target);
+  const mayCopy = me().admin && canBackUp(v, statuses);
+  const startsAtOnce = status && (atOnce || !mayCopy) && me().mayBackUp(status.Stack, v.Name);
+
+  return [
+    startsAtOnce && action('Back up', () => backUpNow(v.Name, {Volumes: [v.Name]})),
+    !startsAtOnce && mayCopy && button('Back up', () => backUp(v)),
+    mayCopy && button('Restore', () => restore(v)),
+  ];
+}
+
+/**
+ * @param {string} name of the app or the volume
+ * @param {{Stack: string} | {Volumes: string[]}} selection
+ */
+export async function backUpNow(name, selection) {
+  notify(`Backing up ${name}…`, 'busy');
+  /** @type {backup.Outcome[]} */
+  const list = await post('/api/skein/backups/run', selection);
+  const text = list.map(outcome => `${outcome.Subjects.join(', ')}: ${plain(outcome.Message)}`).join(' ');
+  notify(text, list.some(outcome => outcome.Failed) ? 'bad' : 'good');
 }
 
 /**
@@ -43,7 +74,7 @@ async function targetOf(v) {
 const outcomes = list => ({body: list.map(o => note(o.Failed ? 'bad' : 'good', `${o.Subjects.join(', ')}: ${plain(o.Message)}`))});
 
 /** @param {volume.Volume} v */
-export const backUp = v => dialog(`Back up ${v.Name}`, async () => {
+const backUp = v => dialog(`Back up ${v.Name}`, async () => {
   const target = await targetOf(v);
   /**
    * @param {volume.Copy} c
@@ -67,7 +98,7 @@ export const backUp = v => dialog(`Back up ${v.Name}`, async () => {
 });
 
 /** @param {volume.Volume} v */
-export const restore = v => dialog(`Restore ${v.Name}`, async () => {
+const restore = v => dialog(`Restore ${v.Name}`, async () => {
   /** @type {string | undefined} */
   let problem; // a file must work while the target does not
   /** @type {backup.Backup[] | undefined} */

@@ -7,11 +7,15 @@ import {go} from '../route.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 import {terminal} from '../terminal.js';
+import {stackLabel} from './tasks.js';
 
 export const containersPath = '/api/containers/json?all=1';
 
 /** @param {docker.Labels} [labels] */
 const taskOf = labels => labels?.['com.docker.swarm.task.id'];
+
+/** @param {docker.Labels} [labels] */
+export const serviceOf = labels => labels?.['com.docker.swarm.service.name'];
 
 /** @param {docker.ListedContainer} c */
 const nameOf = c => c.Names[0].slice(1).replace(`.${taskOf(c.Labels)}`, '');
@@ -33,7 +37,9 @@ function controls(id, name, status, labels) {
    */
   const verb = (text, done) => action(text, () => post(url`/api/containers/${id}/${text.toLowerCase()}`), `${done} ${name}.`);
   if (taskOf(labels)) return me().cluster && link('Task', 'task', taskOf(labels));
-  if (['running', 'paused', 'restarting'].includes(status)) return [verb('Stop', 'Stopped'), verb('Restart', 'Restarted')];
+  if (!me().admin) return null;
+  if (status === 'paused') return [verb('Unpause', 'Unpaused'), verb('Stop', 'Stopped')];
+  if (['running', 'restarting'].includes(status)) return [verb('Stop', 'Stopped'), verb('Restart', 'Restarted')];
   return [
     verb('Start', 'Started'),
     !session.Team && confirmed('Remove', name, 'Its files and its log are deleted. Its volumes stay.', () => request('DELETE', url`/api/containers/${id}`).then(() => go('containers'))),
@@ -64,6 +70,7 @@ export const containers = (id, tab) => (id ? load(url`/api/containers/${id}/json
  */
 function container(c, id, tab) {
   const name = c.Name.slice(1);
+  const mayEnter = me().mayChangeService(c.Config.Labels?.[stackLabel], serviceOf(c.Config.Labels));
   return [
     heading(name, {
       status: [badge(c.State.Status), c.State.Health && badge(c.State.Health.Status)],
@@ -73,7 +80,7 @@ function container(c, id, tab) {
     (c.State.Error || c.State.OOMKilled) && note('bad', plain(c.State.Error || 'It ran out of memory.')),
     tabs(['containers', id], tab, {
       Logs: () => logs(url`/api/containers/${c.Id}/logs`, {run: c.State.StartedAt}),
-      Terminal: () => terminal(c.State.Running ? [[c.Id, name]] : []),
+      Terminal: mayEnter && (() => terminal(c.State.Running && c.State.Status !== 'paused' ? [[c.Id, name]] : [])),
       Details: () => [
         card('Container', facts({
           ID: code(c.Id),

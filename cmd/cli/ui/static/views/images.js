@@ -1,11 +1,11 @@
-import {request, url} from '../api.js';
+import {request, session, url} from '../api.js';
 import {confirmed, dialog, field, progress} from '../dialog.js';
 import {bytes, imageName, shortID, sortBy} from '../format.js';
-import {badge, button, code, heading, json, link, load, optional, tabs, time} from '../parts.js';
-import {me} from '../store.js';
+import {badge, button, code, heading, json, lines, link, load, optional, tabs, time} from '../parts.js';
+import {me, read} from '../store.js';
 import {size, table} from '../table.js';
 import {build, builds} from './builds.js';
-import {containersPath} from './containers.js';
+import {containerLink, containersPath, serviceOf} from './containers.js';
 import {servicesPath} from './tasks.js';
 
 /**
@@ -27,28 +27,52 @@ const pull = () => dialog('Pull an image', () => ({
     {running: 'Pulling. Close cancels.', done: `Pulled ${image.value}.`}),
 }));
 
+// The team does not choose which manager answers, so its web UI changes no single node.
+const managesNode = () => me().admin && !session.Team;
+
 /** @param {string} [tab] */
 export const images = tab => [
-  heading('Images', {about: `On ${me().info.Name}`, actions: [button('Pull', pull), button('Build', build, 'primary')]}),
+  heading('Images', {about: `On ${me().info.Name}`, actions: managesNode() && [button('Pull', pull), button('Build', build, 'primary')]}),
   tabs(['images'], tab, {
-    Local: () => load('/api/images/json', local),
+    Local: () => load(['/api/images/json', containersPath], local),
     Cluster: me().cluster && (() => load('/api/skein/images', list => table('images that were built or loaded in the cluster', list, {
       Image: i => i.Name, Digest: i => code(shortID(i.Digest)), Origin: i => `${i.How} on ${i.Node}`, Named: i => time(i.At), Nodes: i => i.Nodes?.join(', '),
     }))),
-    Builds: builds,
+    Builds: managesNode() && builds,
   }),
 ];
 
-/** @param {docker.ListedImage[]} list */
-function local(list) {
-  const used = new Set(optional(containersPath).map(c => c.ImageID));
+/**
+ * Links to the services that run an image or are pinned to it, as one without tasks is, and to its other containers.
+ * @param {docker.ListedImage} listed
+ * @param {docker.ListedContainer[]} containers
+ * @param {docker.Service[]} services
+ */
+function usersOf({Id, RepoDigests}, containers, services) {
+  const digests = [Id, ...(RepoDigests ?? []).map(name => name.split('@')[1])];
+  const pinned = services.filter(s => digests.includes(s.Spec.TaskTemplate.ContainerSpec?.Image?.split('@')[1])).map(s => s.Spec.Name);
+  const {tasks = [], others = []} = Object.groupBy(containers.filter(c => c.ImageID === Id), c => (serviceOf(c.Labels) ? 'tasks' : 'others'));
+
+  const names = new Set([...pinned, ...tasks.map(c => serviceOf(c.Labels))]);
+  return [...[...names].map(name => link(name, 'services', name)), ...others.map(containerLink)];
+}
+
+/**
+ * @param {docker.ListedImage[]} all
+ * @param {docker.ListedContainer[]} containers
+ */
+function local(all, containers) {
+  const services = me().cluster ? read(servicesPath).data : [];
+  const list = all.map(i => ({...i, users: usersOf(i, containers, services ?? [])}));
   const rows = list.flatMap(i => (i.RepoTags?.length ? i.RepoTags.map(tag => ({...i, ID: tag, name: tag})) : {...i, ID: i.Id, name: untagged(i)}));
   return table('images', sortBy(rows, i => i.name), {
-    Image: i => [link(i.name, 'image', i.Id), ' ', used.has(i.Id) && badge('in use', 'good')],
+    Image: i => [link(i.name, 'image', i.Id), ' ', i.users.length > 0 && badge('in use', 'good')],
     ID: i => code(shortID(i.Id)),
+    'Used by': i => lines(i.users),
     Size: i => size(i.Size),
     Created: i => time(i.Created * 1000),
-    Actions: i => confirmed('Remove', i.name, 'The image is deleted from this node with its last name.', () => request('DELETE', `/api/images/${encodeURI(i.ID)}`)),
+    Actions: i => managesNode() && services && !i.users.length &&
+      confirmed('Remove', i.name, 'The image is deleted from this node with its last name.', () => request('DELETE', `/api/images/${encodeURI(i.ID)}`)),
   });
 }
 

@@ -8,7 +8,8 @@ import {isJob} from './services.js';
 import {servicesPath} from './tasks.js';
 
 /** @param {cronjob.Job} job */
-const runNow = job => me().mayDeploy(job.Stack) && action('Run now', () => post(url`/api/skein/cron/${job.ServiceID}/run`), `A run of ${job.Name} is due.`);
+const runNow = job => me().mayChangeService(job.Stack, job.Name) &&
+  action('Run now', () => post(url`/api/skein/cron/${job.ServiceID}/run`), `A run of ${job.Name} is due.`);
 
 /** @param {cronjob.Job} job */
 const newestFirst = job => (job.Runs ?? []).toSorted((a, b) => b.Number - a.Number);

@@ -71,7 +71,7 @@ const rotate = name => dialog(`Rotate ${name}`, () => ({
 /** @param {string} name of a secret */
 function rotateButton(name) {
   const secret = optional('/api/secrets').find(s => s.Spec.Name === name);
-  return secret && me().mayDeploy(stackOf(secret)) && button('Rotate', () => rotate(name), 'primary');
+  return secret && me().mayRotate(stackOf(secret), secret.ID) && button('Rotate', () => rotate(name), 'primary');
 }
 
 /**

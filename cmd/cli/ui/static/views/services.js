@@ -98,7 +98,7 @@ export function services(name, tab) {
  * @param {string} [tab]
  */
 function service(s, tab) {
-  const mine = me().mayDeploy(stackOf(s));
+  const mine = me().mayChangeService(stackOf(s), s.Spec.Name);
   const names = naming([s]);
   const path = tasksPath('service', s.ID);
   const {running, wanted} = taskCounts(s);
@@ -124,7 +124,7 @@ function service(s, tab) {
         logs(url`/api/services/${s.ID}/logs`, {tasks: new Map(tasks.map(t => [t.ID, names.both(t)]))})),
       Search: () => keptLogs(s.Spec.Name),
       Terminal: mine && (() => load(path, (/** @type {docker.Task[]} */ tasks) => taskTerminal(tasks, names))),
-      Revisions: mine && (() => revisions(s)),
+      Revisions: me().mayDeploy(stackOf(s)) && (() => revisions(s, mine)),
       Usage: () => charts('service', s.ID, s.Spec.TaskTemplate.Resources?.Limits),
       Details: () => details(s),
       JSON: () => json(s),
@@ -169,13 +169,16 @@ function rollout(s, tasks, mine) {
       confirmed('Abort', 'the rollout', 'All requests return to the old version.', command('abort')))), failed];
 }
 
-/** @param {docker.Service} s */
-const revisions = s => load(url`/api/skein/services/${s.ID}/revisions`, (/** @type {endpoint.Revision[]} */ list) => table('revisions', list, {
+/**
+ * @param {docker.Service} s
+ * @param {boolean} mine
+ */
+const revisions = (s, mine) => load(url`/api/skein/services/${s.ID}/revisions`, (/** @type {endpoint.Revision[]} */ list) => table('revisions', list, {
   Revision: r => [r.Number, ' ', r.Current && badge('current')],
   Created: r => time(r.CreatedAt),
   Author: r => withHostnames(r.Author),
   Changes: r => [lines([r.Comment, r.Note].filter(Boolean)), fieldChanges(r.Changes)],
-  Actions: r => !r.Current && button(`Roll back to ${r.Number}`, () => rollBackTo(s, r.Number)),
+  Actions: r => mine && !r.Current && button(`Roll back to ${r.Number}`, () => rollBackTo(s, r.Number)),
 }));
 
 /** @param {docker.Service} s */

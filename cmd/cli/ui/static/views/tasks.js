@@ -159,7 +159,7 @@ export const task = (id, tab) => load(url`/api/tasks/${id}`, (/** @type {docker.
     t.Status.Err && note('bad', plain(t.Status.Err)),
     tabs(['task', id], tab, {
       Logs: container && (() => logs(url`/api/tasks/${id}/logs`)),
-      Terminal: container && me().mayDeploy(stackOf(service)) && (() => taskTerminal([t], names)),
+      Terminal: container && me().mayChangeService(stackOf(service), service.Spec.Name) && (() => taskTerminal([t], names)),
       Details: () => card('Task', facts({
         ID: code(t.ID),
         Image: code(t.Spec.ContainerSpec?.Image),

@@ -1,14 +1,15 @@
 import {request, session, url, withKey} from '../api.js';
-import {confirmed, dialog} from '../dialog.js';
+import {dialog, removalStep} from '../dialog.js';
 import {h} from '../dom.js';
 import {bytes, number, plain, sortBy} from '../format.js';
 import {badge, button, card, code, empty, heading, icon, lines, link, load, muted, note, optional, output, time} from '../parts.js';
-import {me} from '../store.js';
+import {me, read} from '../store.js';
 import {size, table} from '../table.js';
-import {backUp, canBackUp, restore, statusPath} from './backups.js';
-import {containerLink, containersPath} from './containers.js';
+import {backUpButtons, statusPath} from './backups.js';
+import {containerLink, containersPath, serviceOf} from './containers.js';
 
 const maxPreview = 256 << 10; // bytes
+const clusterPath = '/api/skein/clustervolumes';
 
 /**
  * @param {string} [name]
@@ -16,23 +17,105 @@ const maxPreview = 256 << 10; // bytes
  */
 export const volumes = (name, ...path) => (name ? files(name, path) : [
   heading('Volumes'),
-  me().cluster && card('Of the cluster', load('/api/skein/clustervolumes', ofCluster)),
-  me().admin && !session.Team && card(`On ${me().info.Name}`, load('/api/volumes', ({Volumes}) => table('volumes', sortBy(Volumes ?? [], v => v.Name), {
-    Volume: v => link(v.Name, 'volumes', v.Name),
-    Driver: v => v.Driver,
-    'Used by': v => lines(optional(containersPath).filter(c => c.Mounts?.some(m => m.Name === v.Name)).map(containerLink)),
-    Created: v => time(v.CreatedAt),
-    Actions: v => confirmed('Remove', v.Name, 'Its files are deleted. This cannot be undone.', () => request('DELETE', url`/api/volumes/${v.Name}`)),
-  }))),
+  me().cluster && card('Of the cluster', load(clusterPath, ofCluster)),
+  me().admin && !session.Team && card(`On ${me().info.Name}`, load(['/api/volumes', containersPath], ofNode)),
 ]);
+
+/**
+ * @typedef {object} Usage who has a volume of this node
+ * @property {string[]} services those that mount it, also without a running task
+ * @property {docker.ListedContainer[]} containers those that hold it, apart from the tasks of these services
+ * @property {string} [stack] the app whose data it is, also a removed one
+ * @property {boolean} isSpare
+ * @property {boolean} isStandby
+ */
+
+/**
+ * @param {string} name
+ * @param {volume.Volume[]} catalog the managers' list
+ * @param {docker.ListedContainer[]} all
+ * @returns {Usage}
+ */
+function usageOf(name, catalog, all) {
+  const {NodeID} = me().info.Swarm ?? {};
+  const known = catalog.find(v => v.Name === name);
+  const copy = known?.Copies.find(c => c.NodeID === NodeID);
+  const services = [...new Set([...copy?.Users ?? [], ...known?.Waiters ?? []])];
+  const isSpare = copy?.State === 'spare';
+
+  // The managers do not know the containers that belong to no service. An ended task holds no spare.
+  /** @param {docker.ListedContainer} c */
+  const holds = c => c.Mounts?.some(m => m.Name === name) && !(isSpare && serviceOf(c.Labels) && c.State === 'exited');
+  const containers = all.filter(c => holds(c) && !services.includes(serviceOf(c.Labels)));
+
+  return {services, containers, stack: known?.Stack, isSpare, isStandby: Boolean(known) && known.Standby?.NodeID === NodeID};
+}
+
+/** @param {Usage} usage */
+const isInUse = ({services, containers, isStandby}) => services.length > 0 || containers.length > 0 || isStandby;
+
+/** @param {Usage} usage */
+function describeUsage(usage) {
+  const {services, containers, stack, isSpare, isStandby} = usage;
+  return [
+    lines([...services.map(name => link(name, 'services', name)), ...containers.map(containerLink)]),
+    isStandby && muted('standby copy'),
+    stack && !isInUse(usage) && muted(isSpare ? `spare of app ${stack}` : `kept for app ${stack}`),
+  ];
+}
+
+/**
+ * @param {{Volumes?: dockervolume.Volume[]}} answer
+ * @param {docker.ListedContainer[]} containers
+ */
+function ofNode({Volumes}, containers) {
+  const {data: catalog, error} = me().cluster ? read(clusterPath) : {};
+  const knowsUsers = !me().info.Swarm?.NodeID || Boolean(catalog && !error);
+  const rows = sortBy(Volumes ?? [], v => v.Name).map(v => ({...v, usage: usageOf(v.Name, catalog ?? [], containers)}));
+
+  return [
+    (error || !me().cluster) && !knowsUsers && note('warn', 'No manager says which services use these volumes, so none can be removed here.'),
+    table('volumes', rows, {
+      Volume: v => link(v.Name, 'volumes', v.Name),
+      Driver: v => v.Driver,
+      'Used by': v => describeUsage(v.usage),
+      Created: v => time(v.CreatedAt),
+      Actions: v => knowsUsers && !isInUse(v.usage) && button('Remove', () => askToRemove(v.Name, v.usage)),
+    }),
+  ];
+}
+
+/**
+ * @param {string} name
+ * @param {Usage} usage
+ */
+function askToRemove(name, {stack, isSpare}) {
+  const consequence = [
+    stack && note('warn', isSpare ?
+      `This is a spare of app ${stack}. It may have the only copy of some writes.` :
+      `This is data of app ${stack}. A deploy that mounts the volume again would find it.`),
+    h('p', 'Its files are deleted. This cannot be undone.'),
+  ];
+  dialog(`Remove ${name}?`, () => removalStep(name, consequence, () => request('DELETE', url`/api/volumes/${name}`)));
+}
+
+/**
+ * @param {volume.Volume} volume
+ * @param {backup.Status[]} statuses
+ */
+function lastBackup(volume, statuses) {
+  const status = statuses.find(s => s.Service && s.Name === volume.Name && s.Target);
+  return status && (status.Last ? time(status.Last) : 'never');
+}
 
 /** @param {volume.Volume[]} list */
 const ofCluster = list => table('volumes of the cluster', list, {
   Volume: v => [plain(v.Name), ' ', v.Split && badge('split', 'warn')],
   Copies: v => lines(v.Copies.map(c => [badge(c.State), ` ${plain(c.Node)}`, c.Size >= 0 && `, ${bytes(c.Size)}`])),
   'Used by': v => lines([...new Set(v.Copies.flatMap(c => c.Users ?? []))].map(name => link(name, 'services', name))),
+  'Last backup': optional(statusPath).some(s => s.Target) && (v => lastBackup(v, optional(statusPath))),
   Problem: list.some(v => v.Waiting || v.Problem) && (v => plain(v.Waiting ?? v.Problem ?? '')),
-  Actions: me().admin && (v => canBackUp(v, optional(statusPath)) && h('div.actions', button('Back up', () => backUp(v)), button('Restore', () => restore(v)))),
+  Actions: me().deploysAny && (v => h('div.actions', backUpButtons(v, optional(statusPath)))),
 });
 
 /**

@@ -1,12 +1,12 @@
 // How the data of an app is protected: for each volume its backups and its standby copy.
 
-import {post, url} from '../../api.js';
-import {action, notify} from '../../dialog.js';
+import {url} from '../../api.js';
+import {action} from '../../dialog.js';
 import {h} from '../../dom.js';
 import {bytes, duration, plain, sentence} from '../../format.js';
-import {badge, button, code, empty, facts, lines, link, load, note, optional, time} from '../../parts.js';
+import {badge, code, empty, facts, lines, link, load, note, optional, time} from '../../parts.js';
 import {me} from '../../store.js';
-import {backUp, canBackUp, restore, statusPath} from '../backups.js';
+import {backUpButtons, backUpNow, statusPath} from '../backups.js';
 import {shortName} from './model.js';
 
 /** @param {string} stack */
@@ -26,7 +26,6 @@ export function dataTab(stack) {
 function volumeCard(stack, volume, statuses) {
   const status = statuses.find(s => s.Service && s.Name === volume.Name);
   const backups = status?.Target ? status : undefined;
-  const mayCopy = me().admin && canBackUp(volume, statuses);
   const standby = volume.Standby;
   const services = [...new Set(volume.Copies.flatMap(copy => copy.Users ?? []))];
   const problems = [volume.Waiting, volume.Problem, backups?.Problem, standby?.Problem, standby?.NoQuorum];
@@ -46,10 +45,7 @@ function volumeCard(stack, volume, statuses) {
       'Standby copy': describeStandby(standby),
     }),
     inUse && !backups && h('p.muted', adviceWithoutBackup(volume, status?.Unprotected)),
-    h('div.actions',
-      backups && me().mayDeploy(stack) && action('Back up', () => backUpNow(volume.Name, {Volumes: [volume.Name]})),
-      !backups && mayCopy && button('Back up', () => backUp(volume)),
-      mayCopy && button('Restore', () => restore(volume))));
+    h('div.actions', backUpButtons(volume, statuses, {atOnce: true})));
 }
 
 /**
@@ -103,17 +99,5 @@ function describeStandby(standby) {
  */
 export function backUpButton(stack) {
   const hasTarget = optional(statusPath).some(status => status.Stack === stack && status.Target);
-  return hasTarget && action('Back up now', () => backUpNow(stack, {Stack: stack}));
-}
-
-/**
- * @param {string} name of the app or the volume
- * @param {{Stack: string} | {Volumes: string[]}} selection
- */
-async function backUpNow(name, selection) {
-  notify(`Backing up ${name}…`, 'busy');
-  /** @type {backup.Outcome[]} */
-  const outcomes = await post('/api/skein/backups/run', selection);
-  const text = outcomes.map(outcome => `${outcome.Subjects.join(', ')}: ${plain(outcome.Message)}`).join(' ');
-  notify(text, outcomes.some(outcome => outcome.Failed) ? 'bad' : 'good');
+  return hasTarget && me().mayBackUpStack(stack) && action('Back up now', () => backUpNow(stack, {Stack: stack}));
 }

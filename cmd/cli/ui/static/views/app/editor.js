@@ -2,13 +2,16 @@
 
 import {exact, get, post, request} from '../../api.js';
 import {dialog, field} from '../../dialog.js';
+import {h} from '../../dom.js';
 import {plain} from '../../format.js';
-import {muted, note} from '../../parts.js';
+import {button, muted, note, output, time} from '../../parts.js';
 import {go} from '../../route.js';
 import {atStake, planStep} from '../plan.js';
-import {parseVariables} from './dotenv.js';
+import {discardDraft, draftOf, keepDraft} from './drafts.js';
 import {origin} from './file.js';
 import {recordPath, stackPath} from './model.js';
+
+/** @typedef {import('./drafts.js').Draft} Draft */
 
 const profilesVariable = 'COMPOSE_PROFILES';
 const defaultName = 'compose.yaml';
@@ -36,65 +39,143 @@ async function deployedSource(stack) {
   };
 }
 
-/** @param {string} [stack] missing for a new one */
-export function editFile(stack) {
+/**
+ * Deploys are compared by their files, because a rollback brings the same files back as another deploy.
+ * @param {project.SourceFile[]} files
+ */
+const contentOf = files => JSON.stringify(files.map(({Name, Text}) => [Name, Text.replaceAll('\r\n', '\n')]));
+
+/**
+ * Reports whether the deployed files are neither those that a draft began with, nor those that it has sent.
+ * @param {Draft} draft
+ * @param {project.Source} [source]
+ */
+const isOvertaken = (draft, source) => Boolean(source) && ![draft.basis, draft.sent].includes(contentOf(source.Files));
+
+/** @param {project.Source} source */
+const overtakenNote = source => [
+  note('warn', h('span', `This text is not based on the files of ${source.Deploy}, which were deployed `, time(source.Time), '. It would take their changes back.')),
+  h('details', h('summary.muted', `The files of ${source.Deploy}`), source.Files.map(file => output(plain(file.Name), plain(file.Text)))),
+];
+
+/**
+ * @param {string} stack
+ * @param {project.Source & {Variables?: string[]}} [source]
+ * @returns {Draft}
+ */
+function unedited(stack, source) {
+  const variables = [...source?.Variables ?? []];
+  if (source?.Profiles?.length) variables.push(`${profilesVariable}=${source.Profiles.join()}`);
+
+  return {
+    stack,
+    files: source?.Files ?? [{Name: defaultName, Text: ''}],
+    variables: variables.join('\n'),
+    basis: source && contentOf(source.Files),
+  };
+}
+
+/**
+ * @param {string} stack
+ * @param {Draft} draft
+ */
+function draftNote(stack, draft) {
+  /** @param {PointEvent} event */
+  function discard(event) {
+    discardDraft(stack);
+    event.target.closest('dialog').close();
+    editFile(stack);
+  }
+
+  const text = ['This is your draft, last changed ', time(draft.changed), '.', draft.deploy && ` It was sent as deploy ${draft.deploy}, which has not succeeded.`];
+  return note('busy', h('span', text, ' '), button('Discard draft', discard));
+}
+
+/** @param {number} index */
+const fieldName = index => (index ? `text${index}` : 'text');
+
+/** @param {string} [stack] empty for a new one */
+export function editFile(stack = '') {
   dialog(stack ? `Edit the file of ${stack}` : 'Deploy a Compose file', async () => {
-    const source = stack && await deployedSource(stack);
-    const files = source?.Files ?? [{Name: defaultName, Text: ''}];
-    const variables = [...source?.Variables ?? []];
-    if (source?.Profiles?.length) variables.push(`${profilesVariable}=${source.Profiles.join()}`);
-    /** @param {number} index */
-    const fieldName = index => (index ? `text${index}` : 'text');
+    const source = stack ? await deployedSource(stack) : undefined;
+    const original = unedited(stack, source);
+    const kept = await draftOf(stack);
+    const shown = kept ?? original;
+
+    /**
+     * @param {Fields} fields
+     * @returns {Draft}
+     */
+    const typed = fields => ({
+      ...shown,
+      stack: stack || fields.stack.value.trim(),
+      files: shown.files.map(({Name}, i) => ({Name, Text: fields[fieldName(i)].value})),
+      variables: fields.variables.value,
+      deploy: undefined,
+    });
+
+    /** @param {Fields} fields */
+    function changed(fields) {
+      const draft = typed(fields);
+      const isUnedited = contentOf(draft.files) === contentOf(original.files) && draft.variables === original.variables;
+      if (isUnedited) discardDraft(stack);
+      else keepDraft(stack, draft);
+    }
+
     return {
       body: [
-        !stack && field('Stack', 'stack', {required: true, placeholder: 'shop'}),
-        stack && (source ? origin(source) : note('warn', 'No file is recorded yet. Paste the file of the stack.')),
-        files.map((file, i) => field(plain(file.Name), fieldName(i), {rows: i ? 8 : 16, value: file.Text})),
+        kept && draftNote(stack, kept),
+        kept && isOvertaken(kept, source) && overtakenNote(source),
+        !stack && field('Stack', 'stack', {value: shown.stack, hint: 'By default, the name: at the top of the file.'}),
+        stack && !kept && (source ? origin(source) : note('warn', 'No file is recorded yet. Paste the file of the stack.')),
+        kept && source?.Outdated && origin(source),
+        shown.files.map((file, i) => field(plain(file.Name), fieldName(i), {rows: i ? 8 : 16, value: file.Text})),
         source && muted('Built images, project files and secrets stay as deployed. ',
           'Make the same change in your repository, or its next deploy takes it back.'),
-        field('Variables', 'variables', {rows: 2, value: variables.join('\n'), hint: variablesHint}),
+        field('Variables', 'variables', {rows: 2, value: shown.variables, hint: variablesHint}),
         field('Roll back by itself if the deploy fails', 'rollback', {type: 'checkbox', checked: true}),
       ],
       verb: 'Show plan',
-      submit: fields => propose({
-        stack: stack ?? fields.stack.value.trim(),
-        files: files.map(({Name}, i) => ({Name, Text: fields[fieldName(i)].value})),
-        variables: parseVariables(fields.variables.value),
-        rollback: fields.rollback.checked,
-        basis: source?.Deploy,
-      }),
+      changed,
+      submit: fields => propose(typed(fields), {isNew: !stack, rollback: fields.rollback.checked}),
     };
   });
 }
 
 /**
- * @typedef {object} Edit
- * @property {string} stack
- * @property {{Name: string, Text: string}[]} files
- * @property {Record<string, string>} variables
- * @property {boolean} rollback whether a failed deploy is rolled back
- * @property {string} [basis] the deploy whose files the editor was opened with
+ * The browser submits no form until this box is ticked.
+ * @param {project.Source} source
  */
+const replaceBox = source => h('label.check', h('input', {type: 'checkbox', name: 'replace', required: true}), h('span', `Replace the files of ${source.Deploy}`));
 
-/** @param {Edit} edit */
-async function propose(edit) {
-  const path = stackPath(edit.stack);
-  const Variables = Object.entries(edit.variables).map(pair => pair.join('='));
-  const answer = await request('POST', '/compose', {Stack: edit.stack, Files: edit.files, Variables});
-  /** @type {{Project: project.Project, Notes?: string, Query: string}} */
-  const {Project, Notes, Query} = await exact(answer);
+/**
+ * @param {Draft} draft
+ * @param {{isNew: boolean, rollback: boolean}} options rollback: whether a failed deploy is rolled back
+ */
+async function propose(draft, {isNew, rollback}) {
+  const answer = await request('POST', '/compose', {Stack: draft.stack, Files: draft.files, Env: draft.variables});
+  /** @type {{Stack: string, Project: project.Project, Notes?: string, Query: string}} */
+  const {Stack: stack, Project, Notes, Query} = await exact(answer);
+  const path = stackPath(stack);
   const warnings = Notes ? plain(Notes).split('\n') : [];
-  const current = edit.basis && await deployedSource(edit.stack);
-  if (current && current.Deploy !== edit.basis) {
-    warnings.unshift(`${current.Author} has deployed ${current.Deploy} meanwhile. This edit may take it back.`);
-  }
+
   const Key = crypto.randomUUID(); // a second click after a lost answer finds the same deploy
-  return planStep(post(`${path}/plan?${Query}`, Project), 'Deploy', async plan => {
-    const options = {Plan: plan.Digest, NoRollback: !edit.rollback, Key, Message: 'file from the web UI'};
+  const step = await planStep(post(`${path}/plan?${Query}`, Project), 'Deploy', async plan => {
+    const options = {Plan: plan.Digest, NoRollback: !rollback, Key, Message: 'file from the web UI'};
     const query = new URLSearchParams(Query);
     for (const name of atStake(plan)) query.append('allow', name);
     /** @type {project.Deploy} */
     const {ID} = await post(`${path}/apply?${query}`, {...Project, ...options});
+
+    // After a failure, both "Edit file" and "Deploy a file" must find the text of a new stack.
+    const sent = {...draft, stack, deploy: ID, sent: contentOf(draft.files), basis: current ? contentOf(current.Files) : draft.basis};
+    keepDraft(stack, sent);
+    if (isNew) keepDraft('', sent);
     go('deploys', ID);
   }, {warnings});
+
+  // This is read after the plan. The managers refuse the plan if a deploy comes later still.
+  const current = await deployedSource(stack);
+  if (!isOvertaken(draft, current)) return step;
+  return {...step, body: [overtakenNote(current), step.body, replaceBox(current)]};
 }

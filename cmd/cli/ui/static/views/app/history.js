@@ -12,7 +12,7 @@ import {deployedBy} from '../tasks.js';
 /** @param {string} stack */
 export function historyTab(stack) {
   return load(url`/api/skein/deploys?stack=${stack}&variables=true`, (/** @type {project.Deploy[]} */ changes) => {
-    const mayRollBack = me().mayDeploy(stack);
+    const mayRollBack = me().mayChangeStack(stack);
     /** @param {project.Deploy} change */
     const isTarget = ({State, Revision}) => State === 'succeeded' && Revision > 0 && canRollBack(stack, Revision);
     const tools = mayRollBack && canRollBack(stack) && [

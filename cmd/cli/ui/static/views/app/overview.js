@@ -46,7 +46,7 @@ function taskCount({ID, Running, Wanted}) {
  */
 function serviceActions(app, {ID, Name}) {
   const service = serviceByID(ID);
-  if (!service || isJob(service)) return null;
+  if (!service || isJob(service) || !me().mayChangeService(app.Name, Name)) return null;
   return [
     button('Restart', () => restart(service)),
     service.Spec.Mode.Replicated && button('Scale', () => scale(service)),

@@ -28,12 +28,13 @@ import {variablesTab} from './variables.js';
  */
 export function appPage(app, tab, service) {
   const mayDeploy = me().mayDeploy(app.Name);
+  const mayChange = me().mayChangeStack(app.Name);
   const preview = optional(previewsPath).find(p => p.Stack === app.Name);
   const productionActions = mayDeploy && [
     backUpButton(app.Name),
-    stopOrStartButton(app),
+    mayChange && stopOrStartButton(app),
     button('Remove', () => removeStack(app.Name)),
-    !app.Stopped && button('Edit file', () => editFile(app.Name), 'primary'),
+    mayChange && !app.Stopped && button('Edit file', () => editFile(app.Name), 'primary'),
   ];
   return [
     heading(app.Name, {
@@ -42,6 +43,7 @@ export function appPage(app, tab, service) {
       actions: [why('stack', app.Name), preview ? removePreviewButton(preview) : productionActions],
     }),
     app.Stopped && note('warn', h('span', stoppedBy(app), '.')),
+    mayDeploy && !mayChange && note('warn', 'A service of this app needs a grant that you lack, so you can change only its other services.'),
     lockNote(app.Name),
     stuckNote(app.Deploy?.Stuck),
     tabs(['apps', app.Name], tab, {

@@ -1,9 +1,10 @@
 // The previews of an app. They are made from a checkout, so here they are only opened and removed.
 
 import {request, url} from '../../api.js';
-import {confirmed} from '../../dialog.js';
+import {dialog, removalStep} from '../../dialog.js';
+import {h} from '../../dom.js';
 import {plain} from '../../format.js';
-import {badge, code, lines, link, load, optional, time} from '../../parts.js';
+import {badge, button, code, lines, link, load, optional, time} from '../../parts.js';
 import {go} from '../../route.js';
 import {me} from '../../store.js';
 import {table} from '../../table.js';
@@ -37,8 +38,12 @@ export function previewsTab(stack) {
 /** @param {preview.Preview} preview */
 export function removePreviewButton(preview) {
   if (!me().mayPreview(preview.Of)) return null;
-  return confirmed('Remove', `preview ${preview.Name}`, 'Its services, volumes and images are deleted.', async () => {
+
+  async function remove() {
     await request('DELETE', url`/api/skein/previews/${preview.Stack}`);
     go('apps', preview.Of, 'previews');
-  });
+  }
+
+  const consequence = h('p', 'Its services, volumes and images are deleted.');
+  return button('Remove', () => dialog(`Remove preview ${preview.Name}?`, () => removalStep(preview.Name, consequence, remove)));
 }

@@ -1,7 +1,7 @@
 // Removing a stack.
 
 import {get, request, url} from '../../api.js';
-import {dialog, field, notify} from '../../dialog.js';
+import {dialog, notify, removalStep} from '../../dialog.js';
 import {h} from '../../dom.js';
 import {plain} from '../../format.js';
 import {facts, lines} from '../../parts.js';
@@ -22,21 +22,15 @@ export function removeStack(stack) {
       const names = objects.map(object => (object.Spec ?? object).Name ?? '');
       return [kind, lines(names.filter(name => kind !== 'Secrets' || !kept.includes(name)))];
     }));
-    return {
-      body: [
-        facts(Object.fromEntries(parts)),
-        h('p', 'These are removed. Volumes, variables, rotated secrets, the file and the history stay.'),
-        field('Name of the stack', 'again', {required: true}),
-      ],
-      verb: 'Remove',
-      danger: true,
-      async submit({again}) {
-        if (again.value.trim() !== stack) throw new Error(`type ${stack} to remove it`);
-        await remove(stack);
-        notify(`Removed ${stack}.`);
-        go('apps');
-      },
-    };
+    const consequence = [
+      facts(Object.fromEntries(parts)),
+      h('p', 'These are removed. Volumes, variables, rotated secrets, the file and the history stay.'),
+    ];
+    return removalStep(stack, consequence, async () => {
+      await remove(stack);
+      notify(`Removed ${stack}.`);
+      go('apps');
+    });
   });
 }
 

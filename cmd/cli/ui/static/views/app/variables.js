@@ -9,7 +9,6 @@ import {go} from '../../route.js';
 import {me} from '../../store.js';
 import {table} from '../../table.js';
 import {withHostnames} from '../tasks.js';
-import {parseVariables} from './dotenv.js';
 import {recordPath, shortName, stackPath} from './model.js';
 
 /**
@@ -41,19 +40,20 @@ export function variablesTab(stack) {
 function scopeCard(scope, variables) {
   /** @param {project.Variable} variable */
   const isFromFolder = variable => variable.Origin === 'folder';
+  const mayChange = me().mayChangeStack(scope.stack);
   return h('section.card', {'aria-label': sentence(scope.name)},
     h('div.heading',
       h('div', h('h2', sentence(scope.name)), h('p.muted', scope.effect)),
-      button('Add variables', () => askToAdd(scope))),
+      mayChange && button('Add variables', () => askToAdd(scope))),
     table(`variables for ${scope.name}`, variables, {
       Name: v => code(v.Name),
       'Used by': scope.name === 'production' && (v => usedBy(scope.stack, v)),
       From: v => (isFromFolder(v) ? muted('the last deploy') : withHostnames(v.Author)),
       Changed: v => time(v.Changed),
       Actions: v => [
-        !isFromFolder(v) && button('Unset', () => askToUnset(scope, v.Name)),
+        mayChange && !isFromFolder(v) && button('Unset', () => askToUnset(scope, v.Name)),
         button('Show', () => showValue(scope, v.Name)),
-        button('Change', () => askToChange(scope, v.Name)),
+        mayChange && button('Change', () => askToChange(scope, v.Name)),
       ],
     }));
 }
@@ -79,14 +79,18 @@ const showValue = (scope, name) => dialog(`${name} for ${scope.name}`, async () 
 
 /** @type {(scope: Scope) => void} */
 const askToAdd = scope => dialog(`Add variables for ${scope.name}`, () => changeStep(scope, {
-  body: field('Variables', 'variables', {rows: 5, required: true, hint: 'NAME=VALUE, one a line.'}),
+  body: field('Variables', 'variables', {rows: 5, required: true, hint: 'NAME=VALUE, one a line, as in .env. Put a value with $ in single quotes.'}),
   verb: 'Save',
-  changeOf: ({variables}) => ({Set: parseVariables(variables.value)}),
+  async changeOf({variables}) {
+    /** @type {ImportedVariables} */
+    const {Values, Warnings} = await post('/env', {Stack: scope.stack, Env: variables.value});
+    return {Set: Values, warnings: Warnings};
+  },
 }));
 
 /** @type {(scope: Scope, name: string) => void} */
 const askToChange = (scope, name) => dialog(`Change ${name} for ${scope.name}`, () => changeStep(scope, {
-  body: field('New value', 'value', {rows: 3, required: true, hint: 'Exactly as typed, with any line breaks.'}),
+  body: field('New value', 'value', {rows: 3, hint: 'Exactly as typed, with any line breaks. It may be empty.'}),
   verb: 'Save',
   changeOf: ({value}) => ({Set: {[name]: value.value}, Explicit: true}),
 }));
@@ -99,19 +103,23 @@ const askToUnset = (scope, name) => dialog(`Unset ${name} for ${scope.name}?`, (
   changeOf: () => ({Unset: [name]}),
 }));
 
+/** @typedef {project.VariableChange & {warnings?: string[]}} Change */
+
 /**
  * The step of a dialog that sends a change, and leads to its verdict.
  * @param {Scope} scope
- * @param {Step & {changeOf: (fields: Fields) => project.VariableChange}} step
+ * @param {Step & {changeOf: (fields: Fields) => Change | Promise<Change>}} step
  * @returns {Step}
  */
 function changeStep(scope, {body, verb, danger, changeOf}) {
   /** @param {Fields} fields */
   async function submit(fields) {
-    const change = {...changeOf(fields), Previews: scope.name === 'previews'};
+    const {warnings: ofReading = [], ...change} = await changeOf(fields);
     /** @type {project.VariableOutcome} */
-    const {Deploy, Warnings} = await post(`${stackPath(scope.stack)}/variables`, change);
-    if (Warnings) notify(Warnings.map(text => sentence(plain(text))).join('. '), 'warn');
+    const {Deploy, Warnings = []} = await post(`${stackPath(scope.stack)}/variables`, {...change, Previews: scope.name === 'previews'});
+
+    const warnings = [...ofReading, ...Warnings];
+    if (warnings.length) notify(warnings.map(text => sentence(plain(text))).join('. '), 'warn');
     else if (!Deploy) notify('Saved. Nothing that runs has changed.');
     if (Deploy) go('deploys', Deploy.ID);
   }
