@@ -79,7 +79,7 @@ function container(c, id, tab) {
     }),
     (c.State.Error || c.State.OOMKilled) && note('bad', plain(c.State.Error || 'It ran out of memory.')),
     tabs(['containers', id], tab, {
-      Logs: () => logs(url`/api/containers/${c.Id}/logs`, {run: c.State.StartedAt}),
+      Logs: () => logs(logPath(c), {run: c.State.StartedAt}),
       Terminal: mayEnter && (() => terminal(c.State.Running && c.State.Status !== 'paused' ? [[c.Id, name]] : [])),
       Details: () => [
         card('Container', facts({
@@ -97,6 +97,15 @@ function container(c, id, tab) {
       JSON: () => json(c),
     }),
   ];
+}
+
+/**
+ * Only managers know the values that are hidden from readers, and they hide them in the log of a task.
+ * @param {docker.Container} c
+ */
+function logPath(c) {
+  const task = taskOf(c.Config.Labels);
+  return task && !me().admin ? url`/api/tasks/${task}/logs` : url`/api/containers/${c.Id}/logs`;
 }
 
 /**

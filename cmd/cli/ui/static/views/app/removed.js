@@ -23,7 +23,7 @@ export function removedAppPage(stack, tab) {
       heading(stack, {
         status: badge('no services'),
         about: 'This app was removed, or has never started.',
-        actions: mayDeploy && [
+        actions: me().mayChangeStack(stack) && [
           button('Edit file', () => editFile(stack)),
           canRollBack(stack) && button('Bring back', () => rollBack({Stack: stack}), 'primary'),
         ],
