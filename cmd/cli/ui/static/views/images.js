@@ -1,7 +1,7 @@
 import {request, session, url} from '../api.js';
 import {confirmed, dialog, field, progress} from '../dialog.js';
 import {bytes, imageName, shortID, sortBy} from '../format.js';
-import {badge, button, code, heading, json, lines, link, load, optional, tabs, time} from '../parts.js';
+import {button, code, heading, json, lines, link, load, optional, tabs, time} from '../parts.js';
 import {me, read} from '../store.js';
 import {size, table} from '../table.js';
 import {build, builds} from './builds.js';
@@ -66,7 +66,7 @@ function local(all, containers) {
   const list = all.map(i => ({...i, users: usersOf(i, containers, services ?? [])}));
   const rows = list.flatMap(i => (i.RepoTags?.length ? i.RepoTags.map(tag => ({...i, ID: tag, name: tag})) : {...i, ID: i.Id, name: untagged(i)}));
   return table('images', sortBy(rows, i => i.name), {
-    Image: i => [link(i.name, 'image', i.Id), ' ', i.users.length > 0 && badge('in use', 'good')],
+    Image: i => link(i.name, 'image', i.Id),
     ID: i => code(shortID(i.Id)),
     'Used by': i => lines(i.users),
     Size: i => size(i.Size),
