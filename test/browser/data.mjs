@@ -113,10 +113,11 @@ export function dataSteps({deployer, reader}) {
     async 'a role gets only the buttons that work'() {
       await skein(`service create -d --name ledger_agent -l com.docker.stack.namespace=ledger --replicas 0 --cap-add SYS_TIME box:1 sleep 1h`);
       await deployer.go('apps/ledger');
-      await deployer.row('agent').waitFor();
+      const service = hasText => deployer.page.getByRole('table', {name: 'services of the app'}).locator('tr', {hasText});
+      await service('agent').waitFor();
       await eventually(async () => assert.deepEqual(await buttonsIn(deployer.page.locator('.heading')), ['Why?', 'Back up now', 'Remove']));
-      assert.deepEqual(await buttonsIn(deployer.row('agent')), []);
-      assert.deepEqual(await buttonsIn(deployer.row('db')), ['Restart', 'Scale', 'Terminal']);
+      assert.deepEqual(await buttonsIn(service('agent')), []);
+      assert.deepEqual(await buttonsIn(service('db')), ['Restart', 'Scale', 'Terminal']);
       await deployer.check('app-without-grant');
       await skein('service rm ledger_agent');
 

@@ -73,7 +73,7 @@ export function teamDay({admin, deployer, reader}) {
       await deployer.press('Add variables', deployer.page.getByRole('region', {name: 'Previews'}));
       await deployer.fill('variables', 'PAYMENT_KEY="sandbox');
       await deployer.answer('Save');
-      await deployer.see('open quote', 'dialog [role=alert]');
+      await deployer.see('add the closing quote', 'dialog [role=alert]');
       await deployer.fill('variables', '# for tests\nexport PAYMENT_KEY="sandbox"');
       await deployer.finish('Save');
       await deployer.row('PAYMENT_KEY', 'ann@').waitFor();

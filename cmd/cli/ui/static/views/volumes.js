@@ -113,7 +113,7 @@ const ofCluster = list => table('volumes of the cluster', list, {
   Volume: v => [plain(v.Name), ' ', v.Split && badge('split', 'warn')],
   Copies: v => lines(v.Copies.map(c => [badge(c.State), ` ${plain(c.Node)}`, c.Size >= 0 && `, ${bytes(c.Size)}`])),
   'Used by': v => lines([...new Set(v.Copies.flatMap(c => c.Users ?? []))].map(name => link(name, 'services', name))),
-  'Last backup': optional(statusPath).some(s => s.Target) && (v => lastBackup(v, optional(statusPath))),
+  'Backed up': optional(statusPath).some(s => s.Target) && (v => lastBackup(v, optional(statusPath))),
   Problem: list.some(v => v.Waiting || v.Problem) && (v => plain(v.Waiting ?? v.Problem ?? '')),
   Actions: me().deploysAny && (v => h('div.actions', backUpButtons(v, optional(statusPath)))),
 });
