@@ -88,12 +88,12 @@ answer 'from shop.models import Order; print(Order.objects.count(), "orders")' '
 @run manage.py shell
 said '3 orders'
 prompts=(Username Email Password: again)
-answer admin admin@example.com sesame sesame
+answer admin admin@example.com open-sesame-42 open-sesame-42
 @run createsuperuser
 said 'Superuser created'
 
 # Every replica knows the login, and sees the client's true address and scheme.
-submit n1 /admin/login/ "$(browse n1 /admin/login/)" -d username=admin -d password=sesame
+submit n1 /admin/login/ "$(browse n1 /admin/login/)" -d username=admin -d password=open-sesame-42
 require_from_every_replica "${NODE_ADDRESS%.*}.254 https admin" browse n1 /client -H 'X-Real-Ip: 192.0.2.1' -H 'X-Forwarded-Proto: http'
 refused 403 browse n1 /order -d csrfmiddlewaretoken=wrong
 
@@ -168,5 +168,5 @@ prints "^$orders\$" shop_sql 'select count(*) from shop_order'
 for node in n1 n2 n3; do prints ordered customer $node; done
 require_orders_confirmed_once
 
-prints '^shop_pg shop_redis$' eval "skein backup status | grep -o '^shop[^ ]*' | sort | xargs"
+prints '^shop_pg shop_redis$' eval "skein backup status | grep -E '^shop[^ ]* +offsite' | cut -d' ' -f1 | sort | xargs"
 await 'shop is healthy' skein status shop
