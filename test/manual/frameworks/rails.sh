@@ -102,6 +102,7 @@ sed -i '/^production:/,$d' config/cable.yml
 yaml 'adapter: redis' >>config/cable.yml
 sed -i 's/^  pool: .*/  pool: 7/' config/database.yml
 
+@run S3_ENDPOINT
 @run skein deploy
 refused '^$' grep ^warning: ~/said
 prints '^3$' eval 'node_of shop_web | sort -u | wc -l'
