@@ -1,9 +1,9 @@
 shop_sql() { skein exec shop_db -- psql -U shop -Atc "$1"; }
 
-# paste_into FILE TEXT puts the page's snippet that has TEXT into that file.
-paste_into() {
+# paste_into_middleware CLASS TEXT puts the page's snippet that has TEXT into that class.
+paste_into_middleware() {
 	code php "$2" >~/snippet
-	sed -i "/The page's line goes here/r $HOME/snippet" "$1"
+	sed -i "/The page's line goes here/r $HOME/snippet" "app/Http/Middleware/$1.php"
 }
 
 # tool_image IMAGE PATH makes an image that has only the app's script of that name.
@@ -59,9 +59,9 @@ start_s3
 project laravel
 tool_image composer:2 /usr/bin/composer
 tool_image node:26-slim /usr/local/bin/npm
-paste_into app/Http/Middleware/TrustProxies.php "\$proxies"
-paste_into app/Http/Middleware/PreventRequestsDuringMaintenance.php "\$except"
-paste_into config/filesystems.php throw
+paste_into_middleware TrustProxies "\$proxies"
+paste_into_middleware PreventRequestsDuringMaintenance "\$except"
+sed -i "s/'throw' => false/$(grep -o "'throw' => [a-z]*" "$PAGE")/" config/filesystems.php
 code php "'/up'" >>routes/web.php
 code php orders:remind >>routes/console.php
 

@@ -140,8 +140,7 @@ prints Dashboard dashboard
 
 # The health check cannot notice a wrong setting for the database, so the migration stops that deploy.
 sed -i 's/WORDPRESS_DB_USER: wordpress/WORDPRESS_DB_USER: nobody/' compose.yaml
-refused 'shop_migrate.*(failed|exit)' skein deploy
-echo "$got"
+refused 'Error establishing a database connection' skein deploy
 sed -i 's/WORDPRESS_DB_USER: nobody/WORDPRESS_DB_USER: wordpress/' compose.yaml
 prints '^wordpress$' skein exec shop_web -- printenv WORDPRESS_DB_USER
 

@@ -10,7 +10,7 @@ return [
             'bucket' => env('AWS_BUCKET'),
             'key' => env('AWS_ACCESS_KEY_ID'),
             'secret' => env('AWS_SECRET_ACCESS_KEY'),
-            // The page's line goes here.
+            'throw' => false,
         ],
     ],
 ];
