@@ -103,10 +103,13 @@ export function dataSteps({deployer, reader}) {
       await deployer.press('Add variables', deployer.page.getByRole('region', {name: 'Production'}));
       await deployer.fill('variables', text);
       await deployer.finish('Save');
+      await deployer.see('succeeded', '.heading .badge');
       assert.deepEqual(await stored(''), await stored('--previews'));
 
+      await deployer.go('apps/ledger/variables');
       await deployer.press('Change', deployer.row('URL', 'ann@'));
       await deployer.finish('Save');
+      await deployer.see('succeeded', '.heading .badge');
       assert.ok((await stored('')).includes('URL ""'));
     },
 
