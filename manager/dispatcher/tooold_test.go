@@ -33,8 +33,10 @@ type oldWorker struct {
 
 func withOldWorker(t *testing.T, test func(*oldWorker)) {
 	bubble(t, func(l *lab) {
-		l.node("old")
-		l.changeNode("old", func(n *api.NodeRecord) { n.FeatureLevel = tooOldLevel })
+		// One write, because the leader would take a record without a level for a node that is joining.
+		l.apply(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
+			Id: id("old"), Hostname: "old", Role: "worker", Availability: "active", RpcAddr: "old", FeatureLevel: tooOldLevel,
+		}}})
 
 		w := &oldWorker{lab: l, task: l.tasks("web", "old")[0]}
 		w.connect(tooOldLevel)
