@@ -122,11 +122,13 @@ func lastByte(p netip.Prefix, b byte) netip.Addr {
 	return netip.AddrFrom4(a)
 }
 
+var errNoCluster = errors.New("there is no development cluster")
+
 // Load reads a cluster's file.
 func Load(name string) (*Cluster, error) {
 	b, err := os.ReadFile(filepath.Join(clusterDir(name), "cluster.json"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no development cluster %q: start one with `skein dev up --name %s`, or see `skein dev ls`", name, shellquote.Word(name))
+		return nil, fmt.Errorf("%w %q: start one with `skein dev up --name %s`, or see `skein dev ls`", errNoCluster, name, shellquote.Word(name))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("development cluster %s: %w", name, err)

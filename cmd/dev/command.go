@@ -113,6 +113,9 @@ func listNodes() ([]row, error) {
 	rows := []row{}
 	for _, name := range names {
 		c, err := Load(name)
+		if errors.Is(err, errNoCluster) {
+			continue // It is being made or removed.
+		}
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "%v\n", err)
 			continue
