@@ -3644,6 +3644,13 @@ components:
     project.NewEnvFiles:
       description: NewEnvFiles are the env files that a stack would take values from for the first time, except for those that are shared on purpose.
       properties:
+        ComposeFiles:
+          description: ComposeFiles are those of -f that the stack does not remember, if the command names no stack. They are judged by the same rule.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         EnvFilesDigest:
           description: see Inputs
           type: string

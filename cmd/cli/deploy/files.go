@@ -71,6 +71,7 @@ func (f *files) open(cmd *cobra.Command, args []string) (source *stack.Source, e
 	if len(args) > 0 {
 		f.Name = args[0]
 	} else if err == nil {
+		f.IsNameImplied = true
 		f.Name, err = source.Name(cmd.Context())
 	}
 	if err == nil {

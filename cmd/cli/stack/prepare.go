@@ -27,6 +27,8 @@ type Options struct {
 	RegistryAuth, Prune, Detach, Quiet bool
 	Strict                             bool // refuse what would be ignored
 	Build                              BuildMode
+	// IsNameImplied is set if the command line names no stack, so that Name comes from the project.
+	IsNameImplied bool
 	// Brief names the ignored keys that need no action in one line.
 	Brief bool
 	// Verbose repeats the warnings and ignored keys that the stack's last deploy has printed.
@@ -85,6 +87,7 @@ type Deployment struct {
 
 	describedBuilds map[string]project.Build // by the key of the service, without their images
 	release         project.Release          // of ImagesFrom
+	checkoutCommit  string                   // see project.Review
 
 	unchecked []imagecheck.Unchecked
 	lookedUp  map[string]imageLookup // by image
@@ -164,7 +167,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		return err
 	}
 	source.recordValues(d.stack)
-	d.newEnvFiles = source.recordInputs(ctx, d.stack)
+	d.newEnvFiles = source.recordInputs(ctx, d.stack, d.IsNameImplied)
 	source.forgetStandIns(d.stack)
 	d.describeBuilds(source)
 	if notes := d.stack.splitVolumes(); len(notes) > 0 {

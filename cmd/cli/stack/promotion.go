@@ -116,6 +116,8 @@ func (d *Deployment) takeImages() error {
 		return errors.New("these files build no image, so --images-from has nothing to replace")
 	}
 
+	d.checkoutCommit = d.stack.source.Commit.ID // The record gets the commit of the images in its place.
+
 	from, _ := project.ParseID(d.release.Deploy)
 	if d.lookedUp == nil {
 		d.lookedUp = map[string]imageLookup{}

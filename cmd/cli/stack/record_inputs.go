@@ -21,7 +21,7 @@ type envFileUse struct {
 }
 
 // recordInputs comes after recordValues. It returns what the gate must know.
-func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.NewEnvFiles) {
+func (s *Source) recordInputs(ctx context.Context, stack *Stack, isNameImplied bool) (newly project.NewEnvFiles) {
 	if stack.source == nil || !s.app.TakesDetails {
 		return newly
 	}
@@ -62,10 +62,22 @@ func (s *Source) recordInputs(ctx context.Context, stack *Stack) (newly project.
 		if wasRead || !isTyped && isSharedOnPurpose(ctx, path, use) {
 			continue
 		}
+		newly.Files = append(newly.Files, project.NewEnvFile{Path: seenFrom(folder, name), IsTyped: isTyped, IsOfService: use.isOfService})
+	}
+
+	// Whoever types the stack's name means it, as when a file that was tried on staging goes to production.
+	if isNameImplied && len(s.typed.Files) > 0 {
+		for _, name := range inputs.Files {
+			isRemembered := slices.Contains(last.Files, name) && !last.isOfOtherApp
+			if !isRemembered && !isUnrepeatable(name) {
+				newly.ComposeFiles = append(newly.ComposeFiles, seenFrom(folder, name))
+			}
+		}
+	}
+	if !newly.IsEmpty() {
 		newly.Project = inputs.Project
 		newly.Folder = inputs.Folder
 		newly.EnvFilesDigest = inputs.EnvFilesDigest
-		newly.Files = append(newly.Files, project.NewEnvFile{Path: seenFrom(folder, name), IsTyped: isTyped, IsOfService: use.isOfService})
 	}
 
 	// An env file that this checkout lacks stays the stack's, until --env-file names others in the project.
@@ -178,9 +190,9 @@ func keysOfDotEnv(dir string) []string {
 	return keys
 }
 
-// envFileRisks asks the managers what their gate will say about the env files. A routine deploy reads no new one, so it asks nothing.
+// envFileRisks asks the managers what their gate will say about the new files. A routine deploy reads no new one, so it asks nothing.
 func (d *Deployment) envFileRisks() ([]project.Risk, error) {
-	if len(d.newEnvFiles.Files) == 0 {
+	if d.newEnvFiles.IsEmpty() {
 		return nil, nil
 	}
 	refused, err := d.Check(project.Check{NewEnvFiles: d.newEnvFiles})

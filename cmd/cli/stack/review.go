@@ -47,7 +47,7 @@ func (d *Deployment) refuseBeforeBuilds(source *Source) error {
 		risks[i].Fix = confidential.Message(risk.Fix)
 	}
 
-	// Another stack's env file suggests a forgotten name, so the builds would give this stack's image names to the other's code.
+	// Another stack's file suggests a forgotten name, so the builds would give this stack's image names to the other's code.
 	askNow := len(ofEnvFiles) > 0
 	if err := d.RefuseRisks(risks, askNow); err != nil {
 		return refusedRisks{err}
@@ -91,6 +91,7 @@ func (d *Deployment) addsService(source *Source, key string) bool {
 func (d *Deployment) Review(ctx context.Context, p project.Project, allow []string) project.Review {
 	review := project.Review{Allow: slices.Clone(allow), Risks: slices.Clone(d.stack.risks), ImageVolumes: map[string][]string{}}
 	review.NewEnvFiles = d.newEnvFiles
+	review.CheckoutCommit = d.checkoutCommit
 	review.LocalFiles = d.stack.localFiles
 	deployed := d.Before()
 

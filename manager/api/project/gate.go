@@ -42,6 +42,8 @@ type Review struct {
 	ImageVolumes map[string][]string `json:",omitempty"`
 	// NewEnvFiles are compared with the env files of other stacks, which only the managers may see.
 	NewEnvFiles NewEnvFiles `json:",omitzero"`
+	// CheckoutCommit is the ID of the commit that a promotion has its files from. Its Source has the commit of the images.
+	CheckoutCommit string `json:",omitempty"`
 }
 
 // Query returns the review as the query of a request.

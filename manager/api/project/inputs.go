@@ -44,7 +44,12 @@ type NewEnvFiles struct {
 	Project, EnvFilesDigest string // see Inputs
 	Folder                  Folder `json:",omitzero"`
 	Files                   []NewEnvFile
+	// ComposeFiles are those of -f that the stack does not remember, if the command names no stack. They are judged by the same rule.
+	ComposeFiles []string `json:",omitempty"`
 }
+
+// IsEmpty reports whether there is nothing to compare with other stacks.
+func (n NewEnvFiles) IsEmpty() bool { return len(n.Files)+len(n.ComposeFiles) == 0 }
 
 // NewEnvFile is one of NewEnvFiles. If neither flag is set, it is read by default.
 type NewEnvFile struct {

@@ -81,7 +81,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source, isAvailable
 
 func (s *server) checkStack(_ context.Context, r feature.Request, c project.Check) (project.Refusals, error) {
 	refused := control.Check(c)
-	if len(c.NewEnvFiles.Files) == 0 {
+	if c.NewEnvFiles.IsEmpty() {
 		return refused, nil
 	}
 

@@ -54,6 +54,7 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 			change := p.asSeenByNeighbours(tx)
 			p.addRisk(p.unknownVolumeRisks(tx, change.user)...)
 			p.addRisk(p.sharedDataRisks(tx, change)...)
+			p.addRisk(p.failedReleaseRisks(tx)...)
 			notices = append(notices, change.notices(tx)...)
 		}
 		// Even a plan without changes counts here, since later deploys repeat its env files.

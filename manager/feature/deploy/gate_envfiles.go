@@ -13,9 +13,9 @@ import (
 )
 
 // envFileRisks finds the env files that a stack newly reads, and that belong to another stack of its project. Such a deploy would give
-// staging the live keys, or production the test keys.
+// staging the live keys, or production the test keys. Another stack's Compose files count too, if the command names no stack.
 func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User, newly project.NewEnvFiles) (risks []project.Risk) {
-	if _, isPreview := previewstate.Get(tx, stack); isPreview || len(newly.Files) == 0 {
+	if _, isPreview := previewstate.Get(tx, stack); isPreview || newly.IsEmpty() {
 		return nil
 	}
 
@@ -25,7 +25,10 @@ func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User
 		return nil // It may always have read these files.
 	}
 
-	owners := envFileOwners(tx, stack, newly)
+	owners := fileOwners(tx, stack, newly)
+	if !isNewStack {
+		risks = composeFileRisks(stack, last, user, newly, owners)
+	}
 
 	// Whoever gives a new stack the very --env-file of another wants that stack's values, so its other env files are no slip.
 	isCopied := func(owner string) bool {
@@ -39,10 +42,7 @@ func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User
 			continue
 		}
 
-		owner := "another stack of this project"
-		if i := slices.IndexFunc(owners[file.Path], user.MayRead); i >= 0 {
-			owner = "stack " + owners[file.Path][i]
-		}
+		owner := describeOwner(owners[file.Path], user)
 		risks = append(risks, project.Risk{
 			Name:  file.Path,
 			Cause: fmt.Sprintf("stack %s would get the values of %s, which is the env file of %s", stack, file.Path, owner),
@@ -52,8 +52,41 @@ func envFileRisks(tx store.ReadTx, stack string, before revision, user *api.User
 	return risks
 }
 
-// envFileOwners returns, by path, the other stacks of a project that have services and read that env file.
-func envFileOwners(tx store.ReadTx, stack string, newly project.NewEnvFiles) map[string][]string {
+// composeFileRisks is the part of envFileRisks for -f. last is the stack's source in force.
+func composeFileRisks(stack string, last project.Source, user *api.User, newly project.NewEnvFiles, owners map[string][]string) (risks []project.Risk) {
+	// A stack that was deployed without -f remembers no file, but compose.yaml is not new to it.
+	own := slices.Clone(last.Inputs.Files)
+	if len(own) == 0 {
+		for _, file := range last.Files {
+			own = append(own, file.Name)
+		}
+	}
+
+	for _, file := range newly.ComposeFiles {
+		if len(owners[file]) == 0 || hasFile(last.Inputs.Folder, own, newly.Folder, file) {
+			continue
+		}
+
+		owner := describeOwner(owners[file], user)
+		risks = append(risks, project.Risk{
+			Name:  file,
+			Cause: fmt.Sprintf("stack %s would get the settings of %s, which is a Compose file of %s", stack, file, owner),
+			Fix:   "You probably mean that stack: add its name to the command",
+		})
+	}
+	return risks
+}
+
+// describeOwner names only a stack that the user may read.
+func describeOwner(owners []string, user *api.User) string {
+	if i := slices.IndexFunc(owners, user.MayRead); i >= 0 {
+		return "stack " + owners[i]
+	}
+	return "another stack of this project"
+}
+
+// fileOwners returns, by path, the other stacks of a project that have services, and read that env file or remember that Compose file.
+func fileOwners(tx store.ReadTx, stack string, newly project.NewEnvFiles) map[string][]string {
 	others := map[string]bool{}
 	for _, svc := range neighboursOf(tx, stack, "") {
 		others[stackOf(svc.Spec)] = true
@@ -70,16 +103,26 @@ func envFileOwners(tx store.ReadTx, stack string, newly project.NewEnvFiles) map
 				owners[file.Path] = append(owners[file.Path], other)
 			}
 		}
+		for _, file := range newly.ComposeFiles {
+			if hasFile(inputs.Folder, inputs.Files, newly.Folder, file) {
+				owners[file] = append(owners[file], other)
+			}
+		}
 	}
 	return owners
 }
 
-// readsEnvFile reports whether a stack reads the env file that has a name in a folder. Only checkouts can tell prod/.env from
-// staging/.env. Elsewhere, the path from the first Compose file is all that two deploys have in common.
+// readsEnvFile reports whether a stack reads the env file that has a name in a folder.
 func readsEnvFile(inputs project.Inputs, folder project.Folder, name string) bool {
-	areFoldersKnown := inputs.Folder.InCheckout && folder.InCheckout
-	return slices.ContainsFunc(inputs.ReadEnvFiles, func(read string) bool {
-		return path.Join(inputs.Folder.Path, read) == path.Join(folder.Path, name) || !areFoldersKnown && read == name
+	return hasFile(inputs.Folder, inputs.ReadEnvFiles, folder, name)
+}
+
+// hasFile reports whether the files that a stack has recorded include the one that has a name in a folder. Only checkouts can tell
+// prod/.env from staging/.env. Elsewhere, the path from the first Compose file is all that two deploys have in common.
+func hasFile(recordedFolder project.Folder, recorded []string, folder project.Folder, name string) bool {
+	areFoldersKnown := recordedFolder.InCheckout && folder.InCheckout
+	return slices.ContainsFunc(recorded, func(file string) bool {
+		return path.Join(recordedFolder.Path, file) == path.Join(folder.Path, name) || !areFoldersKnown && file == name
 	})
 }
 

@@ -69,6 +69,52 @@ func TestTheEnvFileOfAnotherStack(t *testing.T) {
 	}
 }
 
+func TestTheComposeFileOfAnotherStack(t *testing.T) {
+	deployedWith := func(stack, projectName string, typed ...string) *project.Project {
+		p := reading(stack, "v1", projectName)
+		p.Source.Files = []project.SourceFile{{Name: "compose.yaml"}}
+		p.Source.Inputs.Files = typed
+		return &p
+	}
+	tests := []struct {
+		name         string
+		otherProject string
+		before       *project.Project
+		file         string
+		want         string
+	}{
+		{name: "the other's override", otherProject: "shop", before: deployedWith("shop", "shop"), file: "staging.yaml", want: "staging.yaml"},
+		{name: "the file that it has read by default", otherProject: "shop", before: deployedWith("shop", "shop"), file: "compose.yaml"},
+		{name: "it remembers the file too", otherProject: "shop", before: deployedWith("shop", "shop", "compose.yaml", "staging.yaml"), file: "staging.yaml"},
+		{name: "a file of its own", otherProject: "shop", before: deployedWith("shop", "shop"), file: "own.yaml"},
+		{name: "another project", otherProject: "blog", before: deployedWith("shop", "shop"), file: "staging.yaml"},
+		{name: "a new stack", otherProject: "shop", file: "staging.yaml"},
+		{name: "an upgraded stack", otherProject: "shop", before: deployedWith("shop", ""), file: "staging.yaml"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				staging := deployedWith("staging", test.otherProject, "compose.yaml", "staging.yaml")
+				c.await(ask[project.Deploy](c, post+"apply", "staging", staging), project.Succeeded)
+				if test.before != nil {
+					c.deploy(*test.before, project.Succeeded)
+				}
+
+				newly := project.NewEnvFiles{Project: "shop", ComposeFiles: []string{test.file}}
+				plan := c.planReviewed(*deployedWith("shop", "shop", test.file), project.Review{NewEnvFiles: newly})
+				if got := atStake(plan); got != test.want {
+					t.Errorf("at stake: %q, want %q", got, test.want)
+				}
+
+				early := ask[project.Refusals](c, post+"check", "shop", project.Check{NewEnvFiles: newly}).Risks
+				if (len(early) > 0) != (test.want != "") {
+					t.Errorf("the check finds %v, want %q", early, test.want)
+				}
+			})
+		})
+	}
+}
+
 func TestAStackRemembersTheFilesOfTheVersionThatRuns(t *testing.T) {
 	tests := []struct {
 		name       string
