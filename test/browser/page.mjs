@@ -5,6 +5,7 @@ import {existsSync} from 'node:fs';
 import fs from 'node:fs/promises';
 import {newPage, serve} from './driver.mjs';
 import {machineSteps} from './machines.mjs';
+import {outageSteps} from './truth.mjs';
 import {markup, person, skein, walk} from './walk.mjs';
 
 const {env} = process;
@@ -361,6 +362,8 @@ const steps = {
       await check(place.split('/').at(-1));
     }
   },
+
+  ...outageSteps({page, go, see, check}),
 
   async 'drain a node'() {
     const worker = await busyWorker();

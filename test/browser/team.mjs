@@ -10,6 +10,7 @@ import {teamDay} from './day.mjs';
 import {volumeKinds} from './kinds.mjs';
 import {startProvider} from './provider.mjs';
 import {recentRequests} from './requests.mjs';
+import {truthSteps} from './truth.mjs';
 import {eventually, markup, person, skein, walk} from './walk.mjs';
 
 const {env} = process;
@@ -69,8 +70,8 @@ await walk({
     await fs.mkdir(`${env.SCRATCH}/shelf`);
     for (const line of [
       'build -q -t box:1 "$SCRATCH/box"', 'user create root --role admin', 'cluster set preview.domain=preview.test',
-      'user create ann@example.test --role deploy:shop --role deploy:notes',
-      'user create bob --role read:shop --role read:notes',
+      'user create ann@example.test --role deploy:shop --role deploy:notes --role deploy:tally',
+      'user create bob --role read:shop --role read:notes --role read:tally',
       'certificate add "$CERTIFICATE"', 'cluster set skein.outbound.allow=127.0.0.1', 'service create -d --name bank --replicas 0 --route bank.test:80 box:1',
       'user update ann@example.test --grant-add label:skein.backup.shop_data.to=shelf --grant-add "label:skein.backup.shop_data.schedule=30 2 29 2 *"',
       'node update --label-add apps=here $CLUSTER-n3',
@@ -227,6 +228,8 @@ await walk({
     assert.match(await skein('deploy inspect risky.1'), /Allowed: nowhere/);
     await skein('stack rm risky');
   },
+
+  ...truthSteps({admin: root, deployer: ann, reader: bob}),
 
   async 'revoke a session, and log out'() {
     await root.follow('Cluster', root.page);
