@@ -82,7 +82,8 @@ export function dataSteps({deployer, reader}) {
       await deployer.page.getByLabel('Replace the files of').check();
       await deployer.finish('Deploy');
       await deployer.see('succeeded', '.heading .badge');
-      await eventually(async () => assert.deepEqual(await drafts(deployer), []));
+      // The draft of shop is from its failed deploy in team.mjs. Another app's success must leave it alone.
+      await eventually(async () => assert.deepEqual(await drafts(deployer), ['draft "ann@example.test" shop']));
 
       await openEditor();
       await deployer.fill('text', 'slip');
