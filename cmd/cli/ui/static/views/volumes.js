@@ -93,7 +93,7 @@ function askToRemove(name, {stack, isSpare}) {
   const consequence = [
     stack && note('warn', isSpare ?
       `This is a spare of app ${stack}. It may have the only copy of some writes.` :
-      `This is data of app ${stack}. A deploy that mounts the volume again would find it.`),
+      `This is data of app ${stack}. If you keep it, the app can use it again.`),
     h('p', 'Its files are deleted. This cannot be undone.'),
   ];
   dialog(`Remove ${name}?`, () => removalStep(name, consequence, () => request('DELETE', url`/api/volumes/${name}`)));

@@ -88,7 +88,7 @@ function draftNote(stack, draft) {
   }
 
   const text = ['This is your draft, last changed ', time(draft.changed), '.', draft.deploy && ` It was sent as deploy ${draft.deploy}, which has not succeeded.`];
-  return note('busy', h('span', text, ' '), button('Discard draft', discard));
+  return note('busy offer', h('span', text), button('Discard draft', discard));
 }
 
 /** @param {number} index */
