@@ -32,7 +32,8 @@ function relay(from, to, node) {
 // The links of nodes are in the namespace of the Go test.
 const powerOff = node => promisify(execFile)('nsenter', [`--net=/proc/${process.ppid}/ns/net`, env.SKEIN, 'dev', 'kill', '--name', env.CLUSTER, node]);
 
-const audited = line => eventually(async () => assert.match(await skein('audit'), line));
+// The walk makes more entries than the 200 that the command shows by default.
+const audited = line => eventually(async () => assert.match(await skein('audit --last 2000'), line));
 
 async function byProvider(address) {
   await ann.page.context().clearCookies();
