@@ -23,10 +23,12 @@ services:
 	u.write("staging.env", "API_KEY=test-0815")
 	u.run("skein deploy", 0)
 
-	t.Log("Neither stack gets the other's keys by a forgotten flag or name.")
+	t.Log("Neither stack gets the other's keys or settings by a forgotten flag or name.")
 	u.run("skein deploy $NAME-staging", 1, "is the env file of stack "+name, "--allow .env")
 	u.run("skein deploy -f compose.yaml -f staging.yaml --env-file staging.env $NAME-staging", 0)
 	u.run("skein deploy --env-file staging.env", 1, "--allow staging.env")
+	u.run("skein deploy -f compose.yaml -f staging.yaml", 1, "a Compose file of stack "+name+"-staging", "staging.yaml --allow staging.yaml")
+	u.run("skein plan -f compose.yaml -f staging.yaml $NAME", 0, "STAGE")
 	u.run("skein deploy $NAME-staging", 0, "As in the last deploy: -f compose.yaml -f staging.yaml --env-file staging.env", "No changes.")
 
 	t.Log("A checkout without the env file changes nothing, and does not read .env.")

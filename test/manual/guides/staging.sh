@@ -1,6 +1,7 @@
 cluster 0
 example_app
 sed -i '/^  db:$/i\  report:\n    image: shop-web\n    command: [python, migrate.py]\n    environment: *database\n    x-skein: {cron: {schedule: "@daily"}}\n' compose.yaml
+sed -i '/^  db:$/i\  worker:\n    image: shop-web\n    command: [python, -c, "import signal; signal.pause()"]\n    stop_signal: SIGKILL\n' compose.yaml
 export GIT_AUTHOR_NAME=dev GIT_AUTHOR_EMAIL=dev@example.com GIT_COMMITTER_NAME=dev GIT_COMMITTER_EMAIL=dev@example.com
 printf '*.env\n' | tee .gitignore >.dockerignore
 git init -q .
@@ -58,12 +59,31 @@ done
 greets shop Howdy
 git pull -q ~/runner
 
+# Production does not get the files of a commit that has failed on staging. A revert ends that, though it changes nothing there.
+sed -i s/migrate.py/missing.py/ compose.yaml
+git commit -q -a -m 'Break the migration'
+refused missing.py skein deploy staging
+refused "checkout of commit $(git rev-parse --short=7 HEAD~)" skein deploy shop --images-from staging
+echo "$got"
+git checkout -q HEAD~
+skein plan shop --images-from staging
+git checkout -q -
+git revert --no-edit HEAD
+skein deploy staging
+
 curl -fsS -d item=teapot http://shop.example.com/orders
 skein swarm recovery-key ~/recovery.key
 skein backup target set --recovery-key ~/recovery.key offsite s3://backups/shop/
-skein service update -d --label-add skein.backup.shop_pg.to=offsite --label-add skein.backup.shop_pg.schedule=off shop_db
+echo 'x-skein: {backup: {to: offsite, schedule: "off"}}' >>compose.yaml
+skein deploy shop --images-from staging
 skein backup run shop_pg
+yaml 'replicas: 0' >staging.yaml
+yaml 'override off' >>staging.yaml
 @run --into staging_pg
+prints '^0/0' replicas staging_worker
+prints '^1/1' replicas shop_worker
+prints 'shop_pg +offsite' skein backup status
+if grep -E 'staging_pg +offsite' <<<"$got"; then fail "staging has backups"; fi
 eval "$(grep 'ALTER ROLE' ~/said)"
 @run --force staging_migrate
 await teapot visit_staging /orders
