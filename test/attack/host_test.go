@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -210,7 +211,7 @@ func TestCVE_2021_43784(t *testing.T) {
 		"hostname":       func(s *specs.Spec) { s.Hostname = long },
 		"cwd":            func(s *specs.Spec) { s.Process.Cwd = "/" + long },
 		"args":           func(s *specs.Spec) { s.Process.Args = append(s.Process.Args, strings.Repeat(long, 8)) },
-		"env":            func(s *specs.Spec) { s.Process.Env = many },
+		"env":            func(s *specs.Spec) { s.Process.Env = slices.Repeat(many, 8) },
 		"mounts": func(s *specs.Spec) {
 			for i := range 1 << 12 {
 				s.Mounts = append(s.Mounts, specs.Mount{Destination: fmt.Sprintf("/m%d", i), Type: "tmpfs", Source: "tmpfs"})
