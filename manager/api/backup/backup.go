@@ -19,6 +19,7 @@ import (
 
 // NewKey makes a recovery key: the text to keep, a comment with the public half and a line with the secret one, and the public half.
 func NewKey() (text, public string, err error) {
+	//lint:ignore SA1019 The previous release must be able to use the key, and it knows no post-quantum ones.
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		return "", "", fmt.Errorf("make a recovery key: %w", err)
@@ -43,6 +44,7 @@ func PublicKey(text string) (string, error) {
 		if key, ok := strings.CutPrefix(line, "# public key: "); ok {
 			line = key
 		}
+		//lint:ignore SA1019 Recovery keys are of this kind: see NewKey.
 		if r, err := age.ParseX25519Recipient(line); err == nil {
 			return r.String(), nil
 		}
@@ -60,6 +62,7 @@ const DataDir = "_data"
 func Seal(w io.Writer, public ...string) (io.WriteCloser, error) {
 	var recipients []age.Recipient
 	for _, key := range public {
+		//lint:ignore SA1019 Recovery keys are of this kind: see NewKey.
 		r, err := age.ParseX25519Recipient(key)
 		if err != nil {
 			return nil, errkind.Invalid("%q is not the public key of a recovery key, which begins with age1", key)
