@@ -62,11 +62,11 @@ func building(image, letter string) project.Project {
 }
 
 func TestWhichImagesAStackOffers(t *testing.T) {
-	admin := api.User{Roles: []string{api.UserAdmin}}
+	admin := &api.User{Roles: []string{api.UserAdmin}}
 	cases := []struct {
 		name string
 		then func(*cluster) // after a deploy has built image a
-		user api.User
+		user *api.User
 		want string // the digest, or a part of the refusal
 	}{
 		{name: "a later build", user: admin, want: digestNamed("b"), then: func(c *cluster) {
@@ -91,9 +91,9 @@ func TestWhichImagesAStackOffers(t *testing.T) {
 		{name: "another image from a client without files", user: admin, want: "runs another image", then: func(c *cluster) {
 			c.deploy(shop(app("web", "web@"+digestNamed("b"))), project.Succeeded)
 		}},
-		{name: "the grant", user: api.User{Grants: []string{"image-ro:shop-web"}}, want: digestNamed("a")},
-		{name: "the grant for another image", user: api.User{Grants: []string{"image-ro:shop-db"}}, want: "may not"},
-		{name: "a reader", user: api.User{Roles: []string{"read:shop"}}, want: "may not"},
+		{name: "the grant", user: &api.User{Grants: []string{"image-ro:shop-web"}}, want: digestNamed("a")},
+		{name: "the grant for another image", user: &api.User{Grants: []string{"image-ro:shop-db"}}, want: "may not"},
+		{name: "a reader", user: &api.User{Roles: []string{"read:shop"}}, want: "may not"},
 	}
 	for i := range cases {
 		test := &cases[i]
@@ -106,7 +106,7 @@ func TestWhichImagesAStackOffers(t *testing.T) {
 
 				var got string
 				c.store.View(func(tx store.ReadTx) {
-					found, err := findRelease(tx, &test.user, "shop", appvars.AfterAllRevisions)
+					found, err := findRelease(tx, test.user, "shop", appvars.AfterAllRevisions)
 					got = found.source.Builds["web"].Image.Digest
 					if err != nil {
 						got = err.Error()
