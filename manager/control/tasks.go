@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/lineage"
+	"skein/manager/servicestatus"
 	"skein/manager/store"
 )
 
@@ -45,7 +46,7 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 	}
 	o := s.observer()
 	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) (err error) {
-		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}, complete: map[string]bool{}, wantedNodes: map[string]map[string]bool{}}
+		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}, complete: map[string]bool{}, globalNodes: map[string]servicestatus.GlobalNodes{}}
 		l.eachTask(after, func(t store.TaskRef) bool {
 			if !l.matches(t) {
 				return true
@@ -73,8 +74,8 @@ type lister struct {
 	f     filters
 	fresh map[string]map[uint64]bool // service → revision → its tasks are what the current spec asks for
 
-	complete    map[string]bool            // service → all its replicas run
-	wantedNodes map[string]map[string]bool // global service → the nodes that should run it
+	complete    map[string]bool                      // service → all its replicas run
+	globalNodes map[string]servicestatus.GlobalNodes // by global service
 }
 
 func (l *lister) matches(t store.TaskRef) bool {
