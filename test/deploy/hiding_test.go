@@ -89,6 +89,9 @@ secrets:
 	wantHiddenLine(ofReader + "why " + shop + "_crash")
 	wantHiddenLine(ofReader + "service logs " + shop + "_crash")
 	wantHiddenLine(ofReader + "grep 'login failed'")
+	const failedContainer = `$(skein service ps --no-trunc --format '{{.Name}}.{{.ID}} {{.CurrentState}}' %s_crash | awk '/Failed/ {print $1; exit}')`
+	u.await("echo "+fmt.Sprintf(failedContainer, shop), "_crash.1.")
+	wantHiddenLine(ofReader + "container logs " + fmt.Sprintf(failedContainer, shop))
 	u.run("skein service logs "+shop+"_crash", 0, "marker-secret2 / marker-token / marker-env2")
 	u.run("skein stack rm "+shop, 0)
 }

@@ -82,7 +82,7 @@ func check(role, grant, line, body string) (*http.Request, Filter, error) {
 		if rt.Ref == "shop_agent" {
 			cs.Mounts = []mount.Mount{{Type: mount.TypeBind, Source: "/srv"}}
 		}
-		c = &api.TaskContainer{Stack: strings.Split(rt.Ref, "_")[0], Spec: &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: cs}}}
+		c = &api.TaskContainer{Task: "task-" + rt.Ref, Stack: strings.Split(rt.Ref, "_")[0], Spec: &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: cs}}}
 	}
 	f, err := Check(r, &rt, &api.User{Name: "ann", Roles: strings.Fields(role), Grants: []string{grant}}, Cluster{
 		Control: control{}, Features: leader{},
@@ -301,8 +301,14 @@ func TestWhatPassesIsWhatWasChecked(t *testing.T) {
 	if _, _, err := check("deploy:shop", "", update+"5", spec("shop_web", `"Privileged":true`)); !errdefs.IsInvalidArgument(err) {
 		t.Errorf("unknown field: %v", err)
 	}
-	if r, _, _ = check("read", "", "GET /containers/shop_web/logs?details=1&stdout=1", ""); r.URL.RawQuery != "stdout=1" {
-		t.Errorf("a reader's query for logs: %s", r.URL.RawQuery)
+	for role, want := range map[string]string{
+		"read":        "/v1.50/tasks/task-shop_web/logs?details=1&hide-credentials=1&stdout=1",
+		"deploy:shop": "/v1.50/containers/shop_web/logs?details=1&stdout=1",
+	} {
+		r, _, err = check(role, "", "GET /containers/shop_web/logs?details=1&stdout=1", "")
+		if err != nil || r.URL.RequestURI() != want {
+			t.Errorf("a container's log for the role %s: %s, %v, want %s", role, r.URL.RequestURI(), err, want)
+		}
 	}
 }
 

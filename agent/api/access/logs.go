@@ -17,11 +17,28 @@ func readsLogsOf(kind string) func(*request) error {
 			return err
 		}
 
-		query := q.http.URL.Query()
-		query.Set(logfollow.HideQuery, "1")
-		q.http.URL.RawQuery = query.Encode()
+		q.hideValuesInLogs()
 		return nil
 	}
+}
+
+// readContainerLogs gives a user who may not deploy the stack the log of the container's task, since only a manager knows what to hide.
+// The details of that log also lack the variables that log options can copy into a container's.
+func readContainerLogs(q *request) error {
+	if err := readContainer(q); err != nil || q.user.MayDeploy(q.container.Stack) {
+		return err
+	}
+
+	q.route.Kind = "tasks"
+	q.route.Ref = q.container.Task
+	q.hideValuesInLogs()
+	return nil
+}
+
+func (q *request) hideValuesInLogs() {
+	query := q.http.URL.Query()
+	query.Set(logfollow.HideQuery, "1")
+	q.http.URL.RawQuery = query.Encode()
 }
 
 // searchLogs has values and secrets hidden in the lines of each stack that the user may not deploy.

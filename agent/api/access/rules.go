@@ -115,7 +115,7 @@ var rules = map[string]rule{
 
 	"GET /containers/json":           {anyUser, showListedContainer},
 	"GET /containers/{id}/json":      {readContainer, showContainer},
-	"GET /containers/{id}/logs":      {allow: readLogs},
+	"GET /containers/{id}/logs":      {allow: readContainerLogs},
 	"GET /containers/{id}/stats":     {allow: readContainer},
 	"GET /containers/{id}/top":       {listProcesses, showContainer},
 	"POST /containers/{id}/wait":     {allow: readContainer},
@@ -150,16 +150,6 @@ func refuseAsNotFound(q *request) error {
 
 func readContainer(q *request) error {
 	return q.needRole(api.UserRead, q.container.Stack, "container "+q.container.Name)
-}
-
-func readLogs(q *request) error {
-	if !q.user.MayDeploy(q.container.Stack) {
-		// Log options can copy values of the environment into the details, and a reader must not see those.
-		query := q.http.URL.Query()
-		query.Del("details")
-		q.http.URL.RawQuery = query.Encode()
-	}
-	return readContainer(q)
 }
 
 func controlContainer(q *request) error {

@@ -83,7 +83,9 @@ func (c *call) serveManager() (err error) {
 		}
 	}
 	filter.Serve(c.w, func(w http.ResponseWriter) {
-		if c.w = w; target == nil {
+		c.w = w
+		// The check may have given the request a route that a manager answers.
+		if target == nil || !c.route.OnContainer() {
 			err = c.serveHere()
 		} else {
 			err = c.serveOnNode(target)
