@@ -21,7 +21,8 @@ var (
 	clientError = pattern(`\b(Not Found|Forbidden|Unauthorized|Bad Request|Method Not Allowed)( \(.*\))?: /|` +
 		`(\(2: No such file or directory\)|is forbidden|forbidden by rule), client: |File does not exist: |not found or unable to stat|No route matches`)
 	// notFound is also what most frameworks log for a path that they do not serve, such as that of a test request.
-	notFound = pattern(`(?i)not found`)
+	// Express and Koa log it as an exception.
+	notFound = pattern(`\b(NotFound)?Error: Not Found$|(?i:not found)`)
 	// stackFrame also takes lines of an access log, in which clients choose the words.
 	stackFrame = pattern(frame + `|^(During handling|The above exception)|HTTP/[\d.]+" \d`)
 	traceLine  = pattern(frame)

@@ -76,6 +76,8 @@ func TestTestRequestsAreNotQuoted(t *testing.T) {
 		want      string // the last line that is quoted
 	}{
 		{"a healthy API", "", "ready", fastify, ""},
+		{"a healthy app of Express", "", "ready", "Error: Not Found", ""},
+		{"a failing app of Koa", health.Requests, cause, "NotFoundError: Not Found", cause},
 		{"a failing API", health.Requests, cause, fastify, cause},
 		{"a failing site", health.Requests, cause, nginx, cause},
 		{"an error about something missing", health.Requests, missing, fastify, missing},
