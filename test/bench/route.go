@@ -95,6 +95,11 @@ func installed(program string) bool {
 
 func middle[T cmp.Ordered](list []T) T { return slices.Sorted(slices.Values(list))[len(list)/2] }
 
+// writePostBody writes the file that the loads with a POST send.
+func (b *bench) writePostBody() error {
+	return os.WriteFile(filepath.Join(b.dir, "body"), make([]byte, 2000), 0o600)
+}
+
 func (b *bench) certificateFile() string { return filepath.Join(b.dir, "site.pem") }
 
 // addCertificate gives the cluster a self-signed certificate, and leaves it in certificateFile for other proxies.
@@ -123,7 +128,7 @@ func (b *bench) servePage(ctx context.Context) (string, error) {
 		s.Labels[route.Label] += "," + node.Address + ":8080"
 		s.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.hostname==" + b.hostname(node)}}
 	})
-	if err := errors.Join(err, os.WriteFile(filepath.Join(b.dir, "body"), make([]byte, 2000), 0o600)); err != nil {
+	if err := errors.Join(err, b.writePostBody()); err != nil {
 		return "", err
 	}
 	return taskBehind(ctx, node, route.HTTPPort)

@@ -11,7 +11,7 @@ import (
 	"skein/manager/api/route"
 )
 
-// routeCost compares the daemon's processor time for a plain request with that of the build that -old names. Both clusters are up at
+// routeCost compares the daemon's processor time for a GET and for a small POST with that of the build that -old names. Both clusters are up at
 // once and take short turns, so that whatever else the machine does slows both alike.
 func (b *bench) routeCost(ctx context.Context) (err error) {
 	if b.opts.old == "" {
@@ -31,13 +31,27 @@ func (b *bench) routeCost(ctx context.Context) (err error) {
 			return fmt.Errorf("with %s: %w", binary, err)
 		}
 	}
+
+	if err := b.writePostBody(); err != nil {
+		return err
+	}
+	for _, l := range []load{loads[0], {"HTTP POST of 2 kB", "http", "--h1 -c32 -d body"}} {
+		if err := b.compareCost(ctx, builds, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareCost prints what one kind of request costs the new build and the old one.
+func (b *bench) compareCost(ctx context.Context, builds [2]*bench, l load) error {
 	var costs [2][]float64 // in microseconds
 	var ratios []float64
 	for round := range max(b.opts.rounds, 1) {
 		for turn := range builds {
 			i := (round + turn) % len(builds) // neither always goes first
 			run := &proxyRun{"skein", map[string]int{"http": route.HTTPPort}, builds[i].Nodes[0].PID}
-			_, cost, err := builds[i].proxyRound(ctx, run, loads[0])
+			_, cost, err := builds[i].proxyRound(ctx, run, l)
 			if err != nil {
 				return err
 			}
@@ -45,9 +59,10 @@ func (b *bench) routeCost(ctx context.Context) (err error) {
 		}
 		ratios = append(ratios, costs[0][round]/costs[1][round])
 	}
+
 	slices.Sort(ratios)
-	fmt.Printf("  CPU a request: %.0f µs, and %.0f µs with the old build; ratio within a round: median %.3f, quartiles %.3f and %.3f\n",
-		middle(costs[0]), middle(costs[1]), middle(ratios), ratios[len(ratios)/4], ratios[3*len(ratios)/4])
+	fmt.Printf("  %s: CPU a request: %.0f µs, and %.0f µs with the old build; ratio within a round: median %.3f, quartiles %.3f and %.3f\n",
+		l.name, middle(costs[0]), middle(costs[1]), middle(ratios), ratios[len(ratios)/4], ratios[3*len(ratios)/4])
 	return nil
 }
 
