@@ -3,6 +3,7 @@ package volumes
 import (
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
@@ -14,7 +15,7 @@ import (
 
 // scratchNames are what people call folders whose files an app can do without. A name proves nothing, so such a folder holds
 // its tasks like any other, and Skein only names the label that frees them. Outside the project, each node may have its own.
-var scratchNames = []string{"log", "logs", "tmp", "cache"}
+var scratchNames = []string{"log", "logs", "tmp", "temp", "cache"}
 
 // HasOnlyScratchFolders reports whether nothing but folders such as ./logs keeps a service and its volume group on their node. The
 // label that frees a service applies to all of its data, so it must not be advised for any other.
@@ -65,7 +66,7 @@ func IsDispensable(spec *swarm.ServiceSpec, storage volume.Storage, target strin
 	case directory != "" && project.Within(directory, target):
 		return volume.SavesNothing(container)
 	}
-	return volume.IsCachePath(target) || hasScratchName(target) || hasScratchName(storage.Path)
+	return volume.IsCachePath(target) || hasScratchName(target) || hasScratchName(storage.Path) || isNamedAsCache(storage.Name)
 }
 
 func (c *Catalog) isScratchFolder(m mount.Mount) bool {
@@ -74,6 +75,12 @@ func (c *Catalog) isScratchFolder(m mount.Mount) bool {
 		return false
 	}
 	return volume.IsCachePath(m.Target) || hasScratchName(folder)
+}
+
+// isNamedAsCache takes a volume such as shop_gem_cache. A name that ends in "log" says less: an audit log is data.
+func isNamedAsCache(name string) bool {
+	lastWord := name[strings.LastIndexAny(name, "_-.")+1:]
+	return lastWord == "cache"
 }
 
 func hasScratchName(folder string) bool { return slices.Contains(scratchNames, path.Base(folder)) }
