@@ -18,6 +18,17 @@ func (r *request) confidential(tx store.ReadTx) *redact.Values {
 	return r.addOwnValues(tx, appvars.Confidential(tx, r.stack))
 }
 
+// confidential also keeps the names of the services that a plan removes, which its copy of the cluster no longer has.
+func (p *planner) confidential(tx store.ReadTx) *redact.Values {
+	values := p.request.confidential(tx)
+	for _, svc := range p.before.Services {
+		if svc.Spec != nil {
+			values.AddPublic(svc.Spec)
+		}
+	}
+	return values
+}
+
 // confidentialInSpecs is confidential for the changes of a plan.
 func (r *request) confidentialInSpecs(tx store.ReadTx) *redact.Values {
 	var changing map[string]string

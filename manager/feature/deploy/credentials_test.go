@@ -55,3 +55,20 @@ func TestEarlierValuesStayHiddenFromReaders(t *testing.T) {
 		}
 	})
 }
+
+func TestARefusalNamesARemovedServiceWhoseNameIsAValue(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		source := &project.Source{Values: map[string]string{"CONTAINER_NAME": "shop_worker"}}
+		before := shop(app("web", "v1"), app("worker", "v1", storedIn("jobs:/jobs")))
+		before.Source = source
+		c.deploy(before, project.Succeeded)
+		c.claimAll()
+
+		after := shop(app("web", "v1"))
+		after.Source = source
+		refusal := c.planReviewed(after, project.Review{}).Refusal()
+		if refusal == nil || !strings.Contains(refusal.Error(), "service shop_worker would be removed") {
+			c.Errorf("got %v, want the service's name", refusal)
+		}
+	})
+}
