@@ -22,10 +22,10 @@ var private = map[uint32]string{
 	// Brokers and their management pages
 	4222: "NATS", 5671: "RabbitMQ", 5672: "RabbitMQ", 6650: "Pulsar", 8161: "ActiveMQ", 8222: "NATS", 9092: "Kafka",
 	11300: "Beanstalkd", 15671: "RabbitMQ", 15672: "RabbitMQ", 29092: "Kafka", 61616: "ActiveMQ",
-
-	// Debuggers
-	2345: "Go debugger", 5005: "Java debugger", 9222: "Chrome debugger", 9229: "Node.js debugger",
 }
+
+// debuggers are private too, unless they are published as a web app is: some APIs listen on 5005.
+var debuggers = map[uint32]string{2345: "Go debugger", 5005: "Java debugger", 9222: "Chrome debugger", 9229: "Node.js debugger"}
 
 // mqtt is public, because devices connect to it from anywhere.
 var mqtt = []uint32{1883, 8883}
@@ -54,7 +54,7 @@ func PrivateOf(spec *swarm.ServiceSpec) (found []Private) {
 		return slices.ContainsFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool { return isTCP(p) && p.TargetPort == target })
 	}
 	for _, port := range spec.EndpointSpec.Ports {
-		program := private[port.TargetPort]
+		program := privateProgram(port)
 		if program == "" || !isTCP(port) {
 			continue
 		}
@@ -66,6 +66,15 @@ func PrivateOf(spec *swarm.ServiceSpec) (found []Private) {
 		}
 	}
 	return found
+}
+
+// privateProgram returns "" for a port that is public.
+func privateProgram(port swarm.PortConfig) string {
+	published := RankOf(swarm.PortConfig{TargetPort: port.PublishedPort})
+	if published == WebServer || published == AppServer {
+		return private[port.TargetPort]
+	}
+	return cmp.Or(private[port.TargetPort], debuggers[port.TargetPort])
 }
 
 func isTCP(port swarm.PortConfig) bool { return cmp.Or(port.Protocol, "tcp") == "tcp" }
@@ -95,9 +104,8 @@ func rankPorts() map[string]Rank {
 	add(WebServer, 80, 443)
 	add(AppServer, 3000, 4000, 5000, 8000, 8080, 8443)
 	add(Backend, mqtt...)
-	for port := range private {
-		add(Backend, port)
-	}
+	add(Backend, slices.Collect(maps.Keys(private))...)
+	add(Backend, slices.Collect(maps.Keys(debuggers))...)
 	return table
 }
 
