@@ -68,10 +68,9 @@ func (s *server) hideInRefusal(req *request, refusal error) error {
 }
 
 // hideInNotices makes no exception for a client that asks for credentials: notices are stored with the deploy, where readers see them.
-func (p *planner) hideInNotices(tx store.ReadTx) {
-	values := p.confidential(tx)
-	for i, n := range p.plan.Notices {
-		p.plan.Notices[i].Text = values.Message(n.Text)
+func (p *planner) hideInNotices(notices []project.PlanNotice) {
+	for i, n := range notices {
+		notices[i].Text = p.hidden.Message(n.Text)
 	}
 }
 

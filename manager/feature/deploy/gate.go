@@ -61,12 +61,8 @@ func (s *server) noticesForAuthor(ctx context.Context, p *planner) (notices []pr
 		p.addRisk(envFileRisks(tx, p.stack, p.before, userOf(tx, p.author), p.review.NewEnvFiles)...)
 		p.addRisk(p.review.Risks...)
 		notices = append(p.judgeRisks(), notices...)
-
-		values := p.confidential(tx)
-		for i, n := range notices {
-			notices[i].Text = values.Message(n.Text)
-		}
 	})
+	p.hideInNotices(notices)
 	return notices, err
 }
 

@@ -197,11 +197,6 @@ func (s *server) planBeforeBuilds(ctx context.Context, req *request) (project.Pl
 	}
 
 	plan := project.Plan{Stack: req.stack, Changes: []project.Change{}, Notices: p.judgeRisks()}
-	err = p.cluster.View(func(tx store.ReadTx) {
-		values := p.confidential(tx)
-		for i, n := range plan.Notices {
-			plan.Notices[i].Text = values.Message(n.Text)
-		}
-	})
-	return plan, err
+	p.hideInNotices(plan.Notices)
+	return plan, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/manager/api/rollout"
 	"skein/manager/control"
 	"skein/manager/feature/deploy/forecast"
@@ -58,6 +59,7 @@ type planner struct {
 
 	plan           project.Plan
 	states         []stateNotice
+	hidden         *redact.Values // in notices; nil until runParts has ended
 	rec            *record
 	before, target revision
 	prepare        []*api.Change // of networks, secrets and configs
@@ -185,7 +187,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	if req.review.BeforeBuilds {
-		return p.planBinds(ctx)
+		return p.runParts(ctx, p.planBinds)
 	}
 
 	parts := []func(context.Context) error{
@@ -201,13 +203,23 @@ func (p *planner) run(ctx context.Context) error {
 		p.checkAbandonedData, p.checkSplitVolumes, p.checkWaysAroundRoutes, p.checkPortsAroundRoutes, p.checkUncoveredData, p.checkKeptSwitches,
 		p.checkBorrowedImages,
 	}
+	if err := p.runParts(ctx, parts...); err != nil {
+		return err
+	}
+	p.rankNotices()
+	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
+	return nil
+}
+
+// runParts runs all that changes the copy or the request. The values to hide are then final, so they are collected only once:
+// that decodes the source of each kept revision.
+func (p *planner) runParts(ctx context.Context, parts ...func(context.Context) error) error {
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			return err
 		}
 	}
-	p.rankNotices()
-	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
+	p.view(func(tx store.ReadTx) { p.hidden = p.confidential(tx) })
 	return nil
 }
 

@@ -72,17 +72,16 @@ func (r revision) bindsPath(source string) bool {
 
 // rankNotices completes the plan's notices, and repeats them in Warnings, which the API has too.
 func (p *planner) rankNotices() {
-	p.view(func(tx store.ReadTx) {
-		p.hideInNotices(tx)
+	p.hideInNotices(p.plan.Notices)
 
-		values := p.confidential(tx)
+	p.view(func(tx store.ReadTx) {
 		said := p.saidByLastDeploy(tx)
 		for _, state := range p.states {
 			notice := state.PlanNotice
 			if len(state.subjects) > 0 {
 				notice.Text = strings.Join(state.subjects, ", ") + ": " + notice.Text
 			}
-			notice.Text = values.Message(notice.Text)
+			notice.Text = p.hidden.Message(notice.Text)
 
 			notice.Routine = slices.Contains(said, notice.Text)
 			p.plan.Notices = append(p.plan.Notices, notice)
