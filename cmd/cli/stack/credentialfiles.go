@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
@@ -19,13 +20,16 @@ import (
 
 // credentialFinder returns the finder for a stack's builds and binds.
 func (s *Source) credentialFinder(ctx context.Context, stack *Stack) builder.CredentialFinder {
+	// To list them parses the Compose files, and each bind and each build asks.
+	ofProject := sync.OnceValue(func() []string { return s.credentialFilesOfProject(stack) })
+
 	return func(folder string, matters func(name string) bool) (names []string) {
 		if s.isText() {
 			return nil
 		}
 
 		folder = withoutLinks(folder)
-		for _, file := range s.possibleCredentialFiles(stack, folder) {
+		for _, file := range possibleCredentialFiles(ofProject(), folder) {
 			name, isInside := pathWithin(folder, file)
 			if isInside && hasContent(file) && matters(name) && !isTrackedByGit(ctx, withoutLinks(file)) {
 				names = append(names, name)
@@ -39,13 +43,27 @@ func (s *Source) credentialFinder(ctx context.Context, stack *Stack) builder.Cre
 // backupSuffixes are what people and editors append to the name of a copy.
 var backupSuffixes = []string{".bak", ".backup", ".old", ".orig", ".save", "~"}
 
-// possibleCredentialFiles returns paths whose folders have no links. The files may be missing, or lie outside the folder.
-func (s *Source) possibleCredentialFiles(stack *Stack, folder string) (files []string) {
+// possibleCredentialFiles adds the files that count because of where they lie in a folder. They may be missing, or lie outside it.
+func possibleCredentialFiles(ofProject []string, folder string) []string {
+	ofFolder := withLinksAndCopies(append(findOwnKeys(folder), filepath.Join(folder, dotEnvName)))
+
+	files := slices.Concat(ofProject, ofFolder)
+	slices.Sort(files)
+	return slices.Compact(files)
+}
+
+// credentialFilesOfProject returns the possible credential files that are the same for every folder.
+func (s *Source) credentialFilesOfProject(stack *Stack) []string {
 	// A deploy with --env-file does not read .env, but "COPY . ." takes it.
-	dotEnvFiles := []string{filepath.Join(s.dir, dotEnvName), filepath.Join(folder, dotEnvName)}
+	dotEnv := []string{filepath.Join(s.dir, dotEnvName)}
 	ofIncludes := slices.Collect(maps.Values(s.dotEnvFilesOfIncludes()))
 
-	for _, file := range slices.Concat(dotEnvFiles, ofIncludes, s.localOnlyFiles(stack), s.envFilesOfProject(), findOwnKeys(folder)) {
+	return withLinksAndCopies(slices.Concat(dotEnv, ofIncludes, s.localOnlyFiles(stack), s.envFilesOfProject()))
+}
+
+// withLinksAndCopies returns each file with the target of its link and the names of its backups, as paths whose folders have no links.
+func withLinksAndCopies(originals []string) (files []string) {
+	for _, file := range originals {
 		inRealFolder := filepath.Join(withoutLinks(filepath.Dir(file)), filepath.Base(file))
 		files = append(files, inRealFolder, withoutLinks(file)) // The file may be a link to another one in the project.
 
@@ -53,8 +71,7 @@ func (s *Source) possibleCredentialFiles(stack *Stack, folder string) (files []s
 			files = append(files, inRealFolder+suffix)
 		}
 	}
-	slices.Sort(files)
-	return slices.Compact(files)
+	return files
 }
 
 // envFilesOfProject returns where this machine would have the env files of the project's deployed stacks.
