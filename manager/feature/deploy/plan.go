@@ -78,6 +78,10 @@ type planner struct {
 	paths volumes.ProjectPaths // with the binds of the request
 	past  []revision           // see pastRevisions; only for a request with binds
 
+	// knownFiles is what files returns, kept up to date while binds are planned: to read it decodes all secrets of the cluster.
+	// The secrets that this plan creates have no id here.
+	knownFiles map[string]file
+
 	packedSearch packedSearch
 	unsearched   error // refuses the deploy, but not its plan: see noteUnsearched
 

@@ -35,9 +35,8 @@ func (p *planner) planBinds(ctx context.Context) error {
 		return err
 	}
 
-	var carried map[string]file
-	var seeded map[string]bool
-	p.view(func(tx store.ReadTx) { carried, seeded = deployedFiles(tx, p.stack, p.before) })
+	p.knownFiles = p.files()
+	carried, seeded := deployedFiles(p.knownFiles, p.before)
 	for _, b := range p.Binds {
 		p.ofProject[b.Source] = p.ofProject[b.Source] || b.Relative
 		p.checkReleaseFolder(b)

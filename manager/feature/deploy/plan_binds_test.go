@@ -244,3 +244,18 @@ func (c *cluster) reportFrom(node string, found ...*volumepb.Found) {
 		}))
 	}
 }
+
+// The second bind must find the secret that the same plan has created for the first.
+func TestTwoBindsOfOneFileShareItsSecret(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		p := bound(app("web", "web", binds("/p/conf:/a:ro", "/q/conf:/b:ro")), found("/p/conf", "", "text"), found("/q/conf", "", "text"))
+		c.deploy(p, project.Succeeded, "Creating file ./conf")
+		c.sees("web", "/a=text /b=text")
+
+		refs := c.service("web").Spec.TaskTemplate.ContainerSpec.Secrets
+		if refs[0].SecretID != refs[1].SecretID {
+			c.Errorf("the binds have the secrets %s and %s", refs[0].SecretName, refs[1].SecretName)
+		}
+		c.is(p)
+	})
+}

@@ -48,12 +48,14 @@ func storedFiles(tx store.ReadTx, stack string) map[string]file {
 	return all
 }
 
-// filesOf returns those that the services of a revision have.
-func (p *planner) filesOf(r revision) map[string]file {
-	all, used := p.files(), map[string]bool{}
+// filesAmong returns those of a stack's files that the services of the revision have.
+func (r revision) filesAmong(all map[string]file) map[string]file {
+	used := map[string]bool{}
 	r.markData(used)
-	maps.DeleteFunc(all, func(_ string, f file) bool { return !used[f.id] })
-	return all
+
+	own := maps.Clone(all)
+	maps.DeleteFunc(own, func(_ string, f file) bool { return !used[f.id] })
+	return own
 }
 
 // markData adds the ids of the secrets and configs of the services to a set.
@@ -86,9 +88,8 @@ func (p *planner) carry(ctx context.Context, b project.Bind) error {
 
 // storeFiles returns the names of the secrets for the files of a bound path.
 func (p *planner) storeFiles(ctx context.Context, bind string, files []project.File) (names []string, _ error) {
-	have := p.files()
 	for _, f := range files {
-		name, err := p.storeFile(ctx, have, file{bind: bind, path: strings.TrimSuffix(bind+"/"+f.Name, "/"), content: f.Content})
+		name, err := p.storeFile(ctx, file{bind: bind, path: strings.TrimSuffix(bind+"/"+f.Name, "/"), content: f.Content})
 		if err != nil {
 			return nil, about(project.KindFile, path.Join(bind, f.Name), err)
 		}
@@ -98,13 +99,13 @@ func (p *planner) storeFiles(ctx context.Context, bind string, files []project.F
 }
 
 // storeFile returns the name of the secret with a content of a file. A name never stands for two contents, so a spec says which its tasks get.
-func (p *planner) storeFile(ctx context.Context, have map[string]file, f file) (string, error) {
+func (p *planner) storeFile(ctx context.Context, f file) (string, error) {
 	spec := swarm.SecretSpec{Data: f.content}
 	if len(f.content) == 0 || string(f.content) == emptyTemplate {
 		spec.Data, spec.Templating = fmt.Appendf(nil, "{{%q}}", f.content), &swarm.Driver{Name: "golang"}
 	}
-	for _, secret := range keys(have) {
-		old := have[secret]
+	for _, secret := range keys(p.knownFiles) {
+		old := p.knownFiles[secret]
 		if old.bind == f.bind && old.path == f.path && bytes.Equal(old.content, spec.Data) {
 			return secret, nil
 		}
@@ -114,6 +115,10 @@ func (p *planner) storeFile(ctx context.Context, have map[string]file, f file) (
 		spec.Name = fmt.Sprintf("%.47s-%.16s", notInNames.ReplaceAllString(p.stack+"_"+path.Base(f.path), "-"), sum)
 	})
 	spec.Labels = map[string]string{api.StackLabel: p.stack, project.LabelBind: f.bind, project.LabelFile: f.path}
+
+	// A later bind may have the same file.
+	p.knownFiles[spec.Name] = file{id: p.knownFiles[spec.Name].id, bind: f.bind, path: f.path, content: spec.Data}
+
 	if p.findData(store.KindSecret, spec.Name) != nil { // somebody has updated it by hand
 		return spec.Name, p.planContent(ctx, store.KindSecret, spec)
 	}
@@ -151,7 +156,8 @@ func replaceBind(c *swarm.ContainerSpec, target string, files []project.File, na
 
 // planFiles lists the files that change, and removes the contents that nothing needs any more.
 func (p *planner) planFiles(ctx context.Context) error {
-	before, after := p.filesOf(p.before), p.filesOf(p.target)
+	all := p.files()
+	before, after := p.before.filesAmong(all), p.target.filesAmong(all)
 	packedBinds := p.before.packedPaths()
 	maps.Copy(packedBinds, p.target.packedPaths())
 	secretsByPath := func(files map[string]file) map[string]string {
@@ -174,7 +180,7 @@ func (p *planner) planFiles(ctx context.Context) error {
 			p.note(project.KindFile, name, project.Update, nil)
 		}
 	}
-	all, needed := p.files(), p.neededData()
+	needed := p.neededData()
 	for _, secret := range keys(all) {
 		id := all[secret].id
 		if after[secret].id == "" { // or two revisions would differ in what only others need

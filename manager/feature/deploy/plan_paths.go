@@ -37,7 +37,7 @@ type settler struct {
 
 func newSettler(tx store.ReadTx, stack string, request project.Unsettled) *settler {
 	s := &settler{Unsettled: request, tx: tx, past: pastRevisions(tx, stack), settled: project.SettledPaths{}}
-	s.carried, s.seeded = deployedFiles(tx, stack, s.past[0])
+	s.carried, s.seeded = deployedFiles(storedFiles(tx, stack), s.past[0])
 	s.record = clone(volumes.Projects.Get(tx, stack).Value)
 	if s.record.OnNodes == nil {
 		s.record.OnNodes = map[string]string{}

@@ -35,8 +35,7 @@ func seedsAt(c *swarm.ContainerSpec, m mount.Mount) []*swarm.SecretReference {
 }
 
 // deployedFiles returns the files that the stack has in the place of binds, and the paths of the project that it has as seeds.
-func deployedFiles(tx store.ReadTx, stack string, deployed revision) (carried map[string]file, seeded map[string]bool) {
-	all := storedFiles(tx, stack)
+func deployedFiles(all map[string]file, deployed revision) (carried map[string]file, seeded map[string]bool) {
 	carried, seeded = map[string]file{}, map[string]bool{}
 	for _, svc := range deployed.Services {
 		for _, ref := range svc.Spec.TaskTemplate.ContainerSpec.Secrets {
@@ -111,7 +110,7 @@ func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mo
 }
 
 func (p *planner) describeSeeds(b project.Bind, secrets []string) {
-	deployed := p.filesOf(p.before)
+	deployed := p.before.filesAmong(p.knownFiles)
 	if len(secrets) == 0 {
 		why := b.Why
 		if b.HasFiles() {
