@@ -83,8 +83,7 @@ func (p *pass) change() answers.Change {
 
 // wouldRollBack reports whether the deploy would be rolled back for a fault of a service.
 func (p *pass) wouldRollBack(service string) bool {
-	fallback := fallbacks.Get(p.tx, p.Stack).Value
-	return !p.step(service).declinesRollback() && p.noRollback(fallback, &project.Cause{Service: service}) == ""
+	return !p.step(service).declinesRollback() && p.noRollback(p.fallback(), &project.Cause{Service: service}) == ""
 }
 
 // isNext reports whether a waiting step will begin before the site is judged.

@@ -83,7 +83,7 @@ func (p *pass) newRoutes() (all []answers.NewRoutes) {
 
 	failing := p.servicesWithoutWorkingRoute()
 	var known []route.Route
-	for name, svc := range fallbacks.Get(p.tx, p.Stack).Value.Services {
+	for name, svc := range p.fallback().Services {
 		if svc.Spec != nil && !slices.Contains(failing, name) {
 			known = append(known, route.OfSpec(svc.Spec)...)
 		}
@@ -146,7 +146,7 @@ func (p *planner) planRouteRetests(context.Context) error {
 
 // admitFailingRoutes keeps anybody from taking a finished rollback for the return of a site that works.
 func (p *pass) admitFailingRoutes() {
-	failing := fallbacks.Get(p.tx, p.Stack).Value.withTestedRoutes(p.servicesWithoutWorkingRoute())
+	failing := p.fallback().withTestedRoutes(p.servicesWithoutWorkingRoute())
 	if len(failing) > 0 {
 		p.Cause.Message += ". The earlier version is back, but no route of " + strings.Join(failing, ", ") + " worked at its last test"
 	}
@@ -164,7 +164,7 @@ func (r revision) withTestedRoutes(services []string) (tested []string) {
 }
 
 func (p *pass) hadWorkingRoute(service string, failing []string) bool {
-	before := fallbacks.Get(p.tx, p.Stack).Value.Services[service].Spec
+	before := p.fallback().Services[service].Spec
 	return before != nil && route.IsRouted(before) && !slices.Contains(failing, service)
 }
 

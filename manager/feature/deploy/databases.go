@@ -36,7 +36,7 @@ func (p *pass) goesOnWithoutLockedOut(st *step, svc *store.Service, status servi
 		return true
 	}
 
-	was := fallbacks.Get(p.tx, p.Stack).Value.Services[st.Name].Spec
+	was := p.fallback().Services[st.Name].Spec
 	if was == nil || svc.Job() {
 		return false
 	}

@@ -33,6 +33,8 @@ type pass struct {
 	status map[string]servicestatus.Status // of the services that were written before this pass
 	startNews
 
+	decodedFallback *revision // see fallback
+
 	listener *listener
 	heard    answers.Outcome
 
@@ -141,6 +143,15 @@ func (p *pass) run(refusals []error) {
 	case !p.hasStep(project.Running) && !p.hasStep(project.Waiting) && !p.awaitsAnswers():
 		p.finish()
 	}
+}
+
+// fallback returns the revision to which the deploy would be rolled back. It has all services, and a pass may ask for each of them, so it
+// is decoded once. Callers must not change it.
+func (p *pass) fallback() revision {
+	if p.decodedFallback == nil {
+		p.decodedFallback = new(fallbacks.Get(p.tx, p.Stack).Value)
+	}
+	return *p.decodedFallback
 }
 
 func (p *pass) hasStep(state project.State) bool {

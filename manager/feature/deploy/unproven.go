@@ -37,7 +37,7 @@ func (p *pass) isUnproven(svc *store.Service, found *swarm.ServiceSpec) bool {
 		return awaitsFirstStart(p.tx, svc)
 	}
 	// The state of a later update says nothing about this version. The fallback has it if it was good when the deploy began.
-	if !isInForce && lineage.SameVersion(fallbacks.Get(p.tx, p.Stack).Value.Services[svc.Name].Spec, found) {
+	if !isInForce && lineage.SameVersion(p.fallback().Services[svc.Name].Spec, found) {
 		return false
 	}
 

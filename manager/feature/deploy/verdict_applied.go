@@ -44,7 +44,7 @@ func (p *pass) failureAfterApplying(shortfall *project.Cause) failure {
 	switch {
 	case p.Source == project.FromRollback:
 		why = "a rollback by hand is not undone for that"
-	case len(fallbacks.Get(p.tx, p.Stack).Value.Services) == 0:
+	case len(p.fallback().Services) == 0:
 		why = noGoodRevision
 	}
 	return failure{cause: &cause, whyNoRollback: why, stands: true}
